@@ -8,6 +8,7 @@
     name        a function that makes names for queues and exchanges that no other test uses
     gate        a disk whose calls can be held up (support/gate.py), open again at the end
     door        a factory: door({...config...}, publish=[...]) starts a daemon with HTTP, and asks it by curl (support/http.py)
+    spooling    a factory: spooling({...config...}) starts a daemon with a spool, whose broker can leave (support/spool.py)
     same        runs a program straight at `rabbit` and through bellhop, and compares what both saw (support/differential.py)
 """
 
@@ -25,6 +26,7 @@ from support.bellhop import Bellhop  # noqa: E402
 from support.differential import Differential  # noqa: E402
 from support.gate import Gate  # noqa: E402
 from support.publishing import declare  # noqa: E402
+from support.spool import Spooling  # noqa: E402
 
 
 @pytest.fixture(scope="session")
@@ -138,5 +140,16 @@ def door(bellhop, broker, name):
         made = http.Door(daemon.socket)
         made.daemon, made.queue = daemon, name()
         made.direct = declare(broker, made.queue)
+        return made
+    return start
+
+
+@pytest.fixture
+def spooling(request, bellhop, broker, name, tmp_path):
+    node = request.getfixturevalue("own_rabbit" if "own_rabbit" in request.fixturenames else "rabbit")
+
+    def start(config=None, **options):
+        made = Spooling(bellhop, node, broker, name, tmp_path / "spool", config, **options)
+        request.addfinalizer(made.proxy.close)
         return made
     return start

@@ -76,7 +76,7 @@ inline void ConfirmWindow::count(const Entry& entry, bool nack, uint64_t how_man
   meter_->answer(entry.mark,
                  entry.returned ? PublishOutcome::returned
                  : nack         ? PublishOutcome::nacked
-                                : PublishOutcome::confirmed,
+                                : acked_as_,
                  how_many);
 }
 
@@ -149,6 +149,14 @@ bool ConfirmWindow::on_broker(uint64_t broker_tag, bool multiple, bool nack, std
     answers.erase(begin, last);
   }
   return any;
+}
+
+bool ConfirmWindow::on_spool(uint64_t broker_tag, bool multiple, std::vector<Answer>& answers,
+                             std::vector<uint32_t>& tokens) {
+  acked_as_ = PublishOutcome::spooled;
+  const bool is_known = on_broker(broker_tag, multiple, false, answers, tokens);
+  acked_as_ = PublishOutcome::confirmed;
+  return is_known;
 }
 
 void ConfirmWindow::settle_local(uint64_t client_tag, bool nack, std::vector<Answer>& answers) {

@@ -43,6 +43,9 @@ class ConfirmWindow {
   // to `tokens`. False: the broker named a tag that is not outstanding; log it and go on.
   bool on_broker(uint64_t broker_tag, bool multiple, bool nack, std::vector<Answer>& answers,
                  std::vector<uint32_t>& tokens);
+  // The same for an ack that the spool gave in the broker's place. It is counted apart.
+  bool on_spool(uint64_t broker_tag, bool multiple, std::vector<Answer>& answers,
+                std::vector<uint32_t>& tokens);
   // bellhop's own outcome for a client tag. Appends nothing when the tag was settled before.
   void settle_local(uint64_t client_tag, bool nack, std::vector<Answer>& answers);
   // A publish whose return is still being handed to the client: its ack waits for return_handed(), because a
@@ -89,6 +92,7 @@ class ConfirmWindow {
   void advance();
 
   SessionMeter* const meter_;
+  PublishOutcome acked_as_ = PublishOutcome::confirmed;
   std::vector<Entry> ring_;  // a power of two, or empty; grows, never shrinks
   uint64_t next_client_ = 1;
   uint64_t next_broker_ = 1;

@@ -102,7 +102,7 @@ void Connector::on_timer(uv_timer_t* raw) {
 // does.
 void Connector::go_on() {
   while (true) {
-    if (broker_.urls.empty() || left_ms() == 0) {
+    if (broker_.urls.empty() || left_ms() == 0 || (has_one_round_ && round_.empty())) {
       give_up();
       return;
     }
@@ -392,7 +392,7 @@ void Connector::give_up() {
   const std::string text = "no broker could be reached within broker.connect_timeout (" +
                            std::to_string(broker_.connect_timeout_ms) + " ms): " + failures();
   const Done done = std::move(done_);
-  done(Error{text});  // may destroy us
+  done(Error{has_one_round_ ? failures() : text});  // may destroy us
 }
 
 }  // namespace bellhop

@@ -58,6 +58,9 @@ class Connector {
   Connector(const Connector&) = delete;
   Connector& operator=(const Connector&) = delete;
 
+  // For a caller that has something better to do than to wait: the error comes once each URL has failed.
+  void stop_after_one_round() { has_one_round_ = true; }
+
  private:
   struct Lookup;
   struct Attempt;
@@ -98,6 +101,7 @@ class Connector {
   uint64_t deadline_ms_;
   uint64_t attempt_ms_max_;
   uint32_t failed_rounds_ = 0;
+  bool has_one_round_ = false;
   std::minstd_rand random_;
 
   Timer* timer_ = nullptr;

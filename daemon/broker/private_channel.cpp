@@ -17,6 +17,12 @@ void PrivateChannel::post(Item item) {
   pump();
 }
 
+void PrivateChannel::close() {
+  if (state_ != State::ready) return;
+  proto::put_close(out_.tail(), proto::method::channel_close, id_, {200, "closed", 0, 0});
+  state_ = State::closing;
+}
+
 void PrivateChannel::pump() {
   if (waiting_.empty()) return;
   if (state_ == State::closed) {
@@ -45,7 +51,7 @@ void PrivateChannel::send(Item item) {
   in_flight_.push_back({std::move(item), tag, false, 0, {}});
 }
 
-// The exchange.declare-ok to a question.
+// The -ok to a question.
 void PrivateChannel::answered() {
   if (in_flight_.empty() || !in_flight_.front().item.asks) return;
   Item item = std::move(in_flight_.front().item);
@@ -81,9 +87,17 @@ bool PrivateChannel::on_frame(const proto::Frame& frame) {
       return true;
     case method::queue_declare_ok:
       declaring_ = false;
+      answered();
+      pump();
+      return true;
+    case method::channel_close_ok:
+      if (state_ != State::closing) return false;
+      state_ = State::closed;
       pump();
       return true;
     case method::exchange_declare_ok:
+    case method::exchange_bind_ok:
+    case method::queue_bind_ok:
       answered();
       return true;
     case method::basic_ack:

@@ -32,7 +32,7 @@ class PrivateChannel {
   };
   struct Item {
     std::string exchange, routing_key, message_id;  // tell which item a return belongs to
-    // A question: `frames` is an exchange.declare, which the broker answers with its -ok (acked) or by
+    // A question: `frames` is a declare or a bind, which the broker answers with its -ok (acked) or by
     // closing the channel (refused). It is sent when nothing else of the channel is under way, and nothing is
     // sent before its answer.
     bool asks = false;
@@ -53,9 +53,12 @@ class PrivateChannel {
   // Precondition: frame.channel == id(). False: the broker broke the protocol.
   bool on_frame(const proto::Frame& frame);
   bool is_idle() const { return waiting_.empty() && in_flight_.empty(); }
+  // Gives the channel's number back, until the next post(). Precondition: is_idle().
+  void close();
+  bool is_closed() const { return state_ == State::closed; }
 
  private:
-  enum class State { closed, opening, selecting, ready };
+  enum class State { closed, opening, selecting, ready, closing };
   struct Flying {
     Item item;
     uint64_t tag = 0;

@@ -121,7 +121,7 @@ void DiskSpool::append(DiskLane& lane, std::vector<SpooledPublish> publishes,
   const auto bytes = static_cast<uint64_t>(change.waiting_bytes);
   if (!bytes_.take(bytes)) {
     executor->post([done = std::move(done), most = bytes_.bytes_max()] {
-      done(Error{"the spool is full: spool.max_bytes is " + std::to_string(most) + " bytes"});
+      done(Error{std::string(spool_is_full) + ": spool.max_bytes is " + std::to_string(most) + " bytes"});
     });
     return;
   }

@@ -15,6 +15,7 @@
 
 #include "config/config.h"
 #include "daemon/ops/quota.h"
+#include "daemon/spool/broker_memory.h"
 #include "daemon/spool/disk_lane.h"
 #include "daemon/spool/group_commit.h"
 #include "daemon/spool/spool.h"
@@ -41,6 +42,7 @@ class DiskSpool final : public Spool, public SpoolAdmin {
 
   SpoolLane& lane(const std::string& vhost) override { return disk_lane(vhost); }
   bool is_nearly_full() const override { return is_nearly_full_.load(std::memory_order_relaxed); }
+  BrokerMemory& broker_memory() override { return broker_memory_; }
   std::optional<Buffer> fact(const std::string& name) const override;
   void note_fact(const std::string& name, Buffer value) override;
 
@@ -101,6 +103,7 @@ class DiskSpool final : public Spool, public SpoolAdmin {
   const SpoolFolder folder_;
   const std::string host_;
   Quota bytes_;
+  BrokerMemory broker_memory_{*this};
   std::atomic<bool> is_nearly_full_{false};
   std::optional<SpoolClock> clock_;  // set by load()
   uint64_t next_id_ = 1;             // the spool's thread

@@ -108,6 +108,7 @@ LaneSender::Step LaneSender::send(const WaitingPublish& waiting, uint64_t now_ms
   };
   const SpooledPublish& publish = waiting.publish;
   if (waiting.age_ms > config_.max_age_ms) return set_aside("it is older than spool.max_age");
+  if (!required_.are_declared()) return Step::waits;
   const ExchangeChecks::Answer& exchange = checks_.look(publish.exchange, now_ms);
   if (exchange.kind == ExchangeChecks::Answer::Kind::asking) return Step::waits;
   if (exchange.kind == ExchangeChecks::Answer::Kind::refused)
@@ -159,6 +160,7 @@ void LaneSender::settled(uint64_t id, const std::string& exchange, const Private
 
 bool LaneSender::on_frame(const proto::Frame& frame, uint64_t now_ms) {
   now_ms_ = now_ms;
+  if (frame.channel == RequiredDeclarations::channel) return required_.on_frame(frame);
   if (frame.channel == publishes_.id()) return publishes_.on_frame(frame);
   return frame.channel != checks_.channel() || checks_.on_frame(frame);
 }

@@ -20,6 +20,7 @@
 #include "daemon/broker/private_channel.h"
 #include "daemon/spool/disk_spool.h"
 #include "daemon/spool/exchange_checks.h"
+#include "daemon/spool/required_declarations.h"
 #include "daemon/wire/outbox.h"
 #include "proto/frame.h"
 #include "proto/result.h"
@@ -70,6 +71,7 @@ class LaneSender {
   const size_t frame_bytes_max_;
   PrivateChannel publishes_;
   ExchangeChecks checks_;
+  RequiredDeclarations required_{spool_.broker_memory(), lane_, out_};
   std::deque<WaitingPublish> next_;  // read from the disk
   uint64_t read_to_id_ = 0;
   bool has_more_ = true;

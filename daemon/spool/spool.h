@@ -1,14 +1,11 @@
-// Spool: publishes that wait on this host's disk until their broker has them. A
-// session appends them while there is no broker, and as long as others of the
-// virtual host wait; the forwarder sends them on.
+// Spool: publishes that wait on this host's disk until their broker has them. A session appends them while
+// there is no broker, and as long as others of the virtual host wait. The forwarder sends them on.
 //
-//   session ── append ──► one transaction, one flush for all that came ──►
-//   forwarder ──► broker
-//      ▲                              │ │ its confirm └────────── done
-//      ◄─────────────┘                                        └──► removed
+//   session ── append ──► one transaction, one flush for all that came ──► forwarder ──► broker
+//      ▲                              │                                        │ its confirm
+//      └────────── done ◄─────────────┘                                        └──► removed
 //
-// Any thread may call everything here. All that touches the disk is done by the
-// spool's own threads.
+// Any thread may call everything here. Only the spool's own threads touch the disk.
 #pragma once
 
 #include <cstdint>
@@ -24,6 +21,11 @@
 #include "proto/result.h"
 
 namespace bellhop {
+
+class BrokerMemory;
+
+// The error of an append begins so when nothing of it was written.
+inline constexpr const char* spool_is_full = "the spool is full";
 
 // A publish as bellhop would have sent it to the broker: stamped, with its
 // claim in place of a large payload.
@@ -58,8 +60,10 @@ class Spool {
   // connection.blocked. One atomic load.
   virtual bool is_nearly_full() const = 0;
 
-  // What a session has to know of a broker that is away: small values by name,
-  // kept beside the messages and written soon. An empty value forgets the name.
+  // What a session has to know of a broker that is away. It lives as long as the spool.
+  virtual BrokerMemory& broker_memory() = 0;
+  // Where it keeps that: small values by name, beside the messages, written soon. An empty value forgets the
+  // name.
   virtual std::optional<Buffer> fact(const std::string& name) const = 0;
   virtual void note_fact(const std::string& name, Buffer value) = 0;
 };

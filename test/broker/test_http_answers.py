@@ -116,8 +116,6 @@ def _(it):
         answer = door.post("/v1/exchanges/amq.fanout/x?mandatory=false", b"x")
     finally:
         node.launch()
-    if answer.status != 202:
-        pytest.xfail("sessions do not use the spool yet")
     return answer
 
 

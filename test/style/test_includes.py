@@ -27,7 +27,8 @@ MAY_INCLUDE = {
     "daemon/door/amqp": AMQP,
     "daemon/door/amqp/up": [*AMQP, "daemon/door/amqp"],
     "daemon/door/amqp/down": [*AMQP, "daemon/door/amqp"],
-    "daemon/door/amqp/session": [*AMQP, "daemon/door/amqp", "daemon/door/amqp/up", "daemon/door/amqp/down"],
+    "daemon/door/amqp/standby": [*AMQP, "daemon/door/amqp"],
+    "daemon/door/amqp/session": [*AMQP, "daemon/door/amqp", "daemon/door/amqp/standby", "daemon/door/amqp/up", "daemon/door/amqp/down"],
     "daemon/door": ["proto", "config", "daemon/ops", "daemon/door/amqp", "daemon/door/amqp/session"],
     # An AMQP client of the sessions: it knows how they are reached and what they say, and none of their parts.
     "daemon/door/http": ["proto", "config", "daemon/ops", "daemon/wire", "daemon/snapshot", "daemon/pipeline", "daemon/door/amqp", "daemon/door/amqp/session"],

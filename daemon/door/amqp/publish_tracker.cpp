@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "daemon/door/amqp/standby_signs.h"
 #include "daemon/ops/trouble.h"
 #include "proto/table.h"
 
@@ -124,19 +125,24 @@ void PublishTracker::on_confirm(Channel& channel, const Frame& frame, bool nack)
   auto decoded = decode_settle(frame.payload);
   if (!decoded) return;
   const Settle& settle = decoded.value();
-  if (channel.confirms.is_plain()) {
+  const bool is_spooled = !nack && is_ack_of_spool(frame.payload);
+  if (!is_spooled && channel.confirms.is_plain()) {
     channel.confirms.settle_relayed(settle.delivery_tag, settle.multiple, nack);
     to_client_.relay_whole(frame.raw);
     return;
   }
   answers_.clear();
   tokens_.clear();
-  if (!channel.confirms.on_broker(settle.delivery_tag, settle.multiple, nack, answers_, tokens_)) {
+  const bool is_known =
+      is_spooled ? channel.confirms.on_spool(settle.delivery_tag, settle.multiple, answers_, tokens_)
+                 : channel.confirms.on_broker(settle.delivery_tag, settle.multiple, nack, answers_, tokens_);
+  if (!is_known) {
     tell_trouble("session", "the broker confirmed a tag that is not outstanding",
                  "the broker confirmed a tag that is not outstanding",
                  state_.who({{"channel", channel.id}, {"tag", settle.delivery_tag}}));
   }
   write_answers(channel);
+  if (is_spooled && state_.is_http && !answers_.empty()) mark_ack_of_spool(to_client_.own());
   for (uint32_t token : tokens_) {
     auto found = std::find_if(channel.sent.begin(), channel.sent.end(),
                               [&](const Sent& sent) { return sent.token == token; });

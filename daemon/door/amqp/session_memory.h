@@ -24,6 +24,7 @@ class SessionMemory {
     arriving_hop,    // a body that only more of the client's frames can complete
     delivery,        // an entry of a channel's delivery queue
     arriving_claim,  // a claim that only more of the broker's frames can complete
+    standby,         // a command that waits for the broker, its confirm or the spool
   };
 
   class Lease {
@@ -85,6 +86,7 @@ class SessionMemory {
   size_t leases(Use use) const { return counts_[static_cast<size_t>(use)]; }
   uint64_t held_bytes() const { return held_bytes_; }
   uint64_t held_for_client_bytes() const { return held_for_client_bytes_; }
+  uint64_t standby_bytes() const { return standby_bytes_; }
 
   // This session holds more than its floor, of what others than the client will free, while all together hold
   // more than the limit. What is held for the client does not count here: its acks may be what frees it.
@@ -109,6 +111,7 @@ class SessionMemory {
     held_bytes_ += bytes;
     budget_.take(bytes);
     if (use == Use::arriving_hop) arriving_hop_bytes_ += bytes;
+    if (use == Use::standby) standby_bytes_ += bytes;
     if (!is_for_client(use)) return;
     held_for_client_bytes_ += bytes;
     held_for_clients_.fetch_add(bytes, std::memory_order_relaxed);
@@ -117,6 +120,7 @@ class SessionMemory {
     held_bytes_ -= bytes;
     budget_.give_back(bytes);
     if (use == Use::arriving_hop) arriving_hop_bytes_ -= bytes;
+    if (use == Use::standby) standby_bytes_ -= bytes;
     if (!is_for_client(use)) return;
     held_for_client_bytes_ -= bytes;
     held_for_clients_.fetch_sub(bytes, std::memory_order_relaxed);
@@ -124,10 +128,11 @@ class SessionMemory {
 
   Budget& budget_;
   std::atomic<uint64_t>& held_for_clients_;
-  std::array<size_t, 5> counts_{};
+  std::array<size_t, 6> counts_{};
   uint64_t held_bytes_ = 0;             // all of it
   uint64_t held_for_client_bytes_ = 0;  // of held_bytes_
   uint64_t arriving_hop_bytes_ = 0;     // of held_bytes_
+  uint64_t standby_bytes_ = 0;          // of held_bytes_
 };
 
 using MemoryUse = SessionMemory::Use;

@@ -2,20 +2,12 @@
 
 #include <utility>
 
+#include "daemon/door/amqp/standby_signs.h"
 #include "proto/method.h"
 
 namespace bellhop {
 
 using namespace proto;
-
-namespace {
-
-// Of an internal session alone: the message is on this host's disk, and not at the broker (put_ack).
-bool is_ack_of_spool(Bytes payload) {
-  return payload.size() > 12 && (payload[12] & 2) != 0;
-}
-
-}  // namespace
 
 PublishChannel::PublishChannel(AmqpConnection& connection, Alarms& alarms)
     : PublishChannel(connection, 0, alarms) {
@@ -110,7 +102,11 @@ void PublishChannel::on_frame(const Frame& frame) {
 void PublishChannel::on_end(const AmqpEnd& end) {
   id_ = 0;
   if (!end.is_connection) {
-    finish({Published::refused, end.code, end.text});
+    const PublishFailure why{end.code};
+    finish({why == PublishFailure::no_broker      ? Published::not_sent
+            : why == PublishFailure::fate_unknown ? Published::unknown
+                                                  : Published::refused,
+            end.code, end.text});
   } else {
     finish({is_whole_ ? Published::unknown : Published::not_sent, end.code, end.text});
   }

@@ -33,6 +33,16 @@ std::string_view client_name(Bytes properties) {
   return product;
 }
 
+bool has_capability(Bytes properties, std::string_view name) {
+  const auto all = properties.size() < 4 ? std::nullopt : find_field(properties.subspan(4), "capabilities");
+  const auto one = all && all->type == 'F' ? find_field(all->value.subspan(4), name) : std::nullopt;
+  return one && field_integer(*one).value_or(0) != 0;
+}
+
+std::string plain_response(const std::string& user, const std::string& password) {
+  return std::string(1, '\0') + user + std::string(1, '\0') + password;
+}
+
 }  // namespace
 
 Login login_of(const std::string& mechanism, const std::string& response) {
@@ -69,6 +79,7 @@ void Handshake::on_broker(const Frame& frame) {
   if (number == method::connection_start && step_ == Step::start) {
     if (auto mechanisms = decode_start_mechanisms(frame.payload)) mechanisms_ = mechanisms.value();
     to_client_.borrow(frame.raw);
+    if (state_.shared.spool != nullptr) put(greeting_.start, frame.payload);
     step_ = Step::start_ok;
   } else if (number == method::connection_secure && step_ == Step::tune && passes_on_) {
     to_client_.borrow(frame.raw);
@@ -76,6 +87,7 @@ void Handshake::on_broker(const Frame& frame) {
   } else if (number == method::connection_tune && step_ == Step::tune) {
     auto tune = decode_tune(frame.payload);
     if (!tune) return unexpected(frame, "the broker");
+    if (state_.shared.spool != nullptr) put(greeting_.tune, frame.payload);
     on_tune(tune.value());
   } else if (number == method::connection_open_ok && step_ == Step::open_ok) {
     to_client_.borrow(frame.raw);
@@ -83,6 +95,17 @@ void Handshake::on_broker(const Frame& frame) {
   } else {
     unexpected(frame, "the broker");
   }
+}
+
+void Handshake::play_broker(Bytes method) {
+  Buffer frame;
+  put_frame(frame, frame_method, 0, method);
+  on_broker(whole_frame(frame));
+  to_client_.own();
+}
+
+Rejoin::Terms Handshake::terms(const std::string& user, const std::string& password) const {
+  return {{client_properties_, "PLAIN", plain_response(user, password), "en_US"}, tune_ok_, vhost_};
 }
 
 void Handshake::on_client(const Frame& frame) {
@@ -115,13 +138,17 @@ void Handshake::on_start_ok(const Frame& frame) {
   Login login = login_of(start_ok.mechanism, start_ok.response);
   client_user_ = login.user;
   if (!check_client(start_ok)) return;
+  if (state_.shared.spool != nullptr) {
+    client_properties_ = start_ok.client_properties;
+    client_takes_blocked_ = has_capability(client_properties_, "connection.blocked");
+  }
   const config::Broker& broker = state_.config().broker;
   if (broker.has_credentials()) {
     const std::string& user = broker.username_for(url_);
     const std::string& password = broker.password_for(url_);
     state_.broker_user = user;
     state_.has_own_login = true;
-    log_in(start_ok, "PLAIN", std::string(1, '\0') + user + std::string(1, '\0') + password);
+    log_in(start_ok, "PLAIN", plain_response(user, password));
   } else if (broker.has_certificate_login(url_) && offers("EXTERNAL")) {
     // The broker derives the user from the certificate by rules of its own, so broker_user stays unknown.
     log_in(start_ok, "EXTERNAL", "");
@@ -221,7 +248,7 @@ void Handshake::on_tune_ok(const Tune& chosen) {
   uint16_t own_s = offered_.heartbeat_s;
   broker_heartbeat_s_ =
       own_s == 0 || broker_heartbeat_offer_s_ == 0 ? own_s : std::min(own_s, broker_heartbeat_offer_s_);
-  Tune up;
+  Tune& up = tune_ok_;
   up.channel_max = chosen.channel_max;
   if (state_.private_channel_id != 0) {
     up.channel_max++;

@@ -18,6 +18,7 @@
 
 #include "daemon/door/amqp/session_host.h"
 #include "daemon/door/amqp/session_state.h"
+#include "daemon/door/amqp/standby/rejoin.h"
 #include "daemon/wire/outbox.h"
 #include "proto/method.h"
 
@@ -49,6 +50,16 @@ class Handshake {
   const std::string& vhost() const { return vhost_; }
   const std::string& client_user() const { return client_user_; }
 
+  // --- only with a spool ---
+  // As on_broker(), for a method that bellhop says in the place of a broker that is away.
+  void play_broker(Bytes method);
+  bool awaits_open_ok() const { return step_ == Step::open_ok; }
+  const BrokerGreeting& greeting() const { return greeting_; }
+  // The client has announced the capability connection.blocked.
+  bool client_takes_blocked() const { return client_takes_blocked_; }
+  // What another broker is told to open the same connection. Precondition: awaits_open_ok() or is_done().
+  Rejoin::Terms terms(const std::string& user, const std::string& password) const;
+
  private:
   enum class Step { start, start_ok, tune, tune_ok, open, open_ok, done };
 
@@ -75,6 +86,11 @@ class Handshake {
   uint16_t broker_heartbeat_offer_s_ = 0;
   uint16_t client_heartbeat_s_ = 0, broker_heartbeat_s_ = 0;
   std::string vhost_, client_user_;
+  proto::Tune tune_ok_;  // to the broker
+  // Kept only with a spool.
+  BrokerGreeting greeting_;
+  Buffer client_properties_;
+  bool client_takes_blocked_ = false;
 };
 
 // The user and password of a PLAIN or AMQPLAIN response; empty where there is none.

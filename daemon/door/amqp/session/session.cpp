@@ -1,5 +1,6 @@
 // The beginning of a session, and the turn that follows each event of its loop. The rest of the class:
-// session_opening.cpp, session_frames.cpp, session_reading.cpp, session_time.cpp, session_ends.cpp.
+// session_opening.cpp, session_frames.cpp, session_reading.cpp, session_time.cpp, session_ends.cpp; with a
+// spool also session_standby.cpp and session_away.cpp.
 #include "daemon/door/amqp/session/session.h"
 
 #include <algorithm>
@@ -120,6 +121,7 @@ void Session::turn() {
   if (relay_ != nullptr && shared_.current.generation() != state_.snapshot->generation)
     relay_->use(shared_.current.get());
   if (stage_ == Stage::greeting) greet();
+  if (spooling_ != nullptr) check_spooling_times();
   stalled_ = false;
   if (state_.client_gone) client_->outbox().clear();
   bool again = true;
@@ -131,6 +133,10 @@ void Session::turn() {
         stalled_ = false;  // it may have waited for just that answer, and nothing else would wake it
       }
       if (pump_relay()) progress = true;
+      if (spooling_ != nullptr && !finished_ && pump_standby()) {
+        progress = true;
+        stalled_ = false;
+      }
     }
     if (finished_) return;
     if (state_.client_gone) client_->outbox().clear();
@@ -142,6 +148,7 @@ void Session::turn() {
       relay_->detach_client_frames();
       relay_->detach_broker_frames();
     }
+    if (standby_ != nullptr) standby_->end_turn();
     // What stopped at a full outbox goes on when the flush emptied it: no event would come for that.
     again = !finished_ && ((full && !is_full()) || (may_pump() && relay_->may_read_last()));
   }
@@ -149,6 +156,7 @@ void Session::turn() {
   check_ends();
   if (finished_) return;
   // An end may have said more to the broker (parks): no event would come for it.
+  if (standby_ != nullptr && !standby_->from_relay().empty()) standby_->pump();
   if (broker_leg_ == Leg::open && !broker_->outbox().empty()) broker_->flush();
   decide_reading();
 }
@@ -214,6 +222,10 @@ bool Session::run_broker() {
       break;
     }
     if (split.status == Split::error || !on_broker_frame(split.frame)) {
+      if (broker_leg_ == Leg::away) {
+        attempt_failed(split.problem);
+        break;
+      }
       const bool is_tls =
           stage_ == Stage::handshake && !handshake_->has_begun() && is_tls_alert(link.unread());
       const std::string what = is_tls ? "the broker speaks TLS there: the URL should begin with amqps://"

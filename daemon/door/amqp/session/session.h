@@ -21,6 +21,7 @@
 #include "daemon/door/amqp/session/handshake.h"
 #include "daemon/door/amqp/session/heartbeat.h"
 #include "daemon/door/amqp/session/relay.h"
+#include "daemon/door/amqp/session/spooling.h"
 #include "daemon/ops/log_line.h"
 #include "daemon/ops/loop_thread.h"
 #include "daemon/ops/mailbox.h"
@@ -60,10 +61,11 @@ class Session final : public LinkOwner, public SessionHost {
   enum class Leg {
     none,
     open,
+    away,  // the broker's: the standby answers, and bellhop looks for a broker
     close_sent,
-    half,
+    half,  // the client's: our writes are shut, the peer's end is awaited
     closed
-  };  // half: our writes are shut, the peer's end is awaited
+  };
 
   void on_bytes(Link& link) override;
   void on_writable_again(Link& link) override;
@@ -86,19 +88,44 @@ class Session final : public LinkOwner, public SessionHost {
   // session_opening.cpp
   void greet();
   void connected(Result<Connected> result);
+  Result<void> open_broker_link(Connected& connected);
+  void joined_broker(const BrokerGreeting& greeting);
   void handshake_done();
   void end_unserved(std::string reason);
 
   // session_frames.cpp
   bool on_client_frame(const proto::Frame& frame);  // false: it waits for a transfer to end
   void on_client_connection_frame(const proto::Frame& frame);
-  bool on_broker_frame(const proto::Frame& frame);  // false: the broker broke the protocol
+  bool on_broker_frame(const proto::Frame& frame);    // false: the broker broke the protocol
+  bool on_channel_answer(const proto::Frame& frame);  // the same, also for the standby's
   void on_broker_connection_frame(const proto::Frame& frame);
+
+  // session_standby.cpp
+  Standby& make_standby();
+  bool pump_standby();
+  bool hand_over_answers();
+  void tell_blocked(Bytes brokers_frame);
+
+  // session_away.cpp
+  void begin_spooling();
+  void greet_from_memory();
+  bool open_from_memory();
+  void end_played_handshake();
+  bool lose_broker(const std::string& text);
+  void leave(const std::string& text);
+  void pause_attempts();
+  void try_broker();
+  void begin_rejoin(Result<Connected> result);
+  void on_rejoin_frame(const proto::Frame& frame);
+  void attempt_failed(const std::string& reason);
+  void check_spooling_times();
 
   // session_reading.cpp
   bool is_full() const;  // a leg's outbox holds so much that the other leg is not read
   bool client_may_advance() const;
   bool broker_may_advance() const;
+  bool has_room_for_broker() const;
+  bool has_room_for_client() const;
   void decide_reading();
   void skip_broker_turn();
   void yield_to_broker();
@@ -126,6 +153,7 @@ class Session final : public LinkOwner, public SessionHost {
   void wait_for_client_end();
   void end_client_leg();
   void end_broker_leg();
+  void close_broker_link();
   void close_broker_leg();
   bool is_settled() const;  // nothing the client sent is on its way, nothing is being parked
   // A content that the client has the first frames of will never be whole without the broker.
@@ -154,7 +182,9 @@ class Session final : public LinkOwner, public SessionHost {
   SessionState state_;
   SessionMemory memory_;
   std::unique_ptr<Link> client_, broker_;
-  std::unique_ptr<Relay> relay_;  // from the end of the handshake on
+  std::unique_ptr<Spooling> spooling_;  // null: no spool is configured
+  Standby* standby_ = nullptr;          // spooling_'s, once it has one
+  std::unique_ptr<Relay> relay_;        // from the end of the handshake on
   std::unique_ptr<Connector> connector_;
   std::unique_ptr<Handshake> handshake_;
   Stage stage_ = Stage::greeting;

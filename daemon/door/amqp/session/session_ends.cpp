@@ -126,6 +126,9 @@ void Session::close_by_bellhop(uint16_t code, const std::string& text, uint32_t 
 }
 
 void Session::broker_ended(const std::string& reason) {
+  if (broker_leg_ == Leg::away) return attempt_failed(reason);
+  const std::string text = "CONNECTION_FORCED - the broker connection was lost: " + reason;
+  if (lose_broker(text)) return;
   bool expected = broker_leg_ == Leg::close_sent || stage_ == Stage::ending;
   bool handshaking = stage_ == Stage::handshake;
   end_broker_leg();
@@ -138,7 +141,7 @@ void Session::broker_ended(const std::string& reason) {
                  about({{"reason", end_reason_}}));
     return;
   }
-  close_by_bellhop(320, "CONNECTION_FORCED - the broker connection was lost: " + reason, 0);
+  close_by_bellhop(320, text, 0);
   state_.meter.ends(SessionEnd::broker_lost);
   shared_.meter->saw_broker(false);
 }
@@ -168,6 +171,14 @@ void Session::end_client_leg() {
 void Session::end_broker_leg() {
   if (broker_leg_ == Leg::closed || broker_leg_ == Leg::none) return;
   broker_leg_ = Leg::closed;
+  close_broker_link();
+  if (standby_ == nullptr) return;
+  connector_.reset();
+  standby_->lose_broker(false);
+}
+
+void Session::close_broker_link() {
+  if (broker_ == nullptr) return;
   state_.meter.at_broker = state_.meter.blocked = false;
   broker_deadline_ms_ = 0;
   client_->outbox().own();
@@ -176,11 +187,13 @@ void Session::end_broker_leg() {
 }
 
 void Session::close_broker_leg() {
+  if (broker_leg_ == Leg::away) end_broker_leg();
   if (broker_leg_ != Leg::open) return;
   if (handshake_ == nullptr || !handshake_->is_done()) {
     end_broker_leg();
     return;
   }
+  if (standby_ != nullptr) standby_->pump();
   // An answered close is the proof that the broker has read all that went before.
   put_close(broker_->outbox().tail(), method::connection_close, 0, {200, "Goodbye", 0, 0});
   broker_->flush();
@@ -189,7 +202,7 @@ void Session::close_broker_leg() {
 }
 
 bool Session::is_settled() const {
-  return relay_ == nullptr || relay_->is_settled();
+  return relay_ == nullptr || (relay_->is_settled() && (standby_ == nullptr || standby_->is_idle()));
 }
 
 // A drain has begun, or its time is over: deadlines get shorter.
@@ -209,7 +222,7 @@ void Session::note_unsettled() {
 // While draining. The close comes a rest after the session has nothing unsettled any more. Meanwhile nothing
 // is taken from the client: what it sends then was not accepted, and the close says so truly.
 void Session::end_drained() {
-  if (!relay_->is_drained()) {
+  if (!relay_->is_drained() || !is_settled()) {
     rest_deadline_ms_ = 0;
   } else if (rest_deadline_ms_ == 0) {
     set_deadline(rest_deadline_ms_, rest_ms);
@@ -247,7 +260,7 @@ void Session::check_ends() {
       close_relayed_ = true;
       state_.closing = state_.draining = true;
       close_broker_leg();
-      if (broker_leg_ != Leg::close_sent) {
+      if (stage_ < Stage::running) {
         // During the handshake: the broker has nothing to say about it.
         put_empty_method(client_->outbox().tail(), method::connection_close_ok, 0);
         wait_for_client_end();
@@ -293,7 +306,7 @@ void Session::check_ends() {
     if (relay_ != nullptr) relay_->abandon();
     close_broker_leg();
   }
-  if (client_leg_ == Leg::closed && broker_leg_ == Leg::open && !parks) close_broker_leg();
+  if (client_leg_ == Leg::closed && !parks) close_broker_leg();
   if (client_leg_ == Leg::closed && (broker_leg_ == Leg::closed || broker_leg_ == Leg::none)) finish();
 }
 
@@ -312,6 +325,7 @@ void Session::finish() {
 // Called by the loop, so no part of the session is at work.
 void Session::let_go() {
   relay_.reset();
+  spooling_.reset();
   client_.reset();
   broker_.reset();
   const auto ended = std::move(ended_);

@@ -8,7 +8,15 @@ namespace bellhop {
 using namespace proto;
 
 namespace {
-constexpr uint16_t access_refused = 403;
+
+constexpr uint16_t connection_forced = 320, access_refused = 403;
+
+// RabbitMQ's words when a node stops, or is drained for an upgrade. An operator's own 320 means the client.
+bool is_shutdown(const Close& close) {
+  return close.reply_code == connection_forced && (close.reply_text.ends_with("with reason 'shutdown'") ||
+                                                   close.reply_text.ends_with("put into maintenance mode"));
+}
+
 }  // namespace
 
 bool Session::on_client_frame(const Frame& frame) {
@@ -66,10 +74,22 @@ void Session::on_client_connection_frame(const Frame& frame) {
 }
 
 bool Session::on_broker_frame(const Frame& frame) {
+  if (standby_ != nullptr) {
+    if (broker_leg_ == Leg::away) {
+      on_rejoin_frame(frame);
+      return true;
+    }
+    hand_over_answers();
+    if (frame.channel != 0 && !standby_->on_broker_frame(frame)) return true;
+  }
   if (frame.channel == 0) {
     on_broker_connection_frame(frame);
     return true;
   }
+  return on_channel_answer(frame);
+}
+
+bool Session::on_channel_answer(const Frame& frame) {
   if (stage_ < Stage::running || frame.type == frame_heartbeat) return false;
   if (broker_leg_ == Leg::close_sent && !is_client_closing()) return true;
   if (relay_ == nullptr) return true;
@@ -91,6 +111,14 @@ void Session::on_broker_connection_frame(const Frame& frame) {
   }
   if (number == method::connection_close) {
     auto close = decode_close(frame.payload);
+    put_empty_method(broker_->outbox().tail(), method::connection_close_ok, 0);
+    broker_->flush();
+    if (close && is_shutdown(close.value())) {
+      if (lose_broker(std::string(close.value().reply_text))) return;
+    } else if (standby_ != nullptr) {
+      standby_->stop_keeping();  // one of them may be the reason, and would then end the forwarder's
+                                 // connection too
+    }
     end_reason_ =
         "closed by the broker: " + (close ? std::string(close.value().reply_text) : std::string("?"));
     if (close && close.value().reply_code == access_refused && stage_ == Stage::handshake &&
@@ -100,22 +128,24 @@ void Session::on_broker_connection_frame(const Frame& frame) {
     state_.meter.ends(SessionEnd::broker_closed);
     tell_trouble("session closed", subject_of_reason(end_reason_), "session closed by the broker",
                  about({{"reason", end_reason_}}));
-    put_empty_method(broker_->outbox().tail(), method::connection_close_ok, 0);
     stage_ = Stage::ending;
     state_.ending = true;
     if (client_leg_ == Leg::open) tell_client(Buffer(frame.raw.begin(), frame.raw.end()));
-    broker_->flush();
     end_broker_leg();
     return;
   }
   if (broker_leg_ == Leg::close_sent) return;
   if (stage_ == Stage::handshake) {
     handshake_->on_broker(frame);
-    if (handshake_->is_done()) handshake_done();
+    if (!handshake_->is_done()) return;
+    joined_broker(handshake_->greeting());
+    handshake_done();
     return;
   }
-  if (number == method::connection_blocked || number == method::connection_unblocked)
+  if (number == method::connection_blocked || number == method::connection_unblocked) {
     state_.meter.blocked = number == method::connection_blocked;
+    if (standby_ != nullptr) return tell_blocked(frame.raw);
+  }
   // connection.blocked, connection.unblocked, update-secret-ok go to the client.
   if (relay_ != nullptr) put(relay_->own_frames(), frame.raw);
 }

@@ -40,24 +40,29 @@ void Session::greet() {
                                              connected(std::move(result));
                                              turn();
                                            });
+  if (shared_.spool != nullptr) begin_spooling();
 }
 
 void Session::connected(Result<Connected> result) {
   connector_.reset();
   if (finished_) return;
   shared_.meter->connected_to_broker(static_cast<bool>(result));
+  if (spooling_ != nullptr) {
+    spooling_->patience_ends_ms = 0;
+    if (!result && spooling_->greeting) return greet_from_memory();
+  }
   if (!result) {
     state_.meter.ends(SessionEnd::no_broker);
     end_reason_ = result.error();
-    tell_trouble(trouble_no_broker, "", "session gets no broker", about({{"reason", result.error()}}),
+    if (spooling_ != nullptr)
+      end_reason_ += " (the spool serves clients only after one of them has reached a broker)";
+    tell_trouble(trouble_no_broker, "", "session gets no broker", about({{"reason", end_reason_}}),
                  spdlog::level::err);
     end_client_leg();
     return;
   }
-  broker_ = std::make_unique<Link>(std::move(result.value().fd), *this, std::move(result.value().tls),
-                                   result.value().answer);
   broker_leg_ = Leg::open;
-  if (auto started = broker_->start(loop_->loop()); !started) {
+  if (auto started = open_broker_link(result.value()); !started) {
     end_reason_ = started.error();
     finish();
     return;
@@ -66,23 +71,38 @@ void Session::connected(Result<Connected> result) {
                                            *result.value().url, tcp_);
   end_reason_.clear();
   stage_ = Stage::handshake;
-  broker_name_ = result.value().url->shown;
+}
+
+Result<void> Session::open_broker_link(Connected& connected) {
+  broker_ =
+      std::make_unique<Link>(std::move(connected.fd), *this, std::move(connected.tls), connected.answer);
+  broker_name_ = connected.url->shown;
+  return broker_->start(loop_->loop());
+}
+
+// A broker has opened the session's virtual host.
+void Session::joined_broker(const BrokerGreeting& greeting) {
+  state_.meter.at_broker = true;
+  shared_.meter->answered_login(true);
+  broker_heartbeat_.start(handshake_->broker_heartbeat_s(), now_ms());
+  if (has_trouble())
+    trouble_over(trouble_no_broker, "", "a broker reached again", {{"broker", broker_name_}});
+  if (spooling_ == nullptr) return;
+  shared_.spool->broker_memory().note_opened(handshake_->vhost(), greeting);
+  make_standby().gain_broker(broker_->outbox());
+  schedule_tick(0);  // for the heartbeats
 }
 
 void Session::handshake_done() {
   stage_ = Stage::running;
   client_deadline_ms_ = 0;
-  state_.meter.at_broker = true;
-  shared_.meter->answered_login(true);
   client_heartbeat_.start(handshake_->client_heartbeat_s(), now_ms());
-  broker_heartbeat_.start(handshake_->broker_heartbeat_s(), now_ms());
-  relay_ = std::make_unique<Relay>(state_, *this, memory_, client_->outbox(), broker_->outbox(), mailbox_);
+  Outbox& to_broker = standby_ != nullptr ? standby_->from_relay() : broker_->outbox();
+  relay_ = std::make_unique<Relay>(state_, *this, memory_, client_->outbox(), to_broker, mailbox_);
   log_info("session opened", about({if_known("user", handshake_->client_user()),
                                     {"broker", broker_name_},
                                     {"vhost", handshake_->vhost()},
                                     if_known("broker_user", state_.broker_user)}));
-  if (has_trouble())
-    trouble_over(trouble_no_broker, "", "a broker reached again", {{"broker", broker_name_}});
   schedule_tick(0);
 }
 

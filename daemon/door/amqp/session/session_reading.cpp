@@ -19,8 +19,7 @@ bool is_backed_up(Link& link) {
 bool Session::client_may_advance() const {
   if (stage_ == Stage::running && client_leg_ == Leg::open && farewell_.empty())
     return !client_wants_close_ && !stalled_ && !state_.ending &&
-           (rest_deadline_ms_ == 0 || state_.client_gone) && !is_backed_up(*broker_) &&
-           !memory_.over_budget();
+           (rest_deadline_ms_ == 0 || state_.client_gone) && has_room_for_broker();
   // A client may send its whole handshake at once: later parts wait for their turn.
   if (stage_ == Stage::handshake)
     return client_leg_ == Leg::open && !client_wants_close_ && handshake_->awaits_client();
@@ -29,9 +28,19 @@ bool Session::client_may_advance() const {
 
 bool Session::broker_may_advance() const {
   if (broker_leg_ != Leg::open) {
+    if (broker_leg_ == Leg::away) return spooling_->rejoin.has_value();
     if (broker_leg_ != Leg::close_sent) return false;
     if (!is_client_closing()) return true;
   }
+  return has_room_for_client();
+}
+
+bool Session::has_room_for_broker() const {
+  if (standby_ != nullptr && (standby_->is_full() || !spooling_->last_words.empty())) return false;
+  return (broker_ == nullptr || !is_backed_up(*broker_)) && !memory_.over_budget();
+}
+
+bool Session::has_room_for_client() const {
   return !is_backed_up(*client_) && (relay_ == nullptr || relay_->has_room_for_deliveries());
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/door/amqp/standby_signs.h"
 #include "daemon/door/amqp/tap_lines.h"
 #include "daemon/pipeline/fill_in.h"
 #include "proto/claim_frame.h"
@@ -217,12 +218,15 @@ void PublishFrames::begin_relay(Channel& channel, const config::Plan& plan, cons
   const bool direct = channel.publishes.empty();
   Buffer queued;
   Buffer& out = direct ? to_broker_.tail() : queued;
+  const size_t begin = out.size();
+  if (plan.durability == config::Durability::spool) put_publish_note(out, channel.id, {true});
   Stamped stamped =
       stamper_.write(out, channel.id,
                      {publish, header, *state_.snapshot->routing, plan, state_.snapshot->origin, nullptr,
                       framing_bytes, publish.exchange == route_exchange, &exchanges_.missing()},
                      state_.frame_bytes_max);
   if (stamped.refused_code != 0) {
+    out.resize(begin);
     refuse(channel, &plan, stamped.refused_code, std::move(stamped.refused_text));
     return;
   }

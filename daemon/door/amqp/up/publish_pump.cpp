@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "daemon/door/amqp/log_about.h"
+#include "daemon/door/amqp/standby_signs.h"
 #include "daemon/door/amqp/tap_lines.h"
 #include "proto/claim_frame.h"
 #include "proto/method.h"
@@ -83,11 +84,16 @@ void PublishPump::release_job(Channel& channel, PublishJob& job) {
   const Claim& claim = *job.stored.claim();
   Buffer& out = to_broker_.tail();
   bool by_name = publish.value().exchange == route_exchange;
+  const size_t note_at = out.size();
+  if (state_.shared.spool != nullptr)
+    put_publish_note(out, channel.id,
+                     {job.plan->durability == config::Durability::spool, claim.store, claim.key});
   Stamped stamped = stamper_.write(out, channel.id,
                                    {publish.value(), header.value(), *job.snapshot->routing, *job.plan,
                                     job.snapshot->origin, &claim, 0, by_name, &exchanges_.missing()},
                                    state_.frame_bytes_max);
   if (stamped.refused_code != 0) {
+    out.resize(note_at);
     refusals_.refuse(channel, job, stamped.refused_code, stamped.refused_text);
     return;
   }

@@ -83,7 +83,7 @@ bool PublishFrames::look_up(LastPublish& last, Bytes method) const {
   if (!decoded || decoded.value().exchange == next_exchange || decoded.value().mandatory) return false;
   last.publish = decoded.value();
   last.plan = plan_for(last.publish, {});
-  if (last.plan == nullptr) return false;
+  if (last.plan == nullptr || last.plan->durability == config::Durability::spool) return false;
   const config::ClaimCheck& rule = last.plan->claim_check;
   const bool is_reply = is_direct_reply(last.publish);
   if (needs_inline_prefix(rule, proto::Framing::raw, is_reply)) return false;

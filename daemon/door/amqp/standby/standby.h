@@ -1,0 +1,135 @@
+// Standby: stands between a session's relay and its broker when a spool is configured. To the relay it is a
+// broker that does not go away (ARCHITECTURE.md, "A standby answers for a broker that is away").
+//
+//   relay ─► from_relay() ─► a queue for each channel ─┬─► the broker, with a copy of what may be spooled
+//     ▲                                                ├─► the spool
+//     └────── take_answers() ◄─────────────────────────┴── answered from memory, or refused after a wait
+//
+// standby.cpp has the queues and the broker's loss and return. standby_publishes.cpp, standby_methods.cpp
+// and standby_closes.cpp each have one kind of command with its answers.
+//
+// It does no I/O. One thread (the session's).
+#pragma once
+
+#include <list>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "daemon/door/amqp/session_host.h"
+#include "daemon/door/amqp/standby/command_reader.h"
+#include "daemon/door/amqp/standby/spool_writer.h"
+#include "daemon/door/amqp/standby/standby_channel.h"
+#include "daemon/door/amqp/standby_signs.h"
+#include "daemon/spool/broker_memory.h"
+
+namespace bellhop {
+
+class Standby {
+ public:
+  // Begins without a broker. What is given outlives it. pump() has to follow the tasks of `executor`.
+  Standby(const SessionState& state, SessionHost& host, SessionMemory& memory,
+          std::shared_ptr<Executor> executor, std::string vhost);
+
+  // The relay writes here what it would write to the broker's link.
+  Outbox& from_relay() { return from_relay_; }
+  // Takes what the relay wrote, and does what can be done now.
+  void pump();
+  // A frame of the broker for a channel. True: it goes on to the relay as it is. Precondition:
+  // !has_answers().
+  bool on_broker_frame(const proto::Frame& frame);
+  // Method frames for the relay. None while a content of the broker is half through.
+  bool has_answers() const { return !answers_.empty() && !is_in_content_; }
+  // The bytes stay until end_turn(), so the relay may borrow them.
+  Bytes take_answers();
+  void end_turn() { taken_answers_.clear(); }
+
+  // The connection is open, and has the session's declarations. `to_broker` lasts until the broker is lost.
+  void gain_broker(Outbox& to_broker);
+  // The session holds nothing at the broker that another connection could not take over.
+  bool can_stay() const;
+  // Kept publishes go to the spool. If the session `stays`, other unconfirmed ones are refused. If not, the
+  // standby only tells what the spool still confirms.
+  void lose_broker(bool stays);
+  // Lets the copies of unconfirmed publishes go: they are then like those of any other route.
+  void stop_keeping();
+
+  const DeclarationList& declarations() const { return declarations_; }
+  // The client is not to be read.
+  bool is_full() const;
+  bool is_writing() const { return !spool_.is_idle(); }
+  // Each command is sent or answered, and each publish of a spooling route is safe.
+  bool is_idle() const {
+    return from_relay_.empty() && queues_.empty() && kept_ == 0 && !is_writing() && answers_.empty();
+  }
+
+ private:
+  static constexpr size_t kept_max = 1024;
+  static constexpr uint64_t held_bytes_max = uint64_t{4} << 20;
+
+  // Those that take a command return false when it has to wait.
+  // standby.cpp
+  bool run(Command& command);
+  bool has_waited_enough(const Command& command);
+  std::string away_text(const std::string& what) const;
+  bool is_private(const StandbyChannel& channel) const { return channel.id == state_.private_channel_id; }
+
+  // standby_publishes.cpp
+  bool run_spoolable(StandbyChannel& channel, Command& command);
+  bool run_publish(StandbyChannel& channel, Command& command);
+  void run_body(StandbyChannel& channel, const Command& command);
+  void end_body(StandbyChannel& channel);
+  void select_confirms(StandbyChannel& channel);
+  void require_declarations();
+  void to_spool(StandbyChannel& channel, Command command, uint64_t tag);
+  void on_spooled(const std::vector<SpoolWriter::Receipt>& receipts, const Result<void>& outcome);
+  void on_confirm(StandbyChannel& channel, Bytes payload, bool nack);
+  void spool_kept(StandbyChannel& channel);
+  void refuse_publish(StandbyChannel& channel, uint64_t tag, PublishFailure why, const std::string& text);
+
+  // standby_methods.cpp
+  void open(const Command& command);
+  void reopen(StandbyChannel& channel);
+  bool run_method(StandbyChannel& channel, const Command& command);
+  void ask(StandbyChannel& channel, Bytes frame, uint32_t reply);
+  bool answer_declaration(StandbyChannel& channel, const proto::TopologyMethod& declaration);
+  bool on_reply(StandbyChannel& channel, uint32_t number);
+  void note_accepted(const proto::TopologyMethod& method);
+
+  // standby_closes.cpp
+  void close(StandbyChannel& channel, uint16_t code, const std::string& text, uint32_t method);
+  void run_close(StandbyChannel& channel, const Command& command);
+  void run_close_ok(StandbyChannel& channel, const Command& command);
+  bool on_close(StandbyChannel& channel, Bytes payload);
+  bool on_close_ok(StandbyChannel& channel);
+  void forget_unconfirmed(StandbyChannel& channel);
+  void end_if_answered(StandbyChannel& channel);
+
+  const SessionState& state_;
+  SessionHost& host_;
+  SessionMemory& memory_;
+  const std::string vhost_;
+  BrokerMemory& remembered_;
+  Outbox from_relay_;
+  CommandReader reader_;
+  SpoolWriter spool_;
+  std::map<uint16_t, StandbyChannel> channels_;
+  std::map<uint16_t, std::list<Command>> queues_;  // of the channels on which something waits
+  uint64_t generations_ = 0;
+  size_t kept_ = 0;  // of all channels
+
+  Outbox* to_broker_ = nullptr;  // null: the broker is away
+  uint64_t lost_ms_ = 0;
+  bool is_ending_ = false;
+  bool is_in_content_ = false;
+  uint64_t content_bytes_left_ = 0;
+
+  DeclarationList declarations_;
+  uint64_t required_version_ = 0;  // BrokerMemory's, when it got declarations_; 0: they changed since
+  bool has_unrepeatable_ = false;  // a declaration that is not in declarations_
+
+  Buffer answers_;
+  std::vector<Buffer> taken_answers_;
+};
+
+}  // namespace bellhop

@@ -1,0 +1,192 @@
+// The standby's publishes: to the broker or to the spool, and their confirms. The relay's tags go on over all
+// brokers; each broker counts from 1, and only what it gets.
+#include <utility>
+
+#include "daemon/door/amqp/standby/standby.h"
+#include "daemon/ops/trouble.h"
+#include "proto/method.h"
+
+namespace bellhop {
+
+using namespace proto;
+
+namespace {
+
+uint64_t take_tag(StandbyChannel& channel) {
+  return channel.confirm ? ++channel.last_tag : 0;
+}
+
+// From here on a queue may hold the message, whatever happens.
+void leave_payload(Command& command) {
+  command.stored.sent();
+  command.stored = {};
+}
+
+}  // namespace
+
+bool Standby::run_spoolable(StandbyChannel& channel, Command& command) {
+  if (!channel.tx && (to_broker_ == nullptr || spool_.has_backlog())) {
+    // Kept publishes may yet have to enter the spool, and they came first.
+    if (channel.broker.kept != 0) return false;
+    to_spool(channel, std::move(command), take_tag(channel));
+    return true;
+  }
+  if (kept_ >= kept_max) return false;
+  // Also for a client that wants no confirms: only a confirm says that the copy may go.
+  if (!channel.tx) select_confirms(channel);
+  Buffer& out = to_broker_->tail();
+  put(out, command.frames);
+  put_frame(out, frame_header, channel.id, command.message.header);
+  put_body_frames(out, channel.id, command.message.body, state_.broker_frame_bytes_max);
+  leave_payload(command);
+  if (channel.tx) return true;
+  channel.broker.unconfirmed[++channel.broker.last_tag] = {take_tag(channel),
+                                                           std::make_unique<Command>(std::move(command))};
+  ++channel.broker.kept;
+  ++kept_;
+  return true;
+}
+
+bool Standby::run_publish(StandbyChannel& channel, Command& command) {
+  // Without confirms a failed flush closes the channel, and that cannot be done inside a body.
+  if (channel.at_disk != 0 && !channel.confirm) return false;
+  const bool goes = to_broker_ != nullptr && !(command.is_too_large && !channel.tx && spool_.has_backlog());
+  if (!goes && !has_waited_enough(command)) return false;
+  const uint64_t tag = take_tag(channel);
+  channel.body_bytes_left = command.body_bytes;
+  if (goes) {
+    to_broker_->append(command.frames);
+    leave_payload(command);
+    if (channel.broker.confirm) channel.broker.unconfirmed[++channel.broker.last_tag].tag = tag;
+  } else if (command.is_too_large) {
+    channel.body_refusal = "a body of " + std::to_string(command.body_bytes) +
+                           " bytes is too large for the spool (16 MiB at most, and within "
+                           "limits.inflight_bytes): give its route a claim_check.store";
+  } else {
+    channel.body_refusal = away_text("only routes with 'durability: spool' take messages meanwhile");
+  }
+  if (channel.body_bytes_left == 0) end_body(channel);
+  return true;
+}
+
+void Standby::run_body(StandbyChannel& channel, const Command& command) {
+  if (channel.body_bytes_left == 0) return;  // of a publish on a closed channel
+  if (channel.body_refusal.empty()) to_broker_->append(command.frames);
+  channel.body_bytes_left -= command.body_bytes;
+  if (channel.body_bytes_left == 0) end_body(channel);
+}
+
+void Standby::end_body(StandbyChannel& channel) {
+  const std::string refusal = std::exchange(channel.body_refusal, {});
+  if (!refusal.empty()) refuse_publish(channel, channel.last_tag, PublishFailure::no_broker, refusal);
+}
+
+void Standby::select_confirms(StandbyChannel& channel) {
+  if (std::exchange(channel.broker.confirm, true)) return;
+  Buffer select;
+  put_u32(select, method::confirm_select);
+  put_u8(select, 1);  // no-wait
+  put_frame(to_broker_->tail(), frame_method, channel.id, select);
+}
+
+void Standby::on_confirm(StandbyChannel& channel, Bytes payload, bool nack) {
+  const auto decoded = decode_settle(payload);
+  if (!decoded) return;
+  const Settle& settle = decoded.value();
+  const auto answer = [this, &channel, nack](uint64_t tag, bool multiple) {
+    if (tag == 0) return;
+    nack ? put_nack(answers_, channel.id, tag, multiple, false)
+         : put_ack(answers_, channel.id, tag, multiple);
+  };
+  auto& unconfirmed = channel.broker.unconfirmed;
+  auto [at, end] = unconfirmed.equal_range(settle.delivery_tag);
+  if (settle.multiple) at = unconfirmed.begin();
+  if (settle.multiple && settle.delivery_tag == 0) end = unconfirmed.end();
+  // `multiple` must not cover a publish that still waits for the disk.
+  const bool as_one = settle.multiple && channel.at_disk == 0;
+  uint64_t tag = 0;
+  for (; at != end; at = unconfirmed.erase(at)) {
+    tag = at->second.tag;
+    if (!as_one) answer(tag, false);
+    if (at->second.kept == nullptr) continue;
+    --channel.broker.kept;
+    --kept_;
+  }
+  if (as_one) answer(tag, true);
+  channel.broker.has_returned = false;
+}
+
+void Standby::spool_kept(StandbyChannel& channel) {
+  auto& unconfirmed = channel.broker.unconfirmed;
+  for (auto at = unconfirmed.begin(); at != unconfirmed.end();) {
+    const std::unique_ptr<Command> kept = std::move(at->second.kept);
+    // This may be the one that came back: then the client has it, and its payload has left the store.
+    if (kept == nullptr || (kept->message.mandatory && channel.broker.has_returned)) {
+      ++at;
+      continue;
+    }
+    to_spool(channel, std::move(*kept), at->second.tag);
+    at = unconfirmed.erase(at);
+  }
+  kept_ -= std::exchange(channel.broker.kept, 0);
+}
+
+void Standby::stop_keeping() {
+  for (auto& [id, channel] : channels_) {
+    auto at = channel.broker.unconfirmed.rbegin();
+    for (size_t& left = channel.broker.kept; left != 0; ++at) {
+      if (std::exchange(at->second.kept, nullptr) != nullptr) --left;
+    }
+  }
+  kept_ = 0;
+}
+
+void Standby::require_declarations() {
+  const uint64_t version = remembered_.required_version(vhost_);
+  if (std::exchange(required_version_, version) != version) remembered_.require(vhost_, declarations_);
+}
+
+void Standby::to_spool(StandbyChannel& channel, Command command, uint64_t tag) {
+  require_declarations();
+  ++channel.at_disk;
+  spool_.add(std::move(command), {channel.id, channel.generation, tag});
+}
+
+void Standby::on_spooled(const std::vector<SpoolWriter::Receipt>& receipts, const Result<void>& outcome) {
+  if (spool_.has_backlog())
+    require_declarations();  // the forwarder may have let them go just before the append
+  bool covers_earlier = false;
+  for (auto at = receipts.begin(); at != receipts.end(); ++at) {
+    const auto found = channels_.find(at->channel);
+    if (found == channels_.end() || found->second.generation != at->generation) continue;
+    StandbyChannel& channel = found->second;
+    --channel.at_disk;
+    if (!outcome) refuse_publish(channel, at->tag, PublishFailure::not_spooled, outcome.error());
+    if (!outcome || at->tag == 0 || channel.is_closed) continue;
+    // One ack serves a run of them, unless it would cover a publish that waits for the broker.
+    const auto next = std::next(at);
+    if (next != receipts.end() && next->generation == at->generation && next->tag != 0 &&
+        channel.broker.unconfirmed.empty()) {
+      covers_earlier = true;
+      continue;
+    }
+    put_ack(answers_, channel.id, at->tag, std::exchange(covers_earlier, false));
+    mark_ack_of_spool(answers_);
+  }
+}
+
+void Standby::refuse_publish(StandbyChannel& channel, uint64_t tag, PublishFailure why,
+                             const std::string& text) {
+  if (channel.is_closed) return;
+  tell_trouble(trouble_publish_refused, subject_of_reason(text), "publish refused",
+               state_.who({{"channel", channel.id}, {"reason", text}}));
+  if (state_.is_http && !is_private(channel)) {
+    close(channel, static_cast<uint16_t>(why), text, method::basic_publish);
+  } else if (tag != 0) {
+    put_nack(answers_, channel.id, tag, false, false);
+  } else {
+    close(channel, 541, "INTERNAL_ERROR - " + text, method::basic_publish);
+  }
+}
+
+}  // namespace bellhop

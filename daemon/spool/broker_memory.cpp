@@ -1,0 +1,135 @@
+#include "daemon/spool/broker_memory.h"
+
+#include <utility>
+
+namespace bellhop {
+
+namespace {
+
+// The length keeps two virtual hosts apart, whatever their names hold.
+std::string fact_name(const char* kind, const std::string& vhost, const std::string& which = {}) {
+  return std::string(kind) + " " + std::to_string(vhost.size()) + " " + vhost + " " + which;
+}
+
+}  // namespace
+
+void BrokerMemory::note_opened(const std::string& vhost, const BrokerGreeting& greeting) {
+  spool_.note_fact("start", greeting.start);
+  spool_.note_fact("tune", greeting.tune);
+  spool_.note_fact(fact_name("opened", vhost), {1});
+}
+
+std::optional<BrokerGreeting> BrokerMemory::greeting() const {
+  auto start = spool_.fact("start"), tune = spool_.fact("tune");
+  if (!start || !tune) return std::nullopt;
+  return BrokerGreeting{std::move(*start), std::move(*tune)};
+}
+
+bool BrokerMemory::was_open(const std::string& vhost) const {
+  return spool_.fact(fact_name("opened", vhost)).has_value();
+}
+
+void BrokerMemory::note_exchange(const std::string& vhost, const std::string& pipeline, bool is_missing) {
+  spool_.note_fact(fact_name("missing", vhost, pipeline), is_missing ? Buffer{1} : Buffer{});
+}
+
+bool BrokerMemory::was_missing(const std::string& vhost, const std::string& pipeline) const {
+  return spool_.fact(fact_name("missing", vhost, pipeline)).has_value();
+}
+
+BrokerMemory::Vhost& BrokerMemory::load(const std::string& vhost) {
+  const auto [at, is_new] = vhosts_.try_emplace(vhost);
+  Vhost& known = at->second;
+  if (!is_new) return known;
+  for (size_t index = 0; index < DeclarationList::count_max; ++index) {
+    const auto fact = spool_.fact(fact_name("accepted", vhost, std::to_string(index)));
+    auto declaration = fact ? proto::decode_topology_method(*fact) : std::nullopt;
+    if (!declaration) continue;
+    known.accepted.resize(index);
+    known.accepted.push_back({std::move(*declaration), ++uses_});
+  }
+  const Buffer required = spool_.fact(fact_name("required", vhost)).value_or(Buffer{});
+  Reader in(required);
+  while (const auto declaration = proto::decode_topology_method(in.longstr()))
+    known.required.add(*declaration);
+  return known;
+}
+
+void BrokerMemory::save_slot(const std::string& vhost, Vhost& known, size_t index, Slot slot) {
+  spool_.note_fact(fact_name("accepted", vhost, std::to_string(index)), slot.declaration.payload);
+  known.accepted[index] = std::move(slot);
+}
+
+void BrokerMemory::save_required(const std::string& vhost, Vhost& known) {
+  Buffer fact;
+  for (const auto& each : known.required.all()) put_longstr(fact, as_text(each.payload));
+  spool_.note_fact(fact_name("required", vhost), std::move(fact));
+  ++known.required_version;
+}
+
+void BrokerMemory::note_accepted(const std::string& vhost, const proto::TopologyMethod& method) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  Vhost& known = load(vhost);
+  std::vector<Slot>& slots = known.accepted;
+  if (!method.is_declaration()) {
+    for (size_t index = 0; index < slots.size(); ++index) {
+      if (method.undoes(slots[index].declaration)) save_slot(vhost, known, index, {});
+    }
+    const size_t before = known.required.all().size();
+    known.required.undo(method);
+    if (known.required.all().size() != before) save_required(vhost, known);
+    return;
+  }
+  if (method.payload.size() > DeclarationList::declaration_bytes_max) return;
+  size_t oldest = 0;
+  for (size_t index = 0; index < slots.size(); ++index) {
+    if (slots[index].declaration.payload == method.payload) {
+      slots[index].used_at = ++uses_;
+      return;
+    }
+    if (slots[index].used_at < slots[oldest].used_at) oldest = index;
+  }
+  if (slots.empty() || (slots[oldest].used_at != 0 && slots.size() < DeclarationList::count_max)) {
+    oldest = slots.size();
+    slots.emplace_back();
+  }
+  save_slot(vhost, known, oldest, {method, ++uses_});
+}
+
+bool BrokerMemory::was_accepted(const std::string& vhost, const proto::TopologyMethod& declaration) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const std::vector<Slot>& slots = load(vhost).accepted;
+  return std::any_of(slots.begin(), slots.end(), [&declaration](const Slot& slot) {
+    const proto::TopologyMethod& known = slot.declaration;
+    return declaration.passive ? known.number == declaration.number && known.name == declaration.name
+                               : known.payload == declaration.payload;
+  });
+}
+
+void BrokerMemory::require(const std::string& vhost, const DeclarationList& declarations) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  Vhost& known = load(vhost);
+  const size_t before = known.required.all().size();
+  for (const auto& each : declarations.all()) known.required.add(each);
+  if (known.required.all().size() != before) save_required(vhost, known);
+}
+
+uint64_t BrokerMemory::required_version(const std::string& vhost) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return load(vhost).required_version;
+}
+
+DeclarationList BrokerMemory::required(const std::string& vhost) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return load(vhost).required;
+}
+
+void BrokerMemory::release(const std::string& vhost, uint64_t version) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  Vhost& known = load(vhost);
+  if (version != known.required_version || known.required.all().empty()) return;
+  known.required = {};
+  save_required(vhost, known);
+}
+
+}  // namespace bellhop

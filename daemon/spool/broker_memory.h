@@ -1,0 +1,74 @@
+// BrokerMemory: what bellhop remembers of the broker, so that it can answer clients while the broker is away.
+// It lives in the spool's facts, and so survives a restart.
+//
+// Any thread. No call waits for the disk.
+#pragma once
+
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "daemon/spool/declaration_list.h"
+#include "daemon/spool/spool.h"
+
+namespace bellhop {
+
+// The payloads of a broker's connection.start and connection.tune.
+struct BrokerGreeting {
+  Buffer start, tune;
+};
+
+class BrokerMemory {
+ public:
+  explicit BrokerMemory(Spool& spool) : spool_(spool) {}
+
+  // The broker has opened `vhost` for a session.
+  void note_opened(const std::string& vhost, const BrokerGreeting& greeting);
+  // Nothing: no session has ever reached a broker.
+  std::optional<BrokerGreeting> greeting() const;
+  bool was_open(const std::string& vhost) const;
+
+  // The broker has accepted `method`. Beyond DeclarationList::count_max, the least recently used one goes.
+  void note_accepted(const std::string& vhost, const proto::TopologyMethod& method);
+  // A passive declaration counts as accepted when any declaration of its name does.
+  bool was_accepted(const std::string& vhost, const proto::TopologyMethod& declaration);
+
+  // Whether a pipeline had no exchange when a session last asked.
+  void note_exchange(const std::string& vhost, const std::string& pipeline, bool is_missing);
+  bool was_missing(const std::string& vhost, const std::string& pipeline) const;
+
+  // A broker may come back without the queues that spooled messages are for, and would then drop them. So a
+  // session hands in its declarations before it appends, and the forwarder repeats them before it sends.
+  void require(const std::string& vhost, const DeclarationList& declarations);
+  // Grows with each change of what is required. Never 0.
+  uint64_t required_version(const std::string& vhost);
+  DeclarationList required(const std::string& vhost);
+  // The lane is empty. Does nothing if more was required since `version`.
+  void release(const std::string& vhost, uint64_t version);
+
+ private:
+  // Each is a fact of its own, so that a new declaration costs one small write.
+  struct Slot {
+    proto::TopologyMethod declaration;
+    uint64_t used_at = 0;  // 0: the slot is free
+  };
+  struct Vhost {
+    std::vector<Slot> accepted;
+    DeclarationList required;
+    uint64_t required_version = 1;
+  };
+
+  // Under the lock.
+  Vhost& load(const std::string& vhost);
+  void save_slot(const std::string& vhost, Vhost& known, size_t index, Slot slot);
+  void save_required(const std::string& vhost, Vhost& known);
+
+  Spool& spool_;
+  std::mutex mutex_;
+  std::map<std::string, Vhost> vhosts_;
+  uint64_t uses_ = 0;
+};
+
+}  // namespace bellhop
