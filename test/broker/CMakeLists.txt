@@ -2,3 +2,6 @@ bellhop_python_tests(broker)
 # Some of them over TLS as well: the main paths, and where bytes are borrowed, split and held back. `test/run --tls` runs all.
 bellhop_python_tests(broker BELLHOP_TEST_TLS=1 VARIANT tls
   ONLY journey publish_bytes publish_confirms publish_ends consume_restore consume_streaming slip_pipeline)
+# And with every route spooling: a standby then stands between each session and its broker.
+bellhop_python_tests(broker BELLHOP_TEST_SPOOL=1 VARIANT standby
+  ONLY same_direct_reply same_errors same_methods same_publishing same_transactions publish_confirms publish_returns slip_ack)

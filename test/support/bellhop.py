@@ -75,6 +75,8 @@ class Bellhop:
         config = copy.deepcopy(config)
         if TLS:
             self._use_tls(config.get("broker", {}))
+        if os.environ.get("BELLHOP_TEST_SPOOL"):
+            self._use_spool(config)
         listen = config.setdefault("listen", [{"unix": self.socket}])
         for entry in listen:
             if "unix" in entry:
@@ -85,6 +87,15 @@ class Bellhop:
             self.store_path.mkdir(exist_ok=True)
             config["stores"] = {"claims": {"type": "filesystem", "path": str(self.store_path)}}
         return config
+
+    def _use_spool(self, config):
+        """BELLHOP_TEST_SPOOL=1: every route spools. While the broker answers, no test may see a difference."""
+        if any(store["type"] == "memory" for store in config.get("stores", {}).values()):
+            return  # no route that spools may use one
+        config["broker"] = {"username": "guest", "password": "guest", **config.get("broker", {})}
+        config.setdefault("spool", {"path": str(self.folder / "spool")})
+        routes = [*config.get("routes", []), {"name": "the-rest", "match": {"routing_key": "#"}}]
+        config["routes"] = [{"durability": "spool", **route} for route in routes]
 
     @staticmethod
     def _use_tls(broker):
