@@ -1,6 +1,5 @@
-// bellhop's command line: run, check, sweep, the commands of cli/inspect, those that ask the bellhop that
-// runs,
-// --version. Exit codes: 0 ok, 1 failure, 2 usage or configuration.
+// bellhop's command line: run, check, sweep, the commands of cli/inspect and cli/shell, those that ask the
+// bellhop that runs, --version. Exit codes: 0 ok, 1 failure, 2 usage or configuration.
 #include <CLI/CLI.hpp>
 #include <iostream>
 
@@ -9,6 +8,7 @@
 #include "daemon/cli/commit.h"
 #include "daemon/cli/inspect/inspect_commands.h"
 #include "daemon/cli/run.h"
+#include "daemon/cli/shell/shell_commands.h"
 #include "daemon/cli/sweep.h"
 #include "daemon/cli/version.h"
 #include "daemon/ops/standard_descriptors.h"
@@ -31,6 +31,8 @@ int wrong_usage(const CLI::App& app, const CLI::ParseError& error) {
          "       bellhop where KEY | --queue QUEUE --config FILE\n"
          "       bellhop status [--json] [--watch] | health [--ready] | reload | drain | log-level LEVEL\n"
          "       bellhop tap [--route ROUTE] [--limit N] [--json]\n"
+         "       bellhop publish [FILE] --queue QUEUE | --exchange EXCHANGE [--key KEY] | --route ROUTE\n"
+         "       bellhop receive QUEUE | work QUEUE -- COMMAND\n"
          "       bellhop --version | --help\n";
   return 2;
 }
@@ -127,12 +129,14 @@ int main(int argc, char** argv) {
   sweep->add_flag("--dry-run", options.dry_run, "Only say what would be removed");
   bellhop::InspectCommands inspect(app);
   const AdminCommands admin(app);
+  bellhop::ShellCommands shell(app);
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
     return error.get_exit_code() == 0 ? app.exit(error) : wrong_usage(app, error);
   }
   if (const auto code = inspect.run()) return *code;
+  if (const auto code = shell.run({argv, static_cast<size_t>(argc)})) return *code;
   if (admin.is_chosen()) return admin.run();
   if (run->parsed()) return bellhop::run(file);
   if (sweep->parsed()) return bellhop::sweep(file, store, options, std::cout, std::cerr);

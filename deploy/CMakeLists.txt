@@ -22,6 +22,7 @@ set(documents
   config/README.md config/bellhop.yaml config/bellhop.schema.json
   daemon/claims/README.md
   deploy/README.md deploy/operations.md deploy/compose.yaml deploy/pika_unix.py deploy/publish.py
+  daemon/door/http/README.md
   proto/README.md
   test/packages
   test/clients/README.md test/clients/python_kombu/unix_transport.py test/clients/java_amqp_client/UnixSocketFactory.java

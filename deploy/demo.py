@@ -9,6 +9,7 @@ import hashlib
 import json
 import os
 import pathlib
+import shlex
 import shutil
 import signal
 import subprocess
@@ -40,6 +41,7 @@ routes:
     match: {{ exchange: orders, routing_key: "order.#" }}
     slip: {{ pipeline: fulfilment }}
 """
+HTTP = 'http: { enabled: true, publish: [orders], consume: ["fulfilment.*"] }\n'
 
 SMALL = b'{"order": 1, "item": "umbrella"}'
 # 2 MiB that look like a scan and are the same in every run.
@@ -214,6 +216,38 @@ def journey(node, daemon_socket, store):
     check("all queues are empty", wait_until(lambda: not any(node.queues().values()), what="empty queues"))
 
 
+def http_journey(node, bellhop, daemon_socket, store, folder):
+    def shell(*command):
+        print("   $ " + shlex.join(command), flush=True)
+        return subprocess.run(command, cwd=folder, check=True, stdout=subprocess.PIPE, text=True, timeout=120).stdout
+
+    stage(3, "The shop publishes two orders with curl")
+    orders = {"small": SMALL, "large": LARGE * 10}  # more than RabbitMQ 4 takes
+    for name, body in orders.items():
+        (folder / name).write_bytes(body)
+        status = shell("curl", "-sS", "-w", "%{http_code}", "--unix-socket", daemon_socket, "-X", "POST", "-T", name,
+                       "-H", f"Amqp-Correlation-Id: {name}", "http://bellhop/v1/exchanges/orders/order.new")
+        check(f"204, confirmed: {show(body)}", status == "204")
+    claim = max((body for _, _, body in peek(node, "fulfilment.validate", 2)), key=len)
+    check(f"RabbitMQ holds {len(claim)} bytes of the large one, the store its payload", store.objects() == {claim[3:].decode(): orders["large"]})
+
+    stage(4, "The first step is twelve lines of shell")
+    script = ROOT / "deploy" / "service.sh"
+    print("\n".join("   | " + text for text in script.read_text().splitlines()))
+    service = subprocess.Popen([script, "fulfilment.validate", daemon_socket], start_new_session=True, env={**os.environ, "TMPDIR": str(folder)})
+    try:
+        check("both results wait at the slip's next step", wait_until(lambda: node.queues()["fulfilment.dispatch"] == 2, 120, "two results"))
+    finally:
+        os.killpg(service.pid, signal.SIGTERM)
+        service.wait()
+
+    stage(5, "The last step is one command, run for each message")
+    shell(bellhop, "work", "fulfilment.dispatch", "--socket", daemon_socket, "--limit", "2", "--", "sh", "-c", 'cat >"dispatched.$AMQP_CORRELATION_ID"')
+    for name, body in orders.items():
+        check(f"it got the first step's result: {show(body.upper())}", (folder / f"dispatched.{name}").read_bytes() == body.upper())
+    check("all queues are empty", wait_until(lambda: not any(node.queues().values()), what="empty queues"))
+
+
 def usage(node, socket_path, store, config):
     print(f"""
 {bold('Everything is still running.')} Ctrl-C or SIGTERM ends it and removes it.
@@ -237,6 +271,7 @@ def main():
     parser.add_argument("--bellhop", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--keep", action="store_true", help="leave everything running, and say how to use it")
     parser.add_argument("--s3", action="store_true", help="the store is a bucket of an S3 server on this host, not a folder")
+    parser.add_argument("--http", action="store_true", help="publisher and workers speak HTTP")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 
@@ -253,7 +288,7 @@ def main():
 
         stage(2, "bellhop, with this configuration")
         config = folder / "bellhop.yaml"
-        config.write_text(CONFIG.format(dir=folder, broker=node.url, store=store.config))
+        config.write_text(CONFIG.format(dir=folder, broker=node.url, store=store.config) + (HTTP if options.http else ""))
         print("\n".join("   | " + text for text in config.read_text().splitlines()))
         with open(log_path, "wb") as log:
             daemon = subprocess.Popen([options.bellhop, "run", "--config", str(config)], stdin=subprocess.DEVNULL, stderr=log, env={**os.environ, **store.env})
@@ -263,7 +298,10 @@ def main():
         wait_until(lambda: "fulfilment.dispatch" in node.queues(), what="the declared pipeline")
         check("it has declared the pipeline's queues fulfilment.validate and fulfilment.dispatch", True)
 
-        journey(node, str(socket_path), store)
+        if options.http:
+            http_journey(node, options.bellhop, str(socket_path), store, folder)
+        else:
+            journey(node, str(socket_path), store)
         print(f"\n{bold('All of it is as it should be.')}", flush=True)
         if options.keep:
             usage(node, socket_path, store, config)

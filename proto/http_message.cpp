@@ -17,6 +17,8 @@ namespace bellhop::proto {
 namespace {
 
 constexpr size_t text_bytes_max = 255;
+// Half of RabbitMQ's usual frame_max. A number may be four times as long in AMQP as in JSON.
+constexpr size_t header_bytes_max = size_t{64} * 1024;
 constexpr uint64_t expiration_ms_max = std::numeric_limits<uint32_t>::max();  // RabbitMQ's
 
 char lower(char c) {
@@ -102,6 +104,8 @@ Result<std::string> field_called(std::string_view http_name) {
   name.erase(0, event_prefix.size());
   if (!is_event_attribute(name))
     return Error{"a CloudEvents attribute has only letters and digits in its name"};
+  if (event_field.size() + name.size() > text_bytes_max)
+    return Error{"the name is too long: AMQP allows 255 bytes, with " + std::string(event_field)};
   return std::string(event_field) + name;
 }
 
@@ -181,7 +185,12 @@ Result<Buffer> content_header_of_http(std::span<const HttpHeader> request, uint6
   for (const HttpHeader& each : request) {
     if (auto done = message.take(each); !done) return Error{each.name + ": " + done.error()};
   }
-  return message.to_content_header(body_bytes);
+  Buffer header = message.to_content_header(body_bytes);
+  if (header.size() > header_bytes_max) {
+    return Error{"Amqp-Headers: in AMQP they have " + std::to_string(header.size()) +
+                 " bytes; allowed: " + std::to_string(header_bytes_max)};
+  }
+  return header;
 }
 
 }  // namespace bellhop::proto

@@ -21,18 +21,6 @@ size_t append(char* bytes, size_t one, size_t count, void* out) {
   return one * count;
 }
 
-// 0: somebody listens there. libcurl does not tell why it could not connect to a Unix socket.
-int try_to_connect(const std::string& path) {
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  if (path.size() >= sizeof address.sun_path) return ENAMETOOLONG;
-  std::memcpy(address.sun_path, path.data(), path.size());
-  const FileDescriptor probe(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
-  if (!probe.is_open()) return errno;
-  if (::connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0) return 0;
-  return errno;
-}
-
 struct Followed {
   const CurlLibrary& curl;
   CURL* request;
@@ -55,6 +43,17 @@ size_t follow_bytes(char* bytes, size_t one, size_t count, void* raw) {
 }
 
 }  // namespace
+
+int try_to_connect(const std::string& path) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  if (path.size() >= sizeof address.sun_path) return ENAMETOOLONG;
+  std::memcpy(address.sun_path, path.data(), path.size());
+  const FileDescriptor probe(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (!probe.is_open()) return errno;
+  if (::connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0) return 0;
+  return errno;
+}
 
 std::string AdminClient::what_is_in_the_way(int error) const {
   switch (error) {

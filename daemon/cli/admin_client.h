@@ -11,6 +11,9 @@
 
 namespace bellhop {
 
+// 0: somebody listens there; else errno. libcurl does not tell why it could not connect to a Unix socket.
+int try_to_connect(const std::string& path);
+
 class AdminClient {
  public:
   struct Answer {

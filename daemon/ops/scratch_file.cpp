@@ -36,9 +36,15 @@ Error cannot_create(const std::string& path) {
 
 }  // namespace
 
-Result<void> ScratchFile::try_folder() {
+Result<FileDescriptor> open_scratch_descriptor() {
   const std::string path = folder();
-  if (!open_in(path).is_open()) return cannot_create(path);
+  FileDescriptor file = open_in(path);
+  if (!file.is_open()) return cannot_create(path);
+  return file;
+}
+
+Result<void> ScratchFile::try_folder() {
+  if (const auto file = open_scratch_descriptor(); !file) return Error{file.error()};
   return {};
 }
 
@@ -48,10 +54,10 @@ Result<std::unique_ptr<ScratchFile>> ScratchFile::create(std::shared_ptr<Quota> 
   if (!share)
     return Error{fmt::format("the scratch files have {} of {} bytes; there is no room for {} more",
                              quota->used_bytes(), quota->bytes_max(), size_bytes_max)};
-  const std::string path = folder();
-  FileDescriptor file = open_in(path);
-  if (!file.is_open()) return cannot_create(path);
-  return std::unique_ptr<ScratchFile>(new ScratchFile(std::move(quota), std::move(share), std::move(file)));
+  auto file = open_scratch_descriptor();
+  if (!file) return Error{file.error()};
+  return std::unique_ptr<ScratchFile>(
+      new ScratchFile(std::move(quota), std::move(share), std::move(file.value())));
 }
 
 Result<void> ScratchFile::write(uint64_t offset, Bytes bytes) {

@@ -16,6 +16,9 @@
 
 namespace bellhop {
 
+// Such a file as a bare descriptor, without a quota. Error: no file can be made.
+Result<FileDescriptor> open_scratch_descriptor();
+
 class ScratchFile {
  public:
   // Tries the folder with an empty file, which leaves nothing. Error: what create() will say.

@@ -10,7 +10,7 @@ _bellhop() {
   fi
   for ((i = 1; i < COMP_CWORD; i++)); do
     case ${COMP_WORDS[i]} in
-      run | check | sweep | peek | where | replay | status | health | reload | tap | drain | log-level) command=${COMP_WORDS[i]}; break ;;
+      run | check | sweep | peek | where | replay | status | health | reload | tap | drain | log-level | publish | receive | work) command=${COMP_WORDS[i]}; break ;;
     esac
   done
   # What comes after an option that has a value, or else as a command's argument.
@@ -49,13 +49,32 @@ _bellhop() {
     drain:--config) kind=value-files ;;
     log-level:--socket) kind=value-files ;;
     log-level:--config) kind=value-files ;;
+    publish:--socket) kind=value-files ;;
+    publish:--vhost) kind=value-nothing ;;
+    publish:--queue) kind=value-nothing ;;
+    publish:--exchange) kind=value-nothing ;;
+    publish:--key) kind=value-nothing ;;
+    publish:--route) kind=value-nothing ;;
+    publish:-H|publish:--header) kind=value-nothing ;;
+    receive:--socket) kind=value-files ;;
+    receive:--vhost) kind=value-nothing ;;
+    receive:--wait) kind=value-nothing ;;
+    receive:--save-headers) kind=value-files ;;
+    work:--socket) kind=value-files ;;
+    work:--vhost) kind=value-nothing ;;
+    work:-H|work:--header) kind=value-nothing ;;
+    work:--lease) kind=value-nothing ;;
+    work:--limit) kind=value-nothing ;;
     check:*) kind=files ;;
     sweep:*) kind=nothing ;;
     peek:*) kind=nothing ;;
     where:*) kind=nothing ;;
     replay:*) kind=nothing ;;
     log-level:*) kind=words values='trace debug info warn error' ;;
-    :*) values='run check sweep peek where replay status health reload tap drain log-level' ;;
+    publish:*) kind=files ;;
+    receive:*) kind=nothing ;;
+    work:*) kind=nothing ;;
+    :*) values='run check sweep peek where replay status health reload tap drain log-level publish receive work' ;;
   esac
   case $command in
     '') options='-h --help --version' ;;
@@ -71,6 +90,9 @@ _bellhop() {
     tap) options='-h --help --socket --config --route --limit --json' ;;
     drain) options='-h --help --socket --config' ;;
     log-level) options='-h --help --socket --config' ;;
+    publish) options='-h --help --socket --vhost --queue --exchange --key --route -H --header --allow-unroutable' ;;
+    receive) options='-h --help --socket --vhost --wait --save-headers' ;;
+    work) options='-h --help --socket --vhost -H --header --lease --limit' ;;
   esac
   if [[ $word == -* && $kind != value* ]]; then kind=words values=$options; fi
   COMPREPLY=()

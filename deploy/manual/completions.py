@@ -108,7 +108,7 @@ def _zsh_argument(argument):
     explanation = _zsh_text(argument.explanation)
     value = f":{_zsh_text(argument.value)}:{_zsh_action(argument)}" if argument.value else ""
     if not argument.names:
-        return _quoted(f"1{value}")
+        return _quoted(value)
     if len(argument.names) == 1:
         return _quoted(f"{argument.names[0]}[{explanation}]{value}")
     return "{" + ",".join(argument.names) + "}" + _quoted(f"[{explanation}]{value}")

@@ -1,5 +1,5 @@
 # The bench client. test/bench/run builds and drives it; nothing here is a timed test.
 add_executable(bench_client
   client/churn.cpp client/connection.cpp client/consume.cpp client/crowd.cpp client/fail.cpp client/huge.cpp client/latency.cpp client/main.cpp client/options.cpp
-  client/paced.cpp client/publish.cpp client/stopwatch.cpp client/wire.cpp)
+  client/lockstep.cpp client/paced.cpp client/publish.cpp client/stopwatch.cpp client/wire.cpp)
 target_link_libraries(bench_client PRIVATE bellhop_options CLI11::CLI11 Threads::Threads)

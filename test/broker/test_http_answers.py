@@ -6,11 +6,10 @@ import re
 import pytest
 
 from support import http, slips
-from support.bellhop import ROOT
+from support.http import rows
 from support.publishing import KIB, count, declare, pattern
 from support.rabbitmq import wait_until
 
-README = ROOT / "daemon" / "door" / "http" / "README.md"
 CASES = {}
 
 
@@ -20,20 +19,6 @@ def row(section, first):
         assert CASES.setdefault((section, first), function) is function, f"{section}: {first} has two cases"
         return function
     return keep
-
-
-def rows():
-    """(section, first cell without its backticks) of every row of every table."""
-    section, head = None, False
-    for line in README.read_text().splitlines():
-        if line.startswith("## "):
-            section = line[3:]
-        elif line.startswith("|") and not re.match(r"\|[-|]+$", line):
-            if head:
-                yield section, line.split("|")[1].strip().replace("`", "")
-            head = True
-        elif not line.startswith("|"):
-            head = False
 
 
 class Setting:
@@ -226,7 +211,7 @@ def _(it):
 @row("Receive", "Bellhop-Lease")
 def _(it):
     door = it.door()
-    return door.post(f"{it.leased(door)}/ack")
+    assert door.post(f"{it.leased(door)}/ack").status == 204
 
 
 @row("Receive", "Bellhop-Redelivered")
@@ -240,11 +225,13 @@ def _(it):
 @row("Receive", "Bellhop-Exchange, Bellhop-Routing-Key")
 def _(it):
     door = it.door()
-    door.direct.call("queue.bind", queue=door.queue, exchange="amq.topic", routing_key="#")
-    door.direct.publish("amq.topic", "order.new", b"x")
-    door.direct.publish("amq.topic", "", b"x")
+    exchange = it.name("topic")
+    door.direct.call("exchange.declare", exchange=exchange, type="topic", auto_delete=True)
+    door.direct.call("queue.bind", queue=door.queue, exchange=exchange, routing_key="#")
+    door.direct.publish(exchange, "order.new", b"x")
+    door.direct.publish(exchange, "", b"x")
     said = it.receive(door).headers
-    assert (said["bellhop-exchange"], said["bellhop-routing-key"]) == ("amq.topic", "order.new")
+    assert (said["bellhop-exchange"], said["bellhop-routing-key"]) == (exchange, "order.new")
     assert "bellhop-routing-key" not in it.receive(door).headers
 
 
@@ -300,6 +287,17 @@ def _(it):
     return answer
 
 
+@row("Settle", "POST /v1/leases/ID/park?reason=TEXT")
+def _(it):
+    door = it.door()
+    lease = it.leased(door, b"payload")
+    assert "Content-Length: 7" in door.post(f"{lease}/park").problem
+    answer = door.post(f"{lease}/park?reason=no%20stock", b"payload")
+    parked = door.direct.get(door.queue + ".parked")
+    assert (parked.body, parked.headers) == (b"payload", {"x-acemq-error": "no stock"})
+    return answer
+
+
 @row("Settle", "POST /v1/leases/ID/extend?lease=60s")
 def _(it):
     door = it.door()
@@ -320,10 +318,8 @@ def _(it):
 def _(it):
     door = it.door()
     lease = it.leased(door)
-    wire = http.Wire(door.address)
-    wire.send(http.request("POST", f"{lease}/next", {"Content-Length": 2}, b"x"))
-    wait_until(lambda: door.post(f"{lease}/extend").status == 204 and door.post(f"{lease}/ack").status == 409, what="the lease at work")
-    return door.post(f"{lease}/ack")
+    with http.begun(door.address, f"{lease}/next"):
+        return door.post(f"{lease}/ack")
 
 
 @row("Settle", "410")

@@ -52,6 +52,8 @@ def wires():
     b"Transfer-Encoding: gzip, chunked",
     b"Transfer-Encoding: chunked\r\nTransfer-Encoding: identity",
     b"Transfer-Encoding: xchunked",
+    b"X: a\nContent-Length: 4\r\nContent-Length: 0",
+    b"X: a\rContent-Length: 4",
     b"No colon here",
     b"A\x01B: control",
 ])
@@ -84,6 +86,16 @@ def test_what_is_no_request_ends_its_connection_alone(door, wires, first, status
         wire.send(first)
     assert set(re.findall(rb"HTTP/1.1 (\d+)", wire.rest())) <= {status}
     assert other.ask("POST", f"/v1/queues/{door.queue}", body=b"x").status == 204
+
+
+def test_a_bare_line_feed_ends_a_line_and_hides_no_request(door, wires):
+    """RFC 9112 section 2.2 allows that."""
+    door = door()
+    inner = request("POST", f"/v1/queues/{door.queue}", body=SMUGGLED)
+    wire = wires(door)
+    wire.send(f"POST /v1/queues/{door.queue} HTTP/1.1\nHost: x\nContent-Length: {len(inner)}\n\n".encode(), inner)
+    assert [wire.answer().status, wire.ask("GET", "/").status] == [204, 404]
+    assert door.direct.get(door.queue).body == inner and count(door.direct, door.queue) == 0
 
 
 def test_white_space_around_a_value_is_none_of_it(door, wires):
@@ -219,23 +231,21 @@ def test_a_message_whose_receiver_goes_before_the_answers_end_is_its_queues_agai
     wire.close()
     lease = re.search(rb"Bellhop-Lease: (\w+)", whole)[1].decode()
     assert door.post(f"/v1/leases/{lease}/nack").status == 204, "who has read it all may go: the lease is his"
-    for size in range(0, len(whole), 7):
+    for size in range(len(whole)):
         take(size)[0].close()
         wait_count(door, 1)
-    take(len(whole) - 1)[0].close()
-    wait_count(door, 1)
 
 
 def test_many_who_wait_are_served_in_turn(door, wires):
     door = door()
     waiting = [wires(door) for _ in range(50)]
-    for wire in waiting:
-        wire.send(request("POST", f"/v1/queues/{door.queue}/receive?wait=1m"))
-    wait_until(lambda: waiters(door) == 50, what="all who wait")
+    for number, wire in enumerate(waiting, 1):
+        wire.send(request("POST", f"/v1/queues/{door.queue}/receive?wait=5m"))
+        wait_until(lambda: waiters(door) == number, what="one more who waits")
     for number in range(50):
         door.direct.publish("", door.queue, b"%d" % number)
     answers = [wire.answer() for wire in waiting]
-    assert sorted(int(answer.body) for answer in answers) == list(range(50))
+    assert [int(answer.body) for answer in answers] == list(range(50))
     for wire, answer in zip(waiting, answers):
         assert wire.ask("POST", f"/v1/leases/{answer.headers['bellhop-lease']}/ack").status == 204
     wait_nobody(door)

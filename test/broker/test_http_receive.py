@@ -11,7 +11,7 @@ import pytest
 from support import http, slips
 from support.amqp import Typed
 from support.publishing import KIB, count, declare, pattern
-from support.rabbitmq import wait_until
+from support.rabbitmq import TIME_FACTOR, wait_until
 
 
 def receive(door, query="wait=10s", queue=None):
@@ -41,6 +41,36 @@ def test_a_message_comes_with_its_properties_and_is_gone_once_acknowledged(door)
     assert settle(door, answer, "ack").status == 204
     assert settle(door, answer, "ack").status == 410
     wait_count(door, 0)
+
+
+def test_headers_keep_their_types_there_and_back(door):
+    door = door()
+    said = {"int": -7, "long": 2**63 - 1, "small long": {"$int64": 1}, "yes": True, "at": {"$timestamp": 5}, "raw": {"$bytes": "00ff"},
+            "deep": {"list": [1.5, None, "ü"]}}
+    for _ in range(2):
+        assert door.post(f"/v1/queues/{door.queue}", b"x", {"Amqp-Headers": json.dumps(said)}).status == 204
+    message = door.direct.get(door.queue)
+    for key, kind in zip(said, "IlltTxF"):
+        assert bytes([len(key)]) + (key + kind).encode() in message.headers_raw
+    answer = receive(door)
+    assert json.loads(answer.headers["amqp-headers"]) == {**said, "small long": 1}
+    lease = f"/v1/leases/{answer.headers['bellhop-lease']}"
+    assert json.loads(door.get(lease).body)["headers"] == said
+    head = http.Wire(door.address)
+    head.send(http.request("HEAD", lease, {"Connection": "close"}))
+    assert re.fullmatch(rb"HTTP/1.1 200 .*Content-Length: [1-9].*\r\n\r\n", head.rest(), re.S)
+
+
+def test_a_lease_does_not_end_during_an_operation(door):
+    door = door()
+    for body in (b"a", b"b"):
+        door.direct.publish("", door.queue, body)
+    query = f"wait=10s&lease={2 * TIME_FACTOR:.0f}s"
+    with http.begun(door.address, f"/v1/leases/{receive(door, query).headers['bellhop-lease']}/park") as park:
+        assert receive(door, query).body == b"b"
+        wait_count(door, 1)  # the younger lease has ended
+        park.send(b"a")
+        assert park.answer().status == 204
 
 
 def test_an_empty_queue_is_a_204_after_the_wait(door):
@@ -107,7 +137,7 @@ def test_no_lease_is_longer_than_lease_max(door):
     door = door(lease_max="2s")
     assert receive(door, "lease=3s").status == 400
     door.direct.publish("", door.queue, b"x")
-    answer = receive(door, "wait=10s&lease=2s")
+    answer = receive(door, "wait=10s")
     assert int(settle(door, answer, "extend?lease=1h").headers["bellhop-lease-ms"]) <= 2000
     wait_count(door, 1)
 
@@ -166,7 +196,7 @@ def test_a_result_that_nobody_takes_leaves_the_lease(door, broker, name):
     door.direct.publish(line.name, "one", b"input", headers=slips.declared(["one", "gone"], 0))
     message = receive(door, queue=line.queue("one"))
     answer = settle(door, message, "next", b"result")
-    assert answer.status in (404, 502) and answer.problem
+    assert answer.status == 404 and "next stop" in answer.problem
     assert settle(door, message, "ack").status == 204
 
 

@@ -19,6 +19,12 @@ if(GO_COMPILER AND EXISTS ${go_library})
       ${GO_COMPILER} build -o ${CMAKE_CURRENT_BINARY_DIR}/go_amqp091_client ${CMAKE_CURRENT_SOURCE_DIR}/go_amqp091/client.go)
   add_custom_target(go_amqp091 ALL DEPENDS ${CMAKE_CURRENT_BINARY_DIR}/go_amqp091_client)
 endif()
+if(GO_COMPILER)
+  add_custom_command(OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/go_http_client DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/http_programs/client.go
+    COMMAND ${CMAKE_COMMAND} -E env GO111MODULE=off GOCACHE=${CMAKE_CURRENT_BINARY_DIR}/go-cache
+      ${GO_COMPILER} build -o ${CMAKE_CURRENT_BINARY_DIR}/go_http_client ${CMAKE_CURRENT_SOURCE_DIR}/http_programs/client.go)
+  add_custom_target(go_http ALL DEPENDS ${CMAKE_CURRENT_BINARY_DIR}/go_http_client)
+endif()
 
 find_program(JAVA_COMPILER javac)
 set(java_library /usr/share/java/amqp-client.jar)

@@ -26,7 +26,7 @@ def sections():
 
 def options_in(text):
     heads = re.findall(r"^ {7}(-.*?)(?:  |$)", text, flags=re.M)
-    return {name for head in heads for name in re.findall(r"(?<!\S)--?[a-z][\w-]*", head)}
+    return {name for head in heads for name in re.findall(r"(?<!\S)--?[a-zA-Z][\w-]*", head)}
 
 
 def test_pages_and_completions_are_what_help_and_the_schema_say():

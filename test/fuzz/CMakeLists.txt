@@ -10,7 +10,7 @@ target_compile_options(fuzzed_proto PUBLIC -fsanitize=fuzzer-no-link,address,und
 target_link_options(fuzzed_proto PUBLIC -fsanitize=address,undefined)
 
 add_custom_target(fuzz_targets)
-foreach(target IN ITEMS frame table content_header claim_frame routing_slip itinerary xml_scan http_message)
+foreach(target IN ITEMS frame table content_header claim_frame routing_slip itinerary xml_scan http_message http_request)
   add_executable(fuzz_${target} EXCLUDE_FROM_ALL ${target}_fuzz.cpp)
   target_link_libraries(fuzz_${target} PRIVATE fuzzed_proto)
   target_link_options(fuzz_${target} PRIVATE -fsanitize=fuzzer)
@@ -18,3 +18,10 @@ foreach(target IN ITEMS frame table content_header claim_frame routing_slip itin
   add_test(NAME fuzz_${target} COMMAND fuzz_${target} -runs=0 ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${target})
   set_tests_properties(fuzz_${target} PROPERTIES LABELS fuzz)
 endforeach()
+
+# The pure parts of the HTTP door.
+set(door ${PROJECT_SOURCE_DIR}/daemon/door/http)
+target_sources(fuzz_http_request PRIVATE ${door}/access_headers.cpp ${door}/framing.cpp ${door}/result_header.cpp ${door}/target.cpp
+  ${door}/may_share.cpp ${PROJECT_SOURCE_DIR}/config/units.cpp)
+find_package(OpenSSL REQUIRED)
+target_link_libraries(fuzz_http_request PRIVATE OpenSSL::Crypto)

@@ -37,7 +37,8 @@ MAY_INCLUDE = {
                    "daemon/broker", "daemon/door", "daemon/door/http", "daemon/admin", "daemon/spool"],
     "daemon/cli/inspect": ["proto", "config", "daemon/ops", "daemon/claims", "daemon/claims/filesystem", "daemon/claims/s3", "daemon/broker",
                            "daemon/pipeline"],
-    "daemon": ["daemon/ops", "daemon/cli", "daemon/cli/inspect"],
+    "daemon/cli/shell": ["proto", "config", "daemon/ops", "daemon/claims/s3", "daemon/cli"],
+    "daemon": ["daemon/ops", "daemon/cli", "daemon/cli/inspect", "daemon/cli/shell"],
 }
 
 

@@ -11,13 +11,42 @@ A Wire is a connection of which the test says every byte, for what curl would ne
     wire.answer().status
 """
 
+import contextlib
 import json
+import re
 import socket
 import subprocess
 import tempfile
 import types
 
+from .bellhop import ROOT
 from .rabbitmq import TIME_FACTOR
+
+README = ROOT / "daemon" / "door" / "http" / "README.md"
+
+
+def rows():
+    """(section, first cell without its backticks) of every row of every table in the door's manual."""
+    section, head = None, False
+    for line in README.read_text().splitlines():
+        if line.startswith("## "):
+            section = line[3:]
+        elif line.startswith("|") and not re.match(r"\|[-|]+$", line):
+            if head:
+                yield section, line.split("|")[1].strip().replace("`", "")
+            head = True
+        elif not line.startswith("|"):
+            head = False
+
+
+def large_file(path, size):
+    """Takes little disk: zeros, with a number every 250 kB so that a lost, repeated or shifted piece shows."""
+    with open(path, "wb") as file:
+        for at in range(0, size, 250_007):
+            file.seek(at)
+            file.write(b"%d" % at)
+        file.truncate(size)
+    return path
 
 
 class Answer(types.SimpleNamespace):
@@ -130,3 +159,10 @@ class Wire:
     def close(self):
         self.stream.close()
         self.socket.close()
+
+
+def begun(address, target):
+    """For `with`: a Wire whose request bellhop has begun to handle. Its body, of one byte, is still to be sent."""
+    wire = Wire(address)
+    assert wire.ask("POST", target, {"Content-Length": 1, "Expect": "100-continue"}).status == 100
+    return contextlib.closing(wire)

@@ -32,6 +32,28 @@ bool keep_in_hop(const void* context, std::string_view name) {
   return !proto::find_field(static_cast<const Dropped*>(context)->slip_fields, name);
 }
 
+// The frames of a park that the HTTP door asks for, up to its body. The header has the reason already.
+bool put_asked_park(Buffer& frames, uint16_t channel, std::string_view parked_queue,
+                    const proto::ContentHeader& header, const std::optional<Claim>& claim,
+                    uint64_t body_bytes, const SessionState& state) {
+  Buffer fields, message;
+  if (claim) put_claim_headers(fields, *claim, true);
+  proto::HeaderEdits edits;
+  edits.append = fields;
+  edits.keep = [](const void*, std::string_view name) {
+    return name != ack_header && !is_claim_header(name);
+  };
+  return proto::put_content_header(message, channel, header, edits, proto::broker_header_frame_bytes_max) &&
+         put_park(frames, channel, parked_queue, proto::whole_frame(message).payload, body_bytes, {},
+                  state.broker_user, state.broker_frame_bytes_max);
+}
+
+NextStop parked_stop(std::string_view queue) {
+  NextStop stop;
+  stop.to.routing_key = parked_queue_of(queue, false);
+  return stop;
+}
+
 }  // namespace
 
 struct Hops::Hop {
@@ -40,6 +62,7 @@ struct Hops::Hop {
   uint64_t client_tag = 0;  // 0 without confirms
   std::optional<uint64_t> input_tag;
   bool mandatory = false;
+  bool is_park = false;
   bool no_queue_has_it = false;
   Destination to;
   std::string step, run_id, trace_id;  // for a log
@@ -69,6 +92,8 @@ void Hops::release(Channel& channel, PublishJob& job) {
   hop->channel = channel.id;
   hop->generation = channel.generation;
   hop->mandatory = publish.mandatory;
+  // The HTTP door says so by a flag that no request can set. The routing key is then the input's queue.
+  hop->is_park = state_.is_http && publish.immediate;
   hop->size_bytes = header.body_bytes;
   hop->trace_id = proto::trace_id_in(fields);
   hop->routing_key = publish.routing_key;
@@ -98,8 +123,9 @@ void Hops::release(Channel& channel, PublishJob& job) {
   using namespace std::chrono;
   int64_t now_s = duration_cast<seconds>(system_clock::now().time_since_epoch()).count();
   auto run_id = state_.uuids.next();
-  auto next =
-      next_stop(fields, publish.routing_key, input, *job.snapshot->routing, proto::view(run_id), now_s);
+  auto next = hop->is_park ? parked_stop(publish.routing_key)
+                           : next_stop(fields, publish.routing_key, input, *job.snapshot->routing,
+                                       proto::view(run_id), now_s);
   if (!next) {
     refusals_.refuse(channel, job, 406, "PRECONDITION_FAILED - " + next.error());
     return;
@@ -153,6 +179,7 @@ void Hops::release(Channel& channel, PublishJob& job) {
   item.exchange = hop->to.exchange;
   item.routing_key = hop->to.routing_key;
   item.message_id = hop->message_id;
+  if (hop->is_park) item.declare_queue = hop->to.routing_key;
   item.frames = std::move(frames);
   if (!hop->to.pipeline.empty() && !exchanges_.know(hop->to.pipeline)) {
     item.prepare = [this, hop](PrivateChannel::Item& sent) { choose_way(*hop, sent); };
@@ -197,10 +224,14 @@ void Hops::end(Hop& hop, const PrivateChannel::Outcome& outcome) {
   using Kind = PrivateChannel::Outcome::Kind;
   hop.memory.end();
   hop.pending.end();
-  state_.meter.hopped(hop.pipeline, hop.result_of,
-                      outcome.kind == Kind::acked      ? HopOutcome::forwarded
-                      : outcome.kind == Kind::returned ? HopOutcome::returned
-                                                       : HopOutcome::refused);
+  if (!hop.is_park) {
+    state_.meter.hopped(hop.pipeline, hop.result_of,
+                        outcome.kind == Kind::acked      ? HopOutcome::forwarded
+                        : outcome.kind == Kind::returned ? HopOutcome::returned
+                                                         : HopOutcome::refused);
+  } else if (outcome.kind == Kind::acked) {
+    state_.meter.parked(ParkReason::other);
+  }
   Channel* channel = channels_.find(hop.channel, hop.generation);
   if (channel != nullptr) {
     settled(*channel, hop, outcome.kind == Kind::acked, outcome.kind == Kind::returned, outcome.code,
@@ -237,8 +268,14 @@ bool Hops::put_hop(Hop& hop, const proto::Publish& publish, const proto::Content
   edits.keep = keep_in_hop;
   edits.keep_context = &dropped;
   uint16_t id = private_channel_->id();
-  proto::put_publish(frames, id, {hop.to.exchange, hop.to.routing_key, true, publish.immediate});
-  if (!proto::put_content_header(frames, id, header, edits, state_.broker_frame_bytes_max)) return false;
+  if (hop.is_park) {
+    hop.message_id = header.text(proto::message_id);  // a park gets no new one
+    if (!put_asked_park(frames, id, hop.to.routing_key, header, claim, sent_body.size(), state_))
+      return false;
+  } else {
+    proto::put_publish(frames, id, {hop.to.exchange, hop.to.routing_key, true, publish.immediate});
+    if (!proto::put_content_header(frames, id, header, edits, state_.broker_frame_bytes_max)) return false;
+  }
   proto::put_body_frames(frames, id, sent_body, state_.broker_frame_bytes_max);
   return true;
 }

@@ -2,8 +2,6 @@
 #pragma once
 
 #include <optional>
-#include <string>
-#include <string_view>
 
 #include "daemon/door/http/call.h"
 
@@ -14,9 +12,5 @@ namespace bellhop {
 //   403  Host is another site's name, which that site may have pointed at this address
 //   401  user and password (Basic) are not among the listener's `users`
 std::optional<Answer> refusal_of(const Call& call);
-
-// Whether a Host header can only mean this machine: an IP address, localhost, a name without a dot (a
-// container's), or `own`, the host of the listener's configuration. With or without a port.
-bool is_own_host(std::string_view host, std::string_view own);
 
 }  // namespace bellhop

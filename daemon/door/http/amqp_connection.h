@@ -62,7 +62,7 @@ class AmqpConnection final : public LinkOwner {
   bool has_ended() const { return step_ == Step::ended; }
   uint32_t frame_bytes_max() const { return frame_bytes_max_; }
   size_t channels_taken() const { return taken_; }
-  bool has_free_channel() const { return !has_ended() && taken_ < channels_max_; }
+  bool has_free_channel() const { return step_ < Step::closing && taken_ < channels_max_; }
 
   // Opens a channel. Precondition: has_free_channel(). If the connection is not open yet, on_ready() comes
   // before anything may be written.

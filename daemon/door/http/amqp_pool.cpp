@@ -16,8 +16,18 @@ AmqpPool::AmqpPool(uv_loop_t* loop, Alarms& alarms, OpenSession open_session)
       open_session_(std::move(open_session)),
       idle_(alarms, [this] { close_idle(); }) {}
 
+void AmqpPool::set_limits(size_t channels_per_session, size_t requests_max) {
+  channels_max_ = static_cast<uint16_t>(std::min<size_t>(channels_max, channels_per_session));
+  shared_channels_max_ = 2 * requests_max;
+}
+
 AmqpConnection* AmqpPool::shared(const std::string& vhost) {
-  return take(vhost, true);
+  // A publish that got a 504 keeps its channel, and its bytes, until the broker reads again.
+  size_t channels = 0;
+  for (const Entry& each : entries_) {
+    if (each.is_shared && each.connection->vhost() == vhost) channels += each.connection->channels_taken();
+  }
+  return channels < shared_channels_max_ ? take(vhost, true) : nullptr;
 }
 
 AmqpConnection* AmqpPool::sole(const std::string& vhost) {
@@ -51,6 +61,7 @@ void AmqpPool::give_back(AmqpConnection& connection) {
   for (Entry& each : entries_) {
     if (each.connection.get() != &connection) continue;
     each.is_taken = false;
+    has_ended_ones_ = has_ended_ones_ || connection.has_ended();
     each.used_ms = alarms_.now_ms();
   }
 }
@@ -71,7 +82,7 @@ void AmqpPool::flush() {
   if (!has_ended_ones_) return;
   has_ended_ones_ = false;
   entries_.remove_if([this](const Entry& each) {
-    if (!each.connection->has_ended()) return false;
+    if (each.is_taken || !each.connection->has_ended()) return false;
     std::erase(with_output_, each.connection.get());
     return true;
   });

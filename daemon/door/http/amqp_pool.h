@@ -1,6 +1,6 @@
 // AmqpPool: the door's connections into the process's own sessions. One that is *shared* carries the small
 // publishes of many requests, a channel each. One that is *sole* carries one large body at a time: who stops
-// reading or writing it stops nobody else. Leases keep channels of sole ones after their body is out.
+// reading or writing it stops nobody else. A lease keeps its sole one until it ends.
 //
 //   shared()            ─► the same one, while it has free channels
 //   sole() ─► transfer ─► give_back() ─► sole() ... ─► closed when nobody has used it for a while
@@ -28,19 +28,20 @@ class AmqpPool final : public AmqpConnectionOwner {
   AmqpPool(uv_loop_t* loop, Alarms& alarms, OpenSession open_session);
   ~AmqpPool() = default;
 
-  // Has a free channel. Null: descriptors have run out.
+  // Has a free channel. Null: descriptors have run out, or too many channels wait for a broker that does not
+  // read.
   AmqpConnection* shared(const std::string& vhost);
   // The same, and nobody else transfers anything on it until it is given back.
   AmqpConnection* sole(const std::string& vhost);
-  // Its transfer is over. It may have ended.
+  // Its transfer is over. It may have ended: the pool keeps it until now.
   void give_back(AmqpConnection& connection);
 
   // Writes what waits. Before the loop waits again.
   void flush();
   // Each connection says goodbye.
   void close();
-  // Channels that one connection may have: limits.channels_per_session.
-  void set_channels_max(uint16_t allowed) { channels_max_ = std::min(channels_max, allowed); }
+  // limits.channels_per_session, for new connections, and http.connections.
+  void set_limits(size_t channels_per_session, size_t requests_max);
 
  private:
   struct Entry {
@@ -57,6 +58,7 @@ class AmqpPool final : public AmqpConnectionOwner {
   Alarms& alarms_;
   const OpenSession open_session_;
   uint16_t channels_max_ = channels_max;
+  size_t shared_channels_max_ = channels_max;
   std::list<Entry> entries_;
   std::vector<AmqpConnection*> with_output_, flushing_;
   bool has_ended_ones_ = false;

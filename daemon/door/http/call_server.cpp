@@ -141,7 +141,11 @@ MHD_Result CallServer::OpenCall::on_head() {
   body_bytes = framing.value().body_bytes;
   for (proto::HttpHeader& each : headers) each.value.erase(each.value.find_last_not_of(white_space) + 1);
   server_.handler_(*this);
-  return answer_ && !may_swallow() ? send() : MHD_YES;
+  if (!answer_) return MHD_YES;
+  if (!header("Expect").empty()) return send();
+  // libmicrohttpd would close under a client that still sends, which would then see only a broken pipe.
+  interrupt();
+  return MHD_YES;
 }
 
 // With the answer its connection ends.
@@ -173,7 +177,7 @@ MHD_Result CallServer::OpenCall::on_event(const char* bytes, size_t* count) {
 // libmicrohttpd answers when the body is whole. A client with much to send is told at once that nobody wants
 // it; what it sends until it listens is dropped.
 void CallServer::OpenCall::interrupt() {
-  if (is_interrupted_ || may_swallow()) return;
+  if (is_interrupted_ || may_swallow() || answer_->status < 400) return;
   is_interrupted_ = true;
   const std::string words = last_words(*answer_);
   [[maybe_unused]] const ssize_t sent =
@@ -267,9 +271,8 @@ void CallServer::run() {
   }
 }
 
-bool CallServer::run_due() {
-  for (unsigned round = 0; is_due_ && daemon_ != nullptr && round < due_rounds_max; ++round) run();
-  return is_due_ && daemon_ != nullptr;
+void CallServer::run_due() {
+  for (unsigned round = 0; is_due() && round < due_rounds_max; ++round) run();
 }
 
 void CallServer::accept(FileDescriptor fd, Peer peer, size_t connections_max) {

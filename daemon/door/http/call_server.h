@@ -4,15 +4,11 @@
 //   accept() ─► head ─► Handler(call) ─► body ─► answer ─┐
 //                 ▲───────────── the connection is kept ─┘
 //
-// 1. A connection without a call under way is idle. When all places are taken, the one that is idle longest
-// gives
-//    way to a new one; when none is idle, the new one is told 503.
-// 2. Who sends or takes no byte for idle_s_max is cut, but not while bellhop is the one that works. A head
-// has to
-//    be whole within limits.handshake_timeout, and so has the rest of a body that was refused: until then
-//    nobody has said who it is.
-// 3. While a call waits for bellhop, libmicrohttpd does not look at its socket. A call that would rather end
-// when
+// 1. A connection without a call is idle. When all places are taken, the one that is idle longest gives way
+//    to a new one. When none is idle, the new one gets 503.
+// 2. A client that sends or takes no byte for idle_s_max is cut, but not while it waits for bellhop. A head
+//    must be whole within limits.handshake_timeout, and so must the rest of a refused body.
+// 3. While a call waits for bellhop, libmicrohttpd does not look at its socket. A call that must end when
 //    its client goes says so by watch_client().
 #pragma once
 
@@ -46,8 +42,10 @@ class CallServer {
 
   Result<void> start();
   void accept(FileDescriptor fd, Peer peer, size_t connections_max);
-  // What became due without an event of a socket. Before the loop waits again; true: it must not wait.
-  bool run_due();
+  // What became due without an event of a socket. Before the loop waits again.
+  void run_due();
+  // The loop must not wait.
+  bool is_due() const { return is_due_ && daemon_ != nullptr; }
   // From now on each answer is its connection's last, and idle connections end.
   void drain();
   // Ends all connections. The loop has to run once more.

@@ -31,6 +31,8 @@ ChunkedPublish::ChunkedPublish(Call& call, BodyScratch& scratch, uint64_t body_b
 ChunkedPublish::~ChunkedPublish() {
   *is_alive_ = false;
   if (!is_done_) done(nullptr);
+  // The kernel needs long to free a large file.
+  if (written_bytes_ != 0) scratch_.thread.run(nullptr, Work::write, [file = file_] { file->file.reset(); });
 }
 
 void ChunkedPublish::done(const PublishChannel::Outcome* outcome) {

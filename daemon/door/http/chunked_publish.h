@@ -1,8 +1,8 @@
 // ChunkedPublish: a body whose length nobody knows before its end. AMQP announces sizes, so it is kept until
 // it is whole: the last megabyte in memory, what was before it in a scratch file.
 //
-//   on_body() ─► piece ─► (full) scratch file     on_whole() ─► size ─► file, then the last piece ─► channel
-//   ─► done
+//   on_body() ─► piece ─► (full) scratch file
+//   on_whole() ─► size ─► file, then the last piece ─► channel ─► done
 //
 // One thread: the door's; the file is the scratch thread's.
 #pragma once

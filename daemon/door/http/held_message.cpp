@@ -28,7 +28,6 @@ HeldMessage::HeldMessage(AmqpPool& pool, AmqpConnection& connection, std::string
 HeldMessage::~HeldMessage() {
   changed_ = {};  // whoever destroys it knows
   if (id_ != 0) {
-    connection_.resume();
     // The rest of a large body is not worth waiting for.
     if (state_ == State::arriving) {
       connection_.close(true);
@@ -106,13 +105,14 @@ void HeldMessage::on_body(Bytes bytes) {
   }
   put(body_, bytes);
   missing_bytes_ -= std::min<uint64_t>(missing_bytes_, bytes.size());
-  if (body_.size() - read_at_ >= unread_bytes_max) connection_.pause();
+  // Not after the last frame: no read() would resume the connection, and the settling needs it.
+  if (missing_bytes_ != 0 && body_.size() - read_at_ >= unread_bytes_max) connection_.pause();
   change(missing_bytes_ == 0 ? State::held : State::arriving);
 }
 
 size_t HeldMessage::read(char* out, size_t bytes_max) {
   // More may come from inside resume().
-  if (read_at_ == body_.size()) connection_.resume();
+  if (read_at_ == body_.size() && id_ != 0) connection_.resume();
   const size_t count = std::min(bytes_max, body_.size() - read_at_);
   if (count != 0) std::memcpy(out, body_.data() + read_at_, count);
   read_at_ += count;

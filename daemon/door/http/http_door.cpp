@@ -53,7 +53,8 @@ class HttpDoor::Inside {
 
   // --- in the mailbox ---
   void accept(FileDescriptor fd, Peer peer) {
-    const size_t connections_max = current_.get()->config->http.connections;
+    const size_t connections_max = peer.config->http.connections;
+    pool_->set_limits(peer.config->limits.channels_per_session, connections_max);
     server_->accept(std::move(fd), std::move(peer), connections_max);
   }
   void drain() {
@@ -78,11 +79,11 @@ class HttpDoor::Inside {
   // The answers that AMQP brought go out, the requests that come meanwhile are taken, and then AMQP is
   // written: once, however many they are.
   void before_waiting() {
-    const bool is_more = server_->run_due();
-    pool_->flush();
+    server_->run_due();
+    pool_->flush();  // a write that fails answers calls
     meter_.connections.set(server_->connections());
     meter_.leases.set(leases_->size());
-    if (is_more) {
+    if (server_->is_due()) {
       uv_idle_start(&do_not_wait_, [](uv_idle_t*) {});
     } else {
       uv_idle_stop(&do_not_wait_);

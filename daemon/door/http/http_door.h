@@ -1,8 +1,7 @@
 // HttpDoor: HTTP on the listeners, beside AMQP. One thread and one loop have all of it: the connections of
 // HTTP clients, and the door's own AMQP connections into sessions of this process.
 //
-//   main loop: accepted, not AMQP ─► accept() ─► the door's loop: request ─► AMQP over a socket pair ─►
-//   session
+//   main loop: accepted, not AMQP ─► accept() ─► the door's loop ─► AMQP over a socket pair ─► session
 //
 // The thread begins with the first connection. Main thread, all of this class.
 #pragma once

@@ -10,12 +10,14 @@
 #include "daemon/door/amqp/publish.h"
 #include "daemon/door/http/access.h"
 #include "daemon/door/http/publish_answers.h"
+#include "proto/utf8.h"
 
 namespace bellhop {
 
 namespace {
 
-constexpr uint64_t small_bytes_most = 64 * 1024;
+constexpr uint64_t small_bytes_most = uint64_t{64} * 1024;
+constexpr uint64_t usual_lease_ms = 60'000;
 
 // A body that a route offloads may wait for a store, so it is not small.
 uint64_t small_bytes_of(const config::Config& config) {
@@ -52,6 +54,8 @@ std::optional<Answer> answer_of_method(std::string_view method, const std::strin
 // A key that is misspelt would be a wish that nobody hears.
 std::optional<Answer> answer_of_query(const Target& target, std::initializer_list<std::string_view> known) {
   for (const auto& [name, value] : target.query) {
+    if (name != "reason" && (value.size() > 255 || proto::find_invalid_utf8(value) != std::string::npos))
+      return problem(400, "?" + name + " must be UTF-8 of at most 255 bytes");
     if (std::find(known.begin(), known.end(), name) != known.end()) continue;
     std::string allowed;
     for (const std::string_view each : known) allowed += (allowed.empty() ? "?" : ", ?") + std::string(each);
@@ -124,7 +128,8 @@ void HttpEndpoints::receive(Call& call, const Target& target, const std::string&
   const config::Http& http = config().http;
   if (!may_name(http.consume, queue)) return call.answer(not_allowed("http.consume", "queue", queue));
   const auto wait = config::parse_time_ms(target.asked("wait", "0"));
-  const auto lease = config::parse_time_ms(target.asked("lease", "60s"));
+  const std::string usual_lease = config::show_time(std::min<uint64_t>(usual_lease_ms, http.lease_max_ms));
+  const auto lease = config::parse_time_ms(target.asked("lease", usual_lease));
   if (!wait) return call.answer(problem(400, "?wait: " + wait.error()));
   if (!lease) return call.answer(problem(400, "?lease: " + lease.error()));
   if (lease.value() == 0 || lease.value() > http.lease_max_ms) {
@@ -142,16 +147,18 @@ void HttpEndpoints::receive(Call& call, const Target& target, const std::string&
 void HttpEndpoints::about_lease(Call& call, const Target& target) {
   static const std::map<std::string, HttpOperation, std::less<>> operations{
       {"", HttpOperation::look},         {"ack", HttpOperation::ack},   {"nack", HttpOperation::nack},
-      {"reject", HttpOperation::reject}, {"next", HttpOperation::next}, {"extend", HttpOperation::extend}};
+      {"reject", HttpOperation::reject}, {"next", HttpOperation::next}, {"extend", HttpOperation::extend},
+      {"park", HttpOperation::park}};
   const std::string action = target.path.size() == 4 ? target.path[3] : "";
   const auto operation = operations.find(action);
   if (target.path.size() > 4 || operation == operations.end() || (target.path.size() == 4 && action.empty()))
-    return call.answer(problem(404, "of a lease there is /ack, /nack, /reject, /extend and /next"));
+    return call.answer(problem(404, "of a lease there is /ack, /nack, /reject, /extend, /next and /park"));
   call.operation = operation->second;
   if (auto answer = answer_of_method(call.method, action.empty() ? "GET, HEAD" : "POST"))
     return call.answer(std::move(*answer));
   auto answer = action == "extend" ? answer_of_query(target, {"lease"})
                 : action == "next" ? answer_of_query(target, {"pipeline"})
+                : action == "park" ? answer_of_query(target, {"reason"})
                                    : answer_of_query(target, {});
   if (answer) return call.answer(std::move(*answer));
   const config::Config& config = this->config();

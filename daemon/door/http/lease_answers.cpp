@@ -96,6 +96,10 @@ Answer answer_of_no_message(const AmqpEnd& end, const std::string& queue) {
   }
 }
 
+Answer answer_of_busy_lease() {
+  return problem(409, "another request about this lease is under way");
+}
+
 Answer answer_of_lost_lease() {
   return problem(410, "this lease has ended: its message is settled, or its queue's again");
 }

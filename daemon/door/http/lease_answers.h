@@ -17,5 +17,6 @@ std::string json_of_message(const HeldMessage& message, uint64_t left_ms);
 // There was none: the consumer was refused, or ended.
 Answer answer_of_no_message(const AmqpEnd& end, const std::string& queue);
 Answer answer_of_lost_lease();
+Answer answer_of_busy_lease();
 
 }  // namespace bellhop

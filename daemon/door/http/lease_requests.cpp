@@ -23,6 +23,7 @@ class LeaseRequests::Settling final : public CallWork {
   void on_whole() override {
     Leases::Lease* const lease = leases_.find(id_);
     if (lease == nullptr) return call_.answer(answer_of_lost_lease());
+    if (lease->is_busy()) return call_.answer(answer_of_busy_lease());  // since this request's head came
     lease->begin();
     is_settling_ = true;
     HeldMessage& message = lease->message();
@@ -58,8 +59,9 @@ void LeaseRequests::handle(Call& call, const std::string& id, const std::string&
     const uint64_t left_ms = lease->extend(wished.value(), limits.lease_ms_max);
     return call.answer({204, {{"Bellhop-Lease-Ms", std::to_string(left_ms)}}});
   }
-  if (lease->is_busy()) return call.answer(problem(409, "another request about this lease is under way"));
+  if (lease->is_busy()) return call.answer(answer_of_busy_lease());
   if (action == "next") return next(call, *lease, std::string(target.asked("pipeline", "")), limits);
+  if (action == "park") return park(call, *lease, target.asked("reason", "parked by its consumer"), limits);
   const auto how = action == "ack"    ? HeldMessage::Settle::ack
                    : action == "nack" ? HeldMessage::Settle::requeue
                                       : HeldMessage::Settle::reject;
@@ -72,11 +74,26 @@ void LeaseRequests::next(Call& call, Leases::Lease& lease, std::string pipeline,
   const auto request = proto::decode_content_header(said.value());
   const auto input = proto::decode_content_header(lease.message().header());
   if (!request || !input) return call.answer(problem(400, request ? input.error() : request.error()));
-  BodyPublish publish{{std::string(next_exchange), std::move(pipeline), true},
-                      result_header(request.value(), input.value(), lease.message().tag()),
-                      limits.confirm_timeout_ms,
-                      {},
-                      {}};
+  hop(call, lease, {std::string(next_exchange), std::move(pipeline)},
+      result_header(request.value(), input.value(), lease.message().tag()), limits);
+}
+
+// bellhop keeps no copy of what it has handed out, so the client sends the payload back.
+void LeaseRequests::park(Call& call, Leases::Lease& lease, std::string_view reason, const Limits& limits) {
+  const HeldMessage& message = lease.message();
+  const auto input = proto::decode_content_header(message.header());
+  if (!input) return call.answer(problem(400, input.error()));
+  if (call.body_bytes != input.value().body_bytes) {
+    return call.answer(problem(400, "send the message's payload as the body, with Content-Length: " +
+                                        std::to_string(input.value().body_bytes)));
+  }
+  hop(call, lease, {std::string(next_exchange), message.queue(), false, true},
+      park_header(input.value(), reason, message.tag()), limits);
+}
+
+void LeaseRequests::hop(Call& call, Leases::Lease& lease, PublishTarget target, Buffer header,
+                        const Limits& limits) {
+  BodyPublish publish{std::move(target), std::move(header), limits.confirm_timeout_ms, {}, {}};
   // Nobody else ends a lease that is busy, so it is there in both.
   publish.start = [this, &call, id = lease.id()]() -> std::unique_ptr<PublishChannel> {
     HeldMessage& message = leases_.find(id)->message();

@@ -3,6 +3,7 @@
 //
 //   POST /v1/leases/ID/ack | nack | reject ─► settled ─► 204
 //   POST /v1/leases/ID/next: a result ─► bellhop.next, which acknowledges the message with it ─► 204
+//   POST /v1/leases/ID/park: its payload ─► the same way, but to its parked queue ─► 204
 //   POST /v1/leases/ID/extend, GET /v1/leases/ID: answered at once
 //
 // One thread: the door's.
@@ -32,6 +33,8 @@ class LeaseRequests {
  private:
   class Settling;
   void next(Call& call, Leases::Lease& lease, std::string pipeline, const Limits& limits);
+  void park(Call& call, Leases::Lease& lease, std::string_view reason, const Limits& limits);
+  void hop(Call& call, Leases::Lease& lease, PublishTarget target, Buffer header, const Limits& limits);
   void end_next(const std::string& id, std::unique_ptr<PublishChannel> channel,
                 const PublishChannel::Outcome* outcome);
 

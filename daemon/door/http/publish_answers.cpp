@@ -1,5 +1,7 @@
 #include "daemon/door/http/publish_answers.h"
 
+#include "daemon/door/amqp/publish.h"
+
 namespace bellhop {
 
 namespace {
@@ -34,7 +36,10 @@ Answer answer_of_size(uint64_t bytes, uint64_t bytes_max) {
 }
 
 Answer no_session() {
-  return problem(503, "bellhop has no descriptors left", retry_after_s);
+  return problem(503,
+                 "bellhop has no session for this request: too many publishes wait for the broker, or "
+                 "descriptors have run out",
+                 retry_after_s);
 }
 
 Answer answer_of(const PublishChannel::Outcome& outcome, const PublishTarget& target) {
@@ -44,6 +49,7 @@ Answer answer_of(const PublishChannel::Outcome& outcome, const PublishTarget& ta
     case Published::spooled:
       return {202};
     case Published::unroutable:
+      if (target.exchange == next_exchange) return problem(404, "no queue took the message at its next stop");
       return problem(404, target.exchange.empty()
                               ? "no queue '" + target.routing_key + "'"
                               : "exchange '" + target.exchange + "' has no queue for routing key '" +

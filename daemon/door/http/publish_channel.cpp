@@ -60,7 +60,7 @@ void PublishChannel::on_ready() {
 void PublishChannel::send_begin() {
   Buffer& out = connection_.out();
   if (!std::exchange(is_in_confirm_mode_, true)) put_empty_method(out, method::confirm_select, id_, 1);
-  put_publish(out, id_, {target_.exchange, target_.routing_key, target_.mandatory, false});
+  put_publish(out, id_, {target_.exchange, target_.routing_key, target_.mandatory, target_.is_park});
   put_frame(out, frame_header, id_, header_);
   is_begun_ = true;
 }
@@ -69,6 +69,11 @@ size_t PublishChannel::write(Bytes body) {
   if (!is_begun_ || connection_.is_full()) return 0;
   put_body_frames(connection_.out(), id_, body, connection_.frame_bytes_max());
   return body.size();
+}
+
+void PublishChannel::write_whole(Bytes body) {
+  put_body_frames(connection_.out(), id_, body, connection_.frame_bytes_max());
+  end();
 }
 
 void PublishChannel::end() {
@@ -92,7 +97,7 @@ void PublishChannel::on_frame(const Frame& frame) {
                                                : Published::confirmed});
       break;
     case method::basic_nack:
-      finish({Published::nacked});
+      finish({came_back_ ? Published::unroutable : Published::nacked});  // a hop that came back is nacked
       break;
     default:
       break;

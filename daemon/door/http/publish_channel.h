@@ -17,6 +17,7 @@ namespace bellhop {
 struct PublishTarget {
   std::string exchange, routing_key;
   bool mandatory = true;
+  bool is_park = false;  // of bellhop.next: the routing key is the queue that the message came from
 };
 
 enum class Published : uint8_t {
@@ -55,6 +56,8 @@ class PublishChannel final : public AmqpChannelUser {
   uint16_t release(AmqpChannelUser& next);
   // How much it took: less than all when the connection is full, or not open yet.
   size_t write(Bytes body);
+  // The whole of a small body, also where the connection is full, and end(). Precondition: may_write().
+  void write_whole(Bytes body);
   // The last byte was written.
   void end();
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/door/http/may_share.h"
 #include "daemon/door/http/publish_answers.h"
 
 namespace bellhop {
@@ -37,8 +38,7 @@ class Publisher::Small final : public CallWork {
     if (is_sent_) return;
     if (!channel_->may_write()) return;
     is_sent_ = true;
-    if (!body_.empty()) channel_->write(body_);
-    channel_->end();
+    channel_->write_whole(body_);
   }
   void done(const PublishChannel::Outcome& outcome) {
     publisher_.keep(std::move(channel_));
@@ -62,7 +62,8 @@ void Publisher::publish(Call& call, const std::string& vhost, PublishTarget targ
                         const PublishLimits& limits) {
   auto header = proto::content_header_of_http(call.headers, call.body_bytes.value_or(0));
   if (!header) return call.answer(problem(400, header.error()));
-  if (call.body_bytes && *call.body_bytes <= limits.small_bytes_max) {
+  if (call.body_bytes && *call.body_bytes <= limits.small_bytes_max &&
+      may_share_connection(target.routing_key, header.value())) {
     call.work(std::make_unique<Small>(*this, call, vhost, std::move(target), std::move(header.value()),
                                       limits.confirm_timeout_ms));
     return;

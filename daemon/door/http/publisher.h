@@ -42,7 +42,7 @@ class Publisher {
     std::unique_ptr<PublishChannel> channel;
     uint64_t since_ms;
   };
-  // Null: there are no descriptors left.
+  // Null: the pool has none.
   std::unique_ptr<PublishChannel> take(const std::string& vhost);
   void keep(std::unique_ptr<PublishChannel> channel);
   void drop_idle();

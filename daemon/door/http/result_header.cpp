@@ -1,7 +1,9 @@
 #include "daemon/door/http/result_header.h"
 
+#include "daemon/pipeline/park.h"
 #include "proto/method.h"
 #include "proto/table.h"
+#include "proto/utf8.h"
 
 namespace bellhop {
 
@@ -34,6 +36,19 @@ Buffer result_header(const ContentHeader& request, const ContentHeader& input, u
   store_u64(out.data() + 4, request.body_bytes);
   store_u16(out.data() + header_fixed_bytes - 2, flags);
   return out;
+}
+
+Buffer park_header(const ContentHeader& input, std::string_view reason, uint64_t delivery_tag) {
+  std::string text(reason.substr(0, error_reason_bytes_max));
+  for (size_t at = find_invalid_utf8(text); at != std::string::npos; at = find_invalid_utf8(text))
+    text[at] = '?';
+  Buffer fields, table;
+  put_field(fields, error_header, text);
+  put_longstr(table, as_text(fields));
+  ContentHeader with_reason = input;
+  with_reason.flags |= static_cast<uint16_t>(0x8000u >> headers);
+  with_reason.property[headers] = table;
+  return result_header(with_reason, input, delivery_tag);
 }
 
 }  // namespace bellhop

@@ -12,5 +12,7 @@ namespace bellhop {
 // the result (bellhop-ack).
 Buffer result_header(const proto::ContentHeader& request, const proto::ContentHeader& input,
                      uint64_t delivery_tag);
+// The same for a park: the input's own, with the reason as UTF-8 of at most 1 KiB.
+Buffer park_header(const proto::ContentHeader& input, std::string_view reason, uint64_t delivery_tag);
 
 }  // namespace bellhop

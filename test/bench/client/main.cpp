@@ -50,6 +50,8 @@ int main(int argc, char** argv) {
   if (options.mode == "crowd") crowd(options);
   if (options.mode == "churn") churn(options);
   if (options.mode == "paced") paced(options);
+  if (options.mode == "http" || options.mode == "management") lockstep_http(options);
+  if (options.mode == "channels") lockstep_amqp(options);
   if (options.mode == "peek") peek(options);
   if (options.mode == "hold") hold(options);
   return 0;

@@ -24,6 +24,11 @@ void churn(const Options& options);
 // Opens `sessions` and prints "open"; after a line from stdin, each publishes one message a second, `count`
 // times.
 void paced(const Options& options);
+// Publishes `count` messages over `channels` keep-alive connections to the first endpoint: bellhop's door, or
+// RabbitMQ's management API. Then looks, by the second endpoint, that all are in the queue.
+void lockstep_http(const Options& options);
+// The same over `channels` AMQP channels of one connection, each with one publish in flight.
+void lockstep_amqp(const Options& options);
 // Takes one message off the queue and prints its properties as --properties takes them.
 void peek(const Options& options);
 // Opens a session and keeps it until stdin ends; prints a line when it is open.

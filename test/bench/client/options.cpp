@@ -25,8 +25,8 @@ Options parse_options(int argc, char** argv) {
   CLI::App app("Measures an AMQP 0-9-1 endpoint over raw sockets and prints one JSON object");
   app.add_option("mode", options.mode)
       ->required()
-      ->check(CLI::IsMember(
-          {"publish", "consume", "latency", "huge", "crowd", "churn", "paced", "peek", "hold"}));
+      ->check(CLI::IsMember({"publish", "consume", "latency", "huge", "crowd", "churn", "paced", "http",
+                             "management", "channels", "peek", "hold"}));
   app.add_option("--endpoint", options.endpoints,
                  "tcp:HOST:PORT or unix:PATH; latency takes several, and echo-tcp, echo-unix")
       ->required();
@@ -41,7 +41,8 @@ Options parse_options(int argc, char** argv) {
       ->check(CLI::Range(uint64_t{8}, uint64_t{1} << 40));
   app.add_option("--window", options.window, "publishes unconfirmed at most")->check(CLI::PositiveNumber);
   app.add_option("--sessions", options.sessions, "of crowd and paced");
-  app.add_option("--channels", options.channels, "of each session of a crowd");
+  app.add_option("--channels", options.channels,
+                 "of each session of a crowd; publishers of http, management and channels");
   app.add_option("--prefetch", options.prefetch);
   app.add_option("--batching", batching, "on: one write for all that may go; off: one write a message or ack")
       ->check(CLI::IsMember({"on", "off"}));

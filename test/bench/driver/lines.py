@@ -12,6 +12,7 @@ from statistics import median
 from . import processes
 from .client import fresh_queue
 from .crowded_out import p12
+from .http_door import p11
 from .instructions import instructions
 from .report import line, number, ratio_line, verdict
 from .services import Bellhop, HAProxy, bellhop_with_store
@@ -408,5 +409,5 @@ def idle_mib(bench, proxy):
 
 
 LINES = {"P1": p1, "P2": p2, "P3": p3, "P4": p4, "P5": p5, "P6": p6, "P7": p7, "P8": p8, "P9": p9, "P12": p12, "churn": churn, "sessions": sessions,
-         "I": lambda bench: instructions(bench, SLIP)}
+         "P11": p11, "I": lambda bench: instructions(bench, SLIP)}
 DEFAULT = ("P1", "P2", "P3", "P4", "P7")

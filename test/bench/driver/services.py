@@ -13,9 +13,10 @@ class Broker:
     """A RabbitMQ node of its own name, data folder and port mapper. Its schedulers do not spin, or they would take the CPU that is
     being measured."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, management=False):
         self.folder = os.path.join(folder, "rabbitmq")
-        self.port, epmd_port, distribution_port = processes.free_ports(3)
+        self.port, epmd_port, distribution_port, management_port = processes.free_ports(4)
+        self.management = f"tcp:127.0.0.1:{management_port}" if management else None
         self.endpoint = f"tcp:127.0.0.1:{self.port}"
         self.log_path = os.path.join(self.folder, "console.log")
         for name in ("home", "mnesia", "log"):
@@ -40,6 +41,10 @@ class Broker:
             return path
 
         os.chmod(write("home/.erlang.cookie", "bellhopbench"), 0o400)
+        plugins = settings = ""
+        if self.management:
+            plugins = "rabbitmq_management"
+            settings = f"management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = {self.management.rpartition(':')[2]}\n"
         quiet = "+sbwt none +sbwtdcpu none +sbwtdio none"
         return {
             "PATH": os.environ["PATH"],
@@ -47,11 +52,11 @@ class Broker:
             "HOME": os.path.join(self.folder, "home"),
             "RABBITMQ_NODENAME": f"bench{os.getpid()}@localhost",
             "RABBITMQ_CONFIG_FILE": write(
-                "rabbitmq.conf", f"listeners.tcp.1 = 127.0.0.1:{self.port}\nlog.console = true\nlog.file = false\n"),
+                "rabbitmq.conf", f"listeners.tcp.1 = 127.0.0.1:{self.port}\nlog.console = true\nlog.file = false\n{settings}"),
             "RABBITMQ_CONF_ENV_FILE": "/dev/null",
             "RABBITMQ_MNESIA_BASE": os.path.join(self.folder, "mnesia"),
             "RABBITMQ_LOG_BASE": os.path.join(self.folder, "log"),
-            "RABBITMQ_ENABLED_PLUGINS_FILE": write("enabled_plugins", "[].\n"),
+            "RABBITMQ_ENABLED_PLUGINS_FILE": write("enabled_plugins", f"[{plugins}].\n"),
             "RABBITMQ_PID_FILE": os.path.join(self.folder, "pid"),
             "RABBITMQ_DIST_PORT": str(distribution_port),
             "ERL_EPMD_ADDRESS": "127.0.0.1",
@@ -140,9 +145,10 @@ routes:
 
 
 class Bellhop(Proxy):
-    """A bellhop without store; `stamps` is a key of BELLHOP_STAMPS, `extra` more configuration, `wrapper` a command that runs it."""
+    """A bellhop without store; `stamps` is a key of BELLHOP_STAMPS, `extra` more configuration, `wrapper` a command that runs it.
+    `logs_in`: it has the broker's credentials."""
 
-    def __init__(self, folder, broker, binary, stamps, name=None, extra="", wrapper=()):
+    def __init__(self, folder, broker, binary, stamps, name=None, extra="", wrapper=(), logs_in=False):
         super().__init__(folder, name or "bellhop-" + stamps)
         path = os.path.join(self.folder, "bellhop.yaml")
         with open(path, "w") as file:
@@ -150,8 +156,9 @@ class Bellhop(Proxy):
 listen:
   - unix: {self.unix.removeprefix("unix:")}
   - tcp: 127.0.0.1:{self.tcp_port}
+    {"anonymous: true" if logs_in else ""}
 broker:
-  url: amqp://127.0.0.1:{broker.port}
+  url: amqp://{"guest:guest@" if logs_in else ""}127.0.0.1:{broker.port}
 {BELLHOP_STAMPS[stamps]}{extra}""")
         self.launch([*wrapper, binary, "run", "--config", path])
 

@@ -1,6 +1,6 @@
 #include <vector>
 
-#include "daemon/door/http/access.h"
+#include "daemon/door/http/access_headers.h"
 #include "daemon/door/http/framing.h"
 #include "daemon/door/http/target.h"
 #include "test/support/catch.h"

@@ -1,0 +1,49 @@
+// ChildProcess: the command that `bellhop work` runs for one message. It has a process group of its own:
+// Ctrl-C does not reach it, and a kill reaches all that it has started. Its output passes through this
+// process, which so learns of a full disk even where a script ignores it.
+#pragma once
+
+#include <sys/types.h>
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "daemon/ops/file_descriptor.h"
+#include "proto/result.h"
+
+namespace bellhop {
+
+class ChildProcess {
+ public:
+  struct Exit {
+    bool is_signal;
+    int number;  // the exit code, or the signal
+  };
+
+  // `output_fd` gets the command's standard output.
+  explicit ChildProcess(int output_fd) : output_fd_(output_fd) {}
+  // Kills what is left of the process group.
+  ~ChildProcess();
+  ChildProcess(const ChildProcess&) = delete;
+  ChildProcess& operator=(const ChildProcess&) = delete;
+
+  // Once. Looks for the program in PATH. Error: it did not start.
+  Result<void> start(std::vector<std::string> command, std::vector<std::string> environment, int input_fd);
+  // Waits for output, for `wake_fd` or for `ms`, and passes output on. Error: output_fd does not take it.
+  Result<void> pump(int wake_fd, int ms);
+  // Nothing: it runs. After exit code 0 that includes whatever still has its standard output open.
+  std::optional<Exit> exit();
+  // The end of its standard error.
+  const std::string& last_errors() const { return last_errors_; }
+
+ private:
+  void pass_errors();
+
+  const int output_fd_;
+  pid_t pid_ = -1;
+  FileDescriptor output_, errors_;
+  std::string last_errors_;
+};
+
+}  // namespace bellhop

@@ -1,0 +1,37 @@
+// One request to the HTTP door of the bellhop that runs, over its Unix socket, by libcurl. Bodies stream from
+// and to descriptors, so their size takes no memory.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace bellhop {
+
+struct DoorRequest {
+  std::string target;                  // path and query, encoded
+  bool is_get = false;                 // else POST
+  std::vector<std::string> headers{};  // "Name: value"
+  int body_fd = -1;        // sent from its position to its end: a file with its length, a pipe in chunks
+  int payload_fd = -1;     // takes the body of a 200
+  uint64_t within_ms = 0;  // 0: no deadline
+  // Called at least once a second; `total_bytes` is 0 where nobody knows it. False ends the request.
+  std::function<bool(uint64_t sent_bytes, uint64_t total_bytes)> goes_on{};
+};
+
+struct DoorAnswer {
+  long status = 0;                             // 0: no whole answer came, and `problem` says why
+  std::map<std::string, std::string> headers;  // names in lower case
+  std::string body;                            // unless payload_fd took it
+  std::string problem;                         // for a person; empty for a status from 200 to 299
+
+  // Empty: there is none.
+  std::string header(const std::string& name) const;
+};
+
+// Blocking. Each request has a connection of its own, so libcurl never repeats one.
+DoorAnswer ask_door(const std::string& socket, const DoorRequest& request);
+
+}  // namespace bellhop

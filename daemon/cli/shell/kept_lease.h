@@ -1,0 +1,36 @@
+// KeptLease: the client's side of a lease. It extends the lease each time a third of it is over.
+#pragma once
+
+#include <chrono>
+#include <string>
+
+#include "daemon/cli/shell/door_request.h"
+
+namespace bellhop {
+
+class KeptLease {
+ public:
+  enum class State : uint8_t {
+    held,
+    running_out,  // http.lease_max is near: there is just time to settle
+    lost          // the message is back in its queue
+  };
+
+  KeptLease(std::string socket, const std::string& id, uint64_t lease_ms);
+
+  // Extends it if that is due. Blocking, at most until the lease would end.
+  State keep();
+  // When keep() has something to do again.
+  int due_in_ms() const;
+  // `request.target` is what follows the lease's path: "/ack".
+  DoorAnswer ask(DoorRequest request) const;
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  const std::string socket_, path_;
+  const std::chrono::milliseconds lease_;
+  Clock::time_point due_, ends_;
+  bool is_last_ = false;  // bellhop extends it no more
+};
+
+}  // namespace bellhop

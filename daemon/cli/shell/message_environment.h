@@ -1,0 +1,21 @@
+// What the command of `bellhop work` learns of its message: each HTTP header becomes a variable, so
+// Amqp-Message-Id is AMQP_MESSAGE_ID (daemon/door/http/README.md, "In the shell").
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+namespace bellhop {
+
+using MessageHeaders = std::map<std::string, std::string>;  // names in lower case
+
+// Adds what an answer's head had no room for. `lease_json`: the body of GET /v1/leases/ID.
+void add_left_out(MessageHeaders& headers, const std::string& lease_json);
+// Why the message's slip cannot be read. Empty: it can, or there is none.
+std::string slip_problem(const MessageHeaders& headers);
+// NAME=value: this process's variables and the message's. None is inherited that could pass for the
+// message's.
+std::vector<std::string> message_environment(MessageHeaders headers, const std::string& queue);
+
+}  // namespace bellhop

@@ -1,0 +1,22 @@
+// `bellhop publish` and `bellhop receive`: one message from a file or pipe, or into one. Both return their
+// exit code, and write errors to standard error.
+#pragma once
+
+#include <string>
+#include <vector>
+
+namespace bellhop {
+
+struct PublishOptions {
+  std::string target;  // path and query, encoded
+  std::string file;    // empty or "-": standard input
+  std::vector<std::string> headers;
+};
+// 0: confirmed by the broker, or from the spool. 1: not.
+int publish_one(const std::string& socket, const PublishOptions& options);
+
+// Writes the payload to standard output, and only then acknowledges. `headers_file`, unless empty, gets the
+// message's HTTP headers. 0: done. 3: no message came. 1: failed, the message stays in its queue.
+int receive_one(const std::string& socket, const std::string& target, const std::string& headers_file);
+
+}  // namespace bellhop

@@ -1,0 +1,190 @@
+#include "daemon/cli/shell/work.h"
+
+#include <fcntl.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include <iostream>
+#include <random>
+#include <utility>
+
+#include "daemon/cli/shell/child_process.h"
+#include "daemon/cli/shell/kept_lease.h"
+#include "daemon/cli/shell/message_environment.h"
+#include "daemon/cli/shell/work_signals.h"
+#include "daemon/ops/backoff.h"
+#include "daemon/ops/errno_text.h"
+#include "daemon/ops/scratch_file.h"
+#include "proto/percent.h"
+
+namespace bellhop {
+
+namespace {
+
+constexpr Backoff backoff{500, 30'000};
+
+// What is to become of a message.
+struct Verdict {
+  enum class Kind : uint8_t { done, put_back, park, give_up };  // give_up: put back, and end the worker
+  Kind kind;
+  std::string why{};
+};
+using Kind = Verdict::Kind;
+
+void say(const std::string& text) {
+  std::cerr << "bellhop: " + text + "\n";
+}
+
+int rewound(int fd) {
+  ::lseek(fd, 0, SEEK_SET);
+  return fd;
+}
+
+// A park sends the payload back, so the command must not change it. Not open where there is no /proc.
+FileDescriptor read_only(int fd) {
+  return FileDescriptor(::open(("/proc/self/fd/" + std::to_string(fd)).c_str(), O_RDONLY | O_CLOEXEC));
+}
+
+std::string with_errors(const std::string& what, const ChildProcess& child) {
+  const std::string& errors = child.last_errors();
+  return errors.empty() ? what : what + ": " + errors.substr(0, errors.find_last_not_of('\n') + 1);
+}
+
+class Worker {
+ public:
+  Worker(const std::string& socket, const WorkOptions& options) : socket_(socket), options_(options) {}
+  Result<void> run();
+
+ private:
+  Verdict take_one();
+  Verdict handle(DoorAnswer& message, KeptLease& lease, int payload_fd);
+  Verdict run_command(const MessageHeaders& headers, KeptLease& lease, int payload_fd, int output_fd);
+  Verdict judge(ChildProcess::Exit exit, const ChildProcess& child);
+  // Ends a request after so many signals.
+  auto until_stops(unsigned count) {
+    return [this, count](uint64_t, uint64_t) { return signals_.stops() < count; };
+  }
+  bool goes_on() { return signals_.stops() == 0 && (options_.limit == 0 || taken_ < options_.limit); }
+
+  const std::string& socket_;
+  const WorkOptions& options_;
+  WorkSignals signals_;
+  uint64_t taken_ = 0;
+};
+
+Result<void> Worker::run() {
+  if (signals_.fd() < 0) return Error{"cannot watch signals: " + errno_text(errno)};
+  std::minstd_rand jitter(static_cast<uint32_t>(::getpid()));
+  for (uint32_t failures = 0; goes_on();) {
+    const Verdict verdict = take_one();
+    if (verdict.kind == Kind::give_up) return Error{verdict.why};
+    if (!verdict.why.empty()) say(verdict.why);
+    // Without a pause the same message would use up its queue's delivery limit at once.
+    failures = verdict.kind == Kind::put_back ? failures + 1 : 0;
+    if (failures != 0 && goes_on()) signals_.pause(backoff.wait_ms(failures, jitter));
+  }
+  return {};
+}
+
+// Receives, works and settles. Returns what it did.
+Verdict Worker::take_one() {
+  const auto payload = open_scratch_descriptor();
+  if (!payload) return {Kind::give_up, payload.error()};
+  const int payload_fd = payload.value().get();
+  DoorAnswer message =
+      ask_door(socket_, {.target = options_.target, .payload_fd = payload_fd, .goes_on = until_stops(1)});
+  const std::string id = message.header("bellhop-lease");
+  if (id.empty()) {
+    if (message.status == 204 || signals_.stops() != 0) return {Kind::done};
+    // bellhop, the broker and the queue may all come later than their worker.
+    const bool may_pass = message.status == 0 || message.status == 404 || message.status == 503;
+    if (!may_pass) return {Kind::give_up, message.problem};
+    return {Kind::put_back, "cannot receive, will retry: " + message.problem};
+  }
+  ++taken_;
+  KeptLease lease(socket_, id, options_.lease_ms);
+  Verdict verdict = handle(message, lease, payload_fd);
+  if (verdict.kind == Kind::done) return verdict;
+  const std::string message_id = message.header("amqp-message-id");
+  const std::string which = message_id.empty() ? "message" : "message " + message_id;
+  if (verdict.kind == Kind::park) {
+    const DoorAnswer parked = lease.ask({.target = "/park?reason=" + proto::percent_encoded(verdict.why),
+                                         .body_fd = rewound(payload_fd),
+                                         .goes_on = until_stops(2)});
+    if (parked.problem.empty())
+      return {Kind::park, which + " parked: " + verdict.why.substr(0, verdict.why.find(':'))};
+    verdict = {Kind::put_back, "cannot park it: " + parked.problem};
+  }
+  lease.ask({.target = "/nack", .within_ms = 5000});  // if this fails, the lease's end does the same
+  return {verdict.kind, which + " put back: " + verdict.why};
+}
+
+// `done`: the message is settled. Any other verdict is still to be carried out.
+Verdict Worker::handle(DoorAnswer& message, KeptLease& lease, int payload_fd) {
+  if (!message.problem.empty()) return {Kind::put_back, message.problem};
+  if (message.headers.contains("bellhop-more")) {
+    const DoorAnswer more = lease.ask({.target = "", .is_get = true, .goes_on = until_stops(2)});
+    if (!more.problem.empty()) return {Kind::put_back, more.problem};
+    add_left_out(message.headers, more.body);
+  }
+  if (const std::string problem = slip_problem(message.headers); !problem.empty())
+    return {Kind::park, "its routing slip cannot be read: " + problem};
+  const bool has_slip = message.headers.contains("bellhop-slip");
+  const auto result = has_slip ? open_scratch_descriptor() : FileDescriptor();
+  if (!result) return {Kind::give_up, result.error()};
+  Verdict verdict =
+      run_command(message.headers, lease, payload_fd, has_slip ? result.value().get() : STDOUT_FILENO);
+  if (verdict.kind != Kind::done) return verdict;
+  DoorRequest request{.target = has_slip ? "/next" : "/ack", .goes_on = until_stops(2)};
+  if (has_slip) {
+    request.headers = options_.result_headers;
+    request.body_fd = rewound(result.value().get());
+  }
+  const DoorAnswer settled = lease.ask(std::move(request));
+  if (settled.problem.empty()) return verdict;
+  if (settled.status == 413) return {Kind::park, "the result is too large: " + settled.problem};
+  return {Kind::put_back, settled.problem};
+}
+
+// When it returns, nothing of the command runs any more.
+Verdict Worker::run_command(const MessageHeaders& headers, KeptLease& lease, int payload_fd, int output_fd) {
+  lease.keep();  // from now on it has the length that the options say
+  const FileDescriptor input = read_only(payload_fd);
+  ChildProcess child(output_fd);
+  const auto started = child.start(options_.command, message_environment(headers, options_.queue),
+                                   input.is_open() ? input.get() : rewound(payload_fd));
+  if (!started) return {Kind::give_up, started.error()};
+  for (bool has_told = false;;) {
+    // Signals first: a SIGCHLD that comes after the look at the process must end the wait.
+    const unsigned stops = signals_.stops();
+    if (const auto exit = child.exit()) return judge(*exit, child);
+    if (stops > 1) return {Kind::put_back, "the command was killed after a second signal"};
+    if (stops == 1 && !std::exchange(has_told, true))
+      say("stopping after this message; a second signal kills the command");
+    const KeptLease::State state = lease.keep();
+    if (state == KeptLease::State::lost)
+      return {Kind::put_back, "the lease is lost, so the command was killed"};
+    if (state == KeptLease::State::running_out)
+      return {Kind::park, with_errors("killed at http.lease_max", child)};
+    if (const auto passed = child.pump(signals_.fd(), lease.due_in_ms()); !passed)
+      return {Kind::give_up, "cannot write the command's output: " + passed.error()};
+  }
+}
+
+Verdict Worker::judge(ChildProcess::Exit exit, const ChildProcess& child) {
+  if (exit.number == 0) return {Kind::done};
+  const std::string what = (exit.is_signal ? "signal " : "exit code ") + std::to_string(exit.number);
+  // A service manager sends its signal to the command too. That is not the message's fault.
+  if (exit.number == EX_TEMPFAIL || signals_.stops() != 0) return {Kind::put_back, what};
+  return {Kind::park, with_errors(what, child)};
+}
+
+}  // namespace
+
+int work(const std::string& socket, const WorkOptions& options) {
+  const auto worked = Worker(socket, options).run();
+  if (!worked) say(worked.error());
+  return worked ? 0 : 1;
+}
+
+}  // namespace bellhop

@@ -1,0 +1,28 @@
+// `bellhop work`: runs a command for each message of a queue, one at a time.
+//
+//   receive ─► scratch file ─► command ─┬─ exit 0 ──► next (with a slip), else ack
+//                                       ├─ exit 75 ─► nack, and a pause
+//                                       └─ else ────► park
+//
+// The command starts when the payload is whole, so it never takes half of one for all of it.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace bellhop {
+
+struct WorkOptions {
+  std::string queue;
+  std::string target;                // of a receive that waits: path and query, encoded
+  std::vector<std::string> command;  // not empty
+  std::vector<std::string> result_headers;
+  uint64_t lease_ms = 0;
+  uint64_t limit = 0;  // of messages taken; 0: none
+};
+
+// Blocks signals for good. Returns the exit code: 0 after a signal or the limit, 1 when it cannot work.
+int work(const std::string& socket, const WorkOptions& options);
+
+}  // namespace bellhop

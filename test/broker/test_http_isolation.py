@@ -1,0 +1,97 @@
+"""One request's error, or its stopped transfer, hurts no other request."""
+
+import socket
+
+import pytest
+
+from support import http
+from support.http import Wire, request
+from support.publishing import KIB, MIB, count, pattern
+from support.rabbitmq import wait_until
+
+
+def all_at_once(door, requests):
+    """The status of each, on connections of their own."""
+    wires = [Wire(door.address) for _ in requests]
+    for wire, each in zip(wires, requests):
+        wire.send(each[:-1])
+    for wire, each in zip(wires, requests):
+        wire.send(each[-1:])
+    return [wire.answer().status for wire in wires]
+
+
+@pytest.mark.parametrize("limits", [{}, {"channels_per_session": 10}], ids=["usual", "few channels"])
+def test_more_small_bodies_than_a_socket_holds_all_arrive(door, limits):
+    door = door({"limits": limits})
+    bodies = [b"%03d" % number * 20_000 for number in range(100)]
+    assert all_at_once(door, [request("POST", f"/v1/queues/{door.queue}", body=body) for body in bodies]) == [204] * 100
+    assert sorted(door.direct.get(door.queue).body for _ in bodies) == bodies
+
+
+@pytest.mark.parametrize("target, headers, statuses", [
+    ("/v1/exchanges/no-such/x", {}, {404}),
+    ("/v1/queues/no-such", {"Amqp-Headers": '{"CC":1}'}, {400}),
+    ("/v1/queues/no-such", {"Amqp-User-Id": "another"}, {400}),
+    ("/v1/queues/no-such", {"Amqp-Headers": '{"a":[' + "1," * 15_000 + "1]}"}, {400}),
+    ("/v1/queues/no-such", {"ce-" + "a" * 250: "x"}, {400}),
+    ("/v1/queues/no-such?vhost=" + "v" * 256, {}, {400}),
+    # Brokers differ in what they make of these.
+    ("/v1/queues/no-such", {"Amqp-Headers": '{"a":[{"$double":"NaN"}]}'}, {404, 504}),
+    ("/v1/queues/no-such", {"Amqp-Headers": '{"a":{"$uint64":1}}'}, {404, 504}),
+    ("/v1/queues/amq.rabbitmq.reply-to.a.b", {}, {204, 404, 504}),
+    ("/v1/queues/no-such", {"Amqp-Reply-To": "amq.rabbitmq.reply-to"}, {400}),
+], ids=["exchange", "CC", "user", "large table", "long name", "long vhost", "NaN", "uint64", "bad reply", "reply-to"])
+def test_a_wrong_publish_among_good_ones_fails_alone(door, target, headers, statuses):
+    door = door()
+    good, wrong = request("POST", f"/v1/queues/{door.queue}", body=b"x"), request("POST", target, headers, b"x")
+    assert all_at_once(door, [good]) == [204]
+    answers = all_at_once(door, [good, wrong, good] * 3)
+    assert answers[0::3] + answers[2::3] == [204] * 6 and set(answers[1::3]) <= statuses
+    assert all_at_once(door, [good]) == [204] and "session closed session=1 " not in door.daemon.log
+
+
+def test_a_lease_can_be_settled_wherever_its_payload_filled_the_doors_buffer(door):
+    door = door()
+    wire = Wire(door.address)
+    for size in range(512 * KIB, 1400 * KIB, 64 * KIB):
+        door.direct.publish("", door.queue, pattern(size))
+        wire.send(request("POST", f"/v1/queues/{door.queue}/receive?wait=20s"))
+        wire.socket.recv(1, socket.MSG_PEEK)
+        wait_until(door.daemon.rests, what="full buffers")
+        answer = wire.answer()
+        assert answer.body == pattern(size)
+        assert wire.ask("POST", f"/v1/leases/{answer.headers['bellhop-lease']}/ack").status == 204
+
+
+def test_a_request_that_another_overtakes_at_its_lease_gets_a_409(door):
+    door = door()
+    door.direct.publish("", door.queue, b"x")
+    lease = "/v1/leases/" + door.post(f"/v1/queues/{door.queue}/receive?wait=20s").headers["bellhop-lease"]
+    with http.begun(door.address, f"{lease}/ack") as ack, http.begun(door.address, f"{lease}/park") as park:
+        ack.send(b"x")
+        assert ack.answer().status == 409
+        park.send(b"x")
+        assert park.answer().status == 204
+
+
+def test_stopped_transfers_hold_up_nobody_and_are_cut_after_a_minute(door, name):
+    """But a client that waits for bellhop is not."""
+    door = door()
+    target = f"/v1/queues/{door.queue}"
+    door.direct.declare(name("quiet"))
+    patient, reader, *writers = (Wire(door.address, timeout=90) for _ in range(5))
+    patient.send(request("POST", f"/v1/queues/{name('quiet')}/receive?wait=10m"))
+    assert door.post(target, pattern(20 * MIB)).status == 204
+    reader.send(request("POST", f"{target}/receive?wait=20s&lease=1s"))
+    reader.socket.recv(1)
+    writers[0].send(request("POST", target, {"Content-Length": 100}, b"half"))
+    writers[1].send(request("POST", target, {"Content-Length": 5 * MIB}, pattern(2 * MIB)))
+    writers[2].send(request("POST", target, {"Transfer-Encoding": "chunked"}, b"500000\r\n" + pattern(2 * MIB)))
+    for body in (b"small", pattern(MIB)):
+        assert door.post(target, body).status == 204
+        assert door.post(f"{target}/receive?wait=20s&lease=10m").body == body
+    assert [writer.rest() for writer in writers] == [b""] * 3
+    wait_until(lambda: count(door.direct, door.queue) == 1 and not door.daemon.debris(), what="the unread message in its queue")
+    assert len(door.daemon.objects()) == 2
+    door.direct.publish("", name("quiet"), b"at last")
+    assert patient.answer().body == b"at last"
