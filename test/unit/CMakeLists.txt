@@ -4,6 +4,10 @@ foreach(part IN ITEMS proto config daemon)
   if(part_tests)
     add_executable(unit_${part} ${part_tests})
     target_link_libraries(unit_${part} PRIVATE bellhop_${part} bellhop_catch OpenSSL::SSL nlohmann_json::nlohmann_json)
+    # The tests take far longer to compile than to run. What they test is optimised as the preset says.
+    target_compile_options(unit_${part} PRIVATE -O0 -g1)
+    target_precompile_headers(unit_${part} PRIVATE ${PROJECT_SOURCE_DIR}/test/support/catch.h
+      <condition_variable> <deque> <filesystem> <fstream> <functional> <map> <mutex> <random> <set> <span> <thread> <variant>)
     add_test(NAME unit_${part} COMMAND unit_${part} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
     # Some tests fork a process without rights, which then starts threads.
     set_tests_properties(unit_${part} PROPERTIES LABELS unit TIMEOUT 300
