@@ -1,5 +1,5 @@
-// bellhop's command line: run, check, sweep, the commands of cli/inspect and cli/shell, those that ask the
-// bellhop that runs, --version. Exit codes: 0 ok, 1 failure, 2 usage or configuration.
+// bellhop's command line: run, check, sweep, spool, the commands of cli/inspect and cli/shell, those that ask
+// the bellhop that runs, --version. Exit codes: 0 ok, 1 failure, 2 usage or configuration.
 #include <CLI/CLI.hpp>
 #include <iostream>
 
@@ -9,6 +9,7 @@
 #include "daemon/cli/inspect/inspect_commands.h"
 #include "daemon/cli/run.h"
 #include "daemon/cli/shell/shell_commands.h"
+#include "daemon/cli/spool/spool_command.h"
 #include "daemon/cli/sweep.h"
 #include "daemon/cli/version.h"
 #include "daemon/ops/standard_descriptors.h"
@@ -29,6 +30,7 @@ int wrong_usage(const CLI::App& app, const CLI::ParseError& error) {
          "       bellhop sweep STORE --config FILE [--older-than TIME] [--dry-run]\n"
          "       bellhop peek | replay QUEUE --config FILE\n"
          "       bellhop where KEY | --queue QUEUE --config FILE\n"
+         "       bellhop spool list | show | retry | drop | export [ID] --config FILE\n"
          "       bellhop status [--json] [--watch] | health [--ready] | reload | drain | log-level LEVEL\n"
          "       bellhop tap [--route ROUTE] [--limit N] [--json]\n"
          "       bellhop publish [FILE] --queue QUEUE | --exchange EXCHANGE [--key KEY] | --route ROUTE\n"
@@ -93,6 +95,26 @@ class AdminCommands {
   CLI::App *status_, *health_, *reload_, *tap_, *drain_, *log_level_;
 };
 
+CLI::App* add_spool(CLI::App& app, std::string& file, bellhop::SpoolOptions& to) {
+  CLI::App* spool = app.add_subcommand(
+      "spool", "See and change what waits on disk for the broker (spool ACTION --config FILE)");
+  spool->add_option("ACTION", to.action, "list, show, retry, drop or export")->required()->type_name("");
+  spool->add_option("ID", to.id, "Only the message with this number")->type_name("");
+  spool->add_option("--config", file, "The YAML configuration")->required()->type_name("FILE");
+  spool->add_option("--vhost", to.vhost, "Only messages of this virtual host")->type_name("NAME");
+  spool->add_flag("--waiting", to.waiting, "Only messages that wait");
+  spool->add_flag("--set-aside", to.set_aside, "Only messages that are set aside");
+  spool->add_option("--to", to.to, "The folder for export")->type_name("DIR");
+  spool->add_flag("--json", to.json, "For programs: one object a line");
+  spool->footer(
+      "list prints a line for each message. show prints one message with the start of its payload.\n"
+      "retry lets set-aside messages wait again, behind all others. drop removes messages for good.\n"
+      "export writes each message and its whole payload into files, and removes nothing.\n\n"
+      "The command asks the running bellhop. When none runs, it opens the spool itself.\n\n"
+      "Exit codes: 0 done, 1 not done or only in part, 2 wrong usage or configuration.");
+  return spool;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -128,6 +150,8 @@ int main(int argc, char** argv) {
       ->type_name("TIME");
   sweep->add_flag("--dry-run", options.dry_run, "Only say what would be removed");
   bellhop::InspectCommands inspect(app);
+  bellhop::SpoolOptions spool_options;
+  const CLI::App* spool = add_spool(app, file, spool_options);
   const AdminCommands admin(app);
   bellhop::ShellCommands shell(app);
   try {
@@ -139,6 +163,7 @@ int main(int argc, char** argv) {
   if (const auto code = shell.run({argv, static_cast<size_t>(argc)})) return *code;
   if (admin.is_chosen()) return admin.run();
   if (run->parsed()) return bellhop::run(file);
+  if (spool->parsed()) return bellhop::spool_command(file, spool_options, std::cout, std::cerr);
   if (sweep->parsed()) return bellhop::sweep(file, store, options, std::cout, std::cerr);
   return bellhop::check(file, at_broker, std::cout, std::cerr);
 }

@@ -21,6 +21,7 @@ install(FILES ../README.md ../ARCHITECTURE.md ../CHANGELOG.md ../LICENSE DESTINA
 set(documents
   config/README.md config/bellhop.yaml config/bellhop.schema.json
   daemon/claims/README.md
+  daemon/spool/README.md
   deploy/README.md deploy/operations.md deploy/compose.yaml deploy/pika_unix.py deploy/publish.py
   daemon/door/http/README.md
   proto/README.md

@@ -78,5 +78,5 @@ done
 cp -a /usr/share/common-licenses usr/share/
 
 # Whoever is in the group may use the socket; only bellhop may put one there.
-install -d -o $user -g $group -m 0750 run/bellhop var/lib/bellhop var/lib/bellhop/claims
+install -d -o $user -g $group -m 0750 run/bellhop var/lib/bellhop var/lib/bellhop/claims var/lib/bellhop/spool
 install -d -m 1777 tmp

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "daemon/admin/exposition.h"
+#include "daemon/admin/later_body.h"
 #include "daemon/admin/page.h"
 #include "daemon/admin/status.h"
 #include "daemon/admin/tap_stream.h"
@@ -39,7 +40,7 @@ HttpAnswer Endpoints::answer(const HttpRequest& request) const {
     HttpAnswer acted = act(request, is_act);
     if (is_act) return acted;
   }
-  static constexpr const char* actions[] = {"/log-level", "/drain", "/reload"};
+  static constexpr const char* actions[] = {"/log-level", "/drain", "/reload", "/spool"};
   static constexpr const char* looks[] = {"/healthz", "/readyz", "/metrics", "/status", "/tap", "/"};
   const auto is_path = [&](const char* path) { return request.path == path; };
   if (std::any_of(std::begin(looks), std::end(looks), is_path))
@@ -50,7 +51,7 @@ HttpAnswer Endpoints::answer(const HttpRequest& request) const {
   }
   return {404,
           "There is: GET /healthz, /readyz?verbose, /metrics, /status, /; by the admin socket GET "
-          "/tap?route=, POST /log-level, /drain, /reload.\n"};
+          "/tap?route=, POST /log-level, /drain, /reload, /spool.\n"};
 }
 
 HttpAnswer Endpoints::look(const HttpRequest& request, bool& known) const {
@@ -69,6 +70,7 @@ HttpAnswer Endpoints::act(const HttpRequest& request, bool& known) const {
   if (request.path == "/log-level") return change_log_level(trimmed(request.body));
   if (request.path == "/drain") return drain();
   if (request.path == "/reload") return reload();
+  if (request.path == "/spool") return ask_spool(request.body);
   known = false;
   return {};
 }
@@ -96,7 +98,9 @@ HttpAnswer Endpoints::tap(const HttpRequest& request) const {
   if (!request.may_act) return {403, "Messages are shown only by the admin socket (admin.socket).\n"};
   if (request.method != "GET")
     return {405, "Only GET is allowed here.\n", "text/plain; charset=utf-8", "GET"};
-  const std::vector<std::string> routes = sources_.routes();
+  const auto config = sources_.config();
+  std::vector<std::string> routes;
+  for (const config::Route& route : config->routes) routes.push_back(route.name);
   if (!request.route.empty() && std::find(routes.begin(), routes.end(), request.route) == routes.end())
     return {404, unknown_route(request.route, routes)};
   auto tap = sources_.taps->begin(request.route);
@@ -120,6 +124,16 @@ HttpAnswer Endpoints::reload() const {
   const uint64_t look = sources_.request_reload();
   if (look == 0) return {409, "bellhop is shutting down\n"};
   return {202, std::to_string(look) + "\n"};
+}
+
+HttpAnswer Endpoints::ask_spool(const std::string& request) const {
+  if (!sources_.ask_spool) return {404, "This bellhop has no spool.\n"};
+  auto coming = sources_.ask_spool(request);
+  if (!coming.valid())
+    return {503, "The spool is busy with other commands, or bellhop is ending: try again.\n"};
+  return {.body = {},
+          .content_type = "application/cbor",
+          .stream = std::make_shared<LaterBody>(std::move(coming))};
 }
 
 }  // namespace bellhop

@@ -6,6 +6,7 @@
 //   GET  /                   the page
 //   GET  /tap[?route=R]      a line for each message that goes by, by the admin socket only
 //   POST /log-level /drain /reload   by the admin socket only
+//   POST /spool              for `bellhop spool`, by the admin socket only
 #pragma once
 
 #include "daemon/admin/http_server.h"
@@ -26,6 +27,7 @@ class Endpoints {
   HttpAnswer change_log_level(const std::string& wanted) const;
   HttpAnswer drain() const;
   HttpAnswer reload() const;
+  HttpAnswer ask_spool(const std::string& request) const;
   HttpAnswer tap(const HttpRequest& request) const;
 
   const AdminSources sources_;

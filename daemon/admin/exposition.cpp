@@ -142,6 +142,29 @@ void add_stores(Families& out, const Meter& meter) {
   }
 }
 
+void add_spool(Families& out, const SpoolState& spool) {
+  out.gauge("bellhop_spool_messages", "Messages that wait in the spool for the broker.");
+  out.add(spool.waiting);
+  out.gauge("bellhop_spool_set_aside_messages", "Messages that are set aside and wait for a person.");
+  out.add(spool.set_aside);
+  out.gauge("bellhop_spool_bytes", "Bytes of the messages that wait or are set aside.");
+  out.add(spool.bytes);
+  out.gauge("bellhop_spool_max_bytes", "spool.max_bytes; 0 without a spool.");
+  out.add(spool.bytes_max);
+  out.gauge("bellhop_spool_oldest_seconds", "The age of the oldest message that waits.");
+  out.add(seconds_of(spool.oldest_age_ms));
+  out.gauge("bellhop_spool_failing", "1: the spool's disk is full or cannot be written.");
+  out.add(spool.trouble.empty() ? 0.0 : 1.0);
+  out.gauge("bellhop_spool_damaged_files", "Files of the spool that bellhop cannot read.");
+  out.add(spool.damaged_files);
+  out.counter("bellhop_spool_appended_total", "Messages written to the spool.");
+  out.add(spool.appended);
+  out.counter("bellhop_spool_forwarded_total", "Spooled messages that the broker confirmed.");
+  out.add(spool.forwarded);
+  out.counter("bellhop_spool_set_aside_total", "Spooled messages that were set aside, by why.");
+  out.add_each(spool.set_aside_for, set_aside_names, "reason");
+}
+
 void add_process(Families& out, const AdminSources& sources) {
   out.gauge("bellhop_inflight_bytes", "Bodies in memory on their way in (limits.inflight_bytes).");
   out.add(sources.inflight_bytes());
@@ -185,6 +208,7 @@ std::string exposition(const AdminSources& sources) {
   add_messages(out, *names, totals);
   add_stores(out, *sources.meter);
   add_http(out, sources.meter->http());
+  add_spool(out, sources.spool ? sources.spool() : SpoolState{});
   add_process(out, sources);
   return out.text();
 }

@@ -59,7 +59,9 @@ MHD_Response* HttpStreams::response_of(MHD_Connection* connection, std::shared_p
 ssize_t HttpStreams::read(void* raw, uint64_t /*position*/, char* out, size_t bytes_max) {
   auto& open = *static_cast<Open*>(raw);
   if (const size_t bytes = open.stream->read(out, bytes_max); bytes != 0) return static_cast<ssize_t>(bytes);
-  return open.all.wait_for_more(open.connection) ? 0 : MHD_CONTENT_READER_END_OF_STREAM;
+  return !open.stream->is_over() && open.all.wait_for_more(open.connection)
+             ? 0
+             : MHD_CONTENT_READER_END_OF_STREAM;
 }
 
 // False: there will be no more.

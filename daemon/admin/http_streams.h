@@ -19,7 +19,7 @@
 
 namespace bellhop {
 
-// The body of an answer without an end of its own.
+// The body of an answer that comes later, or bit by bit.
 class HttpStream {
  public:
   HttpStream() = default;
@@ -28,6 +28,8 @@ class HttpStream {
   HttpStream& operator=(const HttpStream&) = delete;
   // The server's thread; never waits. Fills the first bytes of `out`. 0: there is nothing now.
   virtual size_t read(char* out, size_t bytes_max) = 0;
+  // There will be no more.
+  virtual bool is_over() const { return false; }
 };
 
 class HttpStreams {

@@ -22,12 +22,30 @@ const char* text_of(Meter::BrokerState broker) {
   return "not reached yet, bellhop is trying";
 }
 
+ReadyCheck check_of(const SpoolState& spool) {
+  if (!spool.trouble.empty()) return {"spool", spool.trouble, false};
+  return {"spool", spool.is_nearly_full ? "is nearly full (spool.max_bytes)" : "has room",
+          !spool.is_nearly_full};
+}
+
+bool has_spooling_route(const config::Config& config) {
+  return std::any_of(config.routes.begin(), config.routes.end(),
+                     [](const config::Route& each) { return each.durability == config::Durability::spool; });
+}
+
 }  // namespace
 
 std::vector<ReadyCheck> ready_checks(const AdminSources& sources) {
   std::vector<ReadyCheck> checks;
   const Meter::BrokerState broker = sources.meter->broker();
   checks.push_back({"broker", text_of(broker), broker == Meter::BrokerState::up});
+  if (sources.spool) {
+    const SpoolState spool = sources.spool();
+    // A service that is taken out of its load balancer gains nothing from a spool.
+    if (broker == Meter::BrokerState::down && spool.knows_broker && has_spooling_route(*sources.config()))
+      checks.back() = {"broker", "no broker can be reached; the spool stands in for it", true};
+    checks.push_back(check_of(spool));
+  }
   const auto names = sources.meter->names();
   const std::vector<std::string> waits = what_is_waited_for();
   for (const config::Store& store : sources.config()->stores) {

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <future>
 #include <memory>
 #include <string>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "config/config.h"
 #include "daemon/ops/meter.h"
 #include "daemon/ops/reload_state.h"
+#include "daemon/ops/spool_state.h"
 #include "daemon/ops/taps.h"
 
 namespace bellhop {
@@ -22,13 +24,16 @@ struct AdminSources {
   const Meter* meter = nullptr;
   const ReloadState* reload = nullptr;
   Taps* taps = nullptr;
-  std::function<std::vector<std::string>()> routes;  // their names, as the configuration is now
   std::function<uint64_t()> inflight_bytes, scratch_bytes;
   std::function<bool()> is_draining;
   std::function<void()> drain;  // begins it, and returns at once
   // Returns at once: the number of the look (ReloadView::looks) that will see the file as it is now. 0:
   // bellhop ends.
   std::function<uint64_t()> request_reload;
+  // Both are empty without a spool, and return at once. A future that is not valid(): no request is taken
+  // now.
+  std::function<SpoolState()> spool;
+  std::function<std::future<std::string>(std::string request)> ask_spool;
   std::chrono::system_clock::time_point started_at = std::chrono::system_clock::now();
 };
 

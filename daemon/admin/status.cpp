@@ -103,6 +103,24 @@ Json http(const config::Http& config, const HttpMeter& meter) {
           {"requests", requests}};
 }
 
+Json spool(const SpoolState& state) {
+  Json vhosts = Json::array();
+  for (const SpoolCounts& each : state.vhosts)
+    vhosts.push_back({{"name", each.vhost},
+                      {"waiting", each.waiting},
+                      {"set_aside", each.set_aside},
+                      {"forwarded", each.forwarded}});
+  return {{"waiting", state.waiting},
+          {"set_aside", state.set_aside},
+          {"bytes", state.bytes},
+          {"max_bytes", state.bytes_max},
+          {"oldest_seconds", state.oldest_age_ms / 1000},
+          {"appended", state.appended},
+          {"forwarded", state.forwarded},
+          {"damaged_files", state.damaged_files},
+          {"vhosts", vhosts}};
+}
+
 Json checks(const AdminSources& sources, bool& all_ok) {
   Json out = Json::array();
   for (const ReadyCheck& check : ready_checks(sources)) {
@@ -153,6 +171,7 @@ std::string status_json(const AdminSources& sources) {
   out["held"] = totals.held;
   out["parked"] = by_name(totals.parked, park_reason_names);
   out["http"] = http(sources.config()->http, meter.http());
+  if (sources.spool) out["spool"] = spool(sources.spool());
   out["sessions"] = sessions(meter);
   Json ended = Json::object();
   for (size_t i = 0; i < session_end_names.size(); ++i)

@@ -127,13 +127,19 @@ Result<void> ControlConnection::log_in() {
   amqp_set_rpc_timeout(connection_, &answer_timeout);
   if (!broker_.has_credentials() && !broker_.has_certificate_login(url_))
     return Error{"the configuration has no credentials for this URL"};
+  // Who asks for heartbeats reads channel 0 itself, and so can hear connection.blocked.
+  amqp_table_entry_t blocked{amqp_cstring_bytes("connection.blocked"),
+                             {AMQP_FIELD_KIND_BOOLEAN, {.boolean = 1}}};
+  amqp_table_entry_t capabilities{amqp_cstring_bytes("capabilities"),
+                                  {AMQP_FIELD_KIND_TABLE, {.table = {1, &blocked}}}};
+  const amqp_table_t properties{heartbeat_s_ == 0 ? 0 : 1, &capabilities};
   const amqp_rpc_reply_t login =
       broker_.has_credentials()
-          ? amqp_login(connection_, vhost_.c_str(), 0, frame_bytes_max_asked, heartbeat_s_,
-                       AMQP_SASL_METHOD_PLAIN, broker_.username_for(url_).c_str(),
-                       broker_.password_for(url_).c_str())
-          : amqp_login(connection_, vhost_.c_str(), 0, frame_bytes_max_asked, heartbeat_s_,
-                       AMQP_SASL_METHOD_EXTERNAL, unused_identity);
+          ? amqp_login_with_properties(connection_, vhost_.c_str(), 0, frame_bytes_max_asked, heartbeat_s_,
+                                       &properties, AMQP_SASL_METHOD_PLAIN,
+                                       broker_.username_for(url_).c_str(), broker_.password_for(url_).c_str())
+          : amqp_login_with_properties(connection_, vhost_.c_str(), 0, frame_bytes_max_asked, heartbeat_s_,
+                                       &properties, AMQP_SASL_METHOD_EXTERNAL, unused_identity);
   if (!is_normal(login)) {
     lacks_mechanism_ = login.reply_type == AMQP_RESPONSE_LIBRARY_EXCEPTION &&
                        login.library_error == AMQP_STATUS_BROKER_UNSUPPORTED_SASL_METHOD;

@@ -146,16 +146,12 @@ class Daemon {
     sources.meter = shared_.meter.get();
     sources.reload = &reload_;
     sources.taps = &shared_.taps;
-    sources.routes = [this] {
-      std::vector<std::string> names;
-      for (const config::Route& route : shared_.current.get()->config->routes) names.push_back(route.name);
-      return names;
-    };
     sources.inflight_bytes = [this] { return shared_.budget->used_bytes(); };
     sources.scratch_bytes = [this] { return shared_.spill.quota->used_bytes() + stores_.scratch_bytes(); };
     sources.is_draining = [this] { return draining_.load(); };
     sources.drain = [this, mailbox = mailbox_] { mailbox->post([this] { drain(); }); };
     sources.request_reload = [this] { return reloader_->request(); };
+    spool_.show_in(sources);
     auto admin = AdminSide::open(&loop_, where, inherited_, std::move(sources), [this] { watch_broker(); });
     if (!admin) return Error{admin.error()};
     admin_ = std::move(admin.value());
@@ -235,6 +231,7 @@ class Daemon {
   // After 200 sessions a third to a half of what is resident was free memory that the allocator kept.
   void look_around() {
     retirement_.look();
+    spool_.look_around(shared_.current.get()->config);
     troubles().sum_up(TroubleBook::Clock::now());
     if (sessions_->has_shrunk()) trims_due_ = trims_after_shrinking;
     if (trims_due_ == 0) return;
@@ -243,8 +240,7 @@ class Daemon {
   }
 
   //   SIGTERM ─► each session ends when it has nothing unsettled ─► all ended ─► stores close ─► the end
-  //                                                                            drain_timeout ─► the end, at
-  //                                                                            once
+  //   drain_timeout ─► the end, at once
   // 2 s before drain_timeout the sessions that are left are closed whatever they wait for.
   void drain() {
     if (draining_.exchange(true)) return;  // the admin socket asked before

@@ -78,6 +78,18 @@ std::string trouble(const Json& status) {
   if (status.at("held") != 0)
     out += fmt::format("HELD          {} deliveries wait for a store that cannot be reached\n",
                        count(status.at("held")));
+  if (status.contains("spool")) {
+    const Json& spool = status.at("spool");
+    if (spool.at("waiting") != 0)
+      out += fmt::format("SPOOLED       {} messages wait for the broker, the oldest for {} s\n",
+                         count(spool.at("waiting")), count(spool.at("oldest_seconds")));
+    if (spool.at("set_aside") != 0)
+      out += fmt::format("SET ASIDE     {} messages; `bellhop spool list --set-aside` says why\n",
+                         count(spool.at("set_aside")));
+    if (spool.at("damaged_files") != 0)
+      out += fmt::format("DAMAGED       {} files of the spool; their messages are not sent\n",
+                         count(spool.at("damaged_files")));
+  }
   return out.empty() ? "ready\n" : out;
 }
 
@@ -92,8 +104,17 @@ std::string http(const Json& http) {
                      requests.empty() ? "none" : requests);
 }
 
+std::string spool(const Json& status) {
+  if (!status.contains("spool")) return "";
+  const Json& spool = status.at("spool");
+  return fmt::format("spool         {} of {}; {} appended, {} forwarded\n",
+                     size(spool.at("bytes").get<uint64_t>()), size(spool.at("max_bytes").get<uint64_t>()),
+                     count(spool.at("appended")), count(spool.at("forwarded")));
+}
+
 std::string routes(const Json& status) {
-  std::vector<Row> rows{{"route", "confirmed", "nacked", "returned", "refused", "unconfirmed", "bytes"}};
+  std::vector<Row> rows{
+      {"route", "confirmed", "nacked", "returned", "refused", "unconfirmed", "spooled", "bytes"}};
   for (const Json& route : status.at("routes")) {
     Row row{route.at("name").get<std::string>()};
     for (const Json& each : route.at("publishes")) row.push_back(count(each));
@@ -161,7 +182,7 @@ Result<std::string> status_text(const std::string& json) {
            fmt::format("deliveries    {}\n", what_there_is(status.at("deliveries"))) +
            fmt::format("parked        {}\n", what_there_is(status.at("parked"))) +
            fmt::format("closed        {}\n", what_there_is(status.at("sessions_closed"))) +
-           http(status.at("http")) +
+           http(status.at("http")) + spool(status) +
            fmt::format("memory        {} resident, {} of bodies, {} in scratch files\n\n",
                        size(memory.at("resident_bytes").get<uint64_t>()),
                        size(memory.at("inflight_bytes").get<uint64_t>()),

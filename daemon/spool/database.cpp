@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 
+#include <algorithm>
 #include <cerrno>
 
 #include "daemon/ops/errno_text.h"
@@ -58,20 +59,26 @@ Result<std::unique_ptr<Database>> Database::open(const std::string& path, Troubl
   out->sqlite_.wal_hook(
       out->handle_,
       [](void* self, sqlite3*, const char*, int pages) {
-        static_cast<Database*>(self)->log_pages_ = pages;
+        int& known = static_cast<Database*>(self)->log_pages_;
+        known = std::max(known, pages);
         return SQLITE_OK;
       },
       out.get());
-  // Exclusive: no second process, and no file of shared memory. Checkpoints are
-  // ours, so that their errors are seen.
+  // Exclusive: no second process, and no file of shared memory. Checkpoints are ours, so that their errors
+  // are seen.
+  out->run("PRAGMA locking_mode = EXCLUSIVE");
+  // Opening a database that is there must write nothing: the disk may be full.
+  const bool is_new = out->ask("PRAGMA page_count") == 0;
+  if (is_new) out->run("PRAGMA auto_vacuum = INCREMENTAL");
   out->run(
-      "PRAGMA auto_vacuum = INCREMENTAL; PRAGMA locking_mode = EXCLUSIVE; "
-      "PRAGMA journal_mode = WAL;"
-      "PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 67108864");
+      "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 8388608;"
+      "PRAGMA secure_delete = OFF; PRAGMA temp_store = MEMORY");
   out->begin();  // takes the lock
   auto locked = out->commit();
   trouble = out->trouble();
   if (!locked) return Error{locked.error()};
+  // A flush of the last process may have failed. Then the log has a gap on disk, and nothing may follow it.
+  if (!is_new) out->ask_to_tidy_up();
   return out;
 }
 
@@ -87,6 +94,9 @@ bool Database::check(int code) {
   if (const int error = sqlite_.system_errno(handle_); error != 0 && error_trouble_ != Trouble::damaged)
     error_ += ": " + errno_text(error);
   if (error_trouble_ == Trouble::other) error_ += std::string(": ") + sqlite_.errmsg(handle_);
+  // Closing the database would write to it.
+  if (error_trouble_ == Trouble::damaged || error_trouble_ == Trouble::failed)
+    sqlite_.db_config(handle_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
   return false;
 }
 
@@ -110,7 +120,7 @@ Result<void> Database::commit() {
   run("COMMIT");
   auto result = outcome();
   // What the log has is moved out of it, so that its room can be used again.
-  if (!result && trouble_ == Trouble::disk_full) log_pages_ = log_pages_max;
+  if (!result && trouble_ == Trouble::disk_full) ask_to_tidy_up();
   // Some errors have ended the transaction already.
   if (!result && sqlite_.get_autocommit(handle_) == 0) {
     run("ROLLBACK");
@@ -127,8 +137,8 @@ Result<void> Database::outcome() {
   return out;
 }
 
-void Database::leave_as_it_is() {
-  sqlite_.db_config(handle_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
+void Database::ask_to_tidy_up() {
+  log_pages_ = log_pages_max;
 }
 
 Result<void> Database::tidy_up() {

@@ -1,8 +1,7 @@
-// One SQLite database and its prepared queries, for one thread. An error stays:
-// from then on nothing more is done, and who began asks once, at commit().
+// One SQLite database and its prepared queries, for one thread. After an error no query runs, until commit()
+// or outcome() has reported it.
 //
-//     begin() ─► queries ─► commit() ─► all of it is on disk, or nothing is and
-//     the error says why
+//     begin() ─► queries ─► commit(): all of it is on disk, or the error says why not
 #pragma once
 
 #include <cstdint>
@@ -18,13 +17,11 @@ namespace bellhop {
 
 class Database {
  public:
-  // What an error means for the file. failed: a write or a flush did not
-  // succeed, and nobody knows what of it is on disk. damaged: what is there
-  // cannot be read, is no database, or a broken one.
+  // What an error means for the file. failed: a write or a flush did not succeed, and nobody knows what of it
+  // is on disk. damaged: what is there cannot be read, is no database, or a broken one.
   enum class Trouble { none, disk_full, not_allowed, in_use, failed, damaged, other };
 
-  // Opens the file, or makes it. It is locked for this process as long as this
-  // lives.
+  // Opens the file, or makes it. It is locked for this process as long as this lives.
   static Result<std::unique_ptr<Database>> open(const std::string& path, Trouble& trouble);
   ~Database();
   Database(const Database&) = delete;
@@ -37,16 +34,15 @@ class Database {
   void begin() { run("BEGIN IMMEDIATE"); }
   // One flush. Forgets the error that it gives.
   Result<void> commit();
-  // Outside of a transaction: what went wrong since the last time, and forgets
-  // it.
+  // Outside of a transaction: what went wrong since the last time, and forgets it.
   Result<void> outcome();
+  bool has_error() const { return !error_.empty(); }
   // Of the last error that commit() or outcome() gave.
   Trouble trouble() const { return trouble_; }
-  // No further write, also not when it is closed.
-  void leave_as_it_is();
-  // Moves what was committed from the log into the database, when the log has
-  // grown.
+  // Moves what was committed from the log into the database, when the log has grown.
   Result<void> tidy_up();
+  // The next tidy_up() does so however short the log is.
+  void ask_to_tidy_up();
 
  private:
   friend class Query;
@@ -61,8 +57,8 @@ class Database {
   Trouble error_trouble_ = Trouble::none, trouble_ = Trouble::none;
 };
 
-// A prepared query, for use again and again. What is bound has to live until
-// the query ended: next() was false, or the query is bound again.
+// A prepared query, for use again and again. What is bound has to live until the query ended: next() was
+// false, or the query is bound again.
 class Query {
  public:
   // The database outlives it.
@@ -98,8 +94,7 @@ class Query {
   void bind(int at, uint64_t value) { bind(at, static_cast<int64_t>(value)); }
   void bind(int at, bool value) { bind(at, int64_t{value}); }
   void bind(int at, const std::string& value);
-  void bind(int at,
-            const char* value) = delete;  // a string made of it would be gone
+  void bind(int at, const char* value) = delete;  // a string made of it would be gone
   void bind(int at, Bytes value);
   void bind(int at, const Buffer& value) { bind(at, Bytes(value)); }
 

@@ -1,5 +1,5 @@
-// One virtual host's lane, and how much of it there is. The spool's thread
-// keeps the counts after each transaction; anybody reads them.
+// One virtual host's lane, and how much of it there is. The spool's thread keeps the counts after each
+// transaction; anybody reads them.
 #pragma once
 
 #include <atomic>
@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "daemon/spool/confirm_pacer.h"
 #include "daemon/spool/spool.h"
 
 namespace bellhop {
@@ -27,6 +28,12 @@ struct DiskLane final : SpoolLane {
   std::atomic<uint64_t> set_aside{0}, set_aside_bytes{0};
   std::atomic<uint64_t> forwarded{0};
   std::atomic<uint64_t> oldest_spooled_ms{0};  // of those that wait; the spool's time
+  // Grows when what the forwarder has read ahead is no longer true.
+  std::atomic<uint64_t> revision{0};
+  ConfirmPacer pacer;
+  // The spool's thread.
+  uint64_t none_waits_to_id = 0;
+  bool has_skipped = false;  // a message still waits because the disk could not set it aside
 };
 
 }  // namespace bellhop

@@ -11,6 +11,7 @@ namespace bellhop {
 
 namespace {
 
+constexpr int last_cleans_max = 256;
 constexpr uint64_t nearly_full_percent = 90, roomy_percent = 75;
 
 std::string host_name() {
@@ -40,19 +41,33 @@ DiskSpool::DiskSpool(const config::Spool& config, SpoolFolder folder)
   bytes_.set_bytes_max(config.max_bytes);
 }
 
-DiskSpool::~DiskSpool() = default;
+DiskSpool::~DiskSpool() {
+  if (disk_ != nullptr) settle();
+}
+
+void DiskSpool::settle() {
+  bool has_removed = false;
+  const auto look = [&has_removed](SpoolFiles& files) { has_removed = files.has_removed(); };
+  for (int step = 0; step < last_cleans_max && disk_->run(Kind::read, look) && has_removed; ++step) {
+    if (!disk_->run(Kind::write, &SpoolFiles::clean)) return;
+  }
+}
 
 Result<void> DiskSpool::load(std::unique_ptr<SpoolFiles> files) {
-  files->begin();
+  // bellhop may have ended before it wrote anything into the newest file.
   SpoolFile::State state;
-  if (SpoolFile* const newest = files->newest()) {
-    state = newest->state();
-    for (auto& [name, value] : newest->facts()) facts_[name] = std::move(value);
+  for (const auto& file : files->all()) {
+    if (SpoolFile::State its = file->state(); its.next_id >= state.next_id) state = std::move(its);
+    for (auto& [name, value] : file->facts()) facts_[name] = std::move(value);
   }
   clock_.emplace(state.clock, SpoolClock::look_at_host());
   next_id_ = state.next_id;
+  files->tell([this](SpoolFile& file, bool is_first) { note_state(file, is_first); },
+              [this, all = files.get()] { count_anew(*all); });
   count_anew(*files);
-  if (auto read = files->commit(); !read) return read;
+  if (auto read = files->end_reading(); !read && !files->take_news_of_damage()) return read;
+  // A disk that takes nothing is no reason to forward nothing; the first write reports it.
+  static_cast<void>(files->tidy_up());
   uint64_t waiting = 0, set_aside = 0;
   for (const DiskLane* lane : lanes()) {
     waiting += lane->waiting;
@@ -64,13 +79,11 @@ Result<void> DiskSpool::load(std::unique_ptr<SpoolFiles> files) {
   if (waiting + set_aside != 0)
     log_info("spool holds messages",
              {{"path", folder_.path()}, {"waiting", waiting}, {"set_aside", set_aside}});
-  files->tell([this](SpoolFile& file) { begin_file(file); }, [this, all = files.get()] { count_anew(*all); });
   disk_ = std::make_unique<GroupCommit>(std::move(files));
   return {};
 }
 
-// Also when a file was lost meanwhile; then others may be on their way to the
-// disk.
+// Also when a file was lost meanwhile; then others may be on their way to the disk.
 void DiskSpool::count_anew(SpoolFiles& files) {
   std::map<DiskLane*, Change> found;
   for (const LogCount& count : files.count()) {
@@ -86,13 +99,13 @@ void DiskSpool::count_anew(SpoolFiles& files) {
     change.set_aside -= static_cast<int64_t>(lane->set_aside);
     change.set_aside_bytes -= static_cast<int64_t>(lane->set_aside_bytes);
     apply(change);
-    for (const LogEntry& oldest : files.read(lane->vhost, false, 0, 1))
-      lane->oldest_spooled_ms = oldest.spooled_ms;
+    find_oldest(files, *lane);
   }
 }
 
-void DiskSpool::begin_file(SpoolFile& file) {
-  note_state(file);
+void DiskSpool::note_state(SpoolFile& file, bool with_facts) {
+  file.note_state({next_id_, clock_->note(), host_});
+  if (!with_facts) return;
   const std::lock_guard<std::mutex> lock(mutex_);
   for (const auto& [name, value] : facts_) file.note_fact(name, value);
 }
@@ -127,35 +140,40 @@ void DiskSpool::append(DiskLane& lane, std::vector<SpooledPublish> publishes,
   }
   look_at_room();
   lane.unsent += publishes.size();
+  const auto room = std::make_shared<Result<void>>();
   disk_->post(
-      [this, &lane, publishes = std::move(publishes)](SpoolFiles& files) {
+      Kind::write,
+      [this, &lane, room, bytes, publishes = std::move(publishes)](SpoolFiles& files) {
+        *room = files.take_room(bytes);
+        if (!*room) return;
         LogEntry entry;
         entry.vhost = lane.vhost;
         entry.accepted_ms = SpoolClock::unix_ms();
-        entry.spooled_ms = clock_->now_ms();
+        entry.spooled_ms = now_ms();
         for (const SpooledPublish& each : publishes) {
           entry.id = next_id_++;
           entry.bytes = MessageStore::bytes_of(each);
           files.put(entry, each);
         }
-        if (SpoolFile* const newest = files.newest()) note_state(*newest);
       },
-      [this, change, executor = std::move(executor), done = std::move(done)](const Result<void>& outcome) {
+      [this, &lane, change, room, executor = std::move(executor),
+       done = std::move(done)](const Result<void>& committed) {
+        const Result<void>& outcome = *room ? committed : *room;
+        const auto messages = static_cast<uint64_t>(change.waiting);
         if (outcome) {
-          if (change.lane->waiting == 0) change.lane->oldest_spooled_ms = clock_->now_ms();
+          if (lane.waiting == 0) lane.oldest_spooled_ms = now_ms();
+          if (std::exchange(lane.has_skipped, false)) ++lane.revision;
           count(change);
-          tell_more_waits(*change.lane);
+          appended_ += messages;
+          tell_more_waits(lane);
         } else {
-          change.lane->unsent -= static_cast<uint64_t>(change.waiting);
+          lane.unsent -= messages;
           bytes_.give_back(static_cast<uint64_t>(change.waiting_bytes));
           look_at_room();
         }
-        executor->post([done, outcome] { done(outcome); });
+        lane.pacer.add(outcome ? messages : 0, now_ms(),
+                       [executor, done, outcome] { executor->post([done, outcome] { done(outcome); }); });
       });
-}
-
-void DiskSpool::note_state(SpoolFile& file) {
-  file.note_state({next_id_, clock_->note(), host_});
 }
 
 void DiskSpool::set_bytes_max(uint64_t bytes_max) {
@@ -163,8 +181,7 @@ void DiskSpool::set_bytes_max(uint64_t bytes_max) {
   look_at_room();
 }
 
-// Two marks, so that publishers are not blocked and let go again by each
-// message.
+// Two marks, so that publishers are not blocked and let go again by each message.
 void DiskSpool::look_at_room() {
   const uint64_t used = bytes_.used_bytes(), most = bytes_.bytes_max();
   if (used >= most / 100 * nearly_full_percent)
@@ -204,10 +221,11 @@ void DiskSpool::note_fact(const std::string& name, Buffer value) {
   else
     facts_[name] = value;
   disk_->post(
+      Kind::write,
       [name, value = std::move(value)](SpoolFiles& files) {
         if (SpoolFile* const newest = files.newest()) newest->note_fact(name, value);
       },
-      [](const Result<void>&) {});  // the next bellhop learns it from the broker again
+      [](const Result<void>&) {});  // after a failure the next transaction writes all facts
 }
 
 }  // namespace bellhop

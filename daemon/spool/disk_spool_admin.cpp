@@ -1,10 +1,6 @@
 // What a person sees of the spool and does with it.
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
 
-#include "daemon/ops/errno_text.h"
 #include "daemon/spool/disk_spool.h"
 #include "proto/content_header.h"
 
@@ -21,28 +17,26 @@ std::string message_id_of(const SpooledPublish& publish) {
 
 }  // namespace
 
-Result<std::unique_ptr<SpoolAdmin>> open_spool_at_rest(const config::Spool& config) {
-  if (::access((config.path + "/lock").c_str(), F_OK) != 0)
-    return Error{"spool " + config.path + ": there is none: " + errno_text(errno)};
-  auto opened = DiskSpool::open(config);
-  if (!opened) return Error{opened.error()};
-  return std::unique_ptr<SpoolAdmin>(std::move(opened.value()));
-}
-
 SpoolState DiskSpool::state() const {
   SpoolState out;
   out.bytes = bytes_.used_bytes();
   out.bytes_max = bytes_.bytes_max();
   out.trouble = disk_->trouble();
-  const uint64_t now_ms = clock_->now_ms();
+  out.damaged_files = disk_->damaged_files();
+  out.is_nearly_full = is_nearly_full();
+  const uint64_t now = now_ms();
   for (const DiskLane* lane : lanes()) {
-    SpoolCounts counts{lane->vhost,     lane->waiting,         lane->waiting_bytes,
-                       lane->set_aside, lane->set_aside_bytes, 0,
-                       lane->forwarded};
+    SpoolCounts counts{lane->vhost, lane->waiting, lane->set_aside, lane->forwarded};
+    out.waiting += counts.waiting;
+    out.set_aside += counts.set_aside;
+    out.forwarded += counts.forwarded;
     if (counts.waiting != 0)
-      counts.oldest_age_ms = now_ms - std::min<uint64_t>(now_ms, lane->oldest_spooled_ms);
+      out.oldest_age_ms = std::max(out.oldest_age_ms, now - std::min<uint64_t>(now, lane->oldest_spooled_ms));
     if (counts.waiting + counts.set_aside + counts.forwarded != 0) out.vhosts.push_back(std::move(counts));
   }
+  out.appended = appended_;
+  std::copy(set_aside_for_.begin(), set_aside_for_.end(), out.set_aside_for.begin());
+  out.knows_broker = broker_memory_.greeting().has_value();
   return out;
 }
 
@@ -71,7 +65,7 @@ std::vector<LogEntry> DiskSpool::entries(SpoolFiles& files, const SpoolSelection
 Result<std::vector<SpoolEntry>> DiskSpool::list(const SpoolSelection& which, uint64_t after_id,
                                                 size_t count) {
   std::vector<SpoolEntry> out;
-  const auto read = disk_->run([&](SpoolFiles& files) {
+  const auto read = disk_->run(Kind::read, [&](SpoolFiles& files) {
     const uint64_t now_ms = clock_->now_ms();
     for (LogEntry& entry : entries(files, which, after_id, std::min(count, page_max))) {
       SpoolEntry shown;
@@ -95,33 +89,39 @@ Result<std::vector<SpoolEntry>> DiskSpool::list(const SpoolSelection& which, uin
 
 Result<std::optional<SpooledPublish>> DiskSpool::message(uint64_t id) {
   std::optional<SpooledPublish> out;
-  const auto read = disk_->run([&](SpoolFiles& files) { out = files.message(id); });
+  const auto read = disk_->run(Kind::read, [&](SpoolFiles& files) { out = files.message(id); });
   if (!read) return Error{read.error()};
   return out;
 }
 
-Result<uint64_t> DiskSpool::change_all(const SpoolSelection& which,
+Result<uint64_t> DiskSpool::change_all(Kind kind, const SpoolSelection& which,
                                        const std::function<Change(SpoolFiles&, const LogEntry&)>& work) {
   uint64_t changed = 0, after_id = 0;
   std::optional<uint64_t> last_id;  // what comes meanwhile is not meant
   while (true) {
     std::vector<Change> changes;
-    const auto done = disk_->run([&](SpoolFiles& files) {
+    const auto change_page = [&](SpoolFiles& files) {
       if (!last_id) last_id = next_id_ - 1;
       for (const LogEntry& entry : entries(files, which, after_id, page_max)) {
         if (entry.id > *last_id) break;
         changes.push_back(work(files, entry));
         after_id = entry.id;
       }
+    };
+    const auto done = disk_->run(kind, change_page, [&](const Result<void>& outcome) {
+      if (!outcome && kind == Kind::write) return;  // what a read removed is gone all the same
+      for (const Change& change : changes) {
+        if (change.lane->waiting == 0) change.lane->oldest_spooled_ms = now_ms();
+        apply(change);
+        if (change.waiting < 0) ++change.lane->revision;
+        if (change.waiting != 0) tell_more_waits(*change.lane);
+      }
     });
-    if (!done) {
-      // What was removed is gone, what was to be changed is as it was.
-      disk_->post([](SpoolFiles& files) { files.ask_for_count(); }, [](const Result<void>&) {});
-      return Error{done.error()};
-    }
-    for (const Change& change : changes) {
-      apply(change);
-      if (change.waiting > 0) tell_more_waits(*change.lane);
+    if (!done) return Error{done.error()};
+    if (kind == Kind::read && !changes.empty()) {
+      for (DiskLane* lane : lanes()) look_for_oldest(*lane);
+      if (auto deleted = disk_->run(Kind::write, &SpoolFiles::clean); !deleted)
+        return Error{deleted.error() + "; what was dropped may be back after a restart"};
     }
     if (changes.empty()) return changed;
     changed += changes.size();
@@ -132,21 +132,20 @@ Result<uint64_t> DiskSpool::retry(const SpoolSelection& which) {
   if (which.is_set_aside == false) return uint64_t{0};
   SpoolSelection set_aside = which;
   set_aside.is_set_aside = true;
-  return change_all(set_aside, [this](SpoolFiles& files, const LogEntry& entry) {
+  return change_all(Kind::write, set_aside, [this](SpoolFiles& files, const LogEntry& entry) {
     LogEntry changed = entry;
     changed.id = next_id_++;
     changed.is_set_aside = false;
     changed.reason.clear();
     changed.spooled_ms = clock_->now_ms();  // or it would be too old again
     files.change(entry, changed);
-    if (SpoolFile* const newest = files.newest()) note_state(*newest);
     const auto bytes = static_cast<int64_t>(entry.bytes);
     return Change{&disk_lane(entry.vhost), 1, bytes, -1, -bytes};
   });
 }
 
 Result<uint64_t> DiskSpool::drop(const SpoolSelection& which) {
-  return change_all(which, [this](SpoolFiles& files, const LogEntry& entry) {
+  return change_all(Kind::read, which, [this](SpoolFiles& files, const LogEntry& entry) {
     files.remove(entry);
     const auto bytes = static_cast<int64_t>(entry.bytes);
     DiskLane& lane = disk_lane(entry.vhost);

@@ -1,6 +1,7 @@
 // What the forwarder asks of the spool.
 #include <algorithm>
 
+#include "daemon/ops/trouble.h"
 #include "daemon/spool/disk_spool.h"
 
 namespace bellhop {
@@ -23,7 +24,7 @@ void DiskSpool::tell_more_waits(DiskLane& lane) {
 Result<std::vector<WaitingPublish>> DiskSpool::read_waiting(DiskLane& lane, uint64_t after_id, size_t count,
                                                             uint64_t bytes_max) {
   std::vector<WaitingPublish> out;
-  const auto read = disk_->run([&](SpoolFiles& files) {
+  const auto read = disk_->run(Kind::read, [&](SpoolFiles& files) {
     uint64_t bytes = 0;
     const uint64_t now_ms = clock_->now_ms();
     for (const LogEntry& entry : files.read(lane.vhost, false, after_id, count)) {
@@ -39,43 +40,79 @@ Result<std::vector<WaitingPublish>> DiskSpool::read_waiting(DiskLane& lane, uint
   return out;
 }
 
-void DiskSpool::sent(DiskLane& lane, std::vector<uint64_t> ids) {
-  const auto change = std::make_shared<Change>(Change{&lane});
-  disk_->post(
-      [&lane, ids = std::move(ids), change](SpoolFiles& files) {
-        for (const uint64_t id : ids) {
-          const auto entry = files.find(lane.vhost, false, id);
-          if (!entry) continue;  // somebody dropped it
-          files.remove(*entry);
-          --change->waiting;
-          change->waiting_bytes -= static_cast<int64_t>(entry->bytes);
-        }
-        for (const LogEntry& oldest : files.read(lane.vhost, false, 0, 1))
-          lane.oldest_spooled_ms = oldest.spooled_ms;
-      },
-      // Whatever the disk has taken in: the broker has them.
-      [this, change](const Result<void>&) {
-        change->lane->forwarded += static_cast<uint64_t>(-change->waiting);
-        apply(*change);
-      });
+void DiskSpool::find_oldest(SpoolFiles& files, DiskLane& lane) {
+  for (const LogEntry& oldest : files.read(lane.vhost, false, lane.none_waits_to_id, 1)) {
+    lane.oldest_spooled_ms = oldest.spooled_ms;
+    lane.none_waits_to_id = oldest.id - 1;
+  }
 }
 
-void DiskSpool::set_aside(DiskLane& lane, uint64_t id, std::string reason) {
-  const auto change = std::make_shared<Change>(Change{&lane});
+void DiskSpool::look_for_oldest(DiskLane& lane) {
   disk_->post(
-      [&lane, id, reason = std::move(reason), change](SpoolFiles& files) {
+      Kind::read, [&lane](SpoolFiles& files) { find_oldest(files, lane); }, [](const Result<void>&) {});
+}
+
+void DiskSpool::sent(DiskLane& lane, std::vector<uint64_t> ids) {
+  disk_->post(
+      Kind::read,
+      [this, &lane, ids = std::move(ids)](SpoolFiles& files) {
+        Change change{&lane};
+        for (const uint64_t id : ids) {
+          auto entry = files.find(lane.vhost, false, id);
+          if (!entry) entry = files.find(lane.vhost, true, id);  // it grew too old on its way
+          if (!entry) continue;                                  // somebody dropped it
+          files.remove(*entry);
+          --(entry->is_set_aside ? change.set_aside : change.waiting);
+          (entry->is_set_aside ? change.set_aside_bytes : change.waiting_bytes) -=
+              static_cast<int64_t>(entry->bytes);
+          ++lane.forwarded;
+        }
+        find_oldest(files, lane);
+        apply(change);
+        lane.pacer.forwarded(ids.size(), !lane.is_in_use(), now_ms());
+      },
+      [](const Result<void>&) {});
+}
+
+void DiskSpool::set_aside(DiskLane& lane, uint64_t id, SetAside why, std::string reason) {
+  const auto changed = std::make_shared<LogEntry>();
+  disk_->post(
+      Kind::write,
+      [this, &lane, id, reason = std::move(reason), changed](SpoolFiles& files) {
         const auto entry = files.find(lane.vhost, false, id);
         if (!entry) return;
-        LogEntry changed = *entry;
-        changed.is_set_aside = true;
-        changed.reason = reason;
-        files.change(*entry, changed);
-        const auto bytes = static_cast<int64_t>(entry->bytes);
-        *change = {&lane, -1, -bytes, 1, bytes};
+        *changed = *entry;
+        changed->is_set_aside = true;
+        changed->reason = reason;
+        if (!files.is_in_newest(*entry)) changed->id = next_id_++;
+        files.change(*entry, *changed);
       },
-      [this, change](const Result<void>& outcome) {
-        if (outcome) apply(*change);
+      [this, &lane, why, changed](const Result<void>& outcome) {
+        if (!outcome) lane.has_skipped = true;
+        if (!outcome || !changed->is_set_aside) return;
+        ++set_aside_for_[static_cast<size_t>(why)];
+        const auto bytes = static_cast<int64_t>(changed->bytes);
+        apply({&lane, -1, -bytes, 1, bytes});
+        tell_trouble("set aside", set_aside_names[static_cast<size_t>(why)], "spooled message is set aside",
+                     {{"vhost", lane.vhost}, {"id", changed->id}, {"reason", changed->reason}});
       });
+  look_for_oldest(lane);
+}
+
+bool DiskSpool::set_aside_older(DiskLane& lane, uint64_t age_ms_max) {
+  if (lane.waiting == 0 || now_ms() <= lane.oldest_spooled_ms + age_ms_max) return false;
+  std::vector<LogEntry> oldest;
+  if (!disk_->run(Kind::read, [&](SpoolFiles& files) {
+        oldest = files.read(lane.vhost, false, lane.none_waits_to_id, 1000);
+      }))
+    return false;
+  const uint64_t before = lane.set_aside;
+  for (const LogEntry& entry : oldest) {
+    if (now_ms() > entry.spooled_ms + age_ms_max)
+      set_aside(lane, entry.id, SetAside::too_old, too_old_reason);
+  }
+  const auto is_done = disk_->run(Kind::read, [&lane](SpoolFiles& files) { find_oldest(files, lane); });
+  return is_done && lane.set_aside > before;
 }
 
 }  // namespace bellhop

@@ -9,7 +9,8 @@ const ExchangeChecks::Answer& ExchangeChecks::look(const std::string& exchange, 
   Answer& answer = found->second;
   if (exchange.empty())
     answer.kind = Answer::Kind::there;  // the default exchange always is
-  else if (is_new || (answer.kind == Answer::Kind::refused && now_ms >= answer.asked_ms + again_after_ms))
+  else if (is_new || (answer.kind == Answer::Kind::refused && now_ms >= answer.asked_ms + again_after_ms &&
+                      channel_.is_idle()))
     ask(exchange, now_ms);
   return answer;
 }
@@ -20,17 +21,23 @@ void ExchangeChecks::ask(const std::string& exchange, uint64_t now_ms) {
   PrivateChannel::Item question;
   question.asks = true;
   proto::put_exchange_declare_passive(question.frames, channel_.id(), exchange);
-  question.done = [this, exchange, now_ms](const PrivateChannel::Outcome& outcome) {
-    Answer& answer = answers_[exchange];
-    if (outcome.kind != PrivateChannel::Outcome::Kind::refused) {
-      answer = {Answer::Kind::there, {}, 0, now_ms};
-      return;
-    }
-    if (answer.kind != Answer::Kind::refused) answer.refused_since_ms = now_ms;
-    answer.kind = Answer::Kind::refused;
-    answer.why = std::to_string(outcome.code) + " " + outcome.text;
+  question.done = [this, exchange](const PrivateChannel::Outcome& outcome) {
+    // A user may be allowed to publish and not to ask. Then the publish decides.
+    if (outcome.code == not_found)
+      note_missing(exchange, outcome, now_ms_);
+    else
+      answers_[exchange] = {Answer::Kind::there, {}};
   };
   channel_.post(std::move(question));
+}
+
+void ExchangeChecks::note_missing(const std::string& exchange, const PrivateChannel::Outcome& outcome,
+                                  uint64_t now_ms) {
+  Answer& answer = answers_[exchange];
+  if (answer.kind != Answer::Kind::refused) answer.refused_since_ms = now_ms;
+  answer.kind = Answer::Kind::refused;
+  answer.asked_ms = answer.answered_ms = now_ms;
+  answer.why = std::to_string(outcome.code) + " " + outcome.text;
 }
 
 }  // namespace bellhop

@@ -34,9 +34,8 @@ bool put_forwarded(Buffer& out, uint16_t channel, const WaitingPublish& waiting,
   if (!header) return false;
   Buffer expiration, mark;
   if (header.value().has(proto::expiration)) {
-    // 0 is not too late for a consumer that waits, and the broker dead-letters
-    // what is too late.
-    if (const auto ms = proto::decimal_integer(header.value().text(proto::expiration))) {
+    // 0 is not too late for a consumer that waits, and the broker dead-letters what is too late.
+    if (const auto ms = proto::decimal_integer(header.value().text(proto::expiration)); ms && *ms >= 0) {
       const auto age_ms = static_cast<int64_t>(waiting.age_ms);
       put_shortstr(expiration, std::to_string(std::max<int64_t>(*ms - age_ms, 0)));
       header.value().property[proto::expiration] = expiration;

@@ -1,6 +1,5 @@
-// A spooled publish as it goes to the broker: marked with when it was accepted,
-// because it may be there twice, and with an expiration that is shorter by the
-// time it has waited.
+// A spooled publish as it goes to the broker: marked with when it was accepted, because it may be there
+// twice, and with an expiration that is shorter by the time it has waited.
 #pragma once
 
 #include <cstddef>
@@ -14,8 +13,8 @@ namespace bellhop {
 
 inline constexpr std::string_view spooled_header = "x-bellhop-spooled";
 
-// Appends its frames. False, with nothing appended: its content header does not
-// fit into a frame of the broker's.
+// Appends its frames. False, with nothing appended: its content header does not fit into a frame of the
+// broker's.
 bool put_forwarded(Buffer& out, uint16_t channel, const WaitingPublish& waiting, size_t frame_bytes_max);
 
 }  // namespace bellhop

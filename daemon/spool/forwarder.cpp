@@ -7,6 +7,7 @@
 
 #include <chrono>
 #include <random>
+#include <utility>
 
 #include "daemon/broker/declarations.h"
 #include "daemon/ops/backoff.h"
@@ -17,7 +18,8 @@ namespace bellhop {
 
 namespace {
 
-constexpr Backoff backoff{200, 5000};
+constexpr Backoff backoff{100, 1000};
+constexpr uint64_t blocked_look_ms = 1000;
 constexpr int heartbeat_s = 30;
 constexpr uint64_t idle_ms_max = 5000;  // then the connection is closed
 constexpr const char* trouble = "spool not forwarded";
@@ -36,6 +38,20 @@ void raise(const FileDescriptor& event) {
 bool take(const FileDescriptor& event) {
   uint64_t count = 0;
   return ::read(event.get(), &count, sizeof count) > 0;
+}
+
+void tell_waiting(const DiskLane& lane, const std::string& reason) {
+  tell_trouble(trouble, lane.vhost, "spool is not forwarded, messages wait",
+               {{"vhost", lane.vhost}, {"waiting", lane.waiting.load()}, {"reason", reason}});
+}
+
+Result<void> hand_over_frames(FrameConnection& connection, LaneSender& sender, uint64_t at_ms) {
+  while (true) {
+    const auto frame = connection.next();
+    if (!frame) return Error{frame.error()};
+    if (!frame.value()) return {};
+    if (!sender.on_frame(*frame.value(), at_ms)) return Error{"the broker broke the protocol"};
+  }
 }
 
 }  // namespace
@@ -64,6 +80,12 @@ void Forwarder::wake() {
   raise(more_);
 }
 
+void Forwarder::hurry() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  is_hurried_ = true;
+  is_failing_ = false;
+}
+
 // --- the thread ---
 
 void Forwarder::run() {
@@ -71,22 +93,35 @@ void Forwarder::run() {
   while (!stopping_) {
     if (lane_.waiting == 0) {
       pollfd wait{more_.get(), POLLIN, 0};
-      ::poll(&wait, 1, -1);
+      ::poll(&wait, 1, more_.is_open() ? -1 : 1000);  // the process may have had no descriptor left
       take(more_);
       continue;
     }
+    const bool was_hurried = is_hurried_;
     const Result<void> done = forward();
     if (done || stopping_) continue;
-    is_failing_ = true;
-    tell_trouble(trouble, lane_.vhost, "spool is not forwarded, messages wait",
-                 {{"vhost", lane_.vhost}, {"waiting", lane_.waiting.load()}, {"reason", done.error()}});
+    {
+      const std::lock_guard<std::mutex> lock(mutex_);
+      is_failing_ = was_hurried == is_hurried_;  // an attempt from before hurry() does not count
+    }
+    tell_waiting(lane_, done.error());
+    set_aside_old_ones();
     pause(backoff.wait_ms(++failures_, random));
   }
 }
 
 void Forwarder::pause(uint64_t ms) {
-  pollfd wait{stop_.get(), POLLIN, 0};
-  ::poll(&wait, 1, static_cast<int>(ms));
+  const uint64_t until_ms = now_ms() + ms;
+  for (uint64_t now = now_ms(); now < until_ms && is_failing_ && !stopping_; now = now_ms())
+    std::this_thread::sleep_for(std::chrono::milliseconds(std::min<uint64_t>(until_ms - now, 50)));
+}
+
+// While no LaneSender comes to them. Their payloads are kept alive only once they are set aside.
+void Forwarder::set_aside_old_ones() {
+  const uint64_t age_ms_max = access_().config->spool->max_age_ms, until_ms = now_ms() + 500;
+  while (now_ms() < until_ms) {
+    if (!spool_.set_aside_older(lane_, age_ms_max)) return;
+  }
 }
 
 // False: stopped. A negative fd takes it back, before it is closed.
@@ -100,12 +135,14 @@ Result<void> Forwarder::forward() {
   const BrokerAccess access = access_();
   auto connection = connect(access);
   if (!connection) return Error{connection.error()};
-  failures_ = 0;
   is_failing_ = false;
   if (has_trouble())
     trouble_over(trouble, lane_.vhost, "spool is forwarded again",
                  {{"vhost", lane_.vhost}, {"waiting", lane_.waiting.load()}});
-  const Result<void> served = serve(*connection.value(), access.config->spool.value_or(config::Spool{}));
+  const uint64_t forwarded_before = lane_.forwarded;
+  Result<void> served = serve(*connection.value());
+  if (lane_.forwarded != forwarded_before) failures_ = 0;
+  lane_.pacer.turn(false, spool_.now_ms());
   lend_to_stop(-1);
   return served;
 }
@@ -127,9 +164,8 @@ Result<std::unique_ptr<FrameConnection>> Forwarder::connect(const BrokerAccess& 
   return Error{reasons};
 }
 
-// Pipelines are declared again on each connection: this broker may have lost
-// them, and what is forwarded may need them. Others tell what is refused about
-// them (broker/control.h).
+// Pipelines are declared again on each connection: this broker may have lost them, and what is forwarded may
+// need them. Others tell what is refused about them (broker/control.h).
 Result<void> Forwarder::log_in(ControlConnection& connection, const config::Config& config) {
   const bool has_pipelines = connection.vhost() == lane_.vhost;
   connection.use_vhost(lane_.vhost);
@@ -143,30 +179,35 @@ Result<void> Forwarder::log_in(ControlConnection& connection, const config::Conf
   return {};
 }
 
-Result<void> Forwarder::serve(FrameConnection& connection, const config::Spool& config) {
-  LaneSender sender(spool_, lane_, config, connection.out(), connection.frame_bytes_max());
+Result<void> Forwarder::serve(FrameConnection& connection) {
+  LaneSender sender(spool_, lane_, connection.out(), connection.frame_bytes_max());
   uint64_t busy_ms = now_ms();
+  // The sender's clock. Attempts count only against a broker that answers.
+  uint64_t answered_ms = 0, looked_ms = spool_.now_ms();
   while (!stopping_) {
-    uint64_t wait_ms = idle_ms_max;
-    if (!connection.is_blocked()) {
-      const auto next = sender.pump(now_ms());
-      if (!next) return Error{next.error()};
-      wait_ms = std::min(wait_ms, next.value());
-    }
-    if (!sender.is_done()) busy_ms = now_ms();
-    if (now_ms() >= busy_ms + idle_ms_max) {
+    const uint64_t began_ms = now_ms();
+    const bool is_blocked = connection.is_blocked();
+    Result<uint64_t> wait_ms = blocked_look_ms;
+    if (is_blocked)
+      set_aside_old_ones();
+    else
+      wait_ms = sender.pump(*access_().config->spool, answered_ms);
+    if (!wait_ms) return Error{wait_ms.error()};
+    lane_.pacer.turn(!is_blocked && sender.is_catching_up(), spool_.now_ms());
+    if (!sender.is_done()) busy_ms = began_ms;
+    if (began_ms >= busy_ms + idle_ms_max) {
       connection.close();
       return {};
     }
-    if (auto waited = connection.wait(more_.get(), wait_ms); !waited) return waited;
+    if (auto waited = connection.wait(more_.get(), wait_ms.value()); !waited) return waited;
+    const uint64_t before_ms = std::exchange(looked_ms, spool_.now_ms());
+    if (!is_blocked) answered_ms += looked_ms - before_ms;
     if (take(more_)) sender.look_again();
-    while (true) {
-      const auto frame = connection.next();
-      if (!frame) return Error{frame.error()};
-      if (!frame.value()) break;
-      if (!sender.on_frame(*frame.value(), now_ms())) return Error{"the broker broke the protocol"};
-    }
+    Result<void> handed = hand_over_frames(connection, sender, answered_ms);
     sender.remove_confirmed();
+    if (!handed) return handed;
+    if (!is_blocked && connection.is_blocked())
+      tell_waiting(lane_, "the broker blocks publishers (a memory or disk alarm)");
   }
   return {};
 }

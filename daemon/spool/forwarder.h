@@ -1,11 +1,9 @@
-// Forwarder: the thread that sends one virtual host's lane on. It has a
-// connection to the broker only while something waits.
+// Forwarder: the thread that sends one virtual host's lane on. It has a connection to the broker only while
+// something waits.
 //
-//     something waits ─► connect, log in ─► declare the pipelines ─► LaneSender
-//     until nothing waits ─► close
-//            ▲                 │ failed                                   │
-//            lost └── pause
-//            ◄───────┴──────────────────────────────────────────┘
+//     something waits ─► connect, log in ─► declare the pipelines ─► LaneSender ─► nothing waits ─► close
+//            ▲                  │ failed                                 │ lost
+//            └─── up to 1 s ◄───┴────────────────────────────────────────┘
 #pragma once
 
 #include <atomic>
@@ -32,18 +30,19 @@ struct BrokerAccess {
 
 class Forwarder {
  public:
-  using Access = std::function<BrokerAccess()>;  // asked on its thread, for each connection
+  using Access = std::function<BrokerAccess()>;  // asked on its thread
 
   // Begins at once. The spool and the lane outlive it.
   Forwarder(DiskSpool& spool, DiskLane& lane, Access access);
-  // Ends the connection wherever it stands: what the broker has not confirmed
-  // stays in the spool.
+  // Ends the connection wherever it stands: what the broker has not confirmed stays in the spool.
   ~Forwarder();
   Forwarder(const Forwarder&) = delete;
   Forwarder& operator=(const Forwarder&) = delete;
 
-  // // Any thread. More waits.
+  // Any thread. More waits.
   void wake();
+  // Any thread. Forgets the last failure and tries the broker at once.
+  void hurry();
   // Any thread. Something waits, and nothing is known yet that keeps it from being sent.
   bool is_getting_on() const { return lane_.waiting != 0 && !is_failing_; }
 
@@ -53,14 +52,15 @@ class Forwarder {
   Result<void> forward();
   Result<std::unique_ptr<FrameConnection>> connect(const BrokerAccess& access);
   Result<void> log_in(ControlConnection& connection, const config::Config& config);
-  Result<void> serve(FrameConnection& connection, const config::Spool& config);
+  Result<void> serve(FrameConnection& connection);
+  void set_aside_old_ones();
   bool lend_to_stop(int fd);
 
   DiskSpool& spool_;
   DiskLane& lane_;
   const Access access_;
   FileDescriptor more_, stop_;  // eventfds
-  std::atomic<bool> stopping_{false};
+  std::atomic<bool> stopping_{false}, is_hurried_{false};
   std::atomic<bool> is_failing_{false};  // the last connection was refused or lost
   std::mutex mutex_;
   int broker_fd_ = -1;     // under the lock: shut down to end a call that waits

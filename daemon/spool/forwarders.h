@@ -27,6 +27,10 @@ class Forwarders {
   // `at_most`.
   void finish(std::chrono::milliseconds at_most) {
     const auto give_up = std::chrono::steady_clock::now() + at_most;
+    {
+      const std::lock_guard<std::mutex> lock(mutex_);
+      for (const auto& [lane, forwarder] : forwarders_) forwarder->hurry();
+    }
     while (is_getting_on() && std::chrono::steady_clock::now() < give_up)
       std::this_thread::sleep_for(look_again);
   }

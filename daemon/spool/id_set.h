@@ -1,5 +1,4 @@
-// A set of message numbers that mostly follow each other: ranges, so that a
-// million of them take no room.
+// A set of message numbers that mostly follow each other: ranges, so that a million of them take no room.
 #pragma once
 
 #include <cstddef>
@@ -28,10 +27,12 @@ class IdSet {
     ++size_;
     return true;
   }
-  bool contains(uint64_t id) const {
+  // The first number from `id` on that is not in the set.
+  uint64_t first_absent(uint64_t id) const {
     const auto next = ranges_.upper_bound(id);
-    return next != ranges_.begin() && id <= std::prev(next)->second;
+    return next != ranges_.begin() && id <= std::prev(next)->second ? std::prev(next)->second + 1 : id;
   }
+  bool contains(uint64_t id) const { return first_absent(id) != id; }
   void clear() {
     ranges_.clear();
     size_ = 0;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/ops/trouble.h"
 #include "daemon/spool/forwarded_message.h"
 #include "proto/content_header.h"
 
@@ -13,11 +14,12 @@ namespace {
 constexpr uint16_t publishing_channel = 2, asking_channel = 3;
 constexpr size_t window = 256;
 constexpr uint64_t window_bytes = uint64_t{4} << 20;
-constexpr size_t unsent_bytes_max = 256 * 1024;
 constexpr size_t held_max = 10'000;
-constexpr uint64_t held_again_ms = 5000;
-constexpr uint64_t idle_ms = 60'000;
-constexpr uint16_t access_refused = 403, not_found = 404;
+constexpr uint64_t pause_ms_min = 1000, pause_ms_max = 30'000;
+constexpr uint64_t look_again_ms = 200;
+constexpr uint64_t burst_ms = 20;  // of drain_rate: what a late turn may catch up on
+constexpr uint16_t access_refused = 403;
+constexpr size_t longer_than_any_id = 256;
 
 std::string message_id_of(const SpooledPublish& publish) {
   const auto header = proto::decode_content_header(publish.header);
@@ -30,166 +32,193 @@ std::string text_of(const PrivateChannel::Outcome& outcome) {
   return std::to_string(outcome.code) + " " + outcome.text;
 }
 
+SetAside reason_of(const PrivateChannel::Outcome& outcome) {
+  using Kind = PrivateChannel::Outcome::Kind;
+  if (outcome.kind == Kind::nacked) return SetAside::nacked;
+  return outcome.kind == Kind::returned ? SetAside::unroutable : SetAside::refused;
+}
+
 }  // namespace
 
-LaneSender::LaneSender(DiskSpool& spool, DiskLane& lane, const config::Spool& config, Outbox& out,
-                       size_t frame_bytes_max)
+LaneSender::LaneSender(DiskSpool& spool, DiskLane& lane, Outbox& out, size_t frame_bytes_max)
     : spool_(spool),
       lane_(lane),
-      config_(config),
       out_(out),
       frame_bytes_max_(frame_bytes_max),
       publishes_(publishing_channel, out),
-      checks_(asking_channel, out) {}
+      checks_(asking_channel, out),
+      revision_(lane.revision) {}
 
-bool LaneSender::has_room() const {
-  return in_flight_ < window && in_flight_bytes_ < window_bytes && out_.pending() < unsent_bytes_max;
+bool LaneSender::may_send() const {
+  return in_flight_ < window && in_flight_bytes_ < window_bytes && next_send_us_ <= now_ms_ * 1000;
 }
 
-Result<uint64_t> LaneSender::pump(uint64_t now_ms) {
-  now_ms_ = now_ms;
-  if (begins_again_) {
-    if (in_flight_ != 0) return idle_ms;
-    remove_confirmed();
-    next_.clear();
-    read_to_id_ = 0;
-    has_more_ = true;
-    begins_again_ = false;
+bool LaneSender::is_catching_up() const {
+  return now_ms_ < flows_until_ms_ && !stands_ && held_.empty() &&
+         (drain_rate_ == 0 || lane_.waiting <= drain_rate_);
+}
+
+Result<uint64_t> LaneSender::pump(const config::Spool& config, uint64_t now_ms) {
+  age_ms_max_ = config.max_age_ms;
+  drain_rate_ = config.drain_rate;
+  if (std::exchange(stands_, false)) stood_ms_ += now_ms - pumped_ms_;
+  now_ms_ = pumped_ms_ = now_ms;
+  if (begins_again_ || revision_ != lane_.revision) {
+    if (in_flight_ != 0) return look_again_ms;
+    begin_again();
   }
-  if (auto sent = send_held(now_ms); !sent) return Error{sent.error()};
-  while (has_room() && held_.size() < held_max && !is_too_fast(now_ms)) {
-    if (auto filled = fill_next(); !filled) return Error{filled.error()};
-    if (next_.empty() && has_more_) continue;  // all of them are held
-    if (next_.empty() || send(next_.front(), now_ms) == Step::waits) break;
-    next_.pop_front();
+  if (auto sent = send_held(); !sent) return Error{sent.error()};
+  if (auto filled = fill_next(); !filled) return Error{filled.error()};
+  stands_ = held_.size() >= held_max;
+  for (; !stands_ && !next_.empty() && may_send(); next_.pop_front()) {
+    WaitingPublish& first = next_.front();
+    const uint64_t age_when_read_ms = first.age_ms;
+    first.age_ms += spool_.now_ms() - read_at_ms_;
+    const Step step = send(first);
+    if (step == Step::done) continue;
+    first.age_ms = age_when_read_ms;
+    stands_ = step == Step::lacks_exchange;
+    break;
   }
-  return until_something_is_due(now_ms);
+  // One page a call: the connection needs its turn too.
+  if (next_.empty() && has_more_) return uint64_t{0};
+  const uint64_t next_send_ms = (next_send_us_ + 999) / 1000;
+  return next_send_ms > now_ms ? std::min(next_send_ms - now_ms, look_again_ms) : look_again_ms;
+}
+
+void LaneSender::begin_again() {
+  remove_confirmed();
+  revision_ = lane_.revision;
+  next_.clear();
+  read_to_id_ = 0;
+  has_more_ = true;
+  begins_again_ = false;
 }
 
 Result<void> LaneSender::fill_next() {
   if (!next_.empty() || !has_more_) return {};
-  has_more_ = false;
   auto read = spool_.read_waiting(lane_, read_to_id_, window, window_bytes);
   if (!read) return Error{read.error()};
-  if (read.value().empty()) return {};
-  has_more_ = true;
-  read_to_id_ = read.value().back().id;
+  read_at_ms_ = spool_.now_ms();
+  has_more_ = !read.value().empty();
   for (WaitingPublish& each : read.value()) {
-    if (held_.count(each.id) == 0) next_.push_back(std::move(each));
+    read_to_id_ = each.id;
+    if (!held_.contains(each.id)) next_.push_back(std::move(each));
   }
   return {};
 }
 
 // They came before all that is in next_, so they go first when they go.
-Result<void> LaneSender::send_held(uint64_t now_ms) {
-  for (auto at = held_.begin(); at != held_.end() && has_room();) {
-    const uint64_t id = at->first;
-    Held& held = at->second;
-    ++at;
-    if (held.is_in_flight || now_ms < held.again_ms) continue;
+Result<void> LaneSender::send_held() {
+  while (!due_.empty() && due_.begin()->first <= now_ms_ && may_send()) {
+    const uint64_t id = due_.begin()->second;
     auto read = spool_.read_waiting(lane_, id - 1, 1, 1);
     if (!read) return Error{read.error()};
     if (read.value().empty() || read.value()[0].id != id) {
       held_.erase(id);  // somebody dropped it
-      continue;
+    } else {
+      const Step step = send(read.value()[0]);
+      if (step == Step::waits) break;
+      if (step == Step::lacks_exchange) due_.emplace(now_ms_ + pause_ms_max, id);
     }
-    held.is_in_flight = true;
-    const Step step = send(read.value()[0], now_ms);
-    if (step == Step::waits) held = {held.since_ms, now_ms + held_again_ms};
-    if (step == Step::set_aside) held_.erase(id);
+    due_.erase(due_.begin());
   }
   return {};
 }
 
-LaneSender::Step LaneSender::send(const WaitingPublish& waiting, uint64_t now_ms) {
-  const auto set_aside = [&](std::string reason) {
-    spool_.set_aside(lane_, waiting.id, std::move(reason));
-    return Step::set_aside;
-  };
-  const SpooledPublish& publish = waiting.publish;
-  if (waiting.age_ms > config_.max_age_ms) return set_aside("it is older than spool.max_age");
-  if (!required_.are_declared()) return Step::waits;
-  const ExchangeChecks::Answer& exchange = checks_.look(publish.exchange, now_ms);
-  if (exchange.kind == ExchangeChecks::Answer::Kind::asking) return Step::waits;
-  if (exchange.kind == ExchangeChecks::Answer::Kind::refused)
-    return now_ms < exchange.refused_since_ms + tried_for_ms ? Step::waits : set_aside(exchange.why);
+bool LaneSender::has_had_its_time(uint64_t since_ms, uint64_t age_ms) const {
+  return now_ms_ >= since_ms + tried_for_ms || std::min(stood_ms_, age_ms) >= tried_for_ms;
+}
 
+LaneSender::Step LaneSender::set_aside(uint64_t id, SetAside why, std::string reason) {
+  held_.erase(id);
+  spool_.set_aside(lane_, id, why, std::move(reason));
+  return Step::done;
+}
+
+LaneSender::Step LaneSender::send(const WaitingPublish& waiting) {
+  const SpooledPublish& publish = waiting.publish;
+  if (waiting.age_ms > age_ms_max_) return set_aside(waiting.id, SetAside::too_old, too_old_reason);
+  if (!required_.are_declared()) return Step::waits;
+  const ExchangeChecks::Answer& exchange = checks_.look(publish.exchange, now_ms_);
+  if (exchange.kind == ExchangeChecks::Answer::Kind::asking) return Step::waits;
+  if (exchange.kind == ExchangeChecks::Answer::Kind::refused) {
+    // An old answer condemns no message: the exchange may be back.
+    if (now_ms_ > exchange.answered_ms + 5 * ExchangeChecks::again_after_ms) return Step::waits;
+    if (has_had_its_time(exchange.refused_since_ms, waiting.age_ms))
+      return set_aside(waiting.id, SetAside::no_exchange, exchange.why);
+    tell_trouble("spool waits", lane_.vhost, "spool waits for an exchange",
+                 {{"vhost", lane_.vhost}, {"reason", exchange.why}});
+    return Step::lacks_exchange;
+  }
+
+  // A return has no tag. It must fit one message alone, or bellhop could remove the one that came back.
   PrivateChannel::Item item;
-  if (!put_forwarded(item.frames, publishes_.id(), waiting, frame_bytes_max_))
-    return set_aside("its content header does not fit into a frame of the broker's");
   item.exchange = publish.exchange;
   item.routing_key = publish.routing_key;
-  if (publish.mandatory) item.message_id = message_id_of(publish);
-  item.done = [this, id = waiting.id, bytes = waiting.bytes,
-               name = publish.exchange](const PrivateChannel::Outcome& outcome) {
-    --in_flight_;
-    in_flight_bytes_ -= bytes;
-    settled(id, name, outcome);
+  item.message_id = publish.mandatory ? message_id_of(publish) : std::string(longer_than_any_id, '-');
+  Flying flying{waiting.id, waiting.bytes, waiting.age_ms, publish.exchange, {}};
+  if (publish.mandatory) {
+    flying.looks = item.exchange + '/' + item.routing_key + '/' + item.message_id;
+    if (returnable_.contains(flying.looks)) return Step::waits;
+  }
+  if (!put_forwarded(item.frames, publishes_.id(), waiting, frame_bytes_max_))
+    return set_aside(waiting.id, SetAside::refused,
+                     "its content header does not fit into a frame of the broker's");
+  if (publish.mandatory) returnable_.insert(flying.looks);
+  item.done = [this, flying = std::move(flying)](const PrivateChannel::Outcome& outcome) {
+    settled(flying, outcome);
   };
   ++in_flight_;
   in_flight_bytes_ += waiting.bytes;
-  ++paced_;
+  if (drain_rate_ != 0)
+    next_send_us_ = std::max(next_send_us_, (now_ms_ - std::min(now_ms_, burst_ms)) * 1000) +
+                    (1'000'000 + drain_rate_ - 1) / drain_rate_;
   publishes_.post(std::move(item));
-  return Step::sent;
+  return Step::done;
 }
 
-void LaneSender::settled(uint64_t id, const std::string& exchange, const PrivateChannel::Outcome& outcome) {
+void LaneSender::settled(const Flying& flying, const PrivateChannel::Outcome& outcome) {
   using Kind = PrivateChannel::Outcome::Kind;
+  --in_flight_;
+  in_flight_bytes_ -= flying.bytes;
+  returnable_.erase(flying.looks);
   if (outcome.kind == Kind::acked) {
-    confirmed_.push_back(id);
-    held_.erase(id);
+    confirmed_.push_back(flying.id);
+    held_.erase(flying.id);
+    flows_until_ms_ = now_ms_ + ConfirmPacer::wait_ms_max;
     return;
   }
-  const bool is_for_good = outcome.kind == Kind::refused && outcome.code != access_refused;
-  if (outcome.kind == Kind::refused && outcome.code == not_found) {
-    // It was deleted meanwhile: all that is meant for it waits again, in its
-    // order.
-    checks_.forget(exchange);
+  if (outcome.kind == Kind::refused && outcome.code == ExchangeChecks::not_found &&
+      !flying.exchange.empty()) {
+    // Somebody deleted the exchange meanwhile. Its messages wait again, in their order.
+    checks_.note_missing(flying.exchange, outcome, now_ms_);
+    held_.erase(flying.id);
     begins_again_ = true;
     return;
   }
-  const auto [held, is_new] = held_.try_emplace(id, Held{now_ms_});
-  if (is_for_good || now_ms_ >= held->second.since_ms + tried_for_ms) {
-    held_.erase(held);
-    spool_.set_aside(lane_, id, text_of(outcome));
+  Held& held = held_.try_emplace(flying.id, Held{now_ms_}).first->second;
+  const bool is_for_good = outcome.kind == Kind::refused && outcome.code != access_refused;
+  if (is_for_good || has_had_its_time(held.since_ms, flying.age_ms)) {
+    set_aside(flying.id, reason_of(outcome), text_of(outcome));
     return;
   }
-  held->second.is_in_flight = false;
-  held->second.again_ms = now_ms_ + held_again_ms;
+  tell_trouble("spool refused", lane_.vhost, "broker does not take a spooled message, bellhop tries again",
+               {{"vhost", lane_.vhost}, {"id", flying.id}, {"reason", text_of(outcome)}});
+  // Few attempts: each gives the message once more to those of its queues that have room.
+  held.pause_ms = std::clamp(2 * held.pause_ms, pause_ms_min, pause_ms_max);
+  due_.emplace(std::min(now_ms_ + held.pause_ms, held.since_ms + tried_for_ms), flying.id);
 }
 
 bool LaneSender::on_frame(const proto::Frame& frame, uint64_t now_ms) {
   now_ms_ = now_ms;
   if (frame.channel == RequiredDeclarations::channel) return required_.on_frame(frame);
   if (frame.channel == publishes_.id()) return publishes_.on_frame(frame);
-  return frame.channel != checks_.channel() || checks_.on_frame(frame);
+  return frame.channel != checks_.channel() || checks_.on_frame(frame, now_ms);
 }
 
 void LaneSender::remove_confirmed() {
   if (!confirmed_.empty()) spool_.sent(lane_, std::exchange(confirmed_, {}));
-}
-
-// Counts anew each second, so that what was not used is not caught up with.
-bool LaneSender::is_too_fast(uint64_t now_ms) {
-  if (config_.drain_rate == 0) return false;
-  if (now_ms >= pace_from_ms_ + 1000) {
-    pace_from_ms_ = now_ms;
-    paced_ = 0;
-  }
-  return paced_ * 1000 > (now_ms - pace_from_ms_) * config_.drain_rate;
-}
-
-uint64_t LaneSender::until_something_is_due(uint64_t now_ms) const {
-  uint64_t wait_ms = idle_ms;
-  for (const auto& [id, held] : held_) {
-    if (!held.is_in_flight) wait_ms = std::min(wait_ms, std::max(held.again_ms, now_ms + 100) - now_ms);
-  }
-  if (next_.empty() && !has_more_) return wait_ms;
-  if (config_.drain_rate != 0) {
-    const uint64_t due_ms = pace_from_ms_ + paced_ * 1000 / config_.drain_rate + 1;
-    if (due_ms > now_ms) return std::min(wait_ms, due_ms - now_ms);
-  }
-  return std::min(wait_ms, ExchangeChecks::again_after_ms);
 }
 
 }  // namespace bellhop

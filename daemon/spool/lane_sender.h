@@ -1,18 +1,20 @@
-// LaneSender: sends one lane's messages over one connection, in their order,
-// and removes from the disk what the broker has confirmed. With the connection
-// it ends; the next one begins at the oldest that is left.
+// LaneSender: sends one lane's messages over one connection, in their order, and removes what the broker has
+// confirmed. It ends with the connection; the next one begins at the oldest message that is left.
 //
-//     disk ─► next_ ─► exchange there? ─► window of 256 ─► ack ─► removed
-//               ▲        │ no: the lane waits               └─► nack, returned,
-//               refused ─► held_ │        ▼ │ tried again │     after 5 minutes
-//               set aside  ◄── after 5 minutes, or for good ───────────┤ each 5
-//               s
-//               └────────────────────────────────────────────────────────────────────────────┘
+//     disk ─► next_ ─► is the exchange there? ─► window of 256 ─► ack ─► removed
+//                        │ no                      ▲   │ nack, return, 403
+//                        ▼                   again │   ▼
+//                      the lane stands             held_ (the lane goes on)
+//                        └──── after 5 minutes ──────┴──► set aside
+//
+// The lane also stands while held_ is full. Once it has stood for 5 minutes in all, a message that old gets
+// no further time. So several bad targets hold up the good ones no longer than one does.
 #pragma once
 
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -31,57 +33,67 @@ class LaneSender {
  public:
   static constexpr uint64_t tried_for_ms = 5 * 60 * 1000;
 
-  // All outlive it. Times are a steady clock's.
-  LaneSender(DiskSpool& spool, DiskLane& lane, const config::Spool& config, Outbox& out,
-             size_t frame_bytes_max);
+  // All outlive it. Times are of a steady clock that stands while the broker blocks.
+  LaneSender(DiskSpool& spool, DiskLane& lane, Outbox& out, size_t frame_bytes_max);
 
   // More may wait than was there before.
   void look_again() { has_more_ = true; }
-  // Writes into the outbox what may go now. Gives the time in ms after which it
-  // has to be asked again, also when nothing comes from the broker. Error: the
-  // disk cannot be read.
-  Result<uint64_t> pump(uint64_t now_ms);
-  // Precondition: the frame is none of channel 0. False: the broker broke the
-  // protocol.
+  // Writes into the outbox what may go now. Gives the time in ms after which it has to be asked again, also
+  // when nothing comes from the broker. Error: the disk cannot be read.
+  Result<uint64_t> pump(const config::Spool& config, uint64_t now_ms);
+  // Precondition: the frame is none of channel 0. False: the broker broke the protocol.
   bool on_frame(const proto::Frame& frame, uint64_t now_ms);
   // After frames were handed over.
   void remove_confirmed();
   // Nothing is under way, and nothing waits.
   bool is_done() const { return !has_more_ && next_.empty() && held_.empty() && in_flight_ == 0; }
+  // The broker takes messages, and only new publishes can keep the lane from becoming empty.
+  bool is_catching_up() const;
 
  private:
   struct Held {
-    uint64_t since_ms = 0, again_ms = 0;
-    bool is_in_flight = false;
+    uint64_t since_ms = 0, pause_ms = 0;
   };
-  enum class Step { sent, set_aside, waits };
+  // What is known of a message on its way.
+  struct Flying {
+    uint64_t id, bytes, age_ms;
+    std::string exchange, looks;
+  };
+  enum class Step { done, waits, lacks_exchange };
 
-  bool has_room() const;
-  Result<void> send_held(uint64_t now_ms);
+  bool may_send() const;
+  void begin_again();
+  Result<void> send_held();
   Result<void> fill_next();
-  Step send(const WaitingPublish& waiting, uint64_t now_ms);
-  void settled(uint64_t id, const std::string& exchange, const PrivateChannel::Outcome& outcome);
-  uint64_t until_something_is_due(uint64_t now_ms) const;
-  bool is_too_fast(uint64_t now_ms);
+  Step send(const WaitingPublish& waiting);
+  void settled(const Flying& flying, const PrivateChannel::Outcome& outcome);
+  Step set_aside(uint64_t id, SetAside why, std::string reason);
+  bool has_had_its_time(uint64_t since_ms, uint64_t age_ms) const;
 
   DiskSpool& spool_;
   DiskLane& lane_;
-  const config::Spool& config_;
   Outbox& out_;
   const size_t frame_bytes_max_;
+  uint64_t age_ms_max_ = 0, drain_rate_ = 0;  // as configured now
   PrivateChannel publishes_;
   ExchangeChecks checks_;
   RequiredDeclarations required_{spool_.broker_memory(), lane_, out_};
-  std::deque<WaitingPublish> next_;  // read from the disk
-  uint64_t read_to_id_ = 0;
+  std::deque<WaitingPublish> next_;  // read ahead
+  uint64_t read_at_ms_ = 0;          // the spool's time, of which their ages are
+  uint64_t read_to_id_ = 0, revision_;
   bool has_more_ = true;
   bool begins_again_ = false;  // from the oldest, once nothing is under way
   size_t in_flight_ = 0;
   uint64_t in_flight_bytes_ = 0;
-  std::map<uint64_t, Held> held_;          // by id: what the broker refused, to be tried again
-  std::vector<uint64_t> confirmed_;        // to be removed from the disk
-  uint64_t now_ms_ = 0;                    // of the last call
-  uint64_t pace_from_ms_ = 0, paced_ = 0;  // for drain_rate: so many since then
+  std::set<std::string> returnable_;             // the looks of the mandatory ones under way
+  std::map<uint64_t, Held> held_;                // by id: what the broker refused
+  std::set<std::pair<uint64_t, uint64_t>> due_;  // time and id of those that are not under way
+  std::vector<uint64_t> confirmed_;              // to be removed from the disk
+  uint64_t now_ms_ = 0;                          // of the last call
+  uint64_t flows_until_ms_ = 0;                  // a while after the last ack
+  bool stands_ = false;
+  uint64_t stood_ms_ = 0, pumped_ms_ = 0;
+  uint64_t next_send_us_ = 0;  // for drain_rate
 };
 
 }  // namespace bellhop

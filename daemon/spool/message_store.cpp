@@ -17,13 +17,10 @@ SpooledPublish publish_of(const Query& row) {
 
 MessageStore::MessageStore(Database& database)
     : put_(database, "INSERT INTO message VALUES (?, ?, ?, ?, ?, ?)"),
-      get_(database,
-           "SELECT exchange, routing_key, mandatory, header, body "
-           "FROM message WHERE id = ?"),
-      get_without_body_(database,
-                        "SELECT exchange, routing_key, mandatory, "
-                        "header, length(body) FROM message"
-                        " WHERE id = ?"),
+      get_(database, "SELECT exchange, routing_key, mandatory, header, body FROM message WHERE id = ?"),
+      get_without_body_(
+          database,
+          "SELECT exchange, routing_key, mandatory, header, length(body) FROM message WHERE id = ?"),
       renumber_(database, "UPDATE message SET id = ? WHERE id = ?"),
       remove_(database, "DELETE FROM message WHERE id = ?") {}
 

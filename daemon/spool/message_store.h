@@ -1,6 +1,5 @@
-// MessageStore: keeps messages by their numbers and gives them back. What
-// becomes of them is the TransactionLog's. Works within the database's
-// transaction; errors are told at its end.
+// MessageStore: keeps messages by their numbers and gives them back. What becomes of them is the
+// TransactionLog's. Works within the database's transaction; errors are told at its end.
 #pragma once
 
 #include <cstdint>
@@ -14,8 +13,7 @@ namespace bellhop {
 class MessageStore {
  public:
   static constexpr const char* schema =
-      "CREATE TABLE message (id INTEGER PRIMARY KEY, exchange TEXT NOT NULL, "
-      "routing_key TEXT NOT NULL,"
+      "CREATE TABLE message (id INTEGER PRIMARY KEY, exchange TEXT NOT NULL, routing_key TEXT NOT NULL,"
       " mandatory INTEGER NOT NULL, header BLOB NOT NULL, body BLOB NOT NULL);";
 
   // The database has the schema and outlives the store.

@@ -8,8 +8,7 @@ namespace bellhop {
 
 namespace {
 
-// A host without a clock of its own begins in 1970, until the network tells it
-// better.
+// A host without a clock of its own begins in 1970, until the network tells it better.
 constexpr uint64_t credible_unix_ms = 1'600'000'000'000;
 
 uint64_t boot_ms() {
@@ -41,16 +40,16 @@ SpoolClock::Note SpoolClock::look_at_host() {
 }
 
 SpoolClock::SpoolClock(const Note& last, const Note& now)
-    : began_spool_ms_(last.spool_ms + time_since(last, now)), began_boot_ms_(now.boot_ms) {}
+    : began_spool_ms_(last.spool_ms + time_since(last, now)),
+      began_boot_ms_(now.boot_ms),
+      boot_id_(now.boot_id) {}
 
 uint64_t SpoolClock::now_ms() const {
   return began_spool_ms_ + time_between(began_boot_ms_, bellhop::boot_ms());
 }
 
 SpoolClock::Note SpoolClock::note() const {
-  Note out = look_at_host();
-  out.spool_ms = began_spool_ms_ + time_between(began_boot_ms_, out.boot_ms);
-  return out;
+  return {now_ms(), unix_ms(), bellhop::boot_ms(), boot_id_};
 }
 
 }  // namespace bellhop

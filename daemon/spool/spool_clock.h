@@ -1,7 +1,6 @@
-// The spool's own time: how long messages have waited, whatever is done to the
-// host's clock. It goes on while bellhop does not run: by the kernel's time
-// since the boot, and over a reboot by the host's clock, which is all there is
-// then.
+// The spool's own time: how long messages have waited, whatever is done to the host's clock. It goes on while
+// bellhop does not run: by the kernel's time since the boot, and over a reboot by the host's clock, which is
+// all there is then.
 #pragma once
 
 #include <cstdint>
@@ -31,6 +30,7 @@ class SpoolClock {
  private:
   uint64_t began_spool_ms_;
   uint64_t began_boot_ms_;
+  std::string boot_id_;
 };
 
 }  // namespace bellhop

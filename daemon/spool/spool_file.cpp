@@ -1,18 +1,20 @@
 #include "daemon/spool/spool_file.h"
 
+#include <algorithm>
+
 namespace bellhop {
 
 namespace {
 
+constexpr size_t deletes_max = 4096;  // of one transaction
+constexpr int64_t free_pages_kept = 256;
 constexpr int64_t version = 1;                  // of the schema
 constexpr int64_t application_id = 0x62656c6c;  // "bell"
 constexpr const char* own_schema =
-    "CREATE TABLE state (next_id INTEGER NOT NULL, spool_ms INTEGER NOT NULL, "
-    "unix_ms INTEGER NOT NULL,"
+    "CREATE TABLE state (next_id INTEGER NOT NULL, spool_ms INTEGER NOT NULL, unix_ms INTEGER NOT NULL,"
     " boot_ms INTEGER NOT NULL, boot_id TEXT NOT NULL, host TEXT NOT NULL);"
     "INSERT INTO state VALUES (1, 0, 0, 0, '', '');"
-    "CREATE TABLE fact (name TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT "
-    "ROWID;"
+    "CREATE TABLE fact (name TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;"
     "PRAGMA application_id = 1650814060; PRAGMA user_version = 1";
 static_assert(version == 1 && application_id == 1650814060);
 
@@ -64,26 +66,57 @@ void SpoolFile::begin() {
 }
 
 Result<void> SpoolFile::commit(Database::Trouble& trouble) {
-  trouble = Database::Trouble::none;
-  if (is_writable_) {
-    for (const LogEntry& entry : to_delete_) {
-      log_.dequeue(entry.vhost, entry.is_set_aside, entry.id);
-      messages_.remove(entry.id);
-    }
-  }
-  const Result<void> outcome = is_writable_ ? database_->commit() : database_->outcome();
-  if (!outcome) {
-    trouble = see_trouble();
-  } else if (is_writable_) {
-    to_delete_.clear();
-    gone_.clear();
-  }
+  if (!is_writable_) return end_reading(trouble);
+  const size_t deleted = std::exchange(deleting_, 0);
+  Result<void> outcome = database_->commit();
+  trouble = outcome ? Database::Trouble::none : see_trouble();
+  if (!outcome) return outcome;
+  to_delete_.erase(to_delete_.begin(), to_delete_.begin() + static_cast<std::ptrdiff_t>(deleted));
+  undeleted_ -= deleted;
+  if (undeleted_ == 0) gone_.clear();
+  return {};
+}
+
+Result<void> SpoolFile::end_reading(Database::Trouble& trouble) {
+  Result<void> outcome = database_->outcome();
+  trouble = outcome ? Database::Trouble::none : see_trouble();
   return outcome;
+}
+
+void SpoolFile::clean() {
+  if (!is_writable_) return;
+  for (; deleting_ < std::min(to_delete_.size(), deletes_max); ++deleting_) {
+    const LogEntry& entry = to_delete_[deleting_];
+    log_.dequeue(entry.vhost, entry.is_set_aside, entry.id);
+    messages_.remove(entry.id);
+  }
+  if (!can_shrink()) return;
+  database_->run("PRAGMA incremental_vacuum(512)");
+  database_->ask_to_tidy_up();  // which cuts the file
+}
+
+// Shrinking moves the messages at the file's end, so it waits until few are left.
+bool SpoolFile::can_shrink() {
+  if (!takes_more()) return false;
+  const int64_t free_pages = database_->ask("PRAGMA freelist_count");
+  return free_pages > free_pages_kept && free_pages > database_->ask("PRAGMA page_count") / 20 * 19;
+}
+
+uint64_t SpoolFile::free_bytes() {
+  return static_cast<uint64_t>(database_->ask("PRAGMA freelist_count") * database_->ask("PRAGMA page_size"));
+}
+
+bool SpoolFile::is_used_up() {
+  if (!left_) {
+    const uint64_t rows = log_.size();
+    if (!database_->has_error()) left_ = rows - undeleted_;
+  }
+  return left_ == 0;
 }
 
 Result<void> SpoolFile::tidy_up(Database::Trouble& trouble) {
   trouble = Database::Trouble::none;
-  const Result<void> outcome = is_writable_ ? database_->tidy_up() : Result<void>();
+  Result<void> outcome = is_writable_ ? database_->tidy_up() : Result<void>();
   if (!outcome) trouble = see_trouble();
   return outcome;
 }
@@ -92,7 +125,6 @@ Database::Trouble SpoolFile::see_trouble() {
   const Database::Trouble trouble = database_->trouble();
   if (trouble == Database::Trouble::failed || trouble == Database::Trouble::damaged) {
     is_writable_ = false;
-    database_->leave_as_it_is();
     to_delete_ = {};
   }
   return trouble;
@@ -105,6 +137,7 @@ void SpoolFile::put(const LogEntry& entry, const SpooledPublish& publish) {
 
 void SpoolFile::remove(const LogEntry& entry) {
   if (!gone_.insert(entry.id)) return;
+  ++undeleted_;
   if (left_) --*left_;
   if (is_writable_) to_delete_.push_back(entry);
 }
@@ -124,10 +157,14 @@ std::vector<LogCount> SpoolFile::count() {
   std::vector<LogCount> out = log_.count();
   if (gone_.size() == 0) return out;
   for (LogCount& count : out) {
-    const std::vector<LogEntry> left = read(count.vhost, count.is_set_aside, 0, count.messages);
-    count.messages = left.size();
-    count.bytes = 0;
-    for (const LogEntry& entry : left) count.bytes += entry.bytes;
+    count.messages = count.bytes = 0;
+    for (uint64_t after_id = 0;;) {
+      const std::vector<LogEntry> page = read(count.vhost, count.is_set_aside, after_id, 1000);
+      if (page.empty()) break;
+      after_id = page.back().id;
+      count.messages += page.size();
+      for (const LogEntry& entry : page) count.bytes += entry.bytes;
+    }
   }
   return out;
 }
@@ -136,7 +173,7 @@ std::vector<LogEntry> SpoolFile::read(const std::string& vhost, bool is_set_asid
                                       size_t count) {
   std::vector<LogEntry> out;
   while (out.size() < count) {
-    std::vector<LogEntry> page = log_.read(vhost, is_set_aside, after_id, count);
+    std::vector<LogEntry> page = log_.read(vhost, is_set_aside, gone_.first_absent(after_id + 1) - 1, count);
     for (LogEntry& entry : page) {
       after_id = entry.id;
       if (!gone_.contains(entry.id) && out.size() < count) out.push_back(std::move(entry));

@@ -1,13 +1,12 @@
-// One database of the spool: messages, what became of them, facts, and where
-// the spool's numbers and time stand. The spool's thread alone works with it,
-// in transactions.
+// One database of the spool: messages, what became of them, facts, and where the spool's numbers and time
+// stand. Only the spool's thread works with it.
 //
-// What is removed is gone at once, whatever the disk does: it is deleted in the
-// next transaction that succeeds. A file in which a flush failed is written no
-// more: nobody knows what the disk has of it. What is in it can still be read,
-// and is forwarded.
+// A removed message is gone at once, whatever the disk does; a later transaction deletes it. After a failed
+// flush bellhop writes no more to the file, because nobody knows what the disk has of it. It still reads and
+// forwards what is in it.
 #pragma once
 
+#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -34,38 +33,45 @@ class SpoolFile {
   static Result<std::unique_ptr<SpoolFile>> open(const std::string& path, Database::Trouble& trouble);
 
   const std::string& path() const { return path_; }
-  bool is_writable() const { return is_writable_; }
-  bool takes_more() const { return is_writable_ && !left_; }
+  bool takes_more() const { return is_writable_ && is_newest_; }
 
   void begin();
   // `trouble` as above. After `failed` the file is written no more.
   Result<void> commit(Database::Trouble& trouble);
-  // Between transactions: moves what was committed to its place, when it has
-  // become much.
+  // Between transactions: moves what was committed to its place, when it has become much.
   Result<void> tidy_up(Database::Trouble& trouble);
+  // What went wrong with reads outside of a transaction.
+  Result<void> end_reading(Database::Trouble& trouble);
 
-  // From now on another file takes what comes. Reads the whole log.
-  void take_no_more() { left_ = log_.size() - gone_.size(); }
-  // It takes no more, and nothing is left in it.
-  bool is_used_up() const { return left_ == 0; }
+  // From now on another file takes what comes.
+  void take_no_more() { is_newest_ = false; }
+  // Nothing is left in it. Reads the whole log, once. Precondition: take_no_more().
+  bool is_used_up();
+  // Outside of a transaction. The entry was read from here.
+  void remove(const LogEntry& entry);
+  bool has_removed() const { return !to_delete_.empty(); }
+  // Room within the file that new messages can use.
+  uint64_t free_bytes();
+  bool can_shrink();
 
   // --- within a transaction ---
   void put(const LogEntry& entry, const SpooledPublish& publish);
-  // The entry was read from here.
-  void remove(const LogEntry& entry);
-  // The same message with another entry. Precondition: is_writable().
+  // The same message with another entry. Precondition: takes_more().
   void change(const LogEntry& entry, const LogEntry& changed);
+  // One bounded step: deletes removed messages, and gives free room back to the file system.
+  void clean();
+  void note_state(const State& state);
+  // An empty value forgets it.
+  void note_fact(const std::string& name, const Buffer& value);
+
+  // --- at any time ---
   bool has(const LogEntry& entry);
   std::vector<LogEntry> read(const std::string& vhost, bool is_set_aside, uint64_t after_id, size_t count);
   std::optional<SpooledPublish> message(uint64_t id);
   std::optional<SpooledPublish> message_without_body(uint64_t id, uint64_t& body_bytes);
   std::vector<LogCount> count();
-
   State state();
-  void note_state(const State& state);
   std::vector<std::pair<std::string, Buffer>> facts();
-  void note_fact(const std::string& name,
-                 const Buffer& value);  // empty: forgets it
 
  private:
   Database::Trouble see_trouble();
@@ -76,10 +82,12 @@ class SpoolFile {
   MessageStore messages_;
   TransactionLog log_;
   Query note_state_, note_fact_, forget_fact_;
-  bool is_writable_ = true;
-  std::optional<uint64_t> left_;     // messages, once it takes no more
-  IdSet gone_;                       // removed, and still in the database
-  std::vector<LogEntry> to_delete_;  // the same, while it is written
+  bool is_writable_ = true, is_newest_ = true;
+  std::optional<uint64_t> left_;    // messages, once it takes no more
+  IdSet gone_;                      // removed, and perhaps still in the database
+  uint64_t undeleted_ = 0;          // so many of them are
+  std::deque<LogEntry> to_delete_;  // those, while the file is written
+  size_t deleting_ = 0;             // so many at its front, in this transaction
 };
 
 }  // namespace bellhop

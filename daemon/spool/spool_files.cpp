@@ -1,5 +1,7 @@
 #include "daemon/spool/spool_files.h"
 
+#include <sys/statvfs.h>
+
 #include <algorithm>
 #include <charconv>
 #include <cstdio>
@@ -12,7 +14,10 @@ namespace bellhop {
 
 namespace {
 
-constexpr std::string_view prefix = "messages-", suffix = ".db", log_suffix = "-wal";
+constexpr std::string_view prefix = "messages-", suffix = ".db", log_suffix = "-wal",
+                           damaged_suffix = ".damaged";
+constexpr size_t files_max = 16;
+constexpr uint64_t reserve_bytes_max = uint64_t{16} << 20;
 
 // 0: it is none of ours.
 uint64_t number_of(std::string_view name) {
@@ -25,6 +30,11 @@ uint64_t number_of(std::string_view name) {
 
 std::string path_of(const std::string& folder, uint64_t number) {
   return folder + "/" + std::string(prefix) + std::to_string(number) + std::string(suffix);
+}
+
+void remove_database(const std::string& path) {
+  std::remove(path.c_str());
+  std::remove((path + std::string(log_suffix)).c_str());
 }
 
 }  // namespace
@@ -59,71 +69,121 @@ Result<std::unique_ptr<SpoolFiles>> SpoolFiles::open(const std::string& folder) 
 }
 
 Result<void> SpoolFiles::open_next() {
+  if (files_.size() >= files_max)
+    return Error{folder_ + ": flushes failed in " + std::to_string(files_max) +
+                 " files that still hold messages; replace the disk"};
+  std::error_code ignored;
+  while (std::filesystem::exists(path_of(folder_, next_number_) + std::string(damaged_suffix), ignored))
+    ++next_number_;
+  const std::string path = path_of(folder_, next_number_);
+  const bool was_there = std::filesystem::exists(path, ignored);
   Database::Trouble trouble{};
-  auto file = SpoolFile::open(path_of(folder_, next_number_), trouble);
-  if (!file) return Error{file.error()};
+  auto file = SpoolFile::open(path, trouble);
+  if (!file) {
+    if (!was_there) remove_database(path);
+    return Error{file.error()};
+  }
   ++next_number_;
   if (!files_.empty()) files_.back()->take_no_more();
   files_.push_back(std::move(file.value()));
+  is_first_ = true;
   return {};
 }
 
 void SpoolFiles::begin() {
-  copied_.clear();
-  const bool is_new = !has_writable();
-  if (is_new) no_file_ = open_next();
+  if (!has_writable()) no_file_ = open_next();
   for (const auto& file : files_) file->begin();
-  if (is_new && has_writable() && begun_) begun_(*files_.back());
+  measure_room();
+}
+
+void SpoolFiles::measure_room() {
+  struct statvfs disk {};
+  const bool is_known = ::statvfs(folder_.c_str(), &disk) == 0 && disk.f_blocks != 0;
+  room_bytes_ = is_known ? uint64_t{disk.f_bavail} * disk.f_frsize : UINT64_MAX;
+  reserve_bytes_ = std::min(reserve_bytes_max, uint64_t{disk.f_blocks} * disk.f_frsize / 2);
+  if (room_bytes_ < 2 * reserve_bytes_ && has_writable()) room_bytes_ += files_.back()->free_bytes();
+}
+
+// A message is on disk twice for a while: in SQLite's log, and in its place.
+Result<void> SpoolFiles::take_room(uint64_t bytes) {
+  if (room_bytes_ < reserve_bytes_ || room_bytes_ < reserve_bytes_ / 2 + 2 * bytes)
+    return Error{std::string(spool_is_full) + ": the disk of " + folder_ + " is down to its reserve of " +
+                 std::to_string(reserve_bytes_) + " bytes"};
+  room_bytes_ -= 2 * bytes;
+  return {};
 }
 
 Result<void> SpoolFiles::commit() {
-  Result<void> outcome = has_writable() ? Result<void>() : no_file_;
-  for_each_file([&outcome](SpoolFile& file, Database::Trouble& trouble) {
+  Result<void> outcome = no_file_;
+  if (has_writable()) note_(*files_.back(), is_first_);
+  // An older file only deletes, and tries that again by itself.
+  static_cast<void>(for_each_file([&outcome](SpoolFile& file, Database::Trouble& trouble) {
     const bool takes_more = file.takes_more();
-    const Result<void> done = file.commit(trouble);
-    if (!done && takes_more) outcome = done;
+    Result<void> done = file.commit(trouble);
+    if (takes_more) outcome = done;
     return done;
-  });
-  if (outcome) {
-    for (const LogEntry& entry : copied_) remove(entry);
+  }));
+  is_first_ = !outcome;
+  for (const auto& [id, entry] : std::exchange(copied_, {})) {
+    if (outcome && file_of(entry).has(entry)) remove(entry);
   }
-  remove_used_up();
   return outcome;
 }
 
+Result<void> SpoolFiles::end_reading() {
+  remove_used_up();
+  return for_each_file(&SpoolFile::end_reading);
+}
+
 Result<void> SpoolFiles::tidy_up() {
-  Result<void> outcome;
-  for_each_file([&outcome](SpoolFile& file, Database::Trouble& trouble) {
-    const Result<void> done = file.tidy_up(trouble);
-    if (!done) outcome = done;
-    return done;
-  });
+  remove_used_up();
+  Result<void> outcome = for_each_file(&SpoolFile::tidy_up);
   if (std::exchange(is_count_due_, false) && count_) count_();
   return outcome;
 }
 
-void SpoolFiles::for_each_file(const std::function<Result<void>(SpoolFile&, Database::Trouble&)>& work) {
+void SpoolFiles::clean() {
+  for (const auto& file : files_) file->clean();
+}
+
+bool SpoolFiles::has_removed() const {
+  return std::any_of(files_.begin(), files_.end(), [](const auto& file) { return file->has_removed(); });
+}
+
+Result<void> SpoolFiles::for_each_file(
+    const std::function<Result<void>(SpoolFile&, Database::Trouble&)>& work) {
+  Result<void> outcome;
   for (size_t i = files_.size(); i-- > 0;) {
     Database::Trouble trouble{};
     const Result<void> done = work(*files_[i], trouble);
+    if (outcome) outcome = done;
     if (trouble != Database::Trouble::damaged) continue;
     const std::string path = files_[i]->path();
     files_.erase(files_.begin() + static_cast<std::ptrdiff_t>(i));
     set_aside_damaged(path, done.error());
     is_count_due_ = true;
   }
+  return outcome;
 }
 
-// Its messages are not sent, and nothing of it is changed: somebody may be able
-// to read them.
+uint64_t SpoolFiles::count_damaged() const {
+  uint64_t count = 0;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(folder_, error), end; !error && at != end;
+       at.increment(error)) {
+    if (at->path().native().ends_with(damaged_suffix)) ++count;
+  }
+  return count;
+}
+
+// Its messages are not sent, and nothing of it is changed: somebody may be able to read them.
 void SpoolFiles::set_aside_damaged(const std::string& path, const std::string& reason) {
-  const std::string to = path + ".damaged";
+  const std::string to = path + std::string(damaged_suffix);
+  has_news_of_damage_ = true;
   std::rename(path.c_str(), to.c_str());
   std::rename((path + std::string(log_suffix)).c_str(), (to + std::string(log_suffix)).c_str());
-  log_error(
-      "spool file is damaged, bellhop set it aside and does not send "
-      "what is in it",
-      {{"file", to}, {"reason", reason}});
+  log_error("spool file is damaged, bellhop set it aside and does not send what is in it",
+            {{"file", to}, {"reason", reason}});
 }
 
 void SpoolFiles::remove_used_up() {
@@ -134,12 +194,9 @@ void SpoolFiles::remove_used_up() {
     }
     const std::string path = files_[i]->path();
     files_.erase(files_.begin() + static_cast<std::ptrdiff_t>(i));
-    std::remove(path.c_str());
-    std::remove((path + std::string(log_suffix)).c_str());
+    remove_database(path);
   }
 }
-
-// --- within a transaction ---
 
 void SpoolFiles::put(const LogEntry& entry, const SpooledPublish& publish) {
   if (has_writable()) files_.back()->put(entry, publish);
@@ -158,11 +215,11 @@ void SpoolFiles::remove(const LogEntry& entry) {
 
 void SpoolFiles::change(const LogEntry& entry, const LogEntry& changed) {
   SpoolFile& file = file_of(entry);
-  if (file.is_writable()) {
+  if (file.takes_more()) {
     file.change(entry, changed);
   } else if (const auto publish = file.message(entry.id)) {
     put(changed, *publish);
-    copied_.push_back(entry);
+    copied_.emplace(entry.id, entry);
   }
 }
 
@@ -180,6 +237,7 @@ std::vector<LogEntry> SpoolFiles::read(const std::string& vhost, bool is_set_asi
     std::vector<LogEntry> its = file->read(vhost, is_set_aside, after_id, count);
     std::move(its.begin(), its.end(), std::back_inserter(out));
   }
+  std::erase_if(out, [this](const LogEntry& entry) { return copied_.contains(entry.id); });
   std::sort(out.begin(), out.end(), [](const LogEntry& a, const LogEntry& b) { return a.id < b.id; });
   if (out.size() > count) out.resize(count);
   return out;

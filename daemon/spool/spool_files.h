@@ -1,16 +1,16 @@
-// All databases of the spool. The newest takes what comes. There is more than
-// one after a flush has failed: then a new one is begun, and the older ones are
-// only emptied.
+// All databases of the spool. The newest takes what comes. After a failed flush bellhop begins a new one, and
+// only empties the older ones.
 //
-//     messages-1.db          a flush failed: is read until it is empty, then
-//     removed messages-2.db          takes what comes messages-3.db.damaged
-//     cannot be read: a person may look at it
+//     messages-1.db.damaged   cannot be read: it stays for a person
+//     messages-2.db           a flush failed: read until it is empty, then removed
+//     messages-3.db           takes what comes
 //
-// The spool's thread alone works with them.
+// Only the spool's thread works with them.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -24,33 +24,45 @@ namespace bellhop {
 
 class SpoolFiles {
  public:
-  // Opens what the folder has, or makes the first one. What is damaged is set
-  // aside.
+  // Opens what the folder has, or makes the first one. What is damaged is set aside.
   static Result<std::unique_ptr<SpoolFiles>> open(const std::string& folder);
 
-  // // `begun` writes into each new file what every one has to know. `count` is called between transactions
-  // when what there is has to be counted again: a damaged file was set aside, or somebody asked for it.
-  void tell(std::function<void(SpoolFile&)> begun, std::function<void()> count) {
-    begun_ = std::move(begun);
+  // `note` writes the spool's state at the end of each transaction; `is_first` until one has succeeded in
+  // that file. `count` runs between transactions after a damaged file was set aside.
+  void tell(std::function<void(SpoolFile&, bool is_first)> note, std::function<void()> count) {
+    note_ = std::move(note);
     count_ = std::move(count);
   }
-  void ask_for_count() { is_count_due_ = true; }
 
   void begin();
-  // Error: nothing that was put or changed is on disk. What was removed stays
-  // removed.
+  // Error: nothing that was put or changed counts.
   Result<void> commit();
-  // Between transactions; see SpoolFile.
-  Result<void> tidy_up();
 
-  // --- within a transaction ---
-  void put(const LogEntry& entry, const SpooledPublish& publish);
+  // --- between transactions; see SpoolFile ---
+  Result<void> tidy_up();
+  Result<void> end_reading();
   // The entry was read here.
   void remove(const LogEntry& entry);
+  bool has_removed() const;
+  bool can_shrink() { return has_writable() && files_.back()->can_shrink(); }
+  // Looks into the folder.
+  uint64_t count_damaged() const;
+  bool take_news_of_damage() { return std::exchange(has_news_of_damage_, false); }
+
+  // --- within a transaction ---
+  // Error: the disk is too full for so many bytes more. A reserve stays free, because deleting needs room
+  // too.
+  Result<void> take_room(uint64_t bytes);
+  void put(const LogEntry& entry, const SpooledPublish& publish);
+  // A message of an older file moves to the newest, and `changed` must then have a new id.
   void change(const LogEntry& entry, const LogEntry& changed);
+  void clean();
+
+  // --- at any time ---
+  const std::vector<std::unique_ptr<SpoolFile>>& all() const { return files_; }
+  bool is_in_newest(const LogEntry& entry) { return file_of(entry).takes_more(); }
   std::optional<LogEntry> find(const std::string& vhost, bool is_set_aside, uint64_t id);
-  // At most `count` of one virtual host's and kind, by id, from the first one
-  // above `after_id`.
+  // At most `count` of one virtual host's and kind, by id, from the first one above `after_id`.
   std::vector<LogEntry> read(const std::string& vhost, bool is_set_aside, uint64_t after_id, size_t count);
   std::optional<SpooledPublish> message(uint64_t id);
   std::optional<SpooledPublish> message_without_body(uint64_t id, uint64_t& body_bytes);
@@ -67,15 +79,17 @@ class SpoolFiles {
   SpoolFile& file_of(const LogEntry& entry);
   void set_aside_damaged(const std::string& path, const std::string& reason);
   void remove_used_up();
-  // Sets those aside that turn out to be damaged.
-  void for_each_file(const std::function<Result<void>(SpoolFile&, Database::Trouble&)>& work);
+  void measure_room();
+  // Sets those aside that turn out to be damaged. Gives the error of the newest file that has one.
+  Result<void> for_each_file(const std::function<Result<void>(SpoolFile&, Database::Trouble&)>& work);
 
   const std::string folder_;
   std::vector<std::unique_ptr<SpoolFile>> files_;  // oldest first
-  std::vector<LogEntry> copied_;  // in this transaction, from files that are not written any more
-  std::function<void(SpoolFile&)> begun_;
+  std::map<uint64_t, LogEntry> copied_;            // by id: from older files, in this transaction
+  std::function<void(SpoolFile&, bool)> note_;
   std::function<void()> count_;
-  bool is_count_due_ = false;
+  bool is_count_due_ = false, is_first_ = true, has_news_of_damage_ = false;
+  uint64_t room_bytes_ = 0, reserve_bytes_ = 0;  // of the disk, for this transaction
   uint64_t next_number_ = 1;
   Result<void> no_file_;  // why there is none to write
 };

@@ -26,6 +26,9 @@ Result<SpoolFolder> SpoolFolder::open(const std::string& path) {
   const std::string name = "spool " + path;
   if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST)
     return Error{name + ": cannot be made: " + errno_text(errno)};
+  // A power cut must not take a new folder away. Where bellhop may not read the parent, it made none.
+  const FileDescriptor parent(::open((path + "/..").c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (parent.is_open()) ::fsync(parent.get());
   FileDescriptor lock(::open((path + "/lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   if (!lock.is_open()) return Error{name + ": bellhop cannot write there: " + errno_text(errno)};
   if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
@@ -36,9 +39,17 @@ Result<SpoolFolder> SpoolFolder::open(const std::string& path) {
   }
   const std::string self = std::to_string(::getpid());
   // Only for whoever finds it locked.
-  if (::ftruncate(lock.get(), 0) == 0) [[maybe_unused]]
-    const ssize_t written = ::pwrite(lock.get(), self.data(), self.size(), 0);
+  [[maybe_unused]] const bool is_written =
+      ::ftruncate(lock.get(), 0) == 0 && ::pwrite(lock.get(), self.data(), self.size(), 0) > 0;
   return SpoolFolder(path, std::move(lock));
+}
+
+Result<bool> SpoolFolder::is_in_use(const std::string& path) {
+  if (::access(path.c_str(), R_OK | X_OK) != 0) return Error{"spool " + path + ": " + errno_text(errno)};
+  const FileDescriptor lock(::open((path + "/lock").c_str(), O_RDONLY | O_CLOEXEC));
+  if (!lock.is_open())
+    return Error{"spool " + path + ": no bellhop has used it yet: its file `lock`: " + errno_text(errno)};
+  return ::flock(lock.get(), LOCK_SH | LOCK_NB) != 0;
 }
 
 }  // namespace bellhop

@@ -1,5 +1,5 @@
-// The spool's folder: made when it is missing, and locked, so that a second
-// bellhop does not forward the same messages.
+// The spool's folder: made when it is missing, and locked, so that a second bellhop does not forward the same
+// messages.
 #pragma once
 
 #include <string>
@@ -11,9 +11,10 @@ namespace bellhop {
 
 class SpoolFolder {
  public:
-  // Errors: another process has it, it cannot be made, or it may not be
-  // written.
+  // Errors: another process has it, it cannot be made, or it may not be written.
   static Result<SpoolFolder> open(const std::string& path);
+  // Whether another process has it. Error: there is no spool, or this user may not open it.
+  static Result<bool> is_in_use(const std::string& path);
 
   const std::string& path() const { return path_; }
 

@@ -1,5 +1,4 @@
-// SQLite, loaded when a spool is configured and not linked: a bellhop without
-// one does without its memory.
+// SQLite, loaded when a spool is configured and not linked: a bellhop without one does without its memory.
 #pragma once
 
 #include <sqlite3.h>

@@ -8,8 +8,7 @@ TransactionLog::TransactionLog(Database& database)
       dequeue_(database, "DELETE FROM log WHERE vhost = ? AND is_set_aside = ? AND id = ?"),
       read_(database,
             "SELECT id, bytes, accepted_ms, spooled_ms, reason FROM log"
-            " WHERE vhost = ? AND is_set_aside = ? AND id > ? ORDER BY id "
-            "LIMIT ?") {}
+            " WHERE vhost = ? AND is_set_aside = ? AND id > ? ORDER BY id LIMIT ?") {}
 
 void TransactionLog::enqueue(const LogEntry& entry) {
   enqueue_

@@ -1,11 +1,10 @@
-// TransactionLog: which messages wait, in which order, and which were set
-// aside. Small rows, apart from the messages: a million of them are counted in
-// a moment. Works within the database's transaction; errors are told at its
-// end.
+// TransactionLog: which messages wait, in which order, and which were set aside. Small rows, apart from the
+// messages: a million of them are counted in a moment. Works within the database's transaction; errors are
+// told at its end.
 //
 //     enqueue ─► waiting ─► dequeue (the broker has it)
 //                   │ ▲
-//      it is refused ▼ │ a person has it tried again: it gets a new number
+//     it is refused ▼ │ a person has it tried again: it gets a new number
 //                set aside ─► dequeue (a person dropped it)
 #pragma once
 
@@ -37,20 +36,16 @@ struct LogCount {
 class TransactionLog {
  public:
   static constexpr const char* schema =
-      "CREATE TABLE log (vhost TEXT NOT NULL, is_set_aside INTEGER NOT NULL, "
-      "id INTEGER NOT NULL,"
-      " bytes INTEGER NOT NULL, accepted_ms INTEGER NOT NULL, spooled_ms "
-      "INTEGER NOT NULL,"
-      " reason TEXT NOT NULL, PRIMARY KEY (vhost, is_set_aside, id)) WITHOUT "
-      "ROWID;";
+      "CREATE TABLE log (vhost TEXT NOT NULL, is_set_aside INTEGER NOT NULL, id INTEGER NOT NULL,"
+      " bytes INTEGER NOT NULL, accepted_ms INTEGER NOT NULL, spooled_ms INTEGER NOT NULL,"
+      " reason TEXT NOT NULL, PRIMARY KEY (vhost, is_set_aside, id)) WITHOUT ROWID;";
 
   // The database has the schema and outlives the log.
   explicit TransactionLog(Database& database);
 
   void enqueue(const LogEntry& entry);
   void dequeue(const std::string& vhost, bool is_set_aside, uint64_t id);
-  // At most `count` of one virtual host's and kind, by id, from the first one
-  // above `after_id`.
+  // At most `count` of one virtual host's and kind, by id, from the first one above `after_id`.
   std::vector<LogEntry> read(const std::string& vhost, bool is_set_aside, uint64_t after_id, size_t count);
   // Reads the whole log.
   std::vector<LogCount> count();

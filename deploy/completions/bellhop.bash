@@ -10,7 +10,7 @@ _bellhop() {
   fi
   for ((i = 1; i < COMP_CWORD; i++)); do
     case ${COMP_WORDS[i]} in
-      run | check | sweep | peek | where | replay | status | health | reload | tap | drain | log-level | publish | receive | work) command=${COMP_WORDS[i]}; break ;;
+      run | check | sweep | peek | where | replay | spool | status | health | reload | tap | drain | log-level | publish | receive | work) command=${COMP_WORDS[i]}; break ;;
     esac
   done
   # What comes after an option that has a value, or else as a command's argument.
@@ -35,6 +35,9 @@ _bellhop() {
     replay:--match) kind=value-nothing ;;
     replay:--rate) kind=value-nothing ;;
     replay:--vhost) kind=value-nothing ;;
+    spool:--config) kind=value-files ;;
+    spool:--vhost) kind=value-nothing ;;
+    spool:--to) kind=value-folders ;;
     status:--socket) kind=value-files ;;
     status:--config) kind=value-files ;;
     health:--socket) kind=value-files ;;
@@ -70,11 +73,12 @@ _bellhop() {
     peek:*) kind=nothing ;;
     where:*) kind=nothing ;;
     replay:*) kind=nothing ;;
+    spool:*) kind=words values='list show retry drop export' ;;
     log-level:*) kind=words values='trace debug info warn error' ;;
     publish:*) kind=files ;;
     receive:*) kind=nothing ;;
     work:*) kind=nothing ;;
-    :*) values='run check sweep peek where replay status health reload tap drain log-level publish receive work' ;;
+    :*) values='run check sweep peek where replay spool status health reload tap drain log-level publish receive work' ;;
   esac
   case $command in
     '') options='-h --help --version' ;;
@@ -84,6 +88,7 @@ _bellhop() {
     peek) options='-h --help --config -n --vhost --offset --force --body --save --json' ;;
     where) options='-h --help --config --queue -n --vhost --offset --force --xxh128 --json' ;;
     replay) options='-h --help --config --to --limit --match --rate --dry-run --without-cc --vhost --json' ;;
+    spool) options='-h --help --config --vhost --waiting --set-aside --to --json' ;;
     status) options='-h --help --socket --config --json --watch' ;;
     health) options='-h --help --socket --config --ready' ;;
     reload) options='-h --help --socket --config --json' ;;

@@ -74,6 +74,35 @@ groups:
           description: "The input goes back to its worker. Mostly the next step's queue does not exist: `bellhop check --broker`
             says what is missing, the log's line `hop failed` which message it was."
           runbook: deploy/operations.md#when-something-fails
+      - alert: BellhopSpoolWaits
+        expr: bellhop_spool_oldest_seconds > 600
+        labels: { severity: page }
+        annotations:
+          summary: "Messages wait in the spool of bellhop at {{ $labels.instance }}"
+          description: "For ten minutes they have been on one disk only. The log says why the broker does not get them."
+          runbook: daemon/spool/README.md#forwarding
+      - alert: BellhopSpoolFills
+        expr: bellhop_spool_bytes > 0.75 * bellhop_spool_max_bytes
+        labels: { severity: page }
+        annotations:
+          summary: "The spool of bellhop at {{ $labels.instance }} is three quarters full"
+          description: "At 90 % publishers are blocked. Mend the broker, or raise spool.max_bytes and reload."
+          runbook: daemon/spool/README.md#watching-it
+      - alert: BellhopSpoolFails
+        expr: bellhop_spool_failing > 0 or bellhop_spool_damaged_files > 0
+        for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "The disk under the spool of bellhop at {{ $labels.instance }} fails"
+          description: "It is full or cannot be written, or a file is damaged. `bellhop status` says which."
+          runbook: daemon/spool/README.md#when-the-disk-or-the-host-fails
+      - alert: BellhopSpoolSetsAside
+        expr: bellhop_spool_set_aside_messages > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $value }} messages are set aside at bellhop at {{ $labels.instance }}"
+          description: "`bellhop spool list --set-aside` says why. Mend the cause, then run `bellhop spool retry`."
+          runbook: daemon/spool/README.md#commands
       - alert: BellhopNotReloaded
         expr: bellhop_config_last_reload_successful == 0
         for: 2m

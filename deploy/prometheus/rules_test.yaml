@@ -129,6 +129,48 @@ tests:
               severity="page"}'
             value: 1
 
+  - name: BellhopSpoolWaits
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_spool_oldest_seconds{instance="a"}', values: "0x4 700x20" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 2m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 4m
+        exp_samples: [{ labels: 'ALERTS{alertname="BellhopSpoolWaits", alertstate="firing", instance="a", severity="page"}', value: 1 }]
+
+  - name: BellhopSpoolFills
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_spool_bytes{instance="a"}', values: "70x4 80x20" }
+      - { series: 'bellhop_spool_max_bytes{instance="a"}', values: "100x25" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 2m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 4m
+        exp_samples: [{ labels: 'ALERTS{alertname="BellhopSpoolFills", alertstate="firing", instance="a", severity="page"}', value: 1 }]
+
+  - name: BellhopSpoolFails
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_spool_failing{instance="a"}', values: "0x25" }
+      - { series: 'bellhop_spool_damaged_files{instance="a"}', values: "0x4 1x20" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 2m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 4m
+        exp_samples: [{ labels: 'ALERTS{alertname="BellhopSpoolFails", alertstate="firing", instance="a", severity="page"}', value: 1 }]
+
+  - name: BellhopSpoolSetsAside
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_spool_set_aside_messages{instance="a"}', values: "0x4 2x20" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 2m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 4m
+        exp_samples: [{ labels: 'ALERTS{alertname="BellhopSpoolSetsAside", alertstate="firing", instance="a", severity="ticket"}', value: 1 }]
+
   - name: BellhopNotReloaded, in two minutes
     interval: 30s
     input_series:

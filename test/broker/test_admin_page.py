@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from support.admin import Admin
+from support.backlog import NO_BROKER, config_for, message, write_spool
 from support.publishing import declare, publisher
 from support.rabbitmq import TIME_FACTOR, free_port, wait_until
 
@@ -101,3 +102,9 @@ def test_it_asks_nobody_but_bellhop(watched):
     page = admin.get("/")
     assert "default-src 'none'" in page.headers["Content-Security-Policy"]
     assert not re.findall(r"(?:src|href)=\"(?!data:)", page.body) and "//" not in re.sub(r"^\s*//.*$|<!--.*?-->|; *//.*$", "", page.body, flags=re.M)
+
+
+def test_it_shows_the_spool(watched, browse, tmp_path):
+    write_spool(tmp_path / "spool", [message("k", b"x")] * 3 + [message("k", b"x", set_aside="why")] * 2)
+    document = browse(watched(config_for(tmp_path / "spool", {"url": NO_BROKER}))[2])
+    assert tile(document, "spool") == "3" and "<li>2 messages are set aside" in document

@@ -32,6 +32,21 @@ def test_the_program_runs_in_it(root):
     assert done.returncode == 0 and done.stdout.startswith("bellhop "), done.stderr
 
 
+def test_its_user_can_keep_a_spool_at_the_default_path(tmp_path):
+    root = tmp_path / "root"
+    subprocess.run([SCRIPT, binary(), root], check=True, timeout=120)
+    (root / "tmp/bellhop.yaml").write_text("listen: [{unix: /run/bellhop/s}]\nbroker: {url: 'amqp://user:secret@127.0.0.1:1'}\nspool: {}\n")
+    with subprocess.Popen(["chroot", "--userspec=10001:10001", root, "/usr/bin/bellhop", "run", "--config", "/tmp/bellhop.yaml"],
+                          stderr=subprocess.PIPE, text=True) as daemon:
+        try:
+            assert any("listening" in line for line in daemon.stderr)
+            done = inside(root, "/usr/bin/bellhop", "spool", "list", "--config", "/tmp/bellhop.yaml")
+        finally:
+            daemon.kill()
+    assert done.stdout == "0 messages\n", done.stderr
+    assert (root / "var/lib/bellhop/spool/messages-1.db").exists()
+
+
 def test_each_library_finds_those_that_it_needs(root):
     [loader] = [*root.glob("usr/lib64/ld-linux*"), *root.glob("usr/lib/ld-linux*")]
     libraries = list((root / "usr/lib").glob("*/lib*.so*"))

@@ -62,14 +62,14 @@ def pods(rabbit, vhost, broker, tmp_path):
     """pods(document) -> a pod that is not started. Its broker is the test's own, and its port for metrics a free one."""
     made = []
 
-    def make(document, url=f"{rabbit.url}/{vhost}"):
+    def make(document, url=f"{rabbit.url}/{vhost}", more=""):
         documents = copy.deepcopy(rendered("example"))
         one(documents, "Secret")["stringData"].update(username=vhost, password=PASSWORD)
         config = one(documents, "ConfigMap")
         port = free_port()
         text = config["data"]["bellhop.yaml"].replace("amqp://rabbitmq:5672", url).replace("0.0.0.0:9419", f"127.0.0.1:{port}")
         assert url in text and str(port) in text
-        config["data"]["bellhop.yaml"] = text
+        config["data"]["bellhop.yaml"] = text + more
         folder = tmp_path / str(len(made))
         folder.mkdir()
         made.append(Pod(document, documents, folder, images()))
@@ -105,6 +105,12 @@ def test_check_has_nothing_to_say_in_the_pod(pods):
     assert (done.returncode, done.stderr) == (0, "")
     assert pod["bellhop"].run("/usr/bin/bellhop", "health").returncode == 0
     assert pod["bellhop"].run("/usr/bin/bellhop", "health", "--ready").returncode in (0, 1)
+
+
+def test_the_statefulset_keeps_a_spool_on_its_volume(pods):
+    pod = pods(one(rendered("statefulset"), "StatefulSet", "ledger"), more="spool: {}\n").start()
+    assert pod["bellhop"].run("/usr/bin/bellhop", "spool", "list", "--config", pod["bellhop"].spec["args"][-1]).stdout == "0 messages\n"
+    assert (pod.volumes["bellhop-state"] / "spool/messages-1.db").exists()
 
 
 def test_a_broker_that_is_away_blocks_no_start(pods):

@@ -11,6 +11,7 @@ import pytest
 
 from support import amqp
 from support.admin import Admin
+from support.backlog import message, wait_for, write_spool
 from support.bellhop import ROOT, Bellhop, run_cli
 from support.claims import Consumer, body_of
 from support.publishing import publisher
@@ -43,7 +44,7 @@ def allowed_calls():
 
 @pytest.fixture(scope="module")
 def trace(tmp_path_factory, rabbit):
-    """All that a bellhop does in a full life: stores, TLS or not, reload, admin, a drain. Lines of strace."""
+    """All that a bellhop does in a full life: stores, a spool, TLS or not, reload, admin, a drain. Lines of strace."""
     folder = tmp_path_factory.mktemp("sandbox")
     out, secret = tmp_path_factory.mktemp("trace") / "trace", folder / "secret"  # the secret's folder is watched
     secret.write_text("guest\n")
@@ -54,14 +55,17 @@ def trace(tmp_path_factory, rabbit):
                          "archive": {"type": "s3", "endpoint": f"http://localhost:{free_port()}", "bucket": "bucket",
                                      "access_key": "a", "secret_key": "s", "retries": 0}},
               "claim_check": {"store": "claims", "threshold": "64KiB"},
+              "spool": {"path": str(folder / "spool")},
               "admin": {"tcp": f"127.0.0.1:{looking}", "watch": True},
               "pipelines": {"p": {"steps": ["one"], "declare": True}}}
     (folder / "claims").mkdir()
+    write_spool(folder / "spool", [message("nowhere", b"x")])
     with Manager(folder, watchdog=1) as manager:
         daemon = Bellhop(config, env={**manager.env, "TMPDIR": str(folder)}, wrapper=["strace", "-f", "-qq", "-s", "200", "-o", str(out)])
         try:
             daemon.wait_log("pipelines declared")
             daemon.wait_log("store is unavailable")
+            wait_for(daemon, forwarded=1)
             up = publisher(daemon)
             queue = up.channel.declare("sandbox", auto_delete=True)
             consumer = Consumer(daemon, queue)
@@ -101,7 +105,7 @@ def calls_made(lines):
 def test_every_system_call_that_it_makes_is_allowed(trace):
     lines, _ = trace
     made = calls_made(lines)
-    assert {"epoll_wait", "accept4", "sendto", "fsync"} <= made and made & calls_of("@chown"), "it was seen at work"
+    assert {"epoll_wait", "accept4", "sendto", "fsync", "fdatasync"} <= made and made & calls_of("@chown"), "it was seen at work"
     assert made - allowed_calls() == set()
 
 
@@ -138,7 +142,8 @@ def test_of_proc_it_reads_what_is_its_own(trace):
     lines, _ = trace
     read = {found.group(1) for line in lines for found in [re.search(r'openat\(AT_FDCWD, "(/proc/[^"]+)"', line)] if found}
     malloc = {"/proc/sys/vm/overcommit_memory"}  # how it gives a thread's memory back
-    assert {path for path in read if not re.match(r"/proc/(self|thread-self|\d+)/", path)} <= malloc
+    spool = {"/proc/sys/kernel/random/boot_id"}  # without it a restart counts as a reboot
+    assert {path for path in read if not re.match(r"/proc/(self|thread-self|\d+)/", path)} <= malloc | spool
 
 
 def test_the_sandbox_knows_clients_by_their_ids():

@@ -5,7 +5,9 @@ import time
 import pytest
 
 from support import amqp
+from support.backlog import assert_calm, bodies, config_for, message, numbered, state, wait_for, write_spool
 from support.scripted_broker import background
+from support.spool_host import Host
 
 
 @pytest.fixture
@@ -13,6 +15,20 @@ def blocked(own_rabbit):
     own_rabbit.block()
     yield own_rabbit
     own_rabbit.unblock()
+
+
+def test_a_spool_waits_through_a_block_and_uses_up_no_attempts(blocked, bellhop, broker, name, tmp_path):
+    direct, host = broker.channel(), Host(tmp_path)
+    queue = direct.declare(name(), durable=True)
+    write_spool(tmp_path / "spool", [*(message(queue, body) for body in numbered(200)), message("", b"x", exchange=name("late"))])
+    daemon = bellhop(config_for(tmp_path / "spool"), env=host.env)
+    daemon.wait_log("spool is not forwarded.*the broker blocks")
+    host.pass_time(600)
+    assert_calm(daemon)
+    blocked.unblock()
+    wait_for(daemon, forwarded=200)
+    assert bodies(direct, queue) == numbered(200)
+    assert (state(daemon)["waiting"], state(daemon)["set_aside"]) == (1, 0)
 
 
 def test_a_publisher_is_told_of_the_block_and_of_its_end(own_rabbit, bellhop, name):

@@ -38,7 +38,8 @@ MAY_INCLUDE = {
     "daemon/cli/inspect": ["proto", "config", "daemon/ops", "daemon/claims", "daemon/claims/filesystem", "daemon/claims/s3", "daemon/broker",
                            "daemon/pipeline"],
     "daemon/cli/shell": ["proto", "config", "daemon/ops", "daemon/claims/s3", "daemon/cli"],
-    "daemon": ["daemon/ops", "daemon/cli", "daemon/cli/inspect", "daemon/cli/shell"],
+    "daemon/cli/spool": ["proto", "config", "daemon/ops", "daemon/cli", "daemon/cli/inspect"],
+    "daemon": ["daemon/ops", "daemon/cli", "daemon/cli/inspect", "daemon/cli/shell", "daemon/cli/spool"],
 }
 
 

@@ -29,6 +29,14 @@ void peek(const Options& options) {
   connection.close();
 }
 
+void expect(const Options& options) {
+  Connection connection(options.endpoints.at(0));
+  connection.await_messages(options.queue, options.count);
+  connection.delete_queue(options.queue);
+  connection.close();
+  std::printf("{}\n");
+}
+
 void hold(const Options& options) {
   Connection connection(options.endpoints.at(0));
   std::printf("open\n");
@@ -53,6 +61,7 @@ int main(int argc, char** argv) {
   if (options.mode == "http" || options.mode == "management") lockstep_http(options);
   if (options.mode == "channels") lockstep_amqp(options);
   if (options.mode == "peek") peek(options);
+  if (options.mode == "expect") expect(options);
   if (options.mode == "hold") hold(options);
   return 0;
 }

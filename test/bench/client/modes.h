@@ -31,6 +31,8 @@ void lockstep_http(const Options& options);
 void lockstep_amqp(const Options& options);
 // Takes one message off the queue and prints its properties as --properties takes them.
 void peek(const Options& options);
+// Looks that the queue has `count` messages, and deletes it.
+void expect(const Options& options);
 // Opens a session and keeps it until stdin ends; prints a line when it is open.
 void hold(const Options& options);
 

@@ -26,7 +26,7 @@ Options parse_options(int argc, char** argv) {
   app.add_option("mode", options.mode)
       ->required()
       ->check(CLI::IsMember({"publish", "consume", "latency", "huge", "crowd", "churn", "paced", "http",
-                             "management", "channels", "peek", "hold"}));
+                             "management", "channels", "peek", "expect", "hold"}));
   app.add_option("--endpoint", options.endpoints,
                  "tcp:HOST:PORT or unix:PATH; latency takes several, and echo-tcp, echo-unix")
       ->required();
@@ -50,6 +50,8 @@ Options parse_options(int argc, char** argv) {
   app.add_option("--properties", properties_hex,
                  "exact bytes of every content header after the body size, instead of --delivery-mode");
   app.add_flag("--keep-queue", options.keep_queue, "leave the queue and its messages");
+  app.add_flag("--no-broker", options.no_broker,
+               "publish: into a spool; neither declare nor count the queue");
   app.add_option("--cpu-of", options.cpu_of, "a process id: report its CPU time over the timed part");
   try {
     app.parse(argc, argv);

@@ -25,6 +25,7 @@ struct Options {
   uint16_t prefetch = 500;
   bool batching = true;
   bool keep_queue = false;
+  bool no_broker = false;
   int cpu_of = 0;  // a process whose CPU time over the timed part is reported; 0: none
 };
 

@@ -112,7 +112,7 @@ class Publisher {
 
 void publish(const Options& options) {
   Connection connection(options.endpoints.at(0));
-  connection.declare_queue(options.queue, options.queue_type);
+  if (!options.no_broker) connection.declare_queue(options.queue, options.queue_type);
   if (const size_t colon = options.bind.find(':'); colon != std::string::npos)
     connection.bind_queue(options.queue, options.bind.substr(0, colon), options.bind.substr(colon + 1));
   connection.select_confirms();
@@ -124,8 +124,8 @@ void publish(const Options& options) {
   publisher.run();
   stopwatch.stop();
 
-  connection.await_messages(options.queue, options.count);
-  if (!options.keep_queue) connection.delete_queue(options.queue);
+  if (!options.no_broker) connection.await_messages(options.queue, options.count);
+  if (!options.keep_queue && !options.no_broker) connection.delete_queue(options.queue);
   connection.close();
   const auto count = static_cast<double>(options.count);
   std::printf(

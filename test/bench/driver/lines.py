@@ -17,6 +17,7 @@ from .instructions import instructions
 from .report import line, number, ratio_line, verdict
 from .services import Bellhop, HAProxy, bellhop_with_store
 from .slow_s3 import SlowS3
+from .spool import backlog, p10
 
 QUEUE_TYPES = ("classic", "quorum")
 # Between half a second and a second of publishing each.
@@ -409,5 +410,5 @@ def idle_mib(bench, proxy):
 
 
 LINES = {"P1": p1, "P2": p2, "P3": p3, "P4": p4, "P5": p5, "P6": p6, "P7": p7, "P8": p8, "P9": p9, "P12": p12, "churn": churn, "sessions": sessions,
-         "P11": p11, "I": lambda bench: instructions(bench, SLIP)}
+         "P10": p10, "backlog": backlog, "P11": p11, "I": lambda bench: instructions(bench, SLIP)}
 DEFAULT = ("P1", "P2", "P3", "P4", "P7")

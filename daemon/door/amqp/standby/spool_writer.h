@@ -32,6 +32,7 @@ class SpoolWriter {
   void flush();
 
   bool is_idle() const { return open_.receipts.empty() && appended_.empty(); }
+  size_t unanswered_batches() const { return appended_.size(); }
   // A publish that went straight to the broker now would overtake a spooled one.
   bool has_backlog() const { return !is_idle() || lane_.is_in_use(); }
 

@@ -92,6 +92,9 @@ std::string Standby::away_text(const std::string& what) const {
 }
 
 bool Standby::is_full() const {
+  // A client that waits for no confirm must pause too, or its lane never empties (spool/confirm_pacer.h).
+  constexpr size_t batches_max = 16;
+  if (to_broker_ != nullptr && spool_.unanswered_batches() >= batches_max) return true;
   return kept_ >= kept_max || memory_.standby_bytes() + answers_.size() >= held_bytes_max;
 }
 

@@ -18,7 +18,6 @@ struct Daemon {
     sources.meter = &meter;
     sources.reload = &reload;
     sources.taps = &taps;
-    sources.routes = [] { return std::vector<std::string>{"a \"b\""}; };
     sources.inflight_bytes = [] { return uint64_t{7}; };
     sources.scratch_bytes = [] { return uint64_t{8}; };
     sources.is_draining = [this] { return drains != 0; };

@@ -68,7 +68,7 @@ TEST_CASE("a batch that does not fit is refused whole", "[spool]") {
 
   REQUIRE(append(lane, {publish(std::string(600, 'x'))}));
   CHECK_FALSE(spool->is_nearly_full());
-  REQUIRE(append(lane, {publish(std::string(100, 'x'))}));
+  REQUIRE(append(lane, {publish(std::string(150, 'x'))}));
   CHECK(spool->is_nearly_full());
   spool->sent(spool->disk_lane("/"), {spool->list({}, 0, 1).value()[0].id});
   CHECK(bodies(*spool, "/").size() == 1);
@@ -130,7 +130,7 @@ TEST_CASE("a person sees messages, tries them again and drops them", "[spool]") 
   REQUIRE(append(lane, {publish("one"), publish("two"), publish("three")}));
   REQUIRE(append(spool->lane("other"), {publish("elsewhere")}));
   const uint64_t first = spool->list({}, 0, 10).value()[0].id;
-  spool->set_aside(lane, first, "404 no exchange 'orders'");
+  spool->set_aside(lane, first, SetAside::no_exchange, "404 no exchange 'orders'");
 
   const auto all = spool->list({}, 0, 10).value();
   REQUIRE(all.size() == 4);

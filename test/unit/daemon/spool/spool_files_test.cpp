@@ -58,10 +58,10 @@ TEST_CASE("several files are one spool, and an older one goes when it is empty",
   CHECK(bodies(*spool, "/") == Texts{"one", "two", "one", "two", "three"});
   CHECK(spool->state().vhosts[0].waiting == 5);
   spool->sent(lane, {1, 4});
-  spool->set_aside(lane, 2, "404");
+  spool->set_aside(lane, 2, SetAside::no_exchange, "404");
   CHECK(spool->retry({}).value() == 1);
   CHECK(bodies(*spool, "/") == Texts{"one", "three", "two"});
-  spool->sent(lane, {6});
+  spool->sent(lane, {7});
   CHECK(bodies(*spool, "/") == Texts{"one", "three"});
   CHECK(names(folder.config.path) == std::set<std::string>{"lock", "messages-2.db"});
 }

@@ -1,0 +1,204 @@
+#include "daemon/cli/spool/spool_command.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <ctime>
+#include <ostream>
+
+#include "config/load.h"
+#include "daemon/cli/inspect/field_json.h"
+#include "daemon/cli/inspect/payload_output.h"
+#include "daemon/cli/inspect/words.h"
+#include "daemon/cli/spool/spool_access.h"
+#include "daemon/ops/errno_text.h"
+#include "proto/itinerary.h"
+
+namespace bellhop {
+
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+std::string line_of(const Json& json) {
+  return json.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n";
+}
+
+Json entry_json(const SpoolEntry& entry) {
+  Json out{{"id", entry.id},
+           {"state", entry.is_set_aside ? "set_aside" : "waiting"},
+           {"vhost", json_text(entry.vhost)},
+           {"exchange", json_text(entry.exchange)},
+           {"routing_key", json_text(entry.routing_key)},
+           {"message_id", json_text(entry.message_id)},
+           {"body_bytes", entry.body_bytes},
+           {"accepted_at", proto::utc_seconds(static_cast<int64_t>(entry.accepted_ms / 1000))},
+           {"age_seconds", entry.age_ms / 1000}};
+  if (entry.is_set_aside) out["reason"] = json_text(entry.reason);
+  return out;
+}
+
+std::string entry_line(const SpoolEntry& entry) {
+  return fmt::format(
+      "{}  {}  {} old  vhost '{}' exchange '{}' key '{}'  {}{}\n", entry.id,
+      entry.is_set_aside ? "set aside" : "waiting", time_in_words(static_cast<int64_t>(entry.age_ms / 1000)),
+      printable(entry.vhost), printable(entry.exchange), printable(entry.routing_key),
+      bytes_in_words(entry.body_bytes), entry.is_set_aside ? "  " + printable(entry.reason) : "");
+}
+
+// Empty: nothing is.
+std::string what_is_wrong(const SpoolOptions& options) {
+  const std::string& action = options.action;
+  if (action != "list" && action != "show" && action != "retry" && action != "drop" && action != "export")
+    return "there is no action '" + printable(action) + "', allowed: list, show, retry, drop, export";
+  if (action == "show" && !options.id) return "show needs an ID; `bellhop spool list` has them";
+  if (action == "retry" && options.waiting) return "retry is for set-aside messages: leave out --waiting";
+  if (action == "drop" && !options.id && !options.waiting && !options.set_aside)
+    return "drop removes messages for good, so say which: an ID, --set-aside or --waiting";
+  if ((action == "export") == options.to.empty())
+    return "export needs --to DIR, and no other action takes it";
+  return {};
+}
+
+class Command {
+ public:
+  Command(const config::Config& config, const SpoolOptions& options, SpoolAccess access, std::ostream& out,
+          std::ostream& err)
+      : config_(config), options_(options), access_(std::move(access)), out_(out), err_(err) {
+    request_.action = options.action == "show" || options.action == "export" ? "read" : options.action;
+    request_.which = {options.id, options.vhost, std::nullopt};
+    if (options.waiting != options.set_aside) request_.which.is_set_aside = options.set_aside;
+  }
+
+  int run() {
+    const bool exports = options_.action == "export";
+    if (exports && ::mkdir(options_.to.c_str(), 0700) != 0 && errno != EEXIST)
+      return problem(options_.to + ": " + errno_text(errno));
+    if (auto asked = ask_for_all(); !asked) return problem(asked.error());
+    if (options_.id && count_ == 0 && code_ == 0)
+      return problem(fmt::format("the spool has no message {} to {}", *options_.id, options_.action));
+    // The next command may drop the originals.
+    if (exports && ::syncfs(FileDescriptor(::open(options_.to.c_str(), O_RDONLY | O_CLOEXEC)).get()) != 0)
+      return problem(options_.to + ": " + errno_text(errno));
+    sum_up();
+    return code_;
+  }
+
+ private:
+  Result<void> ask_for_all() {
+    while (out_) {
+      auto page = access_(request_);
+      if (!page) return Error{page.error()};
+      SpoolAnswer& got = page.value();
+      if (got.damaged_files != 0 && request_.after_id == 0)
+        err_ << "bellhop: " << config_.spool->path << " has " << counted(got.damaged_files, "damaged file")
+             << ", which this command leaves out\n";
+      count_ += got.changed;
+      if (got.entries.empty()) return {};
+      request_.after_id = got.entries.back().id;
+      for (size_t i = 0; i < got.entries.size(); ++i) {
+        const SpoolEntry& entry = got.entries[i];
+        if (i >= got.messages.size()) {
+          out_ << (options_.json ? line_of(entry_json(entry)) : entry_line(entry));
+        } else if (auto taken = take(entry, std::move(got.messages[i])); !taken) {
+          problem(fmt::format("message {}: {}", entry.id, taken.error()));
+          continue;
+        }
+        ++count_;
+      }
+    }
+    return Error{"the output cannot be written"};
+  }
+
+  // Shows or exports one.
+  Result<void> take(const SpoolEntry& entry, SpooledPublish publish) {
+    if (search_ == nullptr) {
+      auto opened = ObjectSearch::open(config_);
+      if (!opened) return Error{opened.error()};
+      search_ = std::move(opened.value());
+    }
+    Incoming message;
+    message.exchange = entry.exchange;
+    message.routing_key = entry.routing_key;
+    message.header = std::move(publish.header);
+    message.body = std::move(publish.body);
+    const MessageView view(message);
+    std::optional<ClaimReport> report;
+    if (const auto& wanted = view.claim())
+      report = ClaimReport{wanted->key, search_->find({*wanted}).front(), wanted->headers.expected, {}};
+    const ClaimReport* const claim = report ? &*report : nullptr;
+    const FoundObject* const object = report ? &report->object : nullptr;
+    const int64_t now_s = std::time(nullptr);
+    Json json = entry_json(entry);
+    json["mandatory"] = publish.mandatory;
+    json.update(json_of(view, entry.id, claim, now_s));
+    json.erase("number");
+    json.erase("redelivered");
+    if (options_.action == "export") {
+      const std::string stem = fmt::format("{}/{:012}", options_.to, entry.id);
+      if (auto saved = save_text(line_of(json), stem + ".json"); !saved) return saved;
+      return save_payload(view, object, *search_, stem + ".payload");
+    }
+    const auto start = payload_start(view, object, *search_);
+    if (start) json["payload"] = json_of(start.value());
+    if (options_.json)
+      out_ << line_of(json);
+    else
+      out_ << entry_line(entry) << in_words(view, entry.id, claim, now_s)
+           << (start ? "  payload\n" + in_words(start.value()) : "");
+    return start ? Result<void>() : Error{start.error()};
+  }
+
+  void sum_up() {
+    const std::string& action = options_.action;
+    if (action == "show" || (action == "list" && options_.json)) return;
+    if (options_.json)
+      out_ << line_of({{"messages", count_}});
+    else
+      out_ << counted(count_, "message")
+           << (action == "retry"    ? " put back to wait"
+               : action == "drop"   ? " dropped"
+               : action == "export" ? " exported to " + options_.to
+                                    : "")
+           << '\n';
+  }
+
+  int problem(const std::string& text) {
+    err_ << "bellhop: " << printable(text, 2000) << '\n';
+    return code_ = 1;
+  }
+
+  const config::Config& config_;
+  const SpoolOptions& options_;
+  const SpoolAccess access_;
+  std::ostream& out_;
+  std::ostream& err_;
+  SpoolRequest request_;
+  std::unique_ptr<ObjectSearch> search_;
+  uint64_t count_ = 0;
+  int code_ = 0;
+};
+
+}  // namespace
+
+int spool_command(const std::string& config_file, const SpoolOptions& options, std::ostream& out,
+                  std::ostream& err) {
+  config::Loaded loaded = config::load_file(config_file);
+  if (loaded.errors.empty() && !loaded.config.spool)
+    loaded.errors.push_back("bellhop: " + config_file + " has no section `spool`");
+  if (const std::string wrong = what_is_wrong(options); !wrong.empty())
+    loaded.errors.push_back("bellhop: " + wrong);
+  for (const std::string& error : loaded.errors) err << error << '\n';
+  if (!loaded.errors.empty()) return 2;
+  auto access = reach_spool(loaded.config);
+  if (!access) {
+    err << "bellhop: " << access.error() << '\n';
+    return 1;
+  }
+  return Command(loaded.config, options, std::move(access.value()), out, err).run();
+}
+
+}  // namespace bellhop

@@ -1,0 +1,24 @@
+// `bellhop spool list|show|retry|drop|export` (daemon/spool/README.md, "Commands").
+#pragma once
+
+#include <cstdint>
+#include <iosfwd>
+#include <optional>
+#include <string>
+
+namespace bellhop {
+
+struct SpoolOptions {
+  std::string action;
+  std::optional<uint64_t> id;
+  std::optional<std::string> vhost;
+  bool waiting = false, set_aside = false;  // neither: both
+  std::string to;                           // export's folder
+  bool json = false;
+};
+
+// Exit codes: 0 done, 1 not or not all of it, 2 wrong usage or configuration.
+int spool_command(const std::string& config_file, const SpoolOptions& options, std::ostream& out,
+                  std::ostream& err);
+
+}  // namespace bellhop
