@@ -37,3 +37,5 @@ endif()
 
 bellhop_python_tests(clients BELLHOP_TEST_CLIENTS_DIR=$<TARGET_FILE_DIR:c_librabbitmq_client>
   BELLHOP_TEST_NODE_MODULES=${PROJECT_SOURCE_DIR}/build/node/node_modules)
+# It starts a broker twenty times. No other test may take that broker's ports meanwhile.
+set_tests_properties(clients/spool_rounds PROPERTIES RUN_SERIAL ON TIMEOUT 1200)
