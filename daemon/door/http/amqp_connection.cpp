@@ -5,6 +5,7 @@
 
 #include "proto/method.h"
 #include "proto/table.h"
+#include "proto/writer.h"
 
 namespace bellhop {
 
@@ -32,7 +33,7 @@ Buffer client_properties() {
   put_u8(fields, 'F');
   put_longstr(fields, as_text(capabilities));
   Buffer table;
-  put_longstr(table, as_text(fields));
+  Writer(table, 4 + fields.size()).longstr(as_text(fields));
   return table;
 }
 
