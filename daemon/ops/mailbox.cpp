@@ -1,25 +1,37 @@
 #include "daemon/ops/mailbox.h"
 
+#include <sys/eventfd.h>
+
+#include <cerrno>
 #include <utility>
+
+#include "daemon/ops/file_descriptor.h"
 
 namespace bellhop {
 
 // libuv's handle lasts until its close callback, and keeps the mailbox that long.
 struct Mailbox::Handle {
-  uv_async_t async;
+  uv_poll_t poll;
+  // Not uv_async: there a loop that wakes up spins until the sender has left the call (libuv 1.44), and the
+  // wake-up has often just taken the sender's processor. A sender shares it, so close() need not wait.
+  std::shared_ptr<const FileDescriptor> event;
   std::shared_ptr<Mailbox> mailbox;
   std::function<void()> closed;
 };
 
 Result<std::shared_ptr<Mailbox>> Mailbox::open(uv_loop_t* loop, std::function<void()> after) {
   auto handle = std::make_unique<Handle>();
-  handle->async.data = handle.get();
-  const int error = uv_async_init(loop, &handle->async, [](uv_async_t* async) {
-    // A copy: a task may close the mailbox and drop what else holds it.
-    const std::shared_ptr<Mailbox> mailbox = static_cast<Handle*>(async->data)->mailbox;
-    mailbox->run_posted();
-  });
+  const int fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
+  const int error = fd < 0 ? uv_translate_sys_error(errno) : uv_poll_init(loop, &handle->poll, fd);
+  handle->event = std::make_shared<const FileDescriptor>(fd);
   if (error != 0) return Error{std::string("cannot open a mailbox: ") + uv_strerror(error)};
+  handle->poll.data = handle.get();
+  uv_poll_start(&handle->poll, UV_READABLE, [](uv_poll_t* poll, int, int) {
+    const Handle& woken = *static_cast<Handle*>(poll->data);
+    eventfd_t count = 0;
+    eventfd_read(woken.event->get(), &count);
+    woken.mailbox->run_posted();
+  });
   std::shared_ptr<Mailbox> mailbox(new Mailbox);
   mailbox->after_ = std::move(after);
   handle->mailbox = mailbox;
@@ -34,20 +46,21 @@ std::shared_ptr<Mailbox> Mailbox::behind(std::shared_ptr<Mailbox> front, std::fu
   return mailbox;
 }
 
-void Mailbox::wake() {
-  if (front_ != nullptr) {
-    front_->post([self = shared_from_this()] { self->run_posted(); });
-  } else {
-    uv_async_send(&handle_->async);
-  }
-}
-
 void Mailbox::post(std::function<void()> task) {
-  const std::lock_guard<std::mutex> lock(mutex_);
+  std::unique_lock<std::mutex> lock(mutex_);
   if (!open_) return;  // `task` is a parameter: it is destroyed after the lock is let go
   posted_.push_back(std::move(task));
-  // Under the lock, so that close() cannot take the handle away meanwhile. One wake-up serves a batch.
-  if (posted_.size() == 1) wake();
+  if (posted_.size() > 1) return;  // one wake-up serves a batch
+  // The loop needs the lock as soon as it wakes up. Without the lock the task may run and end the mailbox.
+  if (const auto front = front_) {
+    auto self = shared_from_this();
+    lock.unlock();
+    front->post([self = std::move(self)] { self->run_posted(); });
+  } else {
+    const auto event = handle_->event;
+    lock.unlock();
+    eventfd_write(event->get(), 1);
+  }
 }
 
 void Mailbox::run_posted() {
@@ -77,7 +90,7 @@ void Mailbox::close(std::function<void()> closed) {
   }
   if (handle == nullptr) return;  // it is behind another one
   handle->closed = std::move(closed);
-  uv_close(reinterpret_cast<uv_handle_t*>(&handle->async), [](uv_handle_t* raw) {
+  uv_close(reinterpret_cast<uv_handle_t*>(&handle->poll), [](uv_handle_t* raw) {
     const std::unique_ptr<Handle> owned(static_cast<Handle*>(raw->data));
     if (owned->closed) owned->closed();
   });

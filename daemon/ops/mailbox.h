@@ -18,10 +18,10 @@ namespace bellhop {
 class Mailbox : public Executor, public std::enable_shared_from_this<Mailbox> {
  public:
   // The loop's thread. The mailbox keeps the loop and itself alive until close(). `after` runs after each
-  // batch of tasks. Error: libuv has no handle.
+  // batch of tasks. Error: no descriptor is left.
   static Result<std::shared_ptr<Mailbox>> open(uv_loop_t* loop, std::function<void()> after = {});
-  // Any thread. One more on the loop of `front`, which wakes the loop for it: libuv looks at each of its own
-  // ways in at every wake-up, so thousands of them would cost something. `closed` is not for this one.
+  // Any thread. One more on the loop of `front`, which wakes the loop for it: it needs no descriptor of its
+  // own. `closed` is not for this one.
   static std::shared_ptr<Mailbox> behind(std::shared_ptr<Mailbox> front, std::function<void()> after = {});
 
   // Any thread, as long as the caller holds the shared_ptr, also after the loop is gone. Wakes the loop at
@@ -34,7 +34,6 @@ class Mailbox : public Executor, public std::enable_shared_from_this<Mailbox> {
  private:
   struct Handle;
   Mailbox() = default;
-  void wake();
   void run_posted();
 
   std::shared_ptr<Mailbox> front_;  // null: it has a way in of its own
