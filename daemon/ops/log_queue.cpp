@@ -20,6 +20,10 @@ namespace {
 
 constexpr size_t kept_bytes_max = 16 * 1024;  // of a buffer that was needed once
 constexpr size_t stack_bytes = 128 * 1024;
+// A wake-up for each line costs more than the line. So while many come, the thread lets them gather.
+constexpr int busy_writes_per_s = 50;
+constexpr std::chrono::milliseconds gather_max{20};
+constexpr size_t gathered_bytes_max = 8 * 1024;
 
 // False: the descriptor takes nothing any more.
 bool write_whole(int fd, const std::string& text) {
@@ -51,6 +55,7 @@ struct LogQueue::State {
   uint64_t dropped_told = 0;
   bool has_thread = false;
   bool writing = false;
+  bool gathering = false;
   bool ended = false;
 };
 
@@ -94,7 +99,7 @@ void LogQueue::log(const spdlog::details::log_msg& message) {
   // The formatter is set once and keeps no state of a line, so lines are made outside of the lock.
   spdlog::memory_buf_t line;
   state_->formatter->format(message, line);
-  const std::lock_guard<std::mutex> lock(state_->mutex);
+  std::unique_lock<std::mutex> lock(state_->mutex);
   if (!state_->has_thread) {  // the process could not even start a thread: better slow than silent
     if (!write_whole(state_->fd, {line.data(), line.size()})) state_->dropped++;
     return;
@@ -105,11 +110,17 @@ void LogQueue::log(const spdlog::details::log_msg& message) {
   }
   state_->queue.append(line.data(), line.size());
   state_->queued_lines++;
-  if (!state_->writing) state_->filled.notify_one();
+  if (message.level >= spdlog::level::warn || state_->queue.size() >= gathered_bytes_max)
+    state_->gathering = false;
+  if (state_->writing || state_->gathering) return;
+  lock.unlock();  // the thread needs it as soon as it wakes up
+  state_->filled.notify_one();
 }
 
 void LogQueue::write_lines(const std::shared_ptr<State>& state) {
   std::string text;
+  auto second_began = std::chrono::steady_clock::now();
+  int writes = 0;  // since then
   std::unique_lock<std::mutex> lock(state->mutex);
   while (true) {
     state->filled.wait(lock, [&] { return !state->queue.empty() || state->ended; });
@@ -138,12 +149,22 @@ void LogQueue::write_lines(const std::shared_ptr<State>& state) {
       state->dropped += lines;
       state->dropped_told = told_before;
     }
-    if (state->queue.empty()) state->written.notify_all();
+    if (!state->queue.empty()) continue;
+    state->written.notify_all();
+    if (const auto now = std::chrono::steady_clock::now(); now - second_began > std::chrono::seconds(1)) {
+      second_began = now;
+      writes = 0;
+    }
+    state->gathering = ++writes > busy_writes_per_s;
+    state->filled.wait_for(lock, gather_max, [&] { return !state->gathering || state->ended; });
+    state->gathering = false;
   }
 }
 
 bool LogQueue::finish(std::chrono::milliseconds at_most) {
   std::unique_lock<std::mutex> lock(state_->mutex);
+  state_->gathering = false;
+  state_->filled.notify_one();
   return state_->written.wait_for(lock, at_most, [&] { return state_->queue.empty() && !state_->writing; });
 }
 
