@@ -20,6 +20,11 @@ void say(const std::shared_ptr<Executor>& executor, std::weak_ptr<int> alive, Re
 
 }  // namespace
 
+// The close frees every page and block of the file. That takes too long for a loop that sessions share.
+ScratchObject::~ScratchObject() {
+  core_->loop->post([file = std::move(file_)]() mutable { file.reset(); });
+}
+
 void ScratchObject::read(uint64_t offset, size_t count, std::shared_ptr<Executor> executor,
                          std::function<void(Result<Piece>)> done) {
   core_->loop->post([alive = std::weak_ptr<int>(alive_), file = file_, check = check_, key = key_, offset,

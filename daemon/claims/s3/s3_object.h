@@ -35,11 +35,12 @@ class ScratchObject : public RereadObject {
                 uint64_t size_bytes, std::string xxh128)
       : RereadObject(std::move(core), std::move(key), size_bytes, std::move(xxh128)),
         file_(std::move(file)) {}
+  ~ScratchObject() override;
   void read(uint64_t offset, size_t count, std::shared_ptr<Executor> executor,
             std::function<void(Result<Piece>)> done) override;
 
  private:
-  const std::shared_ptr<ScratchFile> file_;
+  std::shared_ptr<ScratchFile> file_;
 };
 
 // At the service: a payload that found no room in a scratch file. It was verified once as it went by, and is

@@ -270,7 +270,8 @@ void Session::check_ends() {
   }
   if (stage_ == Stage::running && state_.client_gone && client_leg_ != Leg::closed) {
     if (client_may_advance() && has_more_of_client()) {
-      schedule_tick(0);  // a turn for it
+      // A turn for it. A timer without delay would run again before any other session is read.
+      mailbox_->post([] {});
     } else if (client_may_advance()) {
       end_of_client_frames();
       relay_->cancel_stream();
