@@ -25,10 +25,15 @@ class FileObject : public LocalObject {
             std::function<void(Result<Piece>)> done) override;
 
  private:
+  Piece take_ahead(size_t count);
+
   const std::shared_ptr<FilesystemCore> core_;
   std::shared_ptr<FileDescriptor> file_;
   const std::string key_;
   const struct stat verified_;
+  // Mapped and not yet asked for: the next reads need no thread of the store. The reader's thread.
+  Piece ahead_;
+  uint64_t ahead_offset_ = 0;
   const std::shared_ptr<int> alive_ = std::make_shared<int>(0);  // who dropped the object wants no answer
 };
 
