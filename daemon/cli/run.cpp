@@ -234,9 +234,8 @@ class Daemon {
     spool_.look_around(shared_.current.get()->config);
     troubles().sum_up(TroubleBook::Clock::now());
     if (sessions_->has_shrunk()) trims_due_ = trims_after_shrinking;
-    if (trims_due_ == 0) return;
-    --trims_due_;
-    give_back_free_memory();
+    if (trims_due_ > 0 || has_much_free_memory()) give_back_free_memory();
+    if (trims_due_ > 0) --trims_due_;
   }
 
   //   SIGTERM ─► each session ends when it has nothing unsettled ─► all ended ─► stores close ─► the end

@@ -3,9 +3,17 @@
 #include <malloc.h>
 #include <sys/resource.h>
 
+#include <atomic>
+
 namespace bellhop {
 
-// A session takes about six descriptors, so the usual soft limit of 1024 is too low for many of them.
+namespace {
+constexpr unsigned freed_buffers_min = 32;  // some megabytes
+std::atomic<unsigned> freed_buffers{0};
+}  // namespace
+
+// A session takes two descriptors and one for each transfer, so the usual soft limit of 1024 is too low for
+// many of them.
 void raise_descriptor_limit() {
   rlimit limit{};
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= limit.rlim_max) return;
@@ -22,7 +30,16 @@ void give_back_large_buffers() {
 }
 
 void give_back_free_memory() {
+  freed_buffers = 0;
   malloc_trim(0);
+}
+
+void note_freed_buffers() {
+  ++freed_buffers;
+}
+
+bool has_much_free_memory() {
+  return freed_buffers >= freed_buffers_min;
 }
 
 }  // namespace bellhop

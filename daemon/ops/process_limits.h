@@ -8,5 +8,9 @@ void raise_descriptor_limit();
 void give_back_large_buffers();
 // Any thread. What the allocator keeps for later, from time to time.
 void give_back_free_memory();
+// Any thread. A connection that fell idle has freed its buffers.
+void note_freed_buffers();
+// Any thread. So many have since give_back_free_memory() that it is worth its time.
+bool has_much_free_memory();
 
 }  // namespace bellhop

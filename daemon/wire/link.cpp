@@ -8,11 +8,13 @@
 #include <utility>
 
 #include "daemon/ops/assert.h"
+#include "daemon/ops/process_limits.h"
 
 namespace bellhop {
 namespace {
 
 constexpr uint32_t small_reads_before_shrink = 64;
+constexpr uint64_t busy_bytes_min = 8 * 1024;  // less touches too few pages to be worth freeing
 
 }  // namespace
 
@@ -102,8 +104,15 @@ void Link::resume_reading() {
 }
 
 void Link::release_idle() {
+  if (std::exchange(moved_bytes_, 0) >= busy_bytes_min) {
+    was_busy_ = true;
+    return;
+  }
+  if (!was_busy_ || begin_ != end_ || has_unsent()) return;
+  was_busy_ = false;
+  note_freed_buffers();
   if (tls_ != nullptr) tls_->release_idle();
-  if (begin_ != end_) return;
+  outbox_ = Outbox();
   buffer_.reset();
   capacity_ = begin_ = end_ = 0;
   small_reads_ = 0;
@@ -155,6 +164,7 @@ bool Link::read_once(Handle* handle) {
   const ssize_t received = receive();
   if (received > 0) {
     end_ += static_cast<size_t>(received);
+    moved_bytes_ += static_cast<size_t>(received);
     need_bytes_ = 0;
     last_read_ms_ = uv_now(handle->poll.loop);
     owner_.on_bytes(*this);
@@ -202,7 +212,9 @@ void Link::end(std::string reason) {
 // --- out ---
 
 ssize_t Link::send() {
-  return tls_ != nullptr ? tls_->flush(fd_.get(), outbox_) : outbox_.flush(fd_.get());
+  const ssize_t sent = tls_ != nullptr ? tls_->flush(fd_.get(), outbox_) : outbox_.flush(fd_.get());
+  if (sent > 0) moved_bytes_ += static_cast<size_t>(sent);
+  return sent;
 }
 
 bool Link::has_unsent() const {

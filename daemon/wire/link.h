@@ -83,7 +83,8 @@ class Link {
   // wait until the owner has room. Reads once more into unread(); false: there is nothing more. Moves bytes
   // as any read does.
   bool read_rest();
-  // Frees the inbound buffer's memory if it is empty. For the owner's timer, on an idle session.
+  // For the owner's timer. Frees the empty buffers of a link that was busy and has moved little since the
+  // last call.
   void release_idle();
 
   // --- out ---
@@ -146,6 +147,8 @@ class Link {
   size_t capacity_ = 0, begin_ = 0, end_ = 0;
   size_t need_bytes_ = 0;
   uint32_t small_reads_ = 0;  // reads in a row that a small buffer would have served
+  uint64_t moved_bytes_ = 0;  // in and out, since release_idle()
+  bool was_busy_ = false;     // since its buffers were last freed
   Outbox outbox_;
   uint64_t last_read_ms_ = 0, last_written_ms_ = 0;
 };

@@ -33,6 +33,8 @@ void Session::tick() {
   uint64_t next = tick_ms_max;
   next_tick_ms_ = 0;
   if (stage_ == Stage::running) {
+    client_->release_idle();
+    if (broker_ != nullptr) broker_->release_idle();
     beat(now);
     next = std::min({next, client_heartbeat_.next_ms(), broker_heartbeat_.next_ms()});
     if (auto wait_ms = relay_->tick()) next = std::min(next, *wait_ms);

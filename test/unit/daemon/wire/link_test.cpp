@@ -132,6 +132,9 @@ TEST_CASE("the buffer grows to the frame that is expected, and only for it", "[l
     REQUIRE(rig.loop.run_until([&] { return rig.owner.reads > before; }));
   }
   rig.link->release_idle();
+  REQUIRE(rig.link->unread().data() != nullptr);  // it was busy until now
+  rig.link->release_idle();
+  REQUIRE(rig.link->unread().data() == nullptr);
   rig.peer_sends("y");
   const int before = rig.owner.reads;
   REQUIRE(rig.loop.run_until([&] { return rig.owner.reads > before; }));
