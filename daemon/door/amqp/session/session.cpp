@@ -4,6 +4,7 @@
 #include "daemon/door/amqp/session/session.h"
 
 #include <algorithm>
+#include <thread>
 #include <utility>
 
 #include "daemon/ops/trouble.h"
@@ -100,8 +101,12 @@ void Session::begin() {
 
 // A turn looks at both links, whichever it was.
 void Session::on_bytes(Link& link) {
-  if (&link == broker_.get() && relay_ != nullptr) relay_->broker_had_its_turn();
+  const bool from_broker = &link == broker_.get();
+  const size_t read_bytes = link.unread().size();
+  if (from_broker && relay_ != nullptr) relay_->broker_had_its_turn();
   turn();
+  if (delivery_rest_.is_due(from_broker, read_bytes, uv_hrtime() / 1000))
+    std::this_thread::sleep_for(DeliveryRest::length);
 }
 void Session::on_writable_again(Link&) {
   turn();

@@ -18,6 +18,7 @@
 
 #include "daemon/broker/connector.h"
 #include "daemon/door/amqp/session/accepted.h"
+#include "daemon/door/amqp/session/delivery_rest.h"
 #include "daemon/door/amqp/session/handshake.h"
 #include "daemon/door/amqp/session/heartbeat.h"
 #include "daemon/door/amqp/session/relay.h"
@@ -209,6 +210,7 @@ class Session final : public LinkOwner, public SessionHost {
   uint64_t farewell_deadline_ms_ = 0;  // returns are waited for until then
   uint64_t next_tick_ms_ = 0;
   Heartbeat client_heartbeat_, broker_heartbeat_;
+  DeliveryRest delivery_rest_;
 };
 
 }  // namespace bellhop
