@@ -31,7 +31,8 @@ std::array<char, 32> hex_digits(Octets octets) {
 
 }  // namespace
 
-void UuidGenerator::refill() {
+// Not inlined: next() would save registers for it at every call.
+[[gnu::noinline]] void UuidGenerator::refill() {
   block_.resize(block_bytes);
   fill_(block_);
   used_bytes_ = 0;
@@ -42,8 +43,9 @@ UuidGenerator::Text UuidGenerator::next() {
   Octets octets;
   std::memcpy(&octets, block_.data() + used_bytes_, sizeof octets);
   used_bytes_ += sizeof octets;
-  octets[6] = (octets[6] & 0x0F) | 0x40;  // version 4
-  octets[8] = (octets[8] & 0x3F) | 0x80;  // variant 1
+  // Version 4 in octet 6, variant 1 in octet 8.
+  octets &= ~Octets{0, 0, 0, 0, 0, 0, 0xF0, 0, 0xC0};
+  octets |= Octets{0, 0, 0, 0, 0, 0, 0x40, 0, 0x80};
   const std::array<char, 32> digits = hex_digits(octets);
   // Eight digits, thrice four, and twelve, with a dash between them.
   Text text;

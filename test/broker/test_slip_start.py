@@ -41,6 +41,23 @@ def test_a_declared_route_starts_with_three_headers_behind_the_clients_own(bellh
     assert (first.exchange, first.routing_key, first.body) == (line.name, "validate", b"body")
 
 
+@pytest.mark.parametrize("usual", [{}, {"content_type": "a/b", "app_id": "shop"}, {"message_id": "mine", "delivery_mode": 1}])
+def test_publishes_that_repeat_each_other_keep_their_own_ids_sizes_and_properties(bellhop, broker, line, usual):
+    channel = slips.confirming(amqp.connect(bellhop(by_pipeline(line)).socket))
+    sent = [(b"x" * (3 + n), usual if n % 7 != 6 else {**usual, "app_id": f"{n:04}"}) for n in range(60)]
+    for body, properties in sent:
+        channel.publish("orders", "k", body, **properties)
+    channel.confirms(len(sent))
+    reader, made = broker.channel(), []
+    for body, properties in sent:
+        got = reader.get_wait(line.queue("validate"))
+        run, message_id = got.headers[slips.RUN], got.properties["message_id"]
+        slip = {slips.ROUTE: "validate,reserve,dispatch", slips.POSITION: 0, slips.RUN: run}
+        assert (got.body, got.properties) == (body, {"delivery_mode": 2, "message_id": message_id, "headers": slip, **properties})
+        made += [run] if "message_id" in usual else [run, message_id]
+    assert len(set(made)) == len(made) and all(re.fullmatch(UUID, each) for each in made)
+
+
 def test_each_run_has_an_id_of_its_own(bellhop, broker, line):
     daemon = bellhop(by_pipeline(line))
     channel = slips.confirming(amqp.connect(daemon.socket))

@@ -19,6 +19,7 @@
 #include "daemon/door/amqp/publish_tracker.h"
 #include "daemon/door/amqp/session_host.h"
 #include "daemon/door/amqp/up/upload_jobs.h"
+#include "daemon/pipeline/repeated_stamp.h"
 #include "daemon/pipeline/stamp.h"
 #include "proto/claim_frame.h"
 #include "proto/whole_publish.h"
@@ -27,7 +28,7 @@ namespace bellhop {
 
 class PublishFrames {
  public:
-  PublishFrames(const SessionState& state, SessionHost& host, Channels& channels, BrokerWriter& to_broker,
+  PublishFrames(SessionState& state, SessionHost& host, Channels& channels, BrokerWriter& to_broker,
                 PublishTracker& tracker, BrokerExchanges& exchanges, Stamper& stamper, UploadJobs& jobs)
       : state_(state),
         host_(host),
@@ -76,13 +77,14 @@ class PublishFrames {
   bool look_up(LastPublish& last, Bytes method) const;
   bool stamp_whole(const Channel& channel, const proto::WholePublish& whole, Bytes header);
 
-  const SessionState& state_;
+  SessionState& state_;
   SessionHost& host_;
   Channels& channels_;
   BrokerWriter& to_broker_;
   PublishTracker& tracker_;
   BrokerExchanges& exchanges_;
   Stamper& stamper_;
+  RepeatedStamp repeated_;
   UploadJobs& jobs_;
   std::vector<uint16_t> borrowing_;  // channels whose publish waits for frames behind this turn's
 };

@@ -58,8 +58,19 @@ bool PublishFrames::on_whole(Channel& channel, const proto::WholePublish& whole)
 // False: nothing was written.
 bool PublishFrames::stamp_whole(const Channel& channel, const proto::WholePublish& whole, Bytes header) {
   const LastPublish& last = channel.last_publish;
+  const config::Pipeline* const pipeline = last.plan->pipeline;
+  // Where a slip leads also depends on what the broker has said of the pipeline's exchange.
+  const bool may_repeat =
+      (whole.flags & flag(proto::headers)) == 0 &&
+      (pipeline == nullptr ||
+       (exchanges_.missing().empty() && (exchanges_.know_all() || exchanges_.know(pipeline->name))));
+  if (may_repeat && repeated_.write(to_broker_.tail(), whole, last.generation, state_.uuids)) {
+    to_broker_.relay(whole.body());
+    return true;
+  }
   const auto decoded = proto::decode_content_header(header);
   if (!decoded || (!exchanges_.know_all() && !knows_destination(*last.plan, decoded.value()))) return false;
+  const size_t begin = to_broker_.tail().size();
   const Stamped stamped =
       stamper_.write(to_broker_.tail(), channel.id,
                      {last.publish, decoded.value(), *state_.snapshot->routing, *last.plan,
@@ -69,6 +80,8 @@ bool PublishFrames::stamp_whole(const Channel& channel, const proto::WholePublis
   if (stamped.as_it_is) {
     to_broker_.relay(whole.raw());
   } else {
+    if (may_repeat)
+      repeated_.offer(whole, last.generation, *last.plan, Bytes(to_broker_.tail()).subspan(begin));
     to_broker_.relay(whole.body());
   }
   return true;

@@ -1,0 +1,60 @@
+#include "daemon/pipeline/repeated_stamp.h"
+
+#include "proto/content_header.h"
+#include "proto/frame.h"
+
+namespace bellhop {
+
+using namespace proto;
+
+namespace {
+
+constexpr uint32_t kept_one_in = 64;
+constexpr size_t body_size_at = frame_head_bytes + 4, flags_at = body_size_at + 8;  // in a header frame
+
+bool has(const WholePublish& publish, Property which) {
+  return (publish.flags & (0x8000u >> which)) != 0;
+}
+
+}  // namespace
+
+bool RepeatedStamp::write(Buffer& out, const WholePublish& publish, uint64_t generation,
+                          UuidGenerator& uuids) const {
+  if (generation != generation_ || as_text(publish.header().subspan(flags_at)) != as_text(properties_) ||
+      as_text(publish.method()) != as_text(method_))
+    return false;
+  put(out, frames_);
+  uint8_t* const copy = out.data() + out.size() - frames_.size();
+  store_u64(copy + body_size_at_, load_u64(publish.header().data() + body_size_at));
+  for (const size_t at : {run_id_at_, message_id_at_}) {
+    if (at == 0) continue;
+    const UuidGenerator::Text id = uuids.next();
+    std::memcpy(copy + at, id.data(), id.size());
+  }
+  return true;
+}
+
+void RepeatedStamp::offer(const WholePublish& publish, uint64_t generation, const config::Plan& plan,
+                          Bytes frames) {
+  if (has(publish, headers) || plan.stamp.envelope || offers_++ % kept_one_in != 0) return;
+  const size_t header_at = split_frame(frames, frames.size()).frame.raw.size();
+  const auto header =
+      decode_content_header(split_frame(frames.subspan(header_at), frames.size()).frame.payload);
+  if (!header) return;
+  // Each id is the end of its part. The slip's fields are the first of the table.
+  const auto id_ending = [frames](Bytes part) {
+    return static_cast<size_t>(part.data() - frames.data()) + part.size() - sizeof(UuidGenerator::Text);
+  };
+  const bool makes_run_id = plan.pipeline != nullptr && !plan.itinerary;
+  const bool makes_message_id = !has(publish, message_id) && header.value().has(message_id);
+  run_id_at_ = makes_run_id ? id_ending(header.value().header_fields().first(plan.slip_fields.size())) : 0;
+  message_id_at_ = makes_message_id ? id_ending(header.value().property[message_id]) : 0;
+  body_size_at_ = header_at + body_size_at;
+  const Bytes method = publish.method(), properties = publish.header().subspan(flags_at);
+  method_.assign(method.begin(), method.end());
+  properties_.assign(properties.begin(), properties.end());
+  frames_.assign(frames.begin(), frames.end());
+  generation_ = generation;
+}
+
+}  // namespace bellhop

@@ -1,0 +1,31 @@
+// RepeatedStamp: the method and header frames that the Stamper wrote for one publish, kept for publishes that
+// repeat its channel, method and properties. They get a copy with their own body size and fresh ids.
+// One thread (the session's); hot path.
+#pragma once
+
+#include "config/routing_table.h"
+#include "proto/uuid.h"
+#include "proto/whole_publish.h"
+
+namespace bellhop {
+
+class RepeatedStamp {
+ public:
+  // Appends both frames to `out`. False, with nothing appended: the publish is not like the one that is kept.
+  // `generation`: of the configuration, not 0.
+  bool write(Buffer& out, const proto::WholePublish& publish, uint64_t generation,
+             proto::UuidGenerator& uuids) const;
+  // `frames`: what the Stamper wrote for `publish` by `plan`, with no claim, framing or missing exchange.
+  // Keeps only one of many, so that publishes that all differ pay little; and none with a headers table or an
+  // envelope.
+  void offer(const proto::WholePublish& publish, uint64_t generation, const config::Plan& plan, Bytes frames);
+
+ private:
+  uint64_t generation_ = 0;
+  Buffer method_, properties_;  // the client's
+  Buffer frames_;
+  size_t body_size_at_ = 0, run_id_at_ = 0, message_id_at_ = 0;  // in frames_; 0: bellhop makes no such id
+  uint32_t offers_ = 0;
+};
+
+}  // namespace bellhop
