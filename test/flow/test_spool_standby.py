@@ -2,6 +2,7 @@
 
 import pytest
 
+from support import amqp
 from support.scripted_broker import ScriptedBroker
 
 SHUTDOWN = "CONNECTION_FORCED - broker forced connection closure with reason 'shutdown'"
@@ -105,6 +106,51 @@ def test_a_publish_that_came_back_is_not_spooled(here):
     here.client.expect("basic.return")
     lose(here)
     here.client.expect("basic.nack", delivery_tag=1)
+
+
+@pytest.mark.parametrize("confirms_between", [False, True])
+def test_a_return_keeps_only_its_own_address_from_the_spool(here, confirms_between):
+    for key in ("routed", "unroutable", "routed"):
+        here.client.publish(1, "kept", key, b"x", mandatory=True)
+    sent = [here.leg.published(1) for _ in range(3)][1]
+    here.leg.send_return(1, "kept", "unroutable", sent.body, header=sent.header)
+    here.client.expect("basic.return")
+    channel = amqp.Channel(here.client, 1)
+    if confirms_between:
+        here.leg.send(1, "basic.ack", delivery_tag=1)
+        channel.confirms(1)
+    lose(here)
+    assert channel.confirms(3) == {1: "ack", 2: "nack", 3: "ack"}
+
+
+def refuse_a_closing_clients_last_publish(here):
+    """It wants no confirm and does not fit into the spool. Returns the leg, which owes channel.close-ok."""
+    lose(here)
+    here.client.publish(1, "kept", "", b"backlog")
+    here.client.expect("basic.ack")
+    leg = rejoin(here)
+    here.client.send(2, "channel.open")
+    leg.serve_channel(2)
+    here.client.expect("channel.open-ok")
+    frames = [frame for _ in range(18) for frame in here.client.publish_frames(2, "kept", "", b"x" * 60_000)]
+    here.client.send_raw(b"".join(frames) + amqp.method_frame(0, "connection.close", reply_code=200))
+    leg.expect("channel.close", 2)
+    return leg
+
+
+def test_a_client_that_closes_at_once_still_hears_of_a_refusal(here):
+    leg = refuse_a_closing_clients_last_publish(here)
+    leg.expect_nothing(0.2)  # a broker that has read connection.close need not answer on channels any more
+    leg.send(2, "channel.close-ok")
+    here.client.expect_channel_close(2, 541)
+    leg.expect("connection.close")
+
+
+def test_a_close_ok_does_not_hide_what_was_lost_with_the_broker(here):
+    leg = refuse_a_closing_clients_last_publish(here)
+    leg.expect_nothing(0.2, channel=2)
+    leg.send(0, "connection.close", reply_code=320, reply_text=SHUTDOWN)
+    here.client.expect_close(320)
 
 
 def test_a_brokers_block_ends_with_the_broker(here):

@@ -3,6 +3,7 @@
 #include "proto/frame.h"
 
 #include "proto/method.h"
+#include "proto/topology.h"
 #include "proto/whole_publish.h"
 #include "test/fuzz/fuzz.h"
 
@@ -61,6 +62,11 @@ void decode_every_way(Bytes payload) {
   (void)decode_queue_declare_ok(payload).ok();
   (void)decode_queue_delete(payload).ok();
   (void)decode_named_exchanges(payload).ok();
+  if (const auto topology = decode_topology_method(payload)) {
+    const auto again = decode_topology_method(topology->payload);
+    check(again && !again->nowait && again->payload == topology->payload);
+    check(topology->payload.size() == payload.size());
+  }
 }
 
 // What is found as a whole publish are three frames that the splitter finds as well.

@@ -202,7 +202,10 @@ void Session::close_broker_leg() {
 }
 
 bool Session::is_settled() const {
-  return relay_ == nullptr || (relay_->is_settled() && (standby_ == nullptr || standby_->is_idle()));
+  if (relay_ == nullptr) return true;
+  // A session that cannot stay has dropped what waited: a close-ok would hide that.
+  return relay_->is_settled() &&
+         (standby_ == nullptr || (standby_->is_idle() && spooling_->last_words.empty()));
 }
 
 // A drain has begun, or its time is over: deadlines get shorter.

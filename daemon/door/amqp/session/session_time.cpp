@@ -16,7 +16,8 @@ constexpr uint64_t tick_ms_max = 5000;
 void Session::schedule_tick(uint64_t after_ms) {
   if (finished_) return;
   uint64_t now = now_ms();
-  if (next_tick_ms_ > now && next_tick_ms_ <= now + after_ms) return;
+  // Also a tick that is due already stays: busy turns must not put it off again and again.
+  if (next_tick_ms_ != 0 && next_tick_ms_ <= now + after_ms) return;
   next_tick_ms_ = now + after_ms;
   uv_timer_start(
       &timer_, [](uv_timer_t* timer) { static_cast<Session*>(timer->data)->tick(); }, after_ms, 0);

@@ -11,6 +11,12 @@ constexpr uint64_t batch_bytes_max = 96 * 1024;
 
 }  // namespace
 
+// Not before the first publish: a lane lives for ever, and a client may ask for any virtual host.
+SpoolLane& SpoolWriter::lane() {
+  if (lane_ == nullptr) lane_ = &spool_.lane(vhost_);
+  return *lane_;
+}
+
 void SpoolWriter::add(Command command, Receipt receipt) {
   if (open_.bytes + command.memory.bytes() > batch_bytes_max) flush();
   open_.bytes += command.memory.bytes();
@@ -25,8 +31,8 @@ void SpoolWriter::flush() {
   if (messages_.empty()) return;
   const uint64_t number = ++batches_;
   appended_.emplace(number, std::exchange(open_, {}));
-  lane_.append(std::exchange(messages_, {}), executor_,
-               [this, number](const Result<void>& outcome) { on_appended(number, outcome); });
+  lane().append(std::exchange(messages_, {}), executor_,
+                [this, number](const Result<void>& outcome) { on_appended(number, outcome); });
 }
 
 void SpoolWriter::on_appended(uint64_t number, const Result<void>& outcome) {

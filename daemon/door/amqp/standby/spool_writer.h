@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "daemon/door/amqp/standby/command.h"
@@ -23,8 +24,8 @@ class SpoolWriter {
   using Done = std::function<void(const std::vector<Receipt>&, const Result<void>&)>;
 
   // `executor` runs `done`, and runs nothing once the writer is gone.
-  SpoolWriter(SpoolLane& lane, std::shared_ptr<Executor> executor, Done done)
-      : lane_(lane), executor_(std::move(executor)), done_(std::move(done)) {}
+  SpoolWriter(Spool& spool, std::string vhost, std::shared_ptr<Executor> executor, Done done)
+      : spool_(spool), vhost_(std::move(vhost)), executor_(std::move(executor)), done_(std::move(done)) {}
 
   // `command` is a spoolable one.
   void add(Command command, Receipt receipt);
@@ -34,7 +35,7 @@ class SpoolWriter {
   bool is_idle() const { return open_.receipts.empty() && appended_.empty(); }
   size_t unanswered_batches() const { return appended_.size(); }
   // A publish that went straight to the broker now would overtake a spooled one.
-  bool has_backlog() const { return !is_idle() || lane_.is_in_use(); }
+  bool has_backlog() { return !is_idle() || lane().is_in_use(); }
 
  private:
   struct Batch {
@@ -44,8 +45,11 @@ class SpoolWriter {
     uint64_t bytes = 0;
   };
   void on_appended(uint64_t number, const Result<void>& outcome);
+  SpoolLane& lane();
 
-  SpoolLane& lane_;
+  Spool& spool_;
+  const std::string vhost_;
+  SpoolLane* lane_ = nullptr;
   const std::shared_ptr<Executor> executor_;
   const Done done_;
   Batch open_;

@@ -24,7 +24,7 @@ Standby::Standby(const SessionState& state, SessionHost& host, SessionMemory& me
       vhost_(std::move(vhost)),
       remembered_(state.shared.spool->broker_memory()),
       reader_(state),
-      spool_(state.shared.spool->lane(vhost_), std::move(executor),
+      spool_(*state.shared.spool, vhost_, std::move(executor),
              [this](const auto& receipts, const Result<void>& outcome) { on_spooled(receipts, outcome); }) {}
 
 void Standby::pump() {
@@ -98,6 +98,12 @@ bool Standby::is_full() const {
   return kept_ >= kept_max || memory_.standby_bytes() + answers_.size() >= held_bytes_max;
 }
 
+bool Standby::is_idle() const {
+  return from_relay_.empty() && queues_.empty() && kept_ == 0 && !is_writing() && answers_.empty() &&
+         std::all_of(channels_.begin(), channels_.end(),
+                     [](const auto& each) { return each.second.broker.own_close.empty(); });
+}
+
 Bytes Standby::take_answers() {
   return taken_answers_.emplace_back(std::exchange(answers_, {}));
 }
@@ -119,7 +125,7 @@ bool Standby::on_broker_frame(const Frame& frame) {
   StandbyChannel& channel = found->second;
   switch (const uint32_t number = method_number(frame.payload)) {
     case method::basic_return:
-      channel.broker.has_returned = true;
+      on_return(channel, frame.payload);
       [[fallthrough]];
     case method::basic_deliver:
     case method::basic_get_ok:

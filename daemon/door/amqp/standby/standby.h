@@ -58,10 +58,8 @@ class Standby {
   // The client is not to be read.
   bool is_full() const;
   bool is_writing() const { return !spool_.is_idle(); }
-  // Each command is sent or answered, and each publish of a spooling route is safe.
-  bool is_idle() const {
-    return from_relay_.empty() && queues_.empty() && kept_ == 0 && !is_writing() && answers_.empty();
-  }
+  // Each command is sent or answered, each refusal is told, and each publish of a spooling route is safe.
+  bool is_idle() const;
 
  private:
   static constexpr size_t kept_max = 1024;
@@ -84,6 +82,8 @@ class Standby {
   void to_spool(StandbyChannel& channel, Command command, uint64_t tag);
   void on_spooled(const std::vector<SpoolWriter::Receipt>& receipts, const Result<void>& outcome);
   void on_confirm(StandbyChannel& channel, Bytes payload, bool nack);
+  void on_return(StandbyChannel& channel, Bytes payload);
+  void drop_copy(StandbyChannel& channel, StandbyChannel::Unconfirmed& publish);
   void spool_kept(StandbyChannel& channel);
   void refuse_publish(StandbyChannel& channel, uint64_t tag, PublishFailure why, const std::string& text);
 
@@ -94,6 +94,7 @@ class Standby {
   void ask(StandbyChannel& channel, Bytes frame, uint32_t reply);
   bool answer_declaration(StandbyChannel& channel, const proto::TopologyMethod& declaration);
   bool on_reply(StandbyChannel& channel, uint32_t number);
+  bool add_declaration(const proto::TopologyMethod& declaration);
   void note_accepted(const proto::TopologyMethod& method);
 
   // standby_closes.cpp
@@ -125,7 +126,7 @@ class Standby {
   uint64_t content_bytes_left_ = 0;
 
   DeclarationList declarations_;
-  uint64_t required_version_ = 0;  // BrokerMemory's, when it got declarations_; 0: they changed since
+  uint64_t required_version_ = 0;  // BrokerMemory's, when it got declarations_; 0: they grew since
   bool has_unrepeatable_ = false;  // a declaration that is not in declarations_
 
   Buffer answers_;

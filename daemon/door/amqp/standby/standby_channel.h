@@ -44,12 +44,11 @@ struct StandbyChannel {
     bool is_pinned = false;  // it consumed, got, began a transaction: no other connection can take over
     std::list<Request> requests;
     uint64_t last_tag = 0;
-    std::map<uint64_t, Unconfirmed> unconfirmed;  // by the broker's tag
+    std::map<uint64_t, Unconfirmed> unconfirmed;  // by the broker's tag; each has or had a tag or a copy
     size_t kept = 0;
-    bool has_returned = false;  // a return came, and no confirm since
     bool owes_close_ok = false;
-    Buffer
-        own_close;  // the standby closes the channel: the relay gets this frame after the broker's close-ok
+    // The standby closes the channel: the relay gets this frame after the broker's close-ok.
+    Buffer own_close;
   } broker;
 };
 

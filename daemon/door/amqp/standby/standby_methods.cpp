@@ -92,8 +92,7 @@ bool Standby::answer_declaration(StandbyChannel& channel, const TopologyMethod& 
     }
   } else {
     if (!declarations_.has(declaration) && !remembered_.was_accepted(vhost_, declaration)) return false;
-    if (!declaration.passive && !declarations_.add(declaration)) return false;
-    required_version_ = 0;
+    if (!declaration.passive && !add_declaration(declaration)) return false;
   }
   if (!declaration.nowait) put_declaration_ok(answers_, channel.id, declaration);
   return true;
@@ -114,6 +113,13 @@ bool Standby::on_reply(StandbyChannel& channel, uint32_t number) {
   return !request.topology->nowait;
 }
 
+// False: there is no room for it. Many clients declare before each publish, so a repeat has to be cheap.
+bool Standby::add_declaration(const TopologyMethod& declaration) {
+  if (declarations_.has(declaration)) return true;
+  required_version_ = 0;
+  return declarations_.add(declaration);
+}
+
 void Standby::note_accepted(const TopologyMethod& method) {
   // An exclusive queue ends with its connection, and only the broker can give a name that begins with "amq.".
   if (method.is_about_queue() &&
@@ -125,10 +131,9 @@ void Standby::note_accepted(const TopologyMethod& method) {
   remembered_.note_accepted(vhost_, method);
   if (!method.is_declaration()) {
     declarations_.undo(method);
-  } else if (!method.passive && !declarations_.add(method)) {
+  } else if (!method.passive && !add_declaration(method)) {
     has_unrepeatable_ = true;
   }
-  required_version_ = 0;
 }
 
 }  // namespace bellhop

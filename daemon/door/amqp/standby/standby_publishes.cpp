@@ -57,7 +57,8 @@ bool Standby::run_publish(StandbyChannel& channel, Command& command) {
   if (goes) {
     to_broker_->append(command.frames);
     leave_payload(command);
-    if (channel.broker.confirm) channel.broker.unconfirmed[++channel.broker.last_tag].tag = tag;
+    if (channel.broker.confirm) ++channel.broker.last_tag;
+    if (tag != 0) channel.broker.unconfirmed[channel.broker.last_tag].tag = tag;
   } else if (command.is_too_large) {
     channel.body_refusal = "a body of " + std::to_string(command.body_bytes) +
                            " bytes is too large for the spool (16 MiB at most, and within "
@@ -108,20 +109,38 @@ void Standby::on_confirm(StandbyChannel& channel, Bytes payload, bool nack) {
   for (; at != end; at = unconfirmed.erase(at)) {
     tag = at->second.tag;
     if (!as_one) answer(tag, false);
-    if (at->second.kept == nullptr) continue;
-    --channel.broker.kept;
-    --kept_;
+    drop_copy(channel, at->second);
   }
   if (as_one) answer(tag, true);
-  channel.broker.has_returned = false;
+}
+
+// What came back must not enter the spool: the client has it, and its payload leaves the store. A return
+// carries no tag, so each mandatory publish with its address may be the one.
+void Standby::on_return(StandbyChannel& channel, Bytes payload) {
+  const auto returned = decode_return(payload);
+  if (!returned) return;
+  auto at = channel.broker.unconfirmed.begin();
+  for (size_t left = channel.broker.kept; left != 0; ++at) {
+    if (at->second.kept == nullptr) continue;
+    --left;
+    const SpooledPublish& message = at->second.kept->message;
+    if (message.mandatory && message.exchange == returned.value().exchange &&
+        message.routing_key == returned.value().routing_key)
+      drop_copy(channel, at->second);
+  }
+}
+
+void Standby::drop_copy(StandbyChannel& channel, StandbyChannel::Unconfirmed& publish) {
+  if (std::exchange(publish.kept, nullptr) == nullptr) return;
+  --channel.broker.kept;
+  --kept_;
 }
 
 void Standby::spool_kept(StandbyChannel& channel) {
   auto& unconfirmed = channel.broker.unconfirmed;
   for (auto at = unconfirmed.begin(); at != unconfirmed.end();) {
     const std::unique_ptr<Command> kept = std::move(at->second.kept);
-    // This may be the one that came back: then the client has it, and its payload has left the store.
-    if (kept == nullptr || (kept->message.mandatory && channel.broker.has_returned)) {
+    if (kept == nullptr) {
       ++at;
       continue;
     }
@@ -133,12 +152,12 @@ void Standby::spool_kept(StandbyChannel& channel) {
 
 void Standby::stop_keeping() {
   for (auto& [id, channel] : channels_) {
-    auto at = channel.broker.unconfirmed.rbegin();
-    for (size_t& left = channel.broker.kept; left != 0; ++at) {
-      if (std::exchange(at->second.kept, nullptr) != nullptr) --left;
+    auto& unconfirmed = channel.broker.unconfirmed;
+    for (auto at = unconfirmed.end(); channel.broker.kept != 0;) {
+      drop_copy(channel, (--at)->second);
+      if (at->second.tag == 0) at = unconfirmed.erase(at);  // the broker is not read: these would pile up
     }
   }
-  kept_ = 0;
 }
 
 void Standby::require_declarations() {
