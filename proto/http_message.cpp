@@ -17,8 +17,6 @@ namespace bellhop::proto {
 namespace {
 
 constexpr size_t text_bytes_max = 255;
-// Half of RabbitMQ's usual frame_max. A number may be four times as long in AMQP as in JSON.
-constexpr size_t header_bytes_max = size_t{64} * 1024;
 constexpr uint64_t expiration_ms_max = std::numeric_limits<uint32_t>::max();  // RabbitMQ's
 
 char lower(char c) {
@@ -185,12 +183,7 @@ Result<Buffer> content_header_of_http(std::span<const HttpHeader> request, uint6
   for (const HttpHeader& each : request) {
     if (auto done = message.take(each); !done) return Error{each.name + ": " + done.error()};
   }
-  Buffer header = message.to_content_header(body_bytes);
-  if (header.size() > header_bytes_max) {
-    return Error{"Amqp-Headers: in AMQP they have " + std::to_string(header.size()) +
-                 " bytes; allowed: " + std::to_string(header_bytes_max)};
-  }
-  return header;
+  return message.to_content_header(body_bytes);
 }
 
 }  // namespace bellhop::proto

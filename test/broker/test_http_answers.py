@@ -371,7 +371,7 @@ def _(it):
 
 @row("Always", "431")
 def _(it):
-    return http.Wire(it.door().address).ask("GET", "/", {"X-Padding": "x" * 60 * KIB})
+    return http.Wire(it.door().address).ask("GET", "/", {"X-Padding": "x" * 17 * KIB})
 
 
 @row("Always", "501")

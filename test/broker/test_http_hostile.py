@@ -106,10 +106,10 @@ def test_white_space_around_a_value_is_none_of_it(door, wires):
     assert (message.properties["content_type"], message.properties["type"]) == ("text/plain", "Order")
 
 
-def test_a_head_may_have_32_kib_and_no_more(door, wires):
+def test_a_head_may_have_16_kib_and_no_more(door, wires):
     door = door()
     target = f"/v1/queues/{door.queue}"
-    assert wires(door).ask("POST", target, {"X-Padding": "x" * 31 * KIB}, b"x").status == 204
+    assert wires(door).ask("POST", target, {"X-Padding": "x" * 15 * KIB}, b"x").status == 204
     wire = wires(door)
     with contextlib.suppress(BrokenPipeError, ConnectionResetError):
         wire.send(request("POST", target, {"X-Padding": "x" * 80 * KIB}, SMUGGLED))

@@ -5,7 +5,9 @@ import socket
 import pytest
 
 from support import http
+from support.admin import Admin
 from support.http import Wire, request
+from support.proxy import Proxy
 from support.publishing import KIB, MIB, count, pattern
 from support.rabbitmq import wait_until
 
@@ -32,7 +34,7 @@ def test_more_small_bodies_than_a_socket_holds_all_arrive(door, limits):
     ("/v1/exchanges/no-such/x", {}, {404}),
     ("/v1/queues/no-such", {"Amqp-Headers": '{"CC":1}'}, {400}),
     ("/v1/queues/no-such", {"Amqp-User-Id": "another"}, {400}),
-    ("/v1/queues/no-such", {"Amqp-Headers": '{"a":[' + "1," * 15_000 + "1]}"}, {400}),
+    ("/v1/queues/no-such", {"Amqp-Headers": '{"a":[' + "1," * 7_000 + "1]}"}, {404}),
     ("/v1/queues/no-such", {"ce-" + "a" * 250: "x"}, {400}),
     ("/v1/queues/no-such?vhost=" + "v" * 256, {}, {400}),
     # Brokers differ in what they make of these.
@@ -72,6 +74,33 @@ def test_a_request_that_another_overtakes_at_its_lease_gets_a_409(door):
         assert ack.answer().status == 409
         park.send(b"x")
         assert park.answer().status == 204
+
+
+def test_what_waits_for_a_broker_that_does_not_read_is_bounded(door, rabbit):
+    with Proxy(rabbit.address) as proxy:
+        door = door({"broker": {"url": f"amqp://{proxy.address}"}}, connections=2, confirm_timeout="500ms")
+        wire, target = Wire(door.address), f"/v1/queues/{door.queue}"
+        wait_until(lambda: wire.ask("POST", target, body=b"x").status == 204, what="an open session")
+        proxy.stall("up")
+        statuses = [wire.ask("POST", target, body=b"x").status for _ in range(5)]
+        assert (statuses[0], statuses[-1]) == (504, 503)
+        proxy.resume()
+        wait_until(lambda: wire.ask("POST", target, body=b"x").status == 204, what="the broker's return")
+        door.daemon.stop()
+
+
+def test_a_publisher_that_goes_while_the_store_stands_still_frees_its_connection(bellhop, gate):
+    daemon = bellhop({"broker": {"username": "guest", "password": "guest"}, "http": {"enabled": True, "publish": [""], "confirm_timeout": "10m"}}, env=gate.env)
+    gate.close()
+    wire = Wire(daemon.socket)
+    wire.send(request("POST", "/v1/queues/no-such", body=pattern(MIB)))
+
+    def wait_connections(number):
+        wait_until(lambda: Admin(daemon.admin_socket).metrics()["bellhop_http_connections"] == number, what=f"{number} connections")
+
+    wait_connections(1)
+    wire.close()
+    wait_connections(0)
 
 
 def test_stopped_transfers_hold_up_nobody_and_are_cut_after_a_minute(door, name):

@@ -120,7 +120,7 @@ def test_each_is_told_every_error(door, bellhop, gate, name, file_of):
     told("Always", 403, tcp, queue, large, "Origin: http://evil.example")
     told("Always", 404, at, "/v1/nothing", large)
     told("Always", 405, at, queue, method="GET")
-    told("Always", 431, at, queue, "", "X-Padding: " + "x" * 33 * KIB, method="GET")
+    told("Always", 431, at, queue, "", "X-Padding: " + "x" * 17 * KIB, method="GET")
 
     main.direct.publish("", main.queue, b"x")
     lease = "/v1/leases/" + main.post(f"{queue}/receive?wait=20s").headers["bellhop-lease"]

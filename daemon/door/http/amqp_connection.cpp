@@ -13,8 +13,8 @@ using namespace proto;
 
 namespace {
 
-constexpr size_t handshake_frame_bytes_max = 128 * 1024;
-constexpr size_t full_bytes = 256 * 1024;
+constexpr size_t handshake_frame_bytes_max = size_t{128} * 1024;
+constexpr size_t full_bytes = size_t{256} * 1024;
 
 void put_flag(Buffer& out, std::string_view name) {
   put_shortstr(out, name);

@@ -18,7 +18,8 @@ namespace {
 
 // Past these libmicrohttpd is never asked for one more: it would wait for itself.
 constexpr unsigned library_connections_max = 1U << 20;
-constexpr size_t source_block_bytes = 64 * 1024;
+constexpr size_t source_block_bytes = size_t{64} * 1024;
+constexpr size_t usual_header_count = 8;
 constexpr unsigned due_rounds_max = 4;
 constexpr std::string_view white_space = " \t";
 
@@ -130,6 +131,7 @@ MHD_Result CallServer::OpenCall::on_head() {
   server_.connections_.begin(connection());
   server_.connections_.expect_nothing(connection());
   peer = &connection().peer;
+  headers.reserve(usual_header_count);
   server_.http_->get_connection_values_n(connection_, MHD_HEADER_KIND, add_header, &headers);
   const auto* const head =
       server_.http_->get_connection_info(connection_, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE);

@@ -30,9 +30,10 @@ class CallServer {
  public:
   using Handler = std::function<void(Call&)>;
   static constexpr unsigned idle_s_max = 60;
-  static constexpr size_t head_bytes_max = 32 * 1024;
+  // libmicrohttpd has twice as much for each connection, and wipes all of it after each request.
+  static constexpr size_t head_bytes_max = size_t{16} * 1024;
   // What of a refused request's body is read, so that its client reads the answer and keeps the connection.
-  static constexpr uint64_t swallowed_bytes_max = 64 * 1024;
+  static constexpr uint64_t swallowed_bytes_max = uint64_t{64} * 1024;
 
   CallServer(uv_loop_t* loop, Alarms& alarms, HttpMeter& meter, Handler handler);
   // stop() was called, or start() failed.

@@ -16,7 +16,7 @@ namespace {
 constexpr std::string_view consumer_tag = "http";
 constexpr uint32_t method_qos_ok = method::basic_qos + 1;
 // Of a body that nobody takes: then the session, and the broker, wait.
-constexpr size_t unread_bytes_max = 512 * 1024;
+constexpr size_t unread_bytes_max = size_t{512} * 1024;
 
 }  // namespace
 

@@ -32,7 +32,7 @@ uint64_t small_bytes_of(const config::Config& config) {
 
 bool may_name(const std::vector<std::string>& patterns, std::string_view name) {
   return std::any_of(patterns.begin(), patterns.end(), [&](const std::string& pattern) {
-    return config::topic_matches(config::topic_words(pattern), name);
+    return pattern == name || config::topic_matches(config::topic_words(pattern), name);
   });
 }
 
@@ -44,7 +44,8 @@ Answer no_such_place() {
 
 // Nothing: the handler goes on. OPTIONS, and a method that this place does not take, are answered here.
 std::optional<Answer> answer_of_method(std::string_view method, const std::string& allowed) {
-  if ((", " + allowed + ",").find(", " + std::string(method) + ",") != std::string::npos) return std::nullopt;
+  if (method == allowed || (", " + allowed + ",").find(", " + std::string(method) + ",") != std::string::npos)
+    return std::nullopt;
   const std::string all = allowed + ", OPTIONS";
   Answer answer = method == "OPTIONS" ? Answer{204} : problem(405, "allowed here: " + all);
   answer.headers.push_back({"Allow", all});

@@ -10,7 +10,7 @@ namespace bellhop {
 
 namespace {
 
-constexpr size_t head_bytes_max = 8 * 1024;
+constexpr size_t head_bytes_max = size_t{8} * 1024;
 
 nlohmann::ordered_json json_of_slip(const SlipView& slip) {
   nlohmann::ordered_json out;

@@ -4,6 +4,7 @@
 #include "proto/method.h"
 #include "proto/table.h"
 #include "proto/utf8.h"
+#include "proto/writer.h"
 
 namespace bellhop {
 
@@ -44,7 +45,7 @@ Buffer park_header(const ContentHeader& input, std::string_view reason, uint64_t
     text[at] = '?';
   Buffer fields, table;
   put_field(fields, error_header, text);
-  put_longstr(table, as_text(fields));
+  Writer(table, 4 + fields.size()).longstr(as_text(fields));
   ContentHeader with_reason = input;
   with_reason.flags |= static_cast<uint16_t>(0x8000u >> headers);
   with_reason.property[headers] = table;
