@@ -22,6 +22,6 @@ enum class HeaderJson : uint8_t { plain, exact };
 // without its length.
 std::string json_of_header_fields(Bytes fields, HeaderJson form);
 // The encoded fields. Errors say which header is wrong and what is allowed.
-Result<Buffer> header_fields_of_json(std::string_view json);
+Result<Buffer> header_fields_of_json(std::string_view text);
 
 }  // namespace bellhop::proto

@@ -51,8 +51,7 @@ Result<void> put_integer(Buffer& out, const Json& value) {
                  std::to_string(std::numeric_limits<Integer>::max())};
   }
   const auto raw =
-      static_cast<uint64_t>(value.is_number_unsigned() ? static_cast<Integer>(value.get<uint64_t>())
-                                                       : static_cast<Integer>(value.get<int64_t>()));
+      value.is_number_unsigned() ? value.get<uint64_t>() : static_cast<uint64_t>(value.get<int64_t>());
   for (size_t left = sizeof(Integer); left > 0; --left)
     put_u8(out, static_cast<uint8_t>(raw >> (8 * (left - 1))));
   return {};
@@ -109,8 +108,8 @@ Result<void> put_named(Buffer& out, char type, const Json& value) {
     case 'd': {
       const auto real = real_of(value);
       if (!real) return Error{real.error()};
-      const uint64_t wide = std::bit_cast<uint64_t>(real.value());
-      const uint32_t narrow = std::bit_cast<uint32_t>(static_cast<float>(real.value()));
+      const auto wide = std::bit_cast<uint64_t>(real.value());
+      const auto narrow = std::bit_cast<uint32_t>(static_cast<float>(real.value()));
       if (type == 'd') put_u32(out, static_cast<uint32_t>(wide >> 32));
       put_u32(out, type == 'd' ? static_cast<uint32_t>(wide) : narrow);
       return {};

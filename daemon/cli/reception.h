@@ -25,6 +25,7 @@ class Reception {
   void drain();
 
  private:
+  Accepted renewed(Accepted accepted) const;
   void accept_http(Accepted accepted);
 
   const CurrentSnapshot& current_;

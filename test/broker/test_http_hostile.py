@@ -1,6 +1,7 @@
 """Peers that speak HTTP badly, slowly, too early, in great numbers, or go in the middle of a word. None of them hurts another, none loses a
 message, and none leaves anything behind."""
 
+import base64
 import contextlib
 import re
 import resource
@@ -8,6 +9,7 @@ import socket
 
 import pytest
 
+from support.bellhop import run_cli
 from support.http import Door, Wire, request
 from support.publishing import KIB, count, pattern
 from support.rabbitmq import wait_until
@@ -301,3 +303,15 @@ def test_a_web_page_cannot_speak_to_a_tcp_listener(door):
     assert count(door.direct, door.queue) == 0
     assert tcp.post(target, b"x").status == 204
     assert door.post(target, b"x", {"Origin": "null"}).status == 204, "no browser opens a Unix socket"
+
+
+def test_a_peer_that_says_its_first_byte_after_a_reload_meets_the_new_users(door, wires):
+    door = door({"listen": [{"unix": "{socket}"}, {"tcp": "127.0.0.1:0", "users": {"app": "before"}}], "limits": {"handshake_timeout": "2m"}})
+    tcp = Door(door.daemon.wait_log(r"listening address=tcp:(\S+)").group(1), user="app:before")
+    silent = wires(tcp)
+    assert tcp.get("/").status == 404  # so the one before it is accepted too
+    file = door.daemon.config_path
+    file.write_text(file.read_text().replace('"before"', '"after"'))
+    assert run_cli("reload", "--config", file).returncode == 0
+    for login, status in ((b"app:before", 401), (b"app:after", 404)):
+        assert silent.ask("GET", "/", {"Authorization": "Basic " + base64.b64encode(login).decode()}).status == status

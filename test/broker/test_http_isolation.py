@@ -96,7 +96,7 @@ def test_a_publisher_that_goes_while_the_store_stands_still_frees_its_connection
     wire.send(request("POST", "/v1/queues/no-such", body=pattern(MIB)))
 
     def wait_connections(number):
-        wait_until(lambda: Admin(daemon.admin_socket).metrics()["bellhop_http_connections"] == number, what=f"{number} connections")
+        wait_until(lambda: Admin(daemon.admin_socket).metrics()["bellhop_http_connections", ""] == number, what=f"{number} connections")
 
     wait_connections(1)
     wire.close()

@@ -113,6 +113,7 @@ void AmqpConnection::on_bytes(Link&) {
 }
 
 void AmqpConnection::on_writable_again(Link&) {
+  // NOLINTNEXTLINE(modernize-loop-convert): a user may take a channel meanwhile
   for (size_t i = 0; i < slots_.size(); ++i) {
     if (slots_[i].user != nullptr && is_open()) slots_[i].user->on_room();
   }
@@ -214,7 +215,7 @@ void AmqpConnection::on_channel_frame(const Frame& frame) {
   }
 }
 
-void AmqpConnection::end(AmqpEnd why) {
+void AmqpConnection::end(const AmqpEnd& why) {
   if (has_ended()) return;
   step_ = Step::ended;
   link_.close({});

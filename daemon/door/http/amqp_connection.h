@@ -101,7 +101,7 @@ class AmqpConnection final : public LinkOwner {
   void on_connection_method(const proto::Frame& frame);
   void on_channel_frame(const proto::Frame& frame);
   void begin(uint16_t id);
-  void end(AmqpEnd why);
+  void end(const AmqpEnd& why);
 
   Link link_;
   AmqpConnectionOwner& owner_;

@@ -92,7 +92,7 @@ class CallServer::OpenCall final : public Call {
   }
 
   MHD_Result on_head();
-  MHD_Result on_event(const char* body, size_t* body_bytes);
+  MHD_Result on_event(const char* bytes, size_t* count);
   bool has_begun() const { return has_begun_; }
   void completed(bool is_whole);
 

@@ -153,7 +153,7 @@ bool HttpDoor::start() {
   }
   if (!opened) {
     log_error("HTTP connections are closed", {{"reason", opened.error()}});
-    inside.release();  // libuv has handles in it, and no loop runs that would let them go
+    (void)inside.release();  // libuv has handles in it, and no loop runs that would let them go
     return false;
   }
   inside_ = std::move(inside);

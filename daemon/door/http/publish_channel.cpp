@@ -117,7 +117,7 @@ void PublishChannel::on_end(const AmqpEnd& end) {
   }
 }
 
-void PublishChannel::finish(Outcome outcome) {
+void PublishChannel::finish(const Outcome& outcome) {
   late_.clear();
   room_ = {};
   if (const Done done = std::exchange(done_, {})) done(outcome);

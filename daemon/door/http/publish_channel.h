@@ -71,7 +71,7 @@ class PublishChannel final : public AmqpChannelUser {
   void on_room() override;
   void on_end(const AmqpEnd& end) override;
   void send_begin();
-  void finish(Outcome outcome);
+  void finish(const Outcome& outcome);
 
   AmqpConnection& connection_;
   uint16_t id_;  // 0: ended
