@@ -54,7 +54,7 @@ std::vector<std::string> spool_warnings(const config::Config& config) {
   const bool is_used = std::any_of(config.routes.begin(), config.routes.end(), [](const config::Route& each) {
     return each.durability == config::Durability::spool;
   });
-  if (!is_used) out.push_back("spool: no route has durability: spool, so nothing ever waits in it");
+  if (!is_used) out.emplace_back("spool: no route has durability: spool, so nothing ever waits in it");
   return out;
 }
 

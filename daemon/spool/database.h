@@ -66,6 +66,7 @@ class Query {
   ~Query();
   Query(const Query&) = delete;
   Query& operator=(const Query&) = delete;
+  void bind(int at, const char* value) = delete;  // a string made of it would be gone
 
   // From the first parameter on, one after the other.
   template <typename... Values>
@@ -94,7 +95,6 @@ class Query {
   void bind(int at, uint64_t value) { bind(at, static_cast<int64_t>(value)); }
   void bind(int at, bool value) { bind(at, int64_t{value}); }
   void bind(int at, const std::string& value);
-  void bind(int at, const char* value) = delete;  // a string made of it would be gone
   void bind(int at, Bytes value);
   void bind(int at, const Buffer& value) { bind(at, Bytes(value)); }
 

@@ -53,12 +53,18 @@ void DiskSpool::look_for_oldest(DiskLane& lane) {
 }
 
 void DiskSpool::sent(DiskLane& lane, std::vector<uint64_t> ids) {
+  if (ids.empty()) return;
   disk_->post(
       Kind::read,
       [this, &lane, ids = std::move(ids)](SpoolFiles& files) {
         Change change{&lane};
-        for (const uint64_t id : ids) {
-          auto entry = files.find(lane.vhost, false, id);
+        // They mostly follow each other, and then one query finds them all.
+        const std::vector<LogEntry> page = files.read(lane.vhost, false, ids.front() - 1, ids.size());
+        bool follows = page.size() == ids.size();
+        for (size_t i = 0; i < ids.size(); ++i) {
+          const uint64_t id = ids[i];
+          follows = follows && page[i].id == id;
+          auto entry = follows ? page[i] : files.find(lane.vhost, false, id);
           if (!entry) entry = files.find(lane.vhost, true, id);  // it grew too old on its way
           if (!entry) continue;                                  // somebody dropped it
           files.remove(*entry);

@@ -70,6 +70,8 @@ Result<uint64_t> LaneSender::pump(const config::Spool& config, uint64_t now_ms) 
   if (auto sent = send_held(); !sent) return Error{sent.error()};
   if (auto filled = fill_next(); !filled) return Error{filled.error()};
   stands_ = held_.size() >= held_max;
+  if (stands_)
+    tell_trouble("spool stands", lane_.vhost, "spool waits for refused messages", {{"vhost", lane_.vhost}});
   for (; !stands_ && !next_.empty() && may_send(); next_.pop_front()) {
     WaitingPublish& first = next_.front();
     const uint64_t age_when_read_ms = first.age_ms;

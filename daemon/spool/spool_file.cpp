@@ -196,7 +196,7 @@ SpoolFile::State SpoolFile::state() {
   Query query(*database_, "SELECT next_id, spool_ms, unix_ms, boot_ms, boot_id, host FROM state");
   if (!query.next()) return out;
   const auto number = [&query](int column) { return static_cast<uint64_t>(query.number(column)); };
-  out.next_id = number(0);
+  out.next_id = std::max(number(0), static_cast<uint64_t>(database_->ask("SELECT max(id) + 1 FROM message")));
   out.clock = {number(1), number(2), number(3), query.text(4)};
   out.host = query.text(5);
   return out;

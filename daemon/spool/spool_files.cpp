@@ -24,7 +24,7 @@ uint64_t number_of(std::string_view name) {
   if (!name.starts_with(prefix) || !name.ends_with(suffix)) return 0;
   name = name.substr(prefix.size(), name.size() - prefix.size() - suffix.size());
   uint64_t number = 0;
-  const auto end = std::from_chars(name.data(), name.data() + name.size(), number).ptr;
+  const char* const end = std::from_chars(name.data(), name.data() + name.size(), number).ptr;
   return end == name.data() + name.size() ? number : 0;
 }
 
@@ -115,7 +115,11 @@ Result<void> SpoolFiles::take_room(uint64_t bytes) {
 
 Result<void> SpoolFiles::commit() {
   Result<void> outcome = no_file_;
-  if (has_writable()) note_(*files_.back(), is_first_);
+  // The state is one more page to flush. An append seldom needs it: its message holds the highest id.
+  if (const auto now = std::chrono::steady_clock::now(); has_writable() && (is_first_ || now >= note_at_)) {
+    note_(*files_.back(), is_first_);
+    note_at_ = now + std::chrono::seconds(1);
+  }
   // An older file only deletes, and tries that again by itself.
   static_cast<void>(for_each_file([&outcome](SpoolFile& file, Database::Trouble& trouble) {
     const bool takes_more = file.takes_more();
@@ -143,6 +147,7 @@ Result<void> SpoolFiles::tidy_up() {
 }
 
 void SpoolFiles::clean() {
+  note_at_ = {};
   for (const auto& file : files_) file->clean();
 }
 

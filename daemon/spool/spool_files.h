@@ -8,6 +8,7 @@
 // Only the spool's thread works with them.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -27,7 +28,7 @@ class SpoolFiles {
   // Opens what the folder has, or makes the first one. What is damaged is set aside.
   static Result<std::unique_ptr<SpoolFiles>> open(const std::string& folder);
 
-  // `note` writes the spool's state at the end of each transaction; `is_first` until one has succeeded in
+  // `note` writes the spool's state at the end of a transaction; `is_first` until one has succeeded in
   // that file. `count` runs between transactions after a damaged file was set aside.
   void tell(std::function<void(SpoolFile&, bool is_first)> note, std::function<void()> count) {
     note_ = std::move(note);
@@ -90,6 +91,7 @@ class SpoolFiles {
   std::function<void()> count_;
   bool is_count_due_ = false, is_first_ = true, has_news_of_damage_ = false;
   uint64_t room_bytes_ = 0, reserve_bytes_ = 0;  // of the disk, for this transaction
+  std::chrono::steady_clock::time_point note_at_;
   uint64_t next_number_ = 1;
   Result<void> no_file_;  // why there is none to write
 };

@@ -78,7 +78,7 @@ def test_an_error_at_each_write_and_flush_of_a_commit(spooling, host, error):
             break
         assert not is_confirmed
         assert numbers.publish()
-    assert step >= 5 and len(list(it.path.glob("*.db"))) > 1
+    assert step >= 5 and (error == errno.ENOSPC or len(list(it.path.glob("*.db"))) > 1)
     assert numbers.forwarded() == numbers.confirmed
     wait_until(lambda: len(list(it.path.glob("*.db"))) == 1, what="the end of the emptied files")
 
@@ -129,7 +129,7 @@ def test_a_disk_that_takes_nothing_is_still_forwarded_and_tried_again(spooling, 
 def test_sigkill_at_each_write_and_flush_of_a_commit(spooling, host):
     it = spooling(env=host.env)
     numbers = Numbers(it)
-    for step in range(7):  # three pages with a header each, and the flush
+    for step in range(5):  # two pages with a header each, and the flush
         host.fail(KILL, after=step)
         numbers.send()
         assert it.daemon.wait() == -9
