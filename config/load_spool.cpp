@@ -22,7 +22,7 @@ void read_drain_rate(const Value& value, uint32_t& out) {
     out = static_cast<uint32_t>(rate.value());
   } else {
     value.error_with_value("is no rate, allowed: unlimited, or 1 to " + std::to_string(drain_rate_most) +
-                           " messages a second");
+                           " messages a second, without a unit, as in 100");
   }
 }
 

@@ -25,7 +25,8 @@ std::string holder_of(int lock) {
 Result<SpoolFolder> SpoolFolder::open(const std::string& path) {
   const std::string name = "spool " + path;
   if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST)
-    return Error{name + ": cannot be made: " + errno_text(errno)};
+    return Error{name + ": cannot be made: " + errno_text(errno) +
+                 "; the folder above spool.path must exist, and bellhop's user must be able to write there"};
   // A power cut must not take a new folder away. Where bellhop may not read the parent, it made none.
   const FileDescriptor parent(::open((path + "/..").c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (parent.is_open()) ::fsync(parent.get());

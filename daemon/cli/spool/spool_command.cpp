@@ -79,7 +79,9 @@ class Command {
       return problem(options_.to + ": " + errno_text(errno));
     if (auto asked = ask_for_all(); !asked) return problem(asked.error());
     if (options_.id && count_ == 0 && code_ == 0)
-      return problem(fmt::format("the spool has no message {} to {}", *options_.id, options_.action));
+      return problem(
+          fmt::format("the spool has no message {} to {}{}", *options_.id, options_.action,
+                      options_.action == "retry" ? "; retry takes only messages that are set aside" : ""));
     // The next command may drop the originals.
     if (exports && ::syncfs(FileDescriptor(::open(options_.to.c_str(), O_RDONLY | O_CLOEXEC)).get()) != 0)
       return problem(options_.to + ": " + errno_text(errno));

@@ -38,7 +38,8 @@ bool may_name(const std::vector<std::string>& patterns, std::string_view name) {
 
 Answer no_such_place() {
   return problem(404,
-                 "there is /v1/exchanges/EXCHANGE/ROUTING_KEY, /v1/queues/QUEUE, /v1/queues/QUEUE/receive, "
+                 "no such path, allowed: /v1/exchanges/EXCHANGE/ROUTING_KEY, /v1/queues/QUEUE, "
+                 "/v1/queues/QUEUE/receive, "
                  "/v1/routes/ROUTE and /v1/leases/ID; a name's own slashes are written %2F");
 }
 
@@ -67,7 +68,8 @@ std::optional<Answer> answer_of_query(const Target& target, std::initializer_lis
 }
 
 Answer not_allowed(const char* key, const char* what, const std::string& name) {
-  return problem(403, std::string(key) + " does not have " + what + " '" + name + "'");
+  return problem(403, std::string(key) + " does not have " + what + " '" + name +
+                          "': add it in bellhop's configuration");
 }
 
 }  // namespace
@@ -82,7 +84,9 @@ const config::Config& HttpEndpoints::config() {
 
 void HttpEndpoints::handle(Call& call) {
   if (auto refusal = refusal_of(call)) return call.answer(std::move(*refusal));
-  if (!config().http.enabled) return call.answer(problem(501, "http.enabled is false"));
+  if (!config().http.enabled)
+    return call.answer(
+        problem(501, "http.enabled is false: set it to true in bellhop's configuration, and reload"));
   if (call.target == "*") return call.answer(*answer_of_method("OPTIONS", "GET, HEAD, POST"));
   const auto read = read_target(call.target);
   if (!read) return call.answer(problem(400, read.error()));
@@ -107,9 +111,10 @@ void HttpEndpoints::publish(Call& call, const Target& target, PublishTarget to) 
   if (auto answer = answer_of_query(target, {"vhost", "mandatory"})) return call.answer(std::move(*answer));
   const config::Config& config = this->config();
   if (to.exchange != route_exchange && !may_name(config.http.publish, to.exchange)) {
-    return call.answer(to.exchange.empty()
-                           ? problem(403, "http.publish does not have \"\", which stands for queues")
-                           : not_allowed("http.publish", "exchange", to.exchange));
+    return call.answer(to.exchange.empty() ? problem(403,
+                                                     "http.publish does not have \"\", which stands for "
+                                                     "queues: add it in bellhop's configuration")
+                                           : not_allowed("http.publish", "exchange", to.exchange));
   }
   const std::string_view mandatory = target.asked("mandatory", "true");
   if (mandatory != "true" && mandatory != "false")

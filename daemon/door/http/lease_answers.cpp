@@ -101,7 +101,7 @@ Answer answer_of_busy_lease() {
 }
 
 Answer answer_of_lost_lease() {
-  return problem(410, "this lease has ended: its message is settled, or its queue's again");
+  return problem(410, "this lease has ended or never existed: its message is settled, or back in its queue");
 }
 
 }  // namespace bellhop

@@ -53,7 +53,8 @@ Answer answer_of(const PublishChannel::Outcome& outcome, const PublishTarget& ta
       return problem(404, target.exchange.empty()
                               ? "no queue '" + target.routing_key + "'"
                               : "exchange '" + target.exchange + "' has no queue for routing key '" +
-                                    target.routing_key + "' (?mandatory=false: this is no error)");
+                                    target.routing_key +
+                                    "' (bind one, or let the broker discard it with ?mandatory=false)");
     case Published::nacked:
       return problem(502, "the broker refused the message (nack)", retry_after_s);
     case Published::refused:

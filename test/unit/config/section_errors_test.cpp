@@ -333,7 +333,7 @@ TEST_CASE("spool: its own values", "[config]") {
               "f:2:31: spool.max_bytes: '1KiB' is out of range, allowed: 1MiB or more",
               "f:2:46: spool.max_age: '0' is out of range, allowed: 1s to 3650d",
               "f:2:61: spool.drain_rate: '0' is no rate, allowed: unlimited, or 1 to 1000000 messages a "
-              "second"});
+              "second, without a unit, as in 100"});
 }
 
 TEST_CASE("a route that spools needs a spool, and payloads that stay as long as its messages", "[config]") {

@@ -16,8 +16,8 @@ bool is_http(Bytes start) {
 
 Bytes http_refusal() {
   static const std::string response = [] {
-    const std::string body =
-        proto::problem_json(501, "http.enabled is false: this socket speaks AMQP 0-9-1 alone");
+    const std::string body = proto::problem_json(
+        501, "http.enabled is false: set it to true in bellhop's configuration, and reload");
     return "HTTP/1.1 501 Not Implemented\r\nContent-Type: " + std::string(proto::problem_content_type) +
            "\r\nContent-Length: " + std::to_string(body.size()) + "\r\nConnection: close\r\n\r\n" + body;
   }();
