@@ -84,8 +84,9 @@ std::string trouble(const Json& status) {
       out += fmt::format("SPOOLED       {} messages wait for the broker, the oldest for {} s\n",
                          count(spool.at("waiting")), count(spool.at("oldest_seconds")));
     if (spool.at("set_aside") != 0)
-      out += fmt::format("SET ASIDE     {} messages; `bellhop spool list --set-aside` says why\n",
-                         count(spool.at("set_aside")));
+      out +=
+          fmt::format("SET ASIDE     {} messages; `bellhop spool list --set-aside --config FILE` says why\n",
+                      count(spool.at("set_aside")));
     if (spool.at("damaged_files") != 0)
       out += fmt::format("DAMAGED       {} files of the spool; their messages are not sent\n",
                          count(spool.at("damaged_files")));

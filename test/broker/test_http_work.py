@@ -174,8 +174,14 @@ def test_a_message_that_cannot_be_parked_goes_back(filled, work):
 
 def test_a_command_that_does_not_start_ends_the_worker_and_parks_nothing(filled, work):
     door = filled()
-    work(door, ["no-such-program"], limit=0).ends(1).says("cannot run no-such-program: No such file")
+    work(door, ["/"], limit=0).ends(1).says("cannot run /: Permission denied")
     wait_back(door)
+
+
+def test_a_worker_whose_command_is_missing_takes_no_message(filled, work):
+    door = filled()
+    work(door, ["no-such-program"], limit=0).ends(1).says("cannot run no-such-program: No such file")
+    assert not door.direct.get_wait(door.queue).redelivered
 
 
 def test_a_queue_that_is_not_allowed_ends_the_worker(door, work):

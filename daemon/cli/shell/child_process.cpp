@@ -7,6 +7,8 @@
 
 #include <array>
 #include <csignal>
+#include <cstdlib>
+#include <sstream>
 
 #include "daemon/cli/shell/write_fully.h"
 #include "daemon/ops/errno_text.h"
@@ -44,6 +46,18 @@ std::string read_from(FileDescriptor& pipe) {
 }
 
 }  // namespace
+
+Result<void> find_program(const std::string& program) {
+  const char* const path = std::getenv("PATH");
+  const bool has_folder = program.find('/') != std::string::npos;
+  std::istringstream folders(std::string(has_folder ? "" : path != nullptr ? path : "/bin:/usr/bin") + ":");
+  int error = ENOENT;
+  for (std::string folder; std::getline(folders, folder, ':');) {
+    if (::access((folder.empty() ? program : folder + "/" + program).c_str(), X_OK) == 0) return {};
+    if (errno == EACCES) error = errno;
+  }
+  return Error{"cannot run " + program + ": " + errno_text(error)};
+}
 
 // The process is collected only here: until then nobody else can get its group's number.
 ChildProcess::~ChildProcess() {

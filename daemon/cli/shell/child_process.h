@@ -14,6 +14,9 @@
 
 namespace bellhop {
 
+// Looks for `program` as ChildProcess::start() would, without running it.
+Result<void> find_program(const std::string& program);
+
 class ChildProcess {
  public:
   struct Exit {

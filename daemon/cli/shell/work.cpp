@@ -74,6 +74,8 @@ class Worker {
 
 Result<void> Worker::run() {
   if (signals_.fd() < 0) return Error{"cannot watch signals: " + errno_text(errno)};
+  // Before a message is taken: a restart loop would use up its queue's delivery limit.
+  if (auto found = find_program(options_.command.front()); !found) return found;
   std::minstd_rand jitter(static_cast<uint32_t>(::getpid()));
   for (uint32_t failures = 0; goes_on();) {
     const Verdict verdict = take_one();

@@ -193,7 +193,8 @@ bool PublishFrames::begin(Channel& channel, const proto::Publish& publish, const
   if (plan == nullptr) {
     refuse(channel, nullptr, 404,
            "NOT_FOUND - no route '" + std::string(publish.routing_key) +
-               "' of bellhop says where a message goes (by slip, to, or match without wildcards)",
+               "' with a destination: to be published to by name, a route needs a slip, or an exchange and a "
+               "routing_key without wildcards",
            true);
     return true;
   }
