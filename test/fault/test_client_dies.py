@@ -36,6 +36,8 @@ def test_in_the_handshake(bellhop, gone, stage, kill):
         if step == stage:
             break
     getattr(client, kill)()
+    if stage == "nothing":  # it gets no session; once a later client is served, bellhop has accepted it
+        amqp.connect(daemon.socket).close()
     gone(daemon, len(first) + 1)
     # What the start still had open, or a store's thread that was idle then, may have ended meanwhile.
     wait_until(lambda: daemon.descriptors() <= before[0] and daemon.threads() <= before[1], what="descriptors and threads given back")
