@@ -40,7 +40,7 @@ class DeliveryRest {
 
   // After each read of either leg, when its frames are handled. `now_us`: of a monotonic clock.
   bool is_due(bool from_broker, size_t read_bytes, uint64_t now_us) {
-    const bool is_alone = std::exchange(last_reader_, this) == this;
+    const bool is_alone = std::exchange(last_reader, this) == this;
     const bool is_small = read_bytes < small_read_bytes;
     if (std::exchange(saw_answer_, false) || !is_alone || (!from_broker && !is_small)) disturbed_us_ = now_us;
     if (!std::exchange(saw_delivery_, false)) return false;
@@ -54,7 +54,7 @@ class DeliveryRest {
   static constexpr size_t small_read_bytes = 16 * 1024;
   static constexpr uint64_t gap_us_max = 300, close_reads_min = 2, calm_us = 20'000;
 
-  static inline thread_local const DeliveryRest* last_reader_ = nullptr;  // only compared
+  static inline thread_local const DeliveryRest* last_reader = nullptr;  // only compared
   bool has_small_prefetch_ = false;
   bool saw_delivery_ = false, saw_answer_ = false;  // since the last is_due()
   uint64_t delivered_us_ = 0, disturbed_us_ = 0;

@@ -10,6 +10,7 @@ namespace bellhop {
 namespace {
 
 constexpr uint64_t tick_ms_max = 5000;
+constexpr uint64_t tick_grid_ms = 250;  // idle sessions of a loop share their wake-ups
 
 }  // namespace
 
@@ -31,7 +32,7 @@ void Session::set_deadline(uint64_t& deadline_ms, uint64_t after_ms) {
 void Session::tick() {
   if (finished_) return;
   uint64_t now = now_ms();
-  uint64_t next = tick_ms_max;
+  uint64_t next = tick_ms_max - now % tick_grid_ms;
   next_tick_ms_ = 0;
   if (stage_ == Stage::running) {
     client_->release_idle();
