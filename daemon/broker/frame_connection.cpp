@@ -89,6 +89,7 @@ Result<void> FrameConnection::take_own(const proto::Frame& frame) {
       return {};
     case proto::method::connection_close: {
       const auto close = proto::decode_close(frame.payload);
+      has_hard_error_ = close && close.value().reply_code >= 500;
       out_.clear();
       proto::put_empty_method(out_.tail(), proto::method::connection_close_ok, 0);
       out_.flush(control_->fd());

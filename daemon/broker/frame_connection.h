@@ -25,6 +25,8 @@ class FrameConnection {
   size_t frame_bytes_max() const { return frame_bytes_max_; }
   // The broker takes no publishes for now (a memory or disk alarm).
   bool is_blocked() const { return is_blocked_; }
+  // The broker closed the connection with a code from 500 on: it could not handle something that it got.
+  bool has_hard_error() const { return has_hard_error_; }
 
   // Sends and receives. Returns when something came, when some of the outbox went out, when `wake_fd` is
   // readable, or after `timeout_ms`. Error: the connection is lost, and why.
@@ -46,7 +48,7 @@ class FrameConnection {
   Outbox out_;
   Buffer in_;
   size_t in_begin_ = 0;
-  bool is_blocked_ = false;
+  bool is_blocked_ = false, has_hard_error_ = false;
   Clock::time_point last_sent_ = Clock::now(), last_received_ = Clock::now();
 };
 

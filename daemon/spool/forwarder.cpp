@@ -180,7 +180,7 @@ Result<void> Forwarder::log_in(ControlConnection& connection, const config::Conf
 }
 
 Result<void> Forwarder::serve(FrameConnection& connection) {
-  LaneSender sender(spool_, lane_, connection.out(), connection.frame_bytes_max());
+  LaneSender sender(spool_, lane_, poison_, connection.out(), connection.frame_bytes_max());
   uint64_t busy_ms = now_ms();
   // The sender's clock. Attempts count only against a broker that answers.
   uint64_t answered_ms = 0, looked_ms = spool_.now_ms();
@@ -205,6 +205,7 @@ Result<void> Forwarder::serve(FrameConnection& connection) {
     if (take(more_)) sender.look_again();
     Result<void> handed = hand_over_frames(connection, sender, answered_ms);
     sender.remove_confirmed();
+    if (connection.has_hard_error()) sender.on_hard_error(handed.error());
     if (!handed) return handed;
     if (!is_blocked && connection.is_blocked())
       tell_waiting(lane_, "the broker blocks publishers (a memory or disk alarm)");

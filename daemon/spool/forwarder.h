@@ -16,6 +16,7 @@
 #include "daemon/broker/frame_connection.h"
 #include "daemon/ops/file_descriptor.h"
 #include "daemon/spool/disk_spool.h"
+#include "daemon/spool/poison_search.h"
 #include "proto/result.h"
 
 namespace bellhop {
@@ -66,6 +67,7 @@ class Forwarder {
   int broker_fd_ = -1;     // under the lock: shut down to end a call that waits
   size_t url_ = 0;         // its thread: the one that worked last
   uint32_t failures_ = 0;  // its thread: connections in a row
+  PoisonSearch poison_;
   std::thread thread_;
 };
 

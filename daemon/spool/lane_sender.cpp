@@ -40,9 +40,11 @@ SetAside reason_of(const PrivateChannel::Outcome& outcome) {
 
 }  // namespace
 
-LaneSender::LaneSender(DiskSpool& spool, DiskLane& lane, Outbox& out, size_t frame_bytes_max)
+LaneSender::LaneSender(DiskSpool& spool, DiskLane& lane, PoisonSearch& poison, Outbox& out,
+                       size_t frame_bytes_max)
     : spool_(spool),
       lane_(lane),
+      poison_(poison),
       out_(out),
       frame_bytes_max_(frame_bytes_max),
       publishes_(publishing_channel, out),
@@ -141,9 +143,12 @@ LaneSender::Step LaneSender::set_aside(uint64_t id, SetAside why, std::string re
 LaneSender::Step LaneSender::send(const WaitingPublish& waiting) {
   const SpooledPublish& publish = waiting.publish;
   if (waiting.age_ms > age_ms_max_) return set_aside(waiting.id, SetAside::too_old, too_old_reason);
+  if (in_flight_ != 0 && poison_.must_wait(waiting.id)) return Step::waits;
   if (!required_.are_declared()) return Step::waits;
   const ExchangeChecks::Answer& exchange = checks_.look(publish.exchange, now_ms_);
-  if (exchange.kind == ExchangeChecks::Answer::Kind::asking) return Step::waits;
+  poison_.note_sent(waiting.id);  // the exchange's name alone can close the connection
+  is_asking_ = exchange.kind == ExchangeChecks::Answer::Kind::asking;
+  if (is_asking_) return Step::waits;
   if (exchange.kind == ExchangeChecks::Answer::Kind::refused) {
     // An old answer condemns no message: the exchange may be back.
     if (now_ms_ > exchange.answered_ms + 5 * ExchangeChecks::again_after_ms) return Step::waits;
@@ -166,7 +171,7 @@ LaneSender::Step LaneSender::send(const WaitingPublish& waiting) {
   }
   if (!put_forwarded(item.frames, publishes_.id(), waiting, frame_bytes_max_))
     return set_aside(waiting.id, SetAside::refused,
-                     "its content header does not fit into a frame of the broker's");
+                     "its content header is malformed, or too large for the broker's frames");
   if (publish.mandatory) returnable_.insert(flying.looks);
   item.done = [this, flying = std::move(flying)](const PrivateChannel::Outcome& outcome) {
     settled(flying, outcome);
@@ -217,6 +222,11 @@ bool LaneSender::on_frame(const proto::Frame& frame, uint64_t now_ms) {
   if (frame.channel == RequiredDeclarations::channel) return required_.on_frame(frame);
   if (frame.channel == publishes_.id()) return publishes_.on_frame(frame);
   return frame.channel != checks_.channel() || checks_.on_frame(frame, now_ms);
+}
+
+void LaneSender::on_hard_error(const std::string& reason) {
+  if (in_flight_ == 0 && !is_asking_) return;
+  if (const uint64_t id = poison_.note_close(); id != 0) set_aside(id, SetAside::refused, reason);
 }
 
 void LaneSender::remove_confirmed() {

@@ -22,6 +22,7 @@
 #include "daemon/broker/private_channel.h"
 #include "daemon/spool/disk_spool.h"
 #include "daemon/spool/exchange_checks.h"
+#include "daemon/spool/poison_search.h"
 #include "daemon/spool/required_declarations.h"
 #include "daemon/wire/outbox.h"
 #include "proto/frame.h"
@@ -34,7 +35,7 @@ class LaneSender {
   static constexpr uint64_t tried_for_ms = 5 * 60 * 1000;
 
   // All outlive it. Times are of a steady clock that stands while the broker blocks.
-  LaneSender(DiskSpool& spool, DiskLane& lane, Outbox& out, size_t frame_bytes_max);
+  LaneSender(DiskSpool& spool, DiskLane& lane, PoisonSearch& poison, Outbox& out, size_t frame_bytes_max);
 
   // More may wait than was there before.
   void look_again() { has_more_ = true; }
@@ -45,6 +46,8 @@ class LaneSender {
   bool on_frame(const proto::Frame& frame, uint64_t now_ms);
   // After frames were handed over.
   void remove_confirmed();
+  // The broker closed the connection over something that it got.
+  void on_hard_error(const std::string& reason);
   // Nothing is under way, and nothing waits.
   bool is_done() const { return !has_more_ && next_.empty() && held_.empty() && in_flight_ == 0; }
   // The broker takes messages, and only new publishes can keep the lane from becoming empty.
@@ -72,6 +75,7 @@ class LaneSender {
 
   DiskSpool& spool_;
   DiskLane& lane_;
+  PoisonSearch& poison_;
   Outbox& out_;
   const size_t frame_bytes_max_;
   uint64_t age_ms_max_ = 0, drain_rate_ = 0;  // as configured now
@@ -91,7 +95,7 @@ class LaneSender {
   std::vector<uint64_t> confirmed_;              // to be removed from the disk
   uint64_t now_ms_ = 0;                          // of the last call
   uint64_t flows_until_ms_ = 0;                  // a while after the last ack
-  bool stands_ = false;
+  bool stands_ = false, is_asking_ = false;
   uint64_t stood_ms_ = 0, pumped_ms_ = 0;
   uint64_t next_send_us_ = 0;  // for drain_rate
 };

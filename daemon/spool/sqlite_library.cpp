@@ -1,8 +1,11 @@
 #include "daemon/spool/sqlite_library.h"
 
 #include <dlfcn.h>
+#include <unistd.h>
 
+#include <chrono>
 #include <string>
+#include <thread>
 
 namespace bellhop {
 
@@ -17,6 +20,20 @@ template <typename Function>
 void find(void* handle, const char* name, Function& out, std::string& error) {
   out = reinterpret_cast<Function>(dlsym(handle, name));
   if (out == nullptr && error.empty()) error = std::string("it has no function ") + name;
+}
+
+// SQLite reports a failed read as damage, and damage sets a whole file aside. So a read gets 5 seconds.
+ssize_t read_with_retries(int fd, void* bytes, size_t count, off64_t offset) {
+  for (int pause_ms = 10;; pause_ms *= 2) {
+    const ssize_t got = ::pread64(fd, bytes, count, offset);
+    if (got >= 0 || pause_ms > 2560) return got;
+    std::this_thread::sleep_for(std::chrono::milliseconds(pause_ms));
+  }
+}
+
+void retry_reads(sqlite3_vfs& system) {
+  for (const char* call : {"pread", "pread64"})  // the library's build chooses one
+    system.xSetSystemCall(&system, call, reinterpret_cast<sqlite3_syscall_ptr>(read_with_retries));
 }
 
 Loaded load_once() {
@@ -47,6 +64,9 @@ Loaded load_once() {
   find(handle, "sqlite3_column_int64", sqlite.column_int64, out.error);
   find(handle, "sqlite3_column_blob", sqlite.column_blob, out.error);
   find(handle, "sqlite3_column_bytes", sqlite.column_bytes, out.error);
+  decltype(&sqlite3_vfs_find) vfs_find = nullptr;
+  find(handle, "sqlite3_vfs_find", vfs_find, out.error);
+  if (sqlite3_vfs* const system = vfs_find == nullptr ? nullptr : vfs_find(nullptr)) retry_reads(*system);
   return out;
 }
 

@@ -1,5 +1,6 @@
 """What becomes of a backlog at a broker that takes it, takes it late, or never does (daemon/spool/README.md)."""
 
+import errno
 import json
 import time
 
@@ -11,7 +12,7 @@ from support.backlog import NO_BROKER, assert_calm, bodies, command, config_for,
 from support.bellhop import run_cli
 from support.proxy import Proxy
 from support.rabbitmq import wait_until
-from support.spool_host import Host
+from support.spool_host import ALWAYS, Host
 
 DAY_S = 86400
 
@@ -197,6 +198,29 @@ def test_what_no_broker_will_ever_take_is_set_aside_at_once(start, direct, queue
     daemon = start([message(queue, b"bad", user_id="somebody else"), message(queue, b"good")])
     wait_for(daemon, waiting=0, set_aside=1)
     assert bodies(direct, queue) == [b"good"] and "406" in listed(daemon)[0]["reason"]
+
+
+@pytest.mark.parametrize("poison", [{"headers": {"ratio": float("nan")}}, {"exchange": b"\xff"}], ids=["nan", "no UTF-8"])
+def test_a_message_over_which_the_broker_closes_the_connection_is_set_aside(start, direct, queue, poison):
+    daemon = start([message(queue, b"before"), message(queue, b"poison", **poison), message(queue, b"after")])
+    wait_for(daemon, waiting=0, set_aside=1)
+    assert list(dict.fromkeys(bodies(direct, queue))) == [b"before", b"after"]
+    assert "closed the connection: 5" in listed(daemon)[0]["reason"]
+
+
+@pytest.mark.parametrize("error", [errno.EIO, errno.ENOMEM], ids=errno.errorcode.get)
+def test_a_passing_read_error_sets_no_file_aside(start, queue, host, error):
+    host.knobs.fault, host.knobs.bad_reads = error, 3
+    wait_for(start([message(queue, b"x")]), forwarded=1, damaged_files=0)
+    assert host.knobs.bad_reads == 0
+
+
+def test_a_lasting_read_error_sets_the_file_aside(start, queue, host):
+    daemon = start([message(queue, bytes(100_000), set_aside="refused")])
+    host.knobs.fault, host.knobs.bad_reads = errno.EIO, ALWAYS
+    command(daemon, "show", "1", code=1)
+    host.knobs.bad_reads = 0
+    wait_for(daemon, set_aside=0, damaged_files=1)
 
 
 def test_refused_credentials_use_up_no_attempts_and_a_missing_permission_does(start, rabbit, queue, name, host):

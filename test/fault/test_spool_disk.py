@@ -59,6 +59,8 @@ def host(tmp_path):
 
 @pytest.fixture
 def ext4(tmp_path):
+    if not os.path.exists("/dev/loop-control"):
+        pytest.skip("this host has no loop devices")
     image = tmp_path / "disk"
     subprocess.run(["/sbin/mkfs.ext4", "-q", "-m", "0", str(image), "32M"], check=True, capture_output=True)
     with Mount(tmp_path / "spool", "-o", "loop,errors=remount-ro", str(image)) as mount:

@@ -18,6 +18,7 @@ enum { kills = -1, hangs = -2 };
 /* Shared with the test. After `spared` writes and flushes, `times` of them meet `fault`: an errno, or one of the two above. */
 static volatile struct {
   int64_t boot_s, wall_s, spared, fault, times, hits;
+  int64_t bad_reads; /* so many reads meet `fault` */
 }* knobs;
 static int record_fd = -1;
 
@@ -68,6 +69,14 @@ static void record(const char* call, const char* name, long offset, const void* 
   char line[600];
   struct iovec parts[2] = {{line, snprintf(line, sizeof line, "%s %s %ld %zu\n", call, name, offset, count)}, {(void*)bytes, count}};
   if (writev(record_fd, parts, 2) < 0) abort();
+}
+
+ssize_t pread64(int fd, void* bytes, size_t count, off64_t offset) {
+  char path[512];
+  if (knobs == NULL || knobs->bad_reads == 0 || name_of(fd, path) == NULL) return syscall(SYS_pread64, fd, bytes, count, offset);
+  knobs->bad_reads--;
+  errno = knobs->fault;
+  return -1;
 }
 
 ssize_t pwrite64(int fd, const void* bytes, size_t count, off64_t offset) {

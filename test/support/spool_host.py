@@ -16,7 +16,7 @@ ALWAYS = -1
 
 
 class Knobs(ctypes.Structure):
-    _fields_ = [(name, ctypes.c_int64) for name in ("boot_s", "wall_s", "spared", "fault", "times", "hits")]
+    _fields_ = [(name, ctypes.c_int64) for name in ("boot_s", "wall_s", "spared", "fault", "times", "hits", "bad_reads")]
 
 
 class Host:
