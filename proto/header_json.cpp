@@ -2,7 +2,6 @@
 
 #include <bit>
 #include <cmath>
-#include <limits>
 #include <nlohmann/json.hpp>
 #include <set>
 
@@ -39,24 +38,22 @@ Json text_json(std::string_view text) {
   return named('S', hex_of(text));
 }
 
-Json integer_json(const Field& field, HeaderJson form) {
+Json integer_json(const Field& field) {
   const Json value =
       field.type == 'L' ? Json(load_u64(field.value.data())) : Json(field_integer(field).value_or(0));
-  if (field.type == 'L' && value.get<uint64_t>() > uint64_t{std::numeric_limits<int64_t>::max()})
-    return named('L', value);  // a plain number is signed
-  const bool is_plain = form == HeaderJson::plain || field.type == type_of_integer(value.get<int64_t>());
+  const bool is_plain = field.type == type_of_integer(value.get<int64_t>());
   return is_plain ? value : named(field.type, value);
 }
 
-Json real_json(char type, double value, HeaderJson form) {
+Json real_json(char type, double value) {
   if (std::isnan(value)) return named(type, "NaN");
   if (std::isinf(value)) return named(type, value > 0 ? "Infinity" : "-Infinity");
-  return type == 'd' || form == HeaderJson::plain ? Json(value) : named(type, value);
+  return type == 'd' ? Json(value) : named(type, value);
 }
 
-Json table_json(Bytes fields, HeaderJson form);
+Json table_json(Bytes fields);
 
-Json value_json(const Field& field, HeaderJson form) {
+Json value_json(const Field& field) {
   const uint8_t* const at = field.value.data();
   switch (field.type) {
     case 't':
@@ -68,24 +65,24 @@ Json value_json(const Field& field, HeaderJson form) {
     case 'T':
       return named('T', load_u64(at));
     case 'f':
-      return real_json('f', static_cast<double>(std::bit_cast<float>(load_u32(at))), form);
+      return real_json('f', static_cast<double>(std::bit_cast<float>(load_u32(at))));
     case 'd':
-      return real_json('d', std::bit_cast<double>(load_u64(at)), form);
+      return real_json('d', std::bit_cast<double>(load_u64(at)));
     case 'D':
       return named('D',
                    std::to_string(static_cast<int32_t>(load_u32(at + 1))) + "e-" + std::to_string(at[0]));
     case 'F':
-      return table_json(field.value.subspan(4), form);
+      return table_json(field.value.subspan(4));
     case 'A': {
       Json out = Json::array();
       ArrayCursor cursor(field.value.subspan(4));
-      while (const auto each = cursor.next()) out.push_back(value_json(*each, form));
+      while (const auto each = cursor.next()) out.push_back(value_json(*each));
       return out;
     }
     case 'V':
       return nullptr;
     default:
-      return integer_json(field, form);
+      return integer_json(field);
   }
 }
 
@@ -101,23 +98,23 @@ bool fits_object(Bytes fields) {
   return names.size() != 1 || !names.begin()->starts_with('$');
 }
 
-Json table_json(Bytes fields, HeaderJson form) {
+Json table_json(Bytes fields) {
   const bool is_object = fits_object(fields);
   Json out = is_object ? Json::object() : Json::array();
   TableCursor cursor(fields);
   while (const auto field = cursor.next()) {
     if (is_object)
-      out[std::string(field->name)] = value_json(*field, form);
+      out[std::string(field->name)] = value_json(*field);
     else
-      out.push_back(Json::array({text_json(field->name), value_json(*field, form)}));
+      out.push_back(Json::array({text_json(field->name), value_json(*field)}));
   }
   return is_object ? out : named('F', std::move(out));
 }
 
 }  // namespace
 
-std::string json_of_header_fields(Bytes fields, HeaderJson form) {
-  return table_json(fields, form).dump(-1, ' ', true, Json::error_handler_t::replace);
+std::string json_of_header_fields(Bytes fields) {
+  return table_json(fields).dump(-1, ' ', true, Json::error_handler_t::replace);
 }
 
 }  // namespace bellhop::proto

@@ -14,13 +14,9 @@
 
 namespace bellhop::proto {
 
-// plain: every integer and float is a JSON number. exact: those of a type that a JSON number would not get
-// back are {"$int8":3} and so on, so that header_fields_of_json() gives the same table again.
-enum class HeaderJson : uint8_t { plain, exact };
-
 // ASCII, in one line, without control characters: fit for an HTTP header. `fields`: a well-formed table
-// without its length.
-std::string json_of_header_fields(Bytes fields, HeaderJson form);
+// without its length. header_fields_of_json() gives the same table again.
+std::string json_of_header_fields(Bytes fields);
 // The encoded fields. Errors say which header is wrong and what is allowed.
 Result<Buffer> header_fields_of_json(std::string_view text);
 

@@ -29,6 +29,6 @@ Result<Buffer> content_header_of_http(std::span<const HttpHeader> request, uint6
 inline constexpr size_t header_body_bytes_at = 4;
 
 // Values are ASCII without control characters, whatever the message holds. No Content-Length.
-std::vector<HttpHeader> http_headers_of(const ContentHeader& message, HeaderJson form);
+std::vector<HttpHeader> http_headers_of(const ContentHeader& message);
 
 }  // namespace bellhop::proto

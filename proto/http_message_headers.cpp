@@ -36,7 +36,7 @@ std::optional<HttpHeader> own_header(const Field& field) {
   return HttpHeader{std::move(name), header_encoded(text)};
 }
 
-void put_table(std::vector<HttpHeader>& out, Bytes fields, HeaderJson form) {
+void put_table(std::vector<HttpHeader>& out, Bytes fields) {
   Buffer others;
   TableCursor cursor(fields);
   while (const auto field = cursor.next()) {
@@ -48,13 +48,13 @@ void put_table(std::vector<HttpHeader>& out, Bytes fields, HeaderJson form) {
       put(others, field->raw);
   }
   if (!others.empty() || fields.empty()) {
-    out.push_back({std::string(http_property_names[headers]), json_of_header_fields(others, form)});
+    out.push_back({std::string(http_property_names[headers]), json_of_header_fields(others)});
   }
 }
 
 }  // namespace
 
-std::vector<HttpHeader> http_headers_of(const ContentHeader& message, HeaderJson form) {
+std::vector<HttpHeader> http_headers_of(const ContentHeader& message) {
   std::vector<HttpHeader> out;
   for (size_t at = 0; at < property_count; ++at) {
     const auto which = static_cast<Property>(at);
@@ -63,7 +63,7 @@ std::vector<HttpHeader> http_headers_of(const ContentHeader& message, HeaderJson
     std::string text;
     switch (which) {
       case headers:
-        put_table(out, message.header_fields(), form);
+        put_table(out, message.header_fields());
         continue;
       case delivery_mode:
       case priority:

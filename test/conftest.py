@@ -133,10 +133,10 @@ def name(request):
 def door(bellhop, broker, name):
     """Everything may be named by HTTP, unless the arguments (keys of `http`) say otherwise. The Door has .daemon, .queue (there is one), and
     .direct (a channel at the broker)."""
-    def start(config=None, **http_config):
+    def start(config=None, env=None, **http_config):
         config = dict(config or {})
         config["broker"] = {"username": "guest", "password": "guest", **config.get("broker", {})}
-        daemon = bellhop({"http": {"enabled": True, "publish": ["#", ""], "consume": ["#"], **http_config}, **config})
+        daemon = bellhop({"http": {"enabled": True, "publish": ["#", ""], "consume": ["#"], **http_config}, **config}, env=env)
         made = http.Door(daemon.socket)
         made.daemon, made.queue = daemon, name()
         made.direct = declare(broker, made.queue)

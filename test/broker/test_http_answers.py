@@ -7,6 +7,7 @@ import pytest
 
 from support import http, slips
 from support.http import rows
+from support.proxy import Proxy
 from support.publishing import KIB, count, declare, pattern
 from support.rabbitmq import wait_until
 
@@ -29,6 +30,12 @@ class Setting:
 
     def __getattr__(self, name):
         return self._request.getfixturevalue(name)
+
+    def proxy(self):
+        """A way to the broker that the case can cut or stall."""
+        proxy = Proxy(self.rabbit.address)
+        self._request.addfinalizer(proxy.close)
+        return proxy
 
     def receive(self, door, queue=None, query="wait=10s"):
         return door.post(f"/v1/queues/{queue or door.queue}/receive?{query}")
@@ -92,16 +99,13 @@ def _(it):
 
 @row("Publish", "202")
 def _(it):
-    node = it.own_rabbit
-    door = it.door({"broker": {"url": node.url, "connect_timeout": "1s"}, "spool": {"path": str(it.tmp_path / "spool")},
+    proxy = it.proxy()
+    door = it.door({"broker": {"url": f"amqp://{proxy.address}", "connect_timeout": "1s"}, "spool": {"path": str(it.tmp_path / "spool")},
                     "routes": [{"name": "kept", "match": {"exchange": "amq.fanout"}, "durability": "spool"}]})
     assert door.post("/v1/exchanges/amq.fanout/x?mandatory=false", b"x").status == 204
-    node.kill()
-    try:
-        answer = door.post("/v1/exchanges/amq.fanout/x?mandatory=false", b"x")
-    finally:
-        node.launch()
-    return answer
+    proxy.refuse()
+    proxy.cut()
+    return door.post("/v1/exchanges/amq.fanout/x?mandatory=false", b"x")
 
 
 @row("Publish", "400")
@@ -141,14 +145,14 @@ def _(it):
 
 @row("Publish", "504")
 def _(it):
-    node = it.own_rabbit
-    door = it.door({"broker": {"url": node.url}}, confirm_timeout="1s")
-    assert door.post("/v1/queues/nobody?mandatory=false", b"x").status == 204
-    node.freeze()
+    proxy = it.proxy()
+    door = it.door({"broker": {"url": f"amqp://{proxy.address}"}}, confirm_timeout="1s")
+    wait_until(lambda: door.post("/v1/queues/nobody?mandatory=false", b"x").status == 204, what="an open session")
+    proxy.stall()
     try:
         return door.post("/v1/queues/nobody?mandatory=false", b"x")
     finally:
-        node.thaw()
+        proxy.resume()
 
 
 @row("Publish", "507")

@@ -56,6 +56,9 @@ def wires():
     b"Transfer-Encoding: xchunked",
     b"X: a\nContent-Length: 4\r\nContent-Length: 0",
     b"X: a\rContent-Length: 4",
+    b"Content-Length:\r\n 4",
+    b"Transfer-Encoding:\r\n\tchunked",
+    b"Content-: 4\r\n Length",
     b"No colon here",
     b"A\x01B: control",
 ])
@@ -78,7 +81,7 @@ def test_where_a_body_ends_is_said_once_and_plainly_or_the_connection_ends(door,
     (b"POST /v1/queues/a b HTTP/1.1\r\nHost: x\r\n\r\n", b"400"),
     (b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", b"505"),
     (b"HELO mail.example.com\r\n\r\n", b"400"),
-    (b"B" * 100_000, b"414"),
+    pytest.param(b"B" * 100_000, b"414", id="endless"),
 ])
 def test_what_is_no_request_ends_its_connection_alone(door, wires, first, status):
     door = door()
@@ -141,6 +144,23 @@ def test_requests_that_come_all_at_once_are_answered_in_their_order(door, wires)
     assert [door.direct.get_wait(door.queue).body for _ in range(49)] == [b"%d" % number for number in range(1, 50)]
 
 
+def test_a_client_that_shuts_down_its_sending_side_gets_its_answer(door, wires):
+    """As socat and `nc -N` do."""
+    door = door()
+    for action, body, status in (("", b"x", 204), ("", pattern(100 * KIB), 204), ("/receive?wait=20s", b"", 200)):
+        clients = [wires(door) for _ in range(8)]
+        for wire in clients:
+            wire.send(request("POST", f"/v1/queues/{door.queue}{action}", body=body))
+            wire.socket.shutdown(socket.SHUT_WR)
+        assert [wire.answer().status for wire in clients] == [status] * 8
+
+
+def test_a_target_may_be_a_whole_url_and_a_header_may_be_empty(door, wires):
+    door = door()
+    assert wires(door).ask("POST", f"http://localhost/v1/queues/{door.queue}", {"X-Empty": ""}, b"x").status == 204
+    wait_count(door, 1)
+
+
 def test_who_asks_first_whether_to_send_a_body_is_told_before_it(door, wires):
     door = door({"limits": {"message_bytes": "1MiB"}})
     said = {"Expect": "100-continue", "Content-Length": 5}
@@ -168,11 +188,12 @@ def test_a_refused_request_leaves_its_connection_to_the_next(door, wires):
 
 def test_a_head_that_does_not_end_is_cut_and_one_that_does_is_not(door, wires):
     door = door({"limits": {"handshake_timeout": "2s"}, "broker": {"connect_timeout": "1s"}})
-    slow, refused, idle = wires(door), wires(door), wires(door)
+    first_line, slow, refused, idle = (wires(door) for _ in range(4))
+    first_line.send(b"POST /")
     assert idle.ask("GET", "/v1/nothing").status == 404
     slow.send(b"POST /v1/queues/q HTTP/1.1\r\nHost: x\r\n")
     refused.send(b"POST /v1/nothing HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n")
-    for each in (slow, refused):
+    for each in (first_line, slow, refused):
         each.socket.settimeout(0.2)
         with pytest.raises((BrokenPipeError, ConnectionResetError)):
             while True:  # each byte alone is in time
@@ -242,7 +263,7 @@ def test_many_who_wait_are_served_in_turn(door, wires):
     door = door()
     waiting = [wires(door) for _ in range(50)]
     for number, wire in enumerate(waiting, 1):
-        wire.send(request("POST", f"/v1/queues/{door.queue}/receive?wait=5m"))
+        wire.send(request("POST", f"/v1/queues/{door.queue}/receive?wait={2**64 - 1}ms"))
         wait_until(lambda: waiters(door) == number, what="one more who waits")
     for number in range(50):
         door.direct.publish("", door.queue, b"%d" % number)

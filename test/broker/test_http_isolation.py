@@ -1,11 +1,14 @@
 """One request's error, or its stopped transfer, hurts no other request."""
 
+import os
+import select
 import socket
 
 import pytest
 
 from support import http
 from support.admin import Admin
+from support.gate import SUPPORT, preloaded
 from support.http import Wire, request
 from support.proxy import Proxy
 from support.publishing import KIB, MIB, count, pattern
@@ -89,6 +92,22 @@ def test_what_waits_for_a_broker_that_does_not_read_is_bounded(door, rabbit):
         door.daemon.stop()
 
 
+def test_a_blocked_publish_holds_up_no_receive(door, own_rabbit):
+    """Only consumers can end a broker's memory alarm."""
+    door = door(confirm_timeout="500ms")
+    target = f"/v1/queues/{door.queue}"
+    door.direct.publish("", door.queue, b"first")
+    wait_until(lambda: count(door.direct, door.queue) == 1, what="the message")
+    own_rabbit.block()
+    try:
+        wait_until(lambda: door.post(target, pattern(100 * KIB)).status == 504, what="a blocked publish")
+        answer = door.post(f"{target}/receive?wait=5s", timeout=10)
+        assert answer.body == b"first"
+        assert door.post(f"/v1/leases/{answer.headers['bellhop-lease']}/ack").status == 204
+    finally:
+        own_rabbit.unblock()
+
+
 def test_a_publisher_that_goes_while_the_store_stands_still_frees_its_connection(bellhop, gate):
     daemon = bellhop({"broker": {"username": "guest", "password": "guest"}, "http": {"enabled": True, "publish": [""], "confirm_timeout": "10m"}}, env=gate.env)
     gate.close()
@@ -103,12 +122,20 @@ def test_a_publisher_that_goes_while_the_store_stands_still_frees_its_connection
     wait_connections(0)
 
 
-def test_stopped_transfers_hold_up_nobody_and_are_cut_after_a_minute(door, name):
+def test_stopped_transfers_hold_up_nobody_and_are_cut_after_a_minute(door, name, tmp_path):
     """But a client that waits for bellhop is not."""
-    door = door()
+    clock = tmp_path / "clock"
+    clock.touch()
+    door = door({"broker": {"heartbeat": "0s"}}, env={**preloaded(SUPPORT / "moved_clock.c", tmp_path), "BELLHOP_TEST_CLOCK": str(clock)})
+
+    def move_clock(seconds):
+        wait_until(door.daemon.rests, what="the end of all that moves")
+        os.truncate(clock, seconds)
+        assert door.get("/").status == 404
+
     target = f"/v1/queues/{door.queue}"
     door.direct.declare(name("quiet"))
-    patient, reader, *writers = (Wire(door.address, timeout=90) for _ in range(5))
+    patient, reader, *writers = (Wire(door.address) for _ in range(5))
     patient.send(request("POST", f"/v1/queues/{name('quiet')}/receive?wait=10m"))
     assert door.post(target, pattern(20 * MIB)).status == 204
     reader.send(request("POST", f"{target}/receive?wait=20s&lease=1s"))
@@ -119,6 +146,9 @@ def test_stopped_transfers_hold_up_nobody_and_are_cut_after_a_minute(door, name)
     for body in (b"small", pattern(MIB)):
         assert door.post(target, body).status == 204
         assert door.post(f"{target}/receive?wait=20s&lease=10m").body == body
+    move_clock(30)
+    assert not select.select([writer.socket for writer in writers], [], [], 0)[0]
+    move_clock(61)
     assert [writer.rest() for writer in writers] == [b""] * 3
     wait_until(lambda: count(door.direct, door.queue) == 1 and not door.daemon.debris(), what="the unread message in its queue")
     assert len(door.daemon.objects()) == 2

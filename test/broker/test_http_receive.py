@@ -53,7 +53,7 @@ def test_headers_keep_their_types_there_and_back(door):
     for key, kind in zip(said, "IlltTxF"):
         assert bytes([len(key)]) + (key + kind).encode() in message.headers_raw
     answer = receive(door)
-    assert json.loads(answer.headers["amqp-headers"]) == {**said, "small long": 1}
+    assert json.loads(answer.headers["amqp-headers"]) == said
     lease = f"/v1/leases/{answer.headers['bellhop-lease']}"
     assert json.loads(door.get(lease).body)["headers"] == said
     head = http.Wire(door.address)
@@ -184,7 +184,7 @@ def test_a_result_goes_to_the_next_step_and_settles_its_input(door, broker, name
     second = receive(door, queue=line.queue("two"))
     assert (second.body, second.headers["content-type"], second.headers["amqp-correlation-id"]) == (b"result", "application/json", "c")
     headers = json.loads(second.headers["amqp-headers"])
-    assert headers["tenant"] == "acme" and headers["added"] is True and headers[slips.POSITION] == 1
+    assert headers["tenant"] == "acme" and headers["added"] is True and headers[slips.POSITION] == {"$int64": 1}
     assert settle(door, second, "next").status == 204, "the end of the route"
     for step in line.steps:
         assert count(door.direct, line.queue(step)) == 0
@@ -200,7 +200,23 @@ def test_a_result_that_nobody_takes_leaves_the_lease(door, broker, name):
     assert settle(door, message, "ack").status == 204
 
 
+def test_a_result_that_bellhop_refuses_leaves_the_lease(door, broker, name):
+    line = slips.Line(broker.channel(), name("line"), "one", "two")
+    door = door({"pipelines": line.config()})
+    door.direct.publish(line.name, "one", b"input", headers=slips.declared(line.steps, 0))
+    message = receive(door, queue=line.queue("one"))
+    answer = settle(door, message, "next", b"result", {"Amqp-Headers": json.dumps({slips.ITINERARY: "{"})})
+    assert answer.status == 400 and "slip" in answer.problem
+    door.daemon.store_path.rename(door.daemon.store_path.with_name("gone"))
+    for headers in ({}, {"Transfer-Encoding": "chunked"}):
+        answer = settle(door, message, "next", pattern(5000 * KIB), headers)
+        assert answer.status == 507 and "store" in answer.problem
+    assert settle(door, message, "next", b"result").status == 204
+    assert receive(door, queue=line.queue("two")).body == b"result"
+
+
 @pytest.mark.parametrize("target, status, says", [
+    ("/v1/queues/x-priority/receive", 404, "x-priority"),  # the broker refuses a stream with this word
     ("/v1/queues/no-such/receive", 404, "no-such"),
     ("/v1/queues/no-such/receive?wait=soon", 400, "wait"),
     ("/v1/queues/no-such/receive?lease=0", 400, "lease"),

@@ -156,7 +156,8 @@ def test_a_failure_parks_the_message_as_it_was_and_replay_brings_it_back(door, b
     ("kill -9 $$", {}, "signal 9"),
     ("true", {slips.ITINERARY: "{"}, "routing slip cannot be read"),
     ("head -c 2000000 /dev/zero", slips.declared(["one", "two"]), "limits.message_bytes"),
-], ids=["killed", "bad slip", "large result"])
+    ("true", slips.declared(["one", "two"]), "the result is refused"),
+], ids=["killed", "bad slip", "large result", "unknown pipeline"])
 def test_what_would_fail_again_is_parked(door, work, script, headers, says):
     door = door({"limits": {"message_bytes": "1MiB"}})
     door.direct.publish("", door.queue, b"x", headers=headers)

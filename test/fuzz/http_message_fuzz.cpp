@@ -23,19 +23,19 @@ void decode_path(std::string_view text) {
 
 void convert_table(Bytes fields) {
   if (!table_is_well_formed(fields)) return;
-  const std::string json = json_of_header_fields(fields, HeaderJson::exact);
+  const std::string json = json_of_header_fields(fields);
   check(is_plain_header(json));
   const auto again = header_fields_of_json(json);
   check(again.ok());
   // Not the same bytes: any octet but 0 is true, and there are many NaNs.
   check(again.value().size() == fields.size());
-  check(json_of_header_fields(again.value(), HeaderJson::exact) == json);
+  check(json_of_header_fields(again.value()) == json);
 }
 
 void hand_out(Bytes payload) {
   const auto message = decode_content_header(payload);
   if (!message || !table_is_well_formed(message.value().header_fields())) return;
-  const auto headers = http_headers_of(message.value(), HeaderJson::exact);
+  const auto headers = http_headers_of(message.value());
   for (const HttpHeader& each : headers) check(is_plain_header(each.name) && is_plain_header(each.value));
 }
 

@@ -145,6 +145,7 @@ Verdict Worker::handle(DoorAnswer& message, KeptLease& lease, int payload_fd) {
   const DoorAnswer settled = lease.ask(std::move(request));
   if (settled.problem.empty()) return verdict;
   if (settled.status == 413) return {Kind::park, "the result is too large: " + settled.problem};
+  if (settled.status == 400) return {Kind::park, "the result is refused: " + settled.problem};
   return {Kind::put_back, settled.problem};
 }
 

@@ -1,6 +1,6 @@
 // PublishRefusals: how bellhop says no to a publish: a nack for exactly its tag, or the channel's close. The
-// HTTP door always gets the close: it says why, and each of its channels has one publish at a time. One
-// thread (the session's).
+// HTTP door must learn why, so it gets the close. A hop's channel holds a lease and must stay: there a
+// basic.return without content says why, before the nack. One thread (the session's).
 #pragma once
 
 #include <string>

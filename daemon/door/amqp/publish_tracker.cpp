@@ -110,6 +110,10 @@ void PublishTracker::settle_local(Channel& channel, uint64_t client_tag, bool na
   write_answers(channel);
 }
 
+void PublishTracker::explain_nack(const Channel& channel, uint16_t code, std::string_view text) {
+  put_return(to_client_.own(), channel.id, {code, text.substr(0, UINT8_MAX), {}, {}});
+}
+
 void PublishTracker::write_answers(const Channel& channel) {
   Buffer& out = to_client_.own();
   for (const ConfirmWindow::Answer& answer : answers_) {

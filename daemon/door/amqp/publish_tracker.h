@@ -31,6 +31,8 @@ class PublishTracker {
   uint64_t take_local_tag(Channel& channel) { return channel.confirms.push_local(); }
   // bellhop's own outcome of one.
   void settle_local(Channel& channel, uint64_t client_tag, bool nack);
+  // Only for the HTTP door: tells it the reason of the nack that follows.
+  void explain_nack(const Channel& channel, uint16_t code, std::string_view text);
 
   // --- what comes down ---
   // basic.ack or basic.nack of the broker.

@@ -39,7 +39,8 @@ void Alarms::ring() {
 
 void Alarm::set(uint64_t after_ms) {
   clear();
-  entry_ = alarms_.entries_.emplace(alarms_.now_ms() + after_ms, this);
+  const uint64_t now_ms = alarms_.now_ms();
+  entry_ = alarms_.entries_.emplace(now_ms + std::min(after_ms, UINT64_MAX - now_ms), this);
   is_set_ = true;
   alarms_.arm();
 }

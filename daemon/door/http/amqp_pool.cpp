@@ -27,18 +27,24 @@ AmqpConnection* AmqpPool::shared(const std::string& vhost) {
   for (const Entry& each : entries_) {
     if (each.is_shared && each.connection->vhost() == vhost) channels += each.connection->channels_taken();
   }
-  return channels < shared_channels_max_ ? take(vhost, true) : nullptr;
+  return channels < shared_channels_max_ ? take(vhost, Use::shared) : nullptr;
 }
 
 AmqpConnection* AmqpPool::sole(const std::string& vhost) {
-  return take(vhost, false);
+  return take(vhost, Use::sole);
 }
 
-AmqpConnection* AmqpPool::take(const std::string& vhost, bool is_shared) {
+AmqpConnection* AmqpPool::unblocked(const std::string& vhost) {
+  return take(vhost, Use::unblocked);
+}
+
+AmqpConnection* AmqpPool::take(const std::string& vhost, Use use) {
+  const bool is_shared = use == Use::shared;
   for (Entry& each : entries_) {
     if (each.is_shared != is_shared || each.is_taken || !each.connection->has_free_channel() ||
         each.connection->vhost() != vhost)
       continue;
+    if (use == Use::unblocked && each.connection->channels_taken() != 0) continue;
     each.is_taken = !is_shared;
     each.used_ms = alarms_.now_ms();
     return each.connection.get();

@@ -33,6 +33,9 @@ class AmqpPool final : public AmqpConnectionOwner {
   AmqpConnection* shared(const std::string& vhost);
   // The same, and nobody else transfers anything on it until it is given back.
   AmqpConnection* sole(const std::string& vhost);
+  // As sole(), and the broker has answered all that was said on it. A broker that is short of memory stops
+  // reading a connection that publishes, and only consumers can end that.
+  AmqpConnection* unblocked(const std::string& vhost);
   // Its transfer is over. It may have ended: the pool keeps it until now.
   void give_back(AmqpConnection& connection);
 
@@ -44,6 +47,7 @@ class AmqpPool final : public AmqpConnectionOwner {
   void set_limits(size_t channels_per_session, size_t requests_max);
 
  private:
+  enum class Use : uint8_t { shared, sole, unblocked };
   struct Entry {
     std::unique_ptr<AmqpConnection> connection;
     bool is_shared = false, is_taken = false;
@@ -51,7 +55,7 @@ class AmqpPool final : public AmqpConnectionOwner {
   };
   void has_output(AmqpConnection& connection) override;
   void ended(AmqpConnection& connection) override;
-  AmqpConnection* take(const std::string& vhost, bool is_shared);
+  AmqpConnection* take(const std::string& vhost, Use use);
   void close_idle();
 
   uv_loop_t* const loop_;

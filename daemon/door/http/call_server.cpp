@@ -30,10 +30,14 @@ size_t leave_encoded(void*, MHD_Connection*, char* text) {
   return std::strlen(text);
 }
 
+// libmicrohttpd 0.9 joins a folded line to the header's name, not to its value: a folded Content-Length would
+// vanish. Only such a name is a copy, which lies behind its value. It gets its line break back, and is
+// refused.
 MHD_Result add_header(void* raw, MHD_ValueKind, const char* name, size_t name_bytes, const char* value,
                       size_t value_bytes) {
-  static_cast<std::vector<proto::HttpHeader>*>(raw)->push_back(
-      {std::string(name, name_bytes), std::string(value == nullptr ? "" : value, value_bytes)});
+  auto& headers = *static_cast<std::vector<proto::HttpHeader>*>(raw);
+  headers.push_back({std::string(name, name_bytes), std::string(value == nullptr ? "" : value, value_bytes)});
+  if (value != nullptr && std::less<>()(value, name)) headers.back().value += '\n';
   return MHD_YES;
 }
 
@@ -80,7 +84,10 @@ class CallServer::OpenCall final : public Call {
     watch_ = watch.release();
     watch_->call = this;
     watch_->poll.data = watch_;
-    uv_poll_start(&watch_->poll, UV_DISCONNECT, [](uv_poll_t* poll, int, int) {
+    // A client may shut down its sending side and still read. A Unix socket tells that from a close, which
+    // epoll reports whatever it is asked for. TCP does not.
+    const int event = peer->tcp == nullptr ? UV_PRIORITIZED : UV_DISCONNECT;
+    uv_poll_start(&watch_->poll, event, [](uv_poll_t* poll, int, int) {
       if (OpenCall* const call = static_cast<Watch*>(poll->data)->call) call->end();
     });
   }
@@ -169,10 +176,13 @@ MHD_Result CallServer::OpenCall::on_event(const char* bytes, size_t* count) {
     return MHD_YES;
   }
   server_.connections_.expect_nothing(connection());
-  if (!std::exchange(is_whole_, true) && work_ != nullptr && !answer_) work_->on_whole();
+  const bool was_whole = std::exchange(is_whole_, true);
+  if (!was_whole && work_ != nullptr && !answer_) work_->on_whole();
   if (is_interrupted_) return MHD_NO;
   if (answer_) return send();
-  suspend();
+  // libmicrohttpd asks again in its next round. Suspended before that, it still wants to read when it is
+  // resumed. That costs up to three system calls, and a client that has stopped sending loses its answer.
+  if (was_whole) suspend();
   return MHD_YES;
 }
 

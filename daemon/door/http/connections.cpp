@@ -14,6 +14,7 @@ HttpConnections::Connection& HttpConnections::add(int fd, Peer peer) {
   added.peer = std::move(peer);
   added.list = &idle_;
   added.place = std::prev(idle_.end());
+  expect_end(added);  // its first byte has come
   return added;
 }
 

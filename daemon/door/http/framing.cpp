@@ -30,7 +30,8 @@ Result<BodyFraming> body_framing(std::span<const proto::HttpHeader> headers) {
   const std::string *length = nullptr, *coding = nullptr;
   for (const proto::HttpHeader& each : headers) {
     if (!is_token(each.name)) return Error{"'" + each.name + "' is no name of a header"};
-    if (!is_text(each.value)) return Error{"the value of " + each.name + " has control characters"};
+    if (!is_text(each.value))
+      return Error{"the value of " + each.name + " has a line break or control characters"};
     const bool is_length = ::strcasecmp(each.name.c_str(), "Content-Length") == 0;
     if (!is_length && ::strcasecmp(each.name.c_str(), "Transfer-Encoding") != 0) continue;
     const std::string*& first = is_length ? length : coding;

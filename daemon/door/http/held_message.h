@@ -22,7 +22,7 @@ class HeldMessage final : public AmqpChannelUser {
   enum class State : uint8_t { asked, nothing, arriving, held, settling, settled, lost };
   enum class Settle : uint8_t { ack, requeue, reject };
 
-  // `connection` comes from pool.sole(), and goes back there.
+  // `connection` comes from pool.unblocked(), and goes back there.
   HeldMessage(AmqpPool& pool, AmqpConnection& connection, std::string queue);
   ~HeldMessage();
   HeldMessage(const HeldMessage&) = delete;

@@ -87,7 +87,8 @@ void HttpEndpoints::handle(Call& call) {
   if (!config().http.enabled)
     return call.answer(
         problem(501, "http.enabled is false: set it to true in bellhop's configuration, and reload"));
-  if (call.target == "*") return call.answer(*answer_of_method("OPTIONS", "GET, HEAD, POST"));
+  if (call.target == "*" && call.method == "OPTIONS")
+    return call.answer(*answer_of_method("OPTIONS", "GET, HEAD, POST"));
   const auto read = read_target(call.target);
   if (!read) return call.answer(problem(400, read.error()));
   const Target& target = read.value();

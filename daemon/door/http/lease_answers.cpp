@@ -40,7 +40,7 @@ Answer answer_of_message(const HeldMessage& message, const std::string& lease_id
   const auto header = proto::decode_content_header(message.header());
   if (!header) return answer;  // RabbitMQ has checked it
   answer.source_bytes = header.value().body_bytes;
-  std::vector<proto::HttpHeader> own = proto::http_headers_of(header.value(), proto::HeaderJson::plain);
+  std::vector<proto::HttpHeader> own = proto::http_headers_of(header.value());
   if (const auto slip = slip_of(header.value().header_fields()))
     own.insert(own.begin(), {"Bellhop-Slip", text_of(json_of_slip(*slip))});
   size_t bytes = 0;
@@ -71,17 +71,16 @@ std::string json_of_message(const HeldMessage& message, uint64_t left_ms) {
   nlohmann::ordered_json properties = nlohmann::ordered_json::object();
   proto::ContentHeader others = header.value();
   others.flags &= static_cast<uint16_t>(~(0x8000u >> proto::headers));
-  for (const proto::HttpHeader& each : proto::http_headers_of(others, proto::HeaderJson::exact))
-    properties[each.name] = each.value;
+  for (const proto::HttpHeader& each : proto::http_headers_of(others)) properties[each.name] = each.value;
   out["properties"] = std::move(properties);
-  out["headers"] = nlohmann::ordered_json::parse(
-      proto::json_of_header_fields(header.value().header_fields(), proto::HeaderJson::exact), nullptr, false);
+  out["headers"] = nlohmann::ordered_json::parse(proto::json_of_header_fields(header.value().header_fields()),
+                                                 nullptr, false);
   return text_of(out) + "\n";
 }
 
 Answer answer_of_no_message(const AmqpEnd& end, const std::string& queue) {
   if (end.is_connection) return answer_of_end(end.code, end.text);
-  if (end.text.find("x-priority") != std::string::npos) {
+  if (end.code == 406 && end.text.find("x-priority") != std::string::npos) {
     return problem(501, "queue '" + queue + "' is a stream: its messages cannot be taken off it one by one");
   }
   switch (end.code) {
@@ -91,6 +90,8 @@ Answer answer_of_no_message(const AmqpEnd& end, const std::string& queue) {
       return problem(404, end.text);
     case 405:  // another connection's exclusive queue
       return problem(409, end.text);
+    case 406:
+      return problem(400, end.text);
     default:
       return problem(503, end.text, retry_after_s);
   }

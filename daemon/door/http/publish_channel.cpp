@@ -9,6 +9,18 @@ namespace bellhop {
 
 using namespace proto;
 
+namespace {
+
+// The broker returns what has no route. The session returns a hop that it refuses (publish_refusals.h).
+PublishChannel::Outcome outcome_of_return(Bytes payload) {
+  constexpr uint16_t no_route = 312;
+  const auto said = decode_return(payload);
+  if (!said || said.value().reply_code == no_route) return {Published::unroutable};
+  return {Published::refused, said.value().reply_code, std::string(said.value().reply_text)};
+}
+
+}  // namespace
+
 PublishChannel::PublishChannel(AmqpConnection& connection, Alarms& alarms)
     : PublishChannel(connection, 0, alarms) {
   id_ = connection.take_channel(*this);
@@ -47,7 +59,8 @@ void PublishChannel::begin(PublishTarget target, Buffer header, uint64_t confirm
   confirm_timeout_ms_ = confirm_timeout_ms;
   done_ = std::move(done);
   room_ = std::move(room);
-  is_begun_ = is_whole_ = came_back_ = false;
+  is_begun_ = is_whole_ = false;
+  returned_.reset();
   if (connection_.is_open()) send_begin();
 }
 
@@ -89,15 +102,14 @@ void PublishChannel::on_frame(const Frame& frame) {
   if (frame.type != frame_method) return;  // of a content that came back
   switch (method_number(frame.payload)) {
     case method::basic_return:
-      came_back_ = true;
+      returned_ = outcome_of_return(frame.payload);
       break;
     case method::basic_ack:
-      finish({came_back_                       ? Published::unroutable
-              : is_ack_of_spool(frame.payload) ? Published::spooled
-                                               : Published::confirmed});
+      finish(returned_.value_or(
+          Outcome{is_ack_of_spool(frame.payload) ? Published::spooled : Published::confirmed}));
       break;
     case method::basic_nack:
-      finish({came_back_ ? Published::unroutable : Published::nacked});  // a hop that came back is nacked
+      finish(returned_.value_or(Outcome{Published::nacked}));  // a hop that came back is nacked
       break;
     default:
       break;

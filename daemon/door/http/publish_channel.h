@@ -7,6 +7,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 
 #include "daemon/door/http/alarms.h"
@@ -25,7 +26,7 @@ enum class Published : uint8_t {
   spooled,     // on this host's disk
   unroutable,  // it came back
   nacked,
-  refused,   // `code` and `text` of the channel's close
+  refused,   // `code` and `text` say why
   not_sent,  // no broker has seen it; `code` and `text` of the connection's close, 0 without one
   unknown    // no confirm came
 };
@@ -76,8 +77,9 @@ class PublishChannel final : public AmqpChannelUser {
   AmqpConnection& connection_;
   uint16_t id_;  // 0: ended
   bool is_in_confirm_mode_ = false;
-  bool is_begun_ = false, is_whole_ = false, came_back_ = false;
-  bool is_spoiled_ = false;  // a confirm may still come
+  bool is_begun_ = false, is_whole_ = false;
+  std::optional<Outcome> returned_;  // what a basic.return has said; its confirm follows
+  bool is_spoiled_ = false;          // a confirm may still come
   PublishTarget target_;
   Buffer header_;
   uint64_t confirm_timeout_ms_ = 0;

@@ -18,7 +18,7 @@ class Receiver::Waiting final : public CallWork {
 
   size_t on_body(Bytes bytes) override { return bytes.size(); }  // there should be none
   void on_whole() override {
-    AmqpConnection* const connection = receiver_.pool_.sole(wish_.vhost);
+    AmqpConnection* const connection = receiver_.pool_.unblocked(wish_.vhost);
     if (connection == nullptr) return call_.answer(no_session());
     message_ = std::make_unique<HeldMessage>(receiver_.pool_, *connection, wish_.queue);
     message_->when_changed([this] { look(); });

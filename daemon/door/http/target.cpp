@@ -10,6 +10,10 @@ std::string_view Target::asked(const std::string& name, std::string_view usual) 
 }
 
 Result<Target> read_target(std::string_view target) {
+  // A client that takes bellhop for a proxy sends the whole URL (RFC 9112 section 3.2.2).
+  constexpr std::string_view scheme = "http://";
+  if (target.starts_with(scheme))
+    target.remove_prefix(std::min(target.size(), target.find_first_of("/?", scheme.size())));
   const size_t mark = target.find('?');
   auto path = proto::path_segments(target.substr(0, mark));
   if (!path) return Error{path.error()};

@@ -40,12 +40,12 @@ def small_bodies(bench, broker, bellhop):
         return lambda: bench.client.run(mode, [endpoint, broker.endpoint], queue=fresh_queue(), channels=16, count=count, cpu_of=bellhop.pid)
 
     results = bench.interleaved({"management": publish("management", broker.management, 1000), "http": publish("http", bellhop.unix, 10000),
-                                 "amqp": publish("channels", bellhop.unix, 10000)})
+                                 "amqp": publish("channels", bellhop.unix, 10000), "direct": publish("channels", broker.endpoint, 10000)})
     rates = {name: [each["messages_per_s"] for each in runs] for name, runs in results.items()}
     cpu = {name: median(each["cpu_us_per_message"] for each in runs) for name, runs in results.items()}
     setting = "unix, 16 in flight, classic"
     ratio_line("P11", setting, "HTTP / RabbitMQ's management API", rates["http"], rates["management"], "/s", 20)
-    ratio_line("P11", setting, "AMQP / management API: what the broker allows", rates["amqp"], rates["management"], "/s")
+    ratio_line("P11", setting, "direct AMQP / management API: the broker's limit", rates["direct"], rates["management"], "/s")
     ratio_line("P11", setting, "HTTP / AMQP through bellhop, 16 channels", rates["http"], rates["amqp"], "/s", 0.5)
     line("P11", setting, "bellhop's CPU a message", f"{cpu['http']:.1f} us; by AMQP {cpu['amqp']:.1f} us", verdict(cpu["http"] <= 25, "<= 25 us"))
 

@@ -20,71 +20,59 @@ Buffer field(const Buffer& typed_value) {
   return out;
 }
 
-std::string exact(const Buffer& fields) {
-  return json_of_header_fields(fields, HeaderJson::exact);
-}
-std::string plain(const Buffer& fields) {
-  return json_of_header_fields(fields, HeaderJson::plain);
-}
-
 struct Case {
   Buffer typed_value;
-  std::string json_exact, json_plain;
+  std::string json;
 };
 
 }  // namespace
 
 TEST_CASE("every AMQP type becomes JSON and the same bytes again", "[header_json]") {
   const std::vector<Case> cases{
-      {"t\1"_bytes, "true", "true"},
-      {"t\0"_bytes, "false", "false"},
-      {"V"_bytes, "null", "null"},
-      {"S\0\0\0\2\xC3\xA9"_bytes, R"("\u00e9")", R"("\u00e9")"},
-      {"S\0\0\0\3a\r\n"_bytes, R"("a\r\n")", R"("a\r\n")"},
-      {"S\0\0\0\1\xFF"_bytes, R"({"$string":"ff"})", R"({"$string":"ff"})"},
-      {"x\0\0\0\4\xDE\xAD\xBE\xEF"_bytes, R"({"$bytes":"deadbeef"})", R"({"$bytes":"deadbeef"})"},
-      {"b\xFF"_bytes, R"({"$int8":-1})", "-1"},
-      {"B\xFF"_bytes, R"({"$uint8":255})", "255"},
-      {"s\xFF\xFE"_bytes, R"({"$int16":-2})", "-2"},
-      {"u\xFF\xFE"_bytes, R"({"$uint16":65534})", "65534"},
-      {"I\0\0\0\3"_bytes, "3", "3"},
-      {"I\x80\0\0\0"_bytes, "-2147483648", "-2147483648"},
-      {"i\xFF\xFF\xFF\xFF"_bytes, R"({"$uint32":4294967295})", "4294967295"},
-      {"l\0\0\0\0\0\0\0\3"_bytes, R"({"$int64":3})", "3"},
-      {"l\0\0\0\0\x80\0\0\0"_bytes, "2147483648", "2147483648"},
-      {"L\0\0\0\0\0\0\0\3"_bytes, R"({"$uint64":3})", "3"},
-      {"L\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF"_bytes, R"({"$uint64":18446744073709551615})",
-       R"({"$uint64":18446744073709551615})"},
-      {"T\0\0\0\0\x69\x55\xB9\0"_bytes, R"({"$timestamp":1767225600})", R"({"$timestamp":1767225600})"},
-      {"f\x3F\x80\0\0"_bytes, R"({"$float":1.0})", "1.0"},
-      {"d\x3F\xF0\0\0\0\0\0\0"_bytes, "1.0", "1.0"},
-      {"d\x3F\xB9\x99\x99\x99\x99\x99\x9A"_bytes, "0.1", "0.1"},
-      {"d\x7F\xF0\0\0\0\0\0\0"_bytes, R"({"$double":"Infinity"})", R"({"$double":"Infinity"})"},
-      {"f\xFF\x80\0\0"_bytes, R"({"$float":"-Infinity"})", R"({"$float":"-Infinity"})"},
-      {"d\x7F\xF8\0\0\0\0\0\0"_bytes, R"({"$double":"NaN"})", R"({"$double":"NaN"})"},
-      {"D\2\0\0\0\x7D"_bytes, R"({"$decimal":"125e-2"})", R"({"$decimal":"125e-2"})"},
-      {"A\0\0\0\3t\1V"_bytes, "[true,null]", "[true,null]"},
-      {"A\0\0\0\0"_bytes, "[]", "[]"},
-      {"F\0\0\0\4\1ab\5"_bytes, R"({"a":{"$int8":5}})", R"({"a":5})"},
-      {"F\0\0\0\0"_bytes, "{}", "{}"},
+      {"t\1"_bytes, "true"},
+      {"t\0"_bytes, "false"},
+      {"V"_bytes, "null"},
+      {"S\0\0\0\2\xC3\xA9"_bytes, R"("\u00e9")"},
+      {"S\0\0\0\3a\r\n"_bytes, R"("a\r\n")"},
+      {"S\0\0\0\1\xFF"_bytes, R"({"$string":"ff"})"},
+      {"x\0\0\0\4\xDE\xAD\xBE\xEF"_bytes, R"({"$bytes":"deadbeef"})"},
+      {"b\xFF"_bytes, R"({"$int8":-1})"},
+      {"B\xFF"_bytes, R"({"$uint8":255})"},
+      {"s\xFF\xFE"_bytes, R"({"$int16":-2})"},
+      {"u\xFF\xFE"_bytes, R"({"$uint16":65534})"},
+      {"I\0\0\0\3"_bytes, "3"},
+      {"I\x80\0\0\0"_bytes, "-2147483648"},
+      {"i\xFF\xFF\xFF\xFF"_bytes, R"({"$uint32":4294967295})"},
+      {"l\0\0\0\0\0\0\0\3"_bytes, R"({"$int64":3})"},
+      {"l\0\0\0\0\x80\0\0\0"_bytes, "2147483648"},
+      {"L\0\0\0\0\0\0\0\3"_bytes, R"({"$uint64":3})"},
+      {"L\xFF\xFF\xFF\xFF\xFF\xFF\xFF\xFF"_bytes, R"({"$uint64":18446744073709551615})"},
+      {"T\0\0\0\0\x69\x55\xB9\0"_bytes, R"({"$timestamp":1767225600})"},
+      {"f\x3F\x80\0\0"_bytes, R"({"$float":1.0})"},
+      {"d\x3F\xF0\0\0\0\0\0\0"_bytes, "1.0"},
+      {"d\x3F\xB9\x99\x99\x99\x99\x99\x9A"_bytes, "0.1"},
+      {"d\x7F\xF0\0\0\0\0\0\0"_bytes, R"({"$double":"Infinity"})"},
+      {"f\xFF\x80\0\0"_bytes, R"({"$float":"-Infinity"})"},
+      {"d\x7F\xF8\0\0\0\0\0\0"_bytes, R"({"$double":"NaN"})"},
+      {"D\2\0\0\0\x7D"_bytes, R"({"$decimal":"125e-2"})"},
+      {"A\0\0\0\3t\1V"_bytes, "[true,null]"},
+      {"A\0\0\0\0"_bytes, "[]"},
+      {"F\0\0\0\4\1ab\5"_bytes, R"({"a":{"$int8":5}})"},
+      {"F\0\0\0\0"_bytes, "{}"},
       // What a JSON object cannot say: a name that looks like a type's, one that is there twice, one that is
       // no UTF-8.
-      {"F\0\0\0\4\2$aV"_bytes, R"({"$table":[["$a",null]]})", R"({"$table":[["$a",null]]})"},
-      {"F\0\0\0\6\1aV\1aV"_bytes, R"({"$table":[["a",null],["a",null]]})",
-       R"({"$table":[["a",null],["a",null]]})"},
-      {"F\0\0\0\3\1\xFFV"_bytes, R"({"$table":[[{"$string":"ff"},null]]})",
-       R"({"$table":[[{"$string":"ff"},null]]})"},
+      {"F\0\0\0\4\2$aV"_bytes, R"({"$table":[["$a",null]]})"},
+      {"F\0\0\0\6\1aV\1aV"_bytes, R"({"$table":[["a",null],["a",null]]})"},
+      {"F\0\0\0\3\1\xFFV"_bytes, R"({"$table":[[{"$string":"ff"},null]]})"},
   };
   for (const Case& each : cases) {
     const Buffer fields = field(each.typed_value);
     REQUIRE(table_is_well_formed(fields));
-    CHECK(exact(fields) == "{\"h\":" + each.json_exact + "}");
-    CHECK(plain(fields) == "{\"h\":" + each.json_plain + "}");
-    const auto again = header_fields_of_json(exact(fields));
-    INFO(exact(fields));
+    CHECK(json_of_header_fields(fields) == "{\"h\":" + each.json + "}");
+    const auto again = header_fields_of_json(json_of_header_fields(fields));
+    INFO(json_of_header_fields(fields));
     REQUIRE(again);
     CHECK(again.value() == fields);
-    CHECK(plain(header_fields_of_json(plain(fields)).value()) == plain(fields));
   }
 }
 

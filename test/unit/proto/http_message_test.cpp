@@ -25,7 +25,7 @@ std::string received(const Headers& request) {
   REQUIRE(message);
   REQUIRE(message.value().body_bytes == 5);
   REQUIRE(table_is_well_formed(message.value().header_fields()));
-  return lines(http_headers_of(message.value(), HeaderJson::exact));
+  return lines(http_headers_of(message.value()));
 }
 
 std::string refused(const std::string& name, const std::string& value) {
@@ -71,8 +71,7 @@ TEST_CASE("CloudEvents are headers by the names of their AMQP binding", "[http_m
   CHECK(field_string(*find_field(fields, "cloudEvents_id")) == "1");
   CHECK(field_string(*find_field(fields, "cloudEvents_source")) == "/a b\xE2\x82\xAC");
   CHECK(field_string(*find_field(fields, "traceparent")) == "00-1");
-  CHECK(lines(http_headers_of(message, HeaderJson::plain)) ==
-        "ce-id: 1\nce-source: /a b%E2%82%AC\ntraceparent: 00-1\n");
+  CHECK(lines(http_headers_of(message)) == "ce-id: 1\nce-source: /a b%E2%82%AC\ntraceparent: 00-1\n");
 }
 
 TEST_CASE("an event of any publisher is read: both prefixes of the binding, HTTP's own, and typed values",
@@ -129,7 +128,7 @@ TEST_CASE("no message can put a line into the answer that hands it over", "[http
   put_shortstr(payload, evil);
   const auto message = decode_content_header(payload);
   REQUIRE(message);
-  const Headers out = http_headers_of(message.value(), HeaderJson::plain);
+  const Headers out = http_headers_of(message.value());
   CHECK(out.size() == 3);
   for (const HttpHeader& each : out) {
     CHECK((each.name + each.value).find_first_of("\r\n") == std::string::npos);

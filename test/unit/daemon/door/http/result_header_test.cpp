@@ -32,6 +32,6 @@ TEST_CASE("a result has its input's properties, and what the request says counts
   CHECK_FALSE(result.value().has(proto::content_encoding));
   CHECK(result.value().text(proto::message_id) == "m-1");
   CHECK(result.value().property[proto::priority][0] == 7);
-  CHECK(proto::json_of_header_fields(result.value().header_fields(), proto::HeaderJson::plain) ==
-        R"({"attempt":2,"tenant":"acme","bellhop-ack":9})");
+  CHECK(proto::json_of_header_fields(result.value().header_fields()) ==
+        R"({"attempt":2,"tenant":"acme","bellhop-ack":{"$int64":9}})");
 }
