@@ -7,7 +7,7 @@ foreach(part IN ITEMS proto config daemon)
     # The tests take far longer to compile than to run. What they test is optimised as the preset says.
     target_compile_options(unit_${part} PRIVATE -O0 -g1)
     target_precompile_headers(unit_${part} PRIVATE ${PROJECT_SOURCE_DIR}/test/support/catch.h
-      <condition_variable> <deque> <filesystem> <fstream> <functional> <map> <mutex> <random> <set> <span> <thread> <variant>)
+      <condition_variable> <deque> <fstream> <functional> <map> <mutex> <random> <set> <span> <thread> <variant>)
     add_test(NAME unit_${part} COMMAND unit_${part} WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
     # Some tests fork a process without rights, which then starts threads.
     set_tests_properties(unit_${part} PROPERTIES LABELS unit TIMEOUT 300

@@ -48,12 +48,12 @@ TEST_CASE("the nearest name is suggested, and none when all are far", "[config]"
 }
 
 TEST_CASE("text of the file is shown short and printable", "[config]") {
-  CHECK(quoted("a b") == "'a b'");
-  CHECK(quoted(std::string("a\n\x1b[1m\0", 7)) == "'a\\x0a\\x1b[1m\\x00'");
-  CHECK(quoted(std::string(80, 'x')) == "'" + std::string(80, 'x') + "'");
-  CHECK(quoted(std::string(81, 'x')) == "'" + std::string(80, 'x') + "...'");
-  CHECK(quoted("\xc3\xa9\xff\xc3") == "'\xc3\xa9\\xff\\xc3'");
-  CHECK(quoted(std::string(79, 'x') + "\xc3\xa9") == "'" + std::string(79, 'x') + "...'");
+  CHECK(bellhop::config::quoted("a b") == "'a b'");
+  CHECK(bellhop::config::quoted(std::string("a\n\x1b[1m\0", 7)) == "'a\\x0a\\x1b[1m\\x00'");
+  CHECK(bellhop::config::quoted(std::string(80, 'x')) == "'" + std::string(80, 'x') + "'");
+  CHECK(bellhop::config::quoted(std::string(81, 'x')) == "'" + std::string(80, 'x') + "...'");
+  CHECK(bellhop::config::quoted("\xc3\xa9\xff\xc3") == "'\xc3\xa9\\xff\\xc3'");
+  CHECK(bellhop::config::quoted(std::string(79, 'x') + "\xc3\xa9") == "'" + std::string(79, 'x') + "...'");
 }
 
 TEST_CASE("a key is shown up to where it can be no key any more", "[config]") {
