@@ -98,7 +98,7 @@ TEST_CASE("what a session counted stays when it has ended", "[ops][meter]") {
     one.hopped("fulfilment", "dispatch", HopOutcome::finished);
     one.held.set(3);
     CHECK(confirmed(meter.totals(), 1) == 2);
-    CHECK(meter.totals().sessions == std::array<uint64_t, 2>{1, 1});
+    CHECK(meter.totals().sessions == std::array<uint64_t, 3>{1, 1});
     CHECK(meter.totals().held == 3);
     two.ends(SessionEnd::broker_lost);
   }
@@ -110,7 +110,7 @@ TEST_CASE("what a session counted stays when it has ended", "[ops][meter]") {
   CHECK(totals.deliveries[static_cast<size_t>(DeliveryPath::restored)] == 1);
   CHECK(totals.parked[static_cast<size_t>(ParkReason::missing)] == 1);
   CHECK(totals.slips_finished == std::vector<uint64_t>{0, 1, 0});
-  CHECK(totals.sessions == std::array<uint64_t, 2>{0, 0});
+  CHECK(totals.sessions == std::array<uint64_t, 3>{0, 0});
   CHECK(totals.sessions_ended[1][static_cast<size_t>(SessionEnd::broker_lost)] == 1);
   CHECK(totals.sessions_ended[0][static_cast<size_t>(SessionEnd::closed)] == 1);
   CHECK(totals.held == 0);  // what waits now ends with its session
