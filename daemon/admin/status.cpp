@@ -174,8 +174,11 @@ std::string status_json(const AdminSources& sources) {
   if (sources.spool) out["spool"] = spool(sources.spool());
   out["sessions"] = sessions(meter);
   Json ended = Json::object();
-  for (size_t i = 0; i < session_end_names.size(); ++i)
-    ended[session_end_names[i]] = totals.sessions_ended[0][i] + totals.sessions_ended[1][i];
+  for (size_t i = 0; i < session_end_names.size(); ++i) {
+    uint64_t sum = 0;
+    for (const auto& of_door : totals.sessions_ended) sum += of_door[i];
+    ended[session_end_names[i]] = sum;
+  }
   out["sessions_closed"] = ended;
   out["memory"] = {{"resident_bytes", process_numbers().resident_bytes},
                    {"inflight_bytes", sources.inflight_bytes()},

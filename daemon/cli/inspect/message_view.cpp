@@ -14,20 +14,6 @@ namespace bellhop {
 
 namespace {
 
-// "validate -> [reserve] -> dispatch (step 2 of 3, run 8d0f...)": the current step in brackets.
-std::string in_words(const SlipView& slip) {
-  if (!slip.problem.empty()) return "UNREADABLE: " + printable(slip.problem);
-  std::string out;
-  for (size_t i = 0; i < slip.steps.size(); ++i) {
-    if (i != 0) out += " -> ";
-    const std::string name = printable(slip.steps[i]);
-    out += i == slip.position ? "[" + name + "]" : name;
-  }
-  const std::string run = slip.run_id.empty() ? "" : ", run " + printable(slip.run_id);
-  if (slip.position >= slip.steps.size()) return fmt::format("{} (finished{})", out, run);
-  return fmt::format("{} (step {} of {}{})", out, slip.position + 1, slip.steps.size(), run);
-}
-
 using Json = nlohmann::ordered_json;
 
 struct ShortString {
@@ -73,6 +59,19 @@ std::string shown(const Json& value) {
 }
 
 }  // namespace
+
+std::string in_words(const SlipView& slip) {
+  if (!slip.problem.empty()) return "UNREADABLE: " + printable(slip.problem);
+  std::string out;
+  for (size_t i = 0; i < slip.steps.size(); ++i) {
+    if (i != 0) out += " -> ";
+    const std::string name = printable(slip.steps[i]);
+    out += i == slip.position ? "[" + name + "]" : name;
+  }
+  const std::string run = slip.run_id.empty() ? "" : ", run " + printable(slip.run_id);
+  if (slip.position >= slip.steps.size()) return fmt::format("{} (finished{})", out, run);
+  return fmt::format("{} (step {} of {}{})", out, slip.position + 1, slip.steps.size(), run);
+}
 
 MessageView::MessageView(const Incoming& message) : message_(message) {
   if (const auto decoded = proto::decode_content_header(message.header)) header_ = decoded.value();

@@ -6,6 +6,7 @@
 
 #include "daemon/broker/incoming.h"
 #include "daemon/cli/inspect/claim_report.h"
+#include "daemon/pipeline/slip_view.h"
 #include "proto/content_header.h"
 
 namespace bellhop {
@@ -39,5 +40,8 @@ class MessageView {
 std::string in_words(const MessageView& view, uint64_t number, const ClaimReport* claim, int64_t now_s);
 nlohmann::ordered_json json_of(const MessageView& view, uint64_t number, const ClaimReport* claim,
                                int64_t now_s);
+
+// "validate -> [reserve] -> dispatch (step 2 of 3, run 8d0f...)": the current step in brackets.
+std::string in_words(const SlipView& slip);
 
 }  // namespace bellhop

@@ -1,5 +1,6 @@
 #include "daemon/pipeline/slip_view.h"
 
+#include "daemon/cli/inspect/message_view.h"
 #include "proto/table.h"
 #include "test/support/catch.h"
 
