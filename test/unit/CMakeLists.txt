@@ -14,3 +14,5 @@ foreach(part IN ITEMS proto config daemon)
       ENVIRONMENT "TSAN_OPTIONS=die_after_fork=0:suppressions=${PROJECT_SOURCE_DIR}/test/support/tsan.supp")
   endif()
 endforeach()
+# It compares its own __FILE__ with the daemon's, and ccache shortens paths only without a precompiled header.
+set_source_files_properties(daemon/ops/assert_test.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON)

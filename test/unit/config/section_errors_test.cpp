@@ -330,7 +330,7 @@ TEST_CASE("spool: its own values", "[config]") {
               "waits, allowed: broker.username and broker.password, or user:password in broker.url"});
   CHECK(errors_after_login("spool: { path: \"\", max_bytes: 1KiB, max_age: 0, drain_rate: 0 }") ==
         Lines{"f:2:16: spool.path: is empty, allowed: a directory's path",
-              "f:2:31: spool.max_bytes: '1KiB' is out of range, allowed: 1MiB or more",
+              "f:2:31: spool.max_bytes: '1KiB' is out of range, allowed: at least 1MiB",
               "f:2:46: spool.max_age: '0' is out of range, allowed: 1s to 3650d",
               "f:2:61: spool.drain_rate: '0' is no rate, allowed: unlimited, or 1 to 1000000 messages a "
               "second, without a unit, as in 100"});
@@ -366,6 +366,6 @@ TEST_CASE("http: its own values", "[config]") {
               "it, allowed: broker.username and broker.password, or user:password in broker.url; or enabled: "
               "false"});
   CHECK(errors_after_broker("http: { publish: a, connections: 0 }") ==
-        Lines{"f:2:18: http.publish: is text, allowed: a list of exchanges",
+        Lines{"f:2:18: http.publish: is a single value, allowed: a list of exchanges",
               "f:2:34: http.connections: '0' is out of range, allowed: 1 to 65535"});
 }

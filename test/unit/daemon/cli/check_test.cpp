@@ -127,6 +127,7 @@ other         publishes that no route matches go where the client sends them
 pipeline      'fulfilment': validate, reserve; declared at the broker
 slip          a carried itinerary may send a message to exchange 'fulfilment', exchange 'orders', exchange 'e', exchange 'late'; to queues by the default exchange only when slip.allowed_exchanges lists ""
 consume       a message that cannot be delivered is parked; a delivery waits up to 10m for an unavailable store
+http          off: a client that speaks HTTP is answered with 501
 limits        256 sessions, 128 of TCP, 2047 channels each, 16 transfers each
               messages of up to 4GiB, 32MiB of bodies in memory
               handshake_timeout 10s, drain_timeout 20s
@@ -175,7 +176,7 @@ TEST_CASE("check prints every error and nothing else", "[cli]") {
             result.file +
             ":3:1: adnim: unknown key, allowed: service, listen, broker, stores, claim_check, stamp, "
             "pipelines, routes, "
-            "slip, consume, limits, admin, log\n");
+            "slip, consume, spool, http, limits, admin, log\n");
 }
 
 TEST_CASE("check of a file that is not there", "[cli]") {
