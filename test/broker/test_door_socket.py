@@ -12,6 +12,7 @@ import pytest
 
 from support import amqp
 from support.bellhop import Bellhop
+from support.own_folder import tmp_path  # noqa: F401
 from support.rabbitmq import wait_until
 
 # Connects as another user and says what came: run as a process of its own, because a process cannot become root again.

@@ -28,7 +28,7 @@ DOCUMENTS = """
     ARCHITECTURE.md CHANGELOG.md LICENSE README.md
     config/README.md config/bellhop.schema.json config/bellhop.yaml
     daemon/claims/README.md deploy/README.md deploy/operations.md proto/README.md
-    daemon/door/http/README.md
+    daemon/door/http/README.md daemon/spool/README.md
     test/clients/README.md test/clients/java_amqp_client/UnixSocketFactory.java test/clients/php_amqplib/UnixConnection.php
     test/clients/python_kombu/unix_transport.py test/clients/ruby_bunny/unix_session.rb test/packages
     """.split()

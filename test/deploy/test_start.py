@@ -14,6 +14,7 @@ import pytest
 
 from support import amqp
 from support.bellhop import Bellhop, binary, run_cli
+from support.own_folder import tmp_path  # noqa: F401
 from support.certificates import shared_authority
 from support.gate import SUPPORT, preloaded
 from support.publishing import publisher
