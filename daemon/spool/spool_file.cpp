@@ -7,7 +7,7 @@ namespace bellhop {
 namespace {
 
 constexpr size_t deletes_max = 4096;  // of one transaction
-constexpr int64_t free_pages_kept = 256;
+constexpr int64_t free_pages_kept = 256, moved_pages_max = 1024;
 constexpr int64_t version = 1;                  // of the schema
 constexpr int64_t application_id = 0x62656c6c;  // "bell"
 constexpr const char* own_schema =
@@ -99,7 +99,9 @@ void SpoolFile::clean() {
 bool SpoolFile::can_shrink() {
   if (!takes_more()) return false;
   const int64_t free_pages = database_->ask("PRAGMA freelist_count");
-  return free_pages > free_pages_kept && free_pages > database_->ask("PRAGMA page_count") / 20 * 19;
+  const int64_t pages = database_->ask("PRAGMA page_count");
+  return free_pages > free_pages_kept && free_pages > pages / 20 * 19 &&
+         pages - free_pages <= moved_pages_max;
 }
 
 uint64_t SpoolFile::free_bytes() {
