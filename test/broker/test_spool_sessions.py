@@ -368,3 +368,22 @@ def test_sigterm_ends_a_session_without_a_broker_in_order(spooling):
     it.daemon.sigterm()
     up.client.expect_close(320)
     assert it.daemon.wait() == 0
+
+
+def test_a_publish_does_not_enter_the_spool_before_an_unconfirmed_one_of_its_channel(spooling):
+    """Another session has begun to spool, and this one does not know yet that the broker is gone."""
+    it = spooling()
+    up = it.publisher().channel
+    it.proxy.stall("up")
+    it.proxy.refuse()
+    up.publish("", it.queue, b"1")
+    wait_until(lambda: it.admin.status()["sessions"][0]["unconfirmed"] == 1)
+    other = it.publisher().channel
+    other.publish("", it.queue, b"other")
+    other.expect("basic.ack")
+    up.publish("", it.queue, b"2")
+    up.expect_nothing()
+    it.broker_leaves()
+    assert up.confirms(2) == {1: "ack", 2: "ack"}
+    it.broker_returns()
+    assert bodies(it.take(3)) == [b"other", b"1", b"2"]
