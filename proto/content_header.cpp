@@ -109,8 +109,9 @@ bool are_whole_properties(uint16_t flags, Bytes properties) {
   return properties.empty();
 }
 
-bool put_content_header(Buffer& out, uint16_t channel, const ContentHeader& header, const HeaderEdits& edits,
-                        size_t frame_bytes_max) {
+// Flattened: every stamp that is written anew comes here.
+[[gnu::flatten]] bool put_content_header(Buffer& out, uint16_t channel, const ContentHeader& header,
+                                         const HeaderEdits& edits, size_t frame_bytes_max) {
   const size_t begin = out.size();
   const std::string_view id = shortstr_cut(edits.message_id);
   uint16_t flags = header.flags;

@@ -120,7 +120,8 @@ Result<Tune> decode_tune(Bytes payload) {
   return whole(in, "connection.tune", tune);
 }
 
-void put_publish(Buffer& out, uint16_t channel, const Publish& publish) {
+// Flattened: every stamp that is written anew comes here.
+[[gnu::flatten]] void put_publish(Buffer& out, uint16_t channel, const Publish& publish) {
   const auto exchange = shortstr_cut(publish.exchange), key = shortstr_cut(publish.routing_key);
   Writer to = open_method(out, method::basic_publish, channel, 2 + 1 + exchange.size() + 1 + key.size() + 1);
   to.u16(0);

@@ -93,7 +93,7 @@ amqp_bytes_t borrowed(std::string_view text) {
 class Arguments {
  public:
   Arguments(Bytes payload, std::initializer_list<uint32_t> allowed) : number_(method_number(payload)) {
-    init_amqp_pool(&pool_, 4096);
+    init_amqp_pool(&pool_, 256);  // small, because rabbitmq-c zeroes each page; larger values get their own
     const Layout* layout = layout_of(number_, allowed);
     if (layout == nullptr) {
       problem_ = "a method that is not expected here";

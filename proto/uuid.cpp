@@ -7,7 +7,7 @@ namespace bellhop::proto {
 
 namespace {
 
-constexpr size_t block_bytes = 4096;  // 256 UUIDs
+constexpr size_t block_bytes = 2048;  // 128 UUIDs
 
 // Vectors of gcc and clang: the machine's own where it has them, else emulated.
 using Octets = uint8_t __attribute__((vector_size(16)));

@@ -20,14 +20,17 @@ void set_port(Address& address, uint16_t port) {
   }
 }
 
+enum class Peer { none, itself, other };  // none: not connected yet, or the connect failed
+
 // A connect to a free port of this host's own ephemeral range can meet itself. Such a connection answers, but
 // it is no broker.
-bool is_connected_to_itself(int fd) {
+Peer peer_of(int fd) {
   Address own, peer;  // of a Unix socket: nameless and named
   socklen_t own_size = sizeof own.storage, peer_size = sizeof peer.storage;
-  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&own.storage), &own_size) != 0) return false;
-  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&peer.storage), &peer_size) != 0) return false;
-  return own_size == peer_size && std::memcmp(&own.storage, &peer.storage, own_size) == 0;
+  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&peer.storage), &peer_size) != 0) return Peer::none;
+  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&own.storage), &own_size) != 0) return Peer::other;
+  return own_size == peer_size && std::memcmp(&own.storage, &peer.storage, own_size) == 0 ? Peer::itself
+                                                                                          : Peer::other;
 }
 
 }  // namespace
@@ -94,19 +97,23 @@ std::vector<Address> Address::from_resolved(const addrinfo* list, uint16_t port)
   return addresses;
 }
 
-FileDescriptor begin_connect(const Address& address, bool& connected) {
+void set_quick_acks(int fd, bool are_quick) {
+  const int value = are_quick ? 1 : 0;
+  ::setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &value, sizeof value);
+}
+
+FileDescriptor begin_connect(const Address& address, bool& connected, bool delays_acks) {
   connected = false;
   FileDescriptor fd(::socket(address.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!fd.is_open()) return fd;
   const int on = 1;
   if (address.family() != AF_UNIX) ::setsockopt(fd.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  if (::connect(fd.get(), address.get(), address.size) == 0) {
-    const int outcome = connect_outcome(fd.get());
-    connected = outcome == 0;
-    if (connected) return fd;
-    errno = outcome;
-  } else if (errno == EINPROGRESS || errno == EINTR) {
-    return fd;
+  if (delays_acks) set_quick_acks(fd.get(), false);
+  if (::connect(fd.get(), address.get(), address.size) == 0 || errno == EINPROGRESS || errno == EINTR) {
+    const Peer peer = peer_of(fd.get());  // a connect within this host is usually complete already
+    connected = peer == Peer::other;
+    if (peer != Peer::itself) return fd;
+    errno = ECONNREFUSED;
   }
   fd.close();
   return fd;
@@ -116,7 +123,7 @@ int connect_outcome(int fd) {
   int error = 0;
   socklen_t size = sizeof error;
   if (::getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0) return errno;
-  if (error == 0 && is_connected_to_itself(fd)) return ECONNREFUSED;
+  if (error == 0 && peer_of(fd) == Peer::itself) return ECONNREFUSED;
   return error;
 }
 

@@ -33,6 +33,10 @@ class BrokerNodes {
       std::erase_if(failed_at_ms_, [&](const auto& each) { return each.second + avoided_ms <= now_ms; });
     if (failed_at_ms_.size() < failed_max) failed_at_ms_[address] = now_ms;
   }
+  bool knows_failures() const {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    return !failed_at_ms_.empty();
+  }
   // Whether it failed in the last half minute: others are tried before it.
   bool failed_lately(const std::string& address, uint64_t now_ms) const {
     const std::lock_guard<std::mutex> lock(mutex_);

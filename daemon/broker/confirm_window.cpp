@@ -3,12 +3,18 @@
 // walked over once a side however the answers come.
 #include "daemon/broker/confirm_window.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace bellhop {
 
+namespace {
+constexpr size_t runs_max = 64;
+}
+
 ConfirmWindow::~ConfirmWindow() {
   if (meter_ == nullptr) return;
+  expand_runs();
   for (uint64_t tag = open_from_; tag < next_client_; ++tag) {
     if (!at(tag).open) continue;
     meter_->unconfirmed.subtract();
@@ -29,16 +35,32 @@ inline uint64_t ConfirmWindow::push(uint32_t token, bool relayed, PublishMark ma
   entry.mark = mark;
   if (token != 0) ++special_;
   ++unsettled_;
-  if (meter_ != nullptr) meter_->unconfirmed.add();
   return client_tag;
 }
 
 uint64_t ConfirmWindow::push_relayed(uint32_t token, PublishMark mark) {
+  expand_runs();
+  if (meter_ != nullptr) meter_->unconfirmed.add();
   return push(token, true, mark);
 }
 
 uint64_t ConfirmWindow::push_local(uint32_t token) {
+  expand_runs();
+  if (meter_ != nullptr) meter_->unconfirmed.add();
   return push(token, false, {});
+}
+
+void ConfirmWindow::begin_run(PublishMark mark) {
+  if (runs_.size() == runs_max) expand_runs();
+  runs_.push_back({mark, 0});
+}
+
+void ConfirmWindow::expand_runs() {
+  for (const Run& run : runs_) {
+    for (uint64_t i = 0; i < run.count; ++i) push(0, true, run.mark);
+  }
+  runs_.clear();
+  counted_ = 0;
 }
 
 void ConfirmWindow::grow() {
@@ -122,6 +144,7 @@ void ConfirmWindow::advance() {
 
 bool ConfirmWindow::on_broker(uint64_t broker_tag, bool multiple, bool nack, std::vector<Answer>& answers,
                               std::vector<uint32_t>& tokens) {
+  expand_runs();
   if (broker_tag >= next_broker_ || (broker_tag == 0 && !multiple)) return false;
   if (!multiple) {
     const uint64_t client_tag = find(broker_tag);
@@ -210,7 +233,7 @@ void ConfirmWindow::return_lost(uint64_t client_tag, std::vector<Answer>& answer
 }
 
 size_t ConfirmWindow::unsettled() const {
-  return unsettled_;
+  return unsettled_ + counted_;
 }
 
 bool ConfirmWindow::is_plain() const {
@@ -218,6 +241,38 @@ bool ConfirmWindow::is_plain() const {
 }
 
 bool ConfirmWindow::settle_relayed(uint64_t broker_tag, bool multiple, bool nack) {
+  if (broker_tag >= next_broker_ + counted_) return false;
+  const bool is_in_order =
+      multiple ? broker_tag >= next_broker_ : broker_tag == next_broker_ && unsettled_ == 0;
+  if (is_in_order) {
+    if (unsettled_ != 0) settle_entries(0, true, nack);  // all of them
+    settle_counted(broker_tag - next_broker_ + 1, nack);
+    return true;
+  }
+  if (broker_tag == 0 || broker_tag >= next_broker_) expand_runs();
+  return settle_entries(broker_tag, multiple, nack);
+}
+
+// The oldest ones. Precondition: is_plain(), and no entry is open.
+void ConfirmWindow::settle_counted(uint64_t how_many, bool nack) {
+  counted_ -= how_many;
+  next_broker_ += how_many;
+  next_client_ = open_from_ = waits_from_ = next_broker_;
+  auto run = runs_.begin();
+  while (how_many != 0) {
+    const uint64_t part = std::min(how_many, run->count);
+    if (meter_ != nullptr) {
+      meter_->unconfirmed.subtract(part);
+      meter_->answer(run->mark, nack ? PublishOutcome::nacked : PublishOutcome::confirmed, part);
+    }
+    how_many -= part;
+    run->count -= part;
+    if (run->count == 0) ++run;
+  }
+  runs_.erase(runs_.begin(), run);
+}
+
+bool ConfirmWindow::settle_entries(uint64_t broker_tag, bool multiple, bool nack) {
   if (broker_tag >= next_broker_ || (broker_tag == 0 && !multiple)) return false;
   if (broker_tag == 0) broker_tag = next_broker_ - 1;
   if (broker_tag < open_from_) return false;

@@ -5,6 +5,9 @@
 // A publish takes the next client tag when it is released, in channel order. It is settled once: by the
 // broker's ack or nack of its broker tag, or by bellhop (settle_local). A `multiple` towards the client never
 // spans an unsettled tag.
+//
+// The newest publishes are only counted, as long as nobody asks about one and the broker confirms them in
+// order. Anything else gives each of them an entry.
 #pragma once
 
 #include <cstddef>
@@ -35,6 +38,13 @@ class ConfirmWindow {
   // it; else on_broker() gives the token back when it is settled.
   // `mark`: how it is counted when it is settled.
   uint64_t push_relayed(uint32_t token = 0, PublishMark mark = {});
+  // The same, where nobody needs its tag.
+  void count_relayed(PublishMark mark) {
+    if (runs_.empty() || runs_.back().mark != mark) begin_run(mark);
+    ++runs_.back().count;
+    ++counted_;
+    if (meter_ != nullptr) meter_->unconfirmed.add();
+  }
   // A publish that takes no broker tag of this channel (a hop, a local refusal, the end of a slip). Returns
   // its client tag.
   uint64_t push_local(uint32_t token = 0);
@@ -79,6 +89,16 @@ class ConfirmWindow {
     PublishMark mark;
   };
 
+  // Publishes in a row with the same mark and no entry.
+  struct Run {
+    PublishMark mark;
+    uint64_t count;
+  };
+
+  void begin_run(PublishMark mark);
+  void expand_runs();
+  void settle_counted(uint64_t how_many, bool nack);
+  bool settle_entries(uint64_t broker_tag, bool multiple, bool nack);
   Entry& at(uint64_t client_tag) { return ring_[client_tag & (ring_.size() - 1)]; }
   uint64_t push(uint32_t token, bool relayed, PublishMark mark);
   void close(Entry& entry, bool nack);
@@ -94,6 +114,8 @@ class ConfirmWindow {
   SessionMeter* const meter_;
   PublishOutcome acked_as_ = PublishOutcome::confirmed;
   std::vector<Entry> ring_;  // a power of two, or empty; grows, never shrinks
+  std::vector<Run> runs_;    // behind the entries: their tags begin at next_client_ and next_broker_
+  uint64_t counted_ = 0;     // in runs_
   uint64_t next_client_ = 1;
   uint64_t next_broker_ = 1;
   uint64_t open_from_ = 1;   // no entry before it is open

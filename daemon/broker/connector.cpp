@@ -18,19 +18,11 @@ constexpr Backoff round_backoff{100, 2000};
 constexpr uint64_t attempt_ms_min = 500;
 constexpr const char* trouble_node = "broker node";
 constexpr size_t answer_bytes_max = 128 * 1024;  // RabbitMQ's start has half a kilobyte
-
-// Each of libuv's requests and handles lives in a box that its own last callback frees; the connector only
-// lets go of it.
-template <typename Box, typename Handle>
-void close_box(Box* box, Handle& handle) {
-  box->owner = nullptr;
-  handle.data = box;
-  uv_close(reinterpret_cast<uv_handle_t*>(&handle),
-           [](uv_handle_t* raw) { delete static_cast<Box*>(raw->data); });
-}
+constexpr size_t answer_read_bytes = 1024;
 
 }  // namespace
 
+// libuv's last callback frees these two; the connector only lets go of them.
 struct Connector::Timer {
   uv_timer_t timer;
   Connector* owner;
@@ -40,9 +32,8 @@ struct Connector::Lookup {
   Connector* owner;
 };
 struct Connector::Attempt {
-  uv_poll_t poll;
-  Connector* owner;
   FileDescriptor fd;
+  SocketWatch watch;
   std::unique_ptr<TlsStream> tls;  // null: none is wanted
   enum class Stage { connecting, securing, asking } stage = Stage::connecting;
   Outbox header{};  // asking: what is to be sent of the protocol header
@@ -69,9 +60,9 @@ Connector::Connector(uv_loop_t* loop, const config::Broker& broker, std::shared_
 }
 
 Connector::~Connector() {
-  if (attempt_ != nullptr) end_attempt();
   forget_lookup();
-  close_box(timer_, timer_->timer);
+  uv_close(reinterpret_cast<uv_handle_t*>(&timer_->timer),
+           [](uv_handle_t* raw) { delete static_cast<Timer*>(raw->data); });
 }
 
 uint64_t Connector::left_ms() const {
@@ -89,7 +80,7 @@ void Connector::on_timer(uv_timer_t* raw) {
     // An attempt that had not its share of the time says less than an earlier one did.
     if (self->left_ms() > 0 || self->last_failure_[self->url_index_].empty())
       self->node_failed(self->attempt_address(), self->what_did_not_come() + " in time");
-    self->end_attempt();
+    self->attempt_.reset();
   } else if (self->lookup_ != nullptr) {
     self->forget_lookup();
     self->node_failed(self->url().shown, "the name was not resolved in time");
@@ -143,6 +134,7 @@ void Connector::begin_round() {
 // Addresses that failed lately come after the others of their URL. If all of them did, the URL comes after
 // the other URLs of the round: true.
 bool Connector::put_failed_last() {
+  if (!nodes_.knows_failures()) return false;
   const uint64_t now_ms = uv_hrtime() / 1000000;
   const auto bad = std::stable_partition(addresses_.begin(), addresses_.end(), [&](const Address& address) {
     return !nodes_.failed_lately(address.text(), now_ms);
@@ -221,24 +213,29 @@ void Connector::forget_lookup() {
 
 // True: there is something to wait for, or done_ was called. False: failed, go on.
 bool Connector::begin_attempt(const Address& address) {
+  const bool wants_tls = url().transport == config::Transport::tls;
   bool connected = false;
-  FileDescriptor fd = begin_connect(address, connected);
+  FileDescriptor fd = begin_connect(address, connected, !wants_tls);
   if (!fd.is_open()) {
     node_failed(address.text(), address.text() + ": " + std::strerror(errno));
     return false;
   }
-  const bool wants_tls = url().transport == config::Transport::tls;
   auto attempt = std::make_unique<Attempt>();
   if (wants_tls) attempt->tls = std::make_unique<TlsStream>(tls_, url());
-  attempt->owner = this;
   attempt->fd = std::move(fd);
-  attempt->poll.data = attempt.get();
-  if (const int error = uv_poll_init(loop_, &attempt->poll, attempt->fd.get()); error != 0) {
-    failed(std::string("cannot watch a socket: ") + uv_strerror(error));
+  if (auto opened = attempt->watch.open(loop_, attempt->fd.get()); !opened) {
+    failed(opened.error());
     return false;
   }
-  attempt_ = attempt.release();  // freed by its close callback
-  uv_poll_start(&attempt_->poll, UV_WRITABLE, on_poll);
+  attempt->watch.set_callback(this, [](void* self, int) { static_cast<Connector*>(self)->try_attempt(); });
+  if (connected && !wants_tls) {
+    attempt->stage = Attempt::Stage::asking;
+    attempt->header.append(proto::protocol_header);
+    attempt->header.flush(attempt->fd.get());  // the next read tells of a failure
+  }
+  attempt->watch.want(attempt->stage == Attempt::Stage::asking && attempt->header.empty() ? UV_READABLE
+                                                                                          : UV_WRITABLE);
+  attempt_ = std::move(attempt);
   // The share of a URL is divided among its addresses. Where there is no other to try it has all the time.
   const uint64_t share_ms = std::max(attempt_ms_min, attempt_ms_max_ / addresses_.size());
   arm(is_only_choice() ? left_ms() : std::min(left_ms(), share_ms));
@@ -247,11 +244,6 @@ bool Connector::begin_attempt(const Address& address) {
 
 bool Connector::is_only_choice() const {
   return broker_.urls.size() == 1 && addresses_.size() == 1;
-}
-
-void Connector::on_poll(uv_poll_t* poll, int, int) {
-  Connector* const self = static_cast<Attempt*>(poll->data)->owner;
-  if (self != nullptr) self->try_attempt();
 }
 
 // The socket has something to tell. (libuv's own status only says that there is an error.)
@@ -268,7 +260,7 @@ void Connector::try_attempt() {
   if (problem.empty() && attempt.stage == Stage::securing) {
     const TlsStream::Step step = attempt.tls->handshake(attempt.fd.get());
     if (step == TlsStream::Step::waiting) {
-      uv_poll_start(&attempt.poll, UV_READABLE | (attempt.tls->has_unsent() ? UV_WRITABLE : 0), on_poll);
+      attempt.watch.want(UV_READABLE | (attempt.tls->has_unsent() ? UV_WRITABLE : 0));
       return;
     }
     if (step == TlsStream::Step::failed) problem = attempt.tls->error();
@@ -276,14 +268,8 @@ void Connector::try_attempt() {
     attempt.header.append(proto::protocol_header);
   }
   if (problem.empty() && !receive_answer(problem)) return;
-  std::unique_ptr<TlsStream> tls = std::move(attempt.tls);
-  Buffer answer = std::move(attempt.answer);
-  FileDescriptor fd = end_attempt();
-  if (problem.empty()) {
-    succeed(std::move(fd), std::move(tls), std::move(answer));
-    return;
-  }
-  fd.close();
+  if (problem.empty()) return succeed();
+  attempt_.reset();
   node_failed(attempt_address(), attempt_address() + ": " + problem);
   go_on();
 }
@@ -309,10 +295,11 @@ bool Connector::receive_answer(std::string& problem) {
     const proto::SplitResult split = proto::split_frame(attempt.answer, answer_bytes_max);
     if (split.status != proto::Split::need_more) return true;
     const size_t had = attempt.answer.size();
-    attempt.answer.resize(had + 4096);
-    const ssize_t received = attempt.tls != nullptr
-                                 ? attempt.tls->receive(attempt.fd.get(), attempt.answer.data() + had, 4096)
-                                 : ::recv(attempt.fd.get(), attempt.answer.data() + had, 4096, 0);
+    attempt.answer.resize(had + answer_read_bytes);
+    const ssize_t received =
+        attempt.tls != nullptr
+            ? attempt.tls->receive(attempt.fd.get(), attempt.answer.data() + had, answer_read_bytes)
+            : ::recv(attempt.fd.get(), attempt.answer.data() + had, answer_read_bytes, 0);
     const int error = errno;
     attempt.answer.resize(had + static_cast<size_t>(std::max<ssize_t>(received, 0)));
     if (received > 0) continue;
@@ -326,7 +313,8 @@ bool Connector::receive_answer(std::string& problem) {
     } else if (!write_problem.empty()) {
       problem = write_problem;
     } else {
-      uv_poll_start(&attempt.poll, UV_READABLE | (has_unsent() ? UV_WRITABLE : 0), on_poll);
+      if (had != 0) set_quick_acks(attempt.fd.get(), true);
+      attempt.watch.want(UV_READABLE | (has_unsent() ? UV_WRITABLE : 0));
       return false;
     }
     return true;
@@ -345,15 +333,6 @@ std::string Connector::what_did_not_come() const {
   return "";
 }
 
-// Gives back the descriptor, which uv_close has taken out of the epoll set. Precondition: there is an
-// attempt.
-FileDescriptor Connector::end_attempt() {
-  Attempt* const attempt = std::exchange(attempt_, nullptr);
-  attempt->tls.reset();
-  close_box(attempt, attempt->poll);
-  return std::move(attempt->fd);
-}
-
 // An attempt failed: others come first for a while, and the log names the node.
 void Connector::node_failed(const std::string& address, const std::string& reason) {
   nodes_.failed(address, uv_hrtime() / 1000000);
@@ -366,15 +345,18 @@ void Connector::failed(std::string reason) {
   last_failure_[url_index_] = std::move(reason);
 }
 
-void Connector::succeed(FileDescriptor fd, std::unique_ptr<TlsStream> tls, Buffer answer) {
+void Connector::succeed() {
   uv_timer_stop(&timer_->timer);
   nodes_.prefer(url_index_);
-  nodes_.reached(attempt_address());
+  if (nodes_.knows_failures()) nodes_.reached(attempt_address());
   if (has_trouble())
     trouble_over(trouble_node, attempt_address(), "node reached again",
                  {{"broker", url().shown}, {"node", attempt_address()}});
   const Done done = std::move(done_);
-  done(Connected{std::move(fd), &url(), std::move(tls), std::move(answer)});  // may destroy us
+  const auto attempt = std::move(attempt_);
+  attempt->watch.set_callback(nullptr, nullptr);
+  done(Connected{std::move(attempt->fd), &url(), std::move(attempt->tls), std::move(attempt->answer),
+                 std::move(attempt->watch)});  // may destroy us
 }
 
 // What each broker's last failure was.

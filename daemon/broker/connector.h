@@ -17,8 +17,8 @@
 
 #include <uv.h>
 
-#include <deque>
 #include <functional>
+#include <list>
 #include <memory>
 #include <random>
 #include <string>
@@ -28,6 +28,7 @@
 #include "daemon/broker/address.h"
 #include "daemon/broker/broker_nodes.h"
 #include "daemon/ops/file_descriptor.h"
+#include "daemon/wire/socket_watch.h"
 #include "daemon/wire/tls_stream.h"
 #include "proto/result.h"
 
@@ -39,6 +40,7 @@ struct Connected {
   std::unique_ptr<TlsStream> tls;  // for an amqps:// URL, its handshake done
   // The answer to the protocol header that a Connector sent: a whole frame, or bytes that are none.
   Buffer answer{};
+  SocketWatch watch{};  // a Connector's: take it over or let it end, before the loop goes on
 };
 
 class Connector {
@@ -67,7 +69,6 @@ class Connector {
   struct Timer;
   static void on_timer(uv_timer_t* raw);
   static void on_resolved(uv_getaddrinfo_t* request, int status, addrinfo* list);
-  static void on_poll(uv_poll_t* poll, int status, int events);
 
   const config::BrokerUrl& url() const { return broker_.urls[url_index_]; }
   uint64_t left_ms() const;
@@ -86,10 +87,9 @@ class Connector {
   bool postpone_url();
   bool is_only_choice() const;
   std::string attempt_address() const { return addresses_[address_index_ - 1].text(); }
-  FileDescriptor end_attempt();
   void forget_lookup();
   void arm(uint64_t after_ms);
-  void succeed(FileDescriptor fd, std::unique_ptr<TlsStream> tls, Buffer answer);
+  void succeed();
   std::string failures() const;
   void give_up();
 
@@ -106,9 +106,9 @@ class Connector {
 
   Timer* timer_ = nullptr;
   Lookup* lookup_ = nullptr;
-  Attempt* attempt_ = nullptr;
+  std::unique_ptr<Attempt> attempt_;
   size_t url_index_ = 0;
-  std::deque<size_t> round_;     // URLs that this round has still to try, the front one is url_index_
+  std::list<size_t> round_;      // URLs that this round has still to try, the front one is url_index_
   std::vector<bool> postponed_;  // by URL: it is at the end of this round because all its addresses failed
   bool resolved_ = false;        // addresses_ are those of url()
   std::vector<Address> addresses_;

@@ -180,7 +180,7 @@ void PrivateChannel::on_close(const proto::Frame& frame) {
   state_ = State::closed;
   declaring_ = false;
   return_open_ = false;
-  std::deque<Flying> pending = std::move(in_flight_);
+  std::list<Flying> pending = std::move(in_flight_);
   in_flight_.clear();
   if (pending.size() == 1) {
     // It was alone, so it is the one that closed the channel.

@@ -10,8 +10,8 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <functional>
+#include <list>
 #include <string>
 
 #include "proto/bytes.h"
@@ -77,8 +77,8 @@ class PrivateChannel {
   const uint16_t id_;
   Outbox& out_;
   State state_ = State::closed;
-  std::deque<Item> waiting_;
-  std::deque<Flying> in_flight_;
+  std::list<Item> waiting_;
+  std::list<Flying> in_flight_;
   uint64_t next_tag_ = 1;
   size_t alone_ = 0;  // so many items at the front of waiting_ are sent one at a time
   bool declaring_ = false;

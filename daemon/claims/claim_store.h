@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "daemon/ops/executor.h"
+#include "daemon/ops/piece.h"
 #include "proto/bytes.h"
 #include "proto/claim_frame.h"
 #include "proto/result.h"
@@ -43,25 +44,13 @@ class Upload {
   // Before finish(): aborts, and nothing stays in the store. After finish() but before its callback ran:
   // removes the object again if it comes to be, because its message was never sent.
   virtual ~Upload() = default;
-  // Appends a piece. `written` gets its size in bytes when its memory is free again. After a failure pieces
-  // are dropped, and still reported.
+  // Appends a piece. `written` gets its size in bytes when it no longer counts against the session. The store
+  // may keep it longer, within a bound of its own. After a failure pieces are dropped, and still reported.
   virtual void write(Buffer piece, std::function<void(size_t bytes)> written) = 0;
   // No more pieces come. Makes the object durable, verifies that it has exactly the announced size, and gives
   // the claim. Errors: another size came, or the store could not keep it.
   virtual void finish(std::function<void(Result<Claim>)> done) = 0;
 };
-
-// A part of a payload, with the owner of its bytes. They may be a mapped file's
-// (claims/filesystem/mapped_piece.h): hand them to the kernel and do not look at them.
-struct Piece {
-  Bytes bytes;
-  std::shared_ptr<const void> owner;
-};
-inline Piece piece_of(Buffer buffer) {
-  auto owner = std::make_shared<const Buffer>(std::move(buffer));
-  const Bytes bytes(*owner);
-  return {bytes, std::move(owner)};
-}
 
 // A payload that is local and verified. The session's thread and the store's share it; the last reference
 // closes it.
@@ -73,7 +62,9 @@ class LocalObject {
   virtual const Buffer* in_memory() const { return nullptr; }
   // Reads exactly `count` bytes from `offset`; fewer is an error. Precondition: offset + count <=
   // size_bytes(). The piece that ends at the object's end comes only if nobody wrote to the object since it
-  // was verified. So a caller that asks for it last never hands over a whole wrong payload.
+  // was verified. So a caller that asks for it last never hands over a whole wrong payload. One that lends
+  // pages (Piece::file) must first know that the client has read them. What is in the page cache may be read
+  // on the caller's thread.
   virtual void read(uint64_t offset, size_t count, std::shared_ptr<Executor> executor,
                     std::function<void(Result<Piece>)> done) = 0;
 };

@@ -106,7 +106,7 @@ class Daemon {
     auto mailbox = Mailbox::open(&loop_);
     if (!mailbox) return fail(mailbox.error());
     mailbox_ = mailbox.value();
-    sessions_ = std::make_unique<Sessions>(shared_, mailbox_);
+    sessions_ = std::make_unique<Sessions>(&loop_, shared_, mailbox_);
     // Before there is a socket that a signal could leave behind.
     auto signals = Signals::watch(
         &loop_, [this] { drain(); }, [this] { stop_now(); }, [this] { reloader_->request(); });

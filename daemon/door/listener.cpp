@@ -22,7 +22,6 @@ namespace bellhop {
 namespace {
 
 constexpr int backlog = 511;
-constexpr int accepts_per_event = 64;  // then the loop's other work has a turn
 // Without a descriptor left. No backoff: the next accept shows whether it is over.
 constexpr uint64_t pause_ms = 100;
 
@@ -164,7 +163,7 @@ std::vector<std::string> Listener::addresses() const {
 
 void Listener::on_readable(uv_poll_t* poll, int, int) {
   auto* const socket = static_cast<Socket*>(poll->data);
-  if (socket->owner != nullptr) accept_some(*socket);
+  if (socket->owner != nullptr) accept_one(*socket);
 }
 
 void Listener::on_pause_over(uv_timer_t* timer) {
@@ -172,48 +171,45 @@ void Listener::on_pause_over(uv_timer_t* timer) {
   if (socket->owner != nullptr) uv_poll_start(&socket->poll, UV_READABLE, on_readable);
 }
 
-void Listener::accept_some(Socket& socket) {
-  // The box outlives this call, also if the receiver closes or destroys the listener meanwhile: then `owner`
-  // is null.
-  for (int i = 0; i < accepts_per_event && socket.owner != nullptr; ++i) {
-    sockaddr_storage from{};
-    socklen_t size = sizeof from;
-    FileDescriptor accepted(
-        ::accept4(socket.fd.get(), reinterpret_cast<sockaddr*>(&from), &size, SOCK_NONBLOCK | SOCK_CLOEXEC));
-    if (!accepted.is_open()) {
-      if (errno == EINTR || errno == ECONNABORTED) continue;
-      if (errno == EAGAIN || errno == EWOULDBLOCK) return;
-      socket.owner->refuse_one_or_pause(socket);
+// The loop calls again if more wait. That is cheaper than an accept that finds none: the kernel makes a
+// socket before it looks.
+void Listener::accept_one(Socket& socket) {
+  sockaddr_storage from{};
+  socklen_t size = sizeof from;
+  FileDescriptor accepted(
+      ::accept4(socket.fd.get(), reinterpret_cast<sockaddr*>(&from), &size, SOCK_NONBLOCK | SOCK_CLOEXEC));
+  if (!accepted.is_open()) {
+    if (errno == EINTR || errno == ECONNABORTED || errno == EAGAIN || errno == EWOULDBLOCK) return;
+    socket.owner->refuse_one_or_pause(socket);
+    return;
+  }
+  Accepted one;
+  one.tcp = socket.tcp_listen;
+  if (socket.unix_listen != nullptr) {
+    ucred peer{};
+    socklen_t peer_size = sizeof peer;
+    if (::getsockopt(accepted.get(), SOL_SOCKET, SO_PEERCRED, &peer, &peer_size) != 0) {
+      tell_trouble("peer refused", socket.address + std::strerror(errno),
+                   "peer refused, its credentials cannot be read",
+                   {{"socket", socket.address}, {"reason", std::strerror(errno)}}, spdlog::level::err);
       return;
     }
-    Accepted one;
-    one.tcp = socket.tcp_listen;
-    if (socket.unix_listen != nullptr) {
-      ucred peer{};
-      socklen_t peer_size = sizeof peer;
-      if (::getsockopt(accepted.get(), SOL_SOCKET, SO_PEERCRED, &peer, &peer_size) != 0) {
-        tell_trouble("peer refused", socket.address + std::strerror(errno),
-                     "peer refused, its credentials cannot be read",
-                     {{"socket", socket.address}, {"reason", std::strerror(errno)}}, spdlog::level::err);
-        continue;
-      }
-      if (!admits(*socket.unix_listen, peer)) {
-        tell_trouble("peer refused", socket.address, "peer refused by allow_uids and allow_gids",
-                     {{"socket", socket.address}, {"uid", peer.uid}, {"gid", peer.gid}, {"pid", peer.pid}});
-        continue;
-      }
-      one.peer = "unix uid=" + std::to_string(peer.uid) + " gid=" + std::to_string(peer.gid) +
-                 " pid=" + std::to_string(peer.pid);
-    } else {
-      const int on = 1;
-      ::setsockopt(accepted.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-      one.peer = "tcp " + address_text(from);
+    if (!admits(*socket.unix_listen, peer)) {
+      tell_trouble("peer refused", socket.address, "peer refused by allow_uids and allow_gids",
+                   {{"socket", socket.address}, {"uid", peer.uid}, {"gid", peer.gid}, {"pid", peer.pid}});
+      return;
     }
-    one.fd = std::move(accepted);
-    const OnAccept& receiver = socket.owner->on_accept_;
-    OnAccept keep = receiver;  // the receiver may destroy the listener, and with it the function
-    keep(std::move(one));
+    one.peer = "unix uid=" + std::to_string(peer.uid) + " gid=" + std::to_string(peer.gid) +
+               " pid=" + std::to_string(peer.pid);
+  } else {
+    const int on = 1;
+    ::setsockopt(accepted.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    one.peer = "tcp " + address_text(from);
   }
+  one.fd = std::move(accepted);
+  const OnAccept& receiver = socket.owner->on_accept_;
+  OnAccept keep = receiver;  // the receiver may destroy the listener, and with it the function
+  keep(std::move(one));
 }
 
 // Out of descriptors (EMFILE, ENFILE) or memory, the connection stays in the backlog and the socket stays

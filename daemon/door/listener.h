@@ -45,7 +45,7 @@ class Listener {
   Listener(uv_loop_t* loop, OnAccept on_accept);
   static void on_readable(uv_poll_t* poll, int status, int events);
   static void on_pause_over(uv_timer_t* timer);
-  static void accept_some(Socket& socket);
+  static void accept_one(Socket& socket);
   void refuse_one_or_pause(Socket& socket);
 
   uv_loop_t* loop_;

@@ -21,6 +21,7 @@ size_t loops_max() {
 }  // namespace
 
 void Sessions::accept(Accepted accepted) {
+  ends_.connection_came();
   const auto snapshot = shared_.current.get();
   const config::Limits& limits = snapshot->config->limits;
   std::string refusal, limit;
@@ -40,7 +41,7 @@ void Sessions::accept(Accepted accepted) {
     if (sessions_.size() - served_ >= refusals_at_once_max) return;
   }
   const uint64_t id = ++ids_;
-  const auto loop = find_loop();
+  const auto loop = find_loop(id - 1);
   if (!loop) {
     tell_trouble("connection dropped", subject_of_reason(loop.error()), "connection dropped",
                  {{"session", id}, {"peer", accepted.peer}, {"reason", loop.error()}}, spdlog::level::err);
@@ -49,9 +50,7 @@ void Sessions::accept(Accepted accepted) {
   const bool served = refusal.empty() && !accepted.is_http;
   const bool tcp = accepted.tcp != nullptr;
   auto session = std::make_unique<Session>(shared_, loop.value(), std::move(accepted), id, std::move(refusal),
-                                           [this, mailbox = mailbox_](uint64_t ended_id) {
-                                             mailbox->post([this, ended_id] { ended(ended_id); });
-                                           });
+                                           ends_.teller());
   if (served) served_++;
   if (served && tcp) served_tcp_++;
   is_served_[id] = served;
@@ -60,7 +59,10 @@ void Sessions::accept(Accepted accepted) {
 }
 
 // The loop with the fewest sessions. A new one as long as none is without any, and there may be more.
-Result<std::shared_ptr<LoopThread>> Sessions::find_loop() {
+Result<std::shared_ptr<LoopThread>> Sessions::find_loop(uint64_t previous_id) {
+  // A client that reconnects takes the place that it leaves: that loop is awake, and its caches are warm.
+  if (const auto last = sessions_.find(previous_id); last != sessions_.end() && last->second->is_leaving())
+    return last->second->loop();
   const auto fewest = std::min_element(loops_.begin(), loops_.end(), [](const auto& one, const auto& other) {
     return one.use_count() < other.use_count();
   });

@@ -1,5 +1,5 @@
 // Sessions: all of them, their loops and their limits. Main thread; what a session's thread says (it ended)
-// comes through a mailbox.
+// comes through EndedSessions.
 #pragma once
 
 #include <chrono>
@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "daemon/door/amqp/session/session.h"
+#include "daemon/door/ended_sessions.h"
 #include "daemon/ops/log_line.h"
 
 namespace bellhop {
@@ -17,8 +18,8 @@ namespace bellhop {
 class Sessions {
  public:
   // `mailbox` is the main loop's.
-  Sessions(Shared& shared, std::shared_ptr<Mailbox> mailbox)
-      : shared_(shared), mailbox_(std::move(mailbox)) {}
+  Sessions(uv_loop_t* loop, Shared& shared, std::shared_ptr<Mailbox> mailbox)
+      : shared_(shared), ends_(loop, std::move(mailbox), [this](uint64_t id) { ended(id); }) {}
 
   // Takes the descriptor. The HTTP door's own are not limited here (http.connections does that). Past
   // limits.sessions or limits.tcp_sessions the client is told so (530) and not served.
@@ -38,13 +39,13 @@ class Sessions {
   bool has_shrunk();
 
  private:
-  Result<std::shared_ptr<LoopThread>> find_loop();
+  Result<std::shared_ptr<LoopThread>> find_loop(uint64_t previous_id);
   bool is_full(size_t served, size_t limit, bool tcp) const;
   void ended(uint64_t id);
   void tell_free_places() const;
 
   Shared& shared_;
-  std::shared_ptr<Mailbox> mailbox_;
+  EndedSessions ends_;
   std::vector<std::shared_ptr<LoopThread>> loops_;  // each session has its own of them too
   std::unordered_map<uint64_t, std::unique_ptr<Session>> sessions_;
   size_t served_ = 0, served_tcp_ = 0;

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
-#include <ctime>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -27,15 +26,21 @@ void put_text(Out& out, std::string_view text) {
 
 // UTC, milliseconds: `2026-01-31T10:00:00.123Z`.
 void put_time(Out& out, spdlog::log_clock::time_point when) {
-  const auto since = std::chrono::duration_cast<std::chrono::milliseconds>(when.time_since_epoch()).count();
-  const auto seconds = static_cast<std::time_t>(since / 1000);
-  std::tm parts{};
-  gmtime_r(&seconds, &parts);
-  char text[64];
-  const size_t size = std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &parts);
-  put_text(out, {text, size});
-  const int rest = std::snprintf(text, sizeof text, ".%03dZ", static_cast<int>(since % 1000));
-  put_text(out, {text, static_cast<size_t>(rest)});
+  const auto day = std::chrono::floor<std::chrono::days>(when);
+  const std::chrono::year_month_day date(day);
+  const std::chrono::hh_mm_ss time(std::chrono::floor<std::chrono::milliseconds>(when - day));
+  char text[] = "0000-00-00T00:00:00.000Z";
+  const auto put_before = [&text](size_t end, int64_t number) {
+    for (; number > 0; number /= 10) text[--end] = static_cast<char>('0' + number % 10);
+  };
+  put_before(4, static_cast<int>(date.year()));
+  put_before(7, static_cast<unsigned>(date.month()));
+  put_before(10, static_cast<unsigned>(date.day()));
+  put_before(13, time.hours().count());
+  put_before(16, time.minutes().count());
+  put_before(19, time.seconds().count());
+  put_before(23, time.subseconds().count());
+  put_text(out, text);
 }
 
 // Of the character that `text` is: those below 0x20, 0x7f, and those from 0x80 to 0x9f, which are two bytes.
@@ -50,6 +55,8 @@ std::optional<unsigned> control_code(std::string_view text) {
 // A byte that is no UTF-8 becomes U+FFFD; no text can begin a line of its own or move a terminal's cursor.
 // `quoted`: as inside a JSON string, else quotes and backslashes stay as they are.
 void put_escaped(Out& out, std::string_view text, bool quoted) {
+  const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
+  if (std::all_of(text.begin(), text.end(), is_plain)) return put_text(out, text);
   while (!text.empty()) {
     const auto first = static_cast<unsigned char>(text.front());
     const size_t length = proto::utf8_length(text);

@@ -16,6 +16,7 @@ namespace {
 // The length comes first, so a value may be any bytes. A message or a name has no 0x1f.
 constexpr char separator = '\x1f';
 constexpr std::string_view cut_mark = "\xE2\x80\xA6";  // an ellipsis
+constexpr size_t usual_fields_bytes = 200;
 
 void put_without_separator(std::string& out, std::string_view text) {
   const size_t begin = out.size();
@@ -46,6 +47,7 @@ LogFields& LogFields::add(const LogField& field) {
   if (field.kind() == LogField::Kind::none) return *this;
   const std::string_view value = field.value().substr(0, value_bytes_max);
   const bool is_cut = value.size() != field.value().size();
+  if (encoded_.empty()) encoded_.reserve(usual_fields_bytes);
   encoded_ += separator;
   encoded_ += static_cast<char>(field.kind());
   put_without_separator(encoded_, field.name());

@@ -21,7 +21,7 @@ namespace {
 constexpr size_t kept_bytes_max = 16 * 1024;  // of a buffer that was needed once
 constexpr size_t stack_bytes = 128 * 1024;
 // A wake-up for each line costs more than the line. So while many come, the thread lets them gather.
-constexpr int busy_writes_per_s = 50;
+constexpr size_t busy_lines_per_s = 50;
 constexpr std::chrono::milliseconds gather_max{20};
 constexpr size_t gathered_bytes_max = 8 * 1024;
 
@@ -120,7 +120,8 @@ void LogQueue::log(const spdlog::details::log_msg& message) {
 void LogQueue::write_lines(const std::shared_ptr<State>& state) {
   std::string text;
   auto second_began = std::chrono::steady_clock::now();
-  int writes = 0;  // since then
+  size_t lines_since = 0;
+  bool was_busy = false;  // in the second before
   std::unique_lock<std::mutex> lock(state->mutex);
   while (true) {
     state->filled.wait(lock, [&] { return !state->queue.empty() || state->ended; });
@@ -129,6 +130,7 @@ void LogQueue::write_lines(const std::shared_ptr<State>& state) {
     if (text.capacity() > kept_bytes_max) text.shrink_to_fit();
     text.swap(state->queue);
     const size_t lines = std::exchange(state->queued_lines, 0);
+    lines_since += lines;
     const uint64_t dropped = state->dropped, told_before = state->dropped_told;
     if (dropped != told_before) {
       // They would have come between what is in `text` and what is queued from now on.
@@ -153,9 +155,9 @@ void LogQueue::write_lines(const std::shared_ptr<State>& state) {
     state->written.notify_all();
     if (const auto now = std::chrono::steady_clock::now(); now - second_began > std::chrono::seconds(1)) {
       second_began = now;
-      writes = 0;
+      was_busy = std::exchange(lines_since, 0) > busy_lines_per_s;
     }
-    state->gathering = ++writes > busy_writes_per_s;
+    state->gathering = was_busy || lines_since > busy_lines_per_s;
     state->filled.wait_for(lock, gather_max, [&] { return !state->gathering || state->ended; });
     state->gathering = false;
   }

@@ -18,23 +18,12 @@ constexpr uint64_t busy_bytes_min = 8 * 1024;  // less touches too few pages to 
 
 }  // namespace
 
-// libuv's handles need a home that lasts until their last close callback. `link` becomes null when the link
-// closes or dies, which is also how a callback under way learns of it.
+// Lasts until libuv's close callback. `link` becomes null when the link closes or dies, which is how a
+// callback under way learns of it.
 struct Link::Handle {
-  uv_poll_t poll;
-  uv_idle_t idle;  // only with TLS
-  int open = 1;
   Link* link;
-  std::function<void()> closed;
-
-  void close(uv_handle_t* handle) {
-    uv_close(handle, [](uv_handle_t* raw) {
-      auto* const self = static_cast<Handle*>(raw->data);
-      if (--self->open > 0) return;
-      const std::unique_ptr<Handle> owned(self);
-      if (owned->closed) owned->closed();
-    });
-  }
+  uv_idle_t idle{};  // gives every link its loop and its close callback; only TLS starts it
+  std::function<void()> closed{};
 };
 
 Link::Link(FileDescriptor fd, LinkOwner& owner, std::unique_ptr<TlsStream> tls, Bytes received)
@@ -50,20 +39,16 @@ Link::~Link() {
   if (!is_closed()) close({});
 }
 
-Result<void> Link::start(uv_loop_t* loop) {
+Result<void> Link::start(uv_loop_t* loop, SocketWatch watch) {
   BELLHOP_ASSERT(handle_ == nullptr && !is_closed(), "a link starts once, and before it is closed");
-  auto handle = std::make_unique<Handle>();
-  if (const int error = uv_poll_init(loop, &handle->poll, fd_.get()); error != 0) {
-    return Error{std::string("cannot watch a socket: ") + uv_strerror(error)};
+  watch_ = std::move(watch);
+  if (!watch_.is_open()) {
+    if (auto opened = watch_.open(loop, fd_.get()); !opened) return opened;
   }
-  handle_ = handle.release();  // freed in the close callback
-  handle_->link = this;
-  handle_->poll.data = handle_;
-  if (tls_ != nullptr) {
-    uv_idle_init(loop, &handle_->idle);
-    handle_->idle.data = handle_;
-    ++handle_->open;
-  }
+  watch_.set_callback(this, on_poll);
+  handle_ = new Handle{this};  // freed in the close callback
+  uv_idle_init(loop, &handle_->idle);
+  handle_->idle.data = handle_;
   last_read_ms_ = last_written_ms_ = uv_now(loop);
   update_poll();
   return {};
@@ -82,10 +67,11 @@ void Link::close(std::function<void()> closed) {
   }
   handle->link = nullptr;
   handle->closed = std::move(closed);
-  handle->close(reinterpret_cast<uv_handle_t*>(&handle->poll));
-  if (tls_ != nullptr) handle->close(reinterpret_cast<uv_handle_t*>(&handle->idle));
-  // uv_close took the descriptor out of the loop's epoll set already, so the peer need not wait for the
-  // callback.
+  uv_close(reinterpret_cast<uv_handle_t*>(&handle->idle), [](uv_handle_t* idle) {
+    const std::unique_ptr<Handle> owned(static_cast<Handle*>(idle->data));
+    if (owned->closed) owned->closed();
+  });
+  watch_.close();
   fd.close();
 }
 
@@ -114,18 +100,36 @@ void Link::release_idle() {
   if (tls_ != nullptr) tls_->release_idle();
   outbox_ = Outbox();
   buffer_.reset();
+  wide_ = {};
   capacity_ = begin_ = end_ = 0;
   small_reads_ = 0;
 }
 
-// Moves what is left to the front, and makes the buffer as large as the next frame or as small as it usually
-// needs to be.
+// As large as the next frame or the last batch, or as small as the buffer usually needs to be.
+size_t Link::next_capacity() {
+  const size_t left = end_ - begin_;
+  if (need_bytes_ > read_bytes) {
+    small_reads_ = 0;
+    if (!wide_) return std::max(capacity_, need_bytes_);
+    // A buffer of one frame's size ends where the frames do, so nothing has to be moved.
+    wide_ = {};
+    return std::max(left, need_bytes_);
+  }
+  small_reads_ = (wide_ ? end_ : left) <= read_bytes / 2 ? small_reads_ + 1 : 0;
+  const bool was_batch = end_ == capacity_ && capacity_ == read_bytes && left <= read_bytes / 2;
+  if (was_batch && wide_quota_ != nullptr && (wide_ = QuotaShare(*wide_quota_, wide_read_bytes))) {
+    small_reads_ = 0;
+    return wide_read_bytes;
+  }
+  if (small_reads_ <= small_reads_before_shrink) return std::max(capacity_, read_bytes);
+  wide_ = {};
+  return read_bytes;
+}
+
+// Moves what is left to the front.
 void Link::make_room() {
   const size_t left = end_ - begin_;
-  const size_t wanted = std::max(read_bytes, need_bytes_);
-  size_t capacity = std::max(capacity_, wanted);
-  small_reads_ = left <= read_bytes / 2 && wanted == read_bytes ? small_reads_ + 1 : 0;
-  if (capacity_ > read_bytes && small_reads_ > small_reads_before_shrink) capacity = read_bytes;
+  const size_t capacity = next_capacity();
   if (capacity != capacity_) {
     std::unique_ptr<uint8_t[]> larger(new uint8_t[capacity]);  // not zeroed
     if (left > 0) std::memcpy(larger.get(), buffer_.get() + begin_, left);
@@ -166,7 +170,7 @@ bool Link::read_once(Handle* handle) {
     end_ += static_cast<size_t>(received);
     moved_bytes_ += static_cast<size_t>(received);
     need_bytes_ = 0;
-    last_read_ms_ = uv_now(handle->poll.loop);
+    last_read_ms_ = uv_now(handle->idle.loop);
     owner_.on_bytes(*this);
     if (handle->link == nullptr) return false;
     update_poll();
@@ -241,7 +245,7 @@ void Link::flush() {
     update_poll();
     return;
   }
-  if (sent > 0) last_written_ms_ = uv_now(handle_->poll.loop);
+  if (sent > 0) last_written_ms_ = uv_now(handle_->idle.loop);
   if (has_unsent()) {
     blocked_ = true;
     update_poll();
@@ -256,7 +260,7 @@ bool Link::write_pending(Handle* handle) {
     blocked_ = false;
     return false;
   }
-  if (sent > 0) last_written_ms_ = uv_now(handle->poll.loop);
+  if (sent > 0) last_written_ms_ = uv_now(handle->idle.loop);
   if (has_unsent()) return true;
   blocked_ = false;
   finish_shutdown();
@@ -280,7 +284,6 @@ void Link::finish_shutdown() {
 
 // --- the loop ---
 
-// uv_poll_start is a pair of system calls, so it is called only when the wish changed.
 void Link::update_poll() {
   if (handle_ == nullptr) return;
   full_ = !has_room();
@@ -297,21 +300,13 @@ void Link::update_poll() {
       uv_idle_stop(&handle_->idle);
     }
   }
-  if (wanted == mask_) return;
-  mask_ = wanted;
-  if (wanted == 0) {
-    uv_poll_stop(&handle_->poll);
-  } else {
-    uv_poll_start(&handle_->poll, wanted, on_poll);
-  }
+  watch_.want(wanted);
 }
 
-void Link::on_poll(uv_poll_t* poll, int status, int events) {
-  auto* const handle = static_cast<Handle*>(poll->data);
-  Link* const link = handle->link;
-  if (link == nullptr) return;
-  if (status < 0) {  // POLLERR: libuv has stopped the poll
-    link->mask_ = 0;
+void Link::on_poll(void* self, int events) {
+  auto* const link = static_cast<Link*>(self);
+  Handle* const handle = link->handle_;
+  if (events < 0) {
     int error = 0;
     socklen_t size = sizeof error;
     ::getsockopt(link->fd_.get(), SOL_SOCKET, SO_ERROR, &error, &size);

@@ -1,5 +1,5 @@
 // One leg's socket on a session's loop: bytes in and bytes out; it knows no frames. It owns the descriptor,
-// its uv_poll, the inbound buffer and an Outbox. The session borrows what one link read into the other link's
+// its watch, the inbound buffer and an Outbox. The session borrows what one link read into the other link's
 // outbox.
 //
 //     kernel ── recv ──► inbound buffer ── on_bytes ──► owner ── consume()
@@ -20,7 +20,9 @@
 
 #include "daemon/ops/assert.h"
 #include "daemon/ops/file_descriptor.h"
+#include "daemon/ops/quota.h"
 #include "daemon/wire/outbox.h"
+#include "daemon/wire/socket_watch.h"
 #include "daemon/wire/tls_stream.h"
 #include "proto/bytes.h"
 #include "proto/result.h"
@@ -44,6 +46,7 @@ struct LinkOwner {
 class Link {
  public:
   static constexpr size_t read_bytes = 64 * 1024;
+  static constexpr size_t wide_read_bytes = 256 * 1024;  // more than a Unix socket usually holds
 
   // Takes the descriptor, which must be non-blocking. The owner must outlive the link, or close() it first.
   // `tls`: null, or a stream whose handshake is done. `received`: bytes that were read from there before;
@@ -54,8 +57,12 @@ class Link {
   Link(const Link&) = delete;
   Link& operator=(const Link&) = delete;
 
-  // Begins to read. The outbox may be filled before. Error: libuv cannot watch the descriptor.
-  Result<void> start(uv_loop_t* loop);
+  // Begins to read. The outbox may be filled before. `watch`: the descriptor's on this loop, if it has one
+  // already. Error: libuv cannot watch the descriptor.
+  Result<void> start(uv_loop_t* loop, SocketWatch watch = {});
+  // While batches of small frames fill its buffer, the link takes wide_read_bytes of `quota` for a larger
+  // one. The quota outlives the link.
+  void allow_wide_reads(Quota& quota) { wide_quota_ = &quota; }
 
   // --- in ---
   // What was received and not consumed. All bytes, consumed ones too, stay where they are until the next
@@ -110,7 +117,7 @@ class Link {
 
  private:
   struct Handle;  // outlives the link until libuv lets go
-  static void on_poll(uv_poll_t* poll, int status, int events);
+  static void on_poll(void* self, int events);
   static void on_idle(uv_idle_t* idle);
 
   void update_poll();
@@ -119,6 +126,7 @@ class Link {
   }
   bool may_read() const { return !ended_ && !paused_ && has_room(); }
   bool has_room() const { return end_ - begin_ < capacity_ || need_bytes_ > capacity_ || capacity_ == 0; }
+  size_t next_capacity();
   void make_room();
   ssize_t receive();
   ssize_t send();
@@ -134,7 +142,7 @@ class Link {
   LinkOwner& owner_;
   std::unique_ptr<TlsStream> tls_;  // null: plain
   Handle* handle_ = nullptr;
-  int mask_ = 0;         // what uv_poll watches now
+  SocketWatch watch_;
   bool idling_ = false;  // reads what TLS holds, which uv_poll knows nothing of
   bool paused_ = false;
   bool full_ = false;     // not reading because the buffer has no room
@@ -149,6 +157,8 @@ class Link {
   uint32_t small_reads_ = 0;  // reads in a row that a small buffer would have served
   uint64_t moved_bytes_ = 0;  // in and out, since release_idle()
   bool was_busy_ = false;     // since its buffers were last freed
+  Quota* wide_quota_ = nullptr;
+  QuotaShare wide_;
   Outbox outbox_;
   uint64_t last_read_ms_ = 0, last_written_ms_ = 0;
 };

@@ -1,5 +1,6 @@
 #include "daemon/wire/outbox.h"
 
+#include <sys/sendfile.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
 
@@ -10,8 +11,9 @@ namespace bellhop {
 namespace {
 
 constexpr size_t copy_bytes_max = 2048;          // of a borrow
+constexpr size_t lent_bytes_min = 32 * 1024;     // less is cheaper to copy than to send by a call of its own
 constexpr size_t pieces_max = 256;               // of one sendmsg
-constexpr size_t kept_bytes_max = 256 * 1024;    // more capacity than this is given back when nothing waits
+constexpr size_t kept_bytes_max = 512 * 1024;    // more capacity than this is given back when nothing waits
 constexpr size_t compact_bytes_min = 64 * 1024;  // a smaller sent prefix is not worth moving the rest for
 
 }  // namespace
@@ -43,35 +45,48 @@ void Outbox::borrow(Bytes bytes) {
   segments_.push_back({bytes.data(), 0, bytes.size(), false});
 }
 
-void Outbox::hold(Bytes bytes, std::shared_ptr<const void> owner) {
-  if (bytes.empty()) return;
+void Outbox::hold(Piece piece) {
+  const size_t size = piece.bytes.size();
+  if (size == 0) return;
   record_open();
-  segments_bytes_ += bytes.size();
-  segments_.push_back({bytes.data(), 0, bytes.size(), true});
-  owners_.push_back(std::move(owner));
+  segments_bytes_ += size;
+  segments_.push_back(
+      {piece.bytes.data(), piece.file_offset, size, true, size >= lent_bytes_min ? piece.file : -1});
+  owners_.push_back(std::move(piece.owner));
+}
+
+// As send(). `wanted`: the bytes that it offered.
+ssize_t Outbox::send_front(int fd, size_t& wanted) {
+  if (Segment& front = segments_[first_]; front.file >= 0) {
+    wanted = front.size;
+    auto offset = static_cast<off_t>(front.offset);
+    const ssize_t sent = ::sendfile(fd, front.file, &offset, wanted);
+    if (sent > 0 || (sent < 0 && errno == EAGAIN)) return sent;
+    front.file = -1;  // a plain send works, or says what is wrong
+  }
+  iovec pieces[pieces_max];
+  size_t count = 0;
+  wanted = 0;
+  for (size_t i = first_; i < segments_.size() && segments_[i].file < 0 && count < pieces_max; ++i, ++count) {
+    const Segment& segment = segments_[i];
+    const uint8_t* at = segment.elsewhere != nullptr ? segment.elsewhere : owned_.data() + segment.offset;
+    pieces[count] = {const_cast<uint8_t*>(at), segment.size};
+    wanted += segment.size;
+  }
+  // The usual case; a list of pieces costs the kernel more.
+  if (count == 1) return ::send(fd, pieces[0].iov_base, wanted, MSG_NOSIGNAL);
+  msghdr message{};
+  message.msg_iov = pieces;
+  message.msg_iovlen = count;
+  return ::sendmsg(fd, &message, MSG_NOSIGNAL);
 }
 
 ssize_t Outbox::flush(int fd) {
   record_open();
   size_t total = 0;
   while (segments_bytes_ > 0) {
-    iovec pieces[pieces_max];
-    size_t count = 0, wanted = 0;
-    for (size_t i = first_; i < segments_.size() && count < pieces_max; ++i, ++count) {
-      const Segment& segment = segments_[i];
-      const uint8_t* at = segment.elsewhere != nullptr ? segment.elsewhere : owned_.data() + segment.offset;
-      pieces[count] = {const_cast<uint8_t*>(at), segment.size};
-      wanted += segment.size;
-    }
-    ssize_t sent;
-    if (count == 1) {  // the usual case; a list of pieces costs the kernel more
-      sent = ::send(fd, pieces[0].iov_base, pieces[0].iov_len, MSG_NOSIGNAL);
-    } else {
-      msghdr message{};
-      message.msg_iov = pieces;
-      message.msg_iovlen = count;
-      sent = ::sendmsg(fd, &message, MSG_NOSIGNAL);
-    }
+    size_t wanted = 0;
+    const ssize_t sent = send_front(fd, wanted);
     if (sent < 0) {
       if (errno == EINTR) continue;
       if (errno == EAGAIN || errno == EWOULDBLOCK) break;
@@ -104,11 +119,8 @@ void Outbox::drop_sent(size_t sent) {
   while (sent > 0) {
     Segment& segment = segments_[first_];
     const size_t part = std::min(sent, segment.size);
-    if (segment.elsewhere != nullptr) {
-      segment.elsewhere += part;
-    } else {
-      segment.offset += part;
-    }
+    if (segment.elsewhere != nullptr) segment.elsewhere += part;
+    segment.offset += part;
     segment.size -= part;
     sent -= part;
     if (segment.size != 0) continue;

@@ -1,6 +1,6 @@
 // The bytes that wait for one socket, in order. Some are owned here, some are borrowed from where they were
 // read, some are held by a share in their owner. One send or sendmsg takes a whole batch, so that relaying a
-// read of many frames costs one system call and no copy. Hot path: no allocation in steady state.
+// read of many frames costs one system call and no copy. Hot path: only hold() allocates in steady state.
 //
 //     owned_    |..sent..|== O1 ==|= O2 =|-- open: appended since the last borrow --|
 //     segments_           [O1] [B1 ->elsewhere] [O2] [H1 ->elsewhere, owners_[0]]
@@ -11,10 +11,11 @@
 #include <sys/types.h>
 
 #include <cstddef>
-#include <deque>
+#include <list>
 #include <memory>
 #include <vector>
 
+#include "daemon/ops/piece.h"
 #include "proto/bytes.h"
 
 namespace bellhop {
@@ -31,8 +32,9 @@ class Outbox {
   void borrow(Bytes bytes);
 
   // Takes a share in the bytes' owner, who keeps them until they are sent. They are never copied, and only
-  // the kernel reads them, so they may be a mapped file.
-  void hold(Bytes bytes, std::shared_ptr<const void> owner);
+  // the kernel reads them, so they may be a mapped file. A large piece that names its file goes by sendfile,
+  // which lends the file's own pages to the socket and may raise SIGPIPE.
+  void hold(Piece piece);
 
   // Sends what waits, up to 256 pieces with one system call. Returns the bytes that the socket took. Fewer
   // than pending() was: the socket is full, and what was borrowed and not sent has been copied. -1 with
@@ -55,16 +57,18 @@ class Outbox {
     size_t offset;
     size_t size;
     bool is_held;
+    int file = -1;  // of a held one: it is sent from there, at `offset`
   };
   void record_open();
+  ssize_t send_front(int fd, size_t& wanted);
   void drop_sent(size_t sent);
   void reset_when_empty();
   void own_between_held();
 
   Buffer owned_;
-  Buffer moved_;                                    // scratch of own(), kept for its capacity
-  std::vector<Segment> segments_;                   // segments_[first_] is the next to send
-  std::deque<std::shared_ptr<const void>> owners_;  // of the held ones, in their order
+  Buffer moved_;                                   // scratch of own(), kept for its capacity
+  std::vector<Segment> segments_;                  // segments_[first_] is the next to send
+  std::list<std::shared_ptr<const void>> owners_;  // of the held ones, in their order
   size_t first_ = 0;
   size_t recorded_ = 0;  // how much of owned_ the segments cover (or has been sent)
   size_t segments_bytes_ = 0;

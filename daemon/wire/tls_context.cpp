@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <cstdlib>
+#include <ctime>
 
 #include "config/pem.h"
 #include "daemon/wire/tls_errors.h"
@@ -61,6 +62,7 @@ TlsContext::~TlsContext() {
 }
 
 Result<void> TlsContext::fill() {
+  tzset();  // else the first check of a certificate's dates reads /etc/localtime, on a session's loop
   context_ = SSL_CTX_new(TLS_client_method());
   buffers_ = TlsStream::make_buffers();
   if (context_ == nullptr || buffers_ == nullptr) return Error{"TLS cannot be set up: out of memory"};

@@ -2,6 +2,7 @@
 // outlive the store.
 #pragma once
 
+#include <algorithm>
 #include <memory>
 #include <string>
 
@@ -10,6 +11,7 @@
 #include "daemon/claims/key_source.h"
 #include "daemon/claims/keys_under_way.h"
 #include "daemon/ops/log_line.h"
+#include "daemon/ops/quota.h"
 #include "daemon/ops/thread_pool.h"
 #include "daemon/ops/waits.h"
 
@@ -20,7 +22,13 @@ struct FilesystemCore {
       : place(std::move(store_place)),
         wait("store '" + place.name + "'"),
         pool(threads),
-        verifying(verifying_threads) {}
+        verifying(verifying_threads),
+        verifying_cached(fewer(verifying_threads)) {}
+
+  void stop_verifying() {
+    verifying.stop();
+    verifying_cached.stop();
+  }
 
   // Any thread. The place can be used: told if it was missing at the start.
   void is_there() {
@@ -33,8 +41,18 @@ struct FilesystemCore {
   KeySource keys;
   KeysUnderWay keys_under_way;
   SharedSync directory_sync;
+  Quota gathering{uint64_t{8} << 20};  // unfinished blocks of uploads, beside the sessions' budget
   ThreadPool pool;
   ThreadPool verifying;  // large objects: work for the processors, and in nobody's way
+  // Those that take some milliseconds and no disk. They leave a processor to hand over what is verified.
+  ThreadPool verifying_cached;
+
+ private:
+  static ThreadShares fewer(ThreadShares shares) {
+    shares.threads_max = shares.one_kind_max = shares.one_line_max =
+        std::clamp<size_t>(shares.threads_max - 1, 1, 4);
+    return shares;
+  }
 };
 
 // Any thread. Removes an object later, on one of the store's threads. A failure is logged, and retention

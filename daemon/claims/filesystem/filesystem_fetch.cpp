@@ -23,6 +23,7 @@ using Kind = FetchFailure::Kind;
 using Clock = std::chrono::steady_clock;
 
 constexpr size_t piece_bytes = 256 * 1024;
+constexpr uint64_t quick_bytes_max = 64 * 1024 * 1024;
 constexpr std::chrono::milliseconds part_max{5};
 
 //   start ─► open ─┬─ small: read whole ─────────────────────────────────┬─► done
@@ -43,15 +44,15 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
     if (file_ == nullptr) {
       failure = open();
       if (!failure && !is_kept()) {
-        core_->verifying.run(request_.executor.get(), Work::verify,
-                             [self = shared_from_this()] { self->run(); });
+        if (is_quick()) verifying_ = &core_->verifying_cached;
+        verifying_->run(request_.executor.get(), Work::verify, [self = shared_from_this()] { self->run(); });
         return;
       }
     }
     if (!failure) failure = verify_part();
     const bool has_more = !failure && offset_ < size_bytes_;
-    if (has_more && core_->verifying.go_on(request_.executor.get(), Work::verify,
-                                           [self = shared_from_this()] { self->run(); }))
+    if (has_more && verifying_->go_on(request_.executor.get(), Work::verify,
+                                      [self = shared_from_this()] { self->run(); }))
       return;
     // Without a thread for the rest it is done here.
     while (!failure && offset_ < size_bytes_) failure = verify_part();
@@ -172,10 +173,15 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
     return {kind, fmt::format("claim {}: store '{}': {}", request_.key, core_->place.name, why)};
   }
 
+  bool is_quick() const {
+    return size_bytes_ <= quick_bytes_max && is_local(file_->get()) &&
+           seems_cached(file_->get(), 0, static_cast<size_t>(size_bytes_));
+  }
   bool is_kept() const { return size_bytes_ <= in_memory_bytes_max; }
 
   const std::shared_ptr<FilesystemCore> core_;
   FetchRequest request_;
+  ThreadPool* verifying_ = &core_->verifying;
 
   std::shared_ptr<FileDescriptor> file_;
   struct stat before_ {};  // before its first byte was read

@@ -6,7 +6,6 @@
 #include <cerrno>
 
 #include "daemon/claims/filesystem/file_identity.h"
-#include "daemon/claims/filesystem/mapped_piece.h"
 #include "daemon/ops/errno_text.h"
 #include "daemon/ops/read_fully.h"
 
@@ -23,13 +22,6 @@ Result<Piece> copy_piece(int fd, uint64_t offset, size_t count) {
   if (got.value() != count)
     return Error{fmt::format("the object ended at {} bytes while it was read", offset + got.value())};
   return piece_of(std::move(bytes));
-}
-
-// May give more than `count` bytes.
-Result<Piece> read_piece(int fd, uint64_t offset, size_t count, uint64_t size_bytes) {
-  const auto wanted = static_cast<size_t>(std::min<uint64_t>(pieces_mapped * count, size_bytes - offset));
-  if (auto mapped = map_piece(fd, offset, wanted)) return std::move(*mapped);
-  return copy_piece(fd, offset, count);
 }
 
 // A mapping would show what is written after the look at the file.
@@ -51,8 +43,7 @@ FileObject::~FileObject() {
 }
 
 Piece FileObject::take_ahead(size_t count) {
-  Piece piece{ahead_.bytes.first(count), ahead_.owner};
-  ahead_.bytes = ahead_.bytes.subspan(count);
+  Piece piece = ahead_.take(count);
   ahead_offset_ += count;
   if (ahead_.bytes.empty()) ahead_ = {};
   return piece;
@@ -76,16 +67,22 @@ void FileObject::read(uint64_t offset, size_t count, std::shared_ptr<Executor> e
     ahead_offset_ = offset;
     done(take_ahead(count));
   };
+  const size_t mapped_bytes =
+      is_local_ ? static_cast<size_t>(std::min<uint64_t>(pieces_mapped * count, size_bytes() - offset)) : 0;
+  is_cached_ = is_cached_ && mapped_bytes != 0 && seems_cached(file_->get(), offset, mapped_bytes);
+  auto read_piece = [=, is_cached = is_cached_, file = file_, verified = verified_]() -> Result<Piece> {
+    if (is_last) return read_last_piece(file->get(), offset, count, verified);
+    if (auto mapped = map_piece(file, offset, mapped_bytes, !is_cached)) return std::move(*mapped);
+    return copy_piece(file->get(), offset, count);
+  };
   const void* const owner = executor.get();
-  core_->pool.run(owner, Work::read,
-                  [file = file_, verified = verified_, size = size_bytes(), offset, count, is_last,
-                   executor = std::move(executor), answer = std::move(answer)]() mutable {
-                    Result<Piece> result = is_last ? read_last_piece(file->get(), offset, count, verified)
-                                                   : read_piece(file->get(), offset, count, size);
-                    executor->post([result = std::move(result), answer = std::move(answer)]() mutable {
-                      answer(std::move(result));
-                    });
-                  });
+  auto job = [read_piece, executor = std::move(executor), answer = std::move(answer)]() mutable {
+    executor->post(
+        [result = read_piece(), answer = std::move(answer)]() mutable { answer(std::move(result)); });
+  };
+  // The client empties its socket faster than another thread wakes up and answers.
+  if (is_cached_) return job();
+  core_->pool.run(owner, Work::read, std::move(job));
 }
 
 }  // namespace bellhop

@@ -9,15 +9,20 @@
 
 #include "daemon/claims/claim_store.h"
 #include "daemon/claims/filesystem/filesystem_core.h"
+#include "daemon/claims/filesystem/mapped_piece.h"
 
 namespace bellhop {
 
 class FileObject : public LocalObject {
  public:
-  // `verified`: how the file looked before the verified bytes were read (file_identity.h).
+  // Blocking. `verified`: how the file looked before the verified bytes were read (file_identity.h).
   FileObject(std::shared_ptr<FilesystemCore> core, std::shared_ptr<FileDescriptor> file, std::string key,
              const struct stat& verified)
-      : core_(std::move(core)), file_(std::move(file)), key_(std::move(key)), verified_(verified) {}
+      : core_(std::move(core)),
+        file_(std::move(file)),
+        key_(std::move(key)),
+        verified_(verified),
+        is_local_(is_local(file_->get())) {}
   ~FileObject() override;
 
   uint64_t size_bytes() const override { return static_cast<uint64_t>(verified_.st_size); }
@@ -31,6 +36,8 @@ class FileObject : public LocalObject {
   std::shared_ptr<FileDescriptor> file_;
   const std::string key_;
   const struct stat verified_;
+  const bool is_local_;
+  bool is_cached_ = true;  // so far. A look that misses starts a read of the disk, so there is no second one.
   // Mapped and not yet asked for: the next reads need no thread of the store. The reader's thread.
   Piece ahead_;
   uint64_t ahead_offset_ = 0;

@@ -166,7 +166,7 @@ FilesystemStore::FilesystemStore(StorePlace place, proto::KeyRule keys, std::opt
       retention_ms_(retention_ms) {}
 
 FilesystemStore::~FilesystemStore() {
-  core_->verifying.stop();
+  core_->stop_verifying();
   core_->pool.stop();
 }
 

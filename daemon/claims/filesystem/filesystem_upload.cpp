@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 
 #include "daemon/claims/undo_unless_run.h"
 
@@ -11,7 +10,8 @@ namespace bellhop {
 
 namespace {
 constexpr size_t pieces_a_call_max = 64;
-}
+constexpr size_t block_bytes = 2 * 1024 * 1024;  // the largest page of the cache
+}  // namespace
 
 FilesystemUpload::FilesystemUpload(std::shared_ptr<FilesystemCore> core, uint64_t size_bytes,
                                    std::shared_ptr<Executor> executor)
@@ -84,10 +84,7 @@ void FilesystemUpload::run() {
   {
     std::lock_guard lock(mutex_);
     scheduled_ = false;
-    if (dropped_) {
-      file_.reset();
-      under_way_.reset();
-    }
+    if (dropped_) let_go();
     if (finishing || dropped_) may_have_file_ = false;
     // Behind the jobs of other uploads, so that a long one does not keep a thread to itself.
     if (!queued_.empty() || finishing_) again = claim_strand();
@@ -105,10 +102,7 @@ void FilesystemUpload::append(std::deque<Piece>& batch) {
 }
 
 void FilesystemUpload::append_some(std::vector<Piece> pieces) {
-  std::array<iovec, pieces_a_call_max> parts;
-  size_t count = 0;
   for (Piece& piece : pieces) {
-    parts[count++] = {piece.bytes.data(), piece.size_bytes};
     received_bytes_ += piece.size_bytes;
     if (!failure_ && !dropped_) hash_.update(piece.bytes);
   }
@@ -128,8 +122,8 @@ void FilesystemUpload::append_some(std::vector<Piece> pieces) {
     }
   }
   if (!failure_ && !dropped_) {
-    auto appended = file_->append({parts.data(), count});
-    if (!appended) fail(appended.error());
+    for (Piece& piece : pieces) blocks_.add(std::move(piece.bytes));
+    write_blocks();
   }
   for (Piece& piece : pieces) Buffer().swap(piece.bytes);
   executor_->post([self = shared_from_this(), pieces = std::move(pieces)] {
@@ -139,11 +133,28 @@ void FilesystemUpload::append_some(std::vector<Piece> pieces) {
   });
 }
 
+void FilesystemUpload::write_blocks() {
+  if (size_bytes_ / block_bytes == received_bytes_ / block_bytes) {  // no whole block is to come
+    gathering_ = {};
+  } else if (!gathering_) {
+    gathering_ = QuotaShare(core_->gathering, block_bytes);
+  }
+  const auto written = blocks_.flush(gathering_ ? block_bytes : 1,
+                                     [this](std::span<iovec> parts) { return file_->append(parts); });
+  if (!written) fail(written.error());
+}
+
+void FilesystemUpload::let_go() {
+  file_.reset();
+  under_way_.reset();
+  blocks_ = {};
+  gathering_ = {};
+}
+
 // The disk space is given back at once, not when the session notices.
 void FilesystemUpload::fail(std::string reason) {
   failure_ = std::move(reason);
-  file_.reset();
-  under_way_.reset();
+  let_go();
 }
 
 Result<Claim> FilesystemUpload::publish() {
@@ -161,8 +172,7 @@ Result<Claim> FilesystemUpload::publish() {
     file_.emplace(std::move(created.value()));
   }
   auto published = file_->publish(core_->directory_sync);
-  file_.reset();
-  under_way_.reset();
+  let_go();
   if (!published) return Error{published.error()};
   return Claim{core_->place.name, key_, size_bytes_, hash_.hex()};
 }

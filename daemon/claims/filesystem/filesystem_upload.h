@@ -18,6 +18,7 @@
 #include "daemon/claims/claim_store.h"
 #include "daemon/claims/filesystem/filesystem_core.h"
 #include "daemon/claims/filesystem/unfinished_object.h"
+#include "daemon/claims/filesystem/write_blocks.h"
 #include "daemon/claims/payload_hash.h"
 
 namespace bellhop {
@@ -45,6 +46,8 @@ class FilesystemUpload : public std::enable_shared_from_this<FilesystemUpload> {
   void run();  // a pool thread, one at a time
   void append(std::deque<Piece>& batch);
   void append_some(std::vector<Piece> pieces);
+  void write_blocks();
+  void let_go();
   void fail(std::string reason);
   Result<Claim> publish();
   void deliver(Result<Claim> result, Done done);
@@ -66,6 +69,8 @@ class FilesystemUpload : public std::enable_shared_from_this<FilesystemUpload> {
   std::optional<UnfinishedObject> file_;
   std::optional<KeyUnderWay> under_way_;  // from before the file until it is published or gone
   std::optional<std::string> failure_;
+  WriteBlocks blocks_;
+  QuotaShare gathering_;  // without it, each piece is written at once
   PayloadHash hash_;
   uint64_t received_bytes_ = 0;
 };

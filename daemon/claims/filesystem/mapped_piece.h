@@ -5,14 +5,24 @@
 #include <cstdint>
 #include <optional>
 
-#include "daemon/claims/claim_store.h"
+#include "daemon/ops/file_descriptor.h"
+#include "daemon/ops/piece.h"
 
 namespace bellhop {
 
-// Blocking, for a store's own threads. Maps the part and has every page of it read. Nothing when that is
-// impossible (an old kernel, a network mount, a file that ends before): read the part instead.
-// Only the kernel may read the bytes: if the file shrinks meanwhile, a system call fails where a program
-// would be killed.
-std::optional<Piece> map_piece(int fd, uint64_t offset, size_t count);
+// Blocking. Whether the file is on a filesystem of this host. Only such a one may be mapped: a page can leave
+// the cache before the socket takes it. Then whoever sends waits until it is read again: from a disk a
+// moment, from a network mount that hangs for ever.
+bool is_local(int fd);
+
+// Waits for no read. Whether a part of a local file is in the page cache, judged by some of its pages. False
+// also where the filesystem does not tell. Precondition: count > 0.
+bool seems_cached(int fd, uint64_t offset, size_t count);
+
+// Maps a part of a local file. `populate`: also has every page of it read, which blocks. Nothing when that is
+// impossible (an old kernel, a file that ends before): read the part instead. Only the kernel may read the
+// bytes: if the file shrinks meanwhile, a system call fails where a program would be killed.
+std::optional<Piece> map_piece(const std::shared_ptr<FileDescriptor>& file, uint64_t offset, size_t count,
+                               bool populate);
 
 }  // namespace bellhop

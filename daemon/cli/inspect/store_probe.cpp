@@ -26,7 +26,7 @@ class FilesystemProbe : public StoreProbe {
       : StoreProbe(config),
         core_(std::make_shared<FilesystemCore>(std::move(place), few_threads, few_threads)) {}
   ~FilesystemProbe() override {
-    core_->verifying.stop();
+    core_->stop_verifying();
     core_->pool.stop();
   }
 

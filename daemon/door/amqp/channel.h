@@ -1,10 +1,11 @@
 // Channel: what a session knows of one client channel. It owns the channel's two orders, its books and the
-// contents that are arriving. The parts of up/ and down/ work on it.
+// contents that are arriving. The parts of up/ and down/ work on it. Its queues are lists, because most
+// stay empty and an empty std::deque allocates 600 bytes.
 // One thread (the session's).
 #pragma once
 
 #include <cstdint>
-#include <deque>
+#include <list>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -49,7 +50,7 @@ struct Channel {
   // Hops and parks that are under way on the private channel: the channel's end waits for them.
   const Pending::Count pending = std::make_shared<size_t>(0);
   ConfirmWindow confirms;
-  std::deque<Sent> sent;
+  std::list<Sent> sent;
   uint32_t next_token = 1;
   // Of the publish whose frames are arriving the broker has the first ones.
   bool is_half_sent() const { return in.stage == PublishAssembly::Stage::relaying && publishes.empty(); }
@@ -77,12 +78,12 @@ struct Channel {
     bool own;
     uint32_t number;
   };
-  std::deque<TxEnd> tx_ends_awaited;
+  std::list<TxEnd> tx_ends_awaited;
   uint32_t tx_number = 0;       // of the transaction that is open
   size_t recovers_awaited = 0;  // basic.recover sent: what is delivered before its answer is requeued
-  std::deque<proto::Get> gets_awaited;
-  std::deque<bool> declares_awaited;  // queue.declare: exclusive
-  std::string last_queue;             // what an empty queue name stands for
+  std::list<proto::Get> gets_awaited;
+  std::list<bool> declares_awaited;  // queue.declare: exclusive
+  std::string last_queue;            // what an empty queue name stands for
 };
 
 }  // namespace bellhop

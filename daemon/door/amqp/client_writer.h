@@ -36,18 +36,16 @@ class ClientWriter {
   void answer(Channel& channel, Bytes frames) {
     if (!waits_behind_returns(channel, frames)) put(own(), frames);
   }
-  // Body frames of the content under way. The payload stays where it is; `owner` keeps it until it is sent.
-  void body(uint16_t channel, Bytes payload, const std::shared_ptr<const void>& owner,
-            size_t frame_bytes_max) {
-    while (!payload.empty()) {
-      const Bytes part =
-          payload.first(std::min(payload.size(), frame_bytes_max - proto::frame_overhead_bytes));
+  // Body frames of the content under way. The payload stays where it is until it is sent (Outbox::hold).
+  void body(uint16_t channel, Piece payload, size_t frame_bytes_max) {
+    while (!payload.bytes.empty()) {
+      Piece part =
+          payload.take(std::min(payload.bytes.size(), frame_bytes_max - proto::frame_overhead_bytes));
       Buffer& out = outbox_.tail();
       const size_t begin = proto::begin_frame(out, proto::frame_body, channel);
-      store_u32(out.data() + begin + 3, static_cast<uint32_t>(part.size()));
-      outbox_.hold(part, owner);
+      store_u32(out.data() + begin + 3, static_cast<uint32_t>(part.bytes.size()));
+      outbox_.hold(std::move(part));
       outbox_.tail().push_back(proto::frame_end);
-      payload = payload.subspan(part.size());
     }
   }
   // Where the other frames of the content under way are written.

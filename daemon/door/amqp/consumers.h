@@ -3,8 +3,8 @@
 // One thread (the session's).
 #pragma once
 
-#include <deque>
 #include <functional>
+#include <list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -55,8 +55,8 @@ class Consumers {
 
   std::unordered_map<std::string, Known, TextHash, std::equal_to<>> known_;
   size_t no_ack_ = 0;
-  std::deque<std::optional<Consumer>> asked_;  // a named one is known already
-  std::deque<bool> cancels_wanted_;
+  std::list<std::optional<Consumer>> asked_;  // a named one is known already
+  std::list<bool> cancels_wanted_;
 };
 
 }  // namespace bellhop

@@ -5,7 +5,7 @@
 #pragma once
 
 #include <algorithm>
-#include <deque>
+#include <list>
 #include <memory>
 #include <string>
 #include <utility>
@@ -18,7 +18,7 @@ namespace bellhop {
 class DeliveryQueue {
  public:
   using Entry = std::shared_ptr<Delivery>;
-  using const_iterator = std::deque<Entry>::const_iterator;
+  using const_iterator = std::list<Entry>::const_iterator;
 
   // `memory` outlives it.
   explicit DeliveryQueue(SessionMemory& memory) : memory_(memory) {}
@@ -49,7 +49,7 @@ class DeliveryQueue {
   template <typename Leaves>
   std::vector<Entry> take_out_if(Leaves leaves) {
     std::vector<Entry> left;
-    std::deque<Entry> kept;
+    std::list<Entry> kept;
     for (Entry& each : entries_) {
       if (leaves(each)) {
         uncount(*each);
@@ -67,7 +67,7 @@ class DeliveryQueue {
   void uncount(Delivery& delivery);
 
   SessionMemory& memory_;
-  std::deque<Entry> entries_;
+  std::list<Entry> entries_;
   size_t notices_ = 0;
 };
 

@@ -6,7 +6,7 @@
 #pragma once
 
 #include <algorithm>
-#include <deque>
+#include <list>
 #include <memory>
 #include <utility>
 
@@ -87,7 +87,7 @@ class PublishQueue {
   }
 
   SessionMemory& memory_;
-  std::deque<Entry> entries_;
+  std::list<Entry> entries_;
 };
 
 }  // namespace bellhop

@@ -84,22 +84,17 @@ std::unique_ptr<Sent> PublishTracker::remember(const Publish& publish, const Sta
 }
 
 void PublishTracker::published(Channel& channel, PublishMark mark, std::unique_ptr<Sent> sent) {
-  channel.tx_dirty = channel.tx;
   if (sent != nullptr) make_room(channel, sent);
-  if (sent != nullptr) sent->tx_number = channel.tx_number;
+  if (sent == nullptr) return published(channel, mark);  // also when there was no room
+  sent->tx_number = channel.tx_number;
+  channel.tx_dirty = channel.tx;
   if (channel.confirm) {
-    uint32_t token = 0;
-    if (sent != nullptr) {
-      token = channel.next_token++;
-      if (channel.next_token == 0) channel.next_token = 1;
-      sent->token = token;
-    }
-    const uint64_t tag = channel.confirms.push_relayed(token, mark);
-    if (sent != nullptr) sent->client_tag = tag;
+    sent->token = channel.next_token++;
+    if (channel.next_token == 0) channel.next_token = 1;
+    sent->client_tag = channel.confirms.push_relayed(sent->token, mark);
   } else {
     state_.meter.settle(mark, PublishOutcome::unconfirmed);
   }
-  if (sent == nullptr) return;
   channel.sent.push_back(std::move(*sent));
   if (!channel.confirm && !channel.tx && channel.sent.size() > unconfirmed_sent_max) channel.sent.pop_front();
 }

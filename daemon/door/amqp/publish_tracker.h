@@ -27,6 +27,15 @@ class PublishTracker {
   // tags. Where there is no room for it the channel's oldest are forgotten, in a transaction it is the
   // newest: the return of such a one goes down as the broker sends it, its payload restored.
   void published(Channel& channel, PublishMark mark, std::unique_ptr<Sent> sent);
+  // One of which nothing is remembered.
+  void published(Channel& channel, PublishMark mark) {
+    channel.tx_dirty = channel.tx;
+    if (channel.confirm) {
+      channel.confirms.count_relayed(mark);
+    } else {
+      state_.meter.settle(mark, PublishOutcome::unconfirmed);
+    }
+  }
   // A publish that the broker will never see: the tag that the client knows it by, which is unsettled.
   uint64_t take_local_tag(Channel& channel) { return channel.confirms.push_local(); }
   // bellhop's own outcome of one.

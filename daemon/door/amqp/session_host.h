@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 namespace bellhop {
@@ -12,6 +13,8 @@ class SessionHost {
   virtual uint64_t now_ms() const = 0;
   // The next tick is to come no later than this.
   virtual void wake_within(uint64_t ms) = 0;
+  // widen_unix_socket() (wire/unix_socket.h) for the client's socket.
+  virtual std::optional<size_t> widen_client_socket() = 0;
   // Closes the connection by bellhop's own decision. Frames already relayed stay relayed. `method`: what the
   // client sent, 0 for none.
   virtual void close_connection(uint16_t code, const std::string& text, uint32_t method) = 0;

@@ -30,7 +30,9 @@ struct SessionState {
 
   // Whose a line of the log is, and what else it says. Any thread.
   LogFields who(std::initializer_list<LogField> more = {}) const {
-    return LogFields{{"session", session_id}, if_known("client", meter.client())}.add(more);
+    LogFields fields{{"session", session_id}, if_known("client", meter.client())};
+    fields.add(more);
+    return fields;
   }
 
   Shared& shared;

@@ -27,6 +27,7 @@ struct Shared {
   std::atomic<uint64_t> held_for_clients{0};  // bytes in all sessions' delivery queues
   Quota parks{uint64_t{64} << 20};       // what all sessions keep in memory of messages that are being parked
   Quota remembered{uint64_t{32} << 20};  // what all sessions remember of publishes that may come back
+  Quota wide_reads{uint64_t{2} << 20};   // the read buffers of clients that send large batches
   // limits.inflight_bytes: of hops and spoolable publishes that are collected, until they are whole.
   std::unique_ptr<Quota> hop_bodies;
 };

@@ -12,6 +12,7 @@ from statistics import median
 from . import processes
 from .client import fresh_queue
 from .crowded_out import p12
+from .disk import ways_to_write
 from .http_door import p11
 from .instructions import instructions
 from .report import line, number, ratio_line, verdict
@@ -218,7 +219,11 @@ def p5(bench):
 
     # Before the first direct body: the broker's clearing up after those would count as bellhop's.
     _, _, ours_mib, ours_disk_mib = both_ways(bellhop.unix)()
-    results = bench.interleaved({"direct": both_ways(bench.broker.endpoint), "bellhop": both_ways(bellhop.unix)})
+    disk = ways_to_write(bench.folder, window=10, **big)
+    results = bench.interleaved({"direct": both_ways(bench.broker.endpoint), "bellhop": both_ways(bellhop.unix)} | disk)
+    for name in disk:
+        ratio_line("P5", "no broker, window 10", f"write 10 MiB, {name} / direct", results[name],
+                   [each[0] for each in results["direct"]], "/s")
     for at, what, least in ((0, "publish", 3.0), (1, "consume", 1.0)):
         ours, theirs = ([each[at] for each in results[name]] for name in ("bellhop", "direct"))
         ratio_line("P5", "unix, window 10, classic", f"{what} 10 MiB, bellhop / direct", ours, theirs, "/s", at_least=least)
@@ -298,6 +303,11 @@ def churn(bench):
         cpu = [each["cpu_us_per_connection"] for each in results[name]]
         line("churn", "unix, one at a time, classic", f"{title}, CPU a connection",
              f"{median(cpu):.0f} us ({min(cpu):.0f} to {max(cpu):.0f})")
+    if bench.bellhop_binary:
+        setting, named = "unix, one at a time, classic", " (as HAProxy, within the noise)"
+        ours, theirs = ([each["cpu_us_per_connection"] for each in results[name]] for name in ("bellhop", "haproxy"))
+        ratio_line("churn", setting, "connections, bellhop / HAProxy", rates["bellhop"], rates["haproxy"], "/s", at_least=0.96, named=named)
+        ratio_line("churn", setting, "CPU a connection, bellhop / HAProxy", ours, theirs, "us", at_most=1.04, named=named)
 
 
 def sessions(bench):

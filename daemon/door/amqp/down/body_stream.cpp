@@ -13,6 +13,11 @@ constexpr size_t read_bytes = 512 * 1024;
 constexpr size_t outbox_bytes_max = 1024 * 1024;
 constexpr uint64_t last_frame_bytes_max = 128 * 1024;
 
+uint64_t last_frame_bytes(uint64_t size_bytes, uint64_t frame_payload_bytes) {
+  const uint64_t rest = size_bytes % frame_payload_bytes;
+  return std::min(rest != 0 ? rest : frame_payload_bytes, last_frame_bytes_max);
+}
+
 bool keep_foreign(const void*, std::string_view name) {
   return !is_claim_header(name);
 }
@@ -46,11 +51,32 @@ void BodyStream::begin(const std::shared_ptr<Delivery>& delivery) {
   }
   stream_ = Stream{delivery};
   if (const Buffer* whole = delivery->object->in_memory()) {
-    to_client_.body(channel, *whole, delivery->object, state_.frame_bytes_max);
+    to_client_.body(channel, {*whole, delivery->object}, state_.frame_bytes_max);
     end();
     return;
   }
+  stream_->lent_bytes = bytes_to_lend(delivery->object->size_bytes());
   pump();
+}
+
+// A write to the file changes lent pages until the client has read them. So the body's end is copied, more of
+// it than the socket can hold. Then the client has read all lent pages before the last look at the file.
+uint64_t BodyStream::bytes_to_lend(uint64_t size_bytes) {
+  const std::optional<size_t> unread_bytes_max = host_.widen_client_socket();
+  if (!unread_bytes_max) return 0;
+  const uint64_t frame_payload_bytes = state_.frame_bytes_max - proto::frame_overhead_bytes;
+  const uint64_t copied_bytes = *unread_bytes_max + last_frame_bytes(size_bytes, frame_payload_bytes);
+  return (size_bytes - std::min(size_bytes, copied_bytes)) / frame_payload_bytes * frame_payload_bytes;
+}
+
+void BodyStream::write(Piece piece) {
+  const uint16_t channel = stream_->delivery->channel;
+  const uint64_t begin = std::exchange(stream_->offset, stream_->offset + piece.bytes.size());
+  const auto lent_bytes =
+      static_cast<size_t>(std::clamp(stream_->lent_bytes, begin, stream_->offset) - begin);
+  to_client_.body(channel, piece.take(lent_bytes), state_.frame_bytes_max);
+  piece.file = -1;  // the socket must copy the rest
+  to_client_.body(channel, std::move(piece), state_.frame_bytes_max);
 }
 
 void BodyStream::pump() {
@@ -64,8 +90,7 @@ void BodyStream::pump() {
   // Whole frames, but for the last. That one is read when the socket has taken all before it, since an object
   // may change until then (LocalObject::read).
   const uint64_t frame_payload_bytes = state_.frame_bytes_max - proto::frame_overhead_bytes;
-  const uint64_t rest = size % frame_payload_bytes;
-  const uint64_t last_bytes = std::min(rest != 0 ? rest : frame_payload_bytes, last_frame_bytes_max);
+  const uint64_t last_bytes = last_frame_bytes(size, frame_payload_bytes);
   const uint64_t piece_bytes = std::max<uint64_t>(read_bytes / frame_payload_bytes, 1) * frame_payload_bytes;
   const uint64_t left = size - stream_->offset;
   stream_->is_at_last = left <= last_bytes;
@@ -85,8 +110,7 @@ void BodyStream::pump() {
               541, "INTERNAL_ERROR - a payload broke off while it was handed over: " + piece.error());
           return;
         }
-        stream_->offset += piece.value().bytes.size();
-        to_client_.body(alive->channel, piece.value().bytes, piece.value().owner, state_.frame_bytes_max);
+        write(std::move(piece.value()));
       });
 }
 

@@ -56,10 +56,13 @@ class BodyStream {
   struct Stream {
     std::shared_ptr<Delivery> delivery;
     uint64_t offset = 0;
+    uint64_t lent_bytes = 0;  // from the start, in whole frames: the socket may get the file's own pages
     bool reading = false;
     bool is_at_last = false;  // only the last frame is left
   };
 
+  uint64_t bytes_to_lend(uint64_t size_bytes);
+  void write(Piece piece);
   void end();
 
   const SessionState& state_;

@@ -15,7 +15,7 @@
 // One thread (the session's).
 #pragma once
 
-#include <deque>
+#include <list>
 #include <memory>
 #include <optional>
 #include <random>
@@ -73,7 +73,7 @@ class Fetcher {
   SessionMemory& memory_;
   TransferSlots& slots_;
   const std::shared_ptr<Executor> executor_;
-  std::deque<std::weak_ptr<Delivery>> queued_, waiting_;
+  std::list<std::weak_ptr<Delivery>> queued_, waiting_;
   std::vector<std::shared_ptr<Delivery>> failed_;
   uint64_t next_look_ms_ = 0;      // for silence
   uint64_t last_piece_at_ms_ = 0;  // of any of the session's fetches

@@ -77,7 +77,10 @@ void Handshake::unexpected(const Frame& frame, const char* from) {
 void Handshake::on_broker(const Frame& frame) {
   uint32_t number = frame.type == frame_method ? method_number(frame.payload) : 0;
   if (number == method::connection_start && step_ == Step::start) {
-    if (auto mechanisms = decode_start_mechanisms(frame.payload)) mechanisms_ = mechanisms.value();
+    const config::Broker& broker = state_.config().broker;
+    if (broker.has_credentials() || broker.has_certificate_login(url_)) {
+      if (auto mechanisms = decode_start_mechanisms(frame.payload)) mechanisms_ = mechanisms.value();
+    }
     to_client_.borrow(frame.raw);
     if (state_.shared.spool != nullptr) put(greeting_.start, frame.payload);
     step_ = Step::start_ok;
@@ -256,7 +259,6 @@ void Handshake::on_tune_ok(const Tune& chosen) {
   }
   up.frame_max_bytes = state_.broker_frame_bytes_max;
   up.heartbeat_s = broker_heartbeat_s_;
-  put_tune(to_broker_.tail(), method::connection_tune_ok, up);
   step_ = Step::open;
 }
 
@@ -280,6 +282,8 @@ void Handshake::on_open(const Frame& frame) {
   } else if (auto mapped = broker.vhost_map.find(vhost_); mapped != broker.vhost_map.end()) {
     vhost_ = mapped->second;
   }
+  // tune-ok has no answer, so it goes with open: one write, and one wake-up of the broker.
+  put_tune(to_broker_.tail(), method::connection_tune_ok, tune_ok_);
   put_open(to_broker_.tail(), vhost_);
   step_ = Step::open_ok;
 }

@@ -80,7 +80,7 @@ class Handshake {
   const config::TcpListen* tcp_;
   Step step_ = Step::start;
   bool challenged_ = false;  // connection.secure went down, secure-ok is awaited
-  std::string mechanisms_;   // the broker's, with a blank between two
+  std::string mechanisms_;   // the broker's, with a blank between two; only if bellhop may log in itself
   bool passes_on_ = false;
   proto::Tune offered_;  // to the client
   uint16_t broker_heartbeat_offer_s_ = 0;

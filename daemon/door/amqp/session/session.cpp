@@ -1,6 +1,6 @@
 // The beginning of a session, and the turn that follows each event of its loop. The rest of the class:
-// session_opening.cpp, session_frames.cpp, session_reading.cpp, session_time.cpp, session_ends.cpp; with a
-// spool also session_standby.cpp and session_away.cpp.
+// session_short_turn.cpp, session_opening.cpp, session_frames.cpp, session_reading.cpp, session_time.cpp,
+// session_ends.cpp; with a spool also session_standby.cpp and session_away.cpp.
 #include "daemon/door/amqp/session/session.h"
 
 #include <algorithm>
@@ -84,11 +84,14 @@ LogFields Session::what_is_unsettled() const {
 }
 
 LogFields Session::about(std::initializer_list<LogField> more) const {
-  return state_.who({{"peer", peer_}}).add(more);
+  LogFields fields = state_.who({{"peer", peer_}});
+  fields.add(more);
+  return fields;
 }
 
 void Session::begin() {
   client_ = std::make_unique<Link>(std::move(fd_), *this);
+  client_->allow_wide_reads(shared_.wide_reads);
   uv_timer_init(loop_->loop(), &timer_);
   timer_.data = this;
   client_deadline_ms_ = now_ms() + state_.config().limits.handshake_timeout_ms;
@@ -103,10 +106,12 @@ void Session::begin() {
 void Session::on_bytes(Link& link) {
   const bool from_broker = &link == broker_.get();
   const size_t read_bytes = link.unread().size();
-  if (from_broker && relay_ != nullptr) relay_->broker_had_its_turn();
-  turn();
-  if (delivery_rest_.is_due(from_broker, read_bytes, uv_hrtime() / 1000))
-    std::this_thread::sleep_for(DeliveryRest::length);
+  if (!short_turn(from_broker)) {
+    if (from_broker && relay_ != nullptr) relay_->broker_had_its_turn();
+    turn();
+  }
+  if (read_rest_.is_due({from_broker, read_bytes, uv_hrtime() / 1000, state_.meter.unconfirmed.value()}))
+    std::this_thread::sleep_for(ReadRest::length);
 }
 void Session::on_writable_again(Link&) {
   turn();
@@ -121,6 +126,7 @@ void Session::on_end(Link& link, std::string reason) {
 // --- a turn ---
 
 void Session::turn() {
+  was_calm_ = false;
   if (finished_) return;
   state_.meter.now_ms = static_cast<uint32_t>(now_ms());
   if (relay_ != nullptr && shared_.current.generation() != state_.snapshot->generation)
@@ -164,6 +170,7 @@ void Session::turn() {
   if (standby_ != nullptr && !standby_->from_relay().empty()) standby_->pump();
   if (broker_leg_ == Leg::open && !broker_->outbox().empty()) broker_->flush();
   decide_reading();
+  was_calm_ = !again && is_calm();
 }
 
 bool Session::may_pump() const {

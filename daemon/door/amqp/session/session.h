@@ -5,8 +5,9 @@
 //   greeting ─► connecting ─► handshake ─► running ─► ending ─► ended
 //
 // Every event of the loop (bytes read, posted work, time) is followed by one turn: all whole frames are
-// handled, each leg is flushed once, and what may be read next is decided. Everything a session owns is
-// touched by its loop's thread alone. Other sessions are on the same loop: nothing here may wait.
+// handled, each leg is flushed once, and what may be read next is decided. (A read with only plain publishes
+// or confirms gets a short turn.) Everything a session owns is touched by its loop's thread alone. Other
+// sessions are on the same loop: nothing here may wait.
 #pragma once
 
 #include <uv.h>
@@ -18,15 +19,16 @@
 
 #include "daemon/broker/connector.h"
 #include "daemon/door/amqp/session/accepted.h"
-#include "daemon/door/amqp/session/delivery_rest.h"
 #include "daemon/door/amqp/session/handshake.h"
 #include "daemon/door/amqp/session/heartbeat.h"
+#include "daemon/door/amqp/session/read_rest.h"
 #include "daemon/door/amqp/session/relay.h"
 #include "daemon/door/amqp/session/spooling.h"
 #include "daemon/ops/log_line.h"
 #include "daemon/ops/loop_thread.h"
 #include "daemon/ops/mailbox.h"
 #include "daemon/wire/link.h"
+#include "daemon/wire/unix_socket.h"
 
 namespace bellhop {
 
@@ -53,6 +55,7 @@ class Session final : public LinkOwner, public SessionHost {
   // both at once may take a confirmed publish for failed.
   static constexpr uint64_t rest_ms = 100;
 
+  const std::shared_ptr<LoopThread>& loop() const { return loop_; }
   bool is_tcp() const { return tcp_ != nullptr; }
   // Any thread. The client was told its connection's end, and may be back already.
   bool is_leaving() const { return leaving_.load(std::memory_order_relaxed); }
@@ -73,6 +76,7 @@ class Session final : public LinkOwner, public SessionHost {
   void on_end(Link& link, std::string reason) override;
   uint64_t now_ms() const override { return uv_now(loop_->loop()); }
   void wake_within(uint64_t ms) override { schedule_tick(ms); }
+  std::optional<size_t> widen_client_socket() override { return widen_unix_socket(client_->fd()); }
   void close_connection(uint16_t code, const std::string& text, uint32_t method) override {
     close_by_bellhop(code, text, method);
   }
@@ -85,6 +89,10 @@ class Session final : public LinkOwner, public SessionHost {
   bool pump_relay();
   bool run_client();
   bool run_broker();
+
+  // session_short_turn.cpp
+  bool is_calm() const;
+  bool short_turn(bool from_broker);
 
   // session_opening.cpp
   void greet();
@@ -190,6 +198,7 @@ class Session final : public LinkOwner, public SessionHost {
   std::unique_ptr<Handshake> handshake_;
   Stage stage_ = Stage::greeting;
   Leg client_leg_ = Leg::open, broker_leg_ = Leg::none;
+  bool was_calm_ = false;            // at the end of the last turn
   bool stalled_ = false;             // a client frame waits for a limit
   bool told_to_drain_ = false;       // the process ends
   bool abandoned_ = false;           // ending: the channels were dropped
@@ -210,7 +219,7 @@ class Session final : public LinkOwner, public SessionHost {
   uint64_t farewell_deadline_ms_ = 0;  // returns are waited for until then
   uint64_t next_tick_ms_ = 0;
   Heartbeat client_heartbeat_, broker_heartbeat_;
-  DeliveryRest delivery_rest_;
+  ReadRest read_rest_;
 };
 
 }  // namespace bellhop

@@ -20,7 +20,7 @@ bool is_shutdown(const Close& close) {
 }  // namespace
 
 bool Session::on_client_frame(const Frame& frame) {
-  delivery_rest_.on_client_frame(frame);
+  read_rest_.on_client_frame(frame);
   if (frame.channel == 0) {
     on_client_connection_frame(frame);
     return true;
@@ -75,7 +75,7 @@ void Session::on_client_connection_frame(const Frame& frame) {
 }
 
 bool Session::on_broker_frame(const Frame& frame) {
-  delivery_rest_.on_broker_frame(frame);
+  read_rest_.on_broker_frame(frame);
   if (standby_ != nullptr) {
     if (broker_leg_ == Leg::away) {
       on_rejoin_frame(frame);

@@ -10,6 +10,10 @@ namespace bellhop {
 
 using namespace proto;
 
+namespace {
+constexpr uint64_t first_tick_ms = 250;  // soon enough for the shortest heartbeat; a brief session needs none
+}
+
 void Session::greet() {
   Bytes unread = client_->unread();
   if (unread.size() < 4) return;
@@ -77,7 +81,7 @@ Result<void> Session::open_broker_link(Connected& connected) {
   broker_ =
       std::make_unique<Link>(std::move(connected.fd), *this, std::move(connected.tls), connected.answer);
   broker_name_ = connected.url->shown;
-  return broker_->start(loop_->loop());
+  return broker_->start(loop_->loop(), std::move(connected.watch));
 }
 
 // A broker has opened the session's virtual host.
@@ -103,7 +107,7 @@ void Session::handshake_done() {
                                     {"broker", broker_name_},
                                     {"vhost", handshake_->vhost()},
                                     if_known("broker_user", state_.broker_user)}));
-  schedule_tick(0);
+  schedule_tick(first_tick_ms);
 }
 
 // The client was told why, or sees its socket close.

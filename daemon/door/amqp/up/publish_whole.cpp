@@ -51,7 +51,7 @@ bool PublishFrames::on_whole(Channel& channel, const proto::WholePublish& whole)
   } else if (!stamp_whole(channel, whole, header)) {
     return false;
   }
-  tracker_.published(channel, state_.meter.begin_publish(last.plan->counter, body.size()), nullptr);
+  tracker_.published(channel, state_.meter.begin_publish(last.plan->counter, body.size()));
   return true;
 }
 

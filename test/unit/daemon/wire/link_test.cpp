@@ -360,3 +360,30 @@ TEST_CASE("two links relay a stream through small sockets byte for byte", "[link
   REQUIRE((got == text));
   REQUIRE(up.writable > 0);
 }
+
+TEST_CASE("a link reads whole batches while they are large and the quota has room", "[link]") {
+  const bool has_room = GENERATE(true, false);
+  Quota quota(has_room ? Link::wide_read_bytes : 0);
+  Rig rig;
+  rig.link->allow_wide_reads(quota);
+  const auto reads_for = [&](size_t bytes) {
+    rig.owner.received.clear();
+    rig.peer_sends(std::string(bytes, 'x'));
+    REQUIRE(rig.loop.run_until([&] { return rig.owner.received.size() == bytes; }));
+    return std::exchange(rig.owner.reads, 0);
+  };
+  reads_for(150'000);
+  REQUIRE(reads_for(150'000) == (has_room ? 1 : 3));
+  SECTION("small reads give the quota back") {
+    for (int i = 0; i < 70; ++i) reads_for(10);
+  }
+  SECTION("so does silence") {
+    rig.link->release_idle();
+    rig.link->release_idle();
+  }
+  SECTION("so does a large frame") {
+    rig.link->expect(131'072);
+    reads_for(10);
+  }
+  REQUIRE(quota.used_bytes() == 0);
+}

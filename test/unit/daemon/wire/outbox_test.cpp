@@ -1,5 +1,7 @@
 #include "daemon/wire/outbox.h"
 
+#include <sys/mman.h>
+
 #include <algorithm>
 #include <cerrno>
 #include <cstdlib>
@@ -111,7 +113,7 @@ TEST_CASE("held bytes are sent from where they are, and their owner is let go", 
   Outbox outbox;
   auto owner = std::make_shared<const std::string>("held");
   outbox.append(as_bytes("<"));
-  outbox.hold(as_bytes(*owner), owner);
+  outbox.hold({as_bytes(*owner), owner});
   outbox.append(as_bytes(">"));
   REQUIRE(owner.use_count() == 2);
   REQUIRE(outbox.flush(pair.a) == 6);
@@ -125,10 +127,10 @@ TEST_CASE("own() copies what stands between held bytes, and not those", "[outbox
   std::string lent = "lent";
   auto held = std::make_shared<std::string>("held");
   outbox.borrow(as_bytes(lent));
-  outbox.hold(as_bytes(*held), held);
+  outbox.hold({as_bytes(*held), held});
   outbox.append(as_bytes("own"));
   outbox.borrow(as_bytes(lent));
-  outbox.hold(as_bytes(*held), held);
+  outbox.hold({as_bytes(*held), held});
   outbox.own();
   lent = "gone";
   *held = "HELD";
@@ -144,7 +146,7 @@ TEST_CASE("held bytes outlive a socket that is full, and are let go when all is 
   auto owner = std::make_shared<const Buffer>(Buffer(3 << 20, 'h'));
   for (int i = 0; i < 3; ++i) {
     outbox.append(as_bytes("["));
-    outbox.hold(Bytes(*owner).subspan(static_cast<size_t>(i) << 20, 1 << 20), owner);
+    outbox.hold({Bytes(*owner).subspan(static_cast<size_t>(i) << 20, 1 << 20), owner});
     outbox.append(as_bytes("]"));
   }
   const ssize_t sent = outbox.flush(pair.a);
@@ -246,7 +248,7 @@ TEST_CASE("any mix of appends, borrows, flushes and reads keeps every byte in or
         auto owner =
             std::make_shared<const Buffer>(Buffer(1 + below(5000), static_cast<uint8_t>(below(256))));
         put(expected, *owner);
-        outbox.hold(*owner, owner);
+        outbox.hold({*owner, owner});
         break;
       }
       case 6:
@@ -274,4 +276,25 @@ TEST_CASE("any mix of appends, borrows, flushes and reads keeps every byte in or
   }
   REQUIRE(received.size() == expected.size());
   REQUIRE((received == expected));
+}
+
+TEST_CASE("a large piece goes from its file, and from memory where the file gives nothing", "[outbox]") {
+  std::string in_file;
+  for (int i = 0; in_file.size() < 300'000; ++i) in_file += std::to_string(i);
+  const std::string in_memory(in_file.size(), 'm');
+  const FileDescriptor file(memfd_create("piece", 0));
+  REQUIRE(::write(file.get(), in_file.data(), in_file.size()) == static_cast<ssize_t>(in_file.size()));
+  SocketPair pair;
+  test::set_send_buffer(pair.a, 8192);
+  Outbox outbox;
+  outbox.append(as_bytes("<"));
+  outbox.hold({as_bytes(in_memory), nullptr, file.get(), 3});
+  outbox.append(as_bytes(">"));
+
+  std::string received;
+  while (!outbox.empty()) {
+    REQUIRE(outbox.flush(pair.a) >= 0);
+    received += sent_text(pair.b);
+  }
+  REQUIRE((received == "<" + in_file.substr(3) + "mmm>"));
 }

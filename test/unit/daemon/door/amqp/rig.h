@@ -252,6 +252,7 @@ class Rig : private SessionHost {
     return split.frame.raw.size();
   }
   uint64_t now_ms() const override { return now; }
+  std::optional<size_t> widen_client_socket() override { return {}; }
   void wake_within(uint64_t) override {}
   void close_connection(uint16_t code, const std::string& text, uint32_t) override {
     connection_closed = std::to_string(code) + " " + text;

@@ -1,0 +1,37 @@
+#include "daemon/claims/filesystem/write_blocks.h"
+
+#include <algorithm>
+#include <vector>
+
+namespace bellhop {
+
+namespace {
+constexpr size_t kept_pieces_max = 1024;
+}
+
+void WriteBlocks::add(Buffer piece) {
+  added_bytes_ += piece.size();
+  pieces_.push_back(std::move(piece));
+}
+
+Result<void> WriteBlocks::flush(size_t block_bytes, const Write& write) {
+  const uint64_t end = added_bytes_ - (pieces_.size() > kept_pieces_max ? 0 : added_bytes_ % block_bytes);
+  if (end <= written_bytes_) return {};
+  std::vector<iovec> parts;
+  auto piece = pieces_.begin();
+  while (written_bytes_ < end) {
+    const auto count =
+        static_cast<size_t>(std::min<uint64_t>(piece->size() - skipped_bytes_, end - written_bytes_));
+    parts.push_back({piece->data() + skipped_bytes_, count});
+    written_bytes_ += count;
+    skipped_bytes_ += count;
+    if (skipped_bytes_ < piece->size()) break;
+    ++piece;
+    skipped_bytes_ = 0;
+  }
+  Result<void> written = write(parts);
+  pieces_.erase(pieces_.begin(), piece);
+  return written;
+}
+
+}  // namespace bellhop
