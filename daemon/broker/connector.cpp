@@ -223,16 +223,16 @@ bool Connector::begin_attempt(const Address& address) {
   auto attempt = std::make_unique<Attempt>();
   if (wants_tls) attempt->tls = std::make_unique<TlsStream>(tls_, url());
   attempt->fd = std::move(fd);
+  if (connected && !wants_tls) {  // first, so that the broker works meanwhile
+    attempt->stage = Attempt::Stage::asking;
+    attempt->header.append(proto::protocol_header);
+    attempt->header.flush(attempt->fd.get());  // the next read tells of a failure
+  }
   if (auto opened = attempt->watch.open(loop_, attempt->fd.get()); !opened) {
     failed(opened.error());
     return false;
   }
   attempt->watch.set_callback(this, [](void* self, int) { static_cast<Connector*>(self)->try_attempt(); });
-  if (connected && !wants_tls) {
-    attempt->stage = Attempt::Stage::asking;
-    attempt->header.append(proto::protocol_header);
-    attempt->header.flush(attempt->fd.get());  // the next read tells of a failure
-  }
   attempt->watch.want(attempt->stage == Attempt::Stage::asking && attempt->header.empty() ? UV_READABLE
                                                                                           : UV_WRITABLE);
   attempt_ = std::move(attempt);

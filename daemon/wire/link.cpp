@@ -23,6 +23,7 @@ constexpr uint64_t busy_bytes_min = 8 * 1024;  // less touches too few pages to 
 struct Link::Handle {
   Link* link;
   uv_idle_t idle{};  // gives every link its loop and its close callback; only TLS starts it
+  FileDescriptor closing{};
   std::function<void()> closed{};
 };
 
@@ -66,13 +67,14 @@ void Link::close(std::function<void()> closed) {
     return;
   }
   handle->link = nullptr;
+  handle->closing = std::move(fd);
   handle->closed = std::move(closed);
   uv_close(reinterpret_cast<uv_handle_t*>(&handle->idle), [](uv_handle_t* idle) {
     const std::unique_ptr<Handle> owned(static_cast<Handle*>(idle->data));
+    owned->closing.close();
     if (owned->closed) owned->closed();
   });
   watch_.close();
-  fd.close();
 }
 
 // --- in ---
@@ -186,7 +188,7 @@ bool Link::read_once(Handle* handle) {
   return false;
 }
 
-bool Link::read_rest() {
+bool Link::read_now() {
   if (is_closed()) return false;
   make_room();
   if (end_ == capacity_) return false;

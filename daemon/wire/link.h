@@ -86,10 +86,9 @@ class Link {
   // The owner looks itself at what is in unread() already; on_bytes comes with the next read.
   void resume_reading();
   bool is_paused() const { return paused_; }
-  // For after on_end: what the peer sent before its end may still be in the kernel, because on_end does not
-  // wait until the owner has room. Reads once more into unread(); false: there is nothing more. Moves bytes
-  // as any read does.
-  bool read_rest();
+  // Reads once into unread(), with no callback. False: nothing came. Moves bytes as any read does. It also
+  // works after on_end, which does not wait until the owner has room for the peer's last bytes.
+  bool read_now();
   // For the owner's timer. Frees the empty buffers of a link that was busy and has moved little since the
   // last call.
   void release_idle();
@@ -105,8 +104,9 @@ class Link {
   // nothing afterwards.
   void shut_down_writes();
 
-  // Stops everything, drops pending bytes and closes the descriptor at once. No callback comes afterwards.
-  // The loop calls `closed` when libuv has let go, also if the link is destroyed before.
+  // Stops everything and drops pending bytes. No callback comes afterwards. Closing a TCP socket takes long,
+  // so the loop does that at the end of its round, behind the owner's last writes. Then it calls `closed`,
+  // also if the link is destroyed before.
   void close(std::function<void()> closed);
   bool is_closed() const { return !fd_.is_open(); }
   int fd() const { return fd_.get(); }

@@ -98,8 +98,9 @@ void Session::begin() {
   schedule_tick(state_.config().limits.handshake_timeout_ms);
   if (auto started = client_->start(loop_->loop()); !started) {
     end_reason_ = started.error();
-    finish();
+    return finish();
   }
+  client_->read_now();  // the greeter has seen its first byte: no poll is needed
 }
 
 // A turn looks at both links, whichever it was.

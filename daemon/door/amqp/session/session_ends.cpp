@@ -239,7 +239,7 @@ void Session::end_drained() {
 bool Session::has_more_of_client() {
   if (last_frames_done_) return false;
   Bytes unread = client_->unread();
-  return split_frame(unread, state_.frame_bytes_max).status != Split::need_more || client_->read_rest();
+  return split_frame(unread, state_.frame_bytes_max).status != Split::need_more || client_->read_now();
 }
 
 // Nothing more comes from the client. What it sent whole goes on; what is half sent never will be whole.

@@ -307,18 +307,30 @@ TEST_CASE("a link may be closed or destroyed in any of its callbacks", "[link]")
   REQUIRE(rig.owner.reads + rig.owner.ends + rig.owner.writable >= 1);
 }
 
-TEST_CASE("closing ends the connection at once and frees the descriptor", "[link]") {
+TEST_CASE("closing ends the connection and frees the descriptor in the same round of the loop", "[link]") {
   Rig rig;
   const int fd = rig.link->fd();
   bool closed = false;
   rig.link->close([&closed] { closed = true; });
   REQUIRE(rig.link->is_closed());
+  REQUIRE_FALSE(closed);
+  uv_run(rig.loop.get(), UV_RUN_NOWAIT);
+  REQUIRE(closed);
   REQUIRE(::fcntl(fd, F_GETFD) == -1);
   bool ended = false;
   read_some(rig.pair.b, 1, &ended);
   REQUIRE(ended);
-  REQUIRE_FALSE(closed);
-  REQUIRE(rig.loop.run_until([&closed] { return closed; }));
+}
+
+TEST_CASE("what has come already can be read without a round of the loop", "[link]") {
+  Rig rig;
+  REQUIRE_FALSE(rig.link->read_now());
+  rig.peer_sends("AM");
+  REQUIRE(rig.link->read_now());
+  REQUIRE(as_text(rig.link->unread()) == "AM");
+  REQUIRE(rig.owner.reads == 0);
+  rig.peer_sends("QP");
+  REQUIRE(rig.loop.run_until([&] { return rig.owner.received == "AMQP"; }));
 }
 
 TEST_CASE("a link that was never started closes its descriptor too", "[link]") {
