@@ -1,10 +1,27 @@
 #include "daemon/door/amqp/up/upload_jobs.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "daemon/ops/trouble.h"
 
 namespace bellhop {
+
+namespace {
+
+// Above 2 KiB glibc 2.36 copies by `rep movsb`. AMD's Zen 3 runs that many times slower when source and
+// target have nearly the same place in their pages (glibc bug 30994). Frames of 128 KiB are allocated whole
+// pages apart, so all of a body's copies can meet that case.
+Buffer copy_in_steps(Bytes bytes) {
+  constexpr size_t step_bytes = 2048;
+  Buffer copy;
+  copy.reserve(bytes.size());
+  for (size_t at = 0; at < bytes.size(); at += step_bytes)
+    put(copy, bytes.subspan(at, std::min(step_bytes, bytes.size() - at)));
+  return copy;
+}
+
+}  // namespace
 
 std::shared_ptr<PublishJob> UploadJobs::job_of(const PublishAssembly& in) {
   auto job = std::make_shared<PublishJob>();
@@ -70,7 +87,7 @@ void UploadJobs::add(const std::shared_ptr<PublishJob>& job, Bytes payload) {
     put(job->body, payload);
     return;
   }
-  job->upload->write(Buffer(payload.begin(), payload.end()), [weak = std::weak_ptr(job)](size_t bytes) {
+  job->upload->write(copy_in_steps(payload), [weak = std::weak_ptr(job)](size_t bytes) {
     auto alive = weak.lock();
     if (alive != nullptr && alive->memory.is_active() && alive->memory.bytes() >= bytes)
       alive->memory.shrink(bytes);
