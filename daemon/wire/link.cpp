@@ -196,6 +196,7 @@ bool Link::read_now() {
   if (received <= 0) return false;
   end_ += static_cast<size_t>(received);
   need_bytes_ = 0;
+  update_poll();
   return true;
 }
 

@@ -86,7 +86,7 @@ class Link {
   // The owner looks itself at what is in unread() already; on_bytes comes with the next read.
   void resume_reading();
   bool is_paused() const { return paused_; }
-  // Reads once into unread(), with no callback. False: nothing came. Moves bytes as any read does. It also
+  // Reads once into unread(), with no callback. False: nothing came. Earlier views become invalid. It also
   // works after on_end, which does not wait until the owner has room for the peer's last bytes.
   bool read_now();
   // For the owner's timer. Frees the empty buffers of a link that was busy and has moved little since the

@@ -100,7 +100,7 @@ void Session::begin() {
     end_reason_ = started.error();
     return finish();
   }
-  client_->read_now();  // the greeter has seen its first byte: no poll is needed
+  client_->read_now();  // for the turn that follows: the protocol header is usually there already
 }
 
 // A turn looks at both links, whichever it was.

@@ -314,6 +314,7 @@ TEST_CASE("closing ends the connection and frees the descriptor in the same roun
   rig.link->close([&closed] { closed = true; });
   REQUIRE(rig.link->is_closed());
   REQUIRE_FALSE(closed);
+  REQUIRE(::fcntl(fd, F_GETFD) != -1);
   uv_run(rig.loop.get(), UV_RUN_NOWAIT);
   REQUIRE(closed);
   REQUIRE(::fcntl(fd, F_GETFD) == -1);
