@@ -68,6 +68,7 @@ struct Channel {
     bool reject, requeue;
   };
   std::vector<ProxyAck> proxy_acks;
+  std::vector<ProxyAck> after_commit;  // not sent yet: they wait for the answer to the client's commit
   Consumers consumers;
   // Deliveries that came from a pipeline: by their tags, where they stand. The configuration may change.
   std::unordered_map<uint64_t, config::StepName> inputs;
@@ -75,7 +76,7 @@ struct Channel {
   // --- what was asked of the broker, its answers awaited ---
   // tx: commits and rollbacks. own: bellhop's commit of proxy_acks.
   struct TxEnd {
-    bool own;
+    bool own, is_commit;
     uint32_t number;
   };
   std::list<TxEnd> tx_ends_awaited;

@@ -1,5 +1,6 @@
 #include "daemon/door/amqp/proxy_acks.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "proto/method.h"
@@ -10,6 +11,13 @@ void ProxyAcks::settle(Channel& channel, const Channel::ProxyAck& said) {
   // The channel's close has gone up or come down: the broker requeues the delivery, and closes the connection
   // for any frame that comes behind.
   if (!channel.end.is_open()) return;
+  // While a commit waits for its publishes, RabbitMQ answers any method with 504. bellhop's commits have
+  // none.
+  if (std::any_of(channel.tx_ends_awaited.begin(), channel.tx_ends_awaited.end(),
+                  [](const Channel::TxEnd& end) { return end.is_commit && !end.own; })) {
+    channel.after_commit.push_back(said);
+    return;
+  }
   Buffer& out = to_broker_.own(channel);
   if (said.reject) {
     proto::put_reject(out, channel.id, said.tag, said.requeue);
@@ -26,12 +34,16 @@ void ProxyAcks::say_again(Channel& channel) {
   for (const Channel::ProxyAck& said : std::exchange(channel.proxy_acks, {})) settle(channel, said);
 }
 
+void ProxyAcks::on_tx_ok(Channel& channel) {
+  for (const Channel::ProxyAck& held : std::exchange(channel.after_commit, {})) settle(channel, held);
+}
+
 // bellhop commits a transaction itself if it holds nothing of the client's.
 void ProxyAcks::commit(Channel& channel) {
   if (channel.proxy_acks.empty() || channel.tx_dirty || channel.is_half_sent()) return;
   proto::put_empty_method(to_broker_.tail(), proto::method::tx_commit, channel.id);
   channel.proxy_acks.clear();
-  channel.tx_ends_awaited.push_back({true, 0});
+  channel.tx_ends_awaited.push_back({true, true, 0});
 }
 
 }  // namespace bellhop

@@ -20,6 +20,8 @@ class ProxyAcks {
   void reject(Channel& channel, uint64_t tag, bool requeue) { settle(channel, {tag, true, requeue}); }
   // tx: what a rollback of the client took back.
   void say_again(Channel& channel);
+  // tx: the broker has answered the client. Sends what waited for that.
+  void on_tx_ok(Channel& channel);
 
  private:
   void settle(Channel& channel, const Channel::ProxyAck& said);

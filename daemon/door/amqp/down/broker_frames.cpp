@@ -45,6 +45,7 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
     case method::tx_commit_ok:
     case method::tx_rollback_ok:
       if (!tracker_.on_tx_ok(channel)) return true;
+      proxy_acks_.on_tx_ok(channel);
       break;
     case method::basic_recover_ok:
       if (channel.recovers_awaited != 0) channel.recovers_awaited--;

@@ -12,11 +12,12 @@ namespace bellhop {
 
 class BrokerFrames {
  public:
-  BrokerFrames(SessionState& state, ClientWriter& to_client, PublishTracker& tracker, Closing& closing,
-               DeliveryFrames& contents, DeliveryPump& pump)
+  BrokerFrames(SessionState& state, ClientWriter& to_client, PublishTracker& tracker, ProxyAcks& proxy_acks,
+               Closing& closing, DeliveryFrames& contents, DeliveryPump& pump)
       : state_(state),
         to_client_(to_client),
         tracker_(tracker),
+        proxy_acks_(proxy_acks),
         closing_(closing),
         contents_(contents),
         pump_(pump) {}
@@ -32,6 +33,7 @@ class BrokerFrames {
   SessionState& state_;
   ClientWriter& to_client_;
   PublishTracker& tracker_;
+  ProxyAcks& proxy_acks_;
   Closing& closing_;
   DeliveryFrames& contents_;
   DeliveryPump& pump_;

@@ -193,6 +193,7 @@ void DeliveryPump::recover(Channel& channel) {
   });
   for (const auto& delivery : requeued) delivery->end();
   channel.tags.clear();
+  channel.after_commit.clear();
 }
 
 bool DeliveryPump::end_consumer(Channel& channel, const std::string& consumer_tag, Bytes raw) {

@@ -33,7 +33,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       delivery_pump_(state, channels_, memory, to_client_, proxy_acks_, fetcher_, spill_, body_stream_,
                      undeliverable_, handover_),
       delivery_frames_(state, channels_, memory, to_client_, tracker_, fetcher_, handover_),
-      broker_frames_(state, to_client_, tracker_, closing_, delivery_frames_, delivery_pump_),
+      broker_frames_(state, to_client_, tracker_, proxy_acks_, closing_, delivery_frames_, delivery_pump_),
       jobs_(state, memory, slots_, executor),
       publish_frames_(state, host, channels_, to_broker_, tracker_, exchanges_, stamper_, jobs_),
       methods_(state, host, to_broker_, proxy_acks_, closing_, *this),
