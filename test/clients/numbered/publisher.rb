@@ -3,6 +3,13 @@ require 'bunny'
 address, queue, publisher, life = ARGV
 $stdout.sync = true
 
+# Bunny 2.19 walks its set of unconfirmed tags outside the lock. A publish at that moment raises.
+Bunny::Channel.prepend(Module.new do
+  def handle_ack_or_nack(*)
+    @unconfirmed_set_mutex.synchronize { super }
+  end
+end)
+
 connection = Bunny.new("amqp://guest:guest@#{address}", automatically_recover: false, log_level: :fatal).start
 channel = connection.create_channel
 channel.queue(queue, durable: true, arguments: { 'x-queue-type' => 'quorum' })
