@@ -24,7 +24,6 @@ struct Link::Handle {
   Link* link;
   uv_idle_t idle{};  // gives every link its loop and its close callback; only TLS starts it
   FileDescriptor closing{};
-  std::function<void()> closed{};
 };
 
 Link::Link(FileDescriptor fd, LinkOwner& owner, std::unique_ptr<TlsStream> tls, Bytes received)
@@ -37,7 +36,7 @@ Link::Link(FileDescriptor fd, LinkOwner& owner, std::unique_ptr<TlsStream> tls, 
 }
 
 Link::~Link() {
-  if (!is_closed()) close({});
+  if (!is_closed()) close();
 }
 
 Result<void> Link::start(uv_loop_t* loop, SocketWatch watch) {
@@ -55,25 +54,17 @@ Result<void> Link::start(uv_loop_t* loop, SocketWatch watch) {
   return {};
 }
 
-void Link::close(std::function<void()> closed) {
+void Link::close() {
   if (is_closed()) return;
   Handle* const handle = std::exchange(handle_, nullptr);
   FileDescriptor fd = std::move(fd_);
   outbox_.clear();
   if (tls_ != nullptr && write_error_.empty()) tls_->end(fd.get());
-  if (handle == nullptr) {  // never started: there is no loop to call from
-    fd.close();
-    if (closed) closed();
-    return;
-  }
+  if (handle == nullptr) return;  // never started: there is no loop to wait for
   handle->link = nullptr;
   handle->closing = std::move(fd);
-  handle->closed = std::move(closed);
-  uv_close(reinterpret_cast<uv_handle_t*>(&handle->idle), [](uv_handle_t* idle) {
-    const std::unique_ptr<Handle> owned(static_cast<Handle*>(idle->data));
-    owned->closing.close();
-    if (owned->closed) owned->closed();
-  });
+  uv_close(reinterpret_cast<uv_handle_t*>(&handle->idle),
+           [](uv_handle_t* idle) { delete static_cast<Handle*>(idle->data); });
   watch_.close();
 }
 

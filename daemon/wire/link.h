@@ -14,7 +14,6 @@
 #include <uv.h>
 
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 
@@ -105,9 +104,8 @@ class Link {
   void shut_down_writes();
 
   // Stops everything and drops pending bytes. No callback comes afterwards. Closing a TCP socket takes long,
-  // so the loop does that at the end of its round, behind the owner's last writes. Then it calls `closed`,
-  // also if the link is destroyed before.
-  void close(std::function<void()> closed);
+  // so the loop does that at the end of its round, behind the owner's last writes.
+  void close();
   bool is_closed() const { return !fd_.is_open(); }
   int fd() const { return fd_.get(); }
 

@@ -218,7 +218,7 @@ void AmqpConnection::on_channel_frame(const Frame& frame) {
 void AmqpConnection::end(const AmqpEnd& why) {
   if (has_ended()) return;
   step_ = Step::ended;
-  link_.close({});
+  link_.close();
   for (Slot& slot : slots_) {
     slot.is_closing = false;
     if (AmqpChannelUser* const user = std::exchange(slot.user, nullptr)) user->on_end(why);

@@ -165,7 +165,7 @@ void Session::end_client_leg() {
   if (relay_ != nullptr) relay_->detach_client_frames();
   if (!state_.client_gone) client_->flush();
   state_.client_gone = true;
-  client_->close({});
+  client_->close();
 }
 
 void Session::end_broker_leg() {
@@ -183,7 +183,7 @@ void Session::close_broker_link() {
   broker_deadline_ms_ = 0;
   client_->outbox().own();
   if (relay_ != nullptr) relay_->detach_broker_frames();
-  broker_->close({});
+  broker_->close();
 }
 
 void Session::close_broker_leg() {
@@ -319,8 +319,8 @@ void Session::finish() {
   finished_ = true;
   log_info("session closed", about({{"reason", end_reason_}}));
   connector_.reset();
-  if (!client_->is_closed()) client_->close({});
-  if (broker_ != nullptr && !broker_->is_closed()) broker_->close({});
+  if (!client_->is_closed()) client_->close();
+  if (broker_ != nullptr && !broker_->is_closed()) broker_->close();
   mailbox_->close();
   uv_close(reinterpret_cast<uv_handle_t*>(&timer_),
            [](uv_handle_t* timer) { static_cast<Session*>(timer->data)->let_go(); });

@@ -259,13 +259,12 @@ TEST_CASE("shutting down writes sends everything first and reads on", "[link]") 
 TEST_CASE("a link may be closed or destroyed in any of its callbacks", "[link]") {
   Rig rig;
   bool closed = false;
-  const auto close = [&closed](Link& link) { link.close([&closed] { closed = true; }); };
-  const auto destroy = [&rig, &close](Link& link) {
-    close(link);
-    rig.link.reset();
-  };
   const bool destroys = GENERATE(false, true);
-  const std::function<void(Link&)> go = destroys ? std::function<void(Link&)>(destroy) : close;
+  const auto go = [&](Link& link) {
+    link.close();
+    closed = true;
+    if (destroys) rig.link.reset();
+  };
   CAPTURE(destroys);
 
   SECTION("in on_bytes") {
@@ -310,13 +309,10 @@ TEST_CASE("a link may be closed or destroyed in any of its callbacks", "[link]")
 TEST_CASE("closing ends the connection and frees the descriptor in the same round of the loop", "[link]") {
   Rig rig;
   const int fd = rig.link->fd();
-  bool closed = false;
-  rig.link->close([&closed] { closed = true; });
+  rig.link->close();
   REQUIRE(rig.link->is_closed());
-  REQUIRE_FALSE(closed);
   REQUIRE(::fcntl(fd, F_GETFD) != -1);
   uv_run(rig.loop.get(), UV_RUN_NOWAIT);
-  REQUIRE(closed);
   REQUIRE(::fcntl(fd, F_GETFD) == -1);
   bool ended = false;
   read_some(rig.pair.b, 1, &ended);

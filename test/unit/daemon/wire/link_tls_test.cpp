@@ -157,9 +157,7 @@ TEST_CASE("closing a link over TLS, or ending its writes, says close_notify afte
   rig.link->outbox().append(as_bytes("bye"));
   SECTION("close") {
     rig.link->flush();
-    bool closed = false;
-    rig.link->close([&closed] { closed = true; });
-    REQUIRE(rig.run_until([&] { return closed; }));
+    rig.link->close();
   }
   SECTION("shut_down_writes") {
     rig.link->shut_down_writes();
