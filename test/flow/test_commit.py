@@ -24,7 +24,7 @@ def committing(stage):
 
 def nothing_else_went_up(client, leg):
     client.send(2, "basic.qos", prefetch_count=1)
-    leg.expect("basic.qos", 2)
+    assert leg.next_event().name == "basic.qos"
 
 
 def test_bellhops_reject_waits_for_the_clients_commit(committing):
