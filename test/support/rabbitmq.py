@@ -311,8 +311,10 @@ class Node:
     def eval(self, expression):
         """Evaluates Erlang in the node, without the seconds that rabbitmqctl takes to start; returns what it gives, as text."""
         cookie = (self.folder / "home" / ".erlang.cookie").read_text()
-        done = subprocess.run([*CHROOT, "erl_call", "-sname", self.name, "-c", cookie, "-e"], env=self.env(), input=f"{expression.strip()}\n",
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60 * TIME_FACTOR)
+        caller = f"caller{uuid.uuid4().hex}"  # tests run side by side, and the node refuses a second caller of the same name
+        done = subprocess.run([*CHROOT, "erl_call", "-h", caller, "-sname", self.name, "-c", cookie, "-e"], env=self.env(),
+                              input=f"{expression.strip()}\n", stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              timeout=60 * TIME_FACTOR)
         match = re.fullmatch(r"\{ok, (.*)\}\s*", done.stdout, re.DOTALL)
         assert match, f"{expression}: {done.stdout}"
         return match[1]
