@@ -122,11 +122,14 @@ def test_a_broker_that_is_away_blocks_no_start(pods):
 
 def test_a_changed_config_map_is_read(pods):
     pod = pods(one(rendered("example"), "Deployment", "orders")).start()
+    pod.wait_log("publisher", "published 1")
     pod.write("bellhop-config", {"bellhop.yaml": pod.config.replace("threshold: 64KiB", "threshold: 1GiB")})
     wait_until(lambda: metric(pod, "bellhop_config_generation") == 2, 20, "the changed configuration")
-    before = metric(pod, "bellhop_offloads_total", "result=ok,store=claims")
     published = pod["publisher"].log.count("published")
-    pod.wait_log("publisher", f"published {published + 2}")
+    pod.wait_log("publisher", f"published {published + 1}")  # it may have begun under the old threshold
+    before = metric(pod, "bellhop_offloads_total", "result=ok,store=claims")
+    assert before >= 1
+    pod.wait_log("publisher", f"published {published + 3}")
     assert metric(pod, "bellhop_offloads_total", "result=ok,store=claims") == before, "bodies of 200 kB are below the threshold now"
     assert set(pod.terminate().values()) == {0}
 
