@@ -46,6 +46,7 @@ Control::Control(std::shared_ptr<const config::Config> config, std::shared_ptr<c
   }
   wake_ = FileDescriptor(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   done_ = false;
+  declares_ = !wanted.empty();
   thread_ = std::thread(&Control::run, this, std::deque<Declaration>(wanted.begin(), wanted.end()));
 }
 
@@ -72,6 +73,18 @@ void Control::stop() {
 bool Control::wait_until_done(uint32_t timeout_ms) {
   std::unique_lock<std::mutex> lock(mutex_);
   return changed_.wait_for(lock, std::chrono::milliseconds(timeout_ms), [this] { return done_; });
+}
+
+bool Control::holds_clients() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (done_ || !declares_) return false;
+  const auto now = std::chrono::steady_clock::now();
+  if (!holds_until_) {
+    holds_until_ = now + wait_max;
+    hurries_ = true;
+    changed_.notify_all();
+  }
+  return now < *holds_until_;
 }
 
 // --- the thread ---
@@ -168,7 +181,9 @@ void Control::say_not_let_in(const config::BrokerUrl& url, const ControlConnecti
 // False: stopped.
 bool Control::pause(uint32_t ms) {
   std::unique_lock<std::mutex> lock(mutex_);
-  return !changed_.wait_for(lock, std::chrono::milliseconds(ms), [this] { return stopping_; });
+  changed_.wait_for(lock, std::chrono::milliseconds(ms), [this] { return stopping_ || hurries_; });
+  hurries_ = false;
+  return !stopping_;
 }
 
 // False: stopped. A negative fd takes it back, before it is closed.

@@ -1,20 +1,21 @@
 // Declares the pipelines with `declare: true` at start. Without any it logs in, and the log says when the
 // broker refuses that, or cannot be reached, and when it can. It goes through rabbitmq-c, on a thread of its
-// own that exists only if there are credentials, over one connection that is closed afterwards. Sessions do
-// not wait for it.
+// own that exists only if there are credentials, over one connection that is closed afterwards.
 //
 //     connect ─► log in ─► declare one after the other ─► done
-//        ▲          │            ├─ there with other arguments (406): one warning, used as it is, the next
-//        one │          │            ├─ refused (403 ...): logged, not tried again, the next one └─ pause
-//        ◄─┴────────────┴─ connection lost: what is left again
+//        ▲          │         ├─ there with other arguments (406): one warning, used as it is, the next one
+//        │          │         ├─ refused (403 ...): logged, not tried again, the next one
+//        └─ pause ◄─┴─────────┴─ connection lost: what is left again
 #pragma once
 
+#include <chrono>
 #include <condition_variable>
 #include <cstdint>
 #include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <thread>
@@ -50,6 +51,13 @@ class Control {
   // Waits until there is nothing more to do, but no longer than `timeout_ms`. True: there is nothing more,
   // also after stop(). A login alone is nothing to wait for once it was tried.
   bool wait_until_done(uint32_t timeout_ms);
+  // Any thread; does not block. For a session that has reached a broker: true while its client should wait
+  // for the declarations. The broker confirms and drops what is published to a pipeline that is half there.
+  // The first call ends a pause between attempts, and wait_max later the answer is false for good.
+  bool holds_clients();
+
+  // How long a client or a reload waits for declarations.
+  static constexpr std::chrono::milliseconds wait_max{5000};
 
  private:
   void run(std::deque<Declaration> left);
@@ -74,6 +82,9 @@ class Control {
   bool stopping_ = false;  // under the lock
   bool done_ = true;       // under the lock
   int broker_fd_ = -1;     // under the lock; stop() shuts it down, which wakes a blocking call of rabbitmq-c
+  bool declares_ = false;  // set before the thread starts
+  bool hurries_ = false;   // under the lock: the next pause is left out
+  std::optional<std::chrono::steady_clock::time_point> holds_until_;  // under the lock
   std::set<std::string> told_;  // its thread: why a login failed, each cause once
   std::thread thread_;
 };

@@ -12,7 +12,7 @@ namespace bellhop {
 
 namespace {
 // A broker that is there takes declarations in milliseconds.
-constexpr std::chrono::milliseconds declare_wait_max{5000}, declare_look{100};
+constexpr std::chrono::milliseconds declare_look{100};
 }  // namespace
 
 Reloader::Reloader(std::string file, const CurrentSnapshot& current, Meter& meter, ReloadState& state,
@@ -154,7 +154,7 @@ std::shared_ptr<Control> Reloader::declare(const Snapshot& before, const Snapsho
   if (config.broker == before.config->broker && config.pipelines == before.config->pipelines) return nullptr;
   if (config.broker != before.config->broker) meter_.forget_broker();  // before the next one is heard of
   auto control = std::make_shared<Control>(next.config, next.tls, use_.saw_broker);
-  for (std::chrono::milliseconds waited{0}; waited < declare_wait_max && !is_stopping();
+  for (std::chrono::milliseconds waited{0}; waited < Control::wait_max && !is_stopping();
        waited += declare_look) {
     if (control->wait_until_done(static_cast<uint32_t>(declare_look.count()))) break;
   }

@@ -10,10 +10,10 @@
 
 #include "config/load.h"
 #include "daemon/broker/broker_watch.h"
-#include "daemon/broker/control.h"
 #include "daemon/cli/admin_side.h"
 #include "daemon/cli/adopt_sockets.h"
 #include "daemon/cli/config_watch.h"
+#include "daemon/cli/current_control.h"
 #include "daemon/cli/make_snapshot.h"
 #include "daemon/cli/reception.h"
 #include "daemon/cli/reloader.h"
@@ -59,7 +59,7 @@ class Daemon {
     if (closer_.joinable()) closer_.join();
     admin_.reset();  // its thread asks the others
     reloader_.reset();
-    control_.reset();
+    control_.exchange(nullptr);
     signals_.reset();
     config_watch_.reset();
     broker_watch_.reset();
@@ -126,7 +126,8 @@ class Daemon {
                       [this] { notices_.reload_begins(); }, [this] { notices_.reload_over(); },
                       tells(shared_.meter)});
     if (auto opened = open_admin(config.admin); !opened) return fail(opened.error());
-    control_ = std::move(control);
+    control_.exchange(std::move(control));
+    shared_.is_declaring = [this] { return control_.holds_clients(); };
     // What is read for a change may have changed since the start read it.
     if (config.admin.watch) reloader_->request_if_changed();
     spool_.begin_forwarding(shared_.current);
@@ -189,7 +190,7 @@ class Daemon {
     const Snapshot& snapshot = *next.snapshot;
     for (const auto& store : snapshot.stores->all()) stores_.keep(store);
     if (next.control != nullptr)
-      retirement_.retire(draining_.load() ? next.control : std::exchange(control_, next.control));
+      retirement_.retire(draining_.load() ? next.control : control_.exchange(next.control));
     if (draining_.load()) return false;
     const auto before = shared_.current.get();
     const config::Config& config = *snapshot.config;
@@ -276,7 +277,7 @@ class Daemon {
     const auto close = [this, left_ms] {
       spool_.finish(left_ms - std::min(left_ms, last_closes_ms_max));
       stores_.close_all();
-      control_->stop();
+      control_.exchange(nullptr)->stop();
       // Nobody needs what these do any more: one that stands still is left.
       if (!reloader_->stop(last_wait) || !retirement_.is_over(last_wait) || !sessions_->end_loops(last_wait))
         leave_settled();
@@ -359,7 +360,7 @@ class Daemon {
   std::unique_ptr<AdminSide> admin_;
   std::unique_ptr<BrokerWatch> broker_watch_;
   std::unique_ptr<Signals> signals_;
-  std::shared_ptr<Control> control_;
+  CurrentControl control_;
   std::unique_ptr<Reloader> reloader_;
   std::unique_ptr<ConfigWatch> config_watch_;
   std::thread closer_;

@@ -2,13 +2,14 @@
 
 import hashlib
 import threading
+import time
 
 import pika
 import pytest
 
 from support import amqp, slips
 from support.proxy import Proxy
-from support.rabbitmq import free_port
+from support.rabbitmq import free_port, wait_until
 
 STEPS = ["validate", "reserve", "dispatch"]
 LOGIN = {"username": "guest", "password": "guest"}  # bellhop declares with credentials of its own
@@ -80,6 +81,47 @@ def test_a_broker_that_comes_later_gets_the_declarations_then(rabbit, bellhop, b
         proxy.accept()
         daemon.wait_log(r"pipelines declared .*items=24 refused=0")
         broker.channel().call("queue.declare", queue=f"{pipeline}.dispatch", passive=True)
+
+
+def start_an_order(daemon):
+    channel = amqp.connect(daemon.socket, timeout=20).channel()
+    channel.call("confirm.select")
+    channel.publish("orders", "order.new", b"first")
+    assert channel.confirms(1) == {1: "ack"}
+    channel.client.close()
+
+
+def test_a_client_that_comes_with_bellhop_loses_nothing_to_a_pipeline_that_is_half_there(rabbit, bellhop, broker, pipeline):
+    """With the exchange and no binding yet, the broker would confirm the message and drop it."""
+    broker.channel().call("exchange.declare", exchange=pipeline, type="direct", durable=True)
+    with Proxy(rabbit.upstream) as proxy:
+        proxy.delay(0.03)  # round trips set the pace, and the client needs fewer than the first step's binding
+        start_an_order(bellhop({**config(pipeline), "broker": {"url": proxy.url, **LOGIN}}))
+    assert broker.channel().get_wait(f"{pipeline}.validate").body == b"first"
+
+
+def test_the_first_client_of_a_late_broker_finds_the_pipeline(rabbit, bellhop, broker, pipeline):
+    with Proxy(rabbit.upstream) as proxy:
+        proxy.refuse()
+        daemon = bellhop({**config(pipeline), "broker": {"url": proxy.url, **LOGIN}})
+        wait_until(lambda: proxy.refused >= 6, 60, "pauses between the attempts that are longer than a client waits")
+        proxy.accept()
+        start_an_order(daemon)
+    assert broker.channel().get_wait(f"{pipeline}.validate").body == b"first"
+
+
+def test_declarations_that_hang_hold_up_clients_once_and_for_five_seconds(rabbit, bellhop, pipeline):
+    with Proxy(rabbit.upstream) as proxy:
+        proxy.stall_new()
+        daemon = bellhop({**config(pipeline), "broker": {"url": proxy.url, **LOGIN}})
+        wait_until(lambda: proxy.accepted, what="the connection that declares")
+        proxy.carry_new()
+        waits_s = []
+        for _ in range(2):
+            began = time.monotonic()
+            amqp.connect(daemon.socket, timeout=20).channel().client.close()
+            waits_s.append(time.monotonic() - began)
+        assert waits_s[0] >= 5 > waits_s[1]
 
 
 # --- end to end

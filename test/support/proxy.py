@@ -4,6 +4,7 @@
         ... broker url: amqp://{proxy.address} ...
         proxy.stall("up")        # nothing more is carried towards the broker; connections stay open
         proxy.stall_new()        # the same for connections that come from now on; those that are there go on
+        proxy.carry_new()        # ends that for connections that come from now on; those that are stalled stay so
         proxy.resume()
         proxy.delay(0.05)        # each chunk arrives this much later
         proxy.cut()              # every connection is closed (FIN)
@@ -21,7 +22,8 @@ import time
 
 
 class _Pair:
-    def __init__(self, below, above):
+    def __init__(self, below, above, may_begin):
+        self.may_begin = may_begin
         self.sockets = {"below": below, "above": above}
         self.carried = {"up": 0, "down": 0}
         self.received = {"up": 0, "down": 0}
@@ -55,7 +57,7 @@ class Proxy:
         self.address = f"127.0.0.1:{self.port}"
         self.url = f"{self.scheme}://{self.address}"
         self.pairs = []
-        self.accepted = 0
+        self.accepted = self.refused = 0
         self._delay = 0.0
         self._refuse = False
         self._limits = {}
@@ -76,6 +78,10 @@ class Proxy:
 
     def stall_new(self):
         self._new_flow.clear()
+
+    def carry_new(self):
+        self._new_flow = threading.Event()
+        self._new_flow.set()
 
     def resume(self):
         self._new_flow.set()
@@ -117,6 +123,7 @@ class Proxy:
                 return
             if self._closed or self._refuse:
                 below.close()
+                self.refused += 1
                 continue
             threading.Thread(target=self._connect, args=(below,), daemon=True).start()
 
@@ -136,7 +143,7 @@ class Proxy:
             return
         for s in (below, above):
             s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        pair = _Pair(below, above)
+        pair = _Pair(below, above, self._new_flow)
         with self._lock:
             if self._closed:
                 pair.close()
@@ -147,7 +154,7 @@ class Proxy:
         self._carry(pair, "down", above, below)
 
     def _carry(self, pair, direction, source, sink):
-        self._new_flow.wait()
+        pair.may_begin.wait()
         try:
             while True:
                 data = source.recv(65536)

@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 
 #include "daemon/broker/broker_nodes.h"
@@ -30,6 +31,8 @@ struct Shared {
   Quota wide_reads{uint64_t{2} << 20};   // the read buffers of clients that send large batches
   // limits.inflight_bytes: of hops and spoolable publishes that are collected, until they are whole.
   std::unique_ptr<Quota> hop_bodies;
+  // Any thread. Pipelines are being declared, and clients should wait (Control::holds_clients).
+  std::function<bool()> is_declaring;
 };
 
 }  // namespace bellhop

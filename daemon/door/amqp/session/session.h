@@ -100,6 +100,7 @@ class Session final : public LinkOwner, public SessionHost {
   Result<void> open_broker_link(Connected& connected);
   void joined_broker(const BrokerGreeting& greeting);
   void handshake_done();
+  void look_at_pipelines();
   void end_unserved(std::string reason);
 
   // session_frames.cpp
@@ -200,6 +201,7 @@ class Session final : public LinkOwner, public SessionHost {
   Leg client_leg_ = Leg::open, broker_leg_ = Leg::none;
   bool was_calm_ = false;            // at the end of the last turn
   bool stalled_ = false;             // a client frame waits for a limit
+  bool awaits_pipelines_ = false;    // the client's frames wait for bellhop's own declarations
   bool told_to_drain_ = false;       // the process ends
   bool abandoned_ = false;           // ending: the channels were dropped
   bool last_frames_done_ = false;    // the client is gone, and what it sent whole was handled

@@ -12,7 +12,8 @@ using namespace proto;
 
 namespace {
 constexpr uint64_t first_tick_ms = 250;  // soon enough for the shortest heartbeat; a brief session needs none
-}
+constexpr uint64_t pipelines_look_ms = 25;
+}  // namespace
 
 void Session::greet() {
   Bytes unread = client_->unread();
@@ -91,10 +92,16 @@ void Session::joined_broker(const BrokerGreeting& greeting) {
   broker_heartbeat_.start(handshake_->broker_heartbeat_s(), now_ms());
   if (has_trouble())
     trouble_over(trouble_no_broker, "", "a broker reached again", {{"broker", broker_name_}});
+  look_at_pipelines();
   if (spooling_ == nullptr) return;
   shared_.spool->broker_memory().note_opened(handshake_->vhost(), greeting);
   make_standby().gain_broker(broker_->outbox());
   schedule_tick(0);  // for the heartbeats
+}
+
+void Session::look_at_pipelines() {
+  awaits_pipelines_ = shared_.is_declaring();
+  if (awaits_pipelines_) schedule_tick(pipelines_look_ms);
 }
 
 void Session::handshake_done() {
