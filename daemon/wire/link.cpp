@@ -212,6 +212,7 @@ void Link::end(std::string reason) {
 ssize_t Link::send() {
   const ssize_t sent = tls_ != nullptr ? tls_->flush(fd_.get(), outbox_) : outbox_.flush(fd_.get());
   if (sent > 0) moved_bytes_ += static_cast<size_t>(sent);
+  if (sent < 0 && errno == EFAULT) met_unreadable_bytes_ = true;
   return sent;
 }
 

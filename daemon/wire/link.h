@@ -99,6 +99,8 @@ class Link {
   void flush();
   // The socket was full at the last flush, so what is added waits: a sign to pause the other leg.
   bool is_blocked() const { return blocked_; }
+  // A write failed because the kernel could not read a mapped file (EFAULT). The peer is not to blame.
+  bool met_unreadable_bytes() const { return met_unreadable_bytes_; }
   // Ends our direction (FIN) once everything pending is out. Reading goes on until the peer ends too. Send
   // nothing afterwards.
   void shut_down_writes();
@@ -147,6 +149,7 @@ class Link {
   bool blocked_ = false;  // waiting for UV_WRITABLE
   bool ended_ = false;
   bool shut_wanted_ = false;
+  bool met_unreadable_bytes_ = false;
   std::string write_error_;  // told by on_end from the loop
 
   std::unique_ptr<uint8_t[]> buffer_;

@@ -1,6 +1,7 @@
 """A large body goes to a Unix socket by sendfile, which lends it the file's own pages. A write to the file must still never
 give the client a whole wrong message."""
 
+import contextlib
 import fcntl
 import os
 import socket
@@ -13,7 +14,7 @@ import pytest
 
 from support import amqp
 from support.claims import Consumer, Side, body_of, claim, put_object
-from support.rabbitmq import wait_until
+from support.rabbitmq import TIME_FACTOR, wait_until
 from support.scripted_broker import background
 
 KIB, MIB = 1 << 10, 1 << 20
@@ -54,13 +55,18 @@ def begin_delivery(daemon, broker, queue):
     Side(broker, queue).send(claim(key))
     client = amqp.connect(daemon.socket, heartbeat=0)
     client.channel().send("basic.consume", queue=queue)
-    client.sock.settimeout(20)
+    client.sock.settimeout(20 * TIME_FACTOR)
     return client.sock, daemon.store_path / key
 
 
 def overwrite(path):
     with open(path, "r+b") as file:
         file.write(b"!" * SIZE)
+
+
+def read_from_disk(task):
+    """Bytes, of a process or thread in /proc."""
+    return int((task / "io").read_text().split("read_bytes:")[1].split()[0])
 
 
 def test_the_socket_holds_the_files_own_pages(bellhop, broker, name):
@@ -91,8 +97,22 @@ def test_however_late_the_file_changes_the_client_gets_the_right_body_or_no_whol
 
     clients = [background(outcome, unread, *begin_delivery(daemon, broker, name(str(unread))))
                for unread in range(128 * KIB, MIB + 1, 128 * KIB)]
-    outcomes = {client.result(60) for client in clients}
+    outcomes = {client.result(60 * TIME_FACTOR) for client in clients}
     assert "broken off" in outcomes and outcomes <= {"broken off", "right"}
+
+
+@pytest.mark.parametrize("change", [overwrite, lambda path: os.truncate(path, 0)], ids=["overwritten", "emptied"])
+def test_a_payload_that_breaks_off_ends_the_connection_at_once_and_the_log_names_it(bellhop, broker, name, change):
+    daemon = bellhop()
+    sock, path = begin_delivery(daemon, broker, name())
+    with sock:
+        read_body(sock, 1)
+        wait_until_full(sock)
+        change(path)
+        began = time.monotonic()
+        assert len(receive(sock, SIZE)) < SIZE
+        assert time.monotonic() - began < 5, "a close waits that long for a content that can still become whole"
+    daemon.wait_log(f"warn.*a payload broke off while it was handed over: claim {path.name}: store 'claims'")
 
 
 def test_a_payload_that_leaves_the_page_cache_on_its_way_is_read_by_other_threads(bellhop, broker, name):
@@ -106,6 +126,12 @@ def test_a_payload_that_leaves_the_page_cache_on_its_way_is_read_by_other_thread
         os.fsync(file)
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     assert consumer.deliver().body == payload
-    for counts in Path(f"/proc/{daemon.pid}/task").glob("*/io"):
-        if (counts.parent / "comm").read_text() == "sessions\n":
-            assert int(counts.read_text().split("read_bytes:")[1].split()[0]) < 20 * MIB  # one readahead at most
+    process = Path(f"/proc/{daemon.pid}")
+    if not (process / "io").exists() or read_from_disk(process) < 32 * MIB:
+        pytest.skip("the payload stayed in the page cache, or the kernel does not count reads")
+    by_loops = []
+    for thread in (process / "task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # a store's thread may end meanwhile
+            if (thread / "comm").read_text() == "sessions\n":
+                by_loops.append(read_from_disk(thread))
+    assert by_loops and max(by_loops) < 20 * MIB  # one readahead at most

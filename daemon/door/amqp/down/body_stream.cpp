@@ -98,20 +98,14 @@ void BodyStream::pump() {
   const auto count =
       static_cast<size_t>(stream_->is_at_last ? left : std::min(piece_bytes, left - last_bytes));
   stream_->reading = true;
-  stream_->delivery->object->read(
-      stream_->offset, count, executor_,
-      [this, weak = std::weak_ptr(stream_->delivery)](Result<Piece> piece) {
-        auto alive = weak.lock();
-        if (alive == nullptr || !stream_ || stream_->delivery != alive) return;
-        stream_->reading = false;
-        if (!piece) {
-          cancel();
-          host_.close_connection(
-              541, "INTERNAL_ERROR - a payload broke off while it was handed over: " + piece.error());
-          return;
-        }
-        write(std::move(piece.value()));
-      });
+  stream_->delivery->object->read(stream_->offset, count, executor_,
+                                  [this, weak = std::weak_ptr(stream_->delivery)](Result<Piece> piece) {
+                                    auto alive = weak.lock();
+                                    if (alive == nullptr || !stream_ || stream_->delivery != alive) return;
+                                    stream_->reading = false;
+                                    if (!piece) return break_off(piece.error());
+                                    write(std::move(piece.value()));
+                                  });
 }
 
 bool BodyStream::may_read_last() const {
@@ -131,6 +125,19 @@ void BodyStream::cancel() {
   if (!stream_) return;
   stream_->delivery->slot.end();
   stream_.reset();
+  is_cancelled_ = true;
+}
+
+void BodyStream::on_unreadable() {
+  if (!stream_ || stream_->delivery->store == nullptr) return;
+  const Delivery& delivery = *stream_->delivery;
+  break_off("claim " + delivery.key + ": store '" + delivery.store->name() +
+            "': the object shrank after it was verified, or its disk failed");
+}
+
+void BodyStream::break_off(const std::string& reason) {
+  cancel();
+  host_.close_connection(541, "INTERNAL_ERROR - a payload broke off while it was handed over: " + reason);
 }
 
 }  // namespace bellhop

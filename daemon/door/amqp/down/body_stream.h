@@ -6,6 +6,7 @@
 
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "daemon/door/amqp/client_writer.h"
@@ -39,7 +40,11 @@ class BodyStream {
   bool may_read_last() const;
   // The client is gone or the connection ends: a content that is half out is given up.
   void cancel();
+  // The client's socket could not read the mapped bytes that it was handed. Closes the connection (541).
+  void on_unreadable();
 
+  // A content was given up. It never will be whole, and nothing can follow it.
+  bool is_cancelled() const { return is_cancelled_; }
   bool is_streaming() const { return stream_.has_value(); }
   // Precondition: is_streaming().
   const std::shared_ptr<Delivery>& delivery() const { return stream_->delivery; }
@@ -64,6 +69,7 @@ class BodyStream {
   uint64_t bytes_to_lend(uint64_t size_bytes);
   void write(Piece piece);
   void end();
+  void break_off(const std::string& reason);
 
   const SessionState& state_;
   SessionHost& host_;
@@ -71,6 +77,7 @@ class BodyStream {
   Outbox& client_outbox_;
   const std::shared_ptr<Executor> executor_;
   std::optional<Stream> stream_;
+  bool is_cancelled_ = false;
   bool yields_ = false;  // a body went out that took a while: no other is begun yet
 };
 

@@ -64,6 +64,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   bool is_yielding() const { return body_stream_.is_yielding(); }
   void broker_had_its_turn() { body_stream_.broker_had_its_turn(); }
   void cancel_stream() { body_stream_.cancel(); }
+  void on_unreadable_payload() { body_stream_.on_unreadable(); }
   // A publish that is to be stored can begin.
   bool has_place_for_upload() const { return jobs_.has_place(); }
 

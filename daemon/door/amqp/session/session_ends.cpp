@@ -26,6 +26,7 @@ constexpr uint64_t peer_end_wait_ms = 2000;  // for the end of a socket whose wr
 
 void Session::leg_ended(Link& link, const std::string& reason) {
   if (&link == client_.get()) {
+    if (link.met_unreadable_bytes() && relay_ != nullptr) relay_->on_unreadable_payload();
     if (end_reason_.empty()) {
       end_reason_ = "client: " + reason;
       state_.meter.ends(SessionEnd::client_lost);
