@@ -32,20 +32,19 @@ bool ReadRest::is_due(const Read& read) {
   thread_local const ReadRest* last_reader = nullptr;  // only compared
   if (std::exchange(last_reader, this) != this) shared_us_ = read.now_us;
   const bool streams = is_in_stream(read), bursts = is_in_burst(read);
-  return (streams || bursts) && read.now_us - shared_us_ >= calm_us;
+  // With a small prefetch the broker waits for each ack, and a rest would hold that up.
+  return (streams || bursts) && !has_small_prefetch_ && read.now_us - shared_us_ >= calm_us;
 }
 
 // RabbitMQ writes small deliveries about two at a time.
 // 1. Small reads with deliveries have followed each other closely for a while.
-// 2. The client has never asked for a small prefetch. With one, the broker would wait for the acks.
-// 3. Lately the broker has sent no answer or confirm, and the client has sent little.
+// 2. Lately the broker has sent no answer or confirm, and the client has sent little.
 bool ReadRest::is_in_stream(const Read& read) {
   const bool is_small = read.bytes < small_read_bytes;
   if (std::exchange(saw_answer_, false) || (!read.from_broker && !is_small)) disturbed_us_ = read.now_us;
   if (!std::exchange(saw_delivery_, false)) return false;
   close_reads_ = read.now_us - std::exchange(delivered_us_, read.now_us) <= gap_us_max ? close_reads_ + 1 : 0;
-  return is_small && !has_small_prefetch_ && close_reads_ >= close_reads_min &&
-         read.now_us - disturbed_us_ >= calm_us;
+  return is_small && close_reads_ >= close_reads_min && read.now_us - disturbed_us_ >= calm_us;
 }
 
 // Confirms have opened a large window, and the client fills it again with small writes. A rest that no

@@ -78,7 +78,13 @@ TEST_CASE("a small prefetch rules out rests", "[read_rest]") {
   put_qos(qos, 1, static_cast<uint16_t>(prefetch));
   Stream stream;
   stream.rest.on_client_frame(split_frame(qos, 4096).frame);
-  REQUIRE(stream.rests_of(1000) == (prefetch == 1 || prefetch == 99 ? 0 : 1000));
+  const bool is_small = prefetch == 1 || prefetch == 99;
+  REQUIRE(stream.rests_of(1000) == (is_small ? 0 : 1000));
+
+  Publisher worker(256);
+  worker.rest.on_client_frame(split_frame(qos, 4096).frame);
+  worker.is_confirmed(256);
+  REQUIRE(worker.writes(8) == !is_small);
 }
 
 TEST_CASE("a loop rests while small writes fill a large window again", "[read_rest]") {
