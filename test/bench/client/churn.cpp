@@ -15,7 +15,7 @@ void churn(const Options& options) {
   owner.declare_queue(options.queue, options.queue_type);
   Stopwatch stopwatch(options.cpu_of);
   for (uint64_t number = 0; number < options.count; ++number) {
-    Connection connection(options.endpoints.at(0));
+    Connection connection(options.endpoints.at(0), options.heartbeat_s);
     connection.select_confirms();
     connection.send(make_message(options.exchange, options.routing_key, options.properties,
                                  options.body_bytes, connection.frame_max())

@@ -68,16 +68,16 @@ int connect_to(const std::string& endpoint) {
   return descriptor;
 }
 
-Connection::Connection(const std::string& endpoint)
+Connection::Connection(const std::string& endpoint, uint16_t heartbeat_s)
     : descriptor_(connect_to(endpoint)), in_(kReadBufferBytes) {
-  log_in();
+  log_in(heartbeat_s);
 }
 
 Connection::~Connection() {
   ::close(descriptor_);
 }
 
-void Connection::log_in() {
+void Connection::log_in(uint16_t heartbeat_s) {
   static constexpr uint8_t kGreeting[] = {'A', 'M', 'Q', 'P', 0, 0, 9, 1};
   send(kGreeting);
   await_method(kConnectionStart);
@@ -98,7 +98,7 @@ void Connection::log_in() {
   const uint16_t channel_max = tune.u16();
   frame_max_ = tune.u32();
   arguments.clear();
-  Writer(arguments).u16(channel_max).u32(frame_max_).u16(0);
+  Writer(arguments).u16(channel_max).u32(frame_max_).u16(heartbeat_s);
   send_method(kConnectionTuneOk, arguments, 0);
 
   arguments.clear();

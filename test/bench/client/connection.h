@@ -19,8 +19,9 @@ int connect_to(const std::string& endpoint);
 
 class Connection {
  public:
-  // Connects, logs in as guest, opens "/" without heartbeats, and opens channel 1.
-  explicit Connection(const std::string& endpoint);
+  // Connects, logs in as guest, opens "/", and opens channel 1. It never sends a heartbeat: one that asks for
+  // them must be closed within `heartbeat_s`.
+  explicit Connection(const std::string& endpoint, uint16_t heartbeat_s = 0);
   ~Connection();
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
@@ -64,7 +65,7 @@ class Connection {
   void close();
 
  private:
-  void log_in();
+  void log_in(uint16_t heartbeat_s);
 
   int descriptor_;
   uint32_t frame_max_ = 8192;

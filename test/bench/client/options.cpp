@@ -44,6 +44,7 @@ Options parse_options(int argc, char** argv) {
   app.add_option("--channels", options.channels,
                  "of each session of a crowd; publishers of http, management and channels");
   app.add_option("--prefetch", options.prefetch);
+  app.add_option("--heartbeat", options.heartbeat_s, "churn: seconds that it asks for; default: none");
   app.add_option("--batching", batching, "on: one write for all that may go; off: one write a message or ack")
       ->check(CLI::IsMember({"on", "off"}));
   app.add_option("--delivery-mode", delivery_mode, "0 leaves it unset")->check(CLI::Range(0, 2));

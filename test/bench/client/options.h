@@ -23,6 +23,7 @@ struct Options {
   uint64_t sessions = 200;
   uint16_t channels = 5;
   uint16_t prefetch = 500;
+  uint16_t heartbeat_s = 0;
   bool batching = true;
   bool keep_queue = false;
   bool no_broker = false;

@@ -227,6 +227,8 @@ def p5(bench):
     for at, what, least in ((0, "publish", 3.0), (1, "consume", 1.0)):
         ours, theirs = ([each[at] for each in results[name]] for name in ("bellhop", "direct"))
         ratio_line("P5", "unix, window 10, classic", f"{what} 10 MiB, bellhop / direct", ours, theirs, "/s", at_least=least)
+    ratio_line("P5", "unix, window 10, classic", "publish 10 MiB, bellhop / the disk alone", [each[0] for each in results["bellhop"]],
+               results["the disk alone"], "/s")
     theirs_mib = max(each[2] for each in results["direct"])
     line("P5", "unix, window 10, classic", "the broker's memory grew, bellhop against direct",
          f"{ours_mib:.0f} MiB against {theirs_mib:.0f} MiB", verdict(ours_mib <= 10, "<= 10 MiB"))
@@ -287,24 +289,30 @@ def p9(bench):
 
 def churn(bench):
     """Connect, open a channel, publish one confirmed message, close, one after the other: how many a second, and the CPU time of the proxy."""
+    for heartbeat_s in (0, 60):
+        churn_heartbeat(bench, heartbeat_s)
+
+
+def churn_heartbeat(bench, heartbeat_s):
     def measure(endpoint, pid=0):
-        return lambda: bench.client.run("churn", endpoint, queue=fresh_queue(), count=300, delivery_mode=1, cpu_of=pid)
+        return lambda: bench.client.run("churn", endpoint, queue=fresh_queue(), count=300, delivery_mode=1, heartbeat=heartbeat_s, cpu_of=pid)
 
     measures = {"direct": measure(bench.broker.endpoint), "haproxy": measure(bench.haproxy.unix, bench.haproxy.pid)}
     if bench.bellhop_binary:
         bellhop = bench.bellhop("forward")
         measures["bellhop"] = measure(bellhop.unix, bellhop.pid)
     results = bench.interleaved(measures)
+    setting = f"unix, {'heartbeats' if heartbeat_s else 'no heartbeats'}, classic"
     rates = {name: [each["connections_per_s"] for each in values] for name, values in results.items()}
     for name, title in (("haproxy", "HAProxy"), ("bellhop", "bellhop forwarding")):
         if name not in rates:
             continue
-        ratio_line("churn", "unix, one at a time, classic", f"{title} / direct", rates[name], rates["direct"], "/s")
+        ratio_line("churn", setting, f"{title} / direct", rates[name], rates["direct"], "/s")
         cpu = [each["cpu_us_per_connection"] for each in results[name]]
-        line("churn", "unix, one at a time, classic", f"{title}, CPU a connection",
+        line("churn", setting, f"{title}, CPU a connection",
              f"{median(cpu):.0f} us ({min(cpu):.0f} to {max(cpu):.0f})")
     if bench.bellhop_binary:
-        setting, named = "unix, one at a time, classic", " (as HAProxy, within the noise)"
+        named = " (as HAProxy, within the noise)"
         ours, theirs = ([each["cpu_us_per_connection"] for each in results[name]] for name in ("bellhop", "haproxy"))
         ratio_line("churn", setting, "connections, bellhop / HAProxy", rates["bellhop"], rates["haproxy"], "/s", at_least=0.96, named=named)
         ratio_line("churn", setting, "CPU a connection, bellhop / HAProxy", ours, theirs, "us", at_most=1.04, named=named)
