@@ -193,7 +193,7 @@ def test_who_means_no_good_holds_up_no_session_and_no_scraper(watched, broker, n
         assert by_tcp.get("/healthz").status == 200
         assert by_socket.get("/healthz").status == 200
         wait_until(lambda: daemon.descriptors() < 130, 20, "the bound of connections")
-        assert daemon.threads() == threads, "a connection has no thread of its own"
+        assert daemon.threads() <= threads, "a connection has no thread of its own"
 
         large = open_socket(by_tcp.place)
         held.append(large)

@@ -1,6 +1,7 @@
 """A store that is away is not the messages' fault: however often their consumer comes and goes meanwhile, a quorum queue's delivery
 limit drops none of them."""
 
+import time
 import uuid
 
 import pytest
@@ -15,13 +16,16 @@ def quorum(limit):
     return {"x-queue-type": "quorum", "x-delivery-limit": limit}
 
 
-def take_all(consumer, into):
-    """Acknowledges what the consumer is handed, until nothing comes."""
+def take_all(consumer, into, has_all=lambda: True):
+    """Acknowledges what the consumer is handed, until nothing comes and has_all() agrees."""
+    deadline = time.monotonic() + 30 * amqp.TIME_FACTOR
     while True:
         try:
             got = consumer.deliver(timeout=0.5)
         except amqp.Timeout:
-            break
+            if has_all() or time.monotonic() > deadline:
+                break
+            continue
         into.append(got.body)
         consumer.ack(got.delivery_tag)
     consumer.channel.declare("", exclusive=True)  # the acks are at the broker
@@ -47,7 +51,7 @@ def test_a_store_outage_wears_no_message_out(bellhop, broker, name, limit):
         for turn, key in enumerate(keys):
             put_object(daemon, b"payload %d" % turn, key)
         marker.restore()
-        take_all(Consumer(daemon, side.queue, prefetch=50), handed)
+        take_all(Consumer(daemon, side.queue, prefetch=50), handed, lambda: len(handed) + side.count(side.parked) >= 2 * TURNS)
         parked = [side.take() for _ in range(side.count(side.parked))]
         assert parked and all(p.headers["x-acemq-error"].startswith("store unavailable: ") for p in parked)
         # None is lost, and none came twice.

@@ -6,7 +6,7 @@ import pytest
 
 from support import amqp
 from support.proxy import Proxy
-from support.rabbitmq import SMALLEST_FRAME_MAX, Node, wait_until
+from support.rabbitmq import SMALLEST_FRAME_MAX, Node
 
 OWN = {"broker": {"username": "guest", "password": "guest"}}
 TCP = [{"unix": "{socket}"}, {"tcp": "127.0.0.1:0"}]
@@ -163,7 +163,7 @@ def test_bellhops_own_channel_is_opened_beside_the_clients(bellhop, rabbit, name
     """A client that takes all channels it was offered still lets bellhop send a message of its own (a hop)."""
     exchange = name("line")
     daemon = bellhop({**OWN, "pipelines": {exchange: {"steps": ["a", "b"], "declare": True}}})
-    wait_until(lambda: rabbit.queues().keys() >= {f"{exchange}.a", f"{exchange}.b"}, what="the pipeline's queues")
+    daemon.wait_log("pipelines declared")
     client = amqp.connect(daemon.socket, channel_max=2)
     client.channel(1)
     channel = client.channel(2)

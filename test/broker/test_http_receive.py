@@ -123,9 +123,9 @@ def test_a_payload_that_was_offloaded_comes_whole(door):
 def test_a_lease_ends_by_time_unless_it_is_extended(door):
     door = door()
     door.direct.publish("", door.queue, b"x")
-    answer = receive(door, "wait=10s&lease=1s")
-    extended = settle(door, answer, "extend?lease=3s")
-    assert extended.status == 204 and 2000 < int(extended.headers["bellhop-lease-ms"]) <= 3000
+    answer = receive(door, "wait=10s&lease=3s")
+    extended = settle(door, answer, "extend?lease=5s")
+    assert extended.status == 204 and 4000 < int(extended.headers["bellhop-lease-ms"]) <= 5000
     assert count(door.direct, door.queue) == 0
     wait_count(door, 1)
     late = settle(door, answer, "ack")

@@ -477,7 +477,7 @@ def test_watched_an_editors_rename_and_a_write_in_two_steps(watching, two):
     with open(daemon.config_path, "w") as file:
         file.write(text[:200])
         file.flush()
-        os.fsync(file.fileno())
+        time.sleep(0.05)  # a slow writer
         file.write(text[200:])
     settled_at(daemon, 3)
     assert "not reloaded" not in daemon.log, "the half file was read"

@@ -147,7 +147,9 @@ def test_a_peer_that_stalls_in_the_handshake_holds_up_no_other_session(bellhop, 
         wait_until(lambda: mute.kept, what="the session at the mute peer")
         first.start()
         # From then on the good one is the first choice.
-        amqp.connect(daemon.socket, timeout=1).close()
+        tried = len(mute.kept)
+        amqp.connect(daemon.socket).close()
+        assert len(mute.kept) == tried
         first.abort()
 
 

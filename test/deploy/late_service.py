@@ -47,7 +47,7 @@ def take(_channel, method, _properties, body):
 
 channel.basic_consume(QUEUE, take)
 print("working", flush=True)
-while told_at is None or time.monotonic() < told_at + LATE_S:
+while told_at is None or time.monotonic() < told_at + LATE_S or late <= 10:  # more than ten on a slow machine too
     channel.basic_publish("", QUEUE, body_of(published), mandatory=True)  # returns when it is confirmed, and raises if it is not
     published += 1
     late += told_at is not None

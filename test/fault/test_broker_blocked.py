@@ -112,7 +112,7 @@ def test_a_connection_that_the_broker_closes_gets_the_brokers_words(own_rabbit, 
 
 
 def test_a_frozen_broker_is_noticed_by_heartbeats_and_a_thawed_one_serves_again(own_rabbit, bellhop):
-    daemon = bellhop({"broker": {"heartbeat": "1s", "connect_timeout": "1s"}})
+    daemon = bellhop({"broker": {"heartbeat": "1s"}})
     client = amqp.connect(daemon.socket)
     client.channel()
     own_rabbit.freeze()

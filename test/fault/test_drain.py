@@ -2,6 +2,7 @@
 
 import os
 import re
+import select
 import signal
 import subprocess
 import time
@@ -320,6 +321,7 @@ def test_a_close_stands_behind_the_payload_that_is_half_handed_over(bellhop, bro
     channel.publish("", queue, payload)
     channel.confirms(1)
     channel.send("basic.get", queue=queue, no_ack=False)
+    assert select.select([client.sock], [], [], 30 * amqp.TIME_FACTOR)[0], "the payload has begun"
     daemon.sigterm()
     daemon.wait_log("bellhop closes what is left")
     got = channel.wait_for("basic.get-ok", timeout=30)  # the reader fails if any frame stands within

@@ -27,6 +27,6 @@ def test_a_consumer_that_does_not_acknowledge_in_time(same, queue_type):
         ch.deliver()
         close = ch.expect_close(406)
         assert "500 ms" in close.reply_text
-        other.get_wait(queue, no_ack=False)
+        other.ack(other.get_wait(queue, no_ack=False).delivery_tag)  # the timeout counts for this one too
         other.call("queue.delete", queue=queue)
         run.transcript.apart(other, "basic.get-empty", keep=False)

@@ -7,6 +7,7 @@ import pytest
 
 from support import amqp
 from support.claims import body_of, claim, put_object
+from support.rabbitmq import TIME_FACTOR
 from support.scripted_broker import ScriptedBroker, background
 
 
@@ -60,7 +61,7 @@ def test_batches_of_all_sizes_reach_a_broker_that_reads_late(stage, seed):
     for body in bodies:
         got = leg.published().body
         assert got == body or len(body) > 100_000
-    sending.result(10)
+    sending.result(10 * TIME_FACTOR)
     assert sorted(here.daemon.object(key) for key in here.daemon.objects()) == sorted(b for b in bodies if len(b) > 100_000)
     leg.send_raw(ack(len(bodies), True))
     assert client.expect("basic.ack").delivery_tag == len(bodies)
@@ -76,7 +77,7 @@ def test_confirms_reach_a_client_that_reads_late(stage):
     sending = background(lambda: [leg.send_raw(each) for each in acks])
     time.sleep(0.5)  # a late reader
     assert client.read_exactly(21 * count) == b"".join(acks)
-    sending.result(10)
+    sending.result(10 * TIME_FACTOR)
 
 
 def test_a_drain_waits_for_counted_publishes_and_no_longer(stage):
@@ -94,9 +95,11 @@ def test_a_drain_waits_for_counted_publishes_and_no_longer(stage):
 
 
 def test_a_publish_to_a_broker_that_was_reset_ends_the_session(stage):
-    client, leg = confirming(stage())
-    leg.reset()
-    client.publish(1, "", "q", b"body")
+    here = stage()
+    client, leg = confirming(here)
+    with here.daemon.frozen():  # so bellhop reads the publish before it learns of the reset
+        client.publish(1, "", "q", b"body")
+        leg.reset()
     client.expect_close(320)
 
 

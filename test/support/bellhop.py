@@ -8,6 +8,7 @@ What the configuration leaves out is filled in: a Unix socket in the test's own 
 test. The daemon is the file that BELLHOP_BIN names, else build/dev/daemon/bellhop.
 """
 
+import contextlib
 import copy
 import ctypes
 import json
@@ -153,6 +154,16 @@ class Bellhop:
         self.told_to_end = self.process.pid
         self.process.send_signal(signal.SIGTERM)
 
+    @contextlib.contextmanager
+    def frozen(self):
+        """SIGSTOP for a while. Afterwards bellhop meets its sockets' events in the order in which they came."""
+        self.process.send_signal(signal.SIGSTOP)
+        try:
+            os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+            yield
+        finally:
+            self.process.send_signal(signal.SIGCONT)
+
     def kill(self):
         """kill -9."""
         if self.process is not None and self.process.poll() is None:
@@ -243,7 +254,11 @@ class Bellhop:
 
     def rests(self):
         """Whether all its threads sleep: what it was told is done."""
-        states = [(task / "stat").read_text().rpartition(")")[2].split()[0] for task in pathlib.Path(f"/proc/{self.pid}/task").iterdir()]
+        tasks = list(pathlib.Path(f"/proc/{self.pid}/task").iterdir())
+        try:
+            states = [(task / "stat").read_text().rpartition(")")[2].split()[0] for task in tasks]
+        except (FileNotFoundError, ProcessLookupError):  # a thread has just ended
+            return False
         return set(states) == {"S"}
 
     def descriptors(self):
