@@ -38,8 +38,8 @@ struct Address {
 // `connected`: whether the connection is there already; otherwise it is there, or has failed, once the
 // descriptor is writable (connect_outcome). `delays_acks`: TCP's first ACKs wait to travel with data.
 FileDescriptor begin_connect(const Address& address, bool& connected, bool delays_acks = false);
-// TCP_QUICKACK; nothing on other sockets. A peer with Nagle's algorithm needs it to finish a half-sent
-// answer.
+// TCP_QUICKACK; nothing on other sockets. A peer with Nagle's algorithm sends the rest of its answer only
+// after an ACK.
 void set_quick_acks(int fd, bool are_quick);
 // What came of a connection whose descriptor became writable: 0, or the errno of the failure.
 int connect_outcome(int fd);

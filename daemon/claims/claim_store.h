@@ -1,7 +1,7 @@
-// ClaimStore: the seam between sessions and the places that keep payloads. Every call returns at once. The
-// store works on threads of its own, and posts each callback to the Executor that came with the call. A
-// callback is called exactly once, unless its Upload or LocalObject was destroyed first, its Executor was
-// closed, or the store has ended.
+// ClaimStore: the seam between sessions and the places that keep payloads. Every call returns at once,
+// unless a page that it found cached has just left the cache. The store works on threads of its own, and
+// posts each callback to the Executor that came with the call. A callback is called exactly once, unless its
+// Upload or LocalObject was destroyed first, its Executor was closed, or the store has ended.
 #pragma once
 
 #include <atomic>

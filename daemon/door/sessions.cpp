@@ -60,7 +60,7 @@ void Sessions::accept(Accepted accepted) {
 
 // The loop with the fewest sessions. A new one as long as none is without any, and there may be more.
 Result<std::shared_ptr<LoopThread>> Sessions::find_loop(uint64_t previous_id) {
-  // A client that reconnects takes the place that it leaves: that loop is awake, and its caches are warm.
+  // But if the previous session is leaving, its client probably reconnects. That loop is awake and warm.
   if (const auto last = sessions_.find(previous_id); last != sessions_.end() && last->second->is_leaving())
     return last->second->loop();
   const auto fewest = std::min_element(loops_.begin(), loops_.end(), [](const auto& one, const auto& other) {

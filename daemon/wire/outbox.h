@@ -36,9 +36,9 @@ class Outbox {
   // which lends the file's own pages to the socket and may raise SIGPIPE.
   void hold(Piece piece);
 
-  // Sends what waits, up to 256 pieces with one system call. Returns the bytes that the socket took. Fewer
-  // than pending() was: the socket is full, and what was borrowed and not sent has been copied. -1 with
-  // errno: the socket is broken, and everything is dropped.
+  // Sends what waits, up to 256 pieces with one system call; each lent piece takes a call of its own. Returns
+  // the bytes that the socket took. Fewer than pending() was: the socket is full, and what was borrowed and
+  // not sent has been copied. -1 with errno: the socket is broken, and everything is dropped.
   ssize_t flush(int fd);
   // For a caller that sends otherwise: the piece that waits first, and that the socket took `count` bytes of
   // it. Preconditions: not empty(); count <= front().size(). front()'s bytes are good until any other call.

@@ -44,7 +44,7 @@ struct FilesystemCore {
   Quota gathering{uint64_t{8} << 20};  // unfinished blocks of uploads, beside the sessions' budget
   ThreadPool pool;
   ThreadPool verifying;  // large objects: work for the processors, and in nobody's way
-  // Those that take some milliseconds and no disk. They leave a processor to hand over what is verified.
+  // Cached objects of up to 64 MiB. One processor stays free to hand over what is verified.
   ThreadPool verifying_cached;
 
  private:

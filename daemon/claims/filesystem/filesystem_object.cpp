@@ -67,12 +67,16 @@ void FileObject::read(uint64_t offset, size_t count, std::shared_ptr<Executor> e
     ahead_offset_ = offset;
     done(take_ahead(count));
   };
-  const size_t mapped_bytes =
-      is_local_ ? static_cast<size_t>(std::min<uint64_t>(pieces_mapped * count, size_bytes() - offset)) : 0;
-  is_cached_ = is_cached_ && mapped_bytes != 0 && seems_cached(file_->get(), offset, mapped_bytes);
-  auto read_piece = [=, is_cached = is_cached_, file = file_, verified = verified_]() -> Result<Piece> {
+  const auto mapped_bytes =
+      static_cast<size_t>(std::min<uint64_t>(pieces_mapped * count, size_bytes() - offset));
+  is_cached_ =
+      is_cached_ && is_local_ && mapped_bytes != 0 && seems_cached(file_->get(), offset, mapped_bytes);
+  auto read_piece = [offset, count, mapped_bytes, is_last, is_local = is_local_, is_cached = is_cached_,
+                     file = file_, verified = verified_]() -> Result<Piece> {
     if (is_last) return read_last_piece(file->get(), offset, count, verified);
-    if (auto mapped = map_piece(file, offset, mapped_bytes, !is_cached)) return std::move(*mapped);
+    if (is_local) {
+      if (auto mapped = map_piece(file, offset, mapped_bytes, !is_cached)) return std::move(*mapped);
+    }
     return copy_piece(file->get(), offset, count);
   };
   const void* const owner = executor.get();

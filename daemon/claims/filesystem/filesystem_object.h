@@ -37,7 +37,8 @@ class FileObject : public LocalObject {
   const std::string key_;
   const struct stat verified_;
   const bool is_local_;
-  bool is_cached_ = true;  // so far. A look that misses starts a read of the disk, so there is no second one.
+  // False after the first probe that misses: a miss starts a disk read, so bellhop does not probe again.
+  bool is_cached_ = true;
   // Mapped and not yet asked for: the next reads need no thread of the store. The reader's thread.
   Piece ahead_;
   uint64_t ahead_offset_ = 0;

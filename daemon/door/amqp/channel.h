@@ -74,9 +74,9 @@ struct Channel {
   std::unordered_map<uint64_t, config::StepName> inputs;
 
   // --- what was asked of the broker, its answers awaited ---
-  // tx: commits and rollbacks. own: bellhop's commit of proxy_acks.
+  // The client's commits and rollbacks, and bellhop's own commits of proxy_acks.
   struct TxEnd {
-    bool own, is_commit;
+    enum class Kind { commit, rollback, own_commit } kind;
     uint32_t number;
   };
   std::list<TxEnd> tx_ends_awaited;

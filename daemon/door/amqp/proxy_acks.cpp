@@ -11,10 +11,10 @@ void ProxyAcks::settle(Channel& channel, const Channel::ProxyAck& said) {
   // The channel's close has gone up or come down: the broker requeues the delivery, and closes the connection
   // for any frame that comes behind.
   if (!channel.end.is_open()) return;
-  // While a commit waits for its publishes, RabbitMQ answers any method with 504. bellhop's commits have
-  // none.
+  // While a commit waits for its publishes, RabbitMQ answers any method with 504. bellhop's own commits
+  // hold no publishes, so they never wait.
   if (std::any_of(channel.tx_ends_awaited.begin(), channel.tx_ends_awaited.end(),
-                  [](const Channel::TxEnd& end) { return end.is_commit && !end.own; })) {
+                  [](const Channel::TxEnd& end) { return end.kind == Channel::TxEnd::Kind::commit; })) {
     channel.after_commit.push_back(said);
     return;
   }
@@ -43,7 +43,7 @@ void ProxyAcks::commit(Channel& channel) {
   if (channel.proxy_acks.empty() || channel.tx_dirty || channel.is_half_sent()) return;
   proto::put_empty_method(to_broker_.tail(), proto::method::tx_commit, channel.id);
   channel.proxy_acks.clear();
-  channel.tx_ends_awaited.push_back({true, true, 0});
+  channel.tx_ends_awaited.push_back({Channel::TxEnd::Kind::own_commit, 0});
 }
 
 }  // namespace bellhop

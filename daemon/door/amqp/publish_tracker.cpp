@@ -204,7 +204,7 @@ bool PublishTracker::on_tx_ok(Channel& channel) {
   if (channel.tx_ends_awaited.empty()) return true;
   Channel::TxEnd end = channel.tx_ends_awaited.front();
   channel.tx_ends_awaited.pop_front();
-  if (end.own) return false;
+  if (end.kind == Channel::TxEnd::Kind::own_commit) return false;
   // A rolled-back publish takes its payload along.
   while (!channel.sent.empty() && channel.sent.front().tx_number <= end.number) channel.sent.pop_front();
   return true;

@@ -11,6 +11,8 @@
 //     open ◄──────── vhost mapped ──────── open
 //     open-ok ───────────────────────────► open-ok
 //
+// tune-ok has no answer, so it waits and goes up together with open.
+//
 // One thread (the session's).
 #pragma once
 

@@ -131,7 +131,8 @@ void ClientMethods::end_transaction(Channel& channel, bool committed) {
   channel.tags.end_tx(committed);
   if (committed) channel.proxy_acks.clear();
   channel.tx_dirty = false;
-  channel.tx_ends_awaited.push_back({false, committed, channel.tx_number++});
+  using Kind = Channel::TxEnd::Kind;
+  channel.tx_ends_awaited.push_back({committed ? Kind::commit : Kind::rollback, channel.tx_number++});
 }
 
 // True: relay the client's frame as it is.
