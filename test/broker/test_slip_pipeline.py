@@ -113,15 +113,17 @@ def test_the_first_client_of_a_late_broker_finds_the_pipeline(rabbit, bellhop, b
 def test_declarations_that_hang_hold_up_clients_once_and_for_five_seconds(rabbit, bellhop, pipeline):
     with Proxy(rabbit.upstream) as proxy:
         proxy.stall_new()
-        daemon = bellhop({**config(pipeline), "broker": {"url": proxy.url, **LOGIN}})
+        daemon = bellhop({**config(pipeline), "broker": {"url": proxy.url, **LOGIN, "connect_timeout": "3s"},
+                          "limits": {"handshake_timeout": "4s"}})  # the wait does not count against it
         wait_until(lambda: proxy.accepted, what="the connection that declares")
         proxy.carry_new()
         waits_s = []
         for _ in range(2):
             began = time.monotonic()
-            amqp.connect(daemon.socket, timeout=20).channel().client.close()
+            client = amqp.connect(daemon.socket, timeout=20)  # it waits here, before it can publish
             waits_s.append(time.monotonic() - began)
-        assert waits_s[0] >= 5 > waits_s[1]
+            client.channel().client.close()
+        assert waits_s[0] > 4.9 > waits_s[1]
 
 
 # --- end to end

@@ -201,7 +201,6 @@ class Session final : public LinkOwner, public SessionHost {
   Leg client_leg_ = Leg::open, broker_leg_ = Leg::none;
   bool was_calm_ = false;            // at the end of the last turn
   bool stalled_ = false;             // a client frame waits for a limit
-  bool awaits_pipelines_ = false;    // the client's frames wait for bellhop's own declarations
   bool told_to_drain_ = false;       // the process ends
   bool abandoned_ = false;           // ending: the channels were dropped
   bool last_frames_done_ = false;    // the client is gone, and what it sent whole was handled
@@ -217,8 +216,9 @@ class Session final : public LinkOwner, public SessionHost {
   // client's publishes.
   // rest: nothing is unsettled, and the close is held back a little.
   uint64_t client_deadline_ms_ = 0, broker_deadline_ms_ = 0, linger_deadline_ms_ = 0, rest_deadline_ms_ = 0;
-  uint64_t stop_within_ms_ = 0;        // 0: nobody told it to end now
-  uint64_t farewell_deadline_ms_ = 0;  // returns are waited for until then
+  uint64_t stop_within_ms_ = 0;         // 0: nobody told it to end now
+  uint64_t farewell_deadline_ms_ = 0;   // returns are waited for until then
+  uint64_t pipelines_deadline_ms_ = 0;  // the broker's start waits for bellhop's declarations until then
   uint64_t next_tick_ms_ = 0;
   Heartbeat client_heartbeat_, broker_heartbeat_;
   ReadRest read_rest_;

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/broker/control.h"
 #include "daemon/door/amqp/session/http_refusal.h"
 #include "daemon/door/amqp/session/session.h"
 #include "daemon/ops/trouble.h"
@@ -76,6 +77,18 @@ void Session::connected(Result<Connected> result) {
                                            *result.value().url, tcp_);
   end_reason_.clear();
   stage_ = Stage::handshake;
+  pipelines_deadline_ms_ = now_ms() + static_cast<uint64_t>(Control::wait_max.count());
+  look_at_pipelines();
+}
+
+// The client waits for start, as it does while no broker is there. So it has sent nothing that could be lost.
+void Session::look_at_pipelines() {
+  if (stage_ != Stage::handshake || now_ms() >= pipelines_deadline_ms_ || !shared_.is_declaring()) {
+    pipelines_deadline_ms_ = 0;
+    return;
+  }
+  set_deadline(client_deadline_ms_, state_.config().limits.handshake_timeout_ms);  // the delay is ours
+  schedule_tick(pipelines_look_ms);
 }
 
 Result<void> Session::open_broker_link(Connected& connected) {
@@ -92,16 +105,10 @@ void Session::joined_broker(const BrokerGreeting& greeting) {
   broker_heartbeat_.start(handshake_->broker_heartbeat_s(), now_ms());
   if (has_trouble())
     trouble_over(trouble_no_broker, "", "a broker reached again", {{"broker", broker_name_}});
-  look_at_pipelines();
   if (spooling_ == nullptr) return;
   shared_.spool->broker_memory().note_opened(handshake_->vhost(), greeting);
   make_standby().gain_broker(broker_->outbox());
   schedule_tick(0);  // for the heartbeats
-}
-
-void Session::look_at_pipelines() {
-  awaits_pipelines_ = shared_.is_declaring();
-  if (awaits_pipelines_) schedule_tick(pipelines_look_ms);
 }
 
 void Session::handshake_done() {

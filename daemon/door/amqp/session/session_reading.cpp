@@ -18,7 +18,7 @@ bool is_backed_up(Link& link) {
 
 bool Session::client_may_advance() const {
   if (stage_ == Stage::running && client_leg_ == Leg::open && farewell_.empty())
-    return !client_wants_close_ && !stalled_ && !awaits_pipelines_ && !state_.ending &&
+    return !client_wants_close_ && !stalled_ && !state_.ending &&
            (rest_deadline_ms_ == 0 || state_.client_gone) && has_room_for_broker();
   // A client may send its whole handshake at once: later parts wait for their turn.
   if (stage_ == Stage::handshake)
@@ -32,7 +32,7 @@ bool Session::broker_may_advance() const {
     if (broker_leg_ != Leg::close_sent) return false;
     if (!is_client_closing()) return true;
   }
-  return has_room_for_client();
+  return pipelines_deadline_ms_ == 0 && has_room_for_client();
 }
 
 bool Session::has_room_for_broker() const {

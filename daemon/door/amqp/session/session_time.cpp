@@ -34,7 +34,7 @@ void Session::tick() {
   uint64_t now = now_ms();
   uint64_t next = tick_ms_max - now % tick_grid_ms;
   next_tick_ms_ = 0;
-  if (awaits_pipelines_) look_at_pipelines();
+  if (pipelines_deadline_ms_ != 0) look_at_pipelines();
   if (stage_ == Stage::running) {
     client_->release_idle();
     if (broker_ != nullptr) broker_->release_idle();
