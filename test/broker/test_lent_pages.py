@@ -115,6 +115,21 @@ def test_a_payload_that_breaks_off_ends_the_connection_at_once_and_the_log_names
     daemon.wait_log(f"warn.*a payload broke off while it was handed over: claim {path.name}: store 'claims'")
 
 
+@pytest.mark.parametrize("change", [overwrite, lambda path: os.truncate(path, 0)], ids=["overwritten", "emptied"])
+def test_what_the_client_published_before_a_payload_broke_off_goes_up(bellhop, broker, name, change):
+    daemon, results = bellhop(), Side(broker, name("results"))
+    side, key = Side(broker, name()), put_object(daemon, bytes(SIZE))
+    consumer = Consumer(daemon, side.queue)
+    publisher = consumer.client.channel()
+    side.send(claim(key))
+    wait_until_full(consumer.client.sock)
+    change(daemon.store_path / key)
+    for body in (body_of(24 * MIB), b"behind it"):
+        publisher.publish("", results.queue, body)
+    assert len(receive(consumer.client.sock, SIZE)) < SIZE
+    results.wait_count(2)
+
+
 def test_a_payload_that_leaves_the_page_cache_on_its_way_is_read_by_other_threads(bellhop, broker, name):
     daemon = bellhop()
     side, payload = Side(broker, name()), body_of(64 * MIB)

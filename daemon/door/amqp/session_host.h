@@ -19,6 +19,9 @@ class SessionHost {
   // client sent, 0 for none.
   virtual void close_connection(uint16_t code, const std::string& text, uint32_t method) = 0;
   void close_connection(uint16_t code, const std::string& text) { close_connection(code, text, 0); }
+  // The client has half of a content that never will be whole, so no close can be sent: its socket ends.
+  // What it has sent whole still goes up. `reason` is for the log.
+  virtual void cut_client_off(const std::string& reason) = 0;
 
  protected:
   ~SessionHost() = default;

@@ -125,7 +125,6 @@ void BodyStream::cancel() {
   if (!stream_) return;
   stream_->delivery->slot.end();
   stream_.reset();
-  is_cancelled_ = true;
 }
 
 void BodyStream::on_unreadable() {
@@ -137,7 +136,7 @@ void BodyStream::on_unreadable() {
 
 void BodyStream::break_off(const std::string& reason) {
   cancel();
-  host_.close_connection(541, "INTERNAL_ERROR - a payload broke off while it was handed over: " + reason);
+  host_.cut_client_off("INTERNAL_ERROR - a payload broke off while it was handed over: " + reason);
 }
 
 }  // namespace bellhop

@@ -40,11 +40,9 @@ class BodyStream {
   bool may_read_last() const;
   // The client is gone or the connection ends: a content that is half out is given up.
   void cancel();
-  // The client's socket could not read the mapped bytes that it was handed. Closes the connection (541).
+  // The client's socket could not read the mapped bytes that it was handed. Ends the connection.
   void on_unreadable();
 
-  // A content was given up. It never will be whole, and nothing can follow it.
-  bool is_cancelled() const { return is_cancelled_; }
   bool is_streaming() const { return stream_.has_value(); }
   // Precondition: is_streaming().
   const std::shared_ptr<Delivery>& delivery() const { return stream_->delivery; }
@@ -77,7 +75,6 @@ class BodyStream {
   Outbox& client_outbox_;
   const std::shared_ptr<Executor> executor_;
   std::optional<Stream> stream_;
-  bool is_cancelled_ = false;
   bool yields_ = false;  // a body went out that took a while: no other is begun yet
 };
 

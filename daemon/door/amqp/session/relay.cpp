@@ -103,7 +103,6 @@ bool Relay::is_drained() const {
 }
 
 bool Relay::owes_content(bool has_broker) const {
-  if (body_stream_.is_cancelled()) return false;
   return channels_.has_returns() || body_stream_.is_streaming() || (to_client_.is_busy() && has_broker);
 }
 

@@ -80,6 +80,7 @@ class Session final : public LinkOwner, public SessionHost {
   void close_connection(uint16_t code, const std::string& text, uint32_t method) override {
     close_by_bellhop(code, text, method);
   }
+  void cut_client_off(const std::string& reason) override;
 
   // session.cpp
   LogFields about(std::initializer_list<LogField> more = {}) const;  // for a log

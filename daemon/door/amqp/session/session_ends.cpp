@@ -47,6 +47,16 @@ void Session::client_vanished() {
   set_deadline(linger_deadline_ms_, linger_ms);
 }
 
+void Session::cut_client_off(const std::string& reason) {
+  end_reason_ = reason;
+  state_.meter.ends(SessionEnd::internal);
+  tell_trouble("session closed", subject_of_reason(reason), "session closed by bellhop",
+               about({{"code", 541}, {"reason", reason}}));
+  client_->outbox().clear();
+  client_->shut_down_writes();
+  client_vanished();
+}
+
 // How long an answer to the end is waited for. A drain has no time for a client that never answers.
 uint64_t Session::last_wait_ms(uint64_t usual_ms) const {
   if (stop_within_ms_ != 0) return std::min(usual_ms, std::max<uint64_t>(stop_within_ms_ / 3, 1));

@@ -257,6 +257,7 @@ class Rig : private SessionHost {
   void close_connection(uint16_t code, const std::string& text, uint32_t) override {
     connection_closed = std::to_string(code) + " " + text;
   }
+  void cut_client_off(const std::string& reason) override { connection_closed = reason; }
 };
 
 }  // namespace bellhop::test
