@@ -9,7 +9,7 @@ import pytest
 
 from support import amqp, slips
 from support.proxy import Proxy
-from support.rabbitmq import free_port, wait_until
+from support.rabbitmq import TLS, free_port, wait_until
 
 STEPS = ["validate", "reserve", "dispatch"]
 LOGIN = {"username": "guest", "password": "guest"}  # bellhop declares with credentials of its own
@@ -110,6 +110,7 @@ def test_the_first_client_of_a_late_broker_finds_the_pipeline(rabbit, bellhop, b
     assert broker.channel().get_wait(f"{pipeline}.validate").body == b"first"
 
 
+@pytest.mark.skipif(TLS, reason="connect_timeout ends a TLS handshake that hangs")
 def test_declarations_that_hang_hold_up_clients_once_and_for_five_seconds(rabbit, bellhop, pipeline):
     with Proxy(rabbit.upstream) as proxy:
         proxy.stall_new()
