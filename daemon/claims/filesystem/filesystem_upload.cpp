@@ -10,12 +10,13 @@ namespace bellhop {
 
 namespace {
 constexpr size_t pieces_a_call_max = 64;
-constexpr size_t block_bytes = 2 * 1024 * 1024;  // the largest page of the cache
+// Blocks of 2 MiB are slower in a virtual machine that hands free memory of that size back to its host.
+constexpr size_t block_bytes = 256 * 1024;
 }  // namespace
 
 FilesystemUpload::FilesystemUpload(std::shared_ptr<FilesystemCore> core, uint64_t size_bytes,
                                    std::shared_ptr<Executor> executor)
-    : core_(std::move(core)), executor_(std::move(executor)), size_bytes_(size_bytes) {}
+    : core_(std::move(core)), executor_(std::move(executor)), size_bytes_(size_bytes), blocks_(block_bytes) {}
 
 void FilesystemUpload::write(Buffer piece, std::function<void(size_t bytes)> written) {
   const size_t size = piece.size();
@@ -139,7 +140,7 @@ void FilesystemUpload::write_blocks() {
   } else if (!gathering_) {
     gathering_ = QuotaShare(core_->gathering, block_bytes);
   }
-  const auto written = blocks_.flush(gathering_ ? block_bytes : 1,
+  const auto written = blocks_.flush(static_cast<bool>(gathering_),
                                      [this](std::span<iovec> parts) { return file_->append(parts); });
   if (!written) fail(written.error());
 }
@@ -147,7 +148,7 @@ void FilesystemUpload::write_blocks() {
 void FilesystemUpload::let_go() {
   file_.reset();
   under_way_.reset();
-  blocks_ = {};
+  blocks_ = WriteBlocks(block_bytes);
   gathering_ = {};
 }
 

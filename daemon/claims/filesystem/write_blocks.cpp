@@ -14,9 +14,17 @@ void WriteBlocks::add(Buffer piece) {
   pieces_.push_back(std::move(piece));
 }
 
-Result<void> WriteBlocks::flush(size_t block_bytes, const Write& write) {
-  const uint64_t end = added_bytes_ - (pieces_.size() > kept_pieces_max ? 0 : added_bytes_ % block_bytes);
-  if (end <= written_bytes_) return {};
+Result<void> WriteBlocks::flush(bool keeps_rest, const Write& write) {
+  const bool keeps = keeps_rest && pieces_.size() <= kept_pieces_max;
+  const uint64_t end = added_bytes_ - (keeps ? added_bytes_ % block_bytes_ : 0);
+  while (written_bytes_ < end) {
+    const uint64_t block_end = (written_bytes_ / block_bytes_ + 1) * block_bytes_;
+    if (auto written = write_up_to(std::min(block_end, end), write); !written) return written;
+  }
+  return {};
+}
+
+Result<void> WriteBlocks::write_up_to(uint64_t end, const Write& write) {
   std::vector<iovec> parts;
   auto piece = pieces_.begin();
   while (written_bytes_ < end) {

@@ -1,6 +1,6 @@
-// WriteBlocks: gathers a file's pieces, without a copy, into writes that end where a block ends. The kernel
-// then caches the file in large pages (folios), which are cheaper to fill, to write back, to map and to send.
-// One thread at a time.
+// WriteBlocks: gathers a file's pieces, without a copy, into one write for each block. The kernel
+// then caches the file in pages (folios) of a block's size, which are cheaper to fill, to write back and to
+// send. One thread at a time.
 #pragma once
 
 #include <sys/uio.h>
@@ -18,12 +18,17 @@ class WriteBlocks {
  public:
   using Write = std::function<Result<void>(std::span<iovec>)>;
 
+  explicit WriteBlocks(size_t block_bytes) : block_bytes_(block_bytes) {}
+
   void add(Buffer piece);
-  // Writes up to the file's last multiple of `block_bytes`, and keeps the rest: with 1, nothing. Very many
-  // small pieces are not kept either. Error: that of `write`.
-  Result<void> flush(size_t block_bytes, const Write& write);
+  // Writes all whole blocks. The begun one is written too, unless `keeps_rest` and its pieces are not very
+  // many. Error: that of `write`.
+  Result<void> flush(bool keeps_rest, const Write& write);
 
  private:
+  Result<void> write_up_to(uint64_t end, const Write& write);
+
+  size_t block_bytes_;
   std::deque<Buffer> pieces_;
   size_t skipped_bytes_ = 0;  // of the first piece: written before
   uint64_t added_bytes_ = 0, written_bytes_ = 0;
