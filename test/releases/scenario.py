@@ -76,13 +76,16 @@ class Site:
         shutil.rmtree(places["FOLDER"], ignore_errors=True)
         return run_cli(*(places.get(word, word) for word in command.split()))
 
+    def keys_in(self, value):
+        return key_paths(value)
+
     def outcome(self, command):
         """What a script may rely on: the exit code, and the keys of what --json prints."""
         done = health_answer(lambda: self.run(command))
         keys, rest = set(), done.stdout.strip() if "--json" in command else ""
         while rest:
             value, end = json.JSONDecoder().raw_decode(rest)
-            keys.update(key_paths(value))
+            keys.update(self.keys_in(value))
             rest = rest[end:].strip()
         return {"exit_code": done.returncode, "keys": sorted(keys)}
 

@@ -56,8 +56,8 @@ def assert_whole(message, body):
     assert message.headers.items() >= scenario.HEADERS.items()
 
 
-def test_the_first_release_with_fixtures_is_there():
-    assert HERE / "6cf83ea" in RELEASES
+def test_the_releases_with_fixtures_are_there():
+    assert {HERE / "6cf83ea", HERE / "82f575b"} <= set(RELEASES)
 
 
 def test_claims_and_inline_frames_are_restored(site, recorded):
