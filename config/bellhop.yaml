@@ -117,9 +117,11 @@ pipelines:
     steps:                          # each a name (any text without commas), or a mapping
       - { name: validate, payload: read }
       - { name: reserve, payload: none, undo: true, retry: [1m, 1h] }
-      - dispatch
+      - { name: dispatch, timeout: 5m, on_crash: retry, retired: false }   # retired: true leaves it out of new slips
     retry: [10s, 1m, 10m]           # default: none; as in `queues`, for each step that has none of its own
     payload: change                 # default; likewise
+    on_crash: retry                 # default; likewise
+    timeout: off                    # default; likewise
     undo: false                     # default; true: if a later step fails for good, step s is undone by the
                                     # worker of queue P.s.undo, and the run ends in queue P.failed
     declare: true                   # default: false; exchange, queues and bindings are declared with the
@@ -161,9 +163,13 @@ queues:
   - match: "mail.*"                 # required; topic wildcards
     retry: [1s, 30s, 5m]            # default: none; a requeued message comes back after each delay in turn,
                                     # and then goes to the queue <queue>.dlq
+    on_crash: retry                 # default; requeue: a message that ends its worker never counts as failed
+    timeout: 5m                     # default: off; a consumer's oldest delivery fails after this time
   - match: audit
     payload: none                   # default: change; read: a hop sends the input's payload on; none: so does
                                     # it, and the worker gets an empty body
+
+kept_queues: classic                # default; quorum: the type of new .dlq, .parked and .failed queues
 
 slip:
   # Where an itinerary that a message carries may send it. Default: the exchanges that this file names (pipelines, and routes'

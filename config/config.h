@@ -193,10 +193,19 @@ struct Stamp {
 // What a worker does with a payload: it makes a new one, only reads it, or does not need it.
 enum class PayloadMode : uint8_t { change, read, none };
 
+// What becomes of a delivery that ends its worker twice: a counted attempt, or the broker's plain requeue.
+enum class OnCrash : uint8_t { retry, requeue };
+
+// The type of the dead-letter, parked and failed queues that bellhop declares.
+enum class KeptQueues : uint8_t { classic, quorum };
+
 // What the file says about the deliveries of a queue. config/queue_plan.h works out what applies.
 struct QueueOptions {
   std::optional<std::vector<uint32_t>> retry_ms;  // the delay before each further attempt; empty: turned off
   std::optional<PayloadMode> payload;
+  std::optional<OnCrash> on_crash = {};
+  std::optional<uint32_t> timeout_ms = {};  // 0: turned off
+  bool has_any() const { return retry_ms || payload || on_crash || timeout_ms; }
   bool operator==(const QueueOptions&) const = default;
 };
 // An entry of `queues`.
@@ -216,11 +225,21 @@ struct Pipeline {
   bool declare = false;
   bool dead_letter = true;  // the step queues are declared with x-dead-letter arguments
   // One for each step, with the pipeline's own for what the step leaves out. Empty: neither the pipeline nor
-  // a step has `retry`, `payload` or `undo`.
+  // a step has any of these options, or `undo`.
   std::vector<QueueOptions> step_options = {};
-  std::vector<std::string> undo_steps = {};  // s.undo for each step s with `undo: true`
-  bool track = false;                        // its runs write events to the stream bellhop.runs
+  std::vector<std::string> undo_steps = {};     // s.undo for each step s with `undo: true`
+  bool track = false;                           // its runs write events to the stream bellhop.runs
+  std::vector<std::string> retired_steps = {};  // those of `steps` that are left out of new slips
 
+  bool is_retired(std::string_view step) const {
+    return std::ranges::find(retired_steps, step) != retired_steps.end();
+  }
+  // The steps of a new slip. Never empty.
+  std::vector<std::string> active_steps() const {
+    std::vector<std::string> active = steps;
+    std::erase_if(active, [this](const std::string& step) { return is_retired(step); });
+    return active;
+  }
   bool has_undo() const { return !undo_steps.empty(); }
   // One of `steps` or `undo_steps`; null when it is neither.
   const std::string* find_step(std::string_view step) const {
@@ -322,6 +341,7 @@ struct Config {
   uint64_t runs_keep_ms = uint64_t{7} * 24 * 3600000;  // whole seconds
   std::vector<Route> routes;
   std::vector<QueueRule> queues;
+  KeptQueues kept_queues = KeptQueues::classic;
   std::vector<std::string> slip_allowed_exchanges;  // with the default already worked out
   bool undeliverable_reject = false;
   std::vector<std::string> consume_stores;  // which stores a delivery may be fetched from; empty: all

@@ -24,9 +24,9 @@ void name_sections(Section& root) {
   // In the sample's order, which is how an error lists them.
   for (const char* key :
        {"service", "listen", "broker", "stores", "claim_check", "stamp", "pipelines", "runs", "routes",
-        "queues", "slip", "consume", "spool", "http", "limits", "admin", "log"}) {
+        "queues", "kept_queues", "slip", "consume", "spool", "http", "limits", "admin", "log"}) {
     root.known(key);
-    if (key != std::string_view("spool")) root.allow_empty(key);
+    if (key != std::string_view("spool") && key != std::string_view("kept_queues")) root.allow_empty(key);
   }
 }
 

@@ -36,7 +36,7 @@ void warn_of_shared_step(const Value& item, const std::string& pipeline, const s
 struct StepKeys {
   QueueOptions options;
   std::optional<bool> undo;
-  bool has_any() const { return options.retry_ms || options.payload || undo; }
+  bool has_any() const { return options.has_any() || undo; }
 };
 
 void read_step_keys(Section& section, const Config& config, StepKeys& out) {
@@ -48,6 +48,7 @@ struct WrittenStep {
   Value at;  // its name in the file
   std::string name;
   StepKeys keys;
+  bool is_retired;
 };
 
 // A plain name, or a mapping. Nothing: it has no name.
@@ -55,18 +56,20 @@ std::optional<WrittenStep> read_step(const Value& item, const StepKeys& defaults
                                      const Config& config) {
   StepKeys keys = defaults;
   std::optional<Value> at = item;
+  bool is_retired = false;
   if (item.is_mapping()) {
     Section section(item);
     at = section.find("name");
     if (!at) section.missing("name", "is missing, allowed: the step's name");
     read_step_keys(section, config, keys);
+    section.read("retired", is_retired);
     if (const auto undo = section.find("undo"); undo && is_last && keys.undo.value_or(false))
       undo->warning("has no effect on the last step: only the steps before a failed one are undone");
     section.finish();
   }
   const auto name = at ? at->text() : std::nullopt;
   if (!name) return std::nullopt;
-  return WrittenStep{*at, *name, std::move(keys)};
+  return WrittenStep{*at, *name, std::move(keys), is_retired};
 }
 
 bool check_step(const WrittenStep& step, const Pipeline& pipeline) {
@@ -111,6 +114,7 @@ void read_steps(const Value& value, const StepKeys& defaults, const Config& conf
       std::ranges::any_of(steps, [](const WrittenStep& step) { return step.keys.has_any(); });
   for (const WrittenStep& step : steps) {
     pipeline.steps.push_back(step.name);
+    if (step.is_retired) pipeline.retired_steps.push_back(step.name);
     if (has_keys) pipeline.step_options.push_back(step.keys.options);
     if (step.keys.undo.value_or(false)) pipeline.undo_steps.push_back(step.name + std::string(undo_suffix));
   }
@@ -126,6 +130,8 @@ void read_steps(const Value& value, const StepKeys& defaults, const Config& conf
       warn_of_shared_step(step.at, pipeline.name, step.name, owners);
     }
   }
+  if (good && pipeline.retired_steps.size() == steps.size())
+    return value.error("has only retired steps, allowed: at least one step without `retired: true`");
   if (good) check_slips(value, pipeline);
 }
 

@@ -4,6 +4,7 @@
 #include "config/load_sections.h"
 #include "config/names.h"
 #include "config/queue_names.h"
+#include "config/spelling.h"
 #include "config/topic.h"
 #include "config/units.h"
 
@@ -13,6 +14,7 @@ namespace {
 
 // Within 32 bits, which every RabbitMQ takes as an x-message-ttl.
 constexpr uint64_t delay_ms_max = uint64_t{49} * 86400000;
+constexpr uint64_t timeout_ms_max = uint64_t{7} * 86400000;
 constexpr size_t delays_max = 100;
 
 // A retry does not store the payload again, so the first object has to outlast all the waiting.
@@ -45,6 +47,14 @@ std::vector<uint32_t> read_delays(const Value& value, const Config& config) {
   }
   check_against_retention(value, delays_ms, config);
   return delays_ms;
+}
+
+uint32_t read_timeout(const Value& value) {
+  if (value.is_scalar()) {
+    const auto text = value.text();
+    if (!text || is_word(*text, "off")) return 0;
+  }
+  return static_cast<uint32_t>(value.time_ms(1, timeout_ms_max, ", or off").value_or(0));
 }
 
 bool is_failed_queue(const std::string& queue, const Config& config) {
@@ -92,6 +102,9 @@ void read_queue_options(Section& section, const Config& config, QueueOptions& ou
   section.read_choice<std::optional<PayloadMode>>(
       "payload", out.payload,
       {{"change", PayloadMode::change}, {"read", PayloadMode::read}, {"none", PayloadMode::none}});
+  section.read_choice<std::optional<OnCrash>>("on_crash", out.on_crash,
+                                              {{"retry", OnCrash::retry}, {"requeue", OnCrash::requeue}});
+  if (const auto timeout = section.find("timeout")) out.timeout_ms = read_timeout(*timeout);
 }
 
 bool check_room_in_name(const Value& value, const std::string& queue, const QueueOptions& options) {
@@ -110,6 +123,8 @@ bool check_room_in_name(const Value& value, const std::string& queue, const Queu
 }
 
 void load_queues(Section& root, Config& config) {
+  root.read_choice<KeptQueues>("kept_queues", config.kept_queues,
+                               {{"classic", KeptQueues::classic}, {"quorum", KeptQueues::quorum}});
   const auto value = root.find("queues");
   const auto items = value ? value->sequence("rules, each with its match") : std::nullopt;
   if (!items) return;

@@ -35,8 +35,8 @@ void load_log(Section& root, Config& config);
 // in `out`.
 void read_claim_check(const Value& value, const Config& config, ClaimCheck& out);
 void read_stamp(const Value& value, Stamp& out);
-// `retry` and `payload`, of a pipeline, a step or an entry of `queues`: what the section leaves out stays as
-// it is in `out`.
+// `retry`, `payload`, `on_crash` and `timeout`, of a pipeline, a step or an entry of `queues`: what the
+// section leaves out stays as it is in `out`.
 void read_queue_options(Section& section, const Config& config, QueueOptions& out);
 // Reports at `value` a queue whose name leaves no room for those of its wait queues and its dead-letter
 // queue.

@@ -22,6 +22,8 @@ QueueOptions options_of_match(std::string_view queue, const std::vector<QueueRul
 QueueOptions with_defaults(QueueOptions options, const QueueOptions& defaults) {
   if (!options.retry_ms) options.retry_ms = defaults.retry_ms;
   if (!options.payload) options.payload = defaults.payload;
+  if (!options.on_crash) options.on_crash = defaults.on_crash;
+  if (!options.timeout_ms) options.timeout_ms = defaults.timeout_ms;
   return options;
 }
 
@@ -38,7 +40,9 @@ std::string why_no_retry(std::string_view queue, const std::vector<uint32_t>& re
 QueuePlan plan_with(std::string_view queue, const QueueOptions& options) {
   QueuePlan plan;
   plan.queue = queue;
-  plan.has_rule = options.retry_ms || options.payload;
+  plan.has_rule = options.has_any();
+  plan.on_crash = options.on_crash.value_or(OnCrash::retry);
+  plan.timeout_ms = options.timeout_ms.value_or(0);
   plan.payload = options.payload.value_or(PayloadMode::change);
   if (options.retry_ms) {
     plan.no_retry_reason = why_no_retry(queue, *options.retry_ms);
@@ -72,6 +76,7 @@ QueuePlan plan_of_step(const Pipeline& pipeline, std::string_view step, const st
   plan.step = step;
   plan.has_rule = plan.has_rule || !pipeline.step_options.empty();
   plan.is_undo_step = is_undo;
+  plan.is_declared_with_dead_letters = pipeline.declare && pipeline.dead_letter;
   plan.is_tracked = pipeline.track;
   plan.may_start_undo = pipeline.has_undo() && !is_undo;
   return plan;

@@ -1,4 +1,4 @@
-// Works out what applies to the deliveries of a queue. For each of `retry` and `payload` that is the step's
+// Works out what applies to the deliveries of a queue. For each option that is the step's
 // own, else its pipeline's, else that of the first entry of `queues` which matches.
 #pragma once
 
@@ -16,8 +16,7 @@ namespace bellhop::config {
 struct QueuePlan {
   std::string pipeline, step;  // empty: none. An undo step has its full name, as in charge.undo
   std::string queue = {};
-  // An entry of `queues` applies, or it is a step of a pipeline with any `retry`, `payload` or `undo`. Only
-  // then do the members below count.
+  // An entry of `queues` applies, or it is a step of a pipeline with any option or `undo`.
   bool has_rule = false;
   std::vector<uint32_t> retry_ms = {};  // empty: no retries
   std::string no_retry_reason = {};     // why retry_ms is empty although the rule has delays
@@ -25,6 +24,9 @@ struct QueuePlan {
   bool is_undo_step = false;
   bool may_start_undo = false;  // it is a step, but no undo step, of a pipeline with undo
   bool is_tracked = false;      // it is a step of a pipeline with `track`, with or without a rule
+  bool is_declared_with_dead_letters = false;  // it is a step of a pipeline with `declare` and `dead_letter`
+  OnCrash on_crash = OnCrash::retry;
+  uint32_t timeout_ms = 0;  // 0: none
 
   // How long a message waits after its attempt of this number, counted from 1. Nothing: that was the last.
   std::optional<uint32_t> delay_after(int64_t attempt) const {

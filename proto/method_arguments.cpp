@@ -253,18 +253,6 @@ void put_exchange_declare_as_direct(Buffer& out, uint16_t channel, std::string_v
   put_method(out, method::exchange_declare, channel, to);
 }
 
-void put_queue_declare(Buffer& out, uint16_t channel, std::string_view queue, bool durable) {
-  amqp_table_entry_t classic = {};
-  classic.key = bytes_of("x-queue-type");
-  classic.value.kind = AMQP_FIELD_KIND_UTF8;
-  classic.value.value.bytes = bytes_of("classic");
-  amqp_queue_declare_t to = {};
-  to.arguments = {1, &classic};
-  to.queue = bytes_of(queue.substr(0, 255));
-  to.durable = durable ? 1 : 0;
-  put_method(out, method::queue_declare, channel, to);
-}
-
 Result<std::string> decode_queue_declare_ok(Bytes payload) {
   const Arguments in(payload, {method::queue_declare_ok});
   if (!in.ok()) return in.error();

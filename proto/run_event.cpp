@@ -12,8 +12,8 @@ namespace bellhop::proto {
 
 namespace {
 
-constexpr std::array<const char*, 9> outcome_names{"start", "replay", "retry", "failure", "park",
-                                                   "undo",  "hop",    "end",   "dropped"};
+constexpr std::array<const char*, 10> outcome_names{"start", "replay", "retry", "failure", "park",
+                                                    "undo",  "ack",    "hop",   "end",     "dropped"};
 constexpr std::string_view line_begin = R"({"v":1,"run":")";
 constexpr size_t name_bytes_max = 255, reason_bytes_max = 1024;
 // The year 9999 in milliseconds. Sums of such numbers cannot overflow.

@@ -12,8 +12,9 @@ namespace bellhop::proto {
 inline constexpr std::string_view run_stream = "bellhop.runs";
 inline constexpr size_t run_event_bytes_max = size_t{32} * 1024;
 
+// `ack`: a worker acknowledged a step before the last without a hop.
 // `dropped` belongs to no run: a sidecar says how many events it could not send.
-enum class RunOutcome : uint8_t { start, replay, retry, failure, park, undo, hop, end, dropped };
+enum class RunOutcome : uint8_t { start, replay, retry, failure, park, undo, ack, hop, end, dropped };
 const char* name_of(RunOutcome outcome);
 
 // Empty texts are left out of the line.

@@ -10,7 +10,6 @@
 namespace bellhop {
 namespace {
 
-constexpr const char* dead_letters = "acemq.dlx";
 constexpr const char* retries = "acemq.retry";
 constexpr const char* dead_suffix = ".dlq";
 
@@ -21,6 +20,12 @@ Declaration exchange(const std::string& name) {
 // and dead letters that are looked at too often.
 Declaration typed_queue(const std::string& name, const char* type) {
   return {Declaration::Kind::queue, name, "", "", {{"x-queue-type", type}}};
+}
+// RabbitMQ 4 counts each look at a message, and 4.0 to 4.2 each renewal of a queue, towards a default of 20.
+Declaration unlimited_quorum_queue(const std::string& name) {
+  Declaration queue = typed_queue(name, "quorum");
+  queue.arguments.emplace_back("x-delivery-limit", int64_t{INT32_MAX});
+  return queue;
 }
 Declaration binding(const std::string& name, const std::string& exchange, const std::string& key) {
   return {Declaration::Kind::binding, name, exchange, key};
@@ -38,16 +43,13 @@ void add_missing(std::vector<Declaration>& all, std::vector<Declaration> more) {
 }
 
 void add_step(std::vector<Declaration>& all, const config::Pipeline& pipeline, const std::string& step,
-              bool has_exchange) {
+              bool has_exchange, config::KeptQueues kept) {
   const std::string source = pipeline.name + "." + step;
   for (const std::string& beside : {source + dead_suffix, source + ".parked"}) {
-    all.push_back(typed_queue(beside, "classic"));
-    all.push_back(binding(beside, dead_letters, beside));
+    all.push_back(kept_queue_declaration(beside, kept));
+    all.push_back(binding(beside, dead_letters_exchange, beside));
   }
-  all.push_back(typed_queue(source, "quorum"));
-  if (pipeline.dead_letter) {
-    for (auto& each : dead_letter_arguments(source)) all.back().arguments.push_back(std::move(each));
-  }
+  all.push_back(pipeline.dead_letter ? step_queue_declaration(source) : typed_queue(source, "quorum"));
   all.push_back(binding(source, retries, source));
   if (has_exchange) all.push_back(binding(source, pipeline.name, step));
 }
@@ -111,7 +113,20 @@ const ArgumentValue* Declaration::argument(const std::string& key) const {
 }
 
 std::vector<std::pair<std::string, ArgumentValue>> dead_letter_arguments(const std::string& queue) {
-  return {{"x-dead-letter-exchange", dead_letters}, {"x-dead-letter-routing-key", queue + dead_suffix}};
+  return {{"x-dead-letter-exchange", dead_letters_exchange},
+          {"x-dead-letter-routing-key", queue + dead_suffix}};
+}
+
+Declaration step_queue_declaration(const std::string& queue) {
+  Declaration step = typed_queue(queue, "quorum");
+  for (auto& each : dead_letter_arguments(queue)) step.arguments.push_back(std::move(each));
+  return step;
+}
+
+std::vector<Declaration> dead_letter_declarations(const std::string& queue, config::KeptQueues kept) {
+  const std::string name = queue + dead_suffix;
+  return {exchange(dead_letters_exchange), kept_queue_declaration(name, kept),
+          binding(name, dead_letters_exchange, name)};
 }
 
 std::vector<Declaration> return_declarations(const std::string& queue) {
@@ -123,49 +138,49 @@ std::vector<Declaration> return_declarations(const std::string& queue) {
 // Without a dead-letter routing key the message keeps its own.
 std::vector<Declaration> wait_declarations(const std::string& queue, uint32_t delay_ms) {
   const std::string name = config::wait_queue_of(queue, delay_ms);
-  Declaration wait = typed_queue(name, "quorum");
+  Declaration wait = unlimited_quorum_queue(name);
   wait.arguments.emplace_back("x-message-ttl", int64_t{delay_ms});
   wait.arguments.emplace_back("x-dead-letter-exchange", config::return_exchange_of(queue));
   wait.arguments.emplace_back("x-dead-letter-strategy", "at-least-once");
   wait.arguments.emplace_back("x-overflow", "reject-publish");
-  // RabbitMQ 4.0 to 4.2 count each renewal of the queue towards their default limit of 20.
-  wait.arguments.emplace_back("x-delivery-limit", int64_t{INT32_MAX});
   return {fanout(name), std::move(wait), binding(name, name, "")};
 }
 
-Declaration dead_letter_declaration(const std::string& queue) {
-  return typed_queue(config::dead_letter_queue_of(queue), "classic");
+Declaration kept_queue_declaration(const std::string& name, config::KeptQueues kept) {
+  return kept == config::KeptQueues::quorum ? unlimited_quorum_queue(name) : typed_queue(name, "classic");
 }
 
-std::vector<Declaration> retry_declarations(const std::string& queue,
-                                            const std::vector<uint32_t>& delays_ms) {
+std::vector<Declaration> retry_declarations(const std::string& queue, const std::vector<uint32_t>& delays_ms,
+                                            config::KeptQueues kept) {
   if (delays_ms.empty()) return {};
   std::vector<Declaration> all = return_declarations(queue);
   for (const uint32_t delay_ms : std::set(delays_ms.begin(), delays_ms.end()))
     add_missing(all, wait_declarations(queue, delay_ms));
-  all.push_back(dead_letter_declaration(queue));
+  all.push_back(kept_queue_declaration(config::dead_letter_queue_of(queue), kept));
   return all;
 }
 
-std::vector<Declaration> undo_declarations(const config::Pipeline& pipeline, bool has_exchange) {
+std::vector<Declaration> undo_declarations(const config::Pipeline& pipeline, bool has_exchange,
+                                           config::KeptQueues kept) {
   if (!pipeline.has_undo()) return {};
-  std::vector<Declaration> all{exchange(dead_letters), exchange(retries)};
-  for (const std::string& step : pipeline.undo_steps) add_step(all, pipeline, step, has_exchange);
+  std::vector<Declaration> all{exchange(dead_letters_exchange), exchange(retries)};
+  for (const std::string& step : pipeline.undo_steps) add_step(all, pipeline, step, has_exchange, kept);
   const std::string failed = config::failed_queue_of(pipeline.name);
-  all.push_back(typed_queue(failed, "classic"));
+  all.push_back(kept_queue_declaration(failed, kept));
   if (has_exchange) all.push_back(binding(failed, pipeline.name, std::string(config::failed_step)));
   return all;
 }
 
 std::vector<Declaration> declarations_of(const config::Pipeline& pipeline,
-                                         const std::vector<config::QueueRule>& rules) {
-  std::vector<Declaration> all{exchange(pipeline.name), exchange(dead_letters), exchange(retries)};
-  for (const std::string& step : pipeline.steps) add_step(all, pipeline, step, true);
-  add_missing(all, undo_declarations(pipeline, true));
+                                         const std::vector<config::QueueRule>& rules,
+                                         config::KeptQueues kept) {
+  std::vector<Declaration> all{exchange(pipeline.name), exchange(dead_letters_exchange), exchange(retries)};
+  for (const std::string& step : pipeline.steps) add_step(all, pipeline, step, true, kept);
+  add_missing(all, undo_declarations(pipeline, true, kept));
   for (const auto* steps : {&pipeline.steps, &pipeline.undo_steps}) {
     for (const std::string& step : *steps) {
       const config::QueuePlan plan = config::plan_of_step(pipeline, step, rules);
-      add_missing(all, retry_declarations(plan.queue, plan.retry_ms));
+      add_missing(all, retry_declarations(plan.queue, plan.retry_ms, kept));
     }
   }
   return all;
@@ -176,7 +191,7 @@ std::vector<Declaration> declarations_of(const config::Config& config) {
   std::set<std::pair<std::string, decltype(Declaration::arguments)>> seen;
   for (const config::Pipeline& pipeline : config.pipelines) {
     if (!pipeline.declare) continue;
-    for (Declaration& each : declarations_of(pipeline, config.queues)) {
+    for (Declaration& each : declarations_of(pipeline, config.queues, config.kept_queues)) {
       if (seen.emplace(each.text(), each.arguments).second) all.push_back(std::move(each));
     }
   }

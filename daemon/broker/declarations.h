@@ -13,6 +13,8 @@
 
 namespace bellhop {
 
+inline constexpr const char* dead_letters_exchange = "acemq.dlx";
+
 // The AMQP types that arguments of queues and exchanges have in practice.
 using ArgumentValue = std::variant<std::string, int32_t, int64_t, bool>;
 
@@ -38,28 +40,35 @@ void put_declaration(Buffer& out, uint16_t channel, const Declaration& declarati
 
 // The arguments that `dead_letter: true` gives a step's queue.
 std::vector<std::pair<std::string, ArgumentValue>> dead_letter_arguments(const std::string& queue);
+// A step's queue with these arguments.
+Declaration step_queue_declaration(const std::string& queue);
+// Where they lead: the exchange, Q.dlq, and its binding.
+std::vector<Declaration> dead_letter_declarations(const std::string& queue, config::KeptQueues kept);
 
 // As docs/wire-format.md, "Pipeline", says: exchange P; for each step s the quorum queue P.s bound with key
-// s, with its classic P.s.dlq and P.s.parked; and the exchanges acemq.dlx and acemq.retry that tie them
+// s, with its P.s.dlq and P.s.parked; and the exchanges acemq.dlx and acemq.retry that tie them
 // together. With `dead_letter: false` the queue P.s has no x-dead-letter arguments. What depends on another
 // declaration comes after it, here and below. Retries, the pipeline's own or those of `rules`, and undo add
 // theirs.
 std::vector<Declaration> declarations_of(const config::Pipeline& pipeline,
-                                         const std::vector<config::QueueRule>& rules = {});
+                                         const std::vector<config::QueueRule>& rules = {},
+                                         config::KeptQueues kept = {});
 
 // The fanout exchange bellhop.return.Q, and its binding to `queue`, which must be there.
 std::vector<Declaration> return_declarations(const std::string& queue);
 // The fanout exchange and the quorum queue bellhop.wait.<delay>.Q, and their binding.
 std::vector<Declaration> wait_declarations(const std::string& queue, uint32_t delay_ms);
-// The classic queue Q.dlq.
-Declaration dead_letter_declaration(const std::string& queue);
-// The three above, each delay once. Nothing without delays.
-std::vector<Declaration> retry_declarations(const std::string& queue, const std::vector<uint32_t>& delays_ms);
+// A dead-letter, parked or failed queue.
+Declaration kept_queue_declaration(const std::string& name, config::KeptQueues kept);
+// The way back, the wait queue of each delay, and Q.dlq. Nothing without delays.
+std::vector<Declaration> retry_declarations(const std::string& queue, const std::vector<uint32_t>& delays_ms,
+                                            config::KeptQueues kept);
 
-// The queues of the undo steps, like those of other steps but without their retries, and the classic queue
+// The queues of the undo steps, like those of other steps but without their retries, and the queue
 // P.failed. Never exchange P: where the broker has none (`has_exchange`), hops go straight to the queues, and
 // one without the other steps' bindings would strand them.
-std::vector<Declaration> undo_declarations(const config::Pipeline& pipeline, bool has_exchange);
+std::vector<Declaration> undo_declarations(const config::Pipeline& pipeline, bool has_exchange,
+                                           config::KeptQueues kept);
 
 // The declarations of all pipelines with `declare: true`, each once.
 std::vector<Declaration> declarations_of(const config::Config& config);

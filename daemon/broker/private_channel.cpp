@@ -74,7 +74,7 @@ void PrivateChannel::pump() {
     if (item.prepare) item.prepare(item);
     if (item.declares) {
       declaring_ = true;
-      proto::put_queue_declare(out_.tail(), id_, item.declare_queue, true);
+      put_declaration(out_.tail(), id_, *item.declare_queue);
     }
     out_.append(item.frames);
     const uint64_t tag = item.asks ? 0 : next_tag_++;
@@ -195,7 +195,7 @@ void PrivateChannel::settle(uint64_t tag, bool multiple, bool nack) {
   }
   if (alone_ > 0 && !settled.empty()) alone_--;
   for (Flying& flying : settled) {
-    if (flying.returned && !flying.item.declare_queue.empty() && !flying.item.declares) {
+    if (flying.returned && flying.item.declare_queue && !flying.item.declares) {
       flying.item.declares = true;
       if (alone_ > 0) alone_++;
       // Behind those that were returned before it.
@@ -219,7 +219,7 @@ void PrivateChannel::on_close(const proto::Frame& frame) {
       is_about_existing_queue(close.value())) {
     Item& item = pending.front().item;
     item.declares = false;
-    item.declare_queue.clear();
+    item.declare_queue.reset();
     waiting_.push_front(std::move(item));
   } else if (pending.size() == 1) {
     // It was alone, so it is the one that closed the channel.

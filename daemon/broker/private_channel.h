@@ -15,6 +15,7 @@
 #include <optional>
 #include <string>
 
+#include "daemon/broker/declarations.h"
 #include "proto/bytes.h"
 #include "proto/frame.h"
 
@@ -42,9 +43,9 @@ class PrivateChannel {
     bool shares_returns = false;
     // When set, called before the item is sent: what was posted earlier may have changed where it goes.
     std::function<void(Item&)> prepare;
-    // Not empty: when the item comes back unroutable, this queue is declared (classic, durable) and the item
+    // If set: when the item comes back unroutable, this queue is declared and the item
     // sent again. One that somebody else has declared meanwhile is used as it is.
-    std::string declare_queue;
+    std::optional<Declaration> declare_queue;
     Buffer frames;                             // basic.publish (mandatory), header and body, on channel id()
     std::function<void(const Outcome&)> done;  // once, from on_frame; never when the session ends first
     bool declares = false;                     // the channel's own: it came back once

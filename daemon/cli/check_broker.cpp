@@ -36,7 +36,7 @@ class Comparison {
       if (!pipeline.declare && (!look_for(pipeline) || !compare_undo(pipeline))) return false;
     }
     for (const config::QueuePlan& plan : config::plans_of_named_queues(config_)) {
-      for (const Declaration& item : retry_declarations(plan.queue, plan.retry_ms)) {
+      for (const Declaration& item : retry_declarations(plan.queue, plan.retry_ms, config_.kept_queues)) {
         // bellhop uses a dead-letter queue that is there as it is.
         if (!compare(item, "before the first retry", item.name == config::dead_letter_queue_of(plan.queue)))
           return false;
@@ -89,9 +89,9 @@ class Comparison {
     if (!pipeline.has_undo()) return true;
     const bool has_exchange =
         connection_.look_for({Declaration::Kind::exchange, pipeline.name, "", ""}).code != not_found;
-    return std::ranges::all_of(undo_declarations(pipeline, has_exchange), [this](const Declaration& item) {
-      return compare(item, "before the first undo", true);
-    });
+    return std::ranges::all_of(
+        undo_declarations(pipeline, has_exchange, config_.kept_queues),
+        [this](const Declaration& item) { return compare(item, "before the first undo", true); });
   }
 
   // What somebody else has to declare.

@@ -30,11 +30,14 @@ inline constexpr std::array<const char*, 6> park_reason_names{"missing",        
 enum class HopOutcome : uint8_t { forwarded, finished, returned, refused };
 inline constexpr std::array<const char*, 4> hop_outcome_names{"forwarded", "finished", "returned", "refused"};
 // hop_refused: the worker had done its work, so the attempt does not count.
-enum class RetryReason : uint8_t { attempt_failed, hop_refused };
-inline constexpr std::array<const char*, 2> retry_reason_names{"attempt failed", "hop refused"};
-// Why a step failed for good. failed: by bellhop.fail. rejected: without requeue.
-enum class FailureReason : uint8_t { exhausted, failed, rejected };
-inline constexpr std::array<const char*, 3> failure_reason_names{"exhausted", "failed", "rejected"};
+enum class RetryReason : uint8_t { attempt_failed, hop_refused, worker_lost, timeout };
+inline constexpr std::array<const char*, 4> retry_reason_names{"attempt failed", "hop refused", "worker lost",
+                                                               "timeout"};
+// Why a step failed for good. failed: by bellhop.fail, or bellhop found the failure on a queue without
+// delays. rejected: without requeue. expired: the next delay would outlast the message's expiration.
+enum class FailureReason : uint8_t { exhausted, failed, rejected, expired };
+inline constexpr std::array<const char*, 4> failure_reason_names{"exhausted", "failed", "rejected",
+                                                                 "expired"};
 enum class SessionEnd : uint8_t {
   closed,
   client_lost,

@@ -1,5 +1,7 @@
 #include "daemon/metrics/session_meter.h"
 
+#include <algorithm>
+
 #include "daemon/metrics/meter.h"
 
 namespace bellhop {
@@ -38,6 +40,7 @@ void SessionMeter::use(std::shared_ptr<const MetricNames> names) {
   hops_.resize(names_->steps.size());
   failures_.resize(names_->steps.size());
   times_.resize(names_->steps.size());
+  oldest_unsettled_ms_.resize(names_->steps.size());
   slips_finished_.resize(names_->pipelines.size());
 }
 
@@ -111,6 +114,8 @@ void SessionMeter::add_to(Totals& sum) const {
     times_[i]->wait.add_to(sum.times[i].wait);
     times_[i]->work.add_to(sum.times[i].work);
   }
+  for (size_t i = 0; i < oldest_unsettled_ms_.size(); ++i)
+    sum.oldest_unsettled_ms[i] = std::max(sum.oldest_unsettled_ms[i], oldest_unsettled_ms_[i].value());
   for (size_t i = 0; i < slips_finished_.size(); ++i) sum.slips_finished[i] += slips_finished_[i].value();
   add_all(sum.deliveries, deliveries_);
   add_all(sum.parked, parked_);

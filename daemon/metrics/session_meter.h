@@ -49,6 +49,7 @@ struct Totals {
     hops.resize(names.steps.size());
     failures.resize(names.steps.size());
     times.resize(names.steps.size());
+    oldest_unsettled_ms.resize(names.steps.size());
     slips_finished.resize(names.pipelines.size());
   }
 
@@ -56,6 +57,7 @@ struct Totals {
   std::vector<std::array<uint64_t, hop_outcome_names.size()>> hops;
   std::vector<StepFailures<uint64_t>> failures;
   std::vector<StepTimes<StepDurations>> times;
+  std::vector<uint64_t> oldest_unsettled_ms;  // now: the age of a step's oldest delivery; 0: it has none
   std::vector<uint64_t> slips_finished;
   std::array<uint64_t, delivery_path_names.size()> deliveries{};
   std::array<uint64_t, park_reason_names.size()> parked{};
@@ -134,6 +136,10 @@ class SessionMeter {
     return failures_[step_number(pipeline, step)];
   }
   StepTimeCounters& times(const std::string& pipeline, const std::string& step);
+  // The age of a step's oldest unsettled delivery in this session, as of the latest look. 0: there is none.
+  Counter& oldest_unsettled_ms(const std::string& pipeline, const std::string& step) {
+    return oldest_unsettled_ms_[step_number(pipeline, step)];
+  }
   // The client's own name for its connection.
   void set_client(std::string_view name);
   void ends(SessionEnd why) { end_ = why; }
@@ -169,6 +175,7 @@ class SessionMeter {
   std::deque<std::array<Counter, hop_outcome_names.size()>> hops_;
   std::deque<StepFailures<Counter>> failures_;
   std::vector<std::unique_ptr<StepTimeCounters>> times_;  // made at their first use too
+  std::deque<Counter> oldest_unsettled_ms_;
   std::deque<Counter> slips_finished_;
   size_t last_step_ = 0;  // most sessions serve one step
 

@@ -24,6 +24,9 @@ class ChannelClose {
   // Open, or the client's close is on its way up: what the broker said before it read that is still the
   // client's.
   bool is_served() const { return is_open() || (is_client_closing() && broker_owes_close_ok_); }
+  // Closed by bellhop, but the broker is told only when it has confirmed the channel's hops and copies.
+  bool is_held() const { return is_held_; }
+  bool is_open_at_broker() const { return is_open() || is_held_; }
   // Closed by bellhop, and the broker has answered: nothing more comes from there.
   bool is_over_at_broker() const { return is_local() && broker_close_ok_; }
   // Closed by bellhop, and the client does not know yet.
@@ -44,6 +47,7 @@ class ChannelClose {
 
   State state_ = State::open;
   std::optional<Reason> untold_;  // local_closing: the client does not know yet
+  bool is_held_ = false;          // local_closing: the broker does not know yet
   bool crossed_ = false;          // local_closing: the client's close was answered
   bool broker_close_ok_ = false;  // local_closing: the broker has answered
   bool owes_close_ok_ = false;    // local_closing: the broker's close crossed bellhop's

@@ -77,7 +77,8 @@ void Republisher::publish(const Handle& transaction) {
   item.message_id = std::move(message.message_id);
   item.frames = std::move(message.frames);
   item.shares_returns = message.is_copy;
-  if (message.declares_queue) item.declare_queue = message.to.routing_key;
+  if (message.declares_queue)
+    item.declare_queue = kept_queue_declaration(message.to.routing_key, state_.config().kept_queues);
   if (transaction->must_redirect)
     item.prepare = [this, transaction](PrivateChannel::Item& sent) { redirect(*transaction, sent); };
   item.done = [this, transaction](const PrivateChannel::Outcome& answer) { on_answer(transaction, answer); };
@@ -136,7 +137,7 @@ void Republisher::end(Transaction& transaction, const PrivateChannel::Outcome& a
     state_.shared.meter->note_holding_queue({state_.vhost, outcome.to.routing_key});
   Channel* const channel = channels_.find(transaction.channel, transaction.generation);
   // A recover, or the channel's close, may have given the input back to the broker.
-  if (channel != nullptr && !channel->end.is_local() &&
+  if (channel != nullptr && (!channel->end.is_local() || channel->end.is_held()) &&
       channel->tags.owner(transaction.input_tag) == TagWindow::Owner::bellhop) {
     if (outcome.is_confirmed()) {
       proxy_acks_.ack(*channel, transaction.input_tag);

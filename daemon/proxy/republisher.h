@@ -18,6 +18,7 @@
 #include "daemon/proxy/broker_exchanges.h"
 #include "daemon/proxy/channels.h"
 #include "daemon/proxy/proxy_acks.h"
+#include "daemon/proxy/session_host.h"
 
 namespace bellhop {
 
@@ -42,9 +43,10 @@ class Republisher {
   using Done = std::function<void(Channel* channel, const Outcome& outcome)>;
 
   // `private_channel` is null where the broker allows one channel only.
-  Republisher(const SessionState& state, Channels& channels, PrivateChannel* private_channel,
-              BrokerExchanges& exchanges, ProxyAcks& proxy_acks)
+  Republisher(const SessionState& state, SessionHost& host, Channels& channels,
+              PrivateChannel* private_channel, BrokerExchanges& exchanges, ProxyAcks& proxy_acks)
       : state_(state),
+        host_(host),
         channels_(channels),
         private_channel_(private_channel),
         exchanges_(exchanges),
@@ -56,6 +58,9 @@ class Republisher {
   // before this returns. `done` is called once, after the input is settled; never if the session ends first.
   // Precondition: is_available().
   void begin(Channel& channel, uint64_t input_tag, std::optional<Message> message, Done done);
+  // A queue keeps nacking. RabbitMQ 3.10 never tells a channel that a quorum queue's limit was removed, so
+  // the next copy gets a new channel. Precondition: is_available().
+  void renew_channel() { private_channel_->close_when_idle(); }
 
  private:
   struct Transaction;
@@ -67,6 +72,7 @@ class Republisher {
   void end(Transaction& transaction, const PrivateChannel::Outcome& answer, bool no_queue_has_it = false);
 
   const SessionState& state_;
+  SessionHost& host_;
   Channels& channels_;
   PrivateChannel* const private_channel_;
   BrokerExchanges& exchanges_;

@@ -70,6 +70,7 @@ struct SessionState {
   // Steps with `payload: read` or `none` whose payload went to a client that cannot name it by bellhop-ack.
   std::set<std::string> queues_read_without_ack;
 
+  bool has_broker = false;  // logged in; with a spool a session goes on without
   bool deliveries_stopped =
       false;                 // no new delivery is begun: the session drains, closes or has lost its client
   bool client_gone = false;  // the client's socket ended: nothing more goes there

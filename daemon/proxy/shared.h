@@ -11,9 +11,11 @@
 #include "daemon/broker/current_control.h"
 #include "daemon/metrics/meter.h"
 #include "daemon/metrics/taps.h"
+#include "daemon/pipeline/held_runs.h"
 #include "daemon/proxy/session_memory.h"
 #include "daemon/proxy/snapshot.h"
 #include "daemon/proxy/spill_file.h"
+#include "daemon/proxy/suspects.h"
 #include "daemon/spool/spool.h"
 
 namespace bellhop {
@@ -29,6 +31,8 @@ struct Shared {
   Taps taps;
   SpillSpace spill;
   CopyTotals copies;
+  Suspects suspects;
+  HeldRuns held_runs;
   BrokerNodes nodes;
   std::shared_ptr<Spool> spool;               // null: none is configured
   std::atomic<uint64_t> held_for_clients{0};  // bytes in all sessions' delivery queues

@@ -54,8 +54,7 @@ void decode_every_way(Bytes payload) {
   settles(payload, decode_start_ok, [](Buffer& out, const StartOk& value) { put_start_ok(out, value); });
   settles(payload, decode_open, [](Buffer& out, const std::string& value) { put_open(out, value); });
   settles(payload, decode_get, [](Buffer& out, const Get& value) { put_get(out, 1, value); });
-  settles(payload, decode_queue_declare,
-          [](Buffer& out, const QueueDeclare& value) { put_queue_declare(out, 1, value.queue, true); });
+  (void)decode_queue_declare(payload).ok();
   (void)decode_start_mechanisms(payload).ok();
   (void)decode_consume(payload).ok();
   (void)decode_consume_ok(payload).ok();

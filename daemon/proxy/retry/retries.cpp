@@ -225,7 +225,7 @@ void Retries::on_answer(Sending& sending, Channel* channel, const Republisher::O
       to.exchange.empty() ? "queue '" + to.routing_key + "'" : "exchange '" + to.exchange + "'";
   if (outcome.kind == Kind::nacked) {
     if (wait_for_queue_start(sending)) return;
-    if (lane.is_held()) topology_.on_nacked();
+    if (lane.is_held()) republisher_.renew_channel();
     return on_refused(sending,
                       "the broker nacked the copy for " + place + ": a queue is full, perhaps by a policy");
   }

@@ -33,7 +33,7 @@ RetryTopology::Entry& RetryTopology::entry_of(const std::string& queue) {
 
 // During an outage a question would hold up the private channel, which spooled starts need too.
 bool RetryTopology::has_broker() const {
-  return state_.shared.spool == nullptr || state_.meter.at_broker;
+  return state_.shared.spool == nullptr || state_.has_broker;
 }
 
 void RetryTopology::on_consumer(const Consumer& consumer) {
@@ -170,10 +170,6 @@ void RetryTopology::restore_wait(const std::string& queue, uint32_t delay_ms) {
   });
 }
 
-void RetryTopology::on_nacked() {
-  if (private_channel_ != nullptr) private_channel_->close_when_idle();
-}
-
 void RetryTopology::tell_unbound(Entry& entry, const std::string& refusal) {
   entry.second.refusal = refusal;
   tell_trouble("return exchange", entry.first,
@@ -194,7 +190,9 @@ bool RetryTopology::prepare_wait(const std::string& queue, uint32_t delay_ms) {
 
 bool RetryTopology::prepare_dead_letters(const std::string& queue) {
   Entry& entry = entry_of(queue);
-  if (!std::exchange(entry.second.has_dead_letters, true)) declare(entry, {dead_letter_declaration(queue)});
+  if (!std::exchange(entry.second.has_dead_letters, true))
+    declare(entry,
+            {kept_queue_declaration(config::dead_letter_queue_of(queue), state_.config().kept_queues)});
   return entry.second.questions == 0;
 }
 
@@ -205,7 +203,8 @@ bool RetryTopology::prepare_undo(const config::QueuePlan& plan) {
   Entry& entry = entry_of(plan.queue);
   if (!std::exchange(entry.second.has_undo, true)) {
     const std::vector<std::string>& missing = exchanges_.missing();
-    declare(entry, undo_declarations(*pipeline, std::ranges::find(missing, plan.pipeline) == missing.end()));
+    declare(entry, undo_declarations(*pipeline, std::ranges::find(missing, plan.pipeline) == missing.end(),
+                                     state_.config().kept_queues));
   }
   return entry.second.questions == 0;
 }

@@ -55,9 +55,6 @@ class RetryTopology {
   bool prepare_dead_letters(const std::string& queue);
   bool prepare_undo(const config::QueuePlan& plan);
   WaitQueueKeeper& keeper() { return keeper_; }
-  // A queue keeps nacking. RabbitMQ 3.10 never tells a channel that a quorum queue's limit was removed, so
-  // the next copy gets a new channel.
-  void on_nacked();
   // A publish for this queue found no destination: all is declared again.
   void doubt(const std::string& queue);
   // The broker's latest refusal of a declaration for this queue; empty if there was none.

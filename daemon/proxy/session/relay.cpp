@@ -38,7 +38,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       closing_(state, host, channels_, to_client_, to_broker_, *this, *this),
       refusals_(state, tracker_, closing_),
       exchanges_(state, private_channel_.get()),
-      republisher_(state, channels_, private_channel_.get(), exchanges_, proxy_acks_),
+      republisher_(state, host, channels_, private_channel_.get(), exchanges_, proxy_acks_),
       copies_(state, host, memory, executor),
       hops_(state, memory, republisher_, exchanges_, tracker_, closing_, refusals_, *this),
       returned_starts_(state, channels_, to_client_, tracker_, exchanges_, closing_),

@@ -120,7 +120,7 @@ void Upstream::on_joined(const BrokerGreeting& greeting) {
   session_.broker_version = greeting.version();
   // A reload may have come since the login.
   secret_.renew(session_.shared.current.get()->config->broker, io_.outbox(Side::broker).tail());
-  session_.meter.at_broker = true;
+  session_.meter.at_broker = session_.has_broker = true;
   session_.shared.meter->answered_login(true);
   io_.start_heartbeat(Side::broker, handshake_->broker_heartbeat_s());
   if (has_trouble())
@@ -249,7 +249,7 @@ void Upstream::drop() {
 }
 
 void Upstream::detach() {
-  session_.meter.at_broker = session_.meter.blocked = false;
+  session_.meter.at_broker = session_.meter.blocked = session_.has_broker = false;
   deadlines().clear(Deadline::broker_close);
   deadlines().clear(Deadline::pipelines);
   held_open_ok_.clear();

@@ -236,10 +236,6 @@ TEST_CASE("queue.declare is read and written, declare-ok read", "[method]") {
   CHECK(declare.value().passive);
   CHECK(declare.value().exclusive);
   CHECK(declare.value().nowait);
-  Buffer out;
-  put_queue_declare(out, 3, "q.parked", true);
-  CHECK(to_hex(payload_of(out)) ==
-        to_hex(from_hex("0032000A 0000 08 'q.parked' 02 00000019 0C 'x-queue-type' 'S' 00000007 'classic'")));
 
   const Buffer ok = from_hex("0032000B 07 'amq.gen' 00000001 00000002");
   takes_only_the_whole(ok, decode_queue_declare_ok);

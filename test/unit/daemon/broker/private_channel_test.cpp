@@ -27,7 +27,7 @@ struct Rig {
     item.exchange = exchange;
     item.routing_key = "k";
     item.message_id = name;
-    item.declare_queue = declare;
+    if (!declare.empty()) item.declare_queue = kept_queue_declaration(declare, {});
     item.frames = publish_of(name);
     item.done = [this, name](const PrivateChannel::Outcome& outcome) {
       constexpr const char* kinds[] = {"acked", "nacked", "returned", "refused"};

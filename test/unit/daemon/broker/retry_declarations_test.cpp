@@ -26,7 +26,7 @@ config::Pipeline pipeline_with_undo() {
 
 TEST_CASE("retries need a way back, one wait queue for each distinct delay, and a dead-letter queue",
           "[declarations]") {
-  const std::vector<Declaration> all = retry_declarations("q", {90000, 500, 90000});
+  const std::vector<Declaration> all = retry_declarations("q", {90000, 500, 90000}, {});
   CHECK(declared_texts(all) ==
         std::vector<std::string>{
             "exchange bellhop.return.q", "binding of queue q to exchange bellhop.return.q",
@@ -42,7 +42,7 @@ TEST_CASE("retries need a way back, one wait queue for each distinct delay, and 
                                                              {"x-dead-letter-strategy", "at-least-once"},
                                                              {"x-overflow", "reject-publish"},
                                                              {"x-delivery-limit", int64_t{INT32_MAX}}});
-  CHECK(retry_declarations("q", {}).empty());
+  CHECK(retry_declarations("q", {}, {}).empty());
 }
 
 TEST_CASE("a declared pipeline brings its retries and its undo along, each once", "[declarations]") {
@@ -56,11 +56,11 @@ TEST_CASE("a declared pipeline brings its retries and its undo along, each once"
 }
 
 TEST_CASE("an undo's declarations leave the pipeline's exchange alone", "[declarations]") {
-  for (const Declaration& each : undo_declarations(pipeline_with_undo(), false)) {
+  for (const Declaration& each : undo_declarations(pipeline_with_undo(), false, {})) {
     CHECK(each.name != "p");
     CHECK(each.exchange != "p");
   }
-  CHECK(std::ranges::count(declared_texts(undo_declarations(pipeline_with_undo(), false)),
+  CHECK(std::ranges::count(declared_texts(undo_declarations(pipeline_with_undo(), false, {})),
                            "queue p.failed") == 1);
-  CHECK(undo_declarations({"p", {"a"}}, true).empty());
+  CHECK(undo_declarations({"p", {"a"}}, true, {}).empty());
 }

@@ -56,7 +56,7 @@ Buffer prefetch(uint16_t channel, uint16_t count) {
 }
 Buffer declare_queue(uint16_t channel, std::string_view queue) {
   Buffer out;
-  proto::put_queue_declare(out, channel, queue, true);
+  put_declaration(out, channel, kept_queue_declaration(std::string(queue), {}));
   return out;
 }
 
