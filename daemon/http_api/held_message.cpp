@@ -32,7 +32,8 @@ HeldMessage::~HeldMessage() {
   changed_ = {};  // whoever destroys it knows
   if (id_ != 0) {
     // Neither a store nor the rest of a large body is worth waiting for.
-    if (state_ == State::restoring || state_ == State::store_away || missing_bytes_ != 0) {
+    if (state_ == State::restoring || state_ == State::store_away || state_ == State::park_blocked ||
+        missing_bytes_ != 0) {
       connection_.close(true);
     } else {
       connection_.drop_channel(id_);
@@ -98,6 +99,7 @@ void HeldMessage::on_method(Bytes payload) {
 }
 
 void HeldMessage::on_progress(GetProgress progress) {
+  if (progress == GetProgress::park_blocked) return change(State::park_blocked);
   change(progress == GetProgress::restoring ? State::restoring : State::store_away);
 }
 

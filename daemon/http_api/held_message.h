@@ -30,6 +30,7 @@ class HeldMessage final : public AmqpChannelUser {
     asked,
     restoring,
     store_away,
+    park_blocked,  // its message is being parked during a broker alarm: no receive waits for it
     arriving,
     held,
     settling,

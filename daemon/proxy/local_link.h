@@ -53,8 +53,9 @@ struct PublishResult {
 };
 
 // A get passes through them in this order. restoring: the broker gave a claim, whose payload is being read.
-// store_away: that may take until consume.hold_max.
-enum class GetProgress : uint8_t { asked, restoring, store_away };
+// store_away: that may take until consume.hold_max. park_blocked: no message will come, and
+// the empty answer waits for the end of a broker alarm.
+enum class GetProgress : uint8_t { asked, restoring, store_away, park_blocked };
 
 // What applies to a get's message, if its queue has a rule. The session then keeps a copy of the message.
 struct GetRule {
