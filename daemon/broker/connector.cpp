@@ -56,6 +56,13 @@ Connector::~Connector() {
   forget_lookup();
 }
 
+void Connector::try_only(const config::BrokerUrl& url, const std::optional<Address>& address) {
+  has_one_round_ = has_one_url_ = true;
+  round_.assign(1, static_cast<size_t>(&url - broker_.urls.data()));
+  resolved_ = address.has_value();
+  if (address) addresses_.assign(1, *address);
+}
+
 uint64_t Connector::left_ms() const {
   const uint64_t now = uv_now(loop_);
   return now < deadline_ms_ ? deadline_ms_ - now : 0;
@@ -229,7 +236,7 @@ bool Connector::begin_attempt(const Address& address) {
 }
 
 bool Connector::is_only_choice() const {
-  return broker_.urls.size() == 1 && addresses_.size() == 1;
+  return (has_one_url_ || broker_.urls.size() == 1) && addresses_.size() == 1;
 }
 
 // The socket has something to tell. (libuv's own status only says that there is an error.)
@@ -333,7 +340,7 @@ void Connector::failed(std::string reason) {
 
 void Connector::succeed() {
   timer_.stop();
-  nodes_.prefer(url_index_);
+  if (!has_one_url_) nodes_.prefer(url_index_);
   if (nodes_.knows_failures()) nodes_.reached(attempt_address());
   if (has_trouble())
     trouble_over(trouble_node, attempt_address(), "node reached again",
@@ -347,6 +354,7 @@ void Connector::succeed() {
 
 // What each broker's last failure was.
 std::string Connector::failures() const {
+  if (has_one_url_) return url().shown + ": " + last_failure_[url_index_];
   std::string text;
   for (size_t i = 0; i < broker_.urls.size(); ++i) {
     text += (i == 0 ? "" : "; ") + broker_.urls[i].shown + ": ";

@@ -20,6 +20,7 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <optional>
 #include <random>
 #include <string>
 #include <vector>
@@ -62,6 +63,9 @@ class Connector {
 
   // For a caller that has something better to do than to wait: the error comes once each URL has failed.
   void stop_after_one_round() { has_one_round_ = true; }
+  // One round with this URL of `broker` alone, and only at `address` if there is one. Other sessions do not
+  // come to prefer the URL. Before the loop goes on.
+  void try_only(const config::BrokerUrl& url, const std::optional<Address>& address);
 
  private:
   struct Lookup;
@@ -99,7 +103,7 @@ class Connector {
   uint64_t deadline_ms_;
   uint64_t attempt_ms_max_;
   uint32_t failed_rounds_ = 0;
-  bool has_one_round_ = false;
+  bool has_one_round_ = false, has_one_url_ = false;
   std::minstd_rand random_;
 
   Timer timer_;

@@ -57,6 +57,22 @@ void PrivateChannel::close_when_idle() {
   pump();
 }
 
+void PrivateChannel::on_blocked() {
+  std::vector<std::function<void()>> calls;  // they may post
+  for (Flying& flying : in_flight_) calls.push_back(std::exchange(flying.item.blocked, {}));
+  for (Item& item : waiting_) calls.push_back(std::exchange(item.blocked, {}));
+  for (const auto& call : calls) {
+    if (call) call();
+  }
+}
+
+std::list<PrivateChannel::Item> PrivateChannel::take_items() {
+  std::list<Item> items;
+  for (Flying& flying : std::exchange(in_flight_, {})) items.push_back(std::move(flying.item));
+  items.splice(items.end(), waiting_);
+  return items;
+}
+
 void PrivateChannel::pump() {
   if (is_idle() && wants_close_) close();
   if (waiting_.empty()) return;
@@ -148,6 +164,9 @@ bool PrivateChannel::on_frame(const proto::Frame& frame) {
     }
     case method::channel_close:
       on_close(frame);
+      return true;
+    case method::connection_blocked:
+      on_blocked();
       return true;
     case method::channel_flow:
     case method::basic_cancel:  // the queue was deleted between a consume and its cancel

@@ -48,6 +48,7 @@ class PrivateChannel {
     std::optional<Declaration> declare_queue;
     Buffer frames;                             // basic.publish (mandatory), header and body, on channel id()
     std::function<void(const Outcome&)> done;  // once, from on_frame; never when the session ends first
+    std::function<void()> blocked;             // optional, see on_blocked()
     bool declares = false;                     // the channel's own: it came back once
   };
 
@@ -58,7 +59,12 @@ class PrivateChannel {
   // From the `done` of a question, for what follows from its answer: sent alone, before all that waits.
   void post_first(Item item);
   // Precondition: frame.channel == id(). False: the broker broke the protocol.
+  // connection.blocked is the one exception, and stands for on_blocked().
   bool on_frame(const proto::Frame& frame);
+  // The broker has blocked the connection. Calls each unsettled item's `blocked`, once in the item's life.
+  void on_blocked();
+  // The connection is lost, and the channel of no more use: its unsettled items in their order, for another.
+  std::list<Item> take_items();
   bool is_idle() const { return waiting_.empty() && in_flight_.empty(); }
   // Gives the channel's number back, until the next post(). Precondition: is_idle().
   void close();

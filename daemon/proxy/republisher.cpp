@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "config/queue_names.h"
+#include "daemon/proxy/second_connection.h"
 #include "proto/questions.h"
 
 namespace bellhop {
@@ -46,6 +47,12 @@ void Republisher::begin(Channel& channel, uint64_t input_tag, std::optional<Mess
   publish(transaction);
 }
 
+// Copies may be on either connection.
+void Republisher::renew_channel() {
+  private_channel_->close_when_idle();
+  if (SecondConnection* const second = host_.second_connection(*private_channel_)) second->renew_channel();
+}
+
 // The broker has cancelled the input's consumer. Unless it did so because the queue was deleted, it takes the
 // input back, and the message would exist beside it.
 void Republisher::check_input(const Handle& transaction, const std::string& queue) {
@@ -82,6 +89,12 @@ void Republisher::publish(const Handle& transaction) {
   if (transaction->must_redirect)
     item.prepare = [this, transaction](PrivateChannel::Item& sent) { redirect(*transaction, sent); };
   item.done = [this, transaction](const PrivateChannel::Outcome& answer) { on_answer(transaction, answer); };
+  item.blocked = std::move(message.blocked);
+  // A hop stays on the client's connection: it is the client's own publish, which an alarm is meant to stop.
+  if (message.is_copy || message.declares_queue) {
+    if (SecondConnection* const second = host_.second_connection(*private_channel_))
+      return second->post(std::move(item), transaction->input_tag == 0);
+  }
   // Later messages must not overtake one that waited for its check.
   if (was_checked) return private_channel_->post_first(std::move(item));
   private_channel_->post(std::move(item));

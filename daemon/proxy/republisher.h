@@ -1,6 +1,7 @@
 // Republisher: replaces a delivery by another message without losing either. It publishes the message on the
 // private channel, waits for the broker's confirm, and only then acknowledges the delivery, the *input*. Hops
-// and parks are such transactions. One thread (the session's).
+// and parks are such transactions. Parks and copies take the session's SecondConnection instead, where it has
+// one. One thread (the session's).
 //
 //   begun ─► checking_input ─► publishing ─► judging_return or securing ─► ended
 //
@@ -33,6 +34,8 @@ class Republisher {
     bool is_copy = false;  // of a failed delivery. It may have no id, and look like others that are in flight
     // If set, it is called at the broker's confirm, and what it passes to its argument is the outcome.
     std::function<void(Secured)> secure = {};
+    // If set, it is called at most once, perhaps before begin() returns: a broker alarm holds the message up.
+    std::function<void()> blocked = {};
   };
   struct Outcome : PrivateChannel::Outcome {
     Destination to = {};           // where it was sent: the step's queue, if the pipeline has no exchange
@@ -60,7 +63,7 @@ class Republisher {
   void begin(Channel& channel, uint64_t input_tag, std::optional<Message> message, Done done);
   // A queue keeps nacking. RabbitMQ 3.10 never tells a channel that a quorum queue's limit was removed, so
   // the next copy gets a new channel. Precondition: is_available().
-  void renew_channel() { private_channel_->close_when_idle(); }
+  void renew_channel();
 
  private:
   struct Transaction;

@@ -7,6 +7,9 @@
 
 namespace bellhop {
 
+class PrivateChannel;
+class SecondConnection;
+
 class SessionHost {
  public:
   // Milliseconds, of the session's loop.
@@ -22,6 +25,9 @@ class SessionHost {
   // The client has half of a content that never will be whole, so no close can be sent: its socket ends.
   // What it has sent whole still goes up. `reason` is for the log.
   virtual void cut_client_off(const std::string& reason) = 0;
+  // For copies and parks; made at the first call, and there as long as the relay. `first` is the session's
+  // private channel. Null: they are to use that.
+  virtual SecondConnection* second_connection(PrivateChannel& /*first*/) { return nullptr; }
 
  protected:
   ~SessionHost() = default;

@@ -5,6 +5,7 @@ import pytest
 from support import amqp
 from support.bellhop import Bellhop
 from support.certificates import shared_authority
+from support.claims import MISSING, claim
 from support.rabbitmq import Node, wait_until
 
 USER = "service-by-certificate"
@@ -52,6 +53,20 @@ def test_without_credentials_bellhop_logs_in_by_its_certificate(bellhop, node, o
     channel.expect("basic.ack")
     assert channel.get_wait(queue).body == b"hello"
     client.close()
+
+
+def test_the_connection_for_parks_logs_in_by_the_certificate_too(bellhop, node, own, name):
+    direct = amqp.connect(node.address).channel()
+    queue = direct.declare(name(), durable=True)
+    direct.publish("", queue, claim(MISSING))
+    direct.client.close()
+    daemon = bellhop(config(node, own))
+    client = amqp.connect(daemon.socket)
+    client.channel().call("basic.consume", queue=queue)
+    daemon.wait_log("message parked")
+    assert logged_in_as(node, [USER, USER])
+    client.close()
+    assert logged_in_as(node, [])
 
 
 def test_a_client_may_ask_for_external_itself(bellhop, node, own):

@@ -34,7 +34,7 @@ def hold(here, frames):
 
 
 def parked(leg, count, opening=None):
-    """Plays the broker on bellhop's own channel until so many messages are parked; their bodies."""
+    """Plays the broker on bellhop's own channel of this connection until so many messages are parked; their bodies."""
     private = (opening or leg.wait_for("channel.open")).channel
     leg.send(private, "channel.open-ok")
     leg.answer("confirm.select", private)
@@ -59,7 +59,7 @@ def test_what_follows_a_held_delivery_is_parked_when_the_channel_closes(here, ar
     here.leg.send_raw(b"".join(frames[arrived:] + frames_of(3, b"small") + frames_of(4, b"")))
     here.leg.send(1, "channel.close-ok")
     here.client.expect("channel.close-ok", 1)
-    assert parked(here.leg, 4) == [claim(MISSING), LARGE, b"small", b""]
+    assert parked(here.fake.accept(), 4) == [claim(MISSING), LARGE, b"small", b""]
 
 
 def test_a_half_received_delivery_is_parked_when_the_connection_closes(here):
@@ -73,13 +73,36 @@ def test_a_half_received_delivery_is_parked_when_the_connection_closes(here):
     here.client.expect("connection.close-ok", 0)
 
 
+def test_a_connection_close_does_not_wait_for_a_second_connection(here):
+    hold(here, [])
+    here.client.send(1, "channel.close", reply_code=200)
+    here.leg.answer("channel.close", 1)
+    here.client.expect("channel.close-ok", 1)
+    here.fake.accept(handshake=False)
+    here.client.send(0, "connection.close", reply_code=200)
+    assert parked(here.leg, 1) == [claim(MISSING)]
+    here.leg.answer("connection.close", 0)
+    here.client.expect("connection.close-ok", 0)
+    assert "no second connection" not in here.daemon.log
+
+
+def test_the_log_tells_of_a_park_that_was_never_confirmed(here):
+    hold(here, [])
+    here.client.send(1, "channel.close", reply_code=200)
+    here.leg.answer("channel.close", 1)
+    here.fake.accept().wait_for("channel.open")
+    here.leg.abort()
+    here.client.expect_close(320)
+    here.daemon.wait_log("parks of no_ack deliveries were confirmed, they may be lost")
+
+
 def test_a_claim_that_crosses_the_close_is_parked(here):
     here.client.send(1, "channel.close", reply_code=200)
     here.leg.wait_for("channel.close", 1)
     here.leg.deliver(1, "c", 1, claim(MISSING))
     here.leg.send(1, "channel.close-ok")
     here.client.expect("channel.close-ok", 1)
-    assert parked(here.leg, 1) == [claim(MISSING)]
+    assert parked(here.fake.accept(), 1) == [claim(MISSING)]
 
 
 def test_without_a_hold_a_message_that_crosses_the_close_is_relayed(here):

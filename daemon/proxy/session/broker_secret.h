@@ -16,7 +16,10 @@ class BrokerSecret {
   void logs_in(const config::Broker& broker, const config::BrokerUrl& url);
   // Appends connection.update-secret to `out` if `broker` has another password for the same user at the same
   // URL. The secret of another broker or user is not for this connection.
-  void renew(const config::Broker& broker, Buffer& out);
+  // Returns the new password, or null.
+  const std::string* renew(const config::Broker& broker, Buffer& out);
+  // Empty where bellhop has no password of its own.
+  const std::string& user() const { return user_; }
 
  private:
   std::string url_, user_;  // user_ is empty where bellhop has no password of its own

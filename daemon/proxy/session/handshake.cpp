@@ -96,6 +96,8 @@ void Handshake::on_broker(const Frame& frame) {
   } else if (number == method::connection_secure && step_ == Step::tune && passes_on_) {
     to_client_.borrow(frame.raw);
     challenged_ = true;
+    passed_mechanism_.clear();
+    passed_response_.clear();
   } else if (number == method::connection_tune && step_ == Step::tune) {
     auto tune = decode_tune(frame.payload);
     if (!tune) return unexpected(frame, "the broker");
@@ -118,6 +120,25 @@ void Handshake::play_broker(Bytes method) {
 
 Rejoin::Terms Handshake::terms(const std::string& user, const std::string& password) const {
   return {{client_properties_, "PLAIN", plain_response(user, password), "en_US"}, tune_ok_, vhost_};
+}
+
+Result<ClientLogin::Terms> Handshake::terms_again(const config::Broker& broker,
+                                                  const config::BrokerUrl& url) const {
+  if (broker.has_credentials()) return terms(broker.username_for(url), broker.password_for(url));
+  if (!passes_on_) return ClientLogin::Terms{{{}, "EXTERNAL", "", "en_US"}, tune_ok_, vhost_};
+  if (passed_mechanism_.empty()) return Error{"the client's login took a challenge, and cannot be repeated"};
+  return ClientLogin::Terms{{{}, passed_mechanism_, passed_response_, "en_US"}, tune_ok_, vhost_};
+}
+
+void Handshake::set_client_secret(std::string_view password) {
+  if (passed_mechanism_ == "PLAIN") {
+    passed_response_ = plain_response(client_user_, std::string(password));
+  } else if (passed_mechanism_ == "AMQPLAIN") {
+    Buffer fields;
+    put_field(fields, "LOGIN", client_user_);
+    put_field(fields, "PASSWORD", password);
+    passed_response_ = as_text(fields);
+  }
 }
 
 void Handshake::on_client(const Frame& frame) {
@@ -166,6 +187,8 @@ void Handshake::on_start_ok(const Frame& frame) {
     log_in(start_ok, "EXTERNAL", "");
   } else {
     passes_on_ = true;
+    passed_mechanism_ = std::move(start_ok.mechanism);
+    passed_response_ = std::move(start_ok.response);
     state_.broker_user = login.user;
     to_broker_.borrow(frame.raw);
     move_to(Step::tune);

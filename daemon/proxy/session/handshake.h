@@ -26,6 +26,8 @@
 
 namespace bellhop {
 
+inline constexpr size_t handshake_frame_bytes_max = 128 * 1024;
+
 // 0 for a frame that is no method.
 inline uint32_t method_of(const proto::Frame& frame) {
   return frame.type == proto::frame_method ? proto::method_number(frame.payload) : 0;
@@ -56,6 +58,12 @@ class Handshake {
   uint16_t broker_heartbeat_s() const { return broker_heartbeat_s_; }
   const std::string& vhost() const { return vhost_; }
   const std::string& client_user() const { return client_user_; }
+
+  // What another connection is told to log in as this one has, at `url` of `broker`: the client's own login
+  // if that was passed on. Error: it cannot be repeated. Precondition: awaits_open_ok() or is_done().
+  Result<ClientLogin::Terms> terms_again(const config::Broker& broker, const config::BrokerUrl& url) const;
+  // The client, whose login was passed on, has a new password (connection.update-secret).
+  void set_client_secret(std::string_view password);
 
   // --- only with a spool ---
   // As on_broker(), for a method that bellhop says in the place of a broker that is away.
@@ -90,7 +98,8 @@ class Handshake {
   bool challenged_ = false;  // connection.secure went down, secure-ok is awaited
   std::string mechanisms_;   // the broker's, with a blank between two; only if bellhop may log in itself
   bool passes_on_ = false;
-  proto::Tune offered_;  // to the client
+  std::string passed_mechanism_, passed_response_;  // no mechanism: the login took a challenge
+  proto::Tune offered_;                             // to the client
   uint16_t broker_heartbeat_offer_s_ = 0;
   uint16_t client_heartbeat_s_ = 0, broker_heartbeat_s_ = 0;
   std::string vhost_, client_user_;

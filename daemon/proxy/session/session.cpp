@@ -12,7 +12,6 @@ using namespace proto;
 
 namespace {
 
-constexpr size_t handshake_frame_bytes_max = 128 * 1024;
 constexpr size_t outbox_bytes_high = 256 * 1024;  // more waits for one leg: the other is not read
 constexpr int rounds_max = 8;  // with a full outbox each: then the loop's other sessions have their turns
 constexpr uint64_t tick_ms_max = 5000;
@@ -90,6 +89,20 @@ Result<void> Session::attach_broker(Connected& connected) {
   return broker_->start(loop_->loop(), std::move(connected.watch));
 }
 
+// An HTTP lease has a session to itself, so its copy holds up nobody else.
+SecondConnection* Session::second_connection(PrivateChannel& first) {
+  if (state_.local != nullptr || !upstream_->is_open()) return nullptr;
+  if (second_ == nullptr) {
+    second_ = std::make_unique<SecondLeg>(
+        SecondLeg::Parts{loop_->loop(), state_, *this, *upstream_, broker_, first, [this] { turn(); }});
+  }
+  return &second_->connection();
+}
+
+void Session::on_new_secret(std::string_view password) {
+  if (second_ != nullptr) second_->connection().renew_secret(password);
+}
+
 std::optional<size_t> Session::widen_client_socket() {
   return widen_unix_socket(client_->fd());
 }
@@ -122,11 +135,13 @@ void Session::release() {
   connector_.reset();
   client_->close();
   if (broker_ != nullptr) broker_->close();
+  if (second_ != nullptr) second_->close();
   mailbox_->close();
   timer_.close();  // destroy() follows
 }
 
 void Session::destroy() {
+  second_.reset();  // its messages belong to the relay's parts
   lifecycle_.release_relay();
   upstream_.reset();
   client_.reset();
@@ -156,6 +171,7 @@ void Session::tick() {
   if (lifecycle_.is_open()) {
     client_->release_idle();
     if (broker_ != nullptr) broker_->release_idle();
+    if (second_ != nullptr) second_->release_idle();
     beat();
     next_ms = std::min({next_ms, client_heartbeat_.next_ms(), broker_heartbeat_.next_ms(),
                         relay()->tick().value_or(next_ms)});
@@ -195,6 +211,10 @@ void Session::turn() {
   if (lifecycle_.state() == State::lingering && client_may_advance()) read_gone_client();
   lifecycle_.advance();
   if (lifecycle_.state() == State::finished) return;
+  if (second_ != nullptr) {
+    const bool is_served = lifecycle_.state() == State::running || lifecycle_.state() == State::resting;
+    second_->end_turn(!is_served || !upstream_->is_open());
+  }
   // An ending may have written to the broker (parks): no event would come for that.
   if (spooling_ != nullptr) spooling_->end_turn();
   if (upstream_->is_open() && !broker_->outbox().empty()) broker_->flush();
@@ -305,7 +325,7 @@ void Session::on_client_connection_frame(const Frame& frame) {
     // RabbitMQ's own answer to what does not belong on channel 0 once the connection is open.
     lifecycle_.close(504, "CHANNEL_ERROR - unexpected method in connection state running", number);
   } else if (upstream_->handshake().passed_login_on()) {
-    broker_->outbox().borrow(frame.raw);
+    upstream_->pass_secret_on(frame);
   } else {  // the client's secret is not what bellhop logged in with
     put_empty_method(relay()->own_frames(), method::connection_update_secret_ok, 0);
   }

@@ -15,6 +15,7 @@
 #include "daemon/os/loop_thread.h"
 #include "daemon/os/uv_handle.h"
 #include "daemon/proxy/session/heartbeat.h"
+#include "daemon/proxy/session/second_leg.h"
 #include "daemon/proxy/session/spooling_upstream.h"
 #include "daemon/wire/link.h"
 
@@ -55,6 +56,7 @@ class Session final : private LinkOwner, private SessionIo {
     lifecycle_.close(code, text, method);
   }
   void cut_client_off(const std::string& reason) override { lifecycle_.cut_client_off(reason); }
+  SecondConnection* second_connection(PrivateChannel& first) override;
   Outbox& outbox(Side side) override { return link_of(side)->outbox(); }
   void flush(Side side) override { link_of(side)->flush(); }
   void start_heartbeat(Side side, uint16_t interval_s) override;
@@ -63,6 +65,7 @@ class Session final : private LinkOwner, private SessionIo {
   void connect(const Snapshot& snapshot, bool one_round) override;
   void cancel_connect() override { connector_.reset(); }
   Result<void> attach_broker(Connected& connected) override;
+  void on_new_secret(std::string_view password) override;
   void release() override;
 
   Link* link_of(Side side) const { return (side == Side::client ? client_ : broker_).get(); }
@@ -103,6 +106,7 @@ class Session final : private LinkOwner, private SessionIo {
   std::unique_ptr<Upstream> upstream_;
   SpoolingUpstream* const spooling_;  // upstream_ if it spools, else null: for calls that are not virtual
   Lifecycle lifecycle_;
+  std::unique_ptr<SecondLeg> second_;  // null until the first copy or park
 
   Timer timer_;
   uint64_t next_tick_ms_ = 0;

@@ -26,6 +26,8 @@ class SessionIo : public SessionHost {
   virtual void connect(const Snapshot& snapshot, bool one_round) = 0;
   virtual void cancel_connect() = 0;
   virtual Result<void> attach_broker(Connected& connected) = 0;
+  // The broker was told a new password, which the session's second connection needs too.
+  virtual void on_new_secret(std::string_view /*password*/) {}
 
   // The session is over: everything is closed and freed.
   virtual void release() = 0;

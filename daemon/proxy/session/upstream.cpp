@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "daemon/broker/own_login.h"
 #include "daemon/log/assert.h"
 #include "daemon/log/trouble.h"
 
@@ -142,9 +143,28 @@ void Upstream::open_session() {
 
 void Upstream::on_new_configuration() {
   if (!is_open()) return;
-  secret_.renew(session_.config().broker, io_.outbox(Side::broker).tail());
+  if (const std::string* password = secret_.renew(session_.config().broker, io_.outbox(Side::broker).tail()))
+    io_.on_new_secret(*password);
   // The reload may have asked for the virtual hosts in use just before this session opened its own.
   session_.shared.control.holds_clients(session_.vhost);
+}
+
+void Upstream::pass_secret_on(const Frame& frame) {
+  io_.outbox(Side::broker).borrow(frame.raw);
+  Reader arguments(frame.payload.subspan(4));
+  const std::string_view password = as_text(arguments.longstr());
+  if (!arguments.ok()) return;
+  handshake_->set_client_secret(password);
+  io_.on_new_secret(password);
+}
+
+Result<Upstream::LoginAgain> Upstream::login_again(const config::Broker& broker) const {
+  if (!is_open()) return Error{"the session has no broker"};
+  const config::BrokerUrl* const url = find_login(broker, broker_name_, secret_.user());
+  if (url == nullptr) return Error{"a reload has removed the session's broker URL or user"};
+  auto terms = handshake_->terms_again(broker, *url);
+  if (!terms) return Error{terms.error()};
+  return LoginAgain{url, std::move(terms.value())};
 }
 
 bool Upstream::on_channel_frame(const Frame& frame) {
@@ -175,6 +195,10 @@ void Upstream::on_connection_frame(const Frame& frame) {
   } else if (number == method::connection_blocked || number == method::connection_unblocked) {
     session_.meter.blocked = number == method::connection_blocked;
     on_blocked(frame.raw);
+    // An HTTP receive is not to wait for a park that the alarm holds up.
+    if (session_.meter.blocked && session_.local != nullptr && session_.private_channel_id != 0 &&
+        lifecycle_.is_open())
+      lifecycle_.relay()->on_private_frame(frame);
   } else if (number != method::connection_update_secret_ok || handshake_->passed_login_on()) {
     pass_down(frame.raw);
   }

@@ -46,6 +46,13 @@ class Upstream : public BrokerLeg {
   // The broker's open-ok waits for the pipelines' declarations, and its later frames wait behind it.
   bool holds_open_ok() const { return !held_open_ok_.empty(); }
 
+  struct LoginAgain {
+    const config::BrokerUrl* url;  // one of `broker`
+    ClientLogin::Terms terms;
+  };
+  // How another connection becomes the same user at the same URL, by the configuration that counts now.
+  Result<LoginAgain> login_again(const config::Broker& broker) const;
+
   // The client has sent its protocol header.
   virtual void connect();
   virtual void on_connected(Result<Connected> result);
@@ -60,6 +67,8 @@ class Upstream : public BrokerLeg {
   // The socket has ended, or the broker's heartbeats have.
   virtual void on_lost(const std::string& reason);
   void on_new_configuration();
+  // The client's connection.update-secret, where its login was passed on.
+  void pass_secret_on(const proto::Frame& frame);
   // At each tick while holds_open_ok().
   void poll_pipelines();
 

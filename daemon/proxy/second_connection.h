@@ -1,0 +1,93 @@
+// SecondConnection: the broker connection on which a session publishes its parks and the copies of failed
+// deliveries. During a memory or disk alarm RabbitMQ stops reading a connection that publishes. On the
+// client's connection, one retry would stop the acknowledgements that could end the alarm.
+//
+//   closed ──post──► connecting ──► logging_in ──► open ──idle, or the session ends──► closing ──► closed
+//
+// 1. If it cannot be opened, its messages go to the private channel of the client's connection, and so do
+//    all others for a minute.
+// 2. If it is lost, unconfirmed messages are sent again on a new one. A second loss within a minute counts
+//    as 1.
+// 3. A session that ends does not wait for a login with a message that only bellhop has.
+//
+// It has no socket. One thread (the session's).
+#pragma once
+
+#include <list>
+#include <optional>
+#include <string>
+
+#include "daemon/broker/client_login.h"
+#include "daemon/broker/private_channel.h"
+#include "daemon/proxy/session_host.h"
+#include "daemon/proxy/session_state.h"
+#include "daemon/wire/outbox.h"
+
+namespace bellhop {
+
+class SecondConnection {
+ public:
+  // The socket. No call comes back into the caller.
+  class Io {
+   public:
+    // Begins to connect, and gives the session's login and limits. on_connected() or on_lost() follows,
+    // unless disconnect() comes first. Error: the session cannot log in once more.
+    virtual Result<ClientLogin::Terms> connect() = 0;
+    virtual void disconnect() = 0;
+
+   protected:
+    ~Io() = default;
+  };
+
+  // Less than a close waits for copies, which then have time to go the other way.
+  static constexpr uint64_t opening_ms_max = 3000;
+  static constexpr uint64_t idle_ms_max = 60'000, pause_ms = 60'000;
+
+  // `first` is the private channel of the client's connection. The references outlive the last call.
+  SecondConnection(const SessionState& state, SessionHost& host, Io& io, PrivateChannel& first)
+      : state_(state), host_(host), io_(io), first_(first) {}
+
+  // As PrivateChannel::post(), for a publish. `is_last_copy`: the broker has forgotten the message.
+  void post(PrivateChannel::Item item, bool is_last_copy);
+  // As PrivateChannel::close_when_idle().
+  void renew_channel();
+  // The session's password has changed at the client's connection.
+  void renew_secret(std::string_view password);
+  // At the end of each turn. `session_ends`: it takes no more work from its client, or has lost its broker.
+  void advance(bool session_ends);
+  // The session is over: drops the connection, with what it has not confirmed.
+  void abandon();
+  bool is_open() const { return step_ == Step::open; }
+
+  // `to_broker` lasts until disconnect().
+  void on_connected(Outbox& to_broker);
+  void on_frame(const proto::Frame& frame);
+  void on_lost(const std::string& reason);
+
+ private:
+  enum class Step { closed, connecting, logging_in, open, closing };
+
+  void connect();
+  void on_connection_method(Bytes payload);
+  void on_open();
+  void send(PrivateChannel::Item item);
+  void drop();
+  void give_up(const std::string& reason);
+  void use_first();
+
+  const SessionState& state_;
+  SessionHost& host_;
+  Io& io_;
+  PrivateChannel& first_;
+  Step step_ = Step::closed;
+  std::optional<ClientLogin> login_;
+  Outbox* to_broker_ = nullptr;
+  std::optional<PrivateChannel> channel_;    // while it is open
+  std::list<PrivateChannel::Item> waiting_;  // until then
+  std::optional<std::string> new_secret_;    // that came during the login
+  uint64_t due_ms_ = 0;                      // the step's deadline
+  uint64_t paused_until_ms_ = 0, reopens_from_ms_ = 0;
+  bool has_last_copy_ = false, is_blocked_ = false, is_told_ = false;
+};
+
+}  // namespace bellhop

@@ -1,0 +1,124 @@
+#include "daemon/proxy/session/second_leg.h"
+
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "proto/table.h"
+
+namespace bellhop {
+
+namespace {
+
+// The name is what RabbitMQ's management page and its log show.
+Buffer second_properties(const SessionState& session) {
+  const std::string client = session.meter.client();
+  Buffer capabilities;
+  for (const char* name :
+       {"publisher_confirms", "basic.nack", "connection.blocked", "authentication_failure_close"}) {
+    put_shortstr(capabilities, name);
+    capabilities.insert(capabilities.end(), {'t', 1});
+  }
+  Buffer fields;
+  proto::put_field(fields, "product", "bellhop");
+  proto::put_field(fields, "connection_name",
+                   "bellhop retries and parks, session " + std::to_string(session.session_id) +
+                       (client.empty() ? "" : " (" + client + ")"));
+  put_shortstr(fields, "capabilities");
+  put_u8(fields, 'F');
+  put_longstr(fields, as_text(capabilities));
+  Buffer table;
+  put_longstr(table, as_text(fields));
+  return table;
+}
+
+// Nothing for a Unix socket, whose URL says it all.
+std::optional<Address> peer_address_of(int fd) {
+  Address address;
+  address.size = sizeof address.storage;
+  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&address.storage), &address.size) != 0 ||
+      address.family() == AF_UNIX)
+    return {};
+  return address;
+}
+
+}  // namespace
+
+Result<ClientLogin::Terms> SecondLeg::connect() {
+  const std::shared_ptr<const Snapshot> snapshot = parts_.session.shared.current.get();
+  auto login = parts_.upstream.login_again(snapshot->config->broker);
+  if (!login) return Error{login.error()};
+  config_ = snapshot->config;
+  connector_ = std::make_unique<Connector>(parts_.loop, config_->broker, snapshot->tls,
+                                           parts_.session.shared.nodes, [this](Result<Connected> result) {
+                                             on_connected(std::move(result));
+                                             parts_.turn();
+                                           });
+  connector_->try_only(*login.value().url, peer_address_of(parts_.first_link->fd()));
+  ClientLogin::Terms& terms = login.value().terms;
+  terms.start_ok.client_properties = second_properties(parts_.session);
+  heartbeat_.start(terms.tune_ok->heartbeat_s, parts_.host.now_ms());
+  return std::move(terms);
+}
+
+void SecondLeg::on_connected(Result<Connected> result) {
+  connector_.reset();
+  if (!result) return connection_.on_lost(result.error());
+  Connected& connected = result.value();
+  link_ = std::make_unique<Link>(std::move(connected.fd), static_cast<LinkOwner&>(*this),
+                                 std::move(connected.tls), connected.answer);
+  if (auto started = link_->start(parts_.loop, std::move(connected.watch)); !started)
+    return connection_.on_lost(started.error());
+  connection_.on_connected(link_->outbox());
+  handle_frames();
+}
+
+void SecondLeg::disconnect() {
+  connector_.reset();
+  config_.reset();
+  if (!has_link()) return;
+  link_->flush();  // a close-ok
+  link_->close();
+}
+
+void SecondLeg::on_bytes(Link&) {
+  handle_frames();
+  parts_.turn();
+}
+
+void SecondLeg::on_end(Link&, std::string reason) {
+  connection_.on_lost(reason);
+  parts_.turn();
+}
+
+void SecondLeg::handle_frames() {
+  using namespace proto;
+  const size_t frame_max = std::max<size_t>(handshake_frame_bytes_max, parts_.session.broker_frame_bytes_max);
+  while (has_link()) {
+    const SplitResult split = split_frame(link_->unread(), frame_max, broker_header_frame_bytes_max);
+    if (split.status == Split::need_more) return link_->expect(split.need_bytes);
+    if (split.status == Split::error) return connection_.on_lost(split.problem);
+    link_->consume(split.frame.raw.size());
+    connection_.on_frame(split.frame);
+  }
+}
+
+// The session ticks often enough, since its first connection has the same heartbeat. RabbitMQ goes on sending
+// heartbeats to a connection that it blocks, and expects none from it.
+void SecondLeg::end_turn(bool session_ends) {
+  if (connection_.is_open() && !heartbeat_.beat(*link_, link_->outbox().empty(), parts_.host.now_ms()))
+    connection_.on_lost("missed heartbeats");
+  connection_.advance(session_ends);
+  if (has_link()) {
+    link_->flush();
+  } else {
+    link_.reset();
+  }
+}
+
+void SecondLeg::release_idle() {
+  if (has_link()) link_->release_idle();
+}
+
+}  // namespace bellhop
