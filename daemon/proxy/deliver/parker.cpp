@@ -45,13 +45,22 @@ Result<Republisher::Message> Parker::message_for(const Delivery& delivery) {
   return Republisher::Message{{"", queue}, std::move(message_id), std::move(frames), true};
 }
 
-void Parker::park(Channel& channel, const Delivery& delivery, bool holds_get, Done done) {
+void Parker::park(Channel& channel, const Delivery& delivery, bool holds_get, Done done,
+                  std::function<void()> release_get) {
   // The message, its frames, and these once more in the outbox.
   const uint64_t bytes = 3 * (uint64_t{delivery.header.size()} + delivery.body.size());
   const auto memory = std::make_shared<QuotaShare>(state_.shared.parks, bytes);
   if (!*memory) return done(Outcome::not_now, "too much is being parked at once");
   auto message = message_for(delivery);
   if (!message) return done(Outcome::never, message.error());
+  if (holds_get && state_.local != nullptr) {
+    // Its own connection is blocked, so the receives go on with another.
+    message.value().blocked = [local = state_.local, id = channel.id] {
+      local->report_progress(id, GetProgress::park_blocked);
+    };
+  } else if (holds_get && !delivery.no_ack) {
+    message.value().blocked = std::move(release_get);
+  }
   parks_++;
   gets_ += holds_get ? 1 : 0;
   bytes_ += bytes;

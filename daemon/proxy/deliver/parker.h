@@ -22,7 +22,9 @@ class Parker {
 
   // `done` is called once, at once if the park cannot begin. parked: the broker has confirmed the copy, and
   // the original is acknowledged. `holds_get`: the client waits for the answer to its basic.get.
-  void park(Channel& channel, const Delivery& delivery, bool holds_get, Done done);
+  // `release_get` is called, perhaps at once, if a broker alarm holds up such a park: the get is not to wait.
+  void park(Channel& channel, const Delivery& delivery, bool holds_get, Done done,
+            std::function<void()> release_get);
 
   bool is_parking() const { return parks_ != 0; }
   // A get waits for its park: what stands behind it waits too.

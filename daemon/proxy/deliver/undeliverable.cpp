@@ -117,7 +117,8 @@ void Undeliverable::tell_lost_return(const Delivery& delivery, const char* what,
 }
 
 // A consumer's delivery leaves its queue. A get stays at its place until it is answered, which must not come
-// before the park: the client may close as soon as it knows that there is nothing.
+// before the park: the client may close as soon as it knows that there is nothing. Only an alarm ends that
+// wait.
 void Undeliverable::park(const std::shared_ptr<Delivery>& delivery) {
   Channel* channel = channels_.of(*delivery);
   if (channel == nullptr) return;
@@ -126,7 +127,10 @@ void Undeliverable::park(const std::shared_ptr<Delivery>& delivery) {
   delivery->park();
   parker_.park(
       *channel, *delivery, is_get,
-      [this, delivery](Parker::Outcome outcome, const std::string& why) { parked(delivery, outcome, why); });
+      [this, delivery](Parker::Outcome outcome, const std::string& why) { parked(delivery, outcome, why); },
+      [this, delivery] {
+        if (Channel* const alive = channels_.of(*delivery)) finish(*alive, *delivery);
+      });
 }
 
 void Undeliverable::parked(const std::shared_ptr<Delivery>& delivery, Parker::Outcome outcome,
