@@ -130,7 +130,7 @@ void read_steps(const Value& value, const StepKeys& defaults, const Config& conf
       warn_of_shared_step(step.at, pipeline.name, step.name, owners);
     }
   }
-  if (good && pipeline.retired_steps.size() == steps.size())
+  if (good && !steps.empty() && pipeline.active_steps().empty())
     return value.error("has only retired steps, allowed: at least one step without `retired: true`");
   if (good) check_slips(value, pipeline);
 }

@@ -52,7 +52,8 @@ std::vector<uint32_t> read_delays(const Value& value, const Config& config) {
 uint32_t read_timeout(const Value& value) {
   if (value.is_scalar()) {
     const auto text = value.text();
-    if (!text || is_word(*text, "off")) return 0;
+    // Tools that follow YAML 1.1 rewrite `off` as `false`.
+    if (!text || parse_boolean(*text) == false) return 0;
   }
   return static_cast<uint32_t>(value.time_ms(1, timeout_ms_max, ", or off").value_or(0));
 }

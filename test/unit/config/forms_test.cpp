@@ -26,6 +26,8 @@ const Lines sizes = {form_broker + "claim_check: { threshold: @@ }",
 const Lines times = {form_broker + "consume: { hold_max: @@ }",
                      form_broker + "queues: [{ match: q, retry: [@@] }]",
                      form_broker + "stores: { a: { type: s3, bucket: abc, timeout: @@ } }"};
+const Lines timeouts = {form_broker + "queues: [{ match: q, timeout: @@ }]",
+                        form_broker + "pipelines: { p: { steps: [{ name: a, timeout: @@ }] } }"};
 const Lines retentions = {form_broker + "stores: { a: { type: filesystem, path: /x, retention: @@ } }",
                           form_broker + "stores: { a: { type: s3, bucket: abc, retention: @@ } }"};
 const Lines switches = {form_broker + "admin: { watch: @@ }",
@@ -61,6 +63,10 @@ const std::vector<Form> taken_forms = {
     {times, "\"30 s\"", "30s"},
     {times, "10min", "10m"},
     {times, "2w", "14d"},
+    {timeouts, "5 min", "5m"},
+    {timeouts, "'Off'", "off"},
+    {timeouts, "false", "off"},
+    {timeouts, "0", "off"},
     {retentions, "1y", "365d"},
     {retentions, "30 days", "30d"},
     {{in_directory}, "retention: never", "fsync: true"},

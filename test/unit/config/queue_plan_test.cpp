@@ -1,4 +1,4 @@
-// `queues`, and `retry`, `payload` and `undo` in pipelines: from the file to the plan of a queue.
+// `queues`, and the keys of steps and pipelines: from the file to the plan of a queue.
 #include "config/queue_plan.h"
 
 #include "config/queue_names.h"
@@ -212,4 +212,69 @@ queues: [{ match: "m.*" }, { match: m.a }, { match: q.dlq }]
               "f:3:37: queues[1].match: has no effect: the first match wins, and 'm.*' comes before it",
               "f:3:53: queues[2].match: has no effect: `queues` never applies to a dead-letter, "
               "parked, wait or failed queue"});
+}
+
+TEST_CASE("on_crash and timeout are the step's, else the pipeline's, else those of queues",
+          "[config][queue_plan]") {
+  const RoutingTable table(config_with(R"(
+pipelines:
+  p:
+    timeout: 5m
+    on_crash: requeue
+    steps: [{ name: a, undo: true, timeout: 30s }, { name: b, timeout: off, on_crash: retry }, c]
+  q: { steps: [d] }
+queues: [{ match: "*.*", timeout: 1h, on_crash: requeue }, { match: jobs, retry: [1s] }]
+)"));
+  const auto options_of = [&table](const char* queue) {
+    const auto plan = table.plan_for_queue(queue);
+    return std::pair(plan->timeout_ms, plan->on_crash);
+  };
+  CHECK(options_of("p.a") == std::pair(30000U, OnCrash::requeue));
+  CHECK(options_of("p.a.undo") == std::pair(30000U, OnCrash::requeue));
+  CHECK(options_of("p.b") == std::pair(0U, OnCrash::retry));
+  CHECK(options_of("p.c") == std::pair(300000U, OnCrash::requeue));
+  CHECK(options_of("q.d") == std::pair(3600000U, OnCrash::requeue));
+  CHECK(options_of("jobs") == std::pair(0U, OnCrash::retry));
+}
+
+TEST_CASE("a timeout alone is a rule", "[config][queue_plan]") {
+  const RoutingTable table(config_with("queues: [{ match: a, timeout: 7d }, { match: b, timeout: OFF }]"));
+  CHECK(rule_of(table, "a") == "change");
+  CHECK(table.plan_for_queue("a")->timeout_ms == 7 * 86400000U);
+  CHECK(table.plan_for_queue("b")->timeout_ms == 0);
+}
+
+TEST_CASE("wrong keys for failing workers are told with what is allowed", "[config][queue_plan]") {
+  CHECK(errors_after_broker("queues: [{ match: a, timeout: 8d, on_crash: drop }]\nkept_queues: stream") ==
+        Lines{"f:2:31: queues[0].timeout: '8d' is out of range, allowed: 1ms to 7d, or off",
+              "f:2:45: queues[0].on_crash: 'drop' is not known, allowed: retry, requeue",
+              "f:3:14: kept_queues: 'stream' is not known, allowed: classic, quorum"});
+  for (const char* yaml :
+       {"queues: [{ match: a, timeout: 0s }]", "queues: [{ match: a, timeout: [1s] }]",
+        "queues: [{ match: a, retired: true }]", "pipelines: { p: { retired: true, steps: [a] } }"})
+    CHECK(errors_after_broker(yaml).size() == 1);
+}
+
+TEST_CASE("kept queues are classic unless the file says quorum", "[config][queue_plan]") {
+  CHECK(config_with("")->kept_queues == KeptQueues::classic);
+  CHECK(config_with("kept_queues: quorum")->kept_queues == KeptQueues::quorum);
+}
+
+TEST_CASE("a retired step keeps its queue, rules and undo", "[config][queue_plan]") {
+  const auto config = config_with(
+      "pipelines: { p: { retry: [1s], steps: [{ name: a, retired: true, payload: none, undo: true }, "
+      "{ name: b, retired: false }, { name: c, retired: true }] } }");
+  CHECK(config->pipelines[0].steps == Lines{"a", "b", "c"});
+  CHECK(config->pipelines[0].active_steps() == Lines{"b"});
+  const RoutingTable table(config);
+  CHECK(rule_of(table, "p.a") == "none 1s");
+  CHECK(rule_of(table, "p.a.undo") == "none 1s");
+  CHECK(rule_of(table, "p.c") == "change 1s");
+  CHECK(plans_of_named_queues(*config).size() == 4);
+}
+
+TEST_CASE("a pipeline needs a step that is not retired", "[config][queue_plan]") {
+  CHECK(errors_after_broker("pipelines: { p: { steps: [{ name: a, retired: true }] } }") ==
+        Lines{"f:2:26: pipelines.p.steps: has only retired steps, allowed: at least one step without "
+              "`retired: true`"});
 }
