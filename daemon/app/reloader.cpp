@@ -5,6 +5,7 @@
 #include <system_error>
 #include <utility>
 
+#include "config/reload_warnings.h"
 #include "config/restart.h"
 #include "daemon/app/make_snapshot.h"
 #include "daemon/log/log_line.h"
@@ -124,6 +125,8 @@ void Reloader::look(bool only_if_changed) {
   bool is_used = false;
   if (errors.empty()) {
     next.control = declare(*before, *next.snapshot);
+    for (std::string& warning : config::reload_warnings(*before->config, *next.snapshot->config))
+      loaded.warnings.push_back(std::move(warning));
     for (const std::string& warning : loaded.warnings) log_warn(warning);
     on_main_thread([&] {
       is_used = use_.apply_config(next);
