@@ -40,7 +40,7 @@ Buffer slip_fields_of(const Plan& plan) {
     proto::put_field(fields, proto::itinerary_header, plan.itinerary->to_json());
   } else if (plan.pipeline != nullptr) {
     // The place of the run id. The loader has refused what is no slip.
-    const auto slip = proto::RoutingSlip::start_of(plan.pipeline->steps,
+    const auto slip = proto::RoutingSlip::start_of(plan.pipeline->active_steps(),
                                                    std::string(proto::UuidGenerator::Text().size(), '0'));
     if (slip) slip.value().to_headers(fields);
   }

@@ -4,7 +4,7 @@
 
 #include "config/topic.h"
 #include "config/yaml_string.h"
-#include "daemon/pipeline/next_stop.h"
+#include "daemon/pipeline/copied_slip.h"
 #include "daemon/proxy/publish.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
@@ -81,25 +81,45 @@ Result<void> Reach::check_publish(std::string_view exchange, std::string_view ro
   usual.routing_key =
       (by_name ? plan->named_routing_key : plan->to_routing_key).value_or(std::string(routing_key));
 
-  // A message may carry the very slip that its route would write.
-  Granted granted{{usual}, {}};
-  const auto slip = proto::RoutingSlip::from(fields, {});
-  if (slip && plan->pipeline != nullptr && slip->position() == 0 && slip->steps() == plan->pipeline->steps)
-    granted.steps = slip->steps();
-  if (const auto stops = stops_ahead(fields);
-      plan->itinerary && std::equal(stops.begin(), stops.end(), plan->itinerary->steps().begin(),
-                                    plan->itinerary->steps().end(), [](const auto& a, const auto& b) {
-                                      return a.exchange == b.exchange && a.routing_key == b.routing_key;
-                                    }))
-    granted.stops = stops;
-  if (auto checked = check_slips(fields, granted, plan->pipeline); !checked) return checked;
+  // A copied slip is replaced, and leads nowhere. That a delivery is held may change before the session
+  // looks, so a slip that is copied only for that reason is checked as one that resumes.
+  CarriedSlip carried;
+  if (plan->pipeline != nullptr || plan->itinerary) {
+    if (auto found = carried_slip(fields, *plan, routing_)) carried = std::move(found.value());
+  }
+  if (!carried.is_copied) {
+    if (auto checked = check_carried(fields, *plan, usual, carried); !checked) return checked;
+  }
 
   const std::string_view copies = copy_header(fields);
   if (copies.empty()) return {};
-  for (const std::string& each : exchanges_of(*plan, usual.exchange, fields)) {
+  for (const std::string& each : exchanges_of(*plan, usual.exchange, fields, carried)) {
     if (!allows(each)) return forbidden(copies, each);
   }
   return {};
+}
+
+Result<void> Reach::check_carried(Bytes fields, const config::Plan& plan, const proto::Stop& usual,
+                                  const CarriedSlip& carried) const {
+  // A message may carry the very slip that its route would write.
+  Granted granted{{usual}, {}};
+  const auto slip = proto::RoutingSlip::from(fields, {});
+  if (slip && plan.pipeline != nullptr && slip->position() == 0 &&
+      slip->steps() == plan.pipeline->active_steps())
+    granted.steps = slip->steps();
+  if (const auto stops = stops_ahead(fields);
+      plan.itinerary && std::equal(stops.begin(), stops.end(), plan.itinerary->steps().begin(),
+                                   plan.itinerary->steps().end(), [](const auto& a, const auto& b) {
+                                     return a.exchange == b.exchange && a.routing_key == b.routing_key;
+                                   }))
+    granted.stops = stops;
+  // The step's name need not say which pipeline it resumes in: it may have been removed, or be shared.
+  if (carried.resumes_at && granted.steps.empty()) {
+    const std::string& pipeline = carried.resumes_at->pipeline;
+    if (!pipeline.empty() && !allows(pipeline) && !allows(""))
+      return forbidden(proto::slip_route_header, pipeline);
+  }
+  return check_slips(fields, granted, plan.pipeline);
 }
 
 // A hop renames CC and BCC, so they lead nowhere.
@@ -168,23 +188,26 @@ Result<void> Reach::check_step(const std::string& step, const config::Pipeline* 
 }
 
 // The exchanges that the broker may be given this publish at. `usual`: the one without a slip.
-std::vector<std::string> Reach::exchanges_of(const config::Plan& plan, const std::string& usual,
-                                             Bytes fields) const {
+std::vector<std::string> Reach::exchanges_of(const config::Plan& plan, const std::string& usual, Bytes fields,
+                                             const CarriedSlip& carried) const {
   if (plan.pipeline == nullptr && !plan.itinerary) return {usual};
-  Destination to;
-  if (const auto stop = current_stop(fields, plan.pipeline, routing_); stop && stop.value()) {
-    to = *stop.value();
-  } else if (proto::itinerary_text(fields) || proto::find_field(fields, proto::slip_route_header)) {
+  const bool has_itinerary = proto::itinerary_text(fields).has_value();
+  if (!carried.is_copied && !carried.resumes_at &&
+      (has_itinerary || proto::find_field(fields, proto::slip_route_header)))
     return {usual};  // its slip is finished, or the session refuses it
-  } else if (plan.itinerary) {
-    to.exchange = plan.itinerary->current()->exchange;
-  } else {
-    to.exchange = to.pipeline = plan.pipeline->name;
-  }
-  // A pipeline that the broker has no exchange for is reached through the default one.
-  const config::Pipeline* const pipeline = routing_.pipeline(to.pipeline);
-  if (pipeline != nullptr && !pipeline->declare) return {to.exchange, ""};
-  return {to.exchange};
+  std::vector<std::string> exchanges;
+  const auto add = [this, &exchanges](const Destination& to) {
+    exchanges.push_back(to.exchange);
+    // A pipeline that the broker has no exchange for is reached through the default one.
+    const config::Pipeline* const pipeline = routing_.pipeline(to.pipeline);
+    if (pipeline != nullptr && !pipeline->declare) exchanges.emplace_back();
+  };
+  if (carried.resumes_at) add(*carried.resumes_at);
+  // The session may yet find a declared route copied, and start a new run.
+  if (carried.resumes_at && has_itinerary) return exchanges;
+  add(plan.itinerary ? Destination{plan.itinerary->current()->exchange, {}}
+                     : Destination{plan.pipeline->name, {}, plan.pipeline->name});
+  return exchanges;
 }
 
 }  // namespace bellhop

@@ -12,6 +12,8 @@
 
 namespace bellhop {
 
+struct CarriedSlip;
+
 // `patterns`: http.publish or http.consume.
 bool may_name(const std::vector<std::string>& patterns, std::string_view name);
 
@@ -37,10 +39,12 @@ class Reach {
     std::vector<proto::Stop> stops;
     std::vector<std::string> steps;
   };
+  Result<void> check_carried(Bytes fields, const config::Plan& plan, const proto::Stop& usual,
+                             const CarriedSlip& carried) const;
   Result<void> check_slips(Bytes fields, const Granted& granted, const config::Pipeline* preferred) const;
   Result<void> check_step(const std::string& step, const config::Pipeline* preferred) const;
-  std::vector<std::string> exchanges_of(const config::Plan& plan, const std::string& usual,
-                                        Bytes fields) const;
+  std::vector<std::string> exchanges_of(const config::Plan& plan, const std::string& usual, Bytes fields,
+                                        const CarriedSlip& carried) const;
   bool allows(std::string_view exchange) const { return may_name(config_.http.publish, exchange); }
 
   const config::Config& config_;

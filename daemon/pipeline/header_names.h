@@ -15,7 +15,10 @@ inline constexpr std::string_view payload_size_header = "bellhop-payload-size";
 inline constexpr std::string_view failed_step_header = "bellhop-failed-step";
 inline constexpr std::string_view failed_route_header = "bellhop-failed-route";
 inline constexpr std::string_view route_start_header = "bellhop-route-start";
+inline constexpr std::string_view parent_run_header = "bellhop-parent-run";
 inline constexpr std::string_view replay_count_header = "acemq-replay-count";
+inline constexpr std::string_view replayed_from_header = "acemq-replayed-from";
+inline constexpr std::string_view replayed_at_header = "acemq-replayed-at";
 
 // These stand in for what would make a republished message vanish, spread or fail.
 inline constexpr std::string_view routing_key_header = "bellhop-routing-key";

@@ -16,6 +16,31 @@ namespace {
 
 constexpr size_t short_string_bytes_max = 255;  // AMQP 0-9-1 section 4.2.5.3
 
+bool has_step(const config::Pipeline* pipeline, std::string_view step) {
+  return pipeline != nullptr && pipeline->has_stop(step);
+}
+
+// The route that a message without a slip is given where it stands. Nobody can tell an undo's.
+// Of the retired steps it has only the one at which the message stands.
+std::optional<proto::RoutingSlip> slip_at(const config::PipelineStep& input, std::string_view fresh_run_id) {
+  if (input.step == nullptr) return std::nullopt;
+  std::vector<std::string> steps = input.pipeline->steps;
+  std::erase_if(steps, [&input](const std::string& each) {
+    return each != *input.step && input.pipeline->is_retired(each);
+  });
+  const auto step = std::find(steps.begin(), steps.end(), *input.step);
+  auto slip = proto::RoutingSlip::start_of(steps, std::string(fresh_run_id));
+  if (!slip || step == steps.end()) return std::nullopt;
+  slip.value().advance_to(static_cast<uint64_t>(step - steps.begin()));
+  return std::move(slip.value());
+}
+
+}  // namespace
+
+std::string step_queue(const std::string& pipeline, std::string_view step) {
+  return pipeline + "." + std::string(step);
+}
+
 Result<Destination> destination_of(const proto::Stop& stop, const config::RoutingTable& routing) {
   if (!routing.may_send_to(stop.exchange)) {
     // The libraries for .NET send to queues, and to nothing else.
@@ -33,10 +58,6 @@ Result<Destination> destination_of(const proto::Stop& stop, const config::Routin
   return Destination{stop.exchange, stop.routing_key};
 }
 
-bool has_step(const config::Pipeline* pipeline, std::string_view step) {
-  return pipeline != nullptr && pipeline->has_stop(step);
-}
-
 Result<Destination> destination_of(std::string_view step, const config::Pipeline* pipeline) {
   if (pipeline == nullptr) {
     return Error{"routing slip: no pipeline, or more than one, has the step '" + std::string(step) +
@@ -47,23 +68,6 @@ Result<Destination> destination_of(std::string_view step, const config::Pipeline
                  "' has too long a name: its queue's would have more than 255 bytes"};
   }
   return Destination{pipeline->name, std::string(step), pipeline->name};
-}
-
-// The route that a message without a slip is given where it stands. Nobody can tell an undo's.
-std::optional<proto::RoutingSlip> slip_at(const config::PipelineStep& input, std::string_view fresh_run_id) {
-  if (input.step == nullptr) return std::nullopt;
-  const auto& steps = input.pipeline->steps;
-  const auto step = std::find(steps.begin(), steps.end(), *input.step);
-  auto slip = proto::RoutingSlip::start_of(steps, std::string(fresh_run_id));
-  if (!slip || step == steps.end()) return std::nullopt;
-  slip.value().advance_to(static_cast<uint64_t>(step - steps.begin()));
-  return std::move(slip.value());
-}
-
-}  // namespace
-
-std::string step_queue(const std::string& pipeline, std::string_view step) {
-  return pipeline + "." + std::string(step);
 }
 
 Destination with_exchange(Destination to, const std::vector<std::string>& missing) {

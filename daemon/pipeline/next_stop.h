@@ -19,6 +19,10 @@ struct Destination {
 // The queue of a pipeline's step, which takes its messages through the default exchange where the broker has
 // no exchange of the pipeline's name.
 std::string step_queue(const std::string& pipeline, std::string_view step);
+// Where a stop of a carried itinerary leads. Errors: its exchange is not allowed, a name is too long.
+Result<Destination> destination_of(const proto::Stop& stop, const config::RoutingTable& routing);
+// Where a step leads, whether or not the pipeline has it. Errors: `pipeline` is null, the name is too long.
+Result<Destination> destination_of(std::string_view step, const config::Pipeline* pipeline);
 // `to`, or the step's queue if its pipeline's name is among those without an exchange.
 Destination with_exchange(Destination to, const std::vector<std::string>& missing);
 
@@ -35,7 +39,7 @@ struct NextStop {
 };
 
 // The stop that a message which already carries a slip is at. Nothing: it carries none, or one that is
-// finished. `preferred` is the pipeline of the route that matched, may be null. Errors: unreadable, no such
+// finished. `preferred` is the pipeline to look in first, may be null. Errors: unreadable, no such
 // pipeline, an exchange that is not allowed.
 Result<std::optional<Destination>> current_stop(Bytes header_fields, const config::Pipeline* preferred,
                                                 const config::RoutingTable& routing);

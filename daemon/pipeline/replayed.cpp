@@ -14,9 +14,6 @@ namespace bellhop {
 
 namespace {
 
-constexpr std::string_view replayed_from_header = "acemq-replayed-from";
-constexpr std::string_view replayed_at_header = "acemq-replayed-at";
-
 bool is_cc(std::string_view name) {
   return name == "CC" || name == "BCC" || name == cc_header || name == bcc_header;
 }

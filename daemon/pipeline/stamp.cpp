@@ -1,6 +1,9 @@
 #include "daemon/pipeline/stamp.h"
 
+#include <algorithm>
+
 #include "daemon/base/epoch.h"
+#include "daemon/pipeline/copied_slip.h"
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/next_stop.h"
 #include "daemon/pipeline/sent_time.h"
@@ -50,6 +53,20 @@ bool put_header_that_fits(Buffer& out, uint16_t channel, const proto::ContentHea
   if (fits()) return true;
   edits.delivery_mode.reset();
   return fits();
+}
+
+Stamped header_too_large(size_t frame_bytes_max) {
+  Stamped stamped;
+  stamped.refused_code = 311;
+  stamped.refused_text = "the content header does not fit frame_max (" + std::to_string(frame_bytes_max) +
+                         " bytes) once what the route adds is in it, or its headers table is malformed";
+  return stamped;
+}
+
+// The first of Pipeline::active_steps, which would allocate.
+const std::string& first_step_of(const config::Pipeline& pipeline) {
+  return *std::ranges::find_if(pipeline.steps,
+                               [&pipeline](const std::string& step) { return !pipeline.is_retired(step); });
 }
 
 }  // namespace
@@ -103,16 +120,30 @@ uint64_t Stamper::start_slip(const StampInput& input, Stamped& stamped) {
   std::memcpy(fields_.data() + fields_.size() - run_id.size(), run_id.data(), run_id.size());
   if (measures_waits(plan.pipeline)) proto::put_field(fields_, sent_at_header, epoch_ms());
   stamped.exchange = plan.pipeline->name;
-  stamped.routing_key = plan.pipeline->steps.front();
+  const std::string& first_step = first_step_of(*plan.pipeline);
+  stamped.routing_key = first_step;
   if (input.missing_exchanges != nullptr && !input.missing_exchanges->empty()) {
-    auto to = with_exchange({plan.pipeline->name, plan.pipeline->steps.front(), plan.pipeline->name},
-                            *input.missing_exchanges);
+    auto to = with_exchange({plan.pipeline->name, first_step, plan.pipeline->name}, *input.missing_exchanges);
     exchange_ = std::move(to.exchange);
     routing_key_ = std::move(to.routing_key);
     stamped.exchange = exchange_;
     stamped.routing_key = routing_key_;
   }
   return start_key_of_run(proto::view(run_id));
+}
+
+// Without its slip the publish is an ordinary start.
+Stamped Stamper::replace_slip(Buffer& out, uint16_t channel, const StampInput& input,
+                              size_t frame_bytes_max) {
+  auto payload = without_copied_slip(input.header, frame_bytes_max);
+  if (!payload) return header_too_large(frame_bytes_max);
+  without_slip_ = std::move(*payload);
+  const auto header = proto::decode_content_header(without_slip_);
+  if (!header) return header_too_large(frame_bytes_max);
+  return write(out, channel,
+               {input.publish, header.value(), input.routing, input.plan, input.origin, input.claim,
+                input.framing_bytes, input.by_name, input.missing_exchanges},
+               frame_bytes_max);
 }
 
 Stamped Stamper::write(Buffer& out, uint16_t channel, const StampInput& input, size_t frame_bytes_max) {
@@ -142,15 +173,16 @@ Stamped Stamper::write(Buffer& out, uint16_t channel, const StampInput& input, s
   uint64_t run_key = 0;
   if (plan.pipeline != nullptr || plan.itinerary) {
     if (facts.has_slip) {
-      auto stop = current_stop(table, plan.pipeline, input.routing);
-      if (!stop) {
+      auto slip = carried_slip(table, plan, input.routing, input.held_runs, header.text(proto::message_id));
+      if (!slip) {
         stamped.refused_code = 406;
-        stamped.refused_text = stop.error();
+        stamped.refused_text = slip.error();
         return stamped;
       }
-      is_start = stop.value().has_value();
+      if (slip.value().is_copied) return replace_slip(out, channel, input, frame_bytes_max);
+      is_start = slip.value().resumes_at.has_value();
       if (is_start) {
-        Destination to = std::move(*stop.value());
+        Destination to = std::move(*slip.value().resumes_at);
         if (input.missing_exchanges != nullptr) to = with_exchange(std::move(to), *input.missing_exchanges);
         exchange_ = std::move(to.exchange);
         routing_key_ = std::move(to.routing_key);
@@ -203,10 +235,7 @@ Stamped Stamper::write(Buffer& out, uint16_t channel, const StampInput& input, s
   stamped.header_at = out.size() + proto::frame_head_bytes;
   if (!put_header_that_fits(out, channel, header, edits, optional_bytes, frame_bytes_max)) {
     out.resize(before);
-    stamped.refused_code = 311;
-    stamped.refused_text = "the content header does not fit frame_max (" + std::to_string(frame_bytes_max) +
-                           " bytes) once what the route adds is in it, or its headers table is malformed";
-    return stamped;
+    return header_too_large(frame_bytes_max);
   }
   if (!header.has(proto::message_id)) stamped.message_id = edits.message_id;
   if (is_start && !input.publish.mandatory) {

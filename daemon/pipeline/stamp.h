@@ -14,6 +14,8 @@
 
 namespace bellhop {
 
+class HeldRuns;
+
 struct StampInput {
   const proto::Publish& publish;  // the client's
   const proto::ContentHeader& header;
@@ -25,6 +27,7 @@ struct StampInput {
   bool by_name = false;          // published to bellhop.route
   // Pipelines without an exchange: their steps are sent to by their queues. Null: none.
   const std::vector<std::string>* missing_exchanges = nullptr;
+  const HeldRuns* held_runs = nullptr;  // by which a copied slip is known (copied_slip.h). Null: none
 };
 
 struct Stamped {
@@ -65,14 +68,17 @@ class Stamper {
   // Appends both frames to `out`, or says that the client's own serve, or refuses (406 an unreadable slip or
   // one that leads nowhere, 311 a header that does not fit frame_bytes_max with what the route adds: its
   // slip, headers and envelope). A filled-in message id, the claim's headers and a filled-in delivery mode
-  // are left out, in this order, when they do not fit. Claim headers that carry the type stay.
+  // are left out, in this order, when they do not fit. Claim headers that carry the type stay. A slip that
+  // was copied from another message is replaced.
   Stamped write(Buffer& out, uint16_t channel, const StampInput& input, size_t frame_bytes_max);
 
  private:
   uint64_t start_slip(const StampInput& input, Stamped& stamped);
+  Stamped replace_slip(Buffer& out, uint16_t channel, const StampInput& input, size_t frame_bytes_max);
 
   proto::UuidGenerator& uuids_;
-  Buffer fields_;  // scratch: header fields to append
+  Buffer fields_;        // scratch: header fields to append
+  Buffer without_slip_;  // the content header of a publish whose slip was copied
   std::string exchange_, routing_key_;
   proto::UuidGenerator::Text message_id_{};
 };

@@ -118,10 +118,12 @@ bool is_slip_companion(std::string_view name) {
          name == reason_header;
 }
 
-Result<Buffer> restarted_slip(Bytes header_fields, std::string_view step, std::string_view fresh_run_id) {
-  const auto steps = proto::split_route(header_text(header_fields, failed_route_header));
+Result<Buffer> restarted_slip(Bytes header_fields, std::string_view step, std::string_view fresh_run_id,
+                              const std::vector<std::string>& retired) {
+  auto steps = proto::split_route(header_text(header_fields, failed_route_header));
   if (!is_undo(header_fields) || steps.empty())
     return Error{"it is no failed run: it lacks an undo's slip, bellhop-failed-step or bellhop-failed-route"};
+  for (const std::string& each : retired) std::erase(steps, each);
   const auto found = std::ranges::find(steps, step);
   if (found == steps.end())
     return Error{"its route has no step " + config::quoted(step) + ", only " + config::listed(steps)};

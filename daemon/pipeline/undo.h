@@ -42,8 +42,9 @@ void put_slip_companions(Buffer& fields, Bytes header_fields, const proto::Routi
 // The names of those.
 bool is_slip_companion(std::string_view name);
 
-// The slip and start of a new run at `step` of the route that failed, encoded. Errors: the message is on no
-// undo's slip, its route has no such step.
-Result<Buffer> restarted_slip(Bytes header_fields, std::string_view step, std::string_view fresh_run_id);
+// The slip and start of a new run at `step` of the route that failed, encoded. It leaves out the `retired`
+// steps. Errors: the message is on no undo's slip, its route has no such step.
+Result<Buffer> restarted_slip(Bytes header_fields, std::string_view step, std::string_view fresh_run_id,
+                              const std::vector<std::string>& retired = {});
 
 }  // namespace bellhop

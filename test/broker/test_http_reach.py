@@ -45,7 +45,9 @@ def test_headers_that_lead_past_http_publish_are_refused(shop):
         ("routes/inbox", {"CC": [], "BCC": [pay]}, "BCC"),
         ("exchanges/front/k", {"CC": [pay]}, "CC"),
         ("routes/start", {"CC": ["pay"]}, door.line.name),
-        ("routes/start", slips.itinerary(to_payroll), door.payroll),
+        ("routes/start", slips.itinerary(*door.line.stops("check"), to_payroll), door.line.name),
+        ("routes/start", declared(["check", "removed"], 1), door.line.name),
+        ("routes/start", {**declared(["copied"]), "CC": ["pay"]}, door.line.name),
         ("routes/inbox", slips.itinerary(slips.stop("", door.queue), to_payroll), door.payroll),
         ("routes/inbox", {"$table": twice}, "twice"),
         ("routes/start", declared(STEPS, 1), door.line.name),
@@ -65,7 +67,10 @@ def test_headers_that_stay_within_http_publish_are_taken(shop, name):
         ("routes/inbox", {"CC": []}, door.queue),
         ("routes/inbox", slips.itinerary(slips.stop("", door.queue), slips.stop("amq.direct", "k")), door.queue),
         ("routes/start", declared(STEPS), door.line.queue("check")),
-        ("routes/start", slips.itinerary(slips.stop(door.payroll, "k")), door.line.queue("pay")),
+        ("routes/inbox", slips.itinerary(slips.stop("", door.queue), slips.stop(door.payroll, "k")), door.queue),
+        # Copied slips, which the route replaces.
+        ("routes/start", slips.itinerary(slips.stop("amq.fanout", "k")), door.line.queue("check")),
+        ("routes/start", declared(["copied", "pay", "elsewhere"]), door.line.queue("check")),
     ]:
         assert post(door, f"/v1/{target}", headers).status == 204, (target, headers)
         assert door.direct.get_wait(queue).body == b"x"

@@ -103,7 +103,7 @@ def test_an_unroutable_start_comes_back_as_the_client_published_it(bellhop, brok
     channel.expect("basic.ack", delivery_tag=1)
 
 
-# --- a message that carries a slip already keeps it
+# --- a message that carries a slip of the route keeps it; test_slip_copied.py has the others
 
 @pytest.mark.parametrize("position", [Typed("l", 1), Typed("I", 1), Typed("s", 1), Typed("b", 1), "1", " 1 "], ids=str)
 def test_a_declared_route_that_is_there_goes_on_from_its_position_unchanged(bellhop, broker, line, position):
@@ -151,9 +151,7 @@ BAD_SLIPS = {
     "no text": {slips.ITINERARY: 7},
     "too long": {slips.ITINERARY: '{"steps":[],"x":"' + "y" * 65536 + '"}'},
     "too deep": {slips.ITINERARY: '{"steps":[],"x":' + "[" * 16 + "]" * 16 + "}"},
-    "not allowed": slips.itinerary(slips.stop("amq.fanout", "k")),
-    "default exchange": slips.itinerary(slips.stop("", "k")),
-    "no such step": slips.declared(["nowhere"], 0),
+    "too long a step": slips.declared(["validate", "y" * 255], 1),
 }
 
 
@@ -170,11 +168,13 @@ def test_a_slip_that_leads_nowhere_is_a_nack_and_without_confirms_a_406(bellhop,
     confirming.expect("basic.ack", delivery_tag=2)
 
 
-def test_the_default_exchange_is_a_stop_where_the_configuration_writes_it(bellhop, broker, line, name):
+def test_the_default_exchange_is_a_stop_where_the_configuration_writes_it(bellhop, broker, line):
     above = broker.channel()
-    queue = slips.short_lived(above, name())
+    queue = line.queue("reserve")
+    by_queue = slips.itinerary(slips.stop("", queue))
+    publish(bellhop(by_pipeline(line)), "orders", "order.new", headers=by_queue).expect("basic.nack", delivery_tag=1)
     daemon = bellhop({**by_pipeline(line), "slip": {"allowed_exchanges": [""]}})
-    channel = publish(daemon, "orders", "order.new", headers=slips.itinerary(slips.stop("", queue)))
+    channel = publish(daemon, "orders", "order.new", headers=by_queue)
     channel.expect("basic.ack", delivery_tag=1)
     assert above.get_wait(queue).body == b"body"
     channel.publish("orders", "order.new", headers=slips.itinerary(slips.stop(line.name, "validate")))

@@ -56,7 +56,8 @@ struct Wishes {
   std::optional<ReplayTarget> to;
   std::optional<HeaderMatch> match;
   uint64_t per_second = 0;
-  std::string pipeline;  // whose runs --step starts again
+  std::string pipeline;                    // whose runs --step starts again
+  std::vector<std::string> retired_steps;  // of that pipeline
 };
 
 // A message on its way.
@@ -202,7 +203,7 @@ class Replaying {
     Buffer new_slip;
     if (options_.step) {
       const auto run_id = uuids_.next();
-      auto slip = restarted_slip(view.fields(), *options_.step, proto::view(run_id));
+      auto slip = restarted_slip(view.fields(), *options_.step, proto::view(run_id), wishes_.retired_steps);
       if (!slip) return stay(item, slip.error());
       new_slip = std::move(slip.value());
     } else if (is_undone_run(view, options_.queue)) {
@@ -382,14 +383,18 @@ Result<std::string> pipeline_to_restart(const ReplayOptions& options, const conf
     return Error{
         fmt::format("queue '{}' holds runs that were undone, and their payloads may no longer be the "
                     "first step's: say with --step where they start again, one of {}",
-                    options.queue, config::listed(pipeline->steps))};
+                    options.queue, config::listed(pipeline->active_steps()))};
   }
   if (!is_failed_queue)
     return Error{
         fmt::format("--step: '{}' is not PIPELINE.failed of a pipeline in this file", options.queue)};
   if (std::ranges::find(pipeline->steps, *options.step) == pipeline->steps.end())
     return Error{fmt::format("--step: pipeline '{}' has no step '{}', only {}", pipeline->name, *options.step,
-                             config::listed(pipeline->steps))};
+                             config::listed(pipeline->active_steps()))};
+  if (pipeline->is_retired(*options.step))
+    return Error{
+        fmt::format("--step: step '{}' of pipeline '{}' is retired, so no run starts there: choose one of {}",
+                    *options.step, pipeline->name, config::listed(pipeline->active_steps()))};
   return pipeline->name;
 }
 
@@ -414,6 +419,9 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
     return 2;
   }
   wishes.pipeline = pipeline.value();
+  for (const config::Pipeline& each : config->pipelines) {
+    if (each.name == wishes.pipeline) wishes.retired_steps = each.retired_steps;
+  }
   const auto search = ObjectSearch::open(*config);
   if (!search) {
     err << search.error() << '\n';
