@@ -21,21 +21,19 @@ Result<std::unique_ptr<EventSource>> EventSource::open(const RunSource& source) 
 }
 
 EventSource::~EventSource() {
-  if (is_sound_) login_.connection->close_within(std::chrono::seconds(1));
+  if (is_sound_) link_->log_out();
 }
 
 // Logs in first, unless the connection is sound.
 Result<void> EventSource::find_end() {
   if (!is_sound_) {
     reader_.reset();
-    login_.connection.reset();
-    login_ = log_in_to_broker(source_.broker, source_.vhost);
-    std::string problems;
-    for (const std::string& problem : login_.problems)
-      problems += (problems.empty() ? "broker " : "; ") + problem;
-    if (login_.connection == nullptr) return Error{problems};
-    notes_.vhost = login_.connection->vhost();
-    reader_.emplace(*login_.connection, [this] { return goes_on(); });
+    link_.reset();
+    auto link = source_.open_link(source_.broker, source_.vhost);
+    if (!link) return Error{link.error()};
+    link_ = std::move(link.value());
+    notes_.vhost = link_->vhost();
+    reader_.emplace(*link_, [this] { return goes_on(); });
   }
   const auto end = reader_->find_end();
   is_sound_ = end.ok();

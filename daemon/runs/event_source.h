@@ -11,7 +11,6 @@
 #include <string_view>
 
 #include "config/config.h"
-#include "daemon/broker/control_login.h"
 #include "daemon/runs/stream_reader.h"
 #include "proto/run_event.h"
 
@@ -27,6 +26,7 @@ struct RunSource {
   std::string vhost = {};  // empty: the one that the configuration leads to
   // Called up to ten times a second, also while nothing comes. False ends the query with an error.
   std::function<bool(const ReadProgress&)> progress = {};
+  std::function<decltype(open_stream_link)> open_link = open_stream_link;
 };
 
 // What a query met beside its runs.
@@ -61,7 +61,7 @@ class EventSource {
 
   // Of the latest read() and what followed it.
   const StreamNotes& notes() const { return notes_; }
-  ControlConnection& connection() { return *login_.connection; }
+  StreamLink& link() { return *link_; }
 
  private:
   Result<void> find_end();
@@ -70,7 +70,7 @@ class EventSource {
   bool goes_on();
 
   const RunSource& source_;
-  BrokerLogin login_;
+  std::unique_ptr<StreamLink> link_;
   std::optional<StreamReader> reader_;
   StreamEnd end_;
   std::optional<uint64_t> first_offset_;  // of the latest read()

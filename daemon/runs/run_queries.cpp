@@ -146,7 +146,7 @@ class OneRun {
     found.history = history_of(found_, is_cut_);
     const std::string& queue = found.history->summary.queue;
     if (!asks_queue || queue.empty() || queue.size() > UINT8_MAX) return found;
-    if (const auto counts = counts_of_queue(events_.connection(), queue)) found.counts = counts.value();
+    if (const auto counts = events_.link().counts_of(queue)) found.counts = counts.value();
     return found;
   }
 

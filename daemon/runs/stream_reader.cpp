@@ -2,9 +2,7 @@
 
 #include <string>
 
-#include "daemon/broker/queue_kind.h"
 #include "proto/content_header.h"
-#include "proto/rabbitmq_c.h"
 #include "proto/run_event.h"
 #include "proto/table.h"
 
@@ -12,23 +10,11 @@ namespace bellhop {
 
 namespace {
 
-constexpr uint16_t reading_channel = 2, not_found = 404;
+constexpr uint16_t not_found = 404;
 constexpr uint16_t reading_prefetch = 512, acks_every = 128;
 constexpr uint32_t poll_ms = 150;
 constexpr uint64_t silent_ms_max = 30'000;
 constexpr int quiet_rounds = 4;
-
-amqp_field_value_t offset_argument(StreamStart start) {
-  amqp_field_value_t value{};
-  if (start.kind == StreamStart::Kind::last_chunk || start.value == 0) {
-    value.kind = AMQP_FIELD_KIND_UTF8;
-    value.value.bytes = amqp_cstring_bytes(start.kind == StreamStart::Kind::last_chunk ? "last" : "first");
-  } else {
-    value.kind = start.kind == StreamStart::Kind::time ? AMQP_FIELD_KIND_TIMESTAMP : AMQP_FIELD_KIND_I64;
-    value.value.u64 = start.value;
-  }
-  return value;
-}
 
 Result<uint64_t> offset_of(const Incoming& message) {
   const auto header = proto::decode_content_header(message.header);
@@ -42,7 +28,7 @@ Result<uint64_t> offset_of(const Incoming& message) {
 }  // namespace
 
 Result<StreamEnd> StreamReader::find_end() {
-  const auto counts = counts_of_queue(connection_, std::string(proto::run_stream));
+  const auto counts = link_.counts_of(std::string(proto::run_stream));
   if (counts && !counts.value()) return StreamEnd{};
   // With this prefetch the last chunk comes whole, before the reply to anything that is asked after its first
   // message.
@@ -86,7 +72,7 @@ Result<void> StreamReader::read(StreamStart start, uint64_t last_offset, const E
     }
     // An acknowledgement only gives credit. The broker's consumer timeout waits for it too.
     if (tag >= acknowledged + (came.value() && last_offset != no_end ? acks_every : 1)) {
-      amqp_basic_ack(connection_.state(), reading_channel, tag, 1);
+      link_.ack(tag);
       acknowledged = tag;
     }
   }
@@ -94,8 +80,7 @@ Result<void> StreamReader::read(StreamStart start, uint64_t last_offset, const E
 }
 
 Result<bool> StreamReader::subscribe(StreamStart start, uint16_t prefetch) {
-  amqp_channel_open_t open{};
-  amqp_send_method(connection_.state(), reading_channel, AMQP_CHANNEL_OPEN_METHOD, &open);
+  link_.open_channel();
   replies_awaited_ = 1;
   close_code_ = 0;
   silent_ms_ = 0;
@@ -104,11 +89,7 @@ Result<bool> StreamReader::subscribe(StreamStart start, uint16_t prefetch) {
   }
   prefetch_ = prefetch;
   ask_for_reply();
-  amqp_table_entry_t offset{amqp_cstring_bytes("x-stream-offset"), offset_argument(start)};
-  amqp_basic_consume_t consume{};
-  consume.queue = bytes_of(proto::run_stream);
-  consume.arguments = {1, &offset};
-  amqp_send_method(connection_.state(), reading_channel, AMQP_BASIC_CONSUME_METHOD, &consume);
+  link_.consume(start);
   replies_awaited_++;
   while (replies_awaited_ != 0) {
     const auto came = next();
@@ -121,9 +102,7 @@ Result<bool> StreamReader::subscribe(StreamStart start, uint16_t prefetch) {
 }
 
 Result<void> StreamReader::unsubscribe() {
-  amqp_channel_close_t close{};
-  close.reply_code = AMQP_REPLY_SUCCESS;
-  amqp_send_method(connection_.state(), reading_channel, AMQP_CHANNEL_CLOSE_METHOD, &close);
+  link_.close_channel();
   for (replies_awaited_++; replies_awaited_ != 0;) {
     if (const auto came = next(); !came) return Error{came.error()};
   }
@@ -131,16 +110,14 @@ Result<void> StreamReader::unsubscribe() {
 }
 
 void StreamReader::ask_for_reply() {
-  amqp_basic_qos_t qos{};
-  qos.prefetch_count = prefetch_;
-  amqp_send_method(connection_.state(), reading_channel, AMQP_BASIC_QOS_METHOD, &qos);
+  link_.qos(prefetch_);
   replies_awaited_++;
 }
 
 // Nothing: a reply came, or nothing for a moment.
 Result<std::optional<Incoming>> StreamReader::next() {
   if (!goes_on_()) return Error{"stopped"};
-  auto came = next_incoming(connection_.state(), poll_ms);
+  auto came = link_.next(poll_ms);
   if (!came) return came;
   silent_ms_ = came.value() ? 0 : silent_ms_ + poll_ms;
   if (replies_awaited_ != 0 && silent_ms_ >= silent_ms_max) return Error{"the broker does not answer"};
@@ -151,7 +128,7 @@ Result<std::optional<Incoming>> StreamReader::next() {
     close_code_ = method.code;
     return Error{"stream 'bellhop.runs' cannot be read: " + std::to_string(method.code) + " " + method.text};
   }
-  if (method.channel == reading_channel && replies_awaited_ != 0) replies_awaited_--;
+  if (method.channel == StreamLink::channel && replies_awaited_ != 0) replies_awaited_--;
   return std::optional<Incoming>{};
 }
 

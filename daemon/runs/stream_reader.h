@@ -8,17 +8,10 @@
 #include <optional>
 #include <string_view>
 
-#include "daemon/broker/control_connection.h"
-#include "daemon/broker/incoming.h"
+#include "daemon/runs/stream_link.h"
 #include "proto/result.h"
 
 namespace bellhop {
-
-struct StreamStart {
-  enum class Kind { offset, time, last_chunk };
-  Kind kind = Kind::offset;  // an offset that has expired stands for the first that is left
-  uint64_t value = 0;        // the offset, or seconds since 1970 by the broker's clock
-};
 
 struct StreamEnd {
   bool exists = false;
@@ -32,9 +25,8 @@ class StreamReader {
   using GoesOn = std::function<bool()>;
   static constexpr uint64_t no_end = UINT64_MAX;
 
-  // `connection` must outlive it, and is of no use after an error.
-  StreamReader(ControlConnection& connection, GoesOn goes_on)
-      : connection_(connection), goes_on_(std::move(goes_on)) {}
+  // `link` must outlive it, and is of no use after an error.
+  StreamReader(StreamLink& link, GoesOn goes_on) : link_(link), goes_on_(std::move(goes_on)) {}
 
   Result<StreamEnd> find_end();
   // Up to and with `last_offset`. Precondition: that is no_end, or at most what find_end() has found.
@@ -48,7 +40,7 @@ class StreamReader {
   Result<std::optional<Incoming>> next();
   Result<std::optional<Incoming>> first_message();
 
-  ControlConnection& connection_;
+  StreamLink& link_;
   const GoesOn goes_on_;
   uint16_t prefetch_ = 0, close_code_ = 0;
   size_t replies_awaited_ = 0;

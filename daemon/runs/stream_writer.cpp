@@ -9,13 +9,9 @@
 #include <utility>
 
 #include "daemon/base/backoff.h"
-#include "daemon/base/epoch.h"
 #include "daemon/broker/frame_connection.h"
 #include "daemon/broker/private_channel.h"
 #include "daemon/broker/queue_kind.h"
-#include "daemon/log/trouble.h"
-#include "proto/content_header.h"
-#include "proto/method.h"
 #include "proto/run_event.h"
 
 namespace bellhop {
@@ -28,12 +24,10 @@ using Answer = ControlConnection::Answer;
 constexpr Backoff backoff{200, 5000};
 constexpr std::chrono::milliseconds batch_pause{50}, idle_max{60'000};
 constexpr uint64_t look_again_ms = 1000;
-constexpr size_t batch_bytes = size_t{64} * 1024, sent_max = 16;
 constexpr int heartbeat_s = 30;
 constexpr uint16_t events_channel = 2, precondition_failed = 406;
 // The broker expires whole segments, and its own have 500 MB.
 constexpr int64_t segment_bytes = 20'000'000;
-constexpr const char *trouble_dropped = "events dropped", *trouble_waiting = "events wait";
 
 // An existing stream is used as it is. Returns why it may be missing: empty if it is there.
 Result<std::string> declare_stream(ControlConnection& connection, uint64_t keep_ms) {
@@ -51,21 +45,6 @@ Result<std::string> declare_stream(ControlConnection& connection, uint64_t keep_
   if (kind.value().type == QueueKind::Type::classic || kind.value().type == QueueKind::Type::quorum)
     return Error{"queue 'bellhop.runs' is no stream: delete it"};
   return std::string();
-}
-
-void put_batch(Buffer& frames, std::string_view lines, const std::string& id, size_t frame_bytes_max) {
-  Buffer content_type;
-  put_shortstr(content_type, "application/x-ndjson");
-  proto::ContentHeader header;
-  header.body_bytes = lines.size();
-  header.flags = 0x8000U >> proto::content_type;
-  header.property[proto::content_type] = content_type;
-  proto::HeaderEdits edits;
-  edits.delivery_mode = uint8_t{2};
-  edits.message_id = id;
-  proto::put_publish(frames, events_channel, {"", proto::run_stream, true, false});
-  proto::put_content_header(frames, events_channel, header, edits, frame_bytes_max);
-  proto::put_body_frames(frames, events_channel, as_bytes(lines), frame_bytes_max);
 }
 
 Result<void> hand_over(FrameConnection& connection, PrivateChannel& channel) {
@@ -88,7 +67,7 @@ void clear(const FileDescriptor& event) {
 StreamWriter::StreamWriter(std::string vhost, const EventOutlet& outlet, Quota& unwritten)
     : vhost_(std::move(vhost)),
       outlet_(outlet),
-      unwritten_(unwritten),
+      batches_(vhost_, outlet, unwritten),
       more_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
       stop_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
   thread_ = std::thread(&StreamWriter::run, this);
@@ -103,37 +82,14 @@ StreamWriter::~StreamWriter() {
   ::eventfd_write(stop_.get(), 1);
   changed_.notify_all();
   thread_.join();
-  drop_waiting("bellhop ends before the broker has taken them");
+  batches_.drop_waiting("bellhop ends before the broker has taken them");
 }
 
 void StreamWriter::add(std::string_view line) {
-  std::unique_lock lock(mutex_);
-  const bool was_idle = waiting_.empty();
-  if (was_idle || waiting_.back().lines.size() + line.size() > batch_bytes) {
-    QuotaShare room(unwritten_, batch_bytes);
-    if (!room) {
-      lock.unlock();
-      return drop(1, "the broker does not take them fast enough");
-    }
-    waiting_.push_back({{}, 0, 0, std::move(room)});
-    waiting_.back().lines.reserve(batch_bytes);
-  }
-  waiting_.back().lines += line;
-  waiting_.back().events++;
-  lock.unlock();
-  if (!was_idle) return;
+  if (!batches_.add(line)) return;
+  const std::lock_guard lock(mutex_);  // the thread is not between its look at the batches and its wait
   changed_.notify_all();
   ::eventfd_write(more_.get(), 1);
-}
-
-void StreamWriter::drop(uint64_t events, const std::string& reason) {
-  if (events == 0) return;
-  {
-    const std::lock_guard lock(mutex_);
-    untold_drops_ += events;
-  }
-  outlet_.dropped(events);
-  tell_trouble(trouble_dropped, vhost_, "run events are dropped", {{"vhost", vhost_}, {"reason", reason}});
 }
 
 void StreamWriter::hurry() {
@@ -154,23 +110,20 @@ void StreamWriter::wait_until_done(Clock::time_point give_up) {
 
 void StreamWriter::run() {
   std::minstd_rand random(std::random_device{}());
-  uint32_t pause_ms = 0;
+  uint32_t pause_ms = 0, failures = 0;  // of connections in a row
   while (wait_for_events(pause_ms)) {
     std::unique_lock lock(mutex_);
     const bool is_last_attempt = is_hurried_;
     lock.unlock();
+    const uint64_t confirmed = batches_.confirmed();
     const Result<void> written = write();
+    batches_.take_back();
     lock.lock();
-    std::for_each(sent_.rbegin(), sent_.rend(),
-                  [this](auto& each) { waiting_.push_front(std::move(each.second)); });
-    sent_.clear();
     if (is_last_attempt || stopping_) break;
-    const bool has_waiting = !waiting_.empty();
     lock.unlock();
-    pause_ms = written ? 0 : backoff.wait_ms(++failures_, random);
-    if (!written && has_waiting)
-      tell_trouble(trouble_waiting, vhost_, "run events wait",
-                   {{"vhost", vhost_}, {"reason", written.error()}});
+    if (batches_.confirmed() != confirmed) failures = 0;
+    pause_ms = written ? 0 : backoff.wait_ms(++failures, random);
+    if (!written) batches_.report_failure(written.error());
   }
   const std::lock_guard lock(mutex_);
   is_done_ = true;
@@ -181,8 +134,8 @@ void StreamWriter::run() {
 bool StreamWriter::wait_for_events(uint32_t pause_ms) {
   std::unique_lock lock(mutex_);
   changed_.wait_for(lock, std::chrono::milliseconds(pause_ms), [this] { return stopping_ || is_hurried_; });
-  changed_.wait(lock, [this] { return stopping_ || is_hurried_ || !waiting_.empty(); });
-  return !stopping_ && (!waiting_.empty() || untold_drops_ != 0);
+  changed_.wait(lock, [this] { return stopping_ || is_hurried_ || batches_.has_waiting(); });
+  return !stopping_ && batches_.has_more();
 }
 
 // False: stopped. A negative fd takes it back, before it is closed.
@@ -225,32 +178,33 @@ Result<std::unique_ptr<FrameConnection>> StreamWriter::connect(const EventOutlet
     reasons += (reasons.empty() ? "" : "; ") + url.shown + ": " + reason;
     if (!lend_to_stop(-1)) break;
   }
-  if (is_refused) drop_waiting(reasons);
+  if (is_refused) batches_.drop_waiting(reasons);
   return Error{reasons};
 }
 
 Result<void> StreamWriter::serve(FrameConnection& connection, const config::Broker& at_login) {
   PrivateChannel channel(events_channel, connection.out());
-  refusal_.clear();
+  const EventBatches::Way way{channel, connection.frame_bytes_max(), undeclared_};
+  const std::string& refusal = batches_.refusal();
   Clock::time_point posted_at = Clock::now() - batch_pause;
   while (true) {
     clear(more_);
     const auto config = outlet_.access().config;
     std::unique_lock lock(mutex_);
-    const bool has_more = !waiting_.empty() || untold_drops_ != 0, is_hurried = is_hurried_;
+    const bool has_more = batches_.has_more(), is_hurried = is_hurried_;
     lock.unlock();
     if (is_hurried && connection.is_blocked()) return Error{"the broker blocks publishers"};
     const auto since_posted = Clock::now() - posted_at;
-    const bool leaves = !refusal_.empty() || config->broker != at_login ||
+    const bool leaves = !refusal.empty() || config->broker != at_login ||
                         (!has_more && (is_hurried || since_posted >= idle_max));
-    if (leaves && sent_.empty()) {
+    if (leaves && batches_.unanswered() == 0) {
       connection.close();
-      return refusal_.empty() ? Result<void>() : Error{refusal_};
+      return refusal.empty() ? Result<void>() : Error{refusal};
     }
     uint64_t wait_ms = look_again_ms;
-    if (has_more && !leaves && sent_.size() < sent_max) {
+    if (has_more && !leaves && batches_.unanswered() < EventBatches::sent_max) {
       if (is_hurried || since_posted >= batch_pause) {
-        post_batches(channel, connection.frame_bytes_max(), config->service);
+        batches_.post(way, config->service);
         posted_at = Clock::now();
       }
       wait_ms = static_cast<uint64_t>(
@@ -260,67 +214,6 @@ Result<void> StreamWriter::serve(FrameConnection& connection, const config::Brok
     if (auto waited = connection.wait(more_.get(), wait_ms); !waited) return waited;
     if (auto handed = hand_over(connection, channel); !handed) return handed;
   }
-}
-
-void StreamWriter::post_batches(PrivateChannel& channel, size_t frame_bytes_max, const std::string& service) {
-  std::unique_lock lock(mutex_);
-  const uint64_t first = next_number_;
-  if (untold_drops_ != 0) {
-    proto::RunEvent notice;
-    notice.outcome = proto::RunOutcome::dropped;
-    notice.time_ms = epoch_ms();
-    notice.service = service;
-    Batch& batch = sent_[next_number_++];
-    notice.count = batch.told_drops = std::exchange(untold_drops_, 0);
-    proto::put_run_event(batch.lines, notice);
-  }
-  for (; !waiting_.empty() && sent_.size() < sent_max; waiting_.pop_front())
-    sent_[next_number_++] = std::move(waiting_.front());
-  lock.unlock();
-  for (uint64_t number = first; number < next_number_; ++number) {
-    PrivateChannel::Item item;
-    item.routing_key = proto::run_stream;
-    item.message_id = std::to_string(number);
-    put_batch(item.frames, sent_[number].lines, item.message_id, frame_bytes_max);
-    item.done = [this, number](const PrivateChannel::Outcome& outcome) {
-      using Kind = PrivateChannel::Outcome::Kind;
-      // A stream that was there has been deleted: the next connection declares it again.
-      const bool stays_missing = outcome.kind == Kind::returned && !undeclared_.empty();
-      settle(number, outcome.kind == Kind::acked, outcome.kind == Kind::refused || stays_missing,
-             stays_missing ? "stream 'bellhop.runs' is missing, and bellhop cannot declare it: " + undeclared_
-                           : "stream 'bellhop.runs' did not take them: " + outcome.text);
-    };
-    channel.post(std::move(item));
-  }
-}
-
-void StreamWriter::settle(uint64_t number, bool is_taken, bool is_forbidden, const std::string& why) {
-  Batch batch = std::move(sent_.extract(number).mapped());
-  if (is_taken) {
-    failures_ = 0;
-    outlet_.written(batch.events);
-    if (!has_trouble()) return;
-    for (const char* trouble : {trouble_waiting, trouble_dropped})
-      trouble_over(trouble, vhost_, "run events are written again", {{"vhost", vhost_}});
-    return;
-  }
-  refusal_ = why;
-  if (is_forbidden) drop(batch.events, why);
-  const std::lock_guard lock(mutex_);
-  untold_drops_ += batch.told_drops;
-  if (!is_forbidden && batch.events != 0) waiting_.push_front(std::move(batch));
-}
-
-void StreamWriter::drop_waiting(const std::string& reason) {
-  uint64_t events = 0;
-  {
-    const std::lock_guard lock(mutex_);
-    for (const Batch& batch : std::exchange(waiting_, {})) {
-      events += batch.events;
-      untold_drops_ += batch.told_drops;
-    }
-  }
-  drop(events, reason);
 }
 
 }  // namespace bellhop
