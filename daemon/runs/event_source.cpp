@@ -12,6 +12,12 @@ constexpr std::chrono::milliseconds progress_pause{100};
 // For a stream that is missing, or a broker that is away.
 constexpr int pauses_between_looks = 10, failed_looks_max = 60;
 
+std::string_view take_line(std::string_view& body) {
+  const std::string_view line = body.substr(0, body.find('\n'));
+  body.remove_prefix(std::min(line.size() + 1, body.size()));
+  return line;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<EventSource>> EventSource::open(const RunSource& source) {
@@ -58,7 +64,14 @@ Result<void> EventSource::read(std::optional<int64_t> since_ms, const Wants& wan
   StreamStart start;
   if (since_ms.value_or(0) >= 1000)
     start = {StreamStart::Kind::time, static_cast<uint64_t>(*since_ms / 1000)};
-  return read_range(start, *end_.last_offset, wants, each);
+  Result<void> read = read_range(start, *end_.last_offset, wants, each);
+  if (!std::exchange(skim_, {}) || !read || skims_from_ > *end_.last_offset) return read;
+  return read_range({StreamStart::Kind::offset, skims_from_}, *end_.last_offset, wants, each);
+}
+
+void EventSource::skim_rest(Skim skim) {
+  skim_ = std::move(skim);
+  skims_from_ = next_offset_;
 }
 
 Result<void> EventSource::read_earlier(const Wants& wants, const Each& each) {
@@ -90,7 +103,10 @@ Result<void> EventSource::read_range(StreamStart start, uint64_t last_offset, co
   Result<void> read = reader_->read(start, last_offset, [&](uint64_t offset, std::string_view body) {
     if (!first_offset_) first_offset_ = offset;
     next_offset_ = offset + 1;
-    take_lines(body, wants, each);
+    if (skim_)
+      skim_lines(body);
+    else
+      take_lines(body, wants, each);
     progress_.done = static_cast<double>(offset - *first_offset_ + 1) /
                      (static_cast<double>(last_offset - *first_offset_) + 1);
   });
@@ -98,11 +114,20 @@ Result<void> EventSource::read_range(StreamStart start, uint64_t last_offset, co
   return read;
 }
 
+void EventSource::skim_lines(std::string_view body) {
+  while (!body.empty()) {
+    const std::string_view line = take_line(body);
+    if (const auto run = proto::peek_run(line))
+      skim_(*run);
+    else if (const auto event = proto::decode_run_event(line))
+      skim_(event->run);
+  }
+}
+
 void EventSource::take_lines(std::string_view body, const Wants& wants, const Each& each) {
   if (body.empty()) notes_.unreadable++;
   while (!body.empty()) {
-    const std::string_view line = body.substr(0, body.find('\n'));
-    body.remove_prefix(std::min(line.size() + 1, body.size()));
+    const std::string_view line = take_line(body);
     if (line.empty()) continue;
     progress_.events++;
     const auto run = proto::peek_run(line);

@@ -42,6 +42,7 @@ class EventSource {
  public:
   using Wants = std::function<bool(std::string_view run)>;
   using Each = std::function<void(proto::RunEvent)>;
+  using Skim = std::function<void(std::string_view run)>;
 
   // Logs in and finds the stream's end. `source` must outlive it.
   static Result<std::unique_ptr<EventSource>> open(const RunSource& source);
@@ -53,6 +54,11 @@ class EventSource {
   // Those that were there at open(), from a time by the broker's clock or from the first. Only the lines of
   // runs that it `wants` are parsed.
   Result<void> read(std::optional<int64_t> since_ms, const Wants& wants, const Each& each);
+  // From the `each` of read(), once: before the messages after this one are read, `skim` gets the run of each
+  // of their events. That parses next to nothing.
+  void skim_rest(Skim skim);
+  // Of the message whose events are being given or skimmed.
+  uint64_t offset() const { return next_offset_ - 1; }
   // Those in front of what read() has read.
   Result<void> read_earlier(const Wants& wants, const Each& each);
   // Those that came after open(), until `goes_on`, which is called ten times a second, returns false. Waits
@@ -67,6 +73,7 @@ class EventSource {
   Result<void> find_end();
   Result<void> read_range(StreamStart start, uint64_t last_offset, const Wants& wants, const Each& each);
   void take_lines(std::string_view body, const Wants& wants, const Each& each);
+  void skim_lines(std::string_view body);
   bool goes_on();
 
   const RunSource& source_;
@@ -75,6 +82,8 @@ class EventSource {
   StreamEnd end_;
   std::optional<uint64_t> first_offset_;  // of the latest read()
   uint64_t next_offset_ = 0;
+  Skim skim_;
+  uint64_t skims_from_ = 0;
   StreamNotes notes_;
   ReadProgress progress_;
   std::chrono::steady_clock::time_point asked_at_;

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "daemon/base/epoch.h"
+#include "daemon/runs/last_offsets.h"
 #include "daemon/runs/run_table.h"
 
 namespace bellhop {
@@ -32,8 +33,9 @@ bool is_later(const RunSummary& one, const RunSummary& other) {
   return std::tie(one.last_ms, one.run) > std::tie(other.last_ms, other.run);
 }
 
-// One list. Each pass over the stream takes the runs of the buckets [begin_, end_), and gives up the upper
-// half of them whenever the table is full.
+// One list. Each pass over the stream takes the runs of the buckets [begin_, end_). When the table is first
+// full, it skims the rest of the stream, and can then let go of each run after its last event. Only if that
+// makes no room does it leave the upper half of the buckets to another pass.
 class Listing {
  public:
   Listing(EventSource& events, const RunFilter& filter) : events_(events), filter_(filter) {}
@@ -65,34 +67,62 @@ class Listing {
   Result<void> pass() {
     table_ =
         std::make_unique<RunTable>(filter_.memory_bytes, [this](RunSummary run) { take(std::move(run)); });
-    const auto add = [this](RunEvent event) {
-      if (!filter_.pipeline.empty() && event.pipeline != filter_.pipeline) return;
-      if (!table_->add(std::move(event)) && end_ - begin_ > 1) narrow();
+    const auto overflows = [this](RunEvent event) {
+      if (!filter_.pipeline.empty() && event.pipeline != filter_.pipeline) return false;
+      return !table_->add(std::move(event)) && end_ - begin_ > 1;
     };
-    const auto is_mine = [this](std::string_view run) {
-      const size_t bucket = RunTable::bucket_of(run);
-      return bucket >= begin_ && bucket < end_;
+    const auto add = [&](RunEvent event) {
+      if (overflows(std::move(event))) make_room();
     };
-    if (auto read = events_.read(with_lead(filter_.since_ms), is_mine, add); !read) return read;
+    const auto wants = [this](std::string_view run) { return is_mine(run); };
+    if (auto read = events_.read(with_lead(filter_.since_ms), wants, add); !read) return read;
+    last_offsets_.reset();
     std::set<std::string, std::less<>> without_start;
     if (filter_.since_ms && filter_.reads_back) {
       table_->for_each([&](RunSummary run) {
-        if (run.lacks_start && filter_.matches(run, now_ms_)) without_start.insert(std::move(run.run));
+        if (needs_earlier(run)) without_start.insert(std::move(run.run));
       });
     }
     if (!without_start.empty()) {
       const auto is_wanted = [&](std::string_view run) {
         return without_start.contains(run) && is_mine(run);
       };
-      if (auto read = events_.read_earlier(is_wanted, add); !read) return read;
+      const auto add_earlier = [&](RunEvent event) {
+        if (overflows(std::move(event))) narrow();
+      };
+      if (auto read = events_.read_earlier(is_wanted, add_earlier); !read) return read;
     }
     table_->for_each([this](RunSummary run) { take(std::move(run)); });
     return {};
   }
 
+  bool is_mine(std::string_view run) const {
+    const size_t bucket = RunTable::bucket_of(run);
+    return bucket >= begin_ && bucket < end_;
+  }
+
+  bool needs_earlier(const RunSummary& run) const {
+    return filter_.since_ms && filter_.reads_back && run.lacks_start && filter_.matches(run, now_ms_);
+  }
+
+  void make_room() {
+    const uint64_t offset = events_.offset();
+    if (!last_offsets_) {
+      full_at_ = offset;
+      last_offsets_.emplace(offset, filter_.memory_bytes / 2);
+      events_.skim_rest([this](std::string_view run) {
+        if (is_mine(run) && !last_offsets_->add(run, events_.offset()) && end_ - begin_ > 1) narrow();
+      });
+    }
+    if (offset == full_at_) return;  // the skim follows this message
+    const auto is_whole = [&](const std::string& run) { return last_offsets_->ends_before(run, offset); };
+    if (!table_->let_go_of(is_whole, [this](const RunSummary& run) { return needs_earlier(run); })) narrow();
+  }
+
   void narrow() {
     end_ = begin_ + (end_ - begin_) / 2;
     table_->forget_from(end_);
+    if (last_offsets_) last_offsets_->forget_from(end_);
     std::fill(counts_.begin() + static_cast<ptrdiff_t>(end_), counts_.end(), Counts{});
     std::erase_if(latest_, [this](const RunSummary& run) { return RunTable::bucket_of(run.run) >= end_; });
     std::make_heap(latest_.begin(), latest_.end(), is_later);
@@ -114,6 +144,8 @@ class Listing {
   const int64_t now_ms_ = epoch_ms();
   size_t begin_ = 0, end_ = 0;
   std::unique_ptr<RunTable> table_;
+  std::optional<LastOffsets> last_offsets_;
+  uint64_t full_at_ = 0;  // the offset at which the table was first full
   std::vector<Counts> counts_ = std::vector<Counts>(RunTable::buckets);
   std::vector<RunSummary> latest_;  // a heap with the oldest on top
   bool is_listed_ = false;

@@ -25,7 +25,7 @@ struct RunFilter {
   size_t limit = 100;
   // False: the beginnings of runs are not looked for long before `since_ms`, so such runs show a gap.
   bool reads_back = true;
-  size_t memory_bytes = size_t{48} << 20;  // for events; with more open runs the stream is read several times
+  size_t memory_bytes = size_t{48} << 20;  // for events; half as much again for skimming
 
   bool matches(const RunSummary& run, int64_t now_ms) const;
 };

@@ -25,7 +25,7 @@ bool RunTable::add(proto::RunEvent event) {
     run.is_cut = true;
     return true;
   }
-  run.has_end = run.has_end || event.outcome == proto::RunOutcome::end;
+  run.has_end = run.has_end || (event.outcome == proto::RunOutcome::end && !event.is_undoing);
   if (run.has_end && !std::exchange(run.is_queued, true)) ended_.push_back(event.run);
   size_t bytes = text_bytes_of(event) + (is_new ? run_overhead_bytes : 0);
   const size_t capacity = run.events.capacity();
@@ -45,13 +45,26 @@ void RunTable::let_go_oldest() {
   Run& run = entry->second;
   run.is_queued = false;
   RunSummary summary = history_of(run.events, run.is_cut).summary;
-  if (summary.has_gap || summary.is_under_way()) return;
+  if (summary.state != RunState::finished) return;
   gone_.resize(gone_places);
   const uint64_t hash = hash_of(entry->first);
   gone_[hash % gone_places] = hash;
   bytes_ -= run.bytes;
   runs_.erase(entry);
   let_go_(std::move(summary));
+}
+
+bool RunTable::let_go_of(const std::function<bool(const std::string& run)>& is_whole,
+                         const std::function<bool(const RunSummary&)>& stays) {
+  std::erase_if(runs_, [&](const auto& entry) {
+    if (!is_whole(entry.first)) return false;
+    RunSummary summary = history_of(entry.second.events, entry.second.is_cut).summary;
+    if (stays(summary)) return false;
+    bytes_ -= entry.second.bytes;
+    let_go_(std::move(summary));
+    return true;
+  });
+  return bytes_ <= bytes_max_ - bytes_max_ / 4;
 }
 
 void RunTable::forget_from(size_t bucket) {

@@ -1,6 +1,7 @@
 // RunTable: collects events by their run, in bounded memory. When it is full it first lets go of runs that
-// ended without a gap, the oldest first. If the others alone fill it, its owner has to read the stream once
-// for each share of the runs: a run's *bucket* follows from its id. One thread.
+// finished without a gap, the oldest first. Any other may go on, so only its owner can say when it has all
+// its events. If the rest alone fills it, its owner has to read the stream once for each share of the runs: a
+// run's *bucket* follows from its id. One thread.
 #pragma once
 
 #include <cstdint>
@@ -24,9 +25,14 @@ class RunTable {
   // `let_go` gets the runs that make room. Their later events, which are those of duplicates, are ignored.
   RunTable(size_t bytes_max, Each let_go) : bytes_max_(bytes_max), let_go_(std::move(let_go)) {}
 
+  static uint64_t hash_of(std::string_view run) { return std::hash<std::string_view>()(run); }
   static size_t bucket_of(std::string_view run) { return hash_of(run) % buckets; }
   // False: it is full all the same. The event is in it.
   bool add(proto::RunEvent event);
+  // Lets go of the runs that have no more events to come, unless they are to `stay`. False: that has not
+  // freed a quarter of it.
+  bool let_go_of(const std::function<bool(const std::string& run)>& is_whole,
+                 const std::function<bool(const RunSummary&)>& stays);
   // Forgets the runs of this bucket and those above it.
   void forget_from(size_t bucket);
 
@@ -39,7 +45,6 @@ class RunTable {
     size_t bytes = 0;
     bool has_end = false, is_queued = false, is_cut = false;
   };
-  static uint64_t hash_of(std::string_view run) { return std::hash<std::string_view>()(run); }
   void let_go_oldest();
 
   const size_t bytes_max_;
