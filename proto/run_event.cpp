@@ -12,8 +12,8 @@ namespace bellhop::proto {
 
 namespace {
 
-constexpr std::array<const char*, 10> outcome_names{"start", "replay", "retry", "failure", "park",
-                                                    "undo",  "ack",    "hop",   "end",     "dropped"};
+constexpr std::array<const char*, 11> outcome_names{"start", "replay", "retry", "failure", "park",   "undo",
+                                                    "ack",   "hop",    "end",   "restart", "dropped"};
 constexpr std::string_view line_begin = R"({"v":1,"run":")";
 constexpr size_t name_bytes_max = 255, reason_bytes_max = 1024;
 // The year 9999 in milliseconds. Sums of such numbers cannot overflow.
@@ -110,6 +110,7 @@ class EventParser {
     if (name == "queue") return &event_.queue;
     if (name == "service") return &event_.service;
     if (name == "message_id") return &event_.message_id;
+    if (name == "new_run") return &event_.new_run;
     return name == "reason" ? &event_.reason : nullptr;
   }
   std::optional<uint64_t>* number_named(std::string_view name) {
@@ -163,6 +164,7 @@ void put_run_event(std::string& out, const RunEvent& event) {
   if (event.replays != 0) put_number(out, "replays", event.replays);
   put_text(out, "next", event.next);
   put_text(out, "queue", event.queue);
+  put_text(out, "new_run", event.new_run);
   put_number(out, "work_ms", event.work_ms);
   put_number(out, "delay_ms", event.delay_ms);
   put_number(out, "size", event.size_bytes);

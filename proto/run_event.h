@@ -13,8 +13,21 @@ inline constexpr std::string_view run_stream = "bellhop.runs";
 inline constexpr size_t run_event_bytes_max = size_t{32} * 1024;
 
 // `ack`: a worker acknowledged a step before the last without a hop.
+// `restart`: an undone run was replayed from its failed queue, as a new run.
 // `dropped` belongs to no run: a sidecar says how many events it could not send.
-enum class RunOutcome : uint8_t { start, replay, retry, failure, park, undo, ack, hop, end, dropped };
+enum class RunOutcome : uint8_t {
+  start,
+  replay,
+  retry,
+  failure,
+  park,
+  undo,
+  ack,
+  hop,
+  end,
+  restart,
+  dropped
+};
 const char* name_of(RunOutcome outcome);
 
 // Empty texts are left out of the line.
@@ -26,6 +39,7 @@ struct RunEvent {
   std::string next;   // the step that a hop or an undo sent it to
   std::string queue;  // where a failure, a park or the end of an undo left it
   std::string reason;
+  std::string new_run;    // of a restart
   uint32_t position = 0;  // of `step` in the slip
   uint32_t attempt = 1;
   uint32_t replays = 0;  // how often the message had been replayed

@@ -34,8 +34,8 @@ RunAdvice advice_under_way(const RunSummary& run, int64_t now_ms, std::optional<
         counts->consumers == 0 ? "no" : std::to_string(counts->consumers), counts->consumers > 1 ? "s" : "");
   } else if (counts) {
     now +=
-        "; nothing waits in the queue, so unless a worker has it, later events are missing, the broker "
-        "dead-lettered it, or a worker acknowledged it without a hop";
+        "; nothing waits in the queue, so unless a worker has it, later events are missing or the broker "
+        "dead-lettered it";
   }
   return {now, "bellhop pipelines"};
 }
@@ -44,15 +44,24 @@ RunAdvice advice_under_way(const RunSummary& run, int64_t now_ms, std::optional<
 
 RunAdvice advice_for(const RunSummary& run, int64_t now_ms, std::optional<QueueCounts> counts) {
   if (run.is_under_way()) return advice_under_way(run, now_ms, counts);
-  const std::string place = fmt::format("in queue '{}'{}", run.queue,
-                                        counts && counts->messages == 0 ? ", which is empty now" : "");
+  if (!run.new_run.empty())
+    return {"undone, and started again as run " + run.new_run, "bellhop runs " + shell_word(run.new_run)};
+  const bool is_gone = counts && counts->messages == 0;
+  const std::string place = is_gone
+                                ? fmt::format("but queue '{}' is empty now: somebody has taken it", run.queue)
+                                : fmt::format("in queue '{}'", run.queue);
   switch (run.state) {
     case RunState::dead_lettered:
     case RunState::parked:
       return {fmt::format("{} at step '{}', {}", name_of(run.state), run.step, place),
-              replay_command(run, run.queue)};
+              is_gone ? "" : replay_command(run, run.queue)};
     case RunState::undone:
-      return {"undone, " + place, replay_command(run, run.queue) + " --step STEP"};
+      return {"undone, " + place, is_gone ? "" : replay_command(run, run.queue) + " --step STEP"};
+    case RunState::ended:
+      return {
+          fmt::format("ended at step '{}': its worker acknowledged it without a hop, so no later step ran",
+                      run.step),
+          {}};
     case RunState::failed:
       return {fmt::format("failed at step '{}': the broker has dropped it, unless the step's queue has a "
                           "dead-letter exchange",

@@ -47,9 +47,52 @@ void sort_without_repeats(std::vector<RunEvent>& events) {
   events.erase(std::unique(events.begin(), events.end(), repeats), events.end());
 }
 
+// A worker may acknowledge first and hop afterwards. The acknowledgement, which at the last step is an `end`,
+// then has the time at the worker, and the hop has none.
+bool is_one_answer(const RunEvent& one, const RunEvent& other) {
+  return one.outcome == RunOutcome::end && other.outcome == RunOutcome::end && one.service == other.service &&
+         one.work_ms.has_value() != other.work_ms.has_value();
+}
+
+// Whether `event`, of the same step, says that the run did not end with `ack`.
+bool overrules(const RunEvent& event, const RunEvent& ack) {
+  if (leaves_step(event) || place_of(event) > place_of(ack)) return true;
+  return std::tie(event.replays, event.attempt) == std::tie(ack.replays, ack.attempt) && !is_arrival(event) &&
+         event.outcome != RunOutcome::ack && !event.is_uncounted;
+}
+
+// Of sorted events. An acknowledgement that stays is the last event of its step.
+void drop_overruled_acks(std::vector<RunEvent>& events) {
+  const size_t count = events.size();
+  for (size_t at = 0; at < events.size();) {
+    const RunEvent& ack = events[at];
+    const auto wins = [&ack](const RunEvent& event) {
+      if (event.is_undoing != ack.is_undoing || event.position != ack.position) return false;
+      return ack.outcome == RunOutcome::ack ? overrules(event, ack) : is_one_answer(event, ack);
+    };
+    const bool may_be_ack = ack.outcome == RunOutcome::ack || (ack.outcome == RunOutcome::end && ack.work_ms);
+    const auto winner = may_be_ack ? std::ranges::find_if(events, wins) : events.end();
+    if (winner == events.end()) {
+      ++at;
+      continue;
+    }
+    if (leaves_step(*winner) && !winner->work_ms) {
+      winner->work_ms = ack.work_ms;
+      winner->attempt = std::max(winner->attempt, ack.attempt);
+    }
+    events.erase(events.begin() + static_cast<ptrdiff_t>(at));
+  }
+  if (events.size() != count) sort_without_repeats(events);
+}
+
 // Whether `event` is what comes after `before`, with nothing missing between them.
 bool follows(const RunEvent& event, const RunEvent& before) {
   if (event.replays > before.replays + (event.outcome == RunOutcome::replay ? 1 : 0)) return false;
+  if (event.outcome == RunOutcome::restart)
+    return before.is_undoing && (before.outcome == RunOutcome::end || before.outcome == RunOutcome::ack);
+  // Its worker has advanced the slip by itself.
+  if (before.outcome == RunOutcome::ack)
+    return event.is_undoing == before.is_undoing && event.position == before.position + 1;
   if (leaves_step(before)) {
     return event.step == before.next &&
            event.is_undoing == (before.is_undoing || before.outcome == RunOutcome::undo) &&
@@ -93,7 +136,8 @@ const RunEntry& link(RunHistory& history) {
     const bool passes_undo = before.outcome == RunOutcome::undo && !event.is_undoing;
     entry.follows_gap = !passes_undo && !follows(event, before);
     if (!passes_undo) add_wait(entry, before, history);
-    last = &entry;
+    if (event.outcome != RunOutcome::restart || entry.follows_gap || before.outcome != RunOutcome::end)
+      last = &entry;
   }
   return undo != nullptr && !last->event.is_undoing ? *undo : *last;
 }
@@ -104,8 +148,10 @@ void locate(RunSummary& run, const RunEvent& last) {
   run.attempt = last.attempt;
   run.queue = last.queue;
   run.due_ms = last.time_ms + static_cast<int64_t>(last.delay_ms.value_or(0));
-  if (last.outcome == RunOutcome::end) {
+  if (last.outcome == RunOutcome::end || last.outcome == RunOutcome::restart) {
     run.state = is_undoing ? RunState::undone : run.has_gap ? RunState::incomplete : RunState::finished;
+  } else if (last.outcome == RunOutcome::ack) {
+    run.state = RunState::ended;
   } else if (last.outcome == RunOutcome::park) {
     run.state = RunState::parked;
   } else if (last.outcome == RunOutcome::failure) {
@@ -124,14 +170,15 @@ void locate(RunSummary& run, const RunEvent& last) {
 }  // namespace
 
 const char* name_of(RunState state) {
-  constexpr std::array<const char*, run_state_count> names{"waiting",       "retrying",   "undoing",
-                                                           "finished",      "incomplete", "undone",
-                                                           "dead-lettered", "parked",     "failed"};
+  constexpr std::array<const char*, run_state_count> names{
+      "waiting", "retrying", "undoing",       "finished", "incomplete",
+      "ended",   "undone",   "dead-lettered", "parked",   "failed"};
   return names[static_cast<size_t>(state)];
 }
 
 RunHistory history_of(std::vector<RunEvent> events, bool is_cut) {
   sort_without_repeats(events);
+  drop_overruled_acks(events);
   RunHistory history;
   history.entries.reserve(events.size());
   for (RunEvent& event : events) history.entries.push_back({std::move(event), {}, false, false});
@@ -148,6 +195,7 @@ RunHistory history_of(std::vector<RunEvent> events, bool is_cut) {
     const RunEvent& event = entry.event;
     if (run.message_id.empty()) run.message_id = event.message_id;
     run.last_ms = std::max(run.last_ms, event.time_ms);
+    if (event.outcome == RunOutcome::restart) run.new_run = event.new_run;
     run.has_gap = run.has_gap || entry.follows_gap;
     run.duplicates += entry.is_duplicate ? 1 : 0;
     if (event.outcome == RunOutcome::undo && undo == nullptr) undo = &event;

@@ -13,7 +13,8 @@
 
 namespace bellhop {
 
-// incomplete: it reached its end, but its history has a gap. failed: rejected or returned, and in no queue
+// incomplete: it reached its end, but its history has a gap. ended: a worker acknowledged it before its end,
+// without a hop. failed: rejected or returned, and in no queue
 // that bellhop knows.
 enum class RunState : uint8_t {
   waiting,
@@ -21,12 +22,13 @@ enum class RunState : uint8_t {
   undoing,
   finished,
   incomplete,
+  ended,
   undone,
   dead_lettered,
   parked,
   failed
 };
-inline constexpr size_t run_state_count = 9;
+inline constexpr size_t run_state_count = 10;
 const char* name_of(RunState state);
 
 struct RunSummary {
@@ -37,6 +39,7 @@ struct RunSummary {
   uint32_t attempt = 1;     // at that step
   std::string reason;       // of its latest failure, unless it got over that
   std::string failed_step;  // whose failure started an undo
+  std::string new_run;      // as which it was started again after its undo
   int64_t began_ms = 0, last_ms = 0;
   int64_t due_ms = 0;       // since when its step's worker can have it: after a retry, the delay's end
   uint32_t duplicates = 0;  // events of further copies of its message
@@ -61,7 +64,8 @@ struct RunEntry {
 struct RunHistory {
   RunSummary summary;
   std::vector<RunEntry> entries;
-  uint64_t clock_skew_ms = 0;  // the clocks of two of its sidecars differ by at least this
+  uint64_t clock_skew_ms = 0;      // the clocks of two of its sidecars differ by at least this
+  bool is_found_in_queue = false;  // its state is not from its events: its message was seen in its queue
 };
 
 // Precondition: there is an event, and all are of one run. `is_cut`: there were more than these.

@@ -26,6 +26,7 @@ Json entry_json(const RunEntry& entry, bool with_texts) {
             {"service", event.service}};
   add_if_known(json, "next", event.next);
   add_if_known(json, "queue", event.queue);
+  add_if_known(json, "new_run", event.new_run);
   add_if_known(json, "wait_ms", entry.wait_ms);
   add_if_known(json, "work_ms", event.work_ms);
   add_if_known(json, "delay_ms", event.delay_ms);
@@ -49,6 +50,7 @@ Json to_json(const RunSummary& run, bool with_texts) {
   json["gap"] = run.has_gap;
   json["duplicates"] = run.duplicates;
   add_if_known(json, "failed_step", run.failed_step);
+  add_if_known(json, "new_run", run.new_run);
   if (run.also_went_on) json["also_went_on"] = true;
   if (with_texts) {
     add_if_known(json, "reason", run.reason);
@@ -62,6 +64,7 @@ Json to_json(const RunHistory& history, bool with_texts, std::optional<QueueCoun
   const RunAdvice advice = advice_for(history.summary, epoch_ms(), counts);
   json["now"] = advice.now;
   add_if_known(json, "command", advice.command);
+  if (history.is_found_in_queue) json["found_in_queue"] = true;
   json["clock_skew_ms"] = history.clock_skew_ms;
   Json& events = json["events"] = Json::array();
   for (const RunEntry& entry : history.entries) events.push_back(entry_json(entry, with_texts));

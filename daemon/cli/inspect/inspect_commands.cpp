@@ -93,7 +93,9 @@ constexpr const char* runs_footer =
     "\n"
     "A run whose history has a gap is never called finished: at its end it is `incomplete`. There is no "
     "index,\n"
-    "so --since makes a long stream quicker to read. Changes nothing.\n"
+    "so --since makes a long stream quicker to read. A run that a worker acknowledged without a\n"
+    "hop is `ended`. Before it says that the run of an ID waits, it looks into the step's .dlq and .parked,\n"
+    "which marks their messages as redelivered. It changes nothing else.\n"
     "\n"
     "Exit codes: 0 done, 1 the stream cannot be read or has no such run, 2 wrong usage or configuration.";
 

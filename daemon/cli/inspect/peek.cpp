@@ -34,7 +34,6 @@ class Peek {
     json_["consumers"] = found.counts.consumers;
     json_["shown"] = Json::array();
     is_stream_ = found.kind.type == QueueKind::Type::stream;
-    may_delay_ = found.may_delay;
     if (options_.json) return;
     out_ << fmt::format("{} '{}' at {}: ", type, printable(options_.visit.queue), found.broker);
     // A stream's count is not to be had everywhere.
@@ -69,8 +68,6 @@ class Peek {
       if (!json_.is_null()) out_ << json_output(json_);
     } else if (shown_ > 0 && !is_stream_ && total_ > shown_) {
       out_ << fmt::format("\n{} of {}; -n shows more\n", shown_, counted(total_, "message"));
-    } else if (may_delay_) {
-      out_ << "\nA policy may set delayed retry: messages that wait for it are neither counted nor shown\n";
     }
     return code != 0 ? code : code_;
   }
@@ -105,7 +102,7 @@ class Peek {
   std::ostream& err_;
   Json json_;
   uint64_t total_ = 0, shown_ = 0;
-  bool is_stream_ = false, may_delay_ = false;
+  bool is_stream_ = false;
   int code_ = 0;
 };
 

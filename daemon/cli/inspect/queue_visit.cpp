@@ -40,7 +40,6 @@ class Visit {
     // Who names an offset knows that it is a stream.
     if (found.kind.type == Type::unknown && !options_.offset.empty()) found.kind.type = Type::stream;
     cost_ = cost_of_return(found.kind, connection_.broker_version());
-    found.may_delay = cost_.may_delay;
     return true;
   }
 
@@ -52,7 +51,7 @@ class Visit {
           "it\n",
           printable(found.kind.problem));
     if (!warn_of_delay(found)) return false;
-    if (!cost_.counts || found.counts.messages == 0) return true;
+    if (!cost_.wears() || found.counts.messages == 0) return true;
     const std::string limit =
         cost_.limit ? fmt::format("after {} of them the broker drops or dead-letters it", *cost_.limit)
                     : "a policy may set a limit, beyond which the broker drops or dead-letters it";
@@ -112,9 +111,6 @@ class Visit {
   }
 
   bool warn_of_delay(const VisitedQueue& found) {
-    // Beside consumers the queue's count cannot show whether a message came back.
-    if (cost_.may_delay && found.counts.consumers != 0 && found.counts.messages != 0)
-      say("if a policy gives it delayed retry, a look hides a message until its delay is over");
     if (found.kind.delayed_retry.empty() || found.kind.delayed_retry == "disabled") return true;
     say("has delayed retry: messages that wait for their retry cannot be shown");
     if (!cost_.delays || found.counts.messages == 0) return true;

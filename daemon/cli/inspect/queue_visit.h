@@ -24,7 +24,6 @@ struct VisitedQueue {
   std::string broker, vhost;
   QueueCounts counts;
   QueueKind kind;
-  bool may_delay = false;  // ReturnCost's
 };
 
 // What it does, as words for a person: "classic queue", "quorum queue", "stream", "queue".

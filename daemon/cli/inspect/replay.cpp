@@ -100,6 +100,15 @@ class ReplayEvents {
     event->service = service_;
     event->attempt = 1;
     sender_.send(vhost_, *event);
+    auto undone = is_new_run ? run_event_at(MessageView(item.message).header()) : std::nullopt;
+    if (!undone) return;
+    undone->outcome = proto::RunOutcome::restart;
+    undone->time_ms = event->time_ms;
+    undone->pipeline = event->pipeline;
+    undone->service = service_;
+    undone->queue = config::failed_queue_of(pipeline->name);
+    undone->new_run = event->run;
+    sender_.send(vhost_, *undone);
   }
   void finish(std::ostream& err) {
     sender_.finish(std::chrono::seconds(30));
@@ -444,7 +453,7 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
   if (kind.value().type == QueueKind::Type::stream)
     return fail(options, "is a stream: nothing can be taken off it", err);
   const ReturnCost cost = cost_of_return(kind.value(), connection.broker_version());
-  if (cost.counts && counts.value()->messages > 0)
+  if (cost.wears() && counts.value()->messages > 0)
     err << fmt::format(
         "bellhop: {} '{}': for what stays this counts as one more delivery\n",
         kind.value().type == QueueKind::Type::quorum ? "quorum queue" : "what may be a quorum queue",
@@ -452,10 +461,6 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
   if (cost.delays && counts.value()->messages > 0)
     err << fmt::format(
         "bellhop: queue '{}' has delayed retry: what stays is hidden until its delay is over\n",
-        printable(options.queue));
-  if (cost.may_delay && counts.value()->messages > 0)
-    err << fmt::format(
-        "bellhop: if a policy gives queue '{}' delayed retry, what stays is hidden until its delay is over\n",
         printable(options.queue));
   auto reader = QueueReader::open(connection, options.queue);
   if (!reader) return fail(options, reader.error(), err);

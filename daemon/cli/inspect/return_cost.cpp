@@ -23,7 +23,6 @@ ReturnCost cost_of_return(const QueueKind& kind, std::pair<int, int> broker_vers
   out.counts = may_be_quorum && broker_version < first_without_cost;
   // Messages are given back by a nack there, which the type `failed` does not delay.
   out.delays = !out.counts && (kind.delayed_retry == "all" || kind.delayed_retry == "returned");
-  out.may_delay = may_be_quorum && !out.counts && kind.delayed_retry.empty();
   if (!out.counts) return out;
   out.limit = kind.delivery_limit;
   if (!out.limit && broker_version >= first_with_a_limit) out.limit = default_limit;

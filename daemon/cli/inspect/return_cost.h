@@ -4,6 +4,7 @@
 // quorum queue may instead hold back what was returned (delayed retry). Pure.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -15,7 +16,9 @@ struct ReturnCost {
   bool counts = false;
   std::optional<int64_t> limit;  // how often a message may come back; nothing: none that can be seen
   bool delays = false;           // the message is hidden from consumers for a while
-  bool may_delay = false;        // it is if a policy says so, which cannot be seen
+
+  // False also with the limit of bellhop's own quorum queues, which no number of looks reaches.
+  bool wears() const { return counts && limit.value_or(0) < INT32_MAX; }
 };
 
 // An unknown type may be a quorum queue. {0, 0} is an unknown version.

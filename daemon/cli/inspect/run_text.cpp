@@ -60,6 +60,12 @@ std::string what_happened(const RunEntry& entry) {
     case RunOutcome::undo:
       text = "failed, undo started";
       break;
+    case RunOutcome::ack:
+      text = "acknowledged without a hop";
+      break;
+    case RunOutcome::restart:
+      text = "started again as run " + printable(event.new_run);
+      break;
     default:
       text = event.outcome == RunOutcome::end ? "done, the last step" : "done";
   }
@@ -97,7 +103,8 @@ std::string timeline_rows(const RunHistory& history) {
   Bars bars(history);
   for (const RunEntry& entry : history.entries) {
     const proto::RunEvent& event = entry.event;
-    const bool is_arrival = event.outcome == RunOutcome::start || event.outcome == RunOutcome::replay;
+    const bool is_arrival = event.outcome == RunOutcome::start || event.outcome == RunOutcome::replay ||
+                            event.outcome == RunOutcome::restart;
     if (entry.follows_gap) rows.push_back({"(gap: events are missing here)"});
     rows.push_back({fmt::format("{}.{:03}", date_time_text(event.time_ms).substr(11), event.time_ms % 1000),
                     name_text(event.step), is_arrival ? "" : std::to_string(event.attempt),
@@ -138,6 +145,7 @@ Columns::Row run_list_row(const RunSummary& run, int64_t now_ms) {
   std::vector<std::string> notes;
   if (run.has_gap) notes.emplace_back("history has a gap");
   if (run.duplicates != 0) notes.emplace_back("has duplicates");
+  if (!run.new_run.empty()) notes.push_back("started again as " + printable(run.new_run));
   if (run.is_unconfirmed) notes.emplace_back("start not confirmed");
   if (run.attempt > 1) notes.push_back("attempt " + std::to_string(run.attempt));
   if (run.is_under_way()) {
@@ -192,6 +200,9 @@ std::string timeline_text(const RunHistory& history, const RunAdvice& advice) {
     say("note", "the clocks of its sidecars differ by at least " + duration_text(history.clock_skew_ms) +
                     ", so waits between them are wrong");
   }
+  if (history.is_found_in_queue)
+    say("note", "its message was found in " + name_text(run.queue) +
+                    ", though no event says so: " + printable(run.reason, 1024));
   say("now", advice.now);
   if (!advice.command.empty()) say("try", advice.command);
   return text;

@@ -14,6 +14,7 @@
 #include "daemon/base/json_output.h"
 #include "daemon/base/shell_word.h"
 #include "daemon/cli/inspect/field_json.h"
+#include "daemon/cli/inspect/kept_search.h"
 #include "daemon/cli/inspect/run_text.h"
 #include "daemon/cli/inspect/words.h"
 #include "daemon/os/signals.h"
@@ -87,7 +88,7 @@ class RunsCommand {
   Result<FoundRun> find(std::optional<int64_t> since_ms) {
     auto found = find_run(stream_, *options_.run, since_ms);
     reading_.clear();
-    if (found && found.value().history) print(found.value());
+    if (found && found.value().history) locate_and_print(found.value());
     return found;
   }
 
@@ -100,14 +101,14 @@ class RunsCommand {
   }
 
   int follow_one(std::optional<int64_t> since_ms) {
-    const auto followed = follow_run(stream_, *options_.run, since_ms, [this](const FoundRun& found) {
+    const auto followed = follow_run(stream_, *options_.run, since_ms, [this](FoundRun found) {
       reading_.clear();
       if (!found.history) {
         err_ << "bellhop: " << printable_line(unknown_run(found.notes)) << "; waiting for it\n";
         return true;
       }
       if (std::exchange(has_printed_, true) && !options_.json) out_ << '\n';
-      print(found);
+      locate_and_print(found);
       return out_.flush().good() && found.history->summary.is_under_way();
     });
     return followed ? 0 : fail(followed.error());
@@ -204,6 +205,15 @@ class RunsCommand {
     out_ << "\n]}\n";
   }
 
+  void locate_and_print(FoundRun& found) {
+    // A follower searches once: a later event shows that the run is on its way.
+    const auto unsearched = std::exchange(has_searched_, true)
+                                ? std::vector<std::string>{}
+                                : search_kept_queues(config_.broker, options_.vhost, found);
+    print(found);
+    for (const std::string& each : unsearched) err_ << "bellhop: " << printable_line(each) << '\n';
+  }
+
   void print(const FoundRun& found) {
     const RunSummary& run = found.history->summary;
     RunAdvice advice = advice_for(run, epoch_ms(), found.counts);
@@ -231,7 +241,7 @@ class RunsCommand {
   const RunSource stream_;
   Columns columns_;
   StreamNotes told_;
-  bool has_printed_ = false;
+  bool has_printed_ = false, has_searched_ = false;
 };
 
 Result<std::optional<uint64_t>> time_option(const char* name, const std::optional<std::string>& text) {

@@ -21,8 +21,8 @@ struct RunsOptions {
   std::ostream* progress = nullptr;  // a terminal for long reads; may be null
 };
 
-// Changes nothing. Returns the exit code: 0, 1 when the stream cannot be read or has no such run, 2 for wrong
-// usage or configuration.
+// Changes nothing, but may mark dead letters as redelivered (kept_search.h). Returns the exit code: 0, 1 when
+// the stream cannot be read or has no such run, 2 for wrong usage or configuration.
 int runs(const config::Source& source, const RunsOptions& options, std::ostream& out, std::ostream& err);
 
 // For `where`: prints the timeline of options.run. False, and nothing is printed: there is no such run.

@@ -4,6 +4,7 @@
 #include <map>
 #include <numeric>
 
+#include "daemon/runs/run_advice.h"
 #include "daemon/runs/run_table.h"
 #include "test/support/catch.h"
 
@@ -131,4 +132,95 @@ TEST_CASE("a full table of runs lets go of whole ones, once each, and keeps the 
   seen.clear();
   int open = 0;
   while (add(whole_run().front(), "open " + std::to_string(open))) REQUIRE(++open < 1000);
+}
+
+TEST_CASE("a run that a worker only acknowledged has ended, and is neither under way nor failed", "[runs]") {
+  std::vector<RunEvent> events = whole_run();
+  events.resize(3);
+  events.push_back(event_at(RunOutcome::ack, "b", 4000, 2));
+  SECTION("at a step") {}
+  SECTION("twice") {
+    events.push_back(event_at(RunOutcome::ack, "b", 4100, 2));
+  }
+  SECTION("after a refused hop") {
+    events.emplace_back(event_at(RunOutcome::retry, "b", 3500, 2)).is_uncounted = true;
+  }
+  SECTION("at an undo step") {
+    events.back().outcome = RunOutcome::undo;
+    events.back().next = "a.undo";
+    events.push_back(event_at(RunOutcome::ack, "a.undo", 5000));
+  }
+  const RunSummary run = history_of(events).summary;
+  CHECK(run.state == RunState::ended);
+  CHECK(run.step == events.back().step);
+  CHECK((!run.is_under_way() && !run.has_failed() && !run.has_gap && run.duplicates == 0));
+}
+
+TEST_CASE("any hop or later event wins over an acknowledgement, without a gap or a duplicate", "[runs]") {
+  std::vector<RunEvent> events{event_at(RunOutcome::start, "a", 1000), event_at(RunOutcome::ack, "a", 2000)};
+  RunState state = RunState::finished;
+  SECTION("the workers hop afterwards") {
+    events.emplace_back(event_at(RunOutcome::hop, "a", 2001)).work_ms.reset();
+    events.push_back(event_at(RunOutcome::end, "b", 3000));
+    events.emplace_back(event_at(RunOutcome::end, "b", 3001)).work_ms.reset();
+    const RunHistory history = history_of(events);
+    REQUIRE(history.entries.size() == 3);
+    CHECK(history.entries[1].event.work_ms == 10U);
+  }
+  SECTION("a worker hopped before") {
+    events.push_back(event_at(RunOutcome::hop, "a", 1999));
+    state = RunState::waiting;
+  }
+  SECTION("the workers advance the slip themselves") {
+    events.push_back(event_at(RunOutcome::ack, "b", 3000));
+    events.push_back(event_at(RunOutcome::end, "c", 4000));
+  }
+  SECTION("the broker missed the acknowledgement, and the message failed") {
+    events.push_back(event_at(RunOutcome::retry, "a", 3000));
+    state = RunState::retrying;
+  }
+  const RunSummary run = history_of(events).summary;
+  CHECK(run.state == state);
+  CHECK((!run.has_gap && run.duplicates == 0));
+  std::ranges::reverse(events);
+  CHECK(history_of(events).summary == run);
+}
+
+TEST_CASE("an acknowledgement hides no step that is missing", "[runs]") {
+  CHECK(history_of({event_at(RunOutcome::start, "a", 1), event_at(RunOutcome::ack, "a", 2),
+                    event_at(RunOutcome::end, "c", 3)})
+            .summary.state == RunState::incomplete);
+}
+
+TEST_CASE("a run whose workers were lost has failed, after however many retries", "[runs]") {
+  const RunOutcome last = GENERATE(RunOutcome::failure, RunOutcome::undo);
+  std::vector<RunEvent> events = whole_run();
+  events.resize(3);
+  events.push_back(event_at(RunOutcome::retry, "b", 4000, 2));
+  events.push_back(event_at(last, "b", 5000, 3));
+  events.back().reason = "worker lost";
+  const RunSummary run = history_of(events).summary;
+  CHECK((run.has_failed() && !run.has_gap && run.reason == "worker lost"));
+}
+
+TEST_CASE("an undone run names the run as which it was started again", "[runs]") {
+  std::vector<RunEvent> events = whole_run();
+  events.resize(2);
+  events.push_back(event_at(RunOutcome::undo, "b", 3000));
+  const bool has_end = GENERATE(true, false);
+  if (has_end) events.push_back(event_at(RunOutcome::end, "a.undo", 4000));
+  RunEvent& restart = events.emplace_back(event_at(RunOutcome::restart, "failed", 5000));
+  restart.is_undoing = true;
+  restart.new_run = "new";
+  const RunSummary run = history_of(events).summary;
+  CHECK((run.state == RunState::undone && run.has_gap != has_end && run.duplicates == 0));
+  CHECK(advice_for(run, 0).command == "bellhop runs new");
+}
+
+TEST_CASE("no replay is advised from a queue that is empty", "[runs]") {
+  RunSummary run;
+  run.state = GENERATE(RunState::dead_lettered, RunState::parked, RunState::undone);
+  run.queue = "q";
+  CHECK(advice_for(run, 0, QueueCounts{1, 0}).command.starts_with("bellhop replay q "));
+  CHECK(advice_for(run, 0, QueueCounts{0, 0}).command.empty());
 }

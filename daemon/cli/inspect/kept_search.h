@@ -1,0 +1,19 @@
+// For `runs ID`: no sidecar sees the broker dead-letter a message at a queue's delivery limit, so a run that
+// seems to wait is looked for in its step's dead-letter and parked queues.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "config/config.h"
+#include "daemon/runs/run_queries.h"
+
+namespace bellhop {
+
+// Does nothing unless the run is due at a step. If its message is in one of the two queues, `found` says so
+// afterwards. Messages are taken and given back as by `peek`, but never where that could drop or hide one.
+// Returns what was not searched and why, a sentence each. Waits.
+std::vector<std::string> search_kept_queues(const config::Broker& broker, const std::string& vhost,
+                                            FoundRun& found);
+
+}  // namespace bellhop
