@@ -119,9 +119,16 @@ void add_check(Commands& commands) {
 
 void add_pipelines(Commands& commands) {
   const auto to = std::make_shared<PipelinesOptions>();
-  CLI::App& command = commands.add_with_config(
-      "pipelines", "Show what waits at each step, and where a pipeline is stuck",
-      [to](const config::Source& source) { return show_pipelines(source, *to, std::cout, std::cerr); });
+  CLI::App& command =
+      commands.add("pipelines", "Show what waits at each step, and where a pipeline is stuck",
+                   [&commands, to](const Location& location) {
+                     return commands.with_config(
+                         find_config_or_ask(location), "--config", [&](const config::Source& source) {
+                           if (const auto socket = find_admin_socket(location, health_ms_max))
+                             to->admin_socket = socket.value();
+                           return show_pipelines(source, *to, std::cout, std::cerr);
+                         });
+                   });
   command.add_option("PIPELINE", to->pipeline, "Only this pipeline")->type_name("");
   command.add_option("--vhost", to->vhost, "The virtual host, if not the configuration's")->type_name("NAME");
   command.add_flag("--watch", to->watch, "Print it again every five seconds");
@@ -129,7 +136,9 @@ void add_pipelines(Commands& commands) {
   command.footer(
       "The command asks the broker, so the counts are those of all services. It needs no track: true.\n"
       "waiting leaves out what workers hold. retrying is what stands in the step's wait queues.\n"
-      "HTTP workers are no consumers: a step has no worker only if its depth does not fall within 2 s.");
+      "HTTP workers are no consumers: a step has no worker only if its depth does not fall within 2 s.\n"
+      "If the file's bellhop runs, it adds the age of the oldest delivery that its workers have not "
+      "settled.");
 }
 
 void add_sweep(Commands& commands) {

@@ -15,6 +15,17 @@ bool can_log_in(const config::Broker& broker) {
   return broker.has_credentials() || broker.has_certificate_login();
 }
 
+StepsAtSidecar steps_at_sidecar(const Meter& meter) {
+  const auto names = meter.names();  // before the totals, which may then know more
+  const Totals totals = meter.totals();
+  StepsAtSidecar steps;
+  for (size_t i = 1; i < names->steps.size(); ++i)
+    steps[names->steps[i].pipeline + "." + names->steps[i].step] = {
+        totals.oldest_unsettled_ms[i],
+        totals.failures[i].retries[static_cast<size_t>(RetryReason::worker_lost)]};
+  return steps;
+}
+
 }  // namespace
 
 void DepthWatch::request() {
@@ -53,7 +64,7 @@ nlohmann::ordered_json DepthWatch::json(bool with_reasons) const {
   const auto age = std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - ended_at_);
   if (!found_ || (is_looking_ && age > linger)) return unknown("the broker has not answered yet");
   if (!*found_) return unknown(with_reasons ? found_->error() : "the broker cannot be asked");
-  nlohmann::ordered_json out = depths_json(found_->value());
+  nlohmann::ordered_json out = depths_json(found_->value(), steps_at_sidecar(*sources_.meter));
   out["age_ms"] = age.count();
   return out;
 }

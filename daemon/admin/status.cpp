@@ -81,7 +81,8 @@ Json steps(const MetricNames& names, const Totals& totals) {
                    {"waits", totals.times[i].wait.count()},
                    {"wait_ms", totals.times[i].wait.sum_ms},
                    {"works", totals.times[i].work.count()},
-                   {"work_ms", totals.times[i].work.sum_ms}});
+                   {"work_ms", totals.times[i].work.sum_ms},
+                   {"oldest_unsettled_ms", totals.oldest_unsettled_ms[i]}});
   return out;
 }
 

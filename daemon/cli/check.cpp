@@ -185,7 +185,7 @@ std::string describe_target(const config::Config& config, const config::Route& r
   if (!route.slip_pipeline.empty()) {
     std::string steps;
     for (const config::Pipeline& pipeline : config.pipelines) {
-      if (pipeline.name == route.slip_pipeline) steps = config::listed(pipeline.steps);
+      if (pipeline.name == route.slip_pipeline) steps = config::listed(pipeline.active_steps());
     }
     return "starts a slip through pipeline " + quoted(route.slip_pipeline) + " (" + steps + ")";
   }
@@ -233,6 +233,17 @@ std::string describe_retry(const std::vector<uint32_t>& delays_ms, const std::st
   return "a requeued message comes back after " + joined(delays_ms, ", ", show_time) + ", then " + in_the_end;
 }
 
+// Only with delays does a lost worker cost an attempt.
+std::string describe_worker_rules(const std::vector<uint32_t>& delays_ms, config::OnCrash on_crash,
+                                  uint32_t timeout_ms) {
+  std::string out;
+  if (!delays_ms.empty())
+    out = on_crash == config::OnCrash::retry ? "; a message that ends its worker twice has failed"
+                                             : "; a message that ends its worker is only requeued";
+  if (timeout_ms != 0) out += "; a delivery times out after " + show_time(timeout_ms);
+  return out;
+}
+
 // The hop of a pipeline's last step sends nothing on.
 const char* describe_last(config::PayloadMode mode) {
   return mode == config::PayloadMode::none ? "the worker gets an empty body, and its hop ends the run"
@@ -261,10 +272,11 @@ void print_steps(const config::Pipeline& pipeline, const config::Config& config,
       const std::string in_the_end = follows_undo && !plan.is_undo_step
                                          ? "the run is undone"
                                          : "goes to " + quoted(config::dead_letter_queue_of(plan.queue));
-      const bool is_last = &step == &pipeline.steps.back();
+      const bool is_last = step == pipeline.steps.back() || step == pipeline.active_steps().back();
       report.line("  " + step + ": " + (is_last ? describe_last(plan.payload) : describe(plan.payload)) +
                   "; " + describe_retry(plan.retry_ms, in_the_end) +
-                  (plan.no_retry_reason.empty() ? "" : ", because " + plan.no_retry_reason));
+                  (plan.no_retry_reason.empty() ? "" : ", because " + plan.no_retry_reason) +
+                  describe_worker_rules(plan.retry_ms, plan.on_crash, plan.timeout_ms));
       follows_undo = follows_undo || pipeline.undo_step_of(step) != nullptr;
     }
   }
@@ -275,22 +287,28 @@ void print_steps(const config::Pipeline& pipeline, const config::Config& config,
 void print_queues(const config::Config& config, Report& report) {
   report.section("queues");
   for (const auto& [match, words, options] : config.queues) {
-    if (!options.payload && !options.retry_ms) {
+    if (!options.has_any()) {
       report.line(quoted(match) + ": no rule, whatever matches below");
       continue;
     }
-    report.line(
-        quoted(match) + ": " + describe(options.payload.value_or(config::PayloadMode::change)) + "; " +
-        describe_retry(options.retry_ms.value_or(std::vector<uint32_t>{}), "goes to the queue's .dlq"));
+    const std::vector<uint32_t> delays_ms = options.retry_ms.value_or(std::vector<uint32_t>{});
+    report.line(quoted(match) + ": " + describe(options.payload.value_or(config::PayloadMode::change)) +
+                "; " + describe_retry(delays_ms, "goes to the queue's .dlq") +
+                describe_worker_rules(delays_ms, options.on_crash.value_or(config::OnCrash::retry),
+                                      options.timeout_ms.value_or(0)));
   }
+  report.line(std::string("missing dead-letter, parked and failed queues are declared as ") +
+              (config.kept_queues == config::KeptQueues::quorum ? "quorum" : "classic") + " queues");
 }
 
 void print_slips(const config::Config& config, Report& report) {
   for (const config::Pipeline& pipeline : config.pipelines) {
     report.section("pipeline");
-    report.line(quoted(pipeline.name) + ": " + config::listed(pipeline.steps) +
+    report.line(quoted(pipeline.name) + ": " + config::listed(pipeline.active_steps()) +
                 describe_declare(pipeline, config.broker) +
                 (pipeline.dead_letter ? "" : "; its queues have no dead-letter arguments"));
+    if (!pipeline.retired_steps.empty())
+      report.line("  retired, so only older runs go there: " + config::listed(pipeline.retired_steps));
     if (pipeline.track)
       report.line("  its runs are tracked in stream 'bellhop.runs', which keeps them for " +
                   config::show_time(config.runs_keep_ms));
@@ -350,7 +368,8 @@ void print_admin(const config::Admin& admin, Report& report) {
     report.line("tcp " + config::show_host_port(admin.tcp->host, admin.tcp->port) +
                 ", for everybody who reaches it, for looking only");
   if (admin.socket.empty() && !admin.tcp) report.line("nowhere");
-  report.line(admin.watch ? "this file is read again when it changes" : "this file is read at start only");
+  report.line(admin.watch ? "this file is read again when it changes"
+                          : "this file is read again at `bellhop reload` or SIGHUP");
 }
 
 }  // namespace

@@ -2,11 +2,12 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "daemon/base/duration_text.h"
 #include "daemon/base/printable.h"
 #include "daemon/base/shell_word.h"
-#include "daemon/cli/text_table.h"
 
 namespace bellhop {
 
@@ -32,6 +33,19 @@ std::string depth_text(const Json& number) {
   return number.is_null() ? "?" : std::to_string(number.get<uint64_t>());
 }
 
+// 0 also if no sidecar has told it.
+uint64_t known_number(const Json& object, const char* key) {
+  return object.contains(key) && !object.at(key).is_null() ? object.at(key).get<uint64_t>() : 0;
+}
+
+std::string losses_text(const Json& finding) {
+  const uint64_t lost = known_number(finding, "lost_workers");
+  if (lost == 0) return "";
+  return fmt::format(
+      "{:14}its worker may be crashing: this sidecar has retried {} with the reason \"worker lost\"\n", "",
+      lost == 1 ? "1 delivery" : std::to_string(lost) + " deliveries");
+}
+
 TableRow depth_headings(std::string first) {
   return {std::move(first), "waiting", "consumers", "retrying", "dead", "parked", ""};
 }
@@ -42,6 +56,9 @@ TableRow depth_row(const Json& step, const char* name_key) {
   for (const char* key : {"waiting", "consumers", "retrying", "dead", "parked"})
     row.push_back(state == "no queue" && step.at(key).is_null() ? "-" : depth_text(step.at(key)));
   row.push_back(state == "ok" ? "" : state == "unknown" ? "the broker does not tell" : state);
+  if (const uint64_t lost = known_number(step, "lost_workers");
+      lost != 0 && (state == "no worker" || state == "no consumer"))
+    row.back() += fmt::format(", {} lost", lost);
   return row;
 }
 
@@ -63,20 +80,34 @@ std::string findings_text(const nlohmann::ordered_json& depths) {
       const char* const label = kind == "dead" ? "DEAD LETTERS" : kind == "failed" ? "FAILED RUNS" : "PARKED";
       out += fmt::format("{:<13} {}; `bellhop peek {}` says why\n", label, has, peek_arguments(finding));
     }
+    out += losses_text(finding);
   }
   return out;
+}
+
+void add_unsettled_column(std::vector<TableRow>& rows, const std::vector<uint64_t>& ages_ms, size_t notes) {
+  if (std::ranges::all_of(ages_ms, [](uint64_t ms) { return ms == 0; })) return;
+  const auto add = [notes](TableRow& row, std::string cell) {
+    row.insert(row.end() - static_cast<ptrdiff_t>(notes), std::move(cell));
+  };
+  add(rows.front(), "oldest unsettled");
+  for (size_t i = 0; i < ages_ms.size(); ++i)
+    add(rows[i + 1], ages_ms[i] == 0 ? "-" : duration_text(ages_ms[i]));
 }
 
 std::string depths_tables(const nlohmann::ordered_json& depths) {
   std::string out;
   for (const Json& pipeline : depths.at("pipelines")) {
     std::vector<TableRow> rows{depth_headings(name_at(pipeline, "name") + in_vhost(depths, pipeline))};
+    std::vector<uint64_t> ages_ms;
     for (const char* list : {"steps", "undo_steps"}) {
       for (const Json& step : pipeline.at(list)) {
         rows.push_back(depth_row(step, "step"));
         rows.back().front().insert(0, "  ");
+        ages_ms.push_back(known_number(step, "oldest_unsettled_ms"));
       }
     }
+    add_unsettled_column(rows, ages_ms, 1);
     if (pipeline.contains("failed")) rows.push_back({"  failed", depth_text(pipeline.at("failed"))});
     out += "\n" + text_table(rows);
   }

@@ -2,8 +2,12 @@
 // JSON.
 #pragma once
 
+#include <cstdint>
 #include <nlohmann/json_fwd.hpp>
 #include <string>
+#include <vector>
+
+#include "daemon/cli/text_table.h"
 
 namespace bellhop {
 
@@ -11,5 +15,9 @@ namespace bellhop {
 std::string findings_text(const nlohmann::ordered_json& depths);
 // A table for each pipeline, and one of the other queues; each begins with an empty line.
 std::string depths_tables(const nlohmann::ordered_json& depths);
+
+// Adds the column "oldest unsettled" to a table of steps if any has such a delivery. `ages_ms` belong to the
+// rows below the headings, in their order. The last `notes` cells of each row stay the last.
+void add_unsettled_column(std::vector<TableRow>& rows, const std::vector<uint64_t>& ages_ms, size_t notes);
 
 }  // namespace bellhop

@@ -11,6 +11,8 @@
 #include "daemon/base/json_output.h"
 #include "daemon/base/printable.h"
 #include "daemon/broker/control_login.h"
+#include "daemon/cli/admin_client.h"
+#include "daemon/cli/admin_commands.h"
 #include "daemon/cli/depths_text.h"
 #include "daemon/depths/depths_json.h"
 #include "daemon/depths/worker_watch.h"
@@ -26,6 +28,24 @@ constexpr std::chrono::seconds second_look_after{2}, depths_watch_pause{5};
 bool needs_second_look(const Json& depths) {
   return std::ranges::any_of(depths.at("findings"),
                              [](const Json& each) { return each.at("kind") == "no consumer"; });
+}
+
+// Empty: no bellhop answers this user there, or an older one does.
+StepsAtSidecar ask_sidecar(const std::string& admin_socket) {
+  if (admin_socket.empty() || try_to_connect(admin_socket) != 0) return {};
+  const auto answer = AdminClient(admin_socket).get("/status", 2 * health_ms_max);
+  if (!answer) return {};
+  StepsAtSidecar steps;
+  try {
+    const Json status = Json::parse(answer.value().body);
+    for (const Json& step : status.at("steps"))
+      steps[step.at("pipeline").get<std::string>() + "." + step.at("step").get<std::string>()] = {
+          step.at("oldest_unsettled_ms").get<uint64_t>(),
+          step.at("retries").at("worker lost").get<uint64_t>()};
+  } catch (const Json::exception&) {
+    return {};
+  }
+  return steps;
 }
 
 Result<void> keep_only(config::Config& config, const std::string& pipeline) {
@@ -61,7 +81,7 @@ int watch_depths(ControlConnection& connection, const config::Config& config, co
     if (!options.pipeline.empty()) found.value().named_queues.clear();
     std::vector<Depths> all{std::move(found.value())};
     workers.judge(all, {}, std::chrono::steady_clock::now());
-    const Json depths = depths_json(all);
+    const Json depths = depths_json(all, ask_sidecar(options.admin_socket));
     if (is_first && needs_second_look(depths)) {
       std::this_thread::sleep_for(second_look_after);
       continue;

@@ -1,4 +1,5 @@
-// `bellhop pipelines`: what waits at each step, asked of the broker. It needs no running bellhop.
+// `bellhop pipelines`: what waits at each step, asked of the broker. It needs no running bellhop, but adds
+// what one knows of its own workers.
 #pragma once
 
 #include <ostream>
@@ -9,8 +10,9 @@
 namespace bellhop {
 
 struct PipelinesOptions {
-  std::string pipeline;  // empty: all, and the queues that `queues` names
-  std::string vhost;     // empty: the configuration's
+  std::string pipeline;      // empty: all, and the queues that `queues` names
+  std::string vhost;         // empty: the configuration's
+  std::string admin_socket;  // empty: none is known
   bool json = false, watch = false;
 };
 

@@ -140,16 +140,21 @@ std::string stores(const Json& status) {
 std::string steps(const Json& status) {
   std::vector<Row> rows{
       {"step", "forwarded", "finished", "returned", "refused", "retried", "dead-lettered", "undone"}};
+  std::vector<uint64_t> ages_ms;
   for (const Json& step : status.at("steps")) {
     // An older daemon has none of these.
     const auto total = [&step](const char* name) { return sum(step.value(name, Json::object())); };
     const std::array failures{total("retries"), total("dead_letters"), total("undos")};
-    if (step.at("step") == "(other)" && sum(step.at("hops")) + failures[0] + failures[1] == 0) continue;
+    const uint64_t age_ms = step.value("oldest_unsettled_ms", uint64_t{0});
+    if (step.at("step") == "(other)" && sum(step.at("hops")) + failures[0] + failures[1] + age_ms == 0)
+      continue;
+    ages_ms.push_back(age_ms);
     Row row{step.at("pipeline").get<std::string>() + "." + step.at("step").get<std::string>()};
     for (const Json& each : step.at("hops")) row.push_back(count(each));
     for (const uint64_t each : failures) row.push_back(count(Json(each)));
     rows.push_back(std::move(row));
   }
+  add_unsettled_column(rows, ages_ms, 0);
   return rows.size() == 1 ? "" : "\n" + text_table(rows);
 }
 

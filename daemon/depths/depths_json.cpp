@@ -35,10 +35,15 @@ const char* state_of(const StepDepths& step) {
 // Writes the parts of one virtual host, and collects what is wrong there.
 class DepthsWriter {
  public:
-  DepthsWriter(const std::string& vhost, Json& findings) : vhost_(vhost), findings_(findings) {}
+  DepthsWriter(const std::string& vhost, const StepsAtSidecar& at_sidecar, Json& findings)
+      : vhost_(vhost), at_sidecar_(at_sidecar), findings_(findings) {}
 
   Json row(const StepDepths& step) {
-    if (step.workers != Workers::fine) find(state_of(step), step.queue);
+    const auto here = at_sidecar_.find(step.queue.name);
+    const bool is_known = here != at_sidecar_.end();
+    const Json lost_workers = is_known ? Json(here->second.lost_workers) : Json();
+    if (step.workers != Workers::fine && find(state_of(step), step.queue))
+      findings_.back()["lost_workers"] = lost_workers;
     find_held(step.dead);
     find_held(step.parked);
     const bool is_counted = step.queue.state == State::counted;
@@ -50,6 +55,9 @@ class DepthsWriter {
                 {"retrying", held_in(step.waits)},
                 {"dead", held_in(step.dead)},
                 {"parked", held_in(step.parked)}});
+    if (step.step.empty()) return out;
+    out["oldest_unsettled_ms"] = is_known ? Json(here->second.oldest_unsettled_ms) : Json();
+    out["lost_workers"] = lost_workers;
     return out;
   }
 
@@ -73,24 +81,27 @@ class DepthsWriter {
   }
 
  private:
-  void find(const char* kind, const QueueDepth& queue) {
-    if (queue.messages == 0 || !found_.insert(queue.name).second) return;
+  // False: there is nothing new to say of it.
+  bool find(const char* kind, const QueueDepth& queue) {
+    if (queue.messages == 0 || !found_.insert(queue.name).second) return false;
     findings_.push_back(
         {{"kind", kind}, {"vhost", vhost_}, {"queue", queue.name}, {"messages", queue.messages}});
+    return true;
   }
 
   const std::string& vhost_;
+  const StepsAtSidecar& at_sidecar_;
   Json& findings_;
   std::set<std::string> found_;  // bellhop.parked may stand for several queues
 };
 
 }  // namespace
 
-nlohmann::ordered_json depths_json(const std::vector<Depths>& all) {
+nlohmann::ordered_json depths_json(const std::vector<Depths>& all, const StepsAtSidecar& at_sidecar) {
   Json pipelines = Json::array(), queues = Json::array(), findings = Json::array(), vhosts = Json::array();
   for (const Depths& depths : all) {
     vhosts.push_back(depths.vhost);
-    DepthsWriter writer(depths.vhost, findings);
+    DepthsWriter writer(depths.vhost, at_sidecar, findings);
     for (const PipelineDepths& pipeline : depths.pipelines) pipelines.push_back(writer.row(pipeline));
     for (const StepDepths& queue : depths.named_queues) queues.push_back(writer.row(queue));
     for (const QueueDepth& queue : depths.other_holding_queues) writer.find_held(queue);

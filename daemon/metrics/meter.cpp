@@ -41,6 +41,7 @@ void Meter::ends(SessionMeter& session) {
   const std::lock_guard<std::mutex> lock(mutex_);
   live_.erase(&session);
   session.add_to(ended_);
+  std::ranges::fill(ended_.oldest_unsettled_ms, 0);  // the broker has its deliveries back
   ++ended_.sessions_ended[static_cast<size_t>(session.door_)][static_cast<size_t>(session.end_)];
 }
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "config/queue_names.h"
+#include "daemon/base/duration_text.h"
 #include "daemon/base/shell_word.h"
 #include "proto/routing_slip.h"
 
@@ -72,15 +73,6 @@ RunAdvice advice_for(const RunSummary& run, int64_t now_ms, std::optional<QueueC
     default:
       return {fmt::format("finished with step '{}'", run.step), {}};
   }
-}
-
-std::string duration_text(uint64_t ms) {
-  const uint64_t seconds = ms / 1000, minutes = seconds / 60, hours = minutes / 60;
-  if (ms < 1000) return fmt::format("{} ms", ms);
-  if (seconds < 60) return fmt::format("{}.{} s", seconds, ms % 1000 / 100);
-  if (minutes < 60) return fmt::format("{} min {} s", minutes, seconds % 60);
-  if (hours < 24) return fmt::format("{} h {} min", hours, minutes % 60);
-  return fmt::format("{} d {} h", hours / 24, hours % 24);
 }
 
 }  // namespace bellhop

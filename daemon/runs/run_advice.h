@@ -18,6 +18,4 @@ struct RunAdvice {
 // `counts`: of the run's queue, if the broker was asked.
 RunAdvice advice_for(const RunSummary& run, int64_t now_ms, std::optional<QueueCounts> counts = {});
 
-std::string duration_text(uint64_t ms);  // "12 ms", "1.5 s", "3 min 20 s", "2 h 5 min", "3 d 4 h"
-
 }  // namespace bellhop

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "daemon/base/duration_text.h"
 #include "daemon/cli/inspect/words.h"
 
 namespace bellhop {

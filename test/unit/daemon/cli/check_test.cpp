@@ -132,7 +132,7 @@ limits        256 sessions, 128 of TCP, 2047 channels each, 16 transfers each (6
               messages of up to 4.0 GiB, 32.0 MiB of bodies in memory
               handshake_timeout 10s, drain_timeout 20s
 admin         unix socket '/nowhere/admin.sock', mode 0600, for everything
-              this file is read at start only
+              this file is read again at `bellhop reload` or SIGHUP
 log           info, text
 warnings      the itinerary of route 'stops' goes on to the default exchange, which slip.allowed_exchanges does not have: hops to it are refused; add "" to slip.allowed_exchanges
               store 'claims': '/nowhere/claims' is not there: mount or create it before bellhop starts (bellhop does not, because a missing folder is mostly a missing mount)

@@ -206,3 +206,16 @@ TEST_CASE("who asks first waits for the first look at the broker", "[ops][meter]
   looks.join();
   CHECK(meter.broker() == Meter::BrokerState::up);
 }
+
+TEST_CASE("the oldest unsettled delivery is that of a session that lives", "[ops][meter]") {
+  Meter meter(configured());
+  const size_t step = meter.names()->step("fulfilment", "dispatch");
+  SessionMeter staying(meter, 1, Door::tcp, "");
+  staying.oldest_unsettled_ms("fulfilment", "dispatch").set(20);
+  {
+    SessionMeter ending(meter, 2, Door::tcp, "");
+    ending.oldest_unsettled_ms("fulfilment", "dispatch").set(500);
+    CHECK(meter.totals().oldest_unsettled_ms[step] == 500);
+  }
+  CHECK(meter.totals().oldest_unsettled_ms[step] == 20);
+}
