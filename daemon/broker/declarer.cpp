@@ -15,7 +15,8 @@ constexpr int failed_checks_max = 5;  // a queue that stays down is not starting
 
 bool is_step_queue(const Declaration& item) {
   const ArgumentValue* const type = item.argument("x-queue-type");
-  return type != nullptr && *type == ArgumentValue("quorum") && !item.name.starts_with(config::wait_prefix);
+  return type != nullptr && *type == ArgumentValue("quorum") && !item.name.starts_with(config::wait_prefix) &&
+         !is_kept_queue(item);
 }
 
 // One line for what is there with other properties, and used as it is.
@@ -23,6 +24,9 @@ void warn_of(const Existing& existing, const Declaration& item, const std::strin
   const char* const kind = item.kind == Declaration::Kind::queue ? "queue" : "exchange";
   std::string text_of_advice = advice(existing.differences, item, vhost);
   if (text_of_advice.starts_with("; ")) text_of_advice.erase(0, 2);
+  if (text_of_advice.empty() && is_kept_queue_of_other_type(existing.differences, item))
+    return log_info("queue exists with another type and is used as it is",
+                    {{kind, item.name}, {"vhost", vhost}});
   log_warn(std::string(kind) + " exists with other arguments and is used as it is",
            {{kind, item.name},
             {"vhost", vhost},

@@ -5,6 +5,7 @@
 
 #include "config/problems.h"
 #include "config/queue_names.h"
+#include "daemon/broker/policies.h"
 
 namespace bellhop {
 namespace {
@@ -15,6 +16,8 @@ constexpr std::string_view before_value = "the value '";
 constexpr std::string_view before_type = "' of type '";
 constexpr const char* dead_letter_exchange = "x-dead-letter-exchange";
 constexpr const char* dead_letter_key = "x-dead-letter-routing-key";
+constexpr const char* queue_type = "x-queue-type";
+constexpr const char* delivery_limit = "x-delivery-limit";
 
 bool is_dead_letter(const Difference& difference) {
   return difference.what == dead_letter_exchange || difference.what == dead_letter_key;
@@ -55,27 +58,6 @@ std::string wanted_value(const std::string& what, const Declaration& wanted) {
   if (what == "type") return config::quoted(wanted.type);
   const ArgumentValue* const value = wanted.argument(what);
   return value == nullptr ? "none" : shown(*value);
-}
-
-std::string shell_quoted(const std::string& text) {
-  std::string out = "'";
-  for (const char c : text) {
-    if (c == '\'')
-      out += "'\\''";
-    else
-      out += c;
-  }
-  return out + "'";
-}
-
-// Queue names may have any of the characters that mean something in a pattern.
-std::string pattern_of(const std::string& name) {
-  std::string out = "^";
-  for (const char c : name) {
-    if (std::string_view("\\^$.|?*+()[]{}").find(c) != std::string_view::npos) out += '\\';
-    out += c;
-  }
-  return out + "$";
 }
 
 std::string json_string(const std::string& text) {
@@ -166,13 +148,14 @@ bool lacks_dead_lettering(const std::vector<Difference>& differences, const Decl
          std::any_of(differences.begin(), differences.end(), is_dead_letter);
 }
 
-// A queue for parked messages or dead letters that counts how often they are looked at.
-bool is_quorum_for_classic(const std::vector<Difference>& differences, const Declaration& wanted) {
-  const ArgumentValue* const type = wanted.argument("x-queue-type");
-  return type != nullptr && *type == ArgumentValue{std::string("classic")} &&
-         std::any_of(differences.begin(), differences.end(), [](const Difference& each) {
-           return each.what == "x-queue-type" && each.current == "quorum";
-         });
+// A queue for parked messages or dead letters that drops what is looked at too often.
+bool is_kept_queue_with_limit(const std::vector<Difference>& differences, const Declaration& wanted) {
+  if (!is_kept_queue(wanted)) return false;
+  const auto type = std::ranges::find(differences, queue_type, &Difference::what);
+  const auto limit = std::ranges::find(differences, delivery_limit, &Difference::what);
+  const bool wants_quorum = wanted.argument(delivery_limit) != nullptr;
+  return (type == differences.end() ? wants_quorum : type->current == "quorum") &&
+         (limit == differences.end() ? !wants_quorum : limit->current != std::to_string(INT32_MAX));
 }
 
 // The queue is as `dead_letter: true` declares it, and the pipeline says false.
@@ -200,14 +183,20 @@ std::string dead_letter_policy(const std::vector<Difference>& differences, const
     definition += (definition.empty() ? "{" : ",") + json_string(each.what.substr(2)) + ":" +
                   json_string(std::get<std::string>(*value));
   }
-  return "rabbitmqctl set_policy -p " + shell_quoted(vhost) + " --apply-to queues " +
-         shell_quoted("dead-letter " + wanted.name) + " " + shell_quoted(pattern_of(wanted.name)) + " " +
-         shell_quoted(definition + "}");
+  return policy_command(
+      vhost, {"dead-letter " + wanted.name, "^" + as_pattern(wanted.name) + "$", definition + "}"});
 }
 
-std::string wait_queue_policy(const std::string& vhost) {
-  return "rabbitmqctl set_policy -p " + shell_quoted(vhost) +
-         R"( --apply-to queues --priority 1000 bellhop-wait '^bellhop\.wait\.' '{"overflow":"reject-publish"}')";
+bool is_kept_queue(const Declaration& item) {
+  return item == kept_queue_declaration(item.name, config::KeptQueues::classic) ||
+         item == kept_queue_declaration(item.name, config::KeptQueues::quorum);
+}
+
+bool is_kept_queue_of_other_type(const std::vector<Difference>& differences, const Declaration& wanted) {
+  return !differences.empty() && is_kept_queue(wanted) &&
+         std::ranges::all_of(differences, [](const Difference& each) {
+           return each.what == delivery_limit || (each.what == queue_type && each.current != "stream");
+         });
 }
 
 std::string advice(const std::vector<Difference>& differences, const Declaration& wanted,
@@ -227,9 +216,10 @@ std::string advice(const std::vector<Difference>& differences, const Declaration
     return "";
   }
   if (differences.empty()) return "";
-  if (is_quorum_for_classic(differences, wanted))
+  if (is_kept_queue_with_limit(differences, wanted))
     return "; a quorum queue drops a message at its delivery limit (20 from RabbitMQ 4 on), so lift that by "
-           "a policy, or delete the queue when it is empty and let bellhop declare it";
+           "a policy with a priority above 1000, or delete the queue when it is empty and let bellhop "
+           "declare it";
   if (only_has_dead_lettering(differences, wanted))
     return "; the pipeline's `dead_letter: true` declares it like this";
   if (!lacks_dead_lettering(differences, wanted)) return "";

@@ -48,9 +48,10 @@ std::string describe(const std::vector<Difference>& differences, const Declarati
 std::string dead_letter_policy(const std::vector<Difference>& differences, const Declaration& wanted,
                                const std::string& vhost);
 
-// The command for a policy that keeps all policies of a lower priority away from the wait queues: only one
-// policy applies to a queue. Quoted for a POSIX shell.
-std::string wait_queue_policy(const std::string& vhost);
+// Whether it declares a dead-letter, parked or failed queue.
+bool is_kept_queue(const Declaration& item);
+// Such a queue is there, and differs only as `kept_queues` would make it: it serves as well.
+bool is_kept_queue_of_other_type(const std::vector<Difference>& differences, const Declaration& wanted);
 
 // What the differences mean and what to do, as sentences that follow on others: they begin with a colon or a
 // blank, and a command stands at the end. Empty when there is nothing to say.

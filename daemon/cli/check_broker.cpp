@@ -48,6 +48,8 @@ class Comparison {
   size_t same() const { return same_; }
   size_t absent() const { return absent_; }
   const std::vector<std::string>& faults() const { return faults_; }
+  const std::vector<std::string>& warnings() const { return warnings_; }
+  std::vector<Policy> policies() const { return advised_policies(config_, other_queues_); }
 
  private:
   // What bellhop declares. A declaration of something that is there changes nothing; of what is not there,
@@ -75,8 +77,17 @@ class Comparison {
     }
     Existing existing;
     if (answer.code == precondition_failed) existing = differences_of(connection_, item, answer.text);
+    if (item.kind == Declaration::Kind::queue && answer.code == precondition_failed)
+      other_queues_.insert(item.name);
     if (existing.differences.empty()) {
       fault(item.text() + ": " + answer.text);
+    } else if (is_kept_queue_of_other_type(existing.differences, item)) {
+      const std::string danger = advice(existing.differences, item, connection_.vhost());
+      const std::string line =
+          item.text() + ": " + describe(existing.differences, item) + ", and is used as it is" + danger;
+      report_.line(line);
+      if (!danger.empty()) warnings_.push_back(line);
+      ++same_;
     } else {
       fault(item.text() + ": " + describe(existing.differences, item) +
             (existing.is_complete ? "" : ", and perhaps more") +
@@ -141,39 +152,32 @@ class Comparison {
   const config::Config& config_;
   ControlConnection& connection_;
   Report& report_;
-  std::set<std::string> compared_;
+  std::set<std::string> compared_, other_queues_;
   std::string problem_;
-  std::vector<std::string> faults_;
+  std::vector<std::string> faults_, warnings_;
   size_t same_ = 0, absent_ = 0;
 };
 
 // What cannot be seen over AMQP.
-void advise_on_retries(const config::Config& config, const std::string& vhost, Report& report) {
-  bool has_retries =
-      std::ranges::any_of(config::plans_of_named_queues(config),
-                          [](const config::QueuePlan& plan) { return !plan.retry_ms.empty(); });
+void advise(const config::Config& config, const Comparison& comparison, const std::string& vhost,
+            Report& report) {
   for (const config::QueueRule& rule : config.queues) {
-    if (!config::has_wildcard(rule.match_words) || !rule.options.retry_ms || rule.options.retry_ms->empty())
-      continue;
-    has_retries = true;
-    report.line("queues " + quoted(rule.match) +
-                ": AMQP cannot list them, so their retries were not looked at");
+    if (config::has_wildcard(rule.match_words) && rule.options.retry_ms && !rule.options.retry_ms->empty())
+      report.line("queues " + quoted(rule.match) +
+                  ": AMQP cannot list them, so their retries were not looked at");
   }
-  if (!has_retries) return;
-  report.line(
-      "a policy that matches the wait queues (bellhop.wait.*) can lose retries or cut their wait short, by "
-      "overflow, expires or message-ttl. If `rabbitmqctl list_policies` shows a catch-all one, outrank it: " +
-      wait_queue_policy(vhost));
+  for (const Policy& policy : comparison.policies())
+    report.line(policy.purpose + ": " + policy_command(vhost, policy));
 }
 
 }  // namespace
 
-std::vector<std::string> declaration_faults(const config::Config& config, ControlConnection& connection) {
+BrokerFindings compare_with_broker(const config::Config& config, ControlConnection& connection) {
   std::ostringstream unread;
   Report report(unread);
   Comparison comparison(config, connection, report);
-  if (!comparison.run()) return {comparison.problem()};
-  return comparison.faults();
+  if (!comparison.run()) return {{comparison.problem()}, {}, {}};
+  return {comparison.faults(), comparison.warnings(), comparison.policies()};
 }
 
 bool check_broker(const config::Config& config, Report& report) {
@@ -196,7 +200,7 @@ bool check_broker(const config::Config& config, Report& report) {
         "bindings cannot be seen over AMQP: bellhop makes those of the pipelines that it declares when it "
         "starts, `rabbitmqctl list_bindings` shows them");
   }
-  advise_on_retries(config, connection.vhost(), report);
+  advise(config, comparison, connection.vhost(), report);
   if (is_whole) connection.close();
   return is_whole && comparison.faults().empty();
 }

@@ -3,6 +3,7 @@
 
 #include "config/config.h"
 #include "daemon/broker/control_connection.h"
+#include "daemon/broker/policies.h"
 #include "daemon/cli/report.h"
 
 namespace bellhop {
@@ -13,7 +14,12 @@ namespace bellhop {
 // bellhop has started.
 bool check_broker(const config::Config& config, Report& report);
 
-// Blocking. The same comparison on a connection that has logged in: only what is wrong, one line each.
-std::vector<std::string> declaration_faults(const config::Config& config, ControlConnection& connection);
+struct BrokerFindings {
+  std::vector<std::string> faults, warnings;  // one line each
+  std::vector<Policy> policies;               // to advise
+};
+
+// Blocking. The same comparison on a connection that has logged in.
+BrokerFindings compare_with_broker(const config::Config& config, ControlConnection& connection);
 
 }  // namespace bellhop

@@ -6,6 +6,7 @@
 
 #include "daemon/base/shell_word.h"
 #include "daemon/broker/control_connection.h"
+#include "daemon/cli/doctor/leftovers.h"
 #include "daemon/cli/doctor/try_permissions.h"
 #include "daemon/wire/tls_context.h"
 
@@ -66,7 +67,10 @@ void try_url(const config::Config& config, const config::BrokerUrl& url,
                                      connection.user().empty() ? "the certificate"
                                                                : "user '" + connection.user() + "'",
                                      vhost, major, minor));
-    if (tried.insert(vhost).second) try_permissions(config, connection, findings);
+    if (tried.insert(vhost).second) {
+      try_permissions(config, connection, findings);
+      find_leftovers(config, connection, findings);
+    }
     connection.close();
   }
 }

@@ -132,15 +132,16 @@ void try_permissions(const config::Config& config, ControlConnection& connection
   if (!may_read_runs)
     findings.warn(check, place + "the user may not read bellhop.runs, so `runs` and the page show no runs",
                   widen("READ"));
-  const std::vector<std::string> faults = declaration_faults(config, connection);
+  const BrokerFindings compared = compare_with_broker(config, connection);
   std::vector<std::string> refused;
-  for (const std::string& fault : faults) {
+  for (const std::string& fault : compared.faults) {
     if (fault.find("ACCESS_REFUSED") != std::string::npos)
       refused.push_back(fault.substr(0, fault.find(": ")));
     else
       findings.fail("topology", place + fault,
                     "make the broker and the file agree; `bellhop check --broker` compares them");
   }
+  for (const std::string& warning : compared.warnings) findings.warn("topology", place + warning, "");
   if (config.tracks_runs()) {
     const Declaration stream{Declaration::Kind::queue, std::string(proto::run_stream), "", ""};
     using Kind = ControlConnection::Answer::Kind;
@@ -158,6 +159,9 @@ void try_permissions(const config::Config& config, ControlConnection& connection
       may_read_runs)
     findings.ok(check,
                 place + "the user may declare, publish to and consume from what the configuration names");
+  for (const Policy& policy : compared.policies)
+    findings.skip("policy", "AMQP cannot see policies, and " + policy.purpose + ": " +
+                                policy_command(connection.vhost(), policy));
 }
 
 }  // namespace bellhop

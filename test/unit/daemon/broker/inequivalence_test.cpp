@@ -139,3 +139,24 @@ TEST_CASE("an exchange that spreads messages is told apart from one that does no
   CHECK(advice({parsed("type", "received 'direct' but current is 'fanout'")}, exchange, "/")
             .find("other steps") != std::string::npos);
 }
+
+TEST_CASE("a kept queue of the other type serves, with a warning only of a delivery limit",
+          "[inequivalence]") {
+  const Declaration classic = kept_queue_declaration("q.dlq", config::KeptQueues::classic);
+  const Declaration quorum = kept_queue_declaration("q.dlq", config::KeptQueues::quorum);
+  const auto type = [](const char* name) { return Difference{"x-queue-type", name, false, "", true}; };
+  const Difference unlimited{"x-delivery-limit", "2147483647", false, "", true};
+  const Difference default_limit{"x-delivery-limit", "", true, "", true};
+  const auto verdict = [](const std::vector<Difference>& found, const Declaration& wanted) -> std::string {
+    if (!is_kept_queue_of_other_type(found, wanted)) return "fault";
+    return advice(found, wanted, "/").empty() ? "fine" : "warning";
+  };
+  CHECK(verdict({type("classic")}, quorum) == "fine");
+  CHECK(verdict({default_limit, type("classic")}, quorum) == "fine");
+  CHECK(verdict({unlimited, type("quorum")}, classic) == "fine");
+  CHECK(verdict({type("quorum")}, classic) == "warning");
+  CHECK(verdict({default_limit}, quorum) == "warning");
+  CHECK(verdict({type("stream")}, classic) == "fault");
+  CHECK(verdict({{"x-message-ttl", "5", false, "", true}, type("classic")}, quorum) == "fault");
+  CHECK(verdict({type("classic")}, step_queue(false)) == "fault");
+}

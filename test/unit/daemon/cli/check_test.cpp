@@ -126,6 +126,7 @@ other         publishes that no route matches go where the client sends them
                 delivery mode persistent when unset, message id filled in when unset
 pipeline      'fulfilment': validate, reserve; declared at the broker
 slip          a carried itinerary may send a message to exchange 'fulfilment', exchange 'orders', exchange 'e', exchange 'late'; to queues by the default exchange only when slip.allowed_exchanges lists ""
+queues        missing dead-letter, parked and failed queues are declared as classic queues
 consume       a message that cannot be delivered is parked; a delivery waits up to 10m for an unavailable store
 http          off: a client that speaks HTTP is answered with 501
 limits        256 sessions, 128 of TCP, 2047 channels each, 16 transfers each (64 small ones)

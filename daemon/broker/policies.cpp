@@ -1,0 +1,83 @@
+#include "daemon/broker/policies.h"
+
+#include <optional>
+
+#include "config/queue_names.h"
+
+namespace bellhop {
+
+namespace {
+
+constexpr int keeping_priority = 1000;
+// A policy needs a key. Classic and quorum queues both know this one, and without a limit it does nothing.
+constexpr const char* keeping_definition = R"({"overflow":"reject-publish"})";
+
+std::string shell_quoted(const std::string& text) {
+  std::string out = "'";
+  for (const char c : text) {
+    if (c == '\'')
+      out += "'\\''";
+    else
+      out += c;
+  }
+  return out + "'";
+}
+
+std::optional<Policy> dead_letter_strategy(const config::Pipeline& pipeline,
+                                           const std::set<std::string>& other_queues) {
+  if (!pipeline.declare || !pipeline.dead_letter) return std::nullopt;
+  std::string steps;
+  for (const auto* list : {&pipeline.steps, &pipeline.undo_steps}) {
+    for (const std::string& step : *list) {
+      if (!other_queues.contains(pipeline.name + "." + step))
+        steps += (steps.empty() ? "" : "|") + as_pattern(step);
+    }
+  }
+  if (steps.empty()) return std::nullopt;
+  return Policy{"bellhop-steps " + pipeline.name, "^" + as_pattern(pipeline.name) + "\\.(" + steps + ")$",
+                R"({"dead-letter-strategy":"at-least-once","overflow":"reject-publish"})",
+                keeping_priority - 1,
+                "what the broker itself dead-letters at a step of '" + pipeline.name +
+                    "', as at a delivery limit, is lost while the .dlq's node is away. This policy prevents "
+                    "that; it replaces "
+                    "any other on these queues, so add the keys that you need of that one"};
+}
+
+}  // namespace
+
+std::string policy_command(const std::string& vhost, const Policy& policy) {
+  return "rabbitmqctl set_policy -p " + shell_quoted(vhost) + " --apply-to queues " +
+         (policy.priority == 0 ? "" : "--priority " + std::to_string(policy.priority) + " ") +
+         shell_quoted(policy.name) + " " + shell_quoted(policy.pattern) + " " +
+         shell_quoted(policy.definition);
+}
+
+std::string as_pattern(const std::string& text) {
+  std::string out;
+  for (const char c : text) {
+    if (std::string_view("\\^$.|?*+()[]{}").find(c) != std::string_view::npos) out += '\\';
+    out += c;
+  }
+  return out;
+}
+
+std::vector<Policy> advised_policies(const config::Config& config,
+                                     const std::set<std::string>& other_queues) {
+  std::vector<Policy> all{{"bellhop-keep", R"(^bellhop\.wait\.|\.(dlq|parked)$)", keeping_definition,
+                           keeping_priority,
+                           "a policy with message-ttl, max-length or expires empties the wait, dead-letter "
+                           "and parked queues that it "
+                           "matches. If `rabbitmqctl list_policies` shows a catch-all one, outrank it"}};
+  for (const config::Pipeline& pipeline : config.pipelines) {
+    if (!pipeline.has_undo()) continue;
+    const std::string failed = config::failed_queue_of(pipeline.name);
+    all.push_back({"bellhop-keep " + failed, "^" + as_pattern(failed) + "$", keeping_definition,
+                   keeping_priority, "a catch-all policy empties queue '" + failed + "' too. Outrank it"});
+  }
+  for (const config::Pipeline& pipeline : config.pipelines) {
+    if (auto policy = dead_letter_strategy(pipeline, other_queues)) all.push_back(std::move(*policy));
+  }
+  return all;
+}
+
+}  // namespace bellhop

@@ -1,0 +1,32 @@
+// The RabbitMQ policies that bellhop advises. AMQP can neither see nor set one, so they are commands for an
+// operator. A queue gets only the matching policy with the highest priority, and never one with a key that
+// its type lacks. Pure.
+#pragma once
+
+#include <set>
+#include <string>
+#include <vector>
+
+#include "config/config.h"
+
+namespace bellhop {
+
+struct Policy {
+  std::string name, pattern;
+  std::string definition;  // JSON
+  int priority = 0;
+  std::string purpose = {};  // sentences that the command can follow, after a colon
+};
+
+// Quoted for a POSIX shell.
+std::string policy_command(const std::string& vhost, const Policy& policy);
+// A regular expression that matches this text.
+std::string as_pattern(const std::string& text);
+
+// Policies that keep all others away from the queues in which bellhop keeps messages, and that make the
+// broker's own dead-lettering of declared steps safe. The latter leave out `other_queues`, which are not as
+// bellhop declares them and may need a policy of their own. No policy's name stands for different things in
+// different services' files.
+std::vector<Policy> advised_policies(const config::Config& config, const std::set<std::string>& other_queues);
+
+}  // namespace bellhop

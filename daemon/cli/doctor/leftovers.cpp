@@ -1,0 +1,113 @@
+#include "daemon/cli/doctor/leftovers.h"
+
+#include <fmt/format.h>
+
+#include <map>
+#include <nlohmann/json.hpp>
+#include <set>
+
+#include "config/problems.h"
+#include "config/queue_names.h"
+#include "config/queue_plan.h"
+#include "config/topic.h"
+#include "daemon/base/shell_word.h"
+#include "daemon/cli/admin_client.h"
+
+namespace bellhop {
+
+namespace {
+
+using Kind = Declaration::Kind;
+
+constexpr const char* leftovers_check = "leftovers";
+constexpr uint64_t status_ms_max = 5000;
+
+// The queues beside which a running bellhop has found dead letters or parked messages.
+std::vector<std::string> queues_with_kept_messages(const std::string& admin_socket,
+                                                   const std::string& vhost) {
+  if (admin_socket.empty() || try_to_connect(admin_socket) != 0) return {};
+  const auto answer = AdminClient(admin_socket).get("/status?verbose", status_ms_max);
+  if (!answer) return {};
+  std::vector<std::string> queues;
+  try {
+    const auto status = nlohmann::ordered_json::parse(answer.value().body);
+    for (const auto& finding : status.at("depths").at("findings")) {
+      const auto kept = finding.at("queue").get<std::string>();
+      if (finding.at("vhost") == vhost && config::is_holding_queue(kept) && kept != "bellhop.parked")
+        queues.push_back(kept.substr(0, kept.rfind('.')));
+    }
+  } catch (const nlohmann::ordered_json::exception&) {
+    return {};  // an older bellhop
+  }
+  return queues;
+}
+
+// With their retry delays. Not those that bellhop itself declares when they are missing.
+std::map<std::string, std::vector<uint32_t>> known_queues(const config::Config& config,
+                                                          const std::string& vhost) {
+  std::map<std::string, std::vector<uint32_t>> queues;
+  for (const std::string& queue : queues_with_kept_messages(config.admin.socket, vhost))
+    queues[queue] = config::plan_of_queue(queue, config.queues).retry_ms;
+  for (const config::QueuePlan& plan : config::plans_of_named_queues(config))
+    queues[plan.queue] = plan.retry_ms;
+  for (const config::Pipeline& pipeline : config.pipelines) {
+    for (const std::string& step : pipeline.undo_steps) queues.erase(pipeline.name + "." + step);
+    if (!pipeline.declare) continue;
+    for (const std::string& step : pipeline.steps) queues.erase(pipeline.name + "." + step);
+  }
+  return queues;
+}
+
+std::vector<std::string> found_around(ControlConnection& connection, const std::string& queue,
+                                      const std::vector<uint32_t>& delays_ms) {
+  std::vector<std::pair<Kind, std::string>> around;
+  for (const uint32_t delay_ms : std::set(delays_ms.begin(), delays_ms.end())) {
+    for (const Kind kind : {Kind::queue, Kind::exchange})
+      around.emplace_back(kind, config::wait_queue_of(queue, delay_ms));
+  }
+  around.emplace_back(Kind::exchange, config::return_exchange_of(queue));
+  for (const std::string_view suffix : {config::dead_letter_suffix, config::parked_suffix})
+    around.emplace_back(Kind::queue, queue + std::string(suffix));
+  std::vector<std::string> found;
+  for (const auto& [kind, name] : around) {
+    if (name.size() > UINT8_MAX) continue;
+    const Declaration item{kind, name, "", ""};
+    const auto answer = connection.look_for(item);
+    if (answer.kind != ControlConnection::Answer::Kind::done) continue;
+    found.push_back(item.text() + (answer.messages == 0 ? ""
+                                                        : fmt::format(" ({} message{})", answer.messages,
+                                                                      answer.messages == 1 ? "" : "s")));
+  }
+  return found;
+}
+
+}  // namespace
+
+void find_leftovers(const config::Config& config, ControlConnection& connection, Findings& findings) {
+  const std::string& vhost = connection.vhost();
+  for (const auto& [queue, delays_ms] : known_queues(config, vhost)) {
+    const auto answer = connection.look_for({Kind::queue, queue, "", ""});
+    if (answer.kind == ControlConnection::Answer::Kind::lost)
+      return findings.skip(leftovers_check, answer.text);
+    // A queue whose node is down gives 404 too, in other words.
+    if (answer.text.find("NOT_FOUND - no queue") == std::string::npos) continue;
+    const std::vector<std::string> left = found_around(connection, queue, delays_ms);
+    if (left.empty()) continue;
+    findings.warn(leftovers_check,
+                  fmt::format("in virtual host '{}' queue '{}' is gone, and has left {}", vhost, queue,
+                              fmt::join(left, ", ")),
+                  "declare the queue again, or delete these if it will not come back. A wait queue counts 0 "
+                  "messages while "
+                  "it holds retries for a missing queue");
+  }
+  for (const config::QueueRule& rule : config.queues) {
+    if (!config::has_wildcard(rule.match_words) || !rule.options.retry_ms || rule.options.retry_ms->empty())
+      continue;
+    findings.skip(leftovers_check,
+                  fmt::format("AMQP cannot list the queues {}; `rabbitmqctl list_queues -p {}` shows each "
+                              "bellhop.wait.DELAY.QUEUE and QUEUE.dlq, also where QUEUE is gone",
+                              config::quoted(rule.match), shell_word(vhost)));
+  }
+}
+
+}  // namespace bellhop
