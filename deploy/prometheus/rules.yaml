@@ -60,14 +60,22 @@ groups:
       - alert: BellhopRetriesExhausted
         # After the last attempt a message is dead-lettered, or starts an undo.
         expr: >-
-          increase(bellhop_dead_letters_total{reason="exhausted"}[10m])
-          + increase(bellhop_undos_total{reason="exhausted"}[10m]) > 0
+          increase(bellhop_dead_letters_total{reason=~"exhausted|expired"}[10m])
+          + increase(bellhop_undos_total{reason=~"exhausted|expired"}[10m]) > 0
         labels: { severity: ticket }
         annotations:
           summary: "Messages used up their retries at step {{ $labels.step }} of {{ $labels.pipeline }}"
           description: "They are in <queue>.dlq, or their runs are undone and end in <pipeline>.failed. `bellhop status`
             names the queue and `bellhop peek` the last reason; mend the cause, then run `bellhop replay`."
           runbook: docs/commands.md#failed-messages
+      - alert: BellhopWorkersFail
+        expr: increase(bellhop_retries_total{reason=~"worker lost|timeout"}[10m]) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "Workers of step {{ $labels.step }} of {{ $labels.pipeline }} crash or hang: {{ $labels.reason }}"
+          description: "A message ended its worker twice, or was not settled within its `timeout`, and is retried. bellhop's
+            log names the queue, and the worker's log should have the cause."
+          runbook: docs/troubleshooting.md#troubleshooting
       - alert: BellhopEventsDropped
         expr: increase(bellhop_run_events_total{result="dropped"}[10m]) > 0
         labels: { severity: ticket }

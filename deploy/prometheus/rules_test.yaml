@@ -232,6 +232,34 @@ tests:
             value: 1
       - { expr: ALERTS, eval_time: 20m, exp_samples: [] }
 
+  - name: BellhopRetriesExhausted, also where the message would have expired
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_dead_letters_total{instance="a", pipeline="p", step="s", reason="expired"}', values: "0x4 1x10" }
+      - { series: 'bellhop_undos_total{instance="a", pipeline="p", step="s", reason="expired"}', values: "0x15" }
+    promql_expr_test:
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 3m
+        exp_samples:
+          - labels: 'ALERTS{alertname="BellhopRetriesExhausted", alertstate="firing", instance="a", pipeline="p", step="s", reason="expired", severity="ticket"}'
+            value: 1
+
+  - name: BellhopWorkersFail, at once, and not for ordinary retries
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_retries_total{instance="a", pipeline="p", step="s", reason="worker lost"}', values: "0x4 1x10" }
+      - { series: 'bellhop_retries_total{instance="a", pipeline="p", step="s", reason="timeout"}', values: "0x4 1x10" }
+      - { series: 'bellhop_retries_total{instance="a", pipeline="p", step="s", reason="attempt failed"}', values: "0+1x15" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 2m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 3m
+        exp_samples:
+          - labels: 'ALERTS{alertname="BellhopWorkersFail", alertstate="firing", instance="a", pipeline="p", step="s", reason="worker lost", severity="ticket"}'
+            value: 1
+          - labels: 'ALERTS{alertname="BellhopWorkersFail", alertstate="firing", instance="a", pipeline="p", step="s", reason="timeout", severity="ticket"}'
+            value: 1
+
   - name: BellhopEventsDropped, at once
     interval: 30s
     input_series:

@@ -15,6 +15,7 @@ from support.browser import Browser, forwarded
 from support.publishing import declare, publisher
 from support.rabbitmq import free_port, wait_until
 from support.retries import TIMEOUT_S, Site, verdict
+from support.runs import STREAM, event_line
 from support.stuck_shop import HEADER, PAYLOAD, REASON, STUCK, StuckShop, eventually
 
 
@@ -254,6 +255,14 @@ def test_a_failed_run_leads_to_its_timeline_and_text_stays_text(stuck, browser):
     assert timeline(stuck.runs["finished"])[-1] == "dispatch/end" and browser.texts("#run .pill") == ["finished"]
     search("no-such-run")
     browser.wait("document.querySelector('#run').textContent.includes('no event of this run')")
+
+
+def test_a_run_that_was_only_acknowledged_is_shown_as_ended(stuck, browser):
+    stuck.site.put(STREAM, event_line("acked", "start", "a", 0) + event_line("acked", "ack", "a", 0, work_ms=5))
+    browser.open(f"{stuck.tcp_url}#run=acked")
+    browser.wait("document.querySelector('#run-now') !== null")
+    assert browser.texts("#run .pill.warn") == ["ended"]
+    assert "acknowledged without a hop" in browser.texts("[data-event='a/ack']")[0]
 
 
 def test_the_tcp_address_shows_no_payload_header_or_failure_text(stuck, browser):

@@ -107,7 +107,7 @@ def test_check_prints_the_line_for_each_queue_and_changes_nothing(rabbit, broker
     assert f"queue {pipeline}.one: no x-dead-letter-exchange (bellhop declares 'acemq.dlx')" in said
     assert f"queue {pipeline}.two: not there yet, bellhop declares it when it starts\n" in said
     assert " different or missing\n" in said
-    [words] = [shlex.split(line) for line in re.findall("rabbitmqctl (set_policy .*)", said)]
+    [words] = [shlex.split(line) for line in re.findall("gives it one: rabbitmqctl (set_policy .*)", said)]
     assert words[:6] == ["set_policy", "-p", "/", "--apply-to", "queues", f"dead-letter {pipeline}.one"]
     assert re.fullmatch(words[6], f"{pipeline}.one") and not re.fullmatch(words[6], f"{pipeline}xone")
     assert json.loads(words[7]) == {"dead-letter-exchange": "acemq.dlx", "dead-letter-routing-key": f"{pipeline}.one.dlq"}
@@ -117,7 +117,7 @@ def test_check_prints_the_line_for_each_queue_and_changes_nothing(rabbit, broker
         looking.expect_close(404)
     # With what the libraries declare there is nothing to say.
     said, code = check(config(pipeline, dead_letter=False))
-    assert f"queue {pipeline}.one:" not in said and "set_policy" not in said
+    assert f"queue {pipeline}.one:" not in said and "dead-letter-" not in said
 
 
 def test_check_of_what_bellhop_declared_finds_nothing(bellhop, pipeline, check):
@@ -136,7 +136,7 @@ def test_check_of_queues_whose_own_arguments_win(broker, pipeline, check):
     channel.call("queue.declare", queue=queue, durable=True, arguments={**QUORUM, **dead_letter(queue), "x-dead-letter-exchange": "mine"})
     said, code = check(config(pipeline))
     assert code == 1 and "x-dead-letter-exchange 'mine' (bellhop declares 'acemq.dlx')" in said
-    assert "win over any policy" in said and "set_policy" not in said
+    assert "win over any policy" in said and "dead-letter-exchange\":" not in said
 
 
 def test_check_of_a_pipeline_that_somebody_else_declares(broker, pipeline, check):

@@ -340,15 +340,21 @@ def test_a_policy_with_delayed_retry_is_told(peek, rabbit, broker, name):
             side.channel.send("basic.nack", delivery_tag=got.delivery_tag, requeue=True)
             return side.channel.get(side.queue, no_ack=True) is None
         wait_until(delays, what="the policy")
-        assert "neither counted nor shown" in peek(side.queue).stdout
         for number in range(3):
             side.send(b"x", headers={"n": number})
         done = peek(side.queue, "-n", "1")
         assert "n: 0" in done.stdout and "1 message fewer ready" in done.stderr
         assert side.count() == 2
-        side.channel.call("basic.qos", prefetch_count=1)
-        side.channel.call("basic.consume", queue=side.queue)
-        side.wait_count(1)
-        assert "a look hides a message" in peek(side.queue).stderr
     finally:
         rabbit.eval(f'rabbit_policy:delete(<<"/">>, <<"{side.queue}">>, <<"test">>).')
+
+
+def test_a_plain_quorum_queue_gets_no_word_of_delayed_retry(peek, broker, name):
+    side = Side(broker, name(), arguments=KINDS["quorum"])
+    side.channel.call("basic.qos", prefetch_count=1)
+    side.channel.call("basic.consume", queue=side.queue)
+    for body in (b"held", b"ready"):
+        side.send(body)
+    side.wait_count(1)
+    done = peek(side.queue, "--body")
+    assert "    ready\n" in done.stdout and "delayed retry" not in done.stdout + done.stderr

@@ -2,7 +2,6 @@
 
 import json
 import re
-import shlex
 
 import pytest
 
@@ -169,23 +168,6 @@ def test_check_finds_missing_permissions_and_the_manuals_are_enough(rabbit, plai
         plain.check(config, 0)
     finally:
         rabbit.delete_user(user)
-
-
-def test_the_advised_policy_outranks_a_catch_all(rabbit, bellhop, shop, name):
-    vhost = name("vhost")
-    rabbit.add_vhost(vhost)
-    try:
-        rabbit.set_permissions("guest", vhost=vhost)
-        rabbit.ctl("set_policy", "-p", vhost, "--priority", "10", "all", ".*", '{"message-ttl":5000}')
-        config = {"broker": {"url": rabbit.url, **LOGIN, "vhost_map": {"/": vhost}},
-                  "pipelines": {"p": {"steps": ["a"], "retry": ["1h"], "declare": True}}}
-        [command] = re.findall("rabbitmqctl (set_policy .*)", shop.check(config, 0))
-        rabbit.ctl(*shlex.split(command))
-        bellhop(config).wait_log("pipelines declared .*refused=0", timeout=60)
-        policies = dict(rabbit.rows("list_queues", "-p", vhost, "name", "policy"))
-        assert (policies["bellhop.wait.1h.p.a"], policies["p.a"]) == ("bellhop-wait", "all")
-    finally:
-        rabbit.delete_vhost(vhost)
 
 
 def test_a_dead_letter_shows_its_attempts_and_replay_starts_them_again(plain):

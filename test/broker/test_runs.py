@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from support import slips
+from support import rabbitmq, slips
 from support.bellhop import run_cli
 from support.http import Door
 from support.proxy import Proxy
@@ -104,6 +104,67 @@ def test_an_undo_ends_in_the_failed_queue_and_a_restart_is_a_new_run(tracked):
     again = line.history(line.hop("ship"), 2)
     assert again["run"] != run and again["state"] == "finished"
     assert path_of(again) == [("start", "ship", 1), ("end", "ship", 1)]
+    history = line.history(run, 5)
+    assert [history[key] for key in ("state", "new_run", "gap", "duplicates")] == ["undone", again["run"], False, 0]
+    assert history["command"].startswith(f"bellhop runs {again['run']} ")
+    assert f"now   undone, and started again as run {again['run']}" in line.cli("runs", run).stdout
+
+
+def test_no_replay_is_advised_once_somebody_has_taken_the_dead_letter(tracked, site):
+    line = tracked("pick", retry=[])
+    line.start()
+    assert verdict(line.channel, "bellhop.fail", line.take("pick")) == "ack"
+    history = line.history(run_of(site.direct.get_wait(line.queue("pick.dlq"))), 2)
+    assert history["state"] == "dead-lettered" and "is empty now" in history["now"] and "command" not in history
+
+
+@pytest.mark.parametrize("kind", ["classic", "quorum"])
+def test_a_run_that_the_broker_dead_lettered_is_found_and_its_queue_keeps_all(tracked, site, kind):
+    line = tracked("pick")
+    queue, dead = line.queue("pick"), line.queue("pick.dlq")
+    site.direct.call("queue.delete", queue=queue)
+    site.direct.declare(queue, durable=True, arguments={
+        "x-queue-type": "quorum", "x-delivery-limit": 1, "x-dead-letter-exchange": "",
+        "x-dead-letter-routing-key": dead})
+    site.direct.call("queue.bind", queue=queue, exchange=line.name, routing_key="pick")
+    limit = {"x-delivery-limit": 2**31 - 1} if kind == "quorum" else {}
+    site.direct.declare(dead, durable=True, arguments={"x-queue-type": kind, **limit})
+    others = [b"%d" % number for number in range(40)]
+    site.put(dead, *others[:20])
+    line.start(b"poison")
+    for _ in range(2):
+        crashing = site.channel(site.node.address)
+        run = run_of(line.take("pick", crashing))
+        crashing.close()
+    site.wait_count(dead, 21)
+    site.put(dead, *others[20:])
+    history = line.history(run, 1)
+    assert [history[key] for key in ("state", "queue", "found_in_queue")] == ["dead-lettered", dead, True]
+    assert "delivery_limit" in history["reason"] and history["command"].startswith(f"bellhop replay {dead} ")
+    line.start()
+    waiting = run_of(line.take("pick"))
+    site.wait_count(dead, 41)
+    assert line.history(waiting, 1)["state"] == "waiting"
+    site.wait_count(dead, 41)
+    order = list if kind == "classic" else sorted  # a quorum queue may shuffle what it gets back
+    assert order(site.direct.get_wait(dead).body for _ in range(41)) == order([*others[:20], b"poison", *others[20:]])
+
+
+def test_a_run_is_found_where_it_is_parked_but_not_at_the_risk_of_dead_letters(tracked, site):
+    line = tracked("pick")
+    dead, parked = line.queue("pick.dlq"), line.queue("pick.parked")
+    site.direct.declare(dead, durable=True, arguments={"x-queue-type": "quorum", "x-delivery-limit": 0})
+    site.direct.declare(parked, durable=True)
+    site.put(dead, b"frail")
+    line.start()
+    delivery = site.direct.get_wait(line.queue("pick"))
+    line.wait_written(1)
+    done = line.cli("runs", run_of(delivery))
+    assert (f"may be in queue '{dead}'" in done.stderr) == (rabbitmq.version() < (4, 3))
+    site.put(parked, b"", headers=delivery.headers)
+    site.wait_count(dead, 1)
+    assert line.history(run_of(delivery), 1)["state"] == "parked"
+    assert site.direct.get_wait(dead).body == b"frail"
 
 
 def test_a_park_and_a_reject_say_why(tracked, site):

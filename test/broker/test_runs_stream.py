@@ -139,6 +139,18 @@ def test_what_others_write_is_read_or_skipped_and_filtered(site, bellhop):
         assert line.cli("runs", *args).returncode == 2
 
 
+def test_an_acknowledged_run_has_ended_until_a_hop_follows(site, bellhop):
+    declare_stream(site)
+    line = Tracked(site, bellhop, "pick")
+    site.put(STREAM, event_line("r", "start", "a", 0) + event_line("r", "ack", "a", 0, work_ms=5))
+    assert line.listing()["states"]["ended"] == 1 and line.listing("--failed", "--stuck", "0s")["runs"] == []
+    text = line.cli("runs", "r").stdout
+    assert "acknowledged without a hop" in text and "now   ended at step 'a'" in text
+    site.put(STREAM, event_line("r", "hop", "a", 0, next="b"))
+    history = line.history("r", 2)
+    assert [history[key] for key in ("state", "step", "gap", "duplicates")] == ["waiting", "b", False, 0]
+
+
 def test_follow_waits_for_the_stream_and_shows_runs_as_they_change(site, bellhop, tmp_path):
     line = Tracked(site, bellhop, "pick", "ship")
     followers, proxy, config = [], Proxy(site.node.upstream), tmp_path / "followers.yaml"

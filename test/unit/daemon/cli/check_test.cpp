@@ -177,7 +177,7 @@ TEST_CASE("check prints every error and nothing else", "[cli]") {
             ":2:15: log.level: 'loud' is not known, allowed: trace, debug, info, warn, error\n" +
             result.file +
             ":3:1: adnim: unknown key, allowed: service, listen, broker, stores, claim_check, stamp, "
-            "pipelines, runs, routes, queues, "
+            "pipelines, runs, routes, queues, kept_queues, "
             "slip, consume, spool, http, limits, admin, log\n");
 }
 
@@ -196,12 +196,27 @@ queues: [{ match: "m.*", payload: read }, { match: quiet }]
 )");
   for (const char* line :
        {"  a: the worker gets an empty body, and a hop sends the payload on; a requeued message comes back "
-        "after 1s, 1m, then goes to 'p.a.dlq'\n",
+        "after 1s, 1m, then goes to 'p.a.dlq'; a message that ends its worker twice has failed\n",
         "  b: the worker gets the payload, and its hop ends the run; a requeued message comes back after "
         "1s, "
-        "1m, then the run is undone\n",
-        "1m, then goes to 'p.a.undo.dlq'\n", "  a run that was undone ends in queue 'p.failed'\n",
+        "1m, then the run is undone;",
+        "1m, then goes to 'p.a.undo.dlq';", "  a run that was undone ends in queue 'p.failed'\n",
         "queues        'm.*': the worker reads the payload, and a hop sends it on; no retries\n",
         "'quiet': no rule, whatever matches below\n"})
     CHECK(result.out.find(line) != std::string::npos);
+}
+
+TEST_CASE("check says what becomes of crashes, hangs, retired steps and kept queues", "[cli]") {
+  const Checked result = checked(R"(
+broker: { url: amqp://localhost }
+kept_queues: quorum
+pipelines: { p: { steps: [{ name: a, retry: [1s], on_crash: requeue }, { name: old, retired: true }, b] } }
+queues: [{ match: slow, timeout: 5m }]
+)");
+  for (const char* line : {"'p': a, b; not declared\n", "  retired, so only older runs go there: old\n",
+                           "'p.a.dlq'; a message that ends its worker is only requeued\n",
+                           "no retries; a delivery times out after 5m\n", "declared as quorum queues\n"}) {
+    INFO(line);
+    CHECK(result.out.find(line) != std::string::npos);
+  }
 }
