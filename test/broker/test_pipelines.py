@@ -80,6 +80,21 @@ def test_a_step_whose_depth_falls_has_a_worker(bellhop, site, name):
     assert fallen == [(2, "ok"), (3, "no worker")]
 
 
+def test_the_command_adds_what_a_running_sidecar_knows_and_needs_none(bellhop, site, name):
+    line = slips.Line(site.direct, name("line"), "only")
+    daemon = bellhop({"broker": broker_of(site), "pipelines": line.config()})
+
+    def at_sidecar():
+        done = run_cli("pipelines", "--json", "--config", daemon.config_path, timeout=TIMEOUT_S)
+        [step] = json.loads(done.stdout)["pipelines"][0]["steps"]
+        return step["oldest_unsettled_ms"], step["lost_workers"], done.stderr
+
+    assert at_sidecar() == (0, 0, "")
+    daemon.sigterm()
+    assert daemon.wait() == 0
+    assert at_sidecar() == (None, None, "")
+
+
 def test_status_names_a_dead_letter_queue_that_no_configuration_names(bellhop, site):
     queue = site.queue()
     daemon = bellhop(rule("jobs.*", "1h", broker=broker_of(site)))
