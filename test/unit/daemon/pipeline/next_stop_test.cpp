@@ -21,6 +21,7 @@ broker: { url: amqp://localhost }
 pipelines:
   orders: { steps: [validate, reserve, dispatch] }
   returns: { steps: [validate, refund] }
+  gifts: { steps: [{ name: pick, retired: true }, wrap, { name: tie, retired: true }, post, { name: bill, retired: true }] }
 slip: { allowed_exchanges: [orders-events, ""] }
 )",
                                               "test");
@@ -144,6 +145,18 @@ TEST_CASE("without a slip a message stands at the step whose queue it came from"
   CHECK(advanced({}, {}, routing().step_of_queue("orders.gone")).find("has none") != std::string::npos);
   // A slip that is there counts.
   CHECK(advanced(declared("validate,reserve,dispatch", 0), {}, reserve) == "orders|reserve");
+}
+
+TEST_CASE("a slip that a hop makes has no retired step but the message's own", "[next_stop]") {
+  const auto slip_after = [](std::string_view queue) {
+    return to_hex(next_stop({}, {}, routing().step_of_queue(queue), routing(), fresh, noon_s).value().fields);
+  };
+  CHECK(slip_after("gifts.pick") == to_hex(declared("pick,wrap,post", 1, fresh)));
+  CHECK(slip_after("gifts.wrap") == to_hex(declared("wrap,post", 1, fresh)));
+  CHECK(slip_after("gifts.tie") == to_hex(declared("wrap,tie,post", 2, fresh)));
+  CHECK(advanced({}, {}, routing().step_of_queue("gifts.post")) == "finished");
+  CHECK(advanced({}, {}, routing().step_of_queue("gifts.bill")) == "finished");
+  CHECK(advanced(declared("wrap,tie,post", 0)) == "gifts|tie");
 }
 
 TEST_CASE("where the pipeline has no exchange a step is sent to by its queue", "[next_stop]") {

@@ -148,3 +148,12 @@ TEST_CASE("a failed run starts again at a step of its route, as a new run", "[un
         "its route has no step 'wrap', only validate, reserve, charge, dispatch");
   CHECK_FALSE(restarted_slip(encoded_fields(standing_at(1)), "charge", "again"));
 }
+
+TEST_CASE("a run that starts again leaves out the steps that were retired since", "[undo]") {
+  CHECK(texts_in(restarted_slip(undo_fields(), "charge", "again", {"validate", "dispatch"}).value()) ==
+        HeaderTexts{{"x-acemq-route", "reserve,charge"},
+                    {"x-acemq-route-position", "1"},
+                    {"x-acemq-route-id", "again"},
+                    {"bellhop-route-start", "1:again"}});
+  CHECK_FALSE(restarted_slip(undo_fields(), "charge", "again", {"charge"}));
+}
