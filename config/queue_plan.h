@@ -28,6 +28,11 @@ struct QueuePlan {
   OnCrash on_crash = OnCrash::retry;
   uint32_t timeout_ms = 0;  // 0: none
 
+  // bellhop keeps a copy of each unsettled delivery.
+  bool keeps_copies() const { return has_rule || !step.empty(); }
+  // bellhop.retry and bellhop.fail work.
+  bool takes_verdicts() const { return has_rule || is_tracked; }
+  bool counts_crashes() const { return !retry_ms.empty() && on_crash == OnCrash::retry; }
   // How long a message waits after its attempt of this number, counted from 1. Nothing: that was the last.
   std::optional<uint32_t> delay_after(int64_t attempt) const {
     if (attempt < 1 || static_cast<uint64_t>(attempt) > retry_ms.size()) return std::nullopt;

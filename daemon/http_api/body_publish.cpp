@@ -114,6 +114,7 @@ class ChunkedPublish final : public KeptPublish {
     if (is_done_) return bytes.size();
     if (body_->is_full()) return 0;  // the file is busy; go_on() follows
     if (const uint64_t body_bytes = body_->size_bytes() + bytes.size(); body_bytes > body_bytes_max_) {
+      if (publish_.too_large) publish_.too_large();
       refuse(answer_of_size(body_bytes, body_bytes_max_));
     } else {
       body_->add(bytes);

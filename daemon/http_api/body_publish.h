@@ -23,6 +23,8 @@ struct BodyPublish {
   std::function<std::unique_ptr<PublishChannel>()> start;
   // Called once, with the channel if there was one. A null outcome: the client has gone, or has an answer.
   std::function<void(std::unique_ptr<PublishChannel>, const PublishChannel::Outcome*)> done;
+  // If set, it is called before `done` when a chunked body passes its limit.
+  std::function<void()> too_large = {};
 };
 
 // Gives the call its work. `body_bytes_max`: of a chunked body; of another the caller has looked.

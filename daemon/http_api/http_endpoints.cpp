@@ -178,8 +178,6 @@ void HttpEndpoints::about_lease(Call& call, const Target& target) {
   if (answer) return call.answer(std::move(*answer));
   const config::Config& config = this->config();
   const uint64_t bytes_max = config.limits.message_bytes;
-  if (call.body_bytes.value_or(0) > bytes_max)
-    return call.answer(answer_of_size(*call.body_bytes, bytes_max));
   lease_requests_.handle(call, target.path[2], action, target,
                          {config.http.lease_max_ms, config.http.confirm_timeout_ms, bytes_max,
                           Reach(config, *snapshot_->routing)});

@@ -14,9 +14,14 @@ Leases::Lease::Lease(Leases& leases, std::string id, std::unique_ptr<HeldMessage
       message_(std::move(message)),
       since_ms_(leases.alarms_.now_ms()),
       left_ms_(lease_ms),
-      ends_(leases.alarms_, [this] { leases_.end(std::string(id_)); }) {
+      ends_(leases.alarms_, [this] { expire(); }) {
   watch();
   ends_.set(lease_ms);
+}
+
+void Leases::Lease::expire() {
+  if (!is_given_back_) message_->note_lease_expired();
+  leases_.end(std::string(id_));
 }
 
 void Leases::Lease::watch() {
@@ -47,6 +52,7 @@ uint64_t Leases::Lease::left_ms() const {
 uint64_t Leases::Lease::extend(uint64_t lease_ms, uint64_t lease_ms_max) {
   const uint64_t age_ms = leases_.alarms_.now_ms() - since_ms_;
   left_ms_ = std::min(lease_ms, lease_ms_max - std::min(age_ms, lease_ms_max));
+  is_given_back_ = lease_ms == 0;
   if (!is_busy_) ends_.set(left_ms_);
   return left_ms_;
 }

@@ -34,7 +34,10 @@ class Leases {
     uint64_t extend(uint64_t lease_ms, uint64_t lease_ms_max);
     uint64_t left_ms() const;
 
+    bool was_result_too_large = false;
+
    private:
+    void expire();
     void watch();
 
     Leases& leases_;
@@ -43,6 +46,7 @@ class Leases {
     const uint64_t since_ms_;
     uint64_t left_ms_;  // when the operation began
     bool is_busy_ = false;
+    bool is_given_back_ = false;  // its client has asked for no more time
     Alarm ends_;
   };
 

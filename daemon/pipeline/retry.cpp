@@ -1,5 +1,7 @@
 #include "daemon/pipeline/retry.h"
 
+#include <algorithm>
+
 #include "config/queue_names.h"
 #include "daemon/pipeline/deaths.h"
 #include "daemon/pipeline/header_edits.h"
@@ -14,6 +16,10 @@ namespace {
 
 constexpr size_t name_bytes_max = 255;
 constexpr int64_t attempt_max = 1'000'000;  // leaves room to count on, whatever a header says
+
+int64_t time_in(const proto::Field& field) {
+  return std::max<int64_t>(proto::field_integer(field).value_or(0), 0);
+}
 
 bool is_stand_in(std::string_view name) {
   return name == expiration_header || name == user_id_header || name == cc_header || name == bcc_header;
@@ -31,7 +37,9 @@ void put_retry_note(Buffer& fields, const RetryNote& note) {
   proto::put_field(table, "attempt", note.attempt);
   proto::put_field(table, "exchange", note.exchange);
   proto::put_field(table, "routing-key", note.routing_key);
-  if (note.due_at_ms != 0) proto::put_field(table, "due-at", note.due_at_ms);
+  if (note.wait.due_at_ms != 0) proto::put_field(table, "due-at", note.wait.due_at_ms);
+  if (note.wait.expires_at_ms != 0) proto::put_field(table, "expires-at", note.wait.expires_at_ms);
+  if (note.wait.follows_loss) proto::put_field(table, "lost", int64_t{1});
   if (!note.reason.empty()) proto::put_field(table, "reason", note.reason);
   if (!note.set_aside.empty()) put_table_field(table, "headers", note.set_aside);
   put_table_field(fields, retry_header, table);
@@ -71,6 +79,19 @@ std::optional<Buffer> restored_header(proto::ContentHeader header, const RetryNo
   return edited_header(header, edits, proto::broker_header_frame_bytes_max);
 }
 
+// The broker drops the expiration of a dead letter, and its CC and BCC are spent. Nothing: it has not waited.
+std::optional<Buffer> without_old_wait(proto::ContentHeader header, const RetryNote& note) {
+  const Bytes died = header.header_fields();
+  Buffer fields = fields_named(note.set_aside, is_stand_in), user_id;
+  if (!put_deaths_without_wait(fields, died, note.set_aside, note.queue, note.exchange)) return std::nullopt;
+  if (const auto user = header_text(died, user_id_header); !user.empty() && user.size() <= name_bytes_max)
+    set_property(header, proto::user_id, user, user_id);
+  proto::HeaderEdits edits;
+  edits.append = fields;
+  edits.keep = [](const void*, std::string_view name) { return !is_set_aside(name) && name != retry_header; };
+  return edited_header(header, edits, proto::broker_header_frame_bytes_max);
+}
+
 bool keep_in_wait(const void*, std::string_view name) {
   return !is_set_aside(name) && !is_delivery_header(name) && name != retry_header && name != attempt_header &&
          name != "CC" && name != "BCC";
@@ -90,7 +111,9 @@ std::optional<RetryNote> retry_note_in(Bytes fields) {
     if (field->name == "routing-key") note.routing_key = text;
     if (field->name == "reason") note.reason = text;
     if (field->name == "attempt") note.attempt = proto::field_integer(*field).value_or(0);
-    if (field->name == "due-at") note.due_at_ms = proto::field_integer(*field).value_or(0);
+    if (field->name == "due-at") note.wait.due_at_ms = time_in(*field);
+    if (field->name == "expires-at") note.wait.expires_at_ms = time_in(*field);
+    if (field->name == "lost") note.wait.follows_loss = proto::field_integer(*field).value_or(0) != 0;
     if (field->name == "headers" && field->type == 'F') note.set_aside = field->value.subspan(4);
   }
   if (note.attempt < 1 || note.attempt > attempt_max || note.exchange.size() > name_bytes_max ||
@@ -101,23 +124,24 @@ std::optional<RetryNote> retry_note_in(Bytes fields) {
 
 Attempt attempt_of(std::string_view queue, std::string_view exchange, std::string_view routing_key,
                    Bytes header_payload) {
-  if (config::is_return_exchange_of(exchange, queue)) {
-    const auto header = proto::decode_content_header(header_payload);
-    const auto note = header ? retry_note_in(header.value().header_fields()) : std::nullopt;
-    auto restored = note && note->queue == queue ? restored_header(header.value(), *note) : std::nullopt;
-    if (restored) {
-      return {std::string(queue),
-              std::string(note->exchange),
-              std::string(note->routing_key),
-              std::move(*restored),
-              note->attempt,
-              std::string(note->reason),
-              true,
-              note->due_at_ms};
-    }
+  const auto header = header_payload.empty() ? Result<proto::ContentHeader>(Error{})
+                                             : proto::decode_content_header(header_payload);
+  const auto note = header ? retry_note_in(header.value().header_fields()) : std::nullopt;
+  std::optional<Buffer> restored;
+  if (note && !config::is_return_exchange_of(exchange, queue)) {
+    restored = without_old_wait(header.value(), *note);
+  } else if (note && note->queue == queue && (restored = restored_header(header.value(), *note))) {
+    return {std::string(queue),
+            std::string(note->exchange),
+            std::string(note->routing_key),
+            std::move(*restored),
+            note->attempt,
+            std::string(note->reason),
+            true,
+            note->wait};
   }
   return {std::string(queue), std::string(exchange), std::string(routing_key),
-          Buffer(header_payload.begin(), header_payload.end())};
+          restored ? std::move(*restored) : Buffer(header_payload.begin(), header_payload.end())};
 }
 
 std::optional<Buffer> with_first_attempt(Bytes header_payload) {
@@ -133,7 +157,7 @@ std::optional<Buffer> with_first_attempt(Bytes header_payload) {
 }
 
 bool put_retry(Buffer& out, const RepublishOn& on, const Attempt& attempt, uint32_t delay_ms,
-               int64_t next_number, std::string_view reason, int64_t due_at_ms) {
+               int64_t next_number, std::string_view reason, const WaitFacts& facts) {
   const auto header = proto::decode_content_header(attempt.header);
   if (!header) return false;
   Buffer renamed;
@@ -150,7 +174,7 @@ bool put_retry(Buffer& out, const RepublishOn& on, const Attempt& attempt, uint3
         fields_named(header.value().header_fields(), is_whole ? is_set_aside : is_stand_in);
     Buffer fields = renamed;
     put_retry_note(fields, {attempt.queue, attempt.exchange, attempt.routing_key,
-                            is_whole ? last_reason : std::string_view{}, next_number, set_aside, due_at_ms});
+                            is_whole ? last_reason : std::string_view{}, next_number, set_aside, facts});
     edits.append = fields;
     if (proto::put_content_header(out, on.channel, header.value(), edits, on.frame_bytes_max)) return true;
   }
@@ -176,6 +200,29 @@ bool put_dead_letter(Buffer& out, const RepublishOn& on, const Attempt& attempt,
   return counted &&
          put_park(out, on.channel, config::dead_letter_queue_of(attempt.queue), *counted,
                   header.value().body_bytes, error, on.broker_user, on.frame_bytes_max, attempt.routing_key);
+}
+
+bool put_rejected(Buffer& out, const RepublishOn& on, const Attempt& attempt, std::string_view exchange,
+                  int64_t now_s, bool with_last_death) {
+  const auto header = proto::decode_content_header(attempt.header);
+  if (!header) return false;
+  Buffer fields;
+  proto::HeaderEdits edits;
+  edits.drop_user_id = put_renamed_fields(fields, header.value(), on.broker_user);
+  edits.drop_expiration = true;
+  put_deaths_with(fields, header.value().header_fields(),
+                  {attempt.queue, "rejected", 1, attempt.exchange, {attempt.routing_key}, now_s},
+                  header.value().text(proto::expiration), with_last_death);
+  edits.append = fields;
+  edits.keep = [](const void*, std::string_view name) {
+    return !is_death_header(name) && !is_delivery_header(name) && name != "CC" && name != "BCC";
+  };
+  const size_t before = out.size();
+  const std::string queue = config::dead_letter_queue_of(attempt.queue);
+  proto::put_publish(out, on.channel, {exchange, queue, true, false});
+  if (proto::put_content_header(out, on.channel, header.value(), edits, on.frame_bytes_max)) return true;
+  out.resize(before);
+  return false;
 }
 
 std::string exhausted_error(const Attempt& attempt, std::string_view reason) {

@@ -17,6 +17,7 @@
 #include "daemon/proxy/delivery_assembly.h"
 #include "daemon/proxy/delivery_queue.h"
 #include "daemon/proxy/inputs.h"
+#include "daemon/proxy/one_at_a_time.h"
 #include "daemon/proxy/pending.h"
 #include "daemon/proxy/publish.h"
 #include "daemon/proxy/publish_queue.h"
@@ -55,6 +56,7 @@ struct Channel {
   const Pending::Count pending = std::make_shared<size_t>(0);
   // Failed deliveries that are about to be republished: the channel's end and a recover wait for them.
   const Pending::Count failures = std::make_shared<size_t>(0);
+  bool awaits_republishes() const { return *pending != 0 || *failures != 0; }
   ConfirmWindow confirms;
   std::list<Sent> sent;
   StartBook starts;
@@ -85,6 +87,10 @@ struct Channel {
   std::vector<ProxyAck> after_commit;  // not sent yet: they wait for the answer to the client's commit
   Consumers consumers;
   Inputs inputs;
+  // Of retry/lost_workers.h.
+  OneAtATime one_at_a_time;
+  std::vector<uint32_t> ended_consumers;  // the latest that have had their suspect
+  bool have_consumers_ended = false;
 
   // --- what was asked of the broker, its answers awaited ---
   // The client's commits and rollbacks, and bellhop's own commits of proxy_acks.

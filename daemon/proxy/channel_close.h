@@ -53,6 +53,7 @@ class ChannelClose {
   bool owes_close_ok_ = false;    // local_closing: the broker's close crossed bellhop's
   // client_closing, broker_closing: closes that were relayed and are not answered. Both, when they crossed.
   bool client_owes_close_ok_ = false, broker_owes_close_ok_ = false;
+  uint64_t waits_until_ms_ = 0;       // for hops and copies; 0: no close has waited yet
   std::optional<Reason> when_whole_;  // a local close that waits for the end of a publish that is relayed
 };
 

@@ -21,12 +21,34 @@ void Closing::close(Channel& channel, uint16_t code, const std::string& text, ui
   }
   tell_trouble("channel closed", subject_of_reason(text), "channel closed by bellhop",
                state_.who({{"channel", channel.id}, {"code", code}, {"reason", text}}));
+  // A worker that breaks a rule at the same message each time must not get it for ever.
+  upper_.end_consumers(channel, code == 406 && method != 0);
+  channel.end.is_held_ = waits_for_republishes(channel);
   lower_.park_unhanded(channel);
   channel.end.state_ = State::local_closing;
   channel.end.untold_ = {code, text, method, channel.publishes.ends_with_close()};
   untold_.push_back(channel.id);
   upper_.abandon_publishes(channel);
+  if (!channel.end.is_held_) tell_broker(channel);
+}
+
+void Closing::tell_broker(Channel& channel) {
+  channel.end.is_held_ = false;
   put_close(to_broker_.tail(), method::channel_close, channel.id, {200, "closed", 0, 0});
+}
+
+bool Closing::holds_client_close(Channel& channel) {
+  upper_.end_consumers(channel, true);
+  return waits_for_republishes(channel);
+}
+
+bool Closing::waits_for_republishes(Channel& channel) {
+  if (!channel.awaits_republishes()) return false;
+  uint64_t& until_ms = channel.end.waits_until_ms_;
+  if (until_ms == 0) until_ms = host_.now_ms() + republish_wait_ms;
+  if (host_.now_ms() >= until_ms) return false;
+  host_.wake_within(until_ms - host_.now_ms());
+  return true;
 }
 
 void Closing::close_before_close_ok(Channel& channel, uint16_t code, const std::string& text,
@@ -110,6 +132,7 @@ void Closing::on_broker_close(Channel& channel, const Frame& frame) {
   if (end.untold_) {
     // The closes crossed: the broker sent its own before it read bellhop's. bellhop answers last,
     // because RabbitMQ ends the channel at that answer, and may then drop its own.
+    if (end.is_held_) tell_broker(channel);
     end.owes_close_ok_ = true;
     if (close)
       end.untold_ = {close.value().reply_code, std::string(close.value().reply_text),
@@ -159,6 +182,7 @@ bool Closing::tell_untold() {
   const size_t ended = std::erase_if(untold_, [this](uint16_t id) {
     Channel* found = channels_.find(id);
     if (found == nullptr || !found->end.untold_) return true;
+    if (found->end.is_held_ && !waits_for_republishes(*found)) tell_broker(*found);
     // A return comes before the close that it may be the reason of.
     if (!found->end.broker_close_ok_ || !found->returns.empty()) return false;
     lower_.park_unhanded(*found);

@@ -6,6 +6,9 @@
 //   bellhop closes ────► the broker is told ─► its close-ok, and the returns before it ─► the client is told
 //                                                              ─► its close-ok ─────────► forgotten
 //
+// Before a close goes up it waits for the confirms of the channel's hops and copies, so that their inputs are
+// acknowledged and not requeued. After republish_wait_ms it goes up all the same.
+//
 // One thread (the session's).
 #pragma once
 
@@ -24,6 +27,8 @@ namespace bellhop {
 
 class Closing {
  public:
+  static constexpr uint64_t republish_wait_ms = 5000;
+
   Closing(const SessionState& state, SessionHost& host, Channels& channels, ClientWriter& to_client,
           BrokerWriter& to_broker, UpperHalf& upper, LowerHalf& lower)
       : state_(state),
@@ -34,7 +39,7 @@ class Closing {
         upper_(upper),
         lower_(lower) {}
 
-  // Closes a channel by bellhop's own decision, on both legs: the broker is told at once, the client when the
+  // Closes a channel by bellhop's own decision, on both legs: the broker is told first, the client when the
   // broker's answers to what the channel said before have passed. `method`: the client's, 0 for none.
   void close(Channel& channel, uint16_t code, const std::string& text, uint32_t method = 0);
   // The same, also when the client's own close has gone up and is not answered: the two closes cross.
@@ -43,6 +48,8 @@ class Closing {
   // channel.end.waits_for_whole().
   void close_when_whole(Channel& channel);
 
+  // The client's channel.close is next in its channel's order. True: it has to wait.
+  bool holds_client_close(Channel& channel);
   // The client's channel.close is about to go up.
   void on_client_close(Channel& channel);
   // A frame of the client for a channel that is not open, but for one of a half-sent publish. True: the
@@ -61,6 +68,8 @@ class Closing {
   void forget_all();
 
  private:
+  bool waits_for_republishes(Channel& channel);
+  void tell_broker(Channel& channel);
   bool tell_untold();
   bool end_relayed(Channel& channel);
   void abandon(Channel& channel);

@@ -37,9 +37,11 @@ struct DeliveryAssembly : Settlement {
   Buffer start;        // raw body frames that came before the third body byte, then (collecting) the body
   MemoryLease memory;  // collecting: of `start`
   std::shared_ptr<const config::QueuePlan> plan;              // of a delivery; may be null
-  bool may_have_waited = false;                               // it came through a return exchange
+  bool may_have_waited = false;                               // it shows traces of a wait
   config::PayloadMode payload = config::PayloadMode::change;  // as this client gets it
   CopyDraft copy;
+  bool has_copy = false;        // also once it is whole
+  bool digests_body = false;    // it has no message id, so its body is part of Input::identity
   std::unique_ptr<Sent> match;  // a return: the publish it belongs to
 };
 

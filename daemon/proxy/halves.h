@@ -14,6 +14,8 @@ class UpperHalf {
   // Drops the publish whose frames are arriving and all that wait, undoing what they stored; the rest of one
   // that the broker has half of still goes there.
   virtual void abandon_publishes(Channel& channel) = 0;
+  // The channel is about to close: deliveries that have failed with their consumer begin to be republished.
+  virtual void end_consumers(Channel& channel, bool is_clients_doing) = 0;
 
  protected:
   ~UpperHalf() = default;

@@ -14,6 +14,7 @@
 #include "daemon/proxy/run_tracking.h"
 #include "daemon/proxy/tap_lines.h"
 #include "proto/claim_frame.h"
+#include "proto/routing_slip.h"
 #include "proto/table.h"
 #include "proto/trace_context.h"
 
@@ -75,6 +76,23 @@ std::vector<proto::RunEvent> events_of_park(const SessionState& state, const Inp
   return {std::move(*event)};
 }
 
+// The step may have had `payload: read` or `none`, and then its worker sends no payload. Empty: the hop is
+// right.
+std::string unknown_step_error(const NextStop& next, const Input* input) {
+  if (next.is_finished || next.pipeline == nullptr || next.pipeline->has_stop(next.result_of) ||
+      (input != nullptr && input->run != nullptr && input->run->size_bytes == 0))
+    return {};
+  return "the result is empty, and pipeline '" + next.pipeline->name + "' has no step '" + next.result_of +
+         "': set bellhop-ack to send the payload on, or keep the step with retired: true";
+}
+
+// The broker answers 406 to a message that it never takes, such as one above its max_message_size.
+RefusedHop refusal_of(const Republisher::Outcome& outcome, bool is_park) {
+  const bool is_for_good =
+      outcome.kind == Republisher::Outcome::Kind::refused && outcome.code == 406 && !is_park;
+  return is_for_good ? RefusedHop::for_good : RefusedHop::for_now;
+}
+
 }  // namespace
 
 struct Hops::Hop {
@@ -111,7 +129,9 @@ void Hops::release(Channel& channel, PublishJob& job) {
   }
   const config::RoutingTable& routing = *job.snapshot->routing;
   const Input* const input = channel.inputs.find(*input_tag);
+  const Input* const worked_on = *input_tag != 0 ? input : input_of_hop(channel, fields);
   channel.inputs.end_work(*input_tag, state_.meter);
+  if (input != nullptr) acquit(state_.shared, *input);
   const config::PipelineStep step = input == nullptr ? config::PipelineStep{} : routing.step_of(*input->plan);
   HopInput* const taken = job.input.get();
   if (taken != nullptr && taken->refused_code != 0)
@@ -126,25 +146,36 @@ void Hops::release(Channel& channel, PublishJob& job) {
                                   epoch_ms() / 1000);
   if (!next) return refusals_.refuse(channel, job, 406, "PRECONDITION_FAILED - " + next.error());
   // The tag was not the client's when the hop arrived, so its body was treated as another input's.
-  if ((input != nullptr && input->copy && input->plan->payload != config::PayloadMode::change &&
-       !sends_input) ||
-      (taken != nullptr && taken->is_last && !next.value().is_finished)) {
+  const bool needs_input =
+      input != nullptr && input->plan->payload != config::PayloadMode::change && !sends_input;
+  if ((needs_input && input->copy) || (taken != nullptr && taken->is_last && !next.value().is_finished)) {
+    job.refusal_may_pass = true;
     return refusals_.refuse(
         channel, job, 406,
         "PRECONDITION_FAILED - the hop came while an earlier one held its input: send it again");
   }
-  if (*input_tag == 0 && !is_park) {
-    if (const std::string error = ackless_error(next.value(), header, routing); !error.empty()) {
-      if (const config::Pipeline* pipeline = next.value().pipeline)
+  if (needs_input && header.body_bytes == 0 && !next.value().is_finished)
+    return refusals_.refuse(
+        channel, job, 541,
+        "INTERNAL_ERROR - there was no room for a copy of the input, so an empty result cannot stand for it");
+  if (!is_park && !sends_input) {
+    std::string error = *input_tag == 0 ? ackless_error(next.value(), header, routing) : "";
+    if (error.empty() && header.body_bytes == 0) error = unknown_step_error(next.value(), worked_on);
+    if (!error.empty()) {
+      if (const config::Pipeline* pipeline = next.value().pipeline;
+          pipeline != nullptr && worked_on == nullptr)
         state_.meter.hopped(pipeline->name, next.value().result_of, HopOutcome::refused);
       return refusals_.refuse(channel, job, 406, "PRECONDITION_FAILED - " + error);
     }
   }
+  if (*input_tag == 0 && !next.value().result_of.empty())
+    state_.shared.held_runs.note_hop(
+        {next.value().run_id, proto::RoutingSlip::from(next.value().fields, {})->position() - 1});
 
   const auto hop = std::make_shared<Hop>();
   hop->next = std::move(next.value());
   if (hop->next.pipeline != nullptr && hop->next.pipeline->track)
-    hop->events = events_of_hop(state_, channel, input, with_slip(header, taken), hop->next);
+    hop->events = events_of_hop(state_, worked_on, with_slip(header, taken), hop->next);
   if (measures_waits(hop->next.pipeline)) proto::put_field(hop->next.fields, sent_at_header, epoch_ms());
   if (const auto* pipeline = std::exchange(hop->next.pipeline, nullptr)) hop->pipeline = pipeline->name;
   hop->mandatory = publish.mandatory;
@@ -203,13 +234,15 @@ void Hops::release(Channel& channel, PublishJob& job) {
   hop->header_frame = std::move(job.header_frame);
   if (channel.confirm) hop->client_tag = tracker_.take_local_tag(channel);
   republisher_.begin(channel, *input_tag, std::move(message),
-                     [this, hop, tag = *input_tag](Channel* alive, const Republisher::Outcome& outcome) {
+                     [this, hop, tag = worked_on != nullptr ? worked_on->tag : 0](
+                         Channel* alive, const Republisher::Outcome& outcome) {
                        hop->memory.end();
                        count(*hop, outcome);
                        if (outcome.is_confirmed()) {
                          for (proto::RunEvent& event : hop->events) record_event(state_, std::move(event));
                        }
-                       if (alive != nullptr && !outcome.is_confirmed()) alive->inputs.note_refused_hop(tag);
+                       if (alive != nullptr && !outcome.is_confirmed())
+                         alive->inputs.note_refused_hop(tag, refusal_of(outcome, hop->is_park), outcome.text);
                        if (alive != nullptr) answer(*alive, *hop, outcome);
                        if (outcome.no_queue_has_it) hop->stored.undo();
                      });

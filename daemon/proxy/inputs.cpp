@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "daemon/metrics/session_meter.h"
+#include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/header_names.h"
+#include "daemon/pipeline/park.h"
 #include "proto/table.h"
 
 namespace bellhop {
@@ -28,14 +30,28 @@ Input* Inputs::find(uint64_t tag) {
   return found != all.end() && found->tag == tag && found->plan != nullptr ? &*found : nullptr;
 }
 
-void Inputs::note_refused_hop(uint64_t tag) {
-  if (Input* const input = find(tag)) input->hop_was_refused = true;
+void Inputs::note_refused_hop(uint64_t tag, RefusedHop how, std::string_view text) {
+  constexpr size_t refusals_max = 1024;
+  constexpr std::string_view code_name = "PRECONDITION_FAILED - ";
+  Input* const input = find(tag);
+  if (input == nullptr) return;
+  input->refused_hop = how;
+  if (text.starts_with(code_name)) text.remove_prefix(code_name.size());
+  if (how == RefusedHop::for_good && refusals_.size() < refusals_max)
+    refusals_[tag] = cut_text(text, error_reason_bytes_max);
+}
+
+std::string Inputs::refusal_of(uint64_t tag) const {
+  const auto found = refusals_.find(tag);
+  return found == refusals_.end() ? "hop refused" : "hop refused: " + found->second;
 }
 
 void Inputs::end_work(uint64_t tag, SessionMeter& meter) {
   Input* const input = find(tag);
-  if (input == nullptr || input->plan->step.empty() || std::exchange(input->is_answered, true)) return;
-  meter.times(input->plan->pipeline, input->plan->step).work.add(meter.now_ms - input->arrived_ms);
+  if (input == nullptr || input->is_answered) return;
+  input->is_answered = true;
+  if (!input->plan->step.empty())
+    meter.times(input->plan->pipeline, input->plan->step).work.add(meter.now_ms - input->arrived_ms);
 }
 
 void Inputs::remove(uint64_t tag) {
@@ -44,6 +60,7 @@ void Inputs::remove(uint64_t tag) {
   *input = {};
   input->tag = tag;
   count_--;
+  refusals_.erase(tag);
   compact();
 }
 
@@ -58,6 +75,7 @@ void Inputs::remove_settled(const TagWindow& tags) {
 void Inputs::clear() {
   entries_.reset();
   count_ = 0;
+  refusals_.clear();
 }
 
 // One old delivery that stays unsettled must not keep the entries behind it.

@@ -5,8 +5,10 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
+#include <string>
 
 #include "config/queue_plan.h"
 #include "daemon/broker/tag_window.h"
@@ -17,7 +19,7 @@ namespace bellhop {
 struct Claim;
 struct CopyBlock;
 class SessionMeter;
-struct TrackedInput;
+struct RunInput;
 
 // Where the copy of a delivery is (copies.h). The copy lives as long as a place names it.
 struct CopyPlace {
@@ -26,17 +28,26 @@ struct CopyPlace {
   explicit operator bool() const { return block != nullptr; }
 };
 
+// for_now: a store, a queue or the broker may take the same hop later. for_good: nothing would.
+enum class RefusedHop : uint8_t { no, for_now, for_good };
+
 struct Input {
+  static constexpr uint32_t never_expires = UINT32_MAX;
+
   uint64_t tag = 0;
   std::shared_ptr<const config::QueuePlan> plan;  // that it arrived under
-  CopyPlace copy;                                 // if the plan has a rule, once the delivery is whole
+  CopyPlace copy;                                 // if one is kept, once the delivery is whole
   uint32_t consumer = 0;                          // Consumer::serial; 0: it came by basic.get
   uint16_t attempt = 1;
-  bool hop_was_refused = false;
-  bool is_answered = false;                 // its work is counted
-  std::shared_ptr<const Claim> found = {};  // what a store said of a claim to send on, beyond its headers
-  uint32_t arrived_ms = 0;                  // SessionMeter::now_ms
-  std::shared_ptr<const TrackedInput> tracked = {};  // run_tracking.h; null: its run is not tracked
+  RefusedHop refused_hop = RefusedHop::no;
+  bool is_answered : 1 = false;              // its work is counted
+  bool is_redelivered : 1 = false;           // by the broker, within this attempt
+  bool follows_loss : 1 = false;             // its previous attempt lost its worker
+  std::shared_ptr<const Claim> found = {};   // what a store said of a claim to send on, beyond its headers
+  uint32_t arrived_ms = 0;                   // SessionMeter::now_ms
+  uint32_t expires_in_ms = never_expires;    // from its arrival on
+  uint64_t identity = 0;                     // the same for each delivery of this attempt, if crashes count
+  std::shared_ptr<const RunInput> run = {};  // run_tracking.h; null: it is at no run's step
 };
 
 class Inputs {
@@ -56,7 +67,18 @@ class Inputs {
     }
     return nullptr;
   }
-  void note_refused_hop(uint64_t tag);
+  // Oldest first. `visit` neither adds nor removes one.
+  template <typename Visit>
+  void for_each(Visit visit) const {
+    find_oldest(SIZE_MAX, [&visit](const Input& each) {
+      visit(each);
+      return false;
+    });
+  }
+  // `text` is the refusal's, as a reply text.
+  void note_refused_hop(uint64_t tag, RefusedHop how, std::string_view text);
+  // The reason of its failure. Precondition: its hop was refused for good.
+  std::string refusal_of(uint64_t tag) const;
   // The worker has answered. Its first answer ends the time that counts as the step's work.
   void end_work(uint64_t tag, SessionMeter& meter);
 
@@ -70,6 +92,7 @@ class Inputs {
   // By tag. A removed entry has no plan. Optional, because an empty deque allocates.
   std::optional<std::deque<Input>> entries_;
   size_t count_ = 0;
+  std::map<uint64_t, std::string> refusals_;
 };
 
 // The tag that bellhop-ack names, 0 without that header. Nothing: the client has no such delivery.

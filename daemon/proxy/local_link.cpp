@@ -8,7 +8,18 @@ void LocalLink::reset_channel(uint16_t channel) {
   results_.forget(channel);
   progress_.forget(channel);
   rules_.forget(channel);
+  expired_leases_.forget(channel);
   ids_.forget(channel);
+}
+
+void LocalLink::set_lease_expired(uint16_t channel) {
+  const std::lock_guard lock(mutex_);
+  expired_leases_.put(channel, 0, true);
+}
+
+bool LocalLink::has_lease_expired(uint16_t channel) {
+  const std::lock_guard lock(mutex_);
+  return expired_leases_.take(channel, 0).has_value();
 }
 
 void LocalLink::set_intent(uint16_t channel, uint64_t tag, PublishIntent intent) {

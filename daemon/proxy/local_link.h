@@ -3,6 +3,7 @@
 // the frame that the entry is about, so the reader of that frame finds it.
 //
 //   client ── PublishIntent, with a basic.publish ────────────────► session
+//          ── an expired lease, with a channel.close ─────────────►
 //          ◄─ PublishResult, with a confirm or a channel.close ────
 //          ◄─ PublishIds, before a publish's confirm ──────────────
 //          ◄─ GetProgress, while a basic.get has no answer ────────
@@ -82,6 +83,8 @@ class LocalLink : public std::enable_shared_from_this<LocalLink> {
   // Before channel.open.
   void reset_channel(uint16_t channel);
   void set_intent(uint16_t channel, uint64_t tag, PublishIntent intent);
+  // Before the channel.close that gives its message back.
+  void set_lease_expired(uint16_t channel);
   // Nothing: the frame says it all.
   std::optional<PublishResult> take_result(uint16_t channel, uint64_t tag);
   // Of the channel's latest publish.
@@ -93,6 +96,7 @@ class LocalLink : public std::enable_shared_from_this<LocalLink> {
 
   // --- the session's thread ---
   PublishIntent take_intent(uint16_t channel, uint64_t tag);
+  bool has_lease_expired(uint16_t channel);
   void report(uint16_t channel, uint64_t tag, Published what, uint16_t code = 0, std::string_view text = {});
   void report_ids(uint16_t channel, PublishIds ids);
   void report_progress(uint16_t channel, GetProgress progress);
@@ -106,6 +110,7 @@ class LocalLink : public std::enable_shared_from_this<LocalLink> {
   ByTag<PublishResult> results_;
   ByTag<GetProgress> progress_;  // under tag 0: a channel has one get at a time
   ByTag<GetRule> rules_;         // likewise
+  ByTag<bool> expired_leases_;   // likewise
   ByTag<PublishIds> ids_;        // under tag 0: a channel has one publish at a time
 };
 

@@ -10,7 +10,7 @@ namespace bellhop {
 void ProxyAcks::settle(Channel& channel, const Channel::ProxyAck& said) {
   // The channel's close has gone up or come down: the broker requeues the delivery, and closes the connection
   // for any frame that comes behind.
-  if (!channel.end.is_open()) return;
+  if (!channel.end.is_open_at_broker()) return;
   // While a commit waits for its publishes, RabbitMQ answers any method with 504. bellhop's own commits
   // hold no publishes, so they never wait.
   if (std::any_of(channel.tx_ends_awaited.begin(), channel.tx_ends_awaited.end(),

@@ -61,7 +61,8 @@ struct PublishJob {
   bool is_done = false;       // complete, and the upload (if any) has its outcome
   uint16_t refused_code = 0;  // done: not 0 when the publish is refused
   std::string refused_text;
-  bool refusal_closes = false;  // the channel, also where confirms could say it with a nack
+  bool refusal_closes = false;    // the channel, also where confirms could say it with a nack
+  bool refusal_may_pass = false;  // the same publish may succeed later, as after any 541
   StoredClaim stored;
 
   TransferSlot slot;    // of its upload

@@ -3,6 +3,7 @@
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/hop_input.h"
 #include "daemon/proxy/log_about.h"
+#include "daemon/proxy/run_tracking.h"
 #include "daemon/proxy/tap_lines.h"
 
 namespace bellhop {
@@ -10,13 +11,13 @@ namespace bellhop {
 void PublishRefusals::refuse(Channel& channel, const PublishJob& job, uint16_t code, const std::string& text,
                              bool closes) {
   state_.meter.settle(job.mark, PublishOutcome::refused);
-  if (job.hop) {
-    if (const auto tag = input_tag_of(channel.tags, table_of(job.header()))) {
-      channel.inputs.note_refused_hop(*tag);
-      const Input* const input = channel.inputs.find(*tag);
-      if (input != nullptr && !input->plan->step.empty() && (job.input == nullptr || !job.input->is_park))
-        state_.meter.hopped(input->plan->pipeline, input->plan->step, HopOutcome::refused);
-    }
+  const Input* const input = job.hop ? input_of_hop(channel, table_of(job.header())) : nullptr;
+  if (input != nullptr) {
+    const bool is_park = job.input != nullptr && job.input->is_park;
+    const bool may_pass = code == 541 || job.refusal_may_pass || is_park;
+    channel.inputs.note_refused_hop(input->tag, may_pass ? RefusedHop::for_now : RefusedHop::for_good, text);
+    if (!input->plan->step.empty() && !is_park)
+      state_.meter.hopped(input->plan->pipeline, input->plan->step, HopOutcome::refused);
   }
   // A store that takes nothing is one trouble, whatever it says about each payload.
   const bool is_of_store = job.store != nullptr && job.refused_code != 0;

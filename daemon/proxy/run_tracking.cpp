@@ -1,5 +1,6 @@
 #include "daemon/proxy/run_tracking.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "config/queue_names.h"
@@ -22,22 +23,52 @@ constexpr size_t searched_inputs_max = 256;
 void add_input_facts(RunEvent& event, const SessionState& state, const Input& input) {
   event.attempt = input.attempt;
   event.work_ms = state.meter.now_ms - input.arrived_ms;
-  if (input.tracked == nullptr) return;
-  event.replays = input.tracked->replays;
-  if (event.message_id.empty()) event.message_id = input.tracked->message_id;
+  if (input.run == nullptr) return;
+  event.replays = input.run->replays;
+  if (event.message_id.empty()) event.message_id = input.run->message_id;
+}
+
+// For an answer that names only its tag.
+RunEvent event_of_input(const SessionState& state, const Input& input, RunOutcome outcome) {
+  RunEvent event;
+  event.outcome = outcome;
+  event.time_ms = epoch_ms();
+  event.run = input.run->id;
+  event.pipeline = input.plan->pipeline;
+  event.step = input.plan->step;
+  event.position = input.run->position;
+  event.is_undoing = input.run->is_undoing;
+  event.size_bytes = input.run->size_bytes;
+  add_input_facts(event, state, input);
+  return event;
 }
 
 }  // namespace
 
-std::shared_ptr<const TrackedInput> track_arrival(const Channel& channel) {
-  if (channel.inputs.size() >= tracked_inputs_max) return nullptr;
+std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const Channel& channel) {
+  const config::QueuePlan& plan = *channel.out.plan;
+  if (plan.pipeline.empty() || channel.inputs.size() >= tracked_inputs_max) return nullptr;
   const auto header = proto::decode_content_header(channel.out.header.payload());
   auto event = header ? run_event_at(header.value()) : std::nullopt;
-  if (!event || event->step != channel.out.plan->step) return nullptr;
+  if (!event ||
+      (plan.step.empty() ? plan.queue != step_queue(plan.pipeline, event->step) : plan.step != event->step))
+    return nullptr;
   if (event->run.size() > UINT8_MAX) event->run = event->run.substr(0, UINT8_MAX);
-  return std::make_shared<TrackedInput>(TrackedInput{std::move(event->run), std::move(event->message_id),
-                                                     event->size_bytes.value_or(0), event->position,
-                                                     event->replays, event->is_undoing});
+  const std::string_view route = header_text(header.value().header_fields(), proto::slip_route_header);
+  const bool is_last = std::ranges::count(route, ',') <= event->position;
+  return std::make_shared<RunInput>(state.shared.held_runs, std::move(*event), is_last);
+}
+
+const Input* input_of_hop(Channel& channel, Bytes header_fields) {
+  if (channel.inputs.empty()) return nullptr;
+  const auto tag = input_tag_of(channel.tags, header_fields);
+  if (tag != 0) return channel.inputs.find(tag.value_or(0));
+  const auto slip = proto::RoutingSlip::from(header_fields, {});
+  if (!slip) return nullptr;
+  return channel.inputs.find_oldest(searched_inputs_max, [&](const Input& each) {
+    return each.run != nullptr && each.run->id == slip->run_id() && each.run->position == slip->position() &&
+           channel.tags.owner(each.tag) == TagWindow::Owner::client;
+  });
 }
 
 void record_event(const SessionState& state, RunEvent event) {
@@ -59,15 +90,10 @@ std::optional<RunEvent> run_event_of(const SessionState& state, RunOutcome outco
   return event;
 }
 
-std::vector<RunEvent> events_of_hop(const SessionState& state, const Channel& channel, const Input* input,
+std::vector<RunEvent> events_of_hop(const SessionState& state, const Input* input,
                                     const proto::ContentHeader& header, const NextStop& next) {
   std::vector<RunEvent> events;
   if (next.was_finished) return events;
-  if (input == nullptr) {  // the worker acknowledges by itself
-    input = channel.inputs.find_oldest(searched_inputs_max, [&next](const Input& each) {
-      return each.tracked != nullptr && each.tracked->run == next.run_id && each.plan->step == next.result_of;
-    });
-  }
   const config::Pipeline& pipeline = *next.pipeline;
   auto hop = run_event_of(state, RunOutcome::hop, pipeline.name, header, input);
   if (!hop) {
@@ -87,8 +113,8 @@ std::vector<RunEvent> events_of_hop(const SessionState& state, const Channel& ch
     start.time_ms -= static_cast<int64_t>(hop->work_ms.value_or(0));
   }
   hop->size_bytes = header.body_bytes;
-  if (input != nullptr && input->tracked != nullptr && input->plan->payload != config::PayloadMode::change)
-    hop->size_bytes = input->tracked->size_bytes;
+  if (input != nullptr && input->run != nullptr && input->plan->payload != config::PayloadMode::change)
+    hop->size_bytes = input->run->size_bytes;
   if (next.is_finished) {
     hop->outcome = RunOutcome::end;
   } else if (hop->is_undoing && next.step == config::failed_step) {
@@ -113,25 +139,20 @@ std::optional<RunEvent> event_of_park(const SessionState& state, const Input* in
   return event;
 }
 
-void record_reject(const SessionState& state, const Input& input, std::string_view reason) {
-  if (input.tracked == nullptr) return;
-  const config::QueuePlan& plan = *input.plan;
-  RunEvent event;
-  event.outcome = RunOutcome::failure;
-  event.time_ms = epoch_ms();
-  event.run = input.tracked->run;
-  event.pipeline = plan.pipeline;
-  event.step = plan.step;
-  event.position = input.tracked->position;
-  event.is_undoing = input.tracked->is_undoing;
-  event.size_bytes = input.tracked->size_bytes;
+void record_reject(const SessionState& state, const Input& input, std::string_view reason,
+                   bool may_reach_dlq) {
+  if (input.run == nullptr || !input.plan->is_tracked) return;
+  RunEvent event = event_of_input(state, input, RunOutcome::failure);
   event.reason = reason.empty() ? "rejected by its worker" : reason;
-  add_input_facts(event, state, input);
   // Only of a queue that it declares does bellhop know where the broker puts a rejected message.
-  const config::Pipeline* const pipeline = state.snapshot->routing->pipeline(plan.pipeline);
-  if (pipeline != nullptr && pipeline->declare && pipeline->dead_letter)
-    event.queue = config::dead_letter_queue_of(plan.queue);
+  if (may_reach_dlq && input.plan->is_declared_with_dead_letters)
+    event.queue = config::dead_letter_queue_of(input.plan->queue);
   record_event(state, std::move(event));
+}
+
+void record_ack(const SessionState& state, const Input& input) {
+  if (input.plan->is_tracked)
+    record_event(state, event_of_input(state, input, input.run->is_last ? RunOutcome::end : RunOutcome::ack));
 }
 
 }  // namespace bellhop

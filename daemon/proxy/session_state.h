@@ -73,6 +73,7 @@ struct SessionState {
   bool has_broker = false;  // logged in; with a spool a session goes on without
   bool deliveries_stopped =
       false;                 // no new delivery is begun: the session drains, closes or has lost its client
+  bool is_draining = false;  // the process is shutting down
   bool client_gone = false;  // the client's socket ended: nothing more goes there
   bool ending = false;       // a connection.close is on its way down or up: client frames are dropped
   bool closing = false;      // the connection's close waits for the returns that are being restored

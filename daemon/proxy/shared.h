@@ -12,10 +12,11 @@
 #include "daemon/metrics/meter.h"
 #include "daemon/metrics/taps.h"
 #include "daemon/pipeline/held_runs.h"
+#include "daemon/proxy/inputs.h"
+#include "daemon/proxy/recent_hashes.h"
 #include "daemon/proxy/session_memory.h"
 #include "daemon/proxy/snapshot.h"
 #include "daemon/proxy/spill_file.h"
-#include "daemon/proxy/suspects.h"
 #include "daemon/spool/spool.h"
 
 namespace bellhop {
@@ -31,7 +32,8 @@ struct Shared {
   Taps taps;
   SpillSpace spill;
   CopyTotals copies;
-  Suspects suspects;
+  RecentHashes suspects, witnesses;  // by Input::identity; see retry/lost_workers.h
+  RecentHashes acknowledged_steps;   // the queues of which the log has said that an ack ended a run
   HeldRuns held_runs;
   BrokerNodes nodes;
   std::shared_ptr<Spool> spool;               // null: none is configured
@@ -55,5 +57,12 @@ struct Shared {
     spoolable_bodies.set_bytes_max(bytes_max);
   }
 };
+
+// The worker has answered this delivery, so it has not died of it.
+inline void acquit(Shared& shared, const Input& input) {
+  if (!input.is_redelivered) return;
+  shared.suspects.remove(input.identity);
+  shared.witnesses.remove(input.identity);
+}
 
 }  // namespace bellhop

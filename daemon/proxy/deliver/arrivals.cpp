@@ -5,6 +5,7 @@
 
 #include "daemon/base/epoch.h"
 #include "daemon/log/trouble.h"
+#include "daemon/pipeline/identity.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/undo.h"
 #include "daemon/proxy/local_link.h"
@@ -43,11 +44,12 @@ Buffer frame_of(uint8_t type, uint16_t channel, Bytes payload) {
   return frame;
 }
 
-// In basic.deliver and basic.get-ok alike, the routing key follows the exchange.
+// In basic.deliver and basic.get-ok alike, `redelivered`, the exchange and the routing key follow each other.
 Buffer restored_method(Bytes method, const Origin& origin, const Attempt& attempt) {
   const auto begin = static_cast<size_t>(as_bytes(origin.exchange).data() - method.data()) - 1;
   Buffer restored;
   put(restored, method.first(begin));
+  restored.back() |= 1U;
   put_shortstr(restored, attempt.exchange);
   put_shortstr(restored, attempt.routing_key);
   put(restored, method.subspan(begin + 2 + origin.exchange.size() + origin.routing_key.size()));
@@ -58,8 +60,8 @@ Buffer restored_method(Bytes method, const Origin& origin, const Attempt& attemp
 // sign.
 void check_wait(const SessionState& state, const Attempt& attempt) {
   constexpr int64_t early_ms = 2000, late_ms = 60000;
-  if (attempt.due_at_ms <= 0) return;
-  const int64_t ahead_ms = attempt.due_at_ms - epoch_ms();
+  if (attempt.wait.due_at_ms <= 0) return;
+  const int64_t ahead_ms = attempt.wait.due_at_ms - epoch_ms();
   if (ahead_ms > early_ms) {
     tell_trouble("retry came early", attempt.queue,
                  "a retry came back early: unless clocks differ, a policy applies to the wait queues and may "
@@ -78,20 +80,20 @@ bool is_redelivered(const DeliveryAssembly& out) {
                                           : proto::decode_deliver(out.method.payload()).value().redelivered;
 }
 
-// A redelivery's wait includes an earlier worker's time, so it does not count. The sender's clock may be
-// ahead.
+// The sender's clock may be ahead.
 void count_wait(SessionMeter& meter, const DeliveryAssembly& out, int64_t since_ms) {
-  if (since_ms <= 0 || out.plan == nullptr || out.plan->step.empty() || is_redelivered(out)) return;
+  if (since_ms <= 0 || out.plan == nullptr || out.plan->step.empty()) return;
   const int64_t wait_ms = std::max<int64_t>(epoch_ms() - since_ms, 0);
   meter.times(out.plan->pipeline, out.plan->step).wait.add(static_cast<uint64_t>(wait_ms));
 }
 
-void add_input(Channel& channel, const SessionMeter& meter, uint32_t consumer = 0, int64_t attempt = 1) {
-  Input input{channel.out.tag, channel.out.plan, {}, consumer};
-  input.attempt = static_cast<uint16_t>(std::min<int64_t>(attempt, UINT16_MAX));
-  input.arrived_ms = meter.now_ms;
-  if (input.plan->is_tracked) input.tracked = track_arrival(channel);
-  channel.inputs.add(std::move(input));
+// The first delivery starts the clock of a message's expiration.
+uint32_t expires_in_ms(const proto::ContentHeader& header, const Attempt& attempt) {
+  const auto life_ms = attempt.wait.expires_at_ms != 0
+                           ? attempt.wait.expires_at_ms - epoch_ms()
+                           : proto::decimal_integer(header.text(proto::expiration));
+  return static_cast<uint32_t>(
+      std::clamp<int64_t>(life_ms.value_or(Input::never_expires), 0, Input::never_expires));
 }
 
 GetRule rule_of_get(const DeliveryAssembly& out, const Attempt& attempt,
@@ -108,58 +110,100 @@ GetRule rule_of_get(const DeliveryAssembly& out, const Attempt& attempt,
           plan.is_undo_step};
 }
 
-// A stream takes nothing back. Its consumers need a prefetch, which bounds their copies.
-bool may_be_of_stream(const DeliveryAssembly& out) {
-  return as_text(out.header.payload()).find("x-stream-offset") != std::string_view::npos;
-}
-
 }  // namespace
+
+// Only a header tells a stream's deliveries, and a publisher can write that too. A stream's consumer needs a
+// prefetch, which has 16 bits.
+bool Arrivals::may_be_of_stream(const Channel& channel) const {
+  const DeliveryAssembly& out = channel.out;
+  const auto header = proto::decode_content_header(out.header.payload());
+  return out.kind == DeliveryKind::deliver && header &&
+         proto::find_field(header.value().header_fields(), "x-stream-offset") &&
+         !topology_.is_bound(out.plan->queue) &&
+         channel.inputs.size() < UINT16_MAX * channel.consumers.size();
+}
 
 bool Arrivals::on_header(Channel& channel) {
   DeliveryAssembly& out = channel.out;
   const bool is_input = !out.no_ack && !out.settle_when_handed && !channel.tx;
-  if (!out.may_have_waited && !out.plan->has_rule) {
-    count_wait(state_.meter, out, sent_at_ms_of(out.header.payload()));
-    if (is_input) add_input(channel, state_.meter);
-    return true;
-  }
   if (channel.tx && out.plan != nullptr && (!out.plan->retry_ms.empty() || out.plan->may_start_undo))
     topology_.tell_transactional(*out.plan);
-  const bool needs_copy = is_input && out.plan != nullptr && out.plan->has_rule;
-  if (needs_copy && copies_.is_full() && !may_be_of_stream(out)) {
-    defer(channel);
-    return false;
-  }
   const Origin origin = origin_of(channel);
   const Attempt attempt = attempt_of(origin.queue, origin.exchange, origin.routing_key,
                                      out.may_have_waited ? out.header.payload() : Bytes{});
+  Input input{out.tag, {}, {}, origin.consumer};
+  input.is_redelivered = is_redelivered(out);
   if (attempt.has_waited) {
-    check_wait(state_, attempt);
     out.method.replace(
         frame_of(proto::frame_method, channel.id, restored_method(out.method.payload(), origin, attempt)));
-    out.header.replace(frame_of(proto::frame_header, channel.id, attempt.header));
     out.plan = state_.snapshot->routing->plan_for_delivery(out.plan, attempt.exchange);
   }
-  count_wait(state_.meter, out, attempt.has_waited ? attempt.due_at_ms : sent_at_ms_of(out.header.payload()));
-  if (is_input && out.plan != nullptr) add_input(channel, state_.meter, origin.consumer, attempt.number);
-  if (!needs_copy) return true;
-  if (state_.local != nullptr)
-    state_.local->report_rule(channel.id, rule_of_get(out, attempt, *state_.snapshot->routing));
-  Copies::begin(out.copy, attempt, out.header.payload(), out.body_bytes);
-  if (out.body_bytes == 0) on_body(channel, {}, true);
-  if (attempt.has_waited || out.plan->retry_ms.empty()) return true;
-  const auto counted = with_first_attempt(out.header.payload());
-  if (counted && counted->size() + proto::frame_overhead_bytes <= state_.frame_bytes_max)
-    out.header.replace(frame_of(proto::frame_header, channel.id, *counted));
+  if (out.may_have_waited) out.header.replace(frame_of(proto::frame_header, channel.id, attempt.header));
+  if (is_input && out.plan != nullptr) {
+    input.run = run_of_arrival(state_, channel);
+    // The worker of a step that was removed may still leave the payload out.
+    const bool is_removed_step = input.run != nullptr && out.plan->step.empty();
+    out.has_copy = out.plan->keeps_copies() || is_removed_step;
+    // A stream takes nothing back, so its delivery goes on without a copy.
+    if (out.has_copy && copies_.is_full()) {
+      out.has_copy = false;
+      if (!may_be_of_stream(channel)) {
+        defer(channel);
+        return false;
+      }
+    }
+  }
+  check_wait(state_, attempt);
+  // A redelivery's wait includes an earlier worker's time.
+  if (!input.is_redelivered)
+    count_wait(state_.meter, out,
+               attempt.has_waited ? attempt.wait.due_at_ms : sent_at_ms_of(out.header.payload()));
+  if (!is_input || out.plan == nullptr) return true;
+  add_input(channel, std::move(input), attempt);
+  if (out.has_copy) begin_copy(channel, attempt);
   return true;
 }
 
+void Arrivals::add_input(Channel& channel, Input input, const Attempt& attempt) const {
+  DeliveryAssembly& out = channel.out;
+  input.plan = out.plan;
+  input.attempt = static_cast<uint16_t>(std::min<int64_t>(attempt.number, UINT16_MAX));
+  input.follows_loss = attempt.wait.follows_loss;
+  input.arrived_ms = state_.meter.now_ms;
+  out.digests_body = false;
+  if (!out.plan->retry_ms.empty()) {
+    if (const auto header = proto::decode_content_header(out.header.payload())) {
+      if (header.value().has(proto::expiration)) input.expires_in_ms = expires_in_ms(header.value(), attempt);
+      input.identity = identity_of(state_.vhost, attempt, header.value());
+      out.digests_body = header.value().text(proto::message_id).empty();
+    }
+  }
+  channel.inputs.add(std::move(input));
+}
+
+void Arrivals::begin_copy(Channel& channel, const Attempt& attempt) {
+  DeliveryAssembly& out = channel.out;
+  if (state_.local != nullptr && out.plan->takes_verdicts())
+    state_.local->report_rule(channel.id, rule_of_get(out, attempt, *state_.snapshot->routing));
+  Copies::begin(out.copy, attempt, out.header.payload(), out.body_bytes);
+  if (out.body_bytes == 0) on_body(channel, {}, true);
+  if (attempt.has_waited || out.plan->retry_ms.empty()) return;
+  const auto counted = with_first_attempt(out.header.payload());
+  if (counted && counted->size() + proto::frame_overhead_bytes <= state_.frame_bytes_max)
+    out.header.replace(frame_of(proto::frame_header, channel.id, *counted));
+}
+
 void Arrivals::on_body(Channel& channel, Bytes payload, bool is_last) {
-  copies_.append(channel.out.copy, payload);
+  DeliveryAssembly& out = channel.out;
+  copies_.append(out.copy, payload);
+  CopyPlace place = is_last ? copies_.finish(out.copy) : CopyPlace{};
+  Input* const input = channel.inputs.find(out.tag);
+  if (input == nullptr) return;  // a recover has come meanwhile
+  if (out.digests_body) input->identity = identity_with(input->identity, payload);
   if (!is_last) return;
-  CopyPlace place = copies_.finish(channel.out.copy);
-  // A recover may have come meanwhile.
-  if (Input* const input = channel.inputs.find(channel.out.tag)) input->copy = std::move(place);
+  input->copy = std::move(place);
+  if (input->is_redelivered && input->consumer != 0 && state_.shared.witnesses.has(input->identity))
+    channel.one_at_a_time.add(out.tag, state_.meter.now_ms);
 }
 
 void Arrivals::defer(Channel& channel) {

@@ -48,6 +48,9 @@ class Arrivals {
     uint64_t generation, first_tag, count, bytes;
   };
 
+  bool may_be_of_stream(const Channel& channel) const;
+  void add_input(Channel& channel, Input input, const Attempt& attempt) const;
+  void begin_copy(Channel& channel, const Attempt& attempt);
   void defer(Channel& channel);
   void requeue_batch();
 

@@ -43,7 +43,7 @@ bool DeliveryFrames::begin(Channel& channel, DeliveryKind kind, const Frame& fra
   static_cast<Settlement&>(out) = {kind};
   out.method.borrow(frame.raw);
   out.received_bytes = 0;
-  out.tagged = out.stale = out.may_have_waited = false;
+  out.tagged = out.stale = out.may_have_waited = out.has_copy = false;
   out.plan.reset();
   out.match.reset();
   out.start.clear();
@@ -93,8 +93,9 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
   if (out.stage != DeliveryAssembly::Stage::header || frame.payload.size() < 14) return false;
   out.header.borrow(frame.raw);
   out.body_bytes = load_u64(frame.payload.data() + 4);
-  if (state_.deliveries_stopped && out.kind == DeliveryKind::deliver && !out.no_ack) {
-    // The client gets none of it, and the broker requeues it when the connection ends. Until then bellhop
+  if ((state_.deliveries_stopped || channel.end.is_held()) && out.kind == DeliveryKind::deliver &&
+      !out.no_ack) {
+    // The client gets none of it, and the broker requeues it when the channel ends. Until then bellhop
     // owns the tag, so that no `multiple` covers it.
     channel.tags.add(out.tag, TagWindow::Owner::bellhop);
     drop(channel);
@@ -110,6 +111,10 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
     drop(channel);
     return true;
   }
+  // The broker has dead-lettered a retry as it was in its queue.
+  if (state_.snapshot->routing->has_queue_plans() && out.kind != DeliveryKind::returned &&
+      mentions_retry(frame.payload))
+    out.may_have_waited = true;
   if ((out.plan != nullptr || out.may_have_waited) && !arrivals_.on_header(channel)) {
     drop(channel);
     return true;
@@ -128,8 +133,8 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
 // Without a copy no hop can send the payload on, so a step's worker gets it then.
 config::PayloadMode DeliveryFrames::payload_mode(const Channel& channel) {
   const config::QueuePlan& plan = *channel.out.plan;
-  const bool has_copy = !channel.out.no_ack && !channel.out.settle_when_handed && !channel.tx;
-  if (plan.payload == config::PayloadMode::change || has_copy || plan.step.empty()) return plan.payload;
+  if (plan.payload == config::PayloadMode::change || channel.out.has_copy || plan.step.empty())
+    return plan.payload;
   state_.queues_read_without_ack.insert(plan.queue);
   return config::PayloadMode::change;
 }
@@ -137,7 +142,8 @@ config::PayloadMode DeliveryFrames::payload_mode(const Channel& channel) {
 bool DeliveryFrames::must_queue(const Channel& channel) const {
   const DeliveryQueue& queue =
       channel.out.kind == DeliveryKind::returned ? channel.returns : channel.deliveries;
-  return !queue.empty() || !channel.returns.empty() || to_client_.is_busy() || is_late(channel);
+  return !queue.empty() || !channel.returns.empty() || to_client_.is_busy() || is_late(channel) ||
+         !channel.one_at_a_time.empty();
 }
 
 // `payload: none` for a body that is no claim. A message with a copy goes to the client when the copy is

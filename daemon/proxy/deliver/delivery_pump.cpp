@@ -140,6 +140,9 @@ bool DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
       queue.pop_front();
       continue;
     }
+    if (front->kind == DeliveryKind::deliver && !front->no_ack && !channel.one_at_a_time.empty() &&
+        channel.one_at_a_time.holds_back(front->tag, channel.inputs, state_.meter.now_ms))
+      return true;
     switch (front->state()) {
       case State::ended:
         queue.pop_front();

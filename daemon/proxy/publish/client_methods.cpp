@@ -50,19 +50,16 @@ Buffer with_tag_of_its_own(const proto::Frame& frame, proto::UuidGenerator& uuid
   return out;
 }
 
-void remove_inputs(Channel& channel, const proto::Settle& settle, SessionMeter& meter) {
-  const auto remove = [&](uint64_t tag) {
-    channel.inputs.end_work(tag, meter);
-    channel.inputs.remove(tag);
-  };
-  if (settle.multiple) {
-    for (const uint64_t tag : channel.tags.covered_by_multiple(settle.delivery_tag)) remove(tag);
-  } else if (channel.tags.owner(settle.delivery_tag) == TagWindow::Owner::client) {
-    remove(settle.delivery_tag);
-  }
-}
-
 }  // namespace
+
+// A recover takes the unacknowledged deliveries along, as a close does. A nack before it must have its
+// effect.
+bool ClientMethods::holds(Channel& channel, Bytes payload) {
+  using namespace proto::method;
+  const uint32_t number = proto::method_number(payload);
+  if (number == channel_close) return closing_.holds_client_close(channel);
+  return (number == basic_recover || number == basic_recover_async) && *channel.failures != 0;
+}
 
 void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_borrowed) {
   using namespace proto;
@@ -163,10 +160,12 @@ bool ClientMethods::settle(Channel& channel, const proto::Frame& frame, uint32_t
   channel.tx_dirty = channel.tx;
   if (!channel.inputs.empty() && !channel.tx) {
     // Once bellhop has taken a tag the window is not plain, so the frame is written anew.
-    const auto left = number == method::basic_ack ? settle : verdicts_.on_nack(channel, settle);
+    const auto left = number == method::basic_ack
+                          ? settle
+                          : verdicts_.on_nack(channel, settle, number == method::basic_reject);
     if (!left) return false;
     settle = *left;
-    remove_inputs(channel, settle, state_.meter);
+    remove_inputs(channel, settle, number == method::basic_ack);
   }
   // A standby may hold it back until the commit, when "all" would cover later deliveries too.
   if (channel.tx && state_.shared.spool != nullptr && settle.multiple && settle.delivery_tag == 0) {
@@ -198,6 +197,21 @@ bool ClientMethods::settle(Channel& channel, const proto::Frame& frame, uint32_t
   return false;
 }
 
+void ClientMethods::remove_inputs(Channel& channel, const proto::Settle& settle, bool is_ack) {
+  const auto remove = [&](uint64_t tag) {
+    const Input* const input = channel.inputs.find(tag);
+    if (input == nullptr) return;
+    if (is_ack) verdicts_.on_ack(channel, *input);
+    channel.inputs.end_work(tag, state_.meter);
+    channel.inputs.remove(tag);
+  };
+  if (settle.multiple) {
+    for (const uint64_t tag : channel.tags.covered_by_multiple(settle.delivery_tag)) remove(tag);
+  } else if (channel.tags.owner(settle.delivery_tag) == TagWindow::Owner::client) {
+    remove(settle.delivery_tag);
+  }
+}
+
 // The consumer is known until the broker has answered: deliveries of it may be on their way. A client that
 // wants no answer is not handed it.
 void ClientMethods::cancel(Channel& channel, const proto::Frame& frame) {
@@ -209,6 +223,8 @@ void ClientMethods::cancel(Channel& channel, const proto::Frame& frame) {
   uint8_t& bits = out[at + frame.raw.size() - 2];
   channel.consumers.cancel(tag.value(), (bits & 1) == 0);
   bits = static_cast<uint8_t>(bits & ~1U);
+  if (const Consumer* const consumer = channel.consumers.find(tag.value()))
+    verdicts_.on_cancel(channel, consumer->serial);
 }
 
 void ClientMethods::consume(Channel& channel, const proto::Frame& frame) {

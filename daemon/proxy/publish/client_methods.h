@@ -23,6 +23,8 @@ class ClientMethods {
         verdicts_(verdicts),
         lower_(lower) {}
 
+  // The method is next in the channel's order. True: it has to wait for hops or failed deliveries.
+  bool holds(Channel& channel, Bytes payload);
   // Its turn in the channel's order has come. `is_borrowed`: the frame stands in the client link's buffer
   // until the end of the turn, so that it is relayed where it stands.
   void apply(Channel& channel, const proto::Frame& frame, bool is_borrowed);
@@ -30,6 +32,7 @@ class ClientMethods {
  private:
   void end_transaction(Channel& channel, bool committed);
   bool settle(Channel& channel, const proto::Frame& frame, uint32_t number);
+  void remove_inputs(Channel& channel, const proto::Settle& settle, bool is_ack);
   bool answer_virtual_exchange(Channel& channel, const proto::Frame& frame, uint32_t number);
   void cancel(Channel& channel, const proto::Frame& frame);
   void consume(Channel& channel, const proto::Frame& frame);

@@ -22,6 +22,11 @@ bool ends_route(const HopInput& input, Bytes slip_fields) {
   return next && next.value().is_finished;
 }
 
+// It was removed, perhaps with a `payload: read` or `none` that its worker still follows.
+bool is_unknown_step(const Input& input, const config::RoutingTable& routing) {
+  return input.run != nullptr && routing.step_of(*input.plan).step == nullptr;
+}
+
 void refuse_hop(HopInput& input, uint16_t code, std::string text) {
   input.refused_code = code;
   input.refused_text = std::move(text);
@@ -57,8 +62,11 @@ std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) 
       channel.inputs.empty() ? nullptr : channel.inputs.find(input_tag_of(channel.tags, fields).value_or(0));
   const bool has_copy = delivery != nullptr && delivery->copy;
   const config::PayloadMode mode = has_copy ? delivery->plan->payload : config::PayloadMode::change;
-  const bool sends_input = has_copy && (is_park || mode != config::PayloadMode::change);
-  const bool borrows_slip = has_copy && !is_park && !carries_slip(fields);
+  const bool sends_input =
+      has_copy && (is_park || mode != config::PayloadMode::change ||
+                   (in.body_bytes == 0 && is_unknown_step(*delivery, *state_.snapshot->routing)));
+  const bool borrows_slip =
+      has_copy && (delivery->plan->has_rule || sends_input) && !is_park && !carries_slip(fields);
   if (!is_park && !is_large && !sends_input && !borrows_slip) return nullptr;
 
   auto input = std::make_shared<HopInput>();

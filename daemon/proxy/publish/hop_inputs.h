@@ -5,6 +5,7 @@
 //   ends its route              dropped               nothing
 //   has `payload: read`         hashed and dropped    the input's body or claim
 //   has `payload: none`         must be empty         the same
+//   is empty, its step unknown  -                     the same
 //   parks an input with a copy  dropped               the copy
 //   any other                   kept                  its body
 //

@@ -224,6 +224,8 @@ void PublishFrames::begin_job(Channel& channel, const config::Plan& plan, bool o
              "limits.inflight_bytes (" +
              std::to_string(state_.config().limits.inflight_bytes) +
              "): configure claim_check.store, or raise the limit");
+  channel.publishes.back().job->refusal_may_pass =
+      channel.in.body_bytes <= state_.config().limits.inflight_bytes;
 }
 
 void PublishFrames::refuse(Channel& channel, const config::Plan* plan, uint16_t code, std::string text,

@@ -12,23 +12,13 @@ namespace {
 
 using Kind = PublishQueue::Entry::Kind;
 
-// A channel that closes takes its unacknowledged deliveries along: hops and parks under way settle theirs
-// first. A recover takes them too, and a nack before it must have its effect.
-bool waits_for_hops(const Channel& channel, Bytes payload) {
-  using namespace proto::method;
-  if (*channel.pending == 0 && *channel.failures == 0) return false;
-  const uint32_t number = proto::method_number(payload);
-  return number == channel_close ||
-         (*channel.failures != 0 && (number == basic_recover || number == basic_recover_async));
-}
-
 }  // namespace
 
-bool PublishPump::waits(const Channel& channel, Bytes method) const {
-  return waits_for_hops(channel, method) || gets_.holds(channel, method);
+bool PublishPump::waits(Channel& channel, Bytes method) {
+  return methods_.holds(channel, method) || gets_.holds(channel, method);
 }
 
-bool PublishPump::waits(const Channel& channel, const PublishQueue::Entry& front) const {
+bool PublishPump::waits(Channel& channel, const PublishQueue::Entry& front) {
   if (front.kind == Kind::job)
     return !front.job->is_done || (front.job->input != nullptr && front.job->input->is_pending());
   if (front.kind == Kind::get) return gets_.holds_all(channel);

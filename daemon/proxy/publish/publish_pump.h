@@ -38,8 +38,8 @@ class PublishPump {
   bool is_idle() const { return memory_.leases(MemoryUse::queued_publish) == 0; }
 
  private:
-  bool waits(const Channel& channel, const PublishQueue::Entry& front) const;
-  bool waits(const Channel& channel, Bytes method) const;
+  bool waits(Channel& channel, const PublishQueue::Entry& front);
+  bool waits(Channel& channel, Bytes method);
   void release_job(Channel& channel, PublishJob& job);
 
   const SessionState& state_;

@@ -1,4 +1,4 @@
-// Failure: a worker's word that it could not process a delivery, and what bellhop makes of it. Plain state.
+// Failure: a delivery that its worker could not process, and what bellhop makes of it. Plain state.
 #pragma once
 
 #include <cstdint>
@@ -14,9 +14,11 @@ namespace bellhop {
 struct Channel;
 
 enum class Verdict : uint8_t {
-  retry,   // a nack or reject with requeue, or bellhop.retry
-  fail,    // bellhop.fail
-  reject,  // a nack or reject without requeue
+  retry,        // a nack or reject with requeue, or bellhop.retry
+  fail,         // bellhop.fail
+  reject,       // a nack or reject without requeue
+  dead_letter,  // the same after a refused hop: the step is done, so no undo starts
+  expire,       // a retry whose delay would outlast the message's expiration
 };
 
 // rejected and requeued: bellhop has passed the verdict on to the broker.
@@ -28,10 +30,15 @@ inline const char* name_of(FailureOutcome outcome) {
 
 struct Failure {
   Verdict verdict = Verdict::retry;
-  std::string reason = {};  // the worker's; may be empty
+  std::string reason = {};  // the worker's or bellhop's; may be empty
+  RetryReason cause = RetryReason::attempt_failed;
   // If set, it is called once the input is settled, unless the channel has ended.
   std::function<void(Channel& channel, FailureOutcome outcome)> done = {};
 };
+
+inline bool is_rejection(Verdict verdict) {
+  return verdict == Verdict::reject || verdict == Verdict::dead_letter;
+}
 
 // Where the copy of a failed delivery goes.
 struct Disposal {

@@ -68,18 +68,38 @@ Retries::Lane& Retries::lane_of(const std::string& queue, Target target, uint32_
   return lane;
 }
 
+// Adds what bellhop knows of the input to what the worker said.
+void Retries::complete(const Channel& channel, const Input& input, Failure& failure) {
+  if (failure.verdict != Verdict::retry) return;
+  if (input.refused_hop == RefusedHop::for_good && failure.reason.empty())
+    failure.reason = channel.inputs.refusal_of(input.tag);
+  if (input.refused_hop == RefusedHop::for_now && failure.cause == RetryReason::attempt_failed)
+    failure.cause = RetryReason::hop_refused;
+  const auto delay_ms = delay_of(input, failure);
+  const auto left_ms = life_left_ms(state_, input);
+  if (!failure.reason.empty() && !topology_.has_retries(*input.plan)) {
+    failure.verdict = Verdict::fail;
+  } else if (delay_ms && left_ms && *delay_ms > *left_ms) {
+    failure.verdict = Verdict::expire;
+  }
+}
+
 void Retries::take(Channel& channel, const Input& input, Failure failure) {
+  BELLHOP_ASSERT(input.copy && channel.tags.owner(input.tag) != TagWindow::Owner::settled,
+                 "a failed delivery is unsettled and has a copy");
   channel.tags.give(input.tag, TagWindow::Owner::bellhop);
   channel.inputs.end_work(input.tag, state_.meter);
-  const auto delay_ms = delay_of(input, failure.verdict);
-  const Target target = delay_ms                             ? Target::wait
-                        : failure.verdict == Verdict::reject ? Target::rejected
-                                                             : Target::end;
+  acquit(state_.shared, input);
+  complete(channel, input, failure);
+  const auto delay_ms = delay_of(input, failure);
+  const Target target = delay_ms                        ? Target::wait
+                        : is_rejection(failure.verdict) ? Target::rejected
+                                                        : Target::end;
   Lane& lane = lane_of(input.plan->queue, target, delay_ms.value_or(0));
   std::shared_ptr<Batch> batch = lane.entries.empty() ? nullptr : lane.entries.back().batch;
   if (batch == nullptr || batch->generation != channel.generation || !is_bare(failure) ||
       !is_bare(batch->failure) || batch->failure.verdict != failure.verdict ||
-      host_.now_ms() >= batch->began_ms + batch_ms) {
+      batch->failure.cause != failure.cause || host_.now_ms() >= batch->began_ms + batch_ms) {
     batch = std::make_shared<Batch>();
     batch->channel = channel.id;
     batch->generation = channel.generation;
@@ -113,15 +133,15 @@ void Retries::pump(Lane& lane) {
          sending_bytes_ < sending_bytes_max) {
     if (host_.now_ms() < lane.again_at_ms) return host_.wake_within(lane.again_at_ms - host_.now_ms());
     const Input* const input = input_of(lane.entries.front());
-    const Verdict verdict = lane.entries.front().batch->failure.verdict;
-    if (input != nullptr && !prepare(*input, verdict)) return;
-    if (input == nullptr || (verdict == Verdict::retry && !topology_.has_retries(*input->plan))) {
+    const Failure& failure = lane.entries.front().batch->failure;
+    if (input != nullptr && !prepare(*input, failure)) return;
+    if (input == nullptr || (failure.verdict == Verdict::retry && !topology_.has_retries(*input->plan))) {
       pass_on(lane.entries.front(), FailureOutcome::requeued);
       lane.entries.pop_front();
       continue;
     }
     // On RabbitMQ 4 the renewal takes the first copy out for a moment, in which others could pass it.
-    if (const auto delay_ms = delay_of(*input, verdict);
+    if (const auto delay_ms = delay_of(*input, failure);
         delay_ms && lane.sending != 0 && topology_.keeper().is_renewal_due(lane.queue, *delay_ms))
       return;
     // The copy, its frames, and these once more in the outbox. A session may always send one.
@@ -144,18 +164,24 @@ void Retries::pump(Lane& lane) {
 // Null if the broker has the delivery back: after a close, a recover, or when it has cancelled the consumer.
 const Input* Retries::input_of(const Entry& entry) {
   Channel* const channel = channels_.find(entry.batch->channel, entry.batch->generation);
-  if (channel == nullptr || !channel->end.is_open() || channel->revoked.queue_of(entry.tag) != nullptr)
+  if (channel == nullptr || !channel->end.is_open_at_broker() ||
+      channel->revoked.queue_of(entry.tag) != nullptr)
     return nullptr;
   return channel->inputs.find(entry.tag);
 }
 
-bool Retries::prepare(const Input& input, Verdict verdict) {
+bool Retries::prepare(const Input& input, const Failure& failure) {
   const config::QueuePlan& plan = *input.plan;
-  if (verdict == Verdict::retry) {
+  topology_.on_failure(plan.queue);
+  if (failure.verdict == Verdict::retry) {
     if (!topology_.prepare_return(plan, input.consumer == 0)) return false;
     if (!topology_.has_retries(plan)) return true;
   }
-  if (const auto delay_ms = delay_of(input, verdict)) return topology_.prepare_wait(plan.queue, *delay_ms);
+  if (const auto delay_ms = delay_of(input, failure)) return topology_.prepare_wait(plan.queue, *delay_ms);
+  if (is_rejection(failure.verdict) && plan.is_declared_with_dead_letters) {
+    if (!topology_.prepare_rejects(plan.queue)) return false;
+    if (!plan.may_start_undo && !plan.is_undo_step) return true;
+  }
   return topology_.prepare_dead_letters(plan.queue) && (!plan.may_start_undo || topology_.prepare_undo(plan));
 }
 
@@ -169,7 +195,8 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
   if (!original) return set_aside(*sending, original.error());
   Buffer frames;
   auto disposal =
-      dispose(frames, state_, sending->input, original.value(), entry.batch->failure, exchanges_.missing());
+      dispose(frames, state_, sending->input, original.value(), entry.batch->failure, exchanges_.missing(),
+              republisher_.is_available() && topology_.has_own_dead_letters(*sending->input.plan));
   sending->attempt = std::move(original.value().attempt);
   if (!disposal) return set_aside(*sending, disposal.error());
   if (disposal.value().outcome == FailureOutcome::rejected) {
@@ -201,6 +228,8 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
 }
 
 void Retries::end(Sending& sending) {
+  BELLHOP_ASSERT(sending.lane->sending != 0 && sending_bytes_ >= sending.input.copy.size_bytes,
+                 "a copy that was sent ends once");
   sending.lane->sending--;
   sending_bytes_ -= sending.input.copy.size_bytes;
   sending.memory = {};
@@ -221,8 +250,9 @@ void Retries::on_answer(Sending& sending, Channel* channel, const Republisher::O
     return;
   }
   const Destination& to = outcome.to;
-  const std::string place =
-      to.exchange.empty() ? "queue '" + to.routing_key + "'" : "exchange '" + to.exchange + "'";
+  const std::string place = to.exchange.empty() || to.exchange == dead_letters_exchange
+                                ? "queue '" + to.routing_key + "'"
+                                : "exchange '" + to.exchange + "'";
   if (outcome.kind == Kind::nacked) {
     if (wait_for_queue_start(sending)) return;
     if (lane.is_held()) republisher_.renew_channel();
@@ -335,7 +365,8 @@ void Retries::pass_on(const Entry& entry, FailureOutcome outcome) {
   if (channel == nullptr) return;
   if (channel->tags.owner(entry.tag) == TagWindow::Owner::bellhop) {
     if (outcome == FailureOutcome::rejected) {
-      if (const Input* const input = input_of(entry)) record_reject(state_, *input, batch.failure.reason);
+      if (const Input* const input = input_of(entry))
+        record_reject(state_, *input, batch.failure.reason, false);
       proxy_acks_.reject(*channel, entry.tag, false);
     } else {
       proxy_acks_.requeue(*channel, entry.tag);

@@ -45,6 +45,7 @@ class Retries {
         jitter_(static_cast<uint32_t>(state.session_id * 2654435761U + 3)) {}
 
   // Takes the input's tag from the client. Nothing else happens before pump(). Precondition: it has a copy.
+  // On a queue without retries, a retry with a reason fails for good, and one without is requeued.
   void take(Channel& channel, const Input& input, Failure failure);
   void pump();
 
@@ -66,7 +67,7 @@ class Retries {
     std::shared_ptr<Batch> batch;
     bool is_reported = false;  // a copy is sent again if its wait queue has vanished
   };
-  // rejected: most go to the broker after all. unwritable: the fault is the message's, wherever it goes.
+  // rejected: may go to the broker after all. unwritable: the fault is the message's, wherever it goes.
   enum class Target : uint8_t { wait, end, rejected, unwritable };
   struct Lane {
     std::string queue;
@@ -83,7 +84,8 @@ class Retries {
   Lane& lane_of(const std::string& queue, Target target, uint32_t delay_ms);
   void pump(Lane& lane);
   const Input* input_of(const Entry& entry);
-  bool prepare(const Input& input, Verdict verdict);
+  void complete(const Channel& channel, const Input& input, Failure& failure);
+  bool prepare(const Input& input, const Failure& failure);
   void on_loaded(const std::shared_ptr<Sending>& sending, Result<Original> original);
   void on_answer(Sending& sending, Channel* channel, const Republisher::Outcome& outcome);
   void report_confirmed(const Sending& sending);

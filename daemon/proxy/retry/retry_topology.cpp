@@ -88,6 +88,11 @@ bool RetryTopology::has_retries(const config::QueuePlan& plan) {
   return entry.second.unfit_reason.empty();
 }
 
+bool RetryTopology::is_bound(const std::string& queue) const {
+  const auto found = queues_.find(queue);
+  return found != queues_.end() && found->second.is_bound;
+}
+
 void RetryTopology::set_unfit(Entry& entry, std::string reason) {
   if (!entry.second.unfit_reason.empty()) return;
   tell_trouble("queue without retries", entry.first.starts_with("amq.") ? reason : entry.first,
@@ -101,6 +106,21 @@ void RetryTopology::tell_transactional(const config::QueuePlan& plan) {
   tell_trouble("channel without retries", plan.queue,
                "a transactional channel gets no retries and starts no undo, a nack goes to the broker",
                state_.who({{"queue", plan.queue}}));
+}
+
+void RetryTopology::on_failure(const std::string& queue) {
+  Entry& entry = entry_of(queue);
+  entry.second.has_failed = true;
+  if (std::exchange(entry.second.awaits_failure, false)) entry.second.checked_at_ms.reset();
+  if (std::exchange(entry.second.is_urgent, true) || entry.second.questions == 0) return;
+  for (auto each = background_.begin(); each != background_.end();) {
+    if (each->first != &entry) {
+      ++each;
+      continue;
+    }
+    private_channel_->post(std::move(each->second));
+    each = background_.erase(each);
+  }
 }
 
 bool RetryTopology::prepare_return(const config::QueuePlan& plan, bool came_by_get) {
@@ -134,6 +154,10 @@ void RetryTopology::ask_kind(Entry& entry, const Declaration& question, int roun
     const auto difference = parse_difference(answer.text);
     if (!difference) return declare_return(entry);
     if (difference->what == "auto_delete") return set_unfit(entry, "it is auto-delete");
+    if (difference->what == "x-expires" && !entry.second.has_failed) {
+      entry.second.awaits_failure = true;
+      return;
+    }
     if (difference->what == "x-queue-type")
       return difference->current == "stream" ? set_unfit(entry, "it is a stream") : declare_return(entry);
     if (rounds_left == 0 || !take_over(next, *difference)) return declare_return(entry);
@@ -158,7 +182,7 @@ void RetryTopology::declare_return(Entry& entry) {
 
 void RetryTopology::on_bound(Entry& entry) {
   entry.second.is_bound = true;
-  for (const uint32_t delay_ms : entry.second.delays_ms) keeper_.watch(entry.first, delay_ms);
+  entry.second.is_watched = false;
 }
 
 // The binding tells whether the consumer's queue is still there. If not, its wait queue stays deleted.
@@ -196,6 +220,37 @@ bool RetryTopology::prepare_dead_letters(const std::string& queue) {
   return entry.second.questions == 0;
 }
 
+bool RetryTopology::prepare_rejects(const std::string& queue) {
+  Entry& entry = entry_of(queue);
+  Queue& known = entry.second;
+  if (known.questions != 0) return false;
+  if (!known.rejects_checked_at_ms || host_.now_ms() >= *known.rejects_checked_at_ms + binding_age_ms) {
+    known.rejects_checked_at_ms = host_.now_ms();
+    ask_dead_letters(entry, step_queue_declaration(queue), kind_rounds_max);
+  } else if (known.has_own_dead_letters && !std::exchange(known.has_dead_letter_binding, true)) {
+    declare(entry, dead_letter_declarations(queue, state_.config().kept_queues));
+  }
+  return known.questions == 0;
+}
+
+// Arguments win over policies. So if the queue has bellhop's, the broker's dead letters go where bellhop's
+// do.
+void RetryTopology::ask_dead_letters(Entry& entry, const Declaration& question, int rounds_left) {
+  ask(entry, question, [this, &entry, next = question, rounds_left](const Answer& answer) mutable {
+    entry.second.rejects_checked_at_ms = host_.now_ms();
+    entry.second.has_own_dead_letters = is_accepted(answer);
+    const auto difference = parse_difference(answer.text);
+    if (difference && difference->what != "x-dead-letter-exchange" &&
+        difference->what != "x-dead-letter-routing-key" && rounds_left != 0 && take_over(next, *difference))
+      ask_dead_letters(entry, next, rounds_left - 1);
+  });
+}
+
+bool RetryTopology::has_own_dead_letters(const config::QueuePlan& plan) const {
+  const auto found = queues_.find(plan.queue);
+  return plan.is_declared_with_dead_letters && found != queues_.end() && found->second.has_own_dead_letters;
+}
+
 bool RetryTopology::prepare_undo(const config::QueuePlan& plan) {
   const config::Pipeline* const pipeline = state_.snapshot->routing->pipeline(plan.pipeline);
   if (pipeline == nullptr) return true;
@@ -213,7 +268,7 @@ void RetryTopology::doubt(const std::string& queue) {
   Queue& known = entry_of(queue).second;
   known.checked_at_ms.reset();
   known.declared_delays_ms.clear();
-  known.has_dead_letters = known.has_undo = false;
+  known.has_dead_letters = known.has_dead_letter_binding = known.has_undo = false;
   known.refusal.clear();
 }
 
@@ -247,11 +302,35 @@ void RetryTopology::ask(Entry& entry, const Declaration& declaration, Answered a
   put_declaration(question.frames, private_channel_->id(), declaration);
   question.done = [this, &entry, answered = std::move(answered)](const Answer& answer) {
     answered(answer);
-    // The binding's age counts from the last answer. Else slow answers would make it due again at once.
-    Queue& queue = entry.second;
-    if (--queue.questions == 0 && queue.checked_at_ms) queue.checked_at_ms = host_.now_ms();
+    end_question(entry);
   };
   entry.second.questions++;
+  if (entry.second.is_urgent) return private_channel_->post(std::move(question));
+  background_.emplace_back(&entry, std::move(question));
+  post_background();
+}
+
+void RetryTopology::end_question(Entry& entry) {
+  Queue& queue = entry.second;
+  BELLHOP_ASSERT(queue.questions != 0, "a question is answered once");
+  if (--queue.questions != 0) return;
+  queue.is_urgent = false;
+  // The binding's age counts from the last answer. Else slow answers would make it due again at once.
+  if (queue.checked_at_ms) queue.checked_at_ms = host_.now_ms();
+  // Not before, or the keeper would miss the wait queues that are still to be declared.
+  if (std::exchange(queue.is_watched, true)) return;
+  for (const uint32_t delay_ms : queue.delays_ms) keeper_.watch(entry.first, delay_ms);
+}
+
+void RetryTopology::post_background() {
+  if (background_.empty() || std::exchange(is_background_posted_, true)) return;
+  PrivateChannel::Item question = std::move(background_.front().second);
+  background_.pop_front();
+  question.done = [this, done = std::move(question.done)](const Answer& answer) {
+    done(answer);
+    is_background_posted_ = false;
+    post_background();
+  };
   private_channel_->post(std::move(question));
 }
 

@@ -9,18 +9,16 @@
 
 namespace bellhop {
 
-std::optional<proto::Settle> Verdicts::on_nack(Channel& channel, proto::Settle nack) {
-  // The HTTP door requeues only what no client has seen.
-  if (nack.requeue && state_.local != nullptr) return nack;
+std::optional<proto::Settle> Verdicts::on_nack(Channel& channel, proto::Settle nack, bool is_reject) {
   if (!nack.multiple) {
     const bool is_clients = channel.tags.owner(nack.delivery_tag) == TagWindow::Owner::client;
-    if (is_clients && take(channel, nack.delivery_tag, nack.requeue)) return {};
+    if (is_clients && take(channel, nack.delivery_tag, nack.requeue, is_reject)) return {};
     return nack;
   }
   bool has_taken = false;
   uint64_t last_left = 0;
   for (const uint64_t tag : channel.tags.covered_by_multiple(nack.delivery_tag)) {
-    if (take(channel, tag, nack.requeue)) {
+    if (take(channel, tag, nack.requeue, is_reject)) {
       has_taken = true;
     } else {
       last_left = tag;
@@ -32,29 +30,55 @@ std::optional<proto::Settle> Verdicts::on_nack(Channel& channel, proto::Settle n
   return nack;
 }
 
-bool Verdicts::take(Channel& channel, uint64_t tag, bool requeue) {
+bool Verdicts::take(Channel& channel, uint64_t tag, bool requeue, bool is_reject) {
   const Input* const input = channel.inputs.find(tag);
   if (input == nullptr || channel.tx) return false;
-  const auto leave_to_broker = [&] {
-    if (!requeue && input->tracked != nullptr && channel.revoked.queue_of(tag) == nullptr)
-      record_reject(state_, *input, {});
-    return false;
-  };
-  if (!input->copy) return leave_to_broker();
-  if (input->hop_was_refused) topology_.on_refused_hop(input->plan);
-  // After a refused hop the step's work is done, however the worker's library words its nack. An HTTP
-  // client has no such library: its reject is meant.
-  const bool is_retry = requeue || (input->hop_was_refused && state_.local == nullptr);
-  if (is_retry ? !can_retry(channel, *input) : !input->plan->may_start_undo && !input->plan->is_undo_step)
-    return leave_to_broker();
-  retries_.take(channel, *input, {is_retry ? Verdict::retry : Verdict::reject});
+  const config::QueuePlan& plan = *input->plan;
+  const bool has_hopped = input->refused_hop != RefusedHop::no;
+  if (input->copy) {
+    if (has_hopped) topology_.on_refused_hop(input->plan);
+    // After a refused hop the step's work is done, however the worker's library words its nack. An HTTP
+    // client has no such library: its reject is meant.
+    const bool is_retry = requeue || (has_hopped && state_.local == nullptr);
+    if (is_retry && take_for_retry(channel, *input, is_reject && !has_hopped)) return true;
+    const bool is_undos = !is_retry && (plan.may_start_undo || plan.is_undo_step);
+    if (is_undos || (!requeue && plan.is_declared_with_dead_letters)) {
+      retries_.take(channel, *input, {is_retry ? Verdict::dead_letter : Verdict::reject});
+      return true;
+    }
+  }
+  if (!requeue && channel.revoked.queue_of(tag) == nullptr) record_reject(state_, *input, {});
+  return false;
+}
+
+bool Verdicts::take_for_retry(Channel& channel, const Input& input, bool may_precede_cancel) {
+  if (input.refused_hop != RefusedHop::for_good) {
+    // The HTTP door retries by bellhop.retry, and requeues only what is to cost no attempt.
+    if (state_.local != nullptr || !topology_.has_retries(*input.plan)) return false;
+    if (input.consumer != 0 && !channel.consumers.is_consuming(input.consumer))
+      return lost_workers_.on_requeue_after_cancel(channel, input);
+    if (input.consumer != 0 && may_precede_cancel) {
+      lost_workers_.on_reject(channel, input);
+      return true;
+    }
+  }
+  retries_.take(channel, input, {});
   return true;
 }
 
-// Client libraries nack what they had prefetched when a consumer is cancelled.
-bool Verdicts::can_retry(const Channel& channel, const Input& input) {
-  return (input.consumer == 0 || channel.consumers.is_consuming(input.consumer)) &&
-         topology_.has_retries(*input.plan);
+void Verdicts::on_ack(const Channel& channel, const Input& input) {
+  acquit(state_.shared, input);
+  if (input.run == nullptr || input.plan->step.empty() || input.run->hold.has_hopped() ||
+      channel.revoked.queue_of(input.tag) != nullptr)
+    return;
+  record_ack(state_, input);
+  const std::string& queue = input.plan->queue;
+  if (input.run->is_last || !state_.shared.acknowledged_steps.add(std::hash<std::string>{}(queue))) return;
+  log_warn(
+      "a worker acknowledged a step without a hop, which ends the run there: publish the result to "
+      "bellhop.next "
+      "(this version has no `advance: ack`)",
+      state_.who({{"queue", queue}, {"run", input.run->id}}));
 }
 
 void Verdicts::on_publish(Channel& channel, const PublishJob& job) {
@@ -75,14 +99,14 @@ void Verdicts::on_publish(Channel& channel, const PublishJob& job) {
         true);
   }
   const Input* const input = channel.inputs.find(tag);
-  if (input == nullptr || !input->copy) {
+  if (input == nullptr || !input->copy || !input->plan->takes_verdicts()) {
     return refusals_.refuse(
         channel, job, 406,
         "PRECONDITION_FAILED - " + exchange +
             " works only on a queue with a rule under `queues`, or on the step of a pipeline "
-            "with `retry`, `payload` or `undo`");
+            "with `retry`, `payload`, `undo` or `track`");
   }
-  if (input->hop_was_refused) topology_.on_refused_hop(input->plan);
+  if (input->refused_hop != RefusedHop::no) topology_.on_refused_hop(input->plan);
   const bool is_reject = tracker_.take_intent(channel) == PublishIntent::reject;
   const uint64_t client_tag = channel.confirm ? tracker_.take_local_tag(channel) : 0;
   Failure failure{exchange == retry_exchange ? Verdict::retry
@@ -97,7 +121,8 @@ void Verdicts::on_publish(Channel& channel, const PublishJob& job) {
       tracker_.settle_local(alive, client_tag, false);
     };
   }
-  if (failure.verdict != Verdict::retry || topology_.has_retries(*input->plan))
+  if (failure.verdict != Verdict::retry || input->refused_hop == RefusedHop::for_good ||
+      topology_.has_retries(*input->plan))
     return retries_.take(channel, *input, std::move(failure));
   channel.tags.give(tag, TagWindow::Owner::bellhop);
   proxy_acks_.requeue(channel, tag);

@@ -146,7 +146,7 @@ void Lifecycle::close(uint16_t code, const std::string& text, uint32_t method) {
     deadlines_.set(Deadline::linger, stop_within_ms_ != 0 ? wait_ms(linger_ms) : linger_ms);
   }
   const LogFields fields = about({{"code", code}, {"reason", text}});
-  if (draining_ && code == 320) {
+  if (session_.is_draining && code == 320) {
     log_info("session closed by bellhop", fields);
   } else {
     tell_trouble("session closed", subject_of_reason(text), "session closed by bellhop", fields);
@@ -169,7 +169,7 @@ void Lifecycle::cut_client_off(const std::string& reason) {
 }
 
 void Lifecycle::drain() {
-  draining_ = session_.deliveries_stopped = true;
+  session_.is_draining = session_.deliveries_stopped = true;
   shorten_waits();
   if (is_opening()) abort(SessionEnd::drained, "bellhop is shutting down");
 }
@@ -192,7 +192,7 @@ void Lifecycle::abort(SessionEnd kind, std::string reason) {
 // A process that shuts down has no time for a peer that never answers.
 uint64_t Lifecycle::wait_ms(uint64_t usual_ms) const {
   if (stop_within_ms_ != 0) return std::min(usual_ms, std::max<uint64_t>(stop_within_ms_ / 3, 1));
-  return draining_ ? std::min(usual_ms, drain_wait_ms) : usual_ms;
+  return session_.is_draining ? std::min(usual_ms, drain_wait_ms) : usual_ms;
 }
 
 void Lifecycle::shorten_waits() {
@@ -240,7 +240,7 @@ void Lifecycle::close_client() {
 }
 
 void Lifecycle::advance() {
-  if (draining_ && is_open()) advance_drain();
+  if (session_.is_draining && is_open()) advance_drain();
   if (state_ == State::client_closing) {
     on_input_end();
     if (is_settled()) {

@@ -150,7 +150,6 @@ class Lifecycle {
   State state_ = State::greeting;
   Deadlines deadlines_;
   std::unique_ptr<Relay> relay_;
-  bool draining_ = false;        // the process is shutting down
   uint64_t stop_within_ms_ = 0;  // 0: stop() was not called
   bool input_ended_ = false, channels_dropped_ = false;
   Buffer pending_close_;  // of State::close_pending

@@ -25,6 +25,7 @@ size_t count_stuck_no_ack(const Channels& channels) {
 Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outbox& client_outbox,
              Outbox& broker_outbox, const std::shared_ptr<Executor>& executor)
     : state_(state),
+      host_(host),
       memory_(memory),
       slots_(state.config().limits.transfers_per_session, state.config().limits.small_transfers_per_session),
       channels_(memory, state.meter),
@@ -44,7 +45,9 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       returned_starts_(state, channels_, to_client_, tracker_, exchanges_, closing_),
       topology_(state, host, private_channel_.get(), exchanges_),
       retries_(state, host, memory, channels_, copies_, topology_, exchanges_, republisher_, proxy_acks_),
-      verdicts_(state, topology_, retries_, proxy_acks_, tracker_, refusals_),
+      lost_workers_(state, host, channels_, topology_, retries_, proxy_acks_),
+      hung_workers_(state, host, memory, channels_, retries_, closing_),
+      verdicts_(state, topology_, retries_, lost_workers_, proxy_acks_, tracker_, refusals_),
       handover_(tracker_, proxy_acks_, state.meter),
       arrivals_(state, host, channels_, to_client_, proxy_acks_, copies_, topology_),
       fetcher_(state, host, channels_, memory, slots_, executor),
@@ -76,11 +79,13 @@ Relay::~Relay() {
 
 void Relay::pump() {
   publish_pump_.pump();
+  hung_workers_.pump();
   // A channel that ends gives transfers and memory back; a get that is answered frees what stands behind it.
   for (bool again = true; again;) {
     delivery_pump_.pump();
-    again = closing_.pump();
+    lost_workers_.pump();
     retries_.pump();
+    again = closing_.pump();
     if (publish_pump_.pump()) again = true;
     if (hop_inputs_.pump()) again = true;
   }
@@ -103,8 +108,9 @@ std::optional<uint64_t> Relay::tick() {
 }
 
 bool Relay::is_settled() const {
-  return publish_pump_.is_idle() && (state_.client_gone || !closing_.has_untold()) && !is_parking() &&
-         retries_.is_settled() && (private_channel_ == nullptr || private_channel_->is_idle());
+  return publish_pump_.is_idle() && (state_.client_gone || !closing_.has_untold()) && !parker_.is_parking() &&
+         (retries_.is_settled() || host_.now_ms() >= copies_awaited_until_ms_) &&
+         (private_channel_ == nullptr || private_channel_->is_idle());
 }
 
 bool Relay::is_drained() const {
@@ -122,12 +128,20 @@ bool Relay::owes_content(bool has_broker) const {
 }
 
 void Relay::end_of_client_frames() {
+  copies_awaited_until_ms_ = host_.now_ms() + Closing::republish_wait_ms;
   get_order_.end_of_client_frames(!publish_pump_.is_idle());
   for (const auto& channel : channels_.all()) {
     if (channel == nullptr) continue;
     publish_frames_.drop_incomplete(*channel);
     undeliverable_.park_all_unhanded(*channel);
   }
+  // A payload may be too much for a worker before it has the last byte.
+  if (state_.client_gone && body_stream_.is_streaming()) {
+    const Delivery& streamed = *body_stream_.delivery();
+    if (Channel* const channel = channels_.of(streamed); channel != nullptr && !streamed.no_ack)
+      channel->tags.give(streamed.tag, TagWindow::Owner::client);
+  }
+  lost_workers_.on_client_end();
 }
 
 void Relay::park_all_unhanded() {

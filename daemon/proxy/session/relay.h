@@ -6,7 +6,7 @@
 //  publish/  client_frames ─► publish_frames ─► jobs    broker_frames ─► contents ─► fetcher   deliver/
 //            publish_pump ─► methods, hops              delivery_pump ─► body_stream, undeliverable
 //            whole_publishes, publish_writer
-//    retry/  verdicts ─► retries ─► retry_topology, disposal
+//    retry/  verdicts, lost_workers, hung_workers ─► retries ─► retry_topology, disposal
 //    beside  copies, closing, republisher, tracker, proxy_acks, private_channel, the two writers
 //
 // One thread (the session's).
@@ -20,6 +20,7 @@
 #include "daemon/proxy/hops.h"
 #include "daemon/proxy/publish/client_frames.h"
 #include "daemon/proxy/publish/whole_publishes.h"
+#include "daemon/proxy/retry/hung_workers.h"
 
 namespace bellhop {
 
@@ -93,7 +94,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   }
 
   // Nothing more comes from the client: complete publishes stay, others are dropped; what no_ack consumers
-  // were not handed is parked.
+  // were not handed is parked; its consumers have ended.
   void end_of_client_frames();
   // The connection is closed by bellhop: what no_ack consumers were not handed is parked.
   void park_all_unhanded();
@@ -104,12 +105,17 @@ class Relay final : private UpperHalf, private LowerHalf {
   static constexpr uint64_t backlog_bytes_high = 16 << 20;  // more is held for the client: too much
 
   void abandon_publishes(Channel& channel) override { publish_frames_.abandon(channel); }
+  void end_consumers(Channel& channel, bool is_clients_doing) override {
+    lost_workers_.on_channel_end(channel, is_clients_doing);
+  }
   void park_unhanded(Channel& channel) override { undeliverable_.park_all_unhanded(channel); }
   void abandon_deliveries(Channel& channel) override;
   void recover(Channel& channel) override { delivery_pump_.recover(channel); }
   void hand_back(Channel& channel, std::shared_ptr<Delivery> returned) override;
 
   SessionState& state_;
+  SessionHost& host_;
+  uint64_t copies_awaited_until_ms_ = UINT64_MAX;  // from the end of the client's frames on
   SessionMemory& memory_;
   TransferSlots slots_;
   Channels channels_;
@@ -127,6 +133,8 @@ class Relay final : private UpperHalf, private LowerHalf {
   ReturnedStarts returned_starts_;
   RetryTopology topology_;
   Retries retries_;
+  LostWorkers lost_workers_;
+  HungWorkers hung_workers_;
   Verdicts verdicts_;
 
   Handover handover_;

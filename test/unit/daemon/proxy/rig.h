@@ -147,12 +147,23 @@ class Rig : private SessionHost {
     state->frame_bytes_max = state->broker_frame_bytes_max = 4096;
     state->client_channel_max = 100;
     state->private_channel_id = private_id;
+    state->meter.now_ms = static_cast<uint32_t>(now);
     memory.emplace(*shared.budget, shared.held_for_clients, shared.copies);
-    relay.emplace(*state, static_cast<SessionHost&>(*this), *memory, client_outbox, broker_outbox, tasks);
+    new_session();
   }
   ~Rig() {
     relay.reset();
     CHECK(memory->held_bytes() == 0);
+  }
+
+  SessionHost& host() { return *this; }
+  // In place of the one before, with the same handshake.
+  void new_session() {
+    relay.reset();
+    client_outbox.clear();
+    broker_outbox.clear();
+    state->client_gone = state->deliveries_stopped = false;
+    relay.emplace(*state, host(), *memory, client_outbox, broker_outbox, tasks);
   }
 
   // What a configuration is while it is in use.
@@ -197,6 +208,7 @@ class Rig : private SessionHost {
     turn();
   }
   void turn() {
+    state->meter.now_ms = static_cast<uint32_t>(now);
     while (tasks->run()) {
     }
     relay->pump();
