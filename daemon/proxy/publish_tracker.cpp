@@ -8,6 +8,8 @@
 #include "daemon/pipeline/claim_headers.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/proxy/pending_starts.h"
+#include "proto/itinerary.h"
+#include "proto/routing_slip.h"
 #include "proto/table.h"
 
 namespace bellhop {
@@ -45,6 +47,10 @@ void show_returned(Buffer& own, const ContentHeader& returned, size_t frame_byte
   TableCursor cursor(own_fields);
   while (auto field = cursor.next()) {
     if (is_claim_header(field->name)) return;  // the client's were replaced
+  }
+  for (const std::string_view name : {slip_route_header, slip_id_header, itinerary_header}) {
+    const std::string_view text = header_text(own_fields, name);
+    if (!text.empty() && text != header_text(returned.header_fields(), name)) return;  // so was its slip
   }
   ContentHeader shown = returned;
   shown.flags &= decoded.value().flags;

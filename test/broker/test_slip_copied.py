@@ -91,6 +91,16 @@ def test_a_mail_from_a_retried_undo_step_has_nothing_of_that_run(site, bellhop, 
     assert started.headers.keys() == {"tenant", PARENT, slips.ROUTE, slips.POSITION, slips.RUN}
 
 
+@BODIES
+@pytest.mark.parametrize("properties", [{}, {"message_id": "another"}], ids=["no id", "another id"])
+def test_it_starts_a_new_run_of_the_same_pipeline_while_the_input_is_held(site, bellhop, shop, mail, properties, body):
+    daemon = bellhop(routes(shop, mail))
+    order = take_order(site.channel(daemon.socket), shop)
+    sender = site.channel(daemon.socket)
+    assert publish(sender, "orders", "new", body, headers=order.headers, **properties) == "ack"
+    assert_new_run(sender.get_wait(shop.queue("validate")), shop, run_of(order))
+
+
 def test_the_input_itself_resumes_and_so_does_any_message_once_it_is_settled(site, bellhop, shop, mail):
     channel = site.channel(bellhop(routes(shop, mail)).socket)
     order = take_order(channel, shop)
@@ -108,11 +118,14 @@ def test_a_slip_at_a_removed_step_resumes_there(site, bellhop, shop, mail):
     assert run_of(site.direct.get_wait(shop.queue("dispatch"))) == "old"
 
 
-def test_an_unroutable_new_run_is_nacked(site, bellhop, shop, mail):
+def test_an_unroutable_new_run_is_nacked_or_returned_as_it_was_published(site, bellhop, shop, mail):
     channel = site.channel(bellhop(routes(shop, mail)).socket)
     site.direct.call("queue.delete", queue=mail.queue("render"))
     headers = {slips.ROUTE: "validate,dispatch", slips.POSITION: 0, slips.RUN: "old"}
     assert publish(channel, "mails", "received", b"a mail", headers=headers) == "nack"
+    channel.publish("mails", "received", b"a mail", headers=headers, mandatory=True)
+    assert channel.expect("basic.return", exchange="mails").headers == headers
+    channel.expect("basic.ack")
 
 
 def test_the_new_run_of_a_tracked_pipeline_has_its_start(rabbit, bellhop, name):
