@@ -63,12 +63,14 @@ void Parker::park(Channel& channel, const Delivery& delivery, bool holds_get, Do
   }
   parks_++;
   gets_ += holds_get ? 1 : 0;
+  forgotten_ += delivery.no_ack ? 1 : 0;
   bytes_ += bytes;
   republisher_.begin(channel, delivery.no_ack ? 0 : delivery.tag, std::move(message.value()),
-                     [this, memory, bytes, holds_get, done = std::move(done)](
+                     [this, memory, bytes, holds_get, no_ack = delivery.no_ack, done = std::move(done)](
                          Channel*, const Republisher::Outcome& outcome) {
                        parks_--;
                        gets_ -= holds_get ? 1 : 0;
+                       forgotten_ -= no_ack ? 1 : 0;
                        bytes_ -= bytes;
                        *memory = {};
                        if (outcome.is_confirmed()) return done(Outcome::parked, {});

@@ -27,6 +27,8 @@ class Parker {
             std::function<void()> release_get);
 
   bool is_parking() const { return parks_ != 0; }
+  // Of a no_ack delivery: the broker has forgotten it, and would not requeue it.
+  bool is_parking_forgotten() const { return forgotten_ != 0; }
   // A get waits for its park: what stands behind it waits too.
   bool is_parking_gets() const { return gets_ != 0; }
   // So much is on its way that the broker is not read. Its answers stand behind what it had sent before, of
@@ -44,7 +46,7 @@ class Parker {
   SessionHost& host_;
   const Channels& channels_;
   Republisher& republisher_;
-  size_t parks_ = 0, gets_ = 0;  // under way
+  size_t parks_ = 0, gets_ = 0, forgotten_ = 0;  // under way
   uint64_t bytes_ = 0;
   // Queues that the broker refused to take a message for, until when they are not tried again: each refusal
   // costs the private channel.

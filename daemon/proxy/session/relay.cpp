@@ -108,9 +108,11 @@ std::optional<uint64_t> Relay::tick() {
 }
 
 bool Relay::is_settled() const {
-  return publish_pump_.is_idle() && (state_.client_gone || !closing_.has_untold()) && !parker_.is_parking() &&
-         (retries_.is_settled() || host_.now_ms() >= copies_awaited_until_ms_) &&
-         (private_channel_ == nullptr || private_channel_->is_idle());
+  // What an alarm holds up on the second connection is requeued rather than keep a close waiting.
+  const bool awaits_copies =
+      host_.now_ms() < copies_awaited_until_ms_ && (parker_.is_parking() || !retries_.is_settled());
+  return publish_pump_.is_idle() && (state_.client_gone || !closing_.has_untold()) && !awaits_copies &&
+         !parker_.is_parking_forgotten() && (private_channel_ == nullptr || private_channel_->is_idle());
 }
 
 bool Relay::is_drained() const {
