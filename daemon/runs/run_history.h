@@ -51,7 +51,10 @@ struct RunSummary {
   bool is_under_way() const {
     return state == RunState::waiting || state == RunState::retrying || state == RunState::undoing;
   }
-  bool has_failed() const { return state >= RunState::undone || state == RunState::undoing; }
+  bool has_failed() const {
+    return state >= RunState::undone || state == RunState::undoing ||
+           (state == RunState::ended && !failed_step.empty());
+  }
   bool operator==(const RunSummary&) const = default;
 };
 

@@ -75,7 +75,9 @@ TEST_CASE("while a hop is under way its input cannot be acknowledged by the clie
   rig.answer_questions();
   rig.to_broker();
   rig.client(ack(1, 5));
-  CHECK(rig.to_broker() == "1 close 200");
+  CHECK(rig.to_broker().empty());
+  rig.broker(ack(Rig::private_id, 1));
+  CHECK(rig.to_broker() == "1 ack 5, 1 close 200");
 }
 
 TEST_CASE("a channel's close waits for its hops", "[session]") {

@@ -59,7 +59,7 @@ struct Republishing {
   PrivateChannel private_channel{own_id, outbox};
   BrokerExchanges exchanges{*rig.state, &private_channel};
   ProxyAcks proxy_acks{to_broker};
-  Republisher republisher{*rig.state, channels, &private_channel, exchanges, proxy_acks};
+  Republisher republisher{*rig.state, rig.host(), channels, &private_channel, exchanges, proxy_acks};
   std::vector<Republisher::Outcome> outcomes;
   bool had_channel = false;
 };
