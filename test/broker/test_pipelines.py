@@ -160,3 +160,26 @@ def test_the_command_says_why_it_has_nothing_to_show(bellhop, pipelines, argumen
     daemon = bellhop({"pipelines": pipelines}, start=False)
     done = run_cli("pipelines", *arguments, "--config", daemon.config_path)
     assert done.returncode == code and words in done.stdout + done.stderr
+
+
+def test_a_hung_worker_and_a_crashing_one_are_shown(bellhop, site, name):
+    line = slips.Line(site.direct, name("line"), "only")
+    queue = line.queue("only")
+    pipelines = {key: {**each, "retry": ["50ms"]} for key, each in line.config().items()}
+    daemon = bellhop({"broker": broker_of(site), "pipelines": pipelines})
+
+    def printed(words):
+        done = run_cli("pipelines", "--config", daemon.config_path, timeout=TIMEOUT_S)
+        return words in done.stdout
+
+    site.put(queue, b"poison", message_id="poison")
+    worker = site.worker(daemon, queue)
+    worker.deliver()
+    status_with(daemon, "oldest unsettled")
+    eventually(lambda: printed("oldest unsettled"), "the delivery's age")
+    worker.client.abort()
+    worker = site.worker(daemon, queue)
+    worker.deliver()
+    worker.client.abort()
+    eventually(lambda: printed("no worker, 1 lost"), "the lost worker")
+    assert not printed("oldest unsettled")

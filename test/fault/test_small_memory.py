@@ -188,3 +188,19 @@ def test_a_consumer_without_prefetch_on_a_queue_with_retries(small, site):
     count = 1_000_000 if os.environ.get("BELLHOP_TEST_FULL_SIZE") == "1" else 20_000
     retries.hold_all_then_fail_some(site, daemon, queue, count, 300)
     daemon.assert_memory_below(160 * 1024, "VmHWM")
+
+
+@pytest.mark.parametrize("options", [{"retry": ["1h"]}, {"payload": "read"}], ids=["retry", "payload"])
+def test_messages_that_claim_to_be_of_a_stream_without_scratch_files(small, site, tmp_path, options):
+    queue, count = site.queue(), 300
+    daemon = small({"queues": [{"match": queue, **options}]}, env={"TMPDIR": str(tmp_path / "missing")})
+    site.put(queue, *(b"%08d" % number + bytes(MIB) for number in range(count)), headers={"x-stream-offset": 1})
+    worker, seen = site.worker(daemon, queue), set()
+    while len(seen) < count and "give the consumer a prefetch" not in daemon.log:
+        try:
+            seen.add(worker.deliver(timeout=0.5).body[:8])
+        except amqp.Timeout:
+            assert daemon.process.poll() is None
+    while len(seen) < count:
+        worker.ack(0, multiple=True)
+        seen.add(worker.deliver().body[:8])
