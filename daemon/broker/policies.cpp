@@ -4,6 +4,8 @@
 
 #include "config/queue_names.h"
 
+#include "daemon/base/shell_word.h"
+
 namespace bellhop {
 
 namespace {
@@ -12,15 +14,10 @@ constexpr int keeping_priority = 1000;
 // A policy needs a key. Classic and quorum queues both know this one, and without a limit it does nothing.
 constexpr const char* keeping_definition = R"({"overflow":"reject-publish"})";
 
+// Always in quotes, unlike shell_word(): these commands are copied and then edited.
 std::string shell_quoted(const std::string& text) {
-  std::string out = "'";
-  for (const char c : text) {
-    if (c == '\'')
-      out += "'\\''";
-    else
-      out += c;
-  }
-  return out + "'";
+  const std::string word = shell_word(text);
+  return word.starts_with('\'') ? word : "'" + word + "'";
 }
 
 std::optional<Policy> dead_letter_strategy(const config::Pipeline& pipeline,
@@ -39,8 +36,7 @@ std::optional<Policy> dead_letter_strategy(const config::Pipeline& pipeline,
                 keeping_priority - 1,
                 "what the broker itself dead-letters at a step of '" + pipeline.name +
                     "', as at a delivery limit, is lost while the .dlq's node is away. This policy prevents "
-                    "that; it replaces "
-                    "any other on these queues, so add the keys that you need of that one"};
+                    "that. It replaces any other on these queues, so copy the keys that you still need"};
 }
 
 }  // namespace
@@ -66,8 +62,8 @@ std::vector<Policy> advised_policies(const config::Config& config,
   std::vector<Policy> all{{"bellhop-keep", R"(^bellhop\.wait\.|\.(dlq|parked)$)", keeping_definition,
                            keeping_priority,
                            "a policy with message-ttl, max-length or expires empties the wait, dead-letter "
-                           "and parked queues that it "
-                           "matches. If `rabbitmqctl list_policies` shows a catch-all one, outrank it"}};
+                           "and parked queues that it matches. If `rabbitmqctl list_policies` shows a "
+                           "catch-all one, outrank it"}};
   for (const config::Pipeline& pipeline : config.pipelines) {
     if (!pipeline.has_undo()) continue;
     const std::string failed = config::failed_queue_of(pipeline.name);

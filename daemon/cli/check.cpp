@@ -238,7 +238,7 @@ std::string describe_worker_rules(const std::vector<uint32_t>& delays_ms, config
                                   uint32_t timeout_ms) {
   std::string out;
   if (!delays_ms.empty())
-    out = on_crash == config::OnCrash::retry ? "; a message that ends its worker twice has failed"
+    out = on_crash == config::OnCrash::retry ? "; two crashes on one message count as a failed attempt"
                                              : "; a message that ends its worker is only requeued";
   if (timeout_ms != 0) out += "; a delivery times out after " + show_time(timeout_ms);
   return out;

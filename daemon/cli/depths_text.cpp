@@ -92,7 +92,7 @@ void add_unsettled_column(std::vector<TableRow>& rows, const std::vector<uint64_
   };
   add(rows.front(), "oldest unsettled");
   for (size_t i = 0; i < ages_ms.size(); ++i)
-    add(rows[i + 1], ages_ms[i] == 0 ? "-" : duration_text(ages_ms[i]));
+    add(rows[i + 1], ages_ms[i] == 0 ? "-" : ages_ms[i] < 1000 ? "<1 s" : duration_text(ages_ms[i]));
 }
 
 std::string depths_tables(const nlohmann::ordered_json& depths) {

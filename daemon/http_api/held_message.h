@@ -70,8 +70,7 @@ class HeldMessage final : public AmqpChannelUser {
   const std::string& routing_key() const { return routing_key_; }
   const std::string& queue() const { return queue_; }
   // Nothing: its queue had no rule when it was delivered.
-  // Its client has not answered in time. The session takes the channel's end for that of a lost worker.
-  void note_lease_expired() { connection_.session().set_lease_expired(id_); }
+  void tell_session(LeaseEvent event) { connection_.session().set_lease_event(id_, event); }
   const std::optional<GetRule>& rule() const { return rule_; }
   // Takes what is there of the body; 0: nothing now.
   size_t read(char* out, size_t bytes_max);

@@ -50,7 +50,7 @@ void LeaseRequests::handle(Call& call, const std::string& id, const std::string&
                            const Limits& limits) {
   Leases::Lease* const lease = leases_.find(id);
   if (call.body_bytes.value_or(0) > limits.body_bytes_max) {
-    if (lease != nullptr && action == "next") lease->was_result_too_large = true;
+    if (lease != nullptr && action == "next") lease->message().tell_session(LeaseEvent::result_too_large);
     return call.answer(answer_of_size(*call.body_bytes, limits.body_bytes_max));
   }
   if (lease == nullptr) return call.answer(answer_of_lost_lease());
@@ -70,12 +70,6 @@ void LeaseRequests::handle(Call& call, const std::string& id, const std::string&
   if (action == "park") return park(call, *lease, target.asked("reason", "parked by its consumer"), limits);
   const std::string_view reason = target.asked("reason", "");
   const std::optional<GetRule>& rule = lease->message().rule();
-  // The session has not seen that hop, so it is told here.
-  if ((action == "nack" || action == "retry") && rule && lease->was_result_too_large) {
-    return report_failure(
-        call, *lease, {std::string(rule->has_retries() ? retry_exchange : fail_exchange), ""},
-        reason.empty() ? "hop refused: the result is larger than limits.message_bytes" : reason, limits);
-  }
   if (action == "retry" || (action == "nack" && rule && rule->has_retries()))
     return report_failure(call, *lease, {std::string(retry_exchange), ""}, reason, limits);
   if (action == "fail") return report_failure(call, *lease, {std::string(fail_exchange), ""}, reason, limits);
@@ -104,7 +98,7 @@ void LeaseRequests::next(Call& call, Leases::Lease& lease, std::string pipeline,
   if (!reach) return call.answer(problem(403, reach.error()));
   BodyPublish publish =
       begin_hop(call, lease, {std::string(next_exchange), std::move(pipeline)}, std::move(header), limits);
-  publish.too_large = [&lease] { lease.was_result_too_large = true; };
+  publish.too_large = [&lease] { lease.message().tell_session(LeaseEvent::result_too_large); };
   publish_body(call, scratch_, limits.body_bytes_max, std::move(publish));
 }
 

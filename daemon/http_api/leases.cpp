@@ -20,7 +20,7 @@ Leases::Lease::Lease(Leases& leases, std::string id, std::unique_ptr<HeldMessage
 }
 
 void Leases::Lease::expire() {
-  if (!is_given_back_) message_->note_lease_expired();
+  if (!is_given_back_) message_->tell_session(LeaseEvent::expired);
   leases_.end(std::string(id_));
 }
 

@@ -34,8 +34,6 @@ class Leases {
     uint64_t extend(uint64_t lease_ms, uint64_t lease_ms_max);
     uint64_t left_ms() const;
 
-    bool was_result_too_large = false;
-
    private:
     void expire();
     void watch();

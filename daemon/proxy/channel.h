@@ -99,8 +99,9 @@ struct Channel {
     uint32_t number;
   };
   std::list<TxEnd> tx_ends_awaited;
-  uint32_t tx_number = 0;       // of the transaction that is open
-  size_t recovers_awaited = 0;  // basic.recover sent: what is delivered before its answer is requeued
+  uint32_t tx_number = 0;               // of the transaction that is open
+  size_t recovers_awaited = 0;          // basic.recover sent: what is delivered before its answer is requeued
+  uint64_t recover_waits_until_ms = 0;  // for `failures`; 0: none waits
   std::list<proto::Get> gets_awaited;
   uint64_t get_asked_at_ms = 0;        // of the latest get
   std::weak_ptr<Delivery> queued_get;  // the latest get-ok that could not be relayed at once

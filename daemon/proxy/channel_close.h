@@ -36,7 +36,7 @@ class ChannelClose {
 
  private:
   friend class Closing;
-  // Why bellhop closes the channel. The broker is told at once, the client when the broker has answered all
+  // Why bellhop closes the channel. The broker is told first, the client when the broker has answered all
   // that the channel said before.
   struct Reason {
     uint16_t code = 0;

@@ -43,8 +43,10 @@ bool Closing::holds_client_close(Channel& channel) {
 }
 
 bool Closing::waits_for_republishes(Channel& channel) {
-  if (!channel.awaits_republishes()) return false;
-  uint64_t& until_ms = channel.end.waits_until_ms_;
+  return channel.awaits_republishes() && may_wait_on(channel.end.waits_until_ms_);
+}
+
+bool Closing::may_wait_on(uint64_t& until_ms) {
   if (until_ms == 0) until_ms = host_.now_ms() + republish_wait_ms;
   if (host_.now_ms() >= until_ms) return false;
   host_.wake_within(until_ms - host_.now_ms());
@@ -182,6 +184,7 @@ bool Closing::tell_untold() {
   const size_t ended = std::erase_if(untold_, [this](uint16_t id) {
     Channel* found = channels_.find(id);
     if (found == nullptr || !found->end.untold_) return true;
+    if (found->end.is_held_) upper_.end_consumers(*found, false);
     if (found->end.is_held_ && !waits_for_republishes(*found)) tell_broker(*found);
     // A return comes before the close that it may be the reason of.
     if (!found->end.broker_close_ok_ || !found->returns.empty()) return false;

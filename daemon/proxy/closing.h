@@ -50,6 +50,8 @@ class Closing {
 
   // The client's channel.close is next in its channel's order. True: it has to wait.
   bool holds_client_close(Channel& channel);
+  // False once a wait for republishes has lasted too long. `until_ms` is 0 at its first call.
+  bool may_wait_on(uint64_t& until_ms);
   // The client's channel.close is about to go up.
   void on_client_close(Channel& channel);
   // A frame of the client for a channel that is not open, but for one of a half-sent publish. True: the

@@ -70,6 +70,7 @@ void Inputs::remove_settled(const TagWindow& tags) {
     return each.plan == nullptr || tags.owner(each.tag) == TagWindow::Owner::settled;
   });
   count_ = entries_->size();
+  std::erase_if(refusals_, [this](const auto& each) { return find(each.first) == nullptr; });
 }
 
 void Inputs::clear() {

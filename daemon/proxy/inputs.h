@@ -77,6 +77,7 @@ class Inputs {
   }
   // `text` is the refusal's, as a reply text.
   void note_refused_hop(uint64_t tag, RefusedHop how, std::string_view text);
+  bool has_refusals() const { return !refusals_.empty(); }  // for good
   // The reason of its failure. Precondition: its hop was refused for good.
   std::string refusal_of(uint64_t tag) const;
   // The worker has answered. Its first answer ends the time that counts as the step's work.

@@ -8,18 +8,18 @@ void LocalLink::reset_channel(uint16_t channel) {
   results_.forget(channel);
   progress_.forget(channel);
   rules_.forget(channel);
-  expired_leases_.forget(channel);
+  lease_events_.forget(channel);
   ids_.forget(channel);
 }
 
-void LocalLink::set_lease_expired(uint16_t channel) {
+void LocalLink::set_lease_event(uint16_t channel, LeaseEvent event) {
   const std::lock_guard lock(mutex_);
-  expired_leases_.put(channel, 0, true);
+  lease_events_.put(channel, static_cast<uint64_t>(event), true);
 }
 
-bool LocalLink::has_lease_expired(uint16_t channel) {
+bool LocalLink::take_lease_event(uint16_t channel, LeaseEvent event) {
   const std::lock_guard lock(mutex_);
-  return expired_leases_.take(channel, 0).has_value();
+  return lease_events_.take(channel, static_cast<uint64_t>(event)).has_value();
 }
 
 void LocalLink::set_intent(uint16_t channel, uint64_t tag, PublishIntent intent) {

@@ -3,7 +3,7 @@
 // the frame that the entry is about, so the reader of that frame finds it.
 //
 //   client ── PublishIntent, with a basic.publish ────────────────► session
-//          ── an expired lease, with a channel.close ─────────────►
+//          ── LeaseEvent, before its settling or channel.close ──►
 //          ◄─ PublishResult, with a confirm or a channel.close ────
 //          ◄─ PublishIds, before a publish's confirm ──────────────
 //          ◄─ GetProgress, while a basic.get has no answer ────────
@@ -58,6 +58,9 @@ struct PublishResult {
 // the empty answer waits for the end of a broker alarm.
 enum class GetProgress : uint8_t { asked, restoring, store_away, park_blocked };
 
+// What only the door knows of the message that a channel holds.
+enum class LeaseEvent : uint8_t { expired, result_too_large };
+
 // What applies to a get's message, if its queue has a rule. The session then keeps a copy of the message.
 struct GetRule {
   config::PayloadMode payload = config::PayloadMode::change;
@@ -83,8 +86,7 @@ class LocalLink : public std::enable_shared_from_this<LocalLink> {
   // Before channel.open.
   void reset_channel(uint16_t channel);
   void set_intent(uint16_t channel, uint64_t tag, PublishIntent intent);
-  // Before the channel.close that gives its message back.
-  void set_lease_expired(uint16_t channel);
+  void set_lease_event(uint16_t channel, LeaseEvent event);
   // Nothing: the frame says it all.
   std::optional<PublishResult> take_result(uint16_t channel, uint64_t tag);
   // Of the channel's latest publish.
@@ -96,7 +98,7 @@ class LocalLink : public std::enable_shared_from_this<LocalLink> {
 
   // --- the session's thread ---
   PublishIntent take_intent(uint16_t channel, uint64_t tag);
-  bool has_lease_expired(uint16_t channel);
+  bool take_lease_event(uint16_t channel, LeaseEvent event);
   void report(uint16_t channel, uint64_t tag, Published what, uint16_t code = 0, std::string_view text = {});
   void report_ids(uint16_t channel, PublishIds ids);
   void report_progress(uint16_t channel, GetProgress progress);
@@ -110,8 +112,8 @@ class LocalLink : public std::enable_shared_from_this<LocalLink> {
   ByTag<PublishResult> results_;
   ByTag<GetProgress> progress_;  // under tag 0: a channel has one get at a time
   ByTag<GetRule> rules_;         // likewise
-  ByTag<bool> expired_leases_;   // likewise
   ByTag<PublishIds> ids_;        // under tag 0: a channel has one publish at a time
+  ByTag<bool> lease_events_;     // under the event's number
 };
 
 }  // namespace bellhop

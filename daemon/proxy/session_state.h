@@ -71,6 +71,7 @@ struct SessionState {
   std::set<std::string> queues_read_without_ack;
 
   bool has_broker = false;  // logged in; with a spool a session goes on without
+  bool is_blocked = false;  // by a broker alarm
   bool deliveries_stopped =
       false;                 // no new delivery is begun: the session drains, closes or has lost its client
   bool is_draining = false;  // the process is shutting down

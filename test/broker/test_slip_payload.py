@@ -77,7 +77,7 @@ def test_without_confirms_the_close_names_the_key(pipeline):
     channel = run.client.channel()
     slips.hop(channel, channel.get_wait(run.line.queue("b"), no_ack=False), b"a result")
     assert "payload: none" in channel.expect_close(406).reply_text
-    assert run.raw("b").body == b"payload"
+    assert run.raw("b.dlq").body == b"payload"
 
 
 @pytest.mark.parametrize("mode", ["read", "none"])

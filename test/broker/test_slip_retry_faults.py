@@ -131,7 +131,7 @@ def test_without_the_right_to_declare_a_retry_is_held_until_somebody_else_declar
     daemon.wait_log("failed message held.*bellhop cannot declare what is missing: ACCESS_REFUSED")
     assert site.channel(daemon.socket).get(queue) is None
     again = worker.deliver()
-    assert (again.headers[ATTEMPT], again.redelivered) == (2, False)
+    assert (again.headers[ATTEMPT], again.redelivered) == (2, True)
 
 
 def test_a_held_retry_is_requeued_after_hold_max(site, bellhop, reader):

@@ -126,23 +126,31 @@ def test_a_hop_that_can_never_succeed_ends_with_its_reason(tracked, site, fault,
     assert site.count(line.queue("check")) == 0
 
 
-def test_a_result_above_the_limit_is_final_over_http_too(tracked, site):
-    line = tracked("pick", "ship", config={"limits": {"message_bytes": "1KiB"},
-                                           "http": {"enabled": True, "consume": ["#"]}})
+@pytest.mark.parametrize("end", ["/nack", "/extend?lease=0"])
+def test_a_result_above_the_limit_is_final_over_http_too(tracked, site, end):
+    line = tracked("pick", "ship", track=False, config={"limits": {"message_bytes": "1KiB"},
+                                                        "http": {"enabled": True, "consume": ["#"]}})
     line.start()
     door = Door(line.daemon.socket)
     lease = "/v1/leases/" + door.post(f"/v1/queues/{line.queue('pick')}/receive?wait=25s").headers["bellhop-lease"]
     assert door.post(lease + "/next", bytes(2000)).status == 413
-    assert door.post(lease + "/nack").headers["bellhop-outcome"] == "dead-lettered"
+    assert door.post(lease + end).status == 204
     assert "limits.message_bytes" in dead_letter(site, line.queue("pick")).headers[ERROR]
 
 
-def test_a_result_that_the_broker_never_takes_counts(tracked, site):
+@pytest.mark.parametrize("end", ["nack", "close at once", "exit at once"])
+def test_a_result_that_the_broker_never_takes_counts(tracked, site, end):
     line = tracked("pick", "ship")
     line.start()
     delivery = line.take("pick")
-    assert line.send_on(delivery, expiration="soon") == "nack"
-    nack(line.channel, delivery)
+    slips.hop(line.channel, delivery, b"result", expiration="soon")
+    if end == "nack":
+        line.channel.wait_for("basic.nack")
+        nack(line.channel, delivery)
+    elif end == "close at once":
+        line.channel.close()
+    else:
+        line.channel.client.abort()
     assert "invalid expiration" in dead_letter(site, line.queue("pick")).headers[ERROR]
 
 

@@ -44,7 +44,7 @@ MAY_INCLUDE = {
     "daemon/proxy/deliver": [*PROXY, "daemon/proxy", "daemon/proxy/retry"],
     "daemon/proxy/offline": [*PROXY, "daemon/proxy"],
     "daemon/proxy/session": [*PROXY, "daemon/listen", "daemon/proxy", "daemon/proxy/offline", "daemon/proxy/publish",
-                             "daemon/proxy/deliver"],
+                             "daemon/proxy/deliver", "daemon/proxy/retry"],
     # An AMQP client of the sessions: it knows what they say, and neither of their halves.
     "daemon/local_client": [*COMMON, "daemon/wire", "daemon/broker", "daemon/proxy"],
     "daemon/http_api": [*COMMON, "daemon/httpio", "daemon/listen", "daemon/local_client", "daemon/pipeline",

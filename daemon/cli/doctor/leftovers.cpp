@@ -97,8 +97,7 @@ void find_leftovers(const config::Config& config, ControlConnection& connection,
                   fmt::format("in virtual host '{}' queue '{}' is gone, and has left {}", vhost, queue,
                               fmt::join(left, ", ")),
                   "declare the queue again, or delete these if it will not come back. A wait queue counts 0 "
-                  "messages while "
-                  "it holds retries for a missing queue");
+                  "messages while it holds retries for a missing queue");
   }
   for (const config::QueueRule& rule : config.queues) {
     if (!config::has_wildcard(rule.match_words) || !rule.options.retry_ms || rule.options.retry_ms->empty())

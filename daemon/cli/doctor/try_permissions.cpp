@@ -159,6 +159,8 @@ void try_permissions(const config::Config& config, ControlConnection& connection
       may_read_runs)
     findings.ok(check,
                 place + "the user may declare, publish to and consume from what the configuration names");
+  // A first file has neither, and its check-up should end without a task.
+  if (config.pipelines.empty() && config.queues.empty()) return;
   for (const Policy& policy : compared.policies)
     findings.skip("policy", "AMQP cannot see policies, and " + policy.purpose + ": " +
                                 policy_command(connection.vhost(), policy));

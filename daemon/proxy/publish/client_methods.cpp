@@ -58,7 +58,8 @@ bool ClientMethods::holds(Channel& channel, Bytes payload) {
   using namespace proto::method;
   const uint32_t number = proto::method_number(payload);
   if (number == channel_close) return closing_.holds_client_close(channel);
-  return (number == basic_recover || number == basic_recover_async) && *channel.failures != 0;
+  if (number != basic_recover && number != basic_recover_async) return false;
+  return *channel.failures != 0 && closing_.may_wait_on(channel.recover_waits_until_ms);
 }
 
 void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_borrowed) {
@@ -94,6 +95,7 @@ void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_b
     case method::basic_recover:
     case method::basic_recover_async:
       if (number == method::basic_recover) channel.recovers_awaited++;
+      channel.recover_waits_until_ms = 0;
       lower_.recover(channel);
       break;
     case method::confirm_select:

@@ -32,14 +32,18 @@ void HungWorkers::pump() {
 
 void HungWorkers::look(Channel& channel, const OldestOfConsumers& before) {
   const uint64_t now_ms = host_.now_ms();
+  // The worker's answer may be waiting for a store or the broker, and then the clock starts anew.
+  const bool is_held_up = state_.is_blocked || memory_.over_budget() ||
+                          (!channel.publishes.empty() && channel.in.stage == PublishAssembly::Stage::idle);
   std::shared_ptr<const config::QueuePlan> timed_out;
   channel.inputs.for_each([&](const Input& input) {
     const std::pair key{channel.generation, input.consumer};
     if (oldest_.contains(key) || !input.copy || channel.tags.owner(input.tag) != TagWindow::Owner::client)
       return;
     const auto known = before.find(key);
-    const uint64_t since_ms =
-        known != before.end() && known->second.tag == input.tag ? known->second.since_ms : now_ms;
+    const uint64_t since_ms = !is_held_up && known != before.end() && known->second.tag == input.tag
+                                  ? known->second.since_ms
+                                  : now_ms;
     oldest_[key] = {input.tag, since_ms};
     show_age(input);
     const uint64_t timeout_ms = input.plan->timeout_ms;

@@ -1,6 +1,7 @@
 // HungWorkers: looks at each consumer's oldest unsettled delivery, at least once a second. It shows the age
 // of a step's oldest in the meter, and fails one that has been the oldest for its queue's `timeout`. Looking,
 // instead of a timer for each delivery, keeps acknowledgements cheap. A channel's gets count as one consumer.
+// The turns that it asks for also end the waits of OneAtATime.
 //
 // One thread (the session's).
 #pragma once

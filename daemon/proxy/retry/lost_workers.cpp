@@ -13,6 +13,7 @@ namespace {
 // A long burst of rejects arrives in several reads, so each one extends the wait, up to this.
 constexpr uint64_t rejects_wait_ms_max = 1000;
 constexpr size_t witnesses_max = 1024, ended_consumers_max = 64;
+constexpr size_t older_inputs_max = 4096;  // that are searched for each requeue
 
 bool is_with_worker(const Channel& channel, const Input& input) {
   return channel.tags.owner(input.tag) == TagWindow::Owner::client;
@@ -59,32 +60,50 @@ void LostWorkers::on_cancel(Channel& channel, uint32_t consumer) {
 }
 
 bool LostWorkers::on_requeue_after_cancel(Channel& channel, const Input& input) {
-  const Input* const oldest = channel.inputs.find_oldest(SIZE_MAX, [&](const Input& each) {
+  if (has_ended(channel, input.consumer)) return false;
+  const Input* const oldest = channel.inputs.find_oldest(older_inputs_max, [&](const Input& each) {
     return each.consumer == input.consumer && is_with_worker(channel, each);
   });
   return oldest == &input && is_first_end_of(channel, input.consumer) && accuse(channel, input);
 }
 
+bool LostWorkers::has_ended(const Channel& channel, uint32_t consumer) {
+  return std::ranges::find(channel.ended_consumers, consumer) != channel.ended_consumers.end();
+}
+
 // A consumer has one suspect, however it gives its deliveries back.
 bool LostWorkers::is_first_end_of(Channel& channel, uint32_t consumer) {
   std::vector<uint32_t>& ended = channel.ended_consumers;
-  if (std::ranges::find(ended, consumer) != ended.end()) return false;
+  if (has_ended(channel, consumer)) return false;
   if (ended.size() == ended_consumers_max) ended.erase(ended.begin());
   ended.push_back(consumer);
   return true;
 }
 
+void LostWorkers::read_doors_refusal(Channel& channel) const {
+  if (state_.local == nullptr || !state_.local->take_lease_event(channel.id, LeaseEvent::result_too_large))
+    return;
+  // A lease's channel has one delivery.
+  channel.inputs.for_each([&channel](const Input& input) {
+    channel.inputs.note_refused_hop(input.tag, RefusedHop::for_good,
+                                    "the result is larger than limits.message_bytes");
+  });
+}
+
 void LostWorkers::on_channel_end(Channel& channel, bool is_clients_doing) {
-  if (std::exchange(channel.have_consumers_ended, true) || channel.tx) return;
+  const bool is_first_call = !std::exchange(channel.have_consumers_ended, true);
+  if (channel.tx || (!is_first_call && !channel.inputs.has_refusals())) return;
   count_rejects(channel);
+  read_doors_refusal(channel);
   // A get has no consumer. Only the HTTP door knows when the client of one is lost.
-  const bool has_lease_expired = state_.local != nullptr && state_.local->has_lease_expired(channel.id);
+  const bool has_lease_expired =
+      state_.local != nullptr && state_.local->take_lease_event(channel.id, LeaseEvent::expired);
   std::set<uint32_t> seen;
   channel.inputs.for_each([&](const Input& input) {
     if (!is_with_worker(channel, input)) return;
     const bool is_oldest = seen.insert(input.consumer).second;
     if (input.copy && input.refused_hop == RefusedHop::for_good) return fail(channel, input, {});
-    if (is_oldest && is_clients_doing &&
+    if (is_first_call && is_oldest && is_clients_doing &&
         (input.consumer == 0 ? has_lease_expired : is_first_end_of(channel, input.consumer)))
       accuse(channel, input);
   });

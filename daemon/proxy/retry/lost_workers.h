@@ -2,11 +2,10 @@
 // crash counts the second time").
 //
 // 1. A consumer ends when its client closes the channel or the connection, is gone, or makes bellhop close
-// the channel. Its oldest unsettled
-//    delivery is the suspect. The first time that is only remembered; the second time the attempt has failed.
-// 2. The consumer's other deliveries are then witnesses: when they come again, they go one at a time, so that
-// a
-//    concurrent worker's next crash has the right suspect.
+//    the channel. Its oldest unsettled delivery is the suspect. The first time that is only remembered; the
+//    second time the attempt has failed.
+// 2. The consumer's other deliveries are then witnesses: when they come again, they go one at a time, so
+//    that a concurrent worker's next crash has the right suspect.
 // 3. A reject with requeue waits briefly for a basic.cancel, because pika rejects what it has prefetched just
 //    before it cancels. What a cancelled consumer requeues costs no attempt, but may be the suspect.
 // 4. An input whose hop can never succeed fails at any end of its channel.
@@ -40,12 +39,14 @@ class LostWorkers {
   void on_cancel(Channel& channel, uint32_t consumer);
   // A cancelled consumer requeues the input. True: it has failed instead, and its tag is taken.
   bool on_requeue_after_cancel(Channel& channel, const Input& input);
-  // The channel is about to close, and all that the client sent before has been applied. Only its first call
-  // counts.
+  // The channel is about to close, and all that the client sent before has been applied. Called in each turn
+  // while the close waits, because the broker may still refuse a hop.
   void on_channel_end(Channel& channel, bool is_clients_doing);
   // Nothing more comes from the client. Each channel ends once its last frames are applied.
   void on_client_end();
   void pump();
+  // Before an HTTP client's failure is judged: the door refuses a result that is too large by itself.
+  void read_doors_refusal(Channel& channel) const;
 
  private:
   // A channel's rejects that wait for a cancel.
@@ -57,6 +58,7 @@ class LostWorkers {
   };
 
   void count_rejects(Channel& channel);
+  static bool has_ended(const Channel& channel, uint32_t consumer);
   static bool is_first_end_of(Channel& channel, uint32_t consumer);
   bool accuse(Channel& channel, const Input& suspect);
   void fail(Channel& channel, const Input& input, Failure failure);

@@ -79,7 +79,7 @@ void Retries::complete(const Channel& channel, const Input& input, Failure& fail
   const auto left_ms = life_left_ms(state_, input);
   if (!failure.reason.empty() && !topology_.has_retries(*input.plan)) {
     failure.verdict = Verdict::fail;
-  } else if (delay_ms && left_ms && *delay_ms > *left_ms) {
+  } else if (delay_ms && left_ms && *delay_ms > *left_ms && failure.cause != RetryReason::hop_refused) {
     failure.verdict = Verdict::expire;
   }
 }

@@ -238,8 +238,15 @@ bool RetryTopology::prepare_rejects(const std::string& queue) {
 void RetryTopology::ask_dead_letters(Entry& entry, const Declaration& question, int rounds_left) {
   ask(entry, question, [this, &entry, next = question, rounds_left](const Answer& answer) mutable {
     entry.second.rejects_checked_at_ms = host_.now_ms();
-    entry.second.has_own_dead_letters = is_accepted(answer);
     const auto difference = parse_difference(answer.text);
+    if (!is_accepted(answer) && !difference) {
+      if (entry.second.has_own_dead_letters) return;  // as the last answer said
+      return tell_trouble(
+          "step's arguments", entry.first,
+          "cannot learn where a step dead-letters, so the broker moves its rejects, at most once",
+          state_.who({{"queue", entry.first}, {"reason", answer.text}}));
+    }
+    entry.second.has_own_dead_letters = is_accepted(answer);
     if (difference && difference->what != "x-dead-letter-exchange" &&
         difference->what != "x-dead-letter-routing-key" && rounds_left != 0 && take_over(next, *difference))
       ask_dead_letters(entry, next, rounds_left - 1);
@@ -320,6 +327,14 @@ void RetryTopology::end_question(Entry& entry) {
   // Not before, or the keeper would miss the wait queues that are still to be declared.
   if (std::exchange(queue.is_watched, true)) return;
   for (const uint32_t delay_ms : queue.delays_ms) keeper_.watch(entry.first, delay_ms);
+}
+
+void RetryTopology::drop_background() {
+  to_bind_.clear();
+  for (const auto& [entry, question] : std::exchange(background_, {})) {
+    doubt(entry->first);
+    entry->second.questions--;
+  }
 }
 
 void RetryTopology::post_background() {

@@ -49,6 +49,8 @@ class RetryTopology {
   void on_refused_hop(const std::shared_ptr<const config::QueuePlan>& plan);
   // Sends what had to wait.
   void pump();
+  // The session is ending. The next one declares what is left.
+  void drop_background();
 
   // False if the plan has no delays, or its queue is known to be unfit for them. That is logged once.
   bool has_retries(const config::QueuePlan& plan);

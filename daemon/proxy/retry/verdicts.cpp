@@ -33,6 +33,7 @@ std::optional<proto::Settle> Verdicts::on_nack(Channel& channel, proto::Settle n
 bool Verdicts::take(Channel& channel, uint64_t tag, bool requeue, bool is_reject) {
   const Input* const input = channel.inputs.find(tag);
   if (input == nullptr || channel.tx) return false;
+  lost_workers_.read_doors_refusal(channel);
   const config::QueuePlan& plan = *input->plan;
   const bool has_hopped = input->refused_hop != RefusedHop::no;
   if (input->copy) {
@@ -76,8 +77,7 @@ void Verdicts::on_ack(const Channel& channel, const Input& input) {
   if (input.run->is_last || !state_.shared.acknowledged_steps.add(std::hash<std::string>{}(queue))) return;
   log_warn(
       "a worker acknowledged a step without a hop, which ends the run there: publish the result to "
-      "bellhop.next "
-      "(this version has no `advance: ack`)",
+      "bellhop.next (this version has no `advance: ack`)",
       state_.who({{"queue", queue}, {"run", input.run->id}}));
 }
 
@@ -106,6 +106,7 @@ void Verdicts::on_publish(Channel& channel, const PublishJob& job) {
             " works only on a queue with a rule under `queues`, or on the step of a pipeline "
             "with `retry`, `payload`, `undo` or `track`");
   }
+  lost_workers_.read_doors_refusal(channel);
   if (input->refused_hop != RefusedHop::no) topology_.on_refused_hop(input->plan);
   const bool is_reject = tracker_.take_intent(channel) == PublishIntent::reject;
   const uint64_t client_tag = channel.confirm ? tracker_.take_local_tag(channel) : 0;

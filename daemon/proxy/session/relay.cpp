@@ -89,6 +89,11 @@ void Relay::pump() {
     if (publish_pump_.pump()) again = true;
     if (hop_inputs_.pump()) again = true;
   }
+  if (host_.now_ms() >= copies_awaited_until_ms_) {
+    topology_.drop_background();
+  } else if (copies_awaited_until_ms_ != UINT64_MAX) {
+    host_.wake_within(copies_awaited_until_ms_ - host_.now_ms());
+  }
   topology_.pump();
   arrivals_.pump(private_channel_ != nullptr && !private_channel_->is_idle());
 }
@@ -144,6 +149,7 @@ void Relay::end_of_client_frames() {
       channel->tags.give(streamed.tag, TagWindow::Owner::client);
   }
   lost_workers_.on_client_end();
+  host_.wake_within(Closing::republish_wait_ms);
 }
 
 void Relay::park_all_unhanded() {

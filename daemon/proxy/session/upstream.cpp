@@ -193,10 +193,10 @@ void Upstream::on_connection_frame(const Frame& frame) {
   if (lifecycle_.is_opening()) {
     if (!handshake_->awaits_open_ok() || !hold_open_ok(frame)) on_opening_frame(frame);
   } else if (number == method::connection_blocked || number == method::connection_unblocked) {
-    session_.meter.blocked = number == method::connection_blocked;
+    session_.meter.blocked = session_.is_blocked = number == method::connection_blocked;
     on_blocked(frame.raw);
     // An HTTP receive is not to wait for a park that the alarm holds up.
-    if (session_.meter.blocked && session_.local != nullptr && session_.private_channel_id != 0 &&
+    if (session_.is_blocked && session_.local != nullptr && session_.private_channel_id != 0 &&
         lifecycle_.is_open())
       lifecycle_.relay()->on_private_frame(frame);
   } else if (number != method::connection_update_secret_ok || handshake_->passed_login_on()) {
@@ -273,7 +273,8 @@ void Upstream::drop() {
 }
 
 void Upstream::detach() {
-  session_.meter.at_broker = session_.meter.blocked = session_.has_broker = false;
+  session_.meter.at_broker = session_.has_broker = false;
+  session_.meter.blocked = session_.is_blocked = false;
   deadlines().clear(Deadline::broker_close);
   deadlines().clear(Deadline::pipelines);
   held_open_ok_.clear();

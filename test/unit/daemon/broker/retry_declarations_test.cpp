@@ -37,11 +37,11 @@ TEST_CASE("retries need a way back, one wait queue for each distinct delay, and 
   CHECK(all[0].type == "fanout");
   CHECK(all[2].type == "fanout");
   CHECK(all[3].arguments == decltype(Declaration::arguments){{"x-queue-type", "quorum"},
+                                                             {"x-delivery-limit", int64_t{INT32_MAX}},
                                                              {"x-message-ttl", int64_t{500}},
                                                              {"x-dead-letter-exchange", "bellhop.return.q"},
                                                              {"x-dead-letter-strategy", "at-least-once"},
-                                                             {"x-overflow", "reject-publish"},
-                                                             {"x-delivery-limit", int64_t{INT32_MAX}}});
+                                                             {"x-overflow", "reject-publish"}});
   CHECK(retry_declarations("q", {}, {}).empty());
 }
 

@@ -196,7 +196,7 @@ queues: [{ match: "m.*", payload: read }, { match: quiet }]
 )");
   for (const char* line :
        {"  a: the worker gets an empty body, and a hop sends the payload on; a requeued message comes back "
-        "after 1s, 1m, then goes to 'p.a.dlq'; a message that ends its worker twice has failed\n",
+        "after 1s, 1m, then goes to 'p.a.dlq'; two crashes on one message count as a failed attempt\n",
         "  b: the worker gets the payload, and its hop ends the run; a requeued message comes back after "
         "1s, "
         "1m, then the run is undone;",

@@ -99,6 +99,18 @@ TEST_CASE("rejects just before a cancel cost no attempt, and others do", "[retry
   CHECK(rig.waiting.size() == (is_in_time ? 0 : 2));
 }
 
+TEST_CASE("a result that waits for its store is no timeout", "[retry]") {
+  WorkerRig rig("timeout: 2s");
+  rig.put_message("m");
+  rig.start_worker();
+  rig.hop(1, std::string(100'000, 'x'));
+  for (int second = 0; second < 10; ++second) rig.pass_ms(1000);
+  rig.first->store(0, "aaaaaaaa-aaaa-4aaa-8aaa-aaaaaaaaaaaa");
+  rig.serve();
+  CHECK(rig.results.size() == 1);
+  CHECK(rig.dead_letters.empty());
+}
+
 TEST_CASE("a timeout counts from when a delivery becomes the oldest", "[retry]") {
   const bool has_delays = GENERATE(false, true);
   WorkerRig rig(has_delays ? "timeout: 10s, retry: [1s]" : "timeout: 10s");

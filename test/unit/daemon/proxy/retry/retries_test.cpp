@@ -47,6 +47,18 @@ TEST_CASE("a failed delivery is acknowledged only when its copy is confirmed", "
   CHECK_FALSE(rig.is_channel_open);
 }
 
+TEST_CASE("a recover waits for a copy no longer than a close does", "[retry]") {
+  WorkerRig rig("retry: [1s]");
+  rig.put_message("m");
+  rig.start_worker();
+  rig.holds_confirms = true;
+  rig.nack(1);
+  rig.client(method_frame(1, proto::method::basic_recover, [](Buffer& out) { out.push_back(1); }));
+  CHECK(rig.to_broker().empty());
+  rig.wait_ms(Closing::republish_wait_ms);
+  CHECK(rig.to_broker() == "1 recover");
+}
+
 TEST_CASE("a copy that the broker keeps refusing is held, and requeued after hold_max", "[retry]") {
   WorkerRig rig("retry: [1s]");
   rig.put_message("m");
@@ -141,4 +153,12 @@ TEST_CASE("a failure's declarations pass those for other queues", "[retry]") {
   }
   // Its own four, and a few of the others between them.
   CHECK(answers <= 12);
+
+  // Nor does the connection's close wait long for the rest.
+  rig.broker(ack(Rig::private_id, 1));
+  rig.relay->end_of_client_frames();
+  rig.wait_ms(Closing::republish_wait_ms);
+  for (answers = 0; !rig.relay->is_settled();
+       rig.broker(method_frame(Rig::private_id, proto::method::queue_bind_ok)))
+    REQUIRE(++answers < 10);
 }
