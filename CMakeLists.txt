@@ -34,6 +34,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL GNU)
   # gcc 12 sees overlaps in its own operator+(const char*, std::string) at -O2 and above (gcc bug 105651).
   target_compile_options(bellhop_options INTERFACE -Wno-restrict)
 endif()
+# __FILE__ is the same in every checkout, as objects from a shared compiler cache need it.
+target_compile_options(bellhop_options INTERFACE -fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
 target_include_directories(bellhop_options INTERFACE ${PROJECT_SOURCE_DIR})
 if(BELLHOP_SANITIZE)
   target_compile_options(bellhop_options INTERFACE -fsanitize=${BELLHOP_SANITIZE} -fno-omit-frame-pointer)

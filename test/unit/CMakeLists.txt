@@ -7,7 +7,7 @@ foreach(part IN ITEMS proto config daemon)
     target_link_libraries(unit_${part} PRIVATE bellhop_${part} bellhop_catch OpenSSL::SSL nlohmann_json::nlohmann_json)
     # The tests take far longer to compile than to run, so not even the preset release optimises them.
     target_compile_options(unit_${part} PRIVATE -O0)
-    target_precompile_headers(unit_${part} PRIVATE ${PROJECT_SOURCE_DIR}/test/support/catch.h
+    target_precompile_headers(unit_${part} PRIVATE [["test/support/catch.h"]]
       <condition_variable> <deque> <fstream> <functional> <map> <mutex> <random> <set> <span> <thread> <variant>)
     add_test(NAME unit_${part} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/each_file ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:unit_${part}>
       WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
@@ -16,5 +16,3 @@ foreach(part IN ITEMS proto config daemon)
       ENVIRONMENT "AWS_EC2_METADATA_DISABLED=true;TSAN_OPTIONS=die_after_fork=0:suppressions=${PROJECT_SOURCE_DIR}/test/support/tsan.supp")
   endif()
 endforeach()
-# It compares its own __FILE__ with the daemon's, and ccache shortens paths only without a precompiled header.
-set_source_files_properties(daemon/log/assert_test.cpp PROPERTIES SKIP_PRECOMPILE_HEADERS ON)
