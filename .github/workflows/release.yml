@@ -1,4 +1,4 @@
-# A tag such as v0.2.0 makes a draft release with the Debian packages, and an archive with the image for amd64 and arm64.
+# A tag such as v0.3.0 makes a draft release with the Debian packages, and an archive with the image for amd64 and arm64.
 name: Release
 
 on:
