@@ -65,7 +65,8 @@ Result<void> check_azure_host(const std::string& host, bool has_path) {
     if (is_of(service)) return Error{"is the account's " + service + " service, allowed: its blob service"};
   }
   if (has_path && is_of("blob"))
-    return Error{"has a path, allowed at Azure itself: the account's URL, with container and prefix beside"};
+    return Error{
+        "has a path, allowed at Azure itself: the account's URL; set container and prefix separately"};
   return {};
 }
 
@@ -74,7 +75,7 @@ Result<void> check_azure_host(const std::string& host, bool has_path) {
 Result<std::string> parse_azure_account_name(std::string_view text) {
   const auto is_allowed = [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'); };
   if (text.size() < 3 || text.size() > 24 || !std::all_of(text.begin(), text.end(), is_allowed))
-    return Error{"is no storage account's name, allowed: 3 to 24 lower-case letters and digits"};
+    return Error{"is not a valid storage account name, allowed: 3 to 24 lower-case letters and digits"};
   return std::string(text);
 }
 
@@ -100,7 +101,7 @@ Result<std::string> parse_azure_sas(std::string_view text) {
   const auto is_odd = [](char c) { return c <= ' ' || c >= 0x7f || c == '#' || c == '"'; };
   if (std::any_of(text.begin(), text.end(), is_odd) ||
       (!text.starts_with("sig=") && text.find("&sig=") == std::string_view::npos))
-    return Error{"is no shared access signature, allowed: a URL's query with sig=, as in sv=...&sig=..."};
+    return Error{"is not a shared access signature, allowed: a URL's query with sig=, as in sv=...&sig=..."};
   return std::string(text);
 }
 
@@ -120,7 +121,7 @@ Result<std::string> parse_azure_endpoint(std::string_view written) {
   if (const auto checked = check_azure_host(lower_case(authority), !path.empty()); !checked)
     return Error{checked.error()};
   if (proto::percent_encoded(path) != path)
-    return Error{"has a path with other characters than letters, digits, '.', '_', '~', '-', '/', " + form};
+    return Error{"has a path with characters other than letters, digits, '.', '_', '~', '-', '/', " + form};
   return std::string(text);
 }
 

@@ -118,10 +118,10 @@ Result<void> read_host(std::string_view authority, std::string_view path, const 
 Result<void> read_socket(std::string_view authority, std::string_view path, const Scheme& scheme,
                          ParsedUrl& parsed) {
   BrokerUrl& url = parsed.url;
-  if (!authority.empty()) return problem("has something else than user:password@ before its path");
+  if (!authority.empty()) return problem("has something other than user:password@ before its path");
   const Result<std::string> socket = percent_decode(path);
   if (!socket) return Error{socket.error()};
-  if (path.size() <= 1) return problem("has no path of a socket");
+  if (path.size() <= 1) return problem("has no socket path");
   if (socket.value().size() > socket_path_bytes_max) return problem("has a path of more than 107 bytes");
   url.socket_path = socket.value();
   url.shown = std::string(scheme.begin);
@@ -146,7 +146,7 @@ Result<void> read_query(std::string_view query, ParsedUrl& parsed) {
   while (!query.empty()) {
     std::string_view value = take_part(query, '&');
     const std::string_view name = take_part(value, '=');
-    if (name.empty() || value.empty()) return problem("has something else than name=value after its ?");
+    if (name.empty() || value.empty()) return problem("has something other than name=value after its ?");
     const Result<std::string> decoded = percent_decode(value);
     if (!decoded) return Error{decoded.error()};
     parsed.query.emplace_back(name, decoded.value());

@@ -36,8 +36,7 @@ Result<std::string> value_of(std::string_view inner) {
   if (inner.starts_with("file:")) return content_of(std::string(inner.substr(5)));
   const size_t separator = inner.find(":-");
   const std::string name(inner.substr(0, separator));
-  if (!is_variable_name(name))
-    return Error{std::string("has ${...} with no variable's name in it, ") + forms};
+  if (!is_variable_name(name)) return Error{std::string("has ${...} without a variable name, ") + forms};
   const char* const value = std::getenv(name.c_str());
   if (separator == std::string_view::npos) {
     if (value == nullptr)

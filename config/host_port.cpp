@@ -42,9 +42,9 @@ Result<HostPort> parse_host_port(std::string_view text) {
     out.host = text.substr(0, colon);
     rest = colon == std::string_view::npos ? std::string_view{} : text.substr(colon);
     if (rest.find(':', 1) != std::string_view::npos)
-      return Error{"has more than one colon, an IPv6 address stands in brackets as in [::1]"};
+      return Error{"has more than one colon: write an IPv6 address in brackets, as in [::1]"};
     if (out.host.empty()) return Error{"has no host"};
-    if (!is_host_name(out.host)) return Error{"has a host with characters that no host has"};
+    if (!is_host_name(out.host)) return Error{"has an invalid character in its host"};
   }
   if (rest.empty()) return out;
   const Result<uint64_t> port = parse_integer(rest.substr(1));

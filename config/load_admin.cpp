@@ -38,10 +38,9 @@ void read_socket(const Value& value, const Config& config, Admin& admin) {
     value.error("is empty, allowed: a path");
   } else if (text->size() > unix_path_bytes_max) {
     value.error("has " + std::to_string(text->size()) + " bytes, allowed: at most " +
-                std::to_string(unix_path_bytes_max) +
-                ", which is all that the kernel takes for a socket's path");
+                std::to_string(unix_path_bytes_max) + ", the kernel's limit for a socket path");
   } else if (is_listened_on(config, *text)) {
-    value.error_with_value("is a socket of `listen`, allowed: another path");
+    value.error_with_value("is already used by `listen`, allowed: another path");
   } else {
     admin.socket = *text;
     admin.is_default_socket = false;
@@ -61,7 +60,7 @@ void read_tcp(const Value& value, const Config& config, Admin& admin) {
   for (const Listen& each : config.listen) {
     const auto* other = std::get_if<TcpListen>(&each);
     if (other != nullptr && tcp.port != 0 && other->port == tcp.port && other->host == tcp.host) {
-      value.error_with_value("is an address of `listen`, allowed: another port");
+      value.error_with_value("is already used by `listen`, allowed: another port");
       return;
     }
   }

@@ -20,7 +20,8 @@ void read_container(Section& section, AzureStore& out) {
   if (text->size() < 3 || text->size() > 63 || !std::all_of(text->begin(), text->end(), is_allowed) ||
       text->front() == '-' || text->back() == '-' || text->find("--") != std::string::npos)
     return value->error_with_value(
-        "is no container's name, allowed: 3 to 63 lower-case letters and digits, with single '-' between "
+        "is not a valid container name, allowed: 3 to 63 lower-case letters and digits, with single '-' "
+        "between "
         "them");
   out.container = std::move(*text);
 }
@@ -76,13 +77,13 @@ void read_access(Section& section, AzureStore& out) {
   section.read("client_id", account.client_id);
 
   if (given.size() > 1)
-    section.find(given[1])->error("stands beside " + given[0] +
+    section.find(given[1])->error("conflicts with " + given[0] +
                                   ", allowed: one of key, sas, connection_string and identity");
   if (!given.empty() && !has_name && !has_connection_string)
     section.missing("account",
                     "is missing, allowed: the name of the storage account that " + given[0] + " is for");
   if (!account.client_id.empty() && account.identity == AzureIdentity::none)
-    section.find("client_id")->error("stands without identity, allowed: beside identity workload or managed");
+    section.find("client_id")->error("needs identity, allowed: only with identity workload or managed");
 }
 
 }  // namespace

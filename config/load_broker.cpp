@@ -26,7 +26,7 @@ void read_urls(const Value& value, Broker& broker, UrlParameters& parameters) {
   const auto marked = value.marked_text();
   if (!marked) return;
   if (marked->text == to_be_edited)
-    return value.error(std::string("has still to be edited: write your broker's address here, allowed: ") +
+    return value.error(std::string("is still the placeholder: write your broker's address here, allowed: ") +
                        broker_url_form);
   const auto urls = parse_broker_urls(escape_credentials(*marked));
   if (!urls) return value.error(urls.error());
@@ -34,7 +34,7 @@ void read_urls(const Value& value, Broker& broker, UrlParameters& parameters) {
     value.problems().note_secret(value.place(), value.path());
   for (const ParsedUrl& each : urls.value()) {
     if (!broker.urls.empty() && broker.urls.front().username.empty() != each.url.username.empty())
-      value.error("and the URL before it do not agree on having a user:password, allowed: all or none");
+      value.error("mixes URLs with and without user:password, allowed: in all URLs or in none");
     warn_of_escaped_query(value, each.url);
     parameters.add(value, each);
     broker.urls.push_back(each.url);
@@ -70,15 +70,15 @@ void load_credentials(Section& section, Broker& broker) {
   const bool in_url = !broker.urls.empty() && !broker.urls.front().username.empty();
   if (in_url && (username || password)) {
     (username ? *username : *password)
-        .error("stands beside a user:password in broker.url, allowed: one of the two");
+        .error("conflicts with a user:password in broker.url, allowed: one of the two");
   } else if (username && !password) {
-    username->error("stands without broker.password, allowed: both or none");
+    username->error("is set without broker.password, allowed: both or none");
   } else if (password && !username) {
-    password->error("stands without broker.username, allowed: both or none");
+    password->error("is set without broker.username, allowed: both or none");
   } else if (username && are_read && broker.username.empty() != broker.password.empty()) {
     // Both empty is how an unset pair of variables says that clients bring their own.
     (broker.username.empty() ? *username : *password)
-        .error("is empty while the other of username and password is not, allowed: both or none");
+        .error("is empty but the other credential is set, allowed: both or none");
   }
 }
 
@@ -105,7 +105,7 @@ void load_vhosts(Section& section, Broker& broker) {
     const bool in_url = !broker.urls.empty() && broker.urls.front().vhost.has_value();
     if (in_url)
       value->error(
-          "stands beside a virtual host in broker.url, which every client gets, allowed: one of the two");
+          "conflicts with a virtual host in broker.url, which every client gets, allowed: one of the two");
     const auto entries =
         value->named("virtual hosts: what the client asks for and what the broker is asked for");
     if (!entries) return;

@@ -19,7 +19,7 @@ std::optional<std::string> read_store_name(const Value& value, const Config& con
   auto name = value.text();
   const std::vector<std::string> names = store_names(config);
   if (name && std::find(names.begin(), names.end(), *name) == names.end()) {
-    value.error_with_value("is no configured store, allowed: " +
+    value.error_with_value("is not a configured store, allowed: " +
                            (names.empty() ? "a store of `stores`, which has none" : listed(names)));
   }
   return name;

@@ -38,7 +38,7 @@ void load_http(Section& root, Config& config) {
   section.finish();
   if (http.enabled && !config.broker.has_credentials())
     value->error(
-        "needs the broker's credentials in this file, since an HTTP request has none for it, allowed: "
+        "needs the broker's credentials in this file, since HTTP requests do not bring their own, allowed: "
         "broker.username and broker.password, or user:password in broker.url; or enabled: false");
 }
 

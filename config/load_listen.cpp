@@ -20,8 +20,7 @@ std::vector<uint32_t> read_ids(Section& section, const std::string& key) {
   const auto items = value->sequence("numeric ids");
   // An empty list would read as "nobody" to one and as "everybody" to another.
   if (items && items->empty())
-    value->error(
-        "is an empty list, allowed: at least one id; without the key, everybody whom the mode lets in");
+    value->error("is an empty list, allowed: at least one id; omit the key to let the socket's mode decide");
   for (const Value& item : items.value_or(std::vector<Value>{})) {
     if (const auto id = item.integer(0, 4294967294)) ids.push_back(static_cast<uint32_t>(*id));
   }
@@ -35,8 +34,7 @@ UnixListen read_unix(Section& section, const Value& path) {
       path.error("is empty, allowed: a path");
     } else if (text->size() > unix_path_bytes_max) {
       path.error("has " + std::to_string(text->size()) + " bytes, allowed: at most " +
-                 std::to_string(unix_path_bytes_max) +
-                 ", which is all that the kernel takes for a socket's path");
+                 std::to_string(unix_path_bytes_max) + ", the kernel's limit for a socket path");
     } else {
       out.path = std::move(*text);
     }
@@ -83,7 +81,7 @@ TcpListen read_tcp(Section& section, const Value& address, const Broker& broker)
   if (anonymous)
     if (const auto boolean = anonymous->boolean()) out.anonymous = *boolean;
 
-  if (users && out.anonymous) anonymous->error("stands beside users, allowed: one of the two");
+  if (users && out.anonymous) anonymous->error("conflicts with users, allowed: one of the two");
   if (address_read && !is_loopback(out.host) && !users) {
     address.error_with_value(
         "can be reached from other hosts, allowed: a loopback address (127.0.0.1, [::1], localhost), or "

@@ -26,7 +26,7 @@ const char* problem_of_prefix(std::string_view prefix) {
   if (prefix.size() > prefix_bytes_max) return "is too long, allowed: at most 512 bytes";
   for (const char c : prefix) {
     if (!is_unreserved(c) && c != '/')
-      return "has a character that is not allowed, allowed: letters, digits, '.', '_', '~', '-', '/'";
+      return "has an invalid character, allowed: letters, digits, '.', '_', '~', '-', '/'";
   }
   while (!prefix.empty()) {
     const size_t end = prefix.find('/');
@@ -52,9 +52,10 @@ Result<void> check_endpoint(std::string_view endpoint) {
     return Error{std::string("is not an HTTP address, ") + endpoint_form};
   const std::string_view rest = host_of(endpoint);
   if (rest.find('@') != std::string_view::npos)
-    return Error{std::string("has a user in it, ") + endpoint_form + ", with the credentials beside"};
+    return Error{std::string("has a user in it, ") + endpoint_form + "; set the credentials separately"};
   if (rest.find_first_of("/?#") != std::string_view::npos)
-    return Error{std::string("has a path or a query, ") + endpoint_form + ", with bucket and prefix beside"};
+    return Error{std::string("has a path or a query, ") + endpoint_form +
+                 "; set bucket and prefix separately"};
   const Result<HostPort> parsed = parse_host_port(rest);
   if (!parsed) return Error{parsed.error() + ", " + endpoint_form};
   return {};
@@ -96,7 +97,7 @@ std::optional<std::string> read_name_or_url(Section& section, const std::string&
   auto text = value ? value->text() : std::nullopt;
   // A signed URL or a connection string, which no error may show.
   if (text && text->find('=') != std::string::npos) {
-    value->error("has a query or a setting, allowed: a " + key + "'s name, with the credentials beside it");
+    value->error("has a query or a setting, allowed: a " + key + "'s name; set the credentials separately");
     return {};
   }
   const size_t end = text ? text->find("://") : std::string::npos;
@@ -112,7 +113,7 @@ std::optional<std::string> read_name_or_url(Section& section, const std::string&
   // As for the clouds' own tools, a URL's path is a folder.
   out.prefix = place.substr(slash + 1) + (place.ends_with('/') ? "" : "/");
   if (const auto prefix = section.find("prefix"))
-    prefix->error("stands beside a prefix in " + key + ", allowed: one of the two");
+    prefix->error("conflicts with a prefix in " + key + ", allowed: one of the two");
   if (const char* const problem = problem_of_prefix(out.prefix))
     value->error_with_value(std::string("has a prefix that ") + problem);
   return place.substr(0, slash);
@@ -128,7 +129,8 @@ void read_bucket(Section& section, std::string_view scheme, std::string& bucket,
   for (const char c : *text) good = good && is_unreserved(c) && c != '~';
   if (!good)
     return value->error_with_value(
-        "is no bucket's name, allowed: 3 to 255 letters, digits, '.', '_', '-', no '.' at either end, no "
+        "is not a valid bucket name, allowed: 3 to 255 letters, digits, '.', '_', '-', no '.' at either end, "
+        "no "
         "'..'");
   bucket = std::move(*text);
 }

@@ -15,7 +15,7 @@ namespace {
 bool check_queue_name(const Value& value, const std::string& pipeline, const std::string& step) {
   const std::string queue = pipeline + "." + step;
   if (queue.size() <= short_string_bytes_max) return true;
-  value.error("makes a queue's name (pipeline.step) of " + std::to_string(queue.size()) +
+  value.error("makes a queue name (pipeline.step) of " + std::to_string(queue.size()) +
               " bytes, allowed: at most 255");
   return false;
 }
@@ -28,7 +28,7 @@ void warn_of_shared_step(const Value& item, const std::string& pipeline, const s
   const auto [owner, is_new] = owners.emplace(step, pipeline);
   if (is_new || owner->second == pipeline) return;
   item.warning(quoted(step) + " is also a step of pipeline " + quoted(owner->second) +
-               ": a worker before it has to say which one it means, with the header bellhop-ack or with the "
+               ": the worker before it must name the pipeline, with the header bellhop-ack or with the "
                "pipeline's name as the routing key; bellhop refuses its hop otherwise");
 }
 
@@ -74,7 +74,7 @@ std::optional<WrittenStep> read_step(const Value& item, const StepKeys& defaults
 
 bool check_step(const WrittenStep& step, const Pipeline& pipeline) {
   if (!proto::is_step_name(step.name)) {
-    step.at.error_with_value("is no step's name, allowed: " + std::string(proto::step_name_rule));
+    step.at.error_with_value("is not a valid step name, allowed: " + std::string(proto::step_name_rule));
     return false;
   }
   if (pipeline.has_undo() && (step.name == failed_step || step.name.ends_with(undo_suffix))) {
@@ -98,7 +98,7 @@ void check_slips(const Value& value, const Pipeline& pipeline) {
   std::erase(undo, pipeline.steps.back() + std::string(undo_suffix));
   undo.emplace_back(failed_step);
   if (const auto slip = proto::RoutingSlip::start_of(undo, run_id); !slip)
-    value.error("their undo needs " + slip.error());
+    value.error("undoing these steps needs " + slip.error());
 }
 
 void read_steps(const Value& value, const StepKeys& defaults, const Config& config, StepOwners& owners,
@@ -124,7 +124,7 @@ void read_steps(const Value& value, const StepKeys& defaults, const Config& conf
     if (!check_step(step, pipeline)) {
       good = false;
     } else if (!seen.insert(step.name).second) {
-      step.at.error_with_value("is there twice, allowed: once in a pipeline");
+      step.at.error_with_value("appears twice, allowed: once in a pipeline");
       good = false;
     } else {
       warn_of_shared_step(step.at, pipeline.name, step.name, owners);

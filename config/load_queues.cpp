@@ -118,7 +118,7 @@ bool check_room_in_name(const Value& value, const std::string& queue, const Queu
     form = wait_queue_of("QUEUE", delay_ms);
   }
   if (longest <= short_string_bytes_max) return true;
-  value.error("makes a queue's name (" + form + ") of " + std::to_string(longest) +
+  value.error("makes a queue name (" + form + ") of " + std::to_string(longest) +
               " bytes, allowed: at most 255");
   return false;
 }

@@ -82,7 +82,7 @@ std::vector<ItineraryStop> read_itinerary(const Value& value) {
     section.read("name", stop.name);
     if (exchange && exchange->empty() && stop.routing_key.empty() && !section.find("routing_key")) {
       section.missing("routing_key",
-                      "is missing, allowed: a queue's name, which is what the default exchange sends by");
+                      "is missing, allowed: a queue name, since the default exchange routes by it");
       good = false;
     }
     section.finish();
@@ -128,7 +128,7 @@ void read_slip(const Value& value, const PipelineNames& pipelines, Route& route)
   if (pipeline) {
     if (auto name = pipeline->text()) {
       if (!pipelines.names.contains(*name))
-        pipeline->error_with_value("is no configured pipeline, allowed: " + pipelines.allowed);
+        pipeline->error_with_value("is not a configured pipeline, allowed: " + pipelines.allowed);
       route.slip_pipeline = std::move(*name);
     }
   }
@@ -156,7 +156,7 @@ Route read_route(const Value& item, const Config& config, const PipelineNames& p
   const auto slip = section.find("slip");
   if (slip) read_slip(*slip, pipelines, route);
   if (to && slip)
-    to->error("stands beside slip, which sends the message to its own first step, allowed: one of the two");
+    to->error("conflicts with slip, which sends the message to its own first step, allowed: one of the two");
   if (const auto claim_check = section.find("claim_check"))
     read_claim_check(*claim_check, config, route.claim_check);
   if (const auto headers = section.find("headers")) route.headers = read_headers(*headers, false);

@@ -55,12 +55,12 @@ void read_credentials(Section& section, S3Store& out) {
         std::pair("session_token", &out.session_token)}) {
     const auto is_odd = [](char c) { return c <= ' ' || c >= 0x7f; };
     if (std::any_of(text->begin(), text->end(), is_odd))
-      section.find(key)->error("has a character that no key has, allowed: printable ASCII without blanks");
+      section.find(key)->error("has an invalid character, allowed: printable ASCII without blanks");
   }
   if (out.access_key.empty() != out.secret_key.empty()) {
     const char* const empty = out.access_key.empty() ? "access_key" : "secret_key";
     const std::string text =
-        "is empty while the other of access_key and secret_key is not, allowed: both or "
+        "is empty but the other key is set, allowed: both or "
         "none (then the environment's, or the shared credentials file's)";
     if (const auto value = section.find(empty)) {
       value->error(text);
@@ -68,7 +68,7 @@ void read_credentials(Section& section, S3Store& out) {
       section.missing(empty, text);
     }
   } else if (out.access_key.empty() && !out.session_token.empty()) {
-    section.find("session_token")->error("stands without access_key and secret_key, allowed: all three");
+    section.find("session_token")->error("is set without access_key and secret_key, allowed: all three");
   }
 }
 
@@ -84,7 +84,8 @@ S3Store read_s3(Section& section) {
       if (good)
         out.region = std::move(*text);
       else
-        region->error_with_value("is no region's name, allowed: letters, digits, '-', as in eu-west-1");
+        region->error_with_value(
+            "is not a valid region name, allowed: letters, digits, '-', as in eu-west-1");
     }
   }
   read_bucket(section, "s3", out.bucket, out);
@@ -92,7 +93,7 @@ S3Store read_s3(Section& section) {
   section.read("path_style", out.path_style);
   if (!out.path_style && !out.endpoint.empty() && is_ip_endpoint(out.endpoint))
     section.find("path_style")
-        ->error("is false while endpoint is an IP address, which has no names below it, allowed: true");
+        ->error("is false while endpoint is an IP address, which cannot have subdomains, allowed: true");
   read_credentials(section, out);
   read_sse(section, out);
   read_requests_and_retention(section, out);

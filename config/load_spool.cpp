@@ -22,8 +22,8 @@ void read_drain_rate(const Value& value, uint32_t& out) {
   } else if (rate && rate.value() >= 1 && rate.value() <= drain_rate_most) {
     out = static_cast<uint32_t>(rate.value());
   } else {
-    value.error_with_value("is no rate, allowed: unlimited, or 1 to " + std::to_string(drain_rate_most) +
-                           " messages a second, without a unit, as in 100");
+    value.error_with_value("is not a valid rate, allowed: unlimited, or 1 to " +
+                           std::to_string(drain_rate_most) + " messages a second, without a unit, as in 100");
   }
 }
 
@@ -56,7 +56,8 @@ void load_spool(Section& root, Config& config) {
   section.finish();
   if (!config.broker.has_credentials())
     value->error(
-        "needs the broker's credentials in this file, since bellhop itself sends on what waits, allowed: "
+        "needs the broker's credentials in this file, since bellhop itself publishes spooled messages, "
+        "allowed: "
         "broker.username and broker.password, or user:password in broker.url");
 }
 

@@ -44,13 +44,13 @@ void read_own(Section& section, Tls& tls) {
     const auto value = section.find(name);
     return value && !(value->is_scalar() && value->node().text.empty());
   };
-  if (cert && !is_given("key")) cert->error("stands without broker.tls.key, allowed: both or none");
-  if (key && !is_given("cert")) key->error("stands without broker.tls.cert, allowed: both or none");
+  if (cert && !is_given("key")) cert->error("is set without broker.tls.key, allowed: both or none");
+  if (key && !is_given("cert")) key->error("is set without broker.tls.cert, allowed: both or none");
   const Certificate certificate = cert ? next_certificate(pem_source(tls.cert.text)) : nullptr;
   const PrivateKey private_half = key ? private_key(tls.key.text) : nullptr;
   if (cert && certificate == nullptr)
     cert->error("file " + quoted(tls.cert.path) +
-                " has no certificate in it, allowed: a PEM file, the chain below it");
+                " has no certificate in it, allowed: a PEM file with the certificate, then its chain");
   if (key && private_half == nullptr) {
     const bool encrypted = tls.key.text.find("ENCRYPTED") != std::string::npos;
     key->error("file " + quoted(tls.key.path) +
@@ -59,7 +59,7 @@ void read_own(Section& section, Tls& tls) {
   }
   if (certificate != nullptr && private_half != nullptr &&
       X509_check_private_key(certificate.get(), private_half.get()) != 1)
-    key->error("file " + quoted(tls.key.path) + " has another key than that of the certificate in " +
+    key->error("file " + quoted(tls.key.path) + " has a key that does not match the certificate in " +
                quoted(tls.cert.path) + ", allowed: the certificate's own");
 }
 
@@ -82,13 +82,13 @@ void load_tls(Section& broker_section, const UrlParameters& parameters, Broker& 
   if (const auto name = section.find("server_name")) {
     if (auto text = name->text()) {
       if (text->find_first_of(std::string_view("\0 /@", 4)) != std::string::npos || text->size() > 253)
-        name->error("is no host's name, allowed: a name or an IP address as the broker's certificate has it");
+        name->error("is not a valid host name, allowed: a name or IP address from the broker's certificate");
       else
         tls.server_name = std::move(*text);
     }
   }
   if (value && !broker.urls.empty() && !broker.uses_tls())
-    value->error("stands beside no amqps:// URL in broker.url, allowed: with one");
+    value->error("is set but broker.url has no amqps:// URL, allowed: only with amqps://");
   section.finish();
   ERR_clear_error();
 }

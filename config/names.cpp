@@ -51,7 +51,8 @@ bool check_store_name(const Value& value, const std::string& name) {
   for (const char c : name) good = good && (is_alnum(c) || c == '.' || c == '_' || c == '-');
   if (!good)
     value.error(
-        "is no store's name, allowed: 1 to 128 letters, digits, '.', '_', '-', a letter or digit first");
+        "is not a valid store name, allowed: 1 to 128 letters, digits, '.', '_', '-', a letter or digit "
+        "first");
   return good;
 }
 

@@ -35,7 +35,7 @@ Result<std::string> read_file(const std::string& path, size_t bytes_max) {
   if (::fstat(fd, &info) != 0) return unreadable();
   if (S_ISDIR(info.st_mode)) return Error{"cannot be read: Is a directory"};
   // A pipe or a device may never end, or never begin.
-  if (!S_ISREG(info.st_mode)) return Error{"is no regular file"};
+  if (!S_ISREG(info.st_mode)) return Error{"is not a regular file"};
   std::string content;
   char chunk[16384];
   while (true) {

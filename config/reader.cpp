@@ -78,7 +78,7 @@ std::optional<std::string> Value::text_of(const std::string& allowed) const {
 std::optional<Expansion> Value::marked_text() const {
   auto marked = expanded();
   if (marked && proto::find_invalid_utf8(marked->text) != std::string::npos) {
-    error("has bytes in it that are no UTF-8 once expanded, allowed: text in UTF-8");
+    error("is not valid UTF-8 once expanded, allowed: text in UTF-8");
     return {};
   }
   // Such a value may be shown, logged or sent to the broker.
@@ -197,7 +197,7 @@ std::optional<std::vector<std::pair<std::string, Value>>> Value::named(const std
   for (const YamlEntry& entry : node_->entries) {
     const std::string path = join(path_, entry.key);
     if (!seen.insert(entry.key).second) {
-      problems_->add(entry.place, path, "is there twice, allowed: once");
+      problems_->add(entry.place, path, "appears twice, allowed: once");
       continue;
     }
     if (problems_->guards_identities() && without_identities(entry.key) != entry.key) {
@@ -246,7 +246,7 @@ void Section::supply(const std::string& key, const Value& value) {
   for (const YamlEntry& entry : value_.node().entries) {
     if (entry.key == key)
       value_.problems().add(entry.place, path_of(key),
-                            "stands beside " + value.path() + ", allowed: one of the two");
+                            "conflicts with " + value.path() + ", allowed: one of the two");
   }
   supplied_.emplace(key, value);
 }
@@ -264,7 +264,7 @@ void Section::finish(std::string_view free_prefix) const {
   for (const YamlEntry& entry : value_.node().entries) {
     if (!free_prefix.empty() && entry.key.starts_with(free_prefix)) continue;
     if (!seen.insert(entry.key).second) {
-      value_.problems().add(entry.place, path_of(entry.key), "is there twice, allowed: once");
+      value_.problems().add(entry.place, path_of(entry.key), "appears twice, allowed: once");
       continue;
     }
     if (std::find(known_.begin(), known_.end(), entry.key) != known_.end()) continue;
@@ -282,7 +282,7 @@ void Section::finish_known() const {
 }
 
 std::string Section::unknown(const std::string& key) const {
-  if (key == "<<") return "merges no mapping (write <<: *anchor)";
+  if (key == "<<") return "needs a mapping to merge (write <<: *anchor)";
   const std::string near = nearest(key, known_);
   if (near.empty()) return "unknown key";
   return "unknown key (did you mean " + near + (lower_case(key) == key ? "?)" : "? Keys are in lower case)");

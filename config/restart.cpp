@@ -49,7 +49,7 @@ struct RestartCheck {
       else
         refuse_if(now->kind.index() != old.kind.index() || differs(old, *now), path,
                   in_memory ? "a memory store's settings cannot change while bellhop runs"
-                            : "a store's type and place cannot change while bellhop runs");
+                            : "a store's type and location cannot change while bellhop runs");
     }
   }
   template <typename Kind>
@@ -100,7 +100,7 @@ void RestartCheck::check(RestartKey key, const std::string& path) {
     case stores_memory_keys:
       return check_stores_of<MemoryStore>([](const Store& a, const Store& b) { return a.keys != b.keys; });
     case spool:
-      return refuse_if(!before.spool != !after.spool, path, "cannot come or go while bellhop runs");
+      return refuse_if(!before.spool != !after.spool, path, "cannot be added or removed while bellhop runs");
     case spool_path:
       return refuse_if(before.spool && after.spool && before.spool->path != after.spool->path, path);
     case admin_socket:           return refuse_if(before.admin.socket != after.admin.socket, path);

@@ -169,11 +169,11 @@ Result<uint64_t> parse_bytes(std::string_view text) {
   const Unit* const unit = find_unit(amount->unit.empty() ? "B" : amount->unit, binary_units, decimal_units);
   if (unit == nullptr) {
     const std::string ambiguous = why_ambiguous_size(*amount);
-    return Error{ambiguous.empty() ? std::string("has no unit of a size") + size_form : ambiguous};
+    return Error{ambiguous.empty() ? std::string("has no valid size unit") + size_form : ambiguous};
   }
   // 64.000 is sixty-four thousand in much of the world.
   if (unit->factor == 1 && !amount->fraction.empty())
-    return Error{std::string("has a point in a number of bytes") + size_form};
+    return Error{std::string("is not a whole number of bytes") + size_form};
   const auto product = multiply(*amount, unit->factor);
   if (!product) return Error{std::string("is too large") + size_form};
   return product->value;
@@ -198,7 +198,7 @@ Result<uint64_t> parse_time_ms(std::string_view text, TimeScale scale) {
     if (amount->unit == "M" && (before == nullptr || before->name != "h"))
       return Error{why_ambiguous_time(*amount, scale)};
     const Unit* const unit = find_unit(amount->unit, time_units, long_time_units);
-    if (unit == nullptr) return Error{std::string("has no unit of a time") + time_form};
+    if (unit == nullptr) return Error{std::string("has no valid time unit") + time_form};
     if (before != nullptr && unit->factor >= before->factor)
       return Error{std::string("has units that do not go from large to small") + time_form};
     const auto product = multiply(*amount, unit->factor);

@@ -64,7 +64,7 @@ std::string why_not_taken(const std::string& name) {
   std::vector<std::string> names;
   for (const Parameter& each : parameters) names.emplace_back(each.name);
   const std::string near = nearest(name, names);
-  return "has ?" + shown_key(name) + ", for which bellhop has no key" +
+  return "has ?" + shown_key(name) + ", which bellhop does not support" +
          (near.empty() ? "" : " (did you mean " + near + "?)") + ", allowed: " + listed(names);
 }
 
@@ -104,7 +104,8 @@ void UrlParameters::add(const Value& value, const ParsedUrl& url) {
   if (!first_tls_) first_tls_ = tls;
   const auto name_of = [](const auto& entry) { return entry.first; };
   if (!std::ranges::equal(tls, *first_tls_, {}, name_of, name_of))
-    value.error("has other TLS parameters than the URL before it, allowed: the same in each, or broker.tls");
+    value.error(
+        "has different TLS parameters from the URL before it, allowed: the same in each, or broker.tls");
 }
 
 void UrlParameters::supply(Section& section, std::string_view path) const {

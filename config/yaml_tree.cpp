@@ -67,7 +67,8 @@ class Builder : public YAML::EventHandler {
   void OnDocumentStart(const YAML::Mark& mark) override {
     // At a stray comma yaml-cpp reports empty documents without end.
     if (std::exchange(document_at_, mark.pos) == mark.pos)
-      refuse(place_of(mark), std::string("not valid YAML (a character that begins no value)") + yaml_allowed);
+      refuse(place_of(mark),
+             std::string("not valid YAML (a character that cannot begin a value)") + yaml_allowed);
   }
   void OnDocumentEnd() override {}
   void OnNull(const YAML::Mark& mark, YAML::anchor_t anchor) override {
@@ -85,7 +86,7 @@ class Builder : public YAML::EventHandler {
       // A quoted "<<" has the tag "!", and is a key like any other.
       if (text == "<<" && tag != "!" &&
           std::exchange(open_.back().merge_index, open_.back().node->entries.size()))
-        refuse(place_of(mark), "<< is there twice, allowed: once, with a list as in <<: [*a, *b]");
+        refuse(place_of(mark), "<< appears twice, allowed: once, with a list as in <<: [*a, *b]");
       put_key(place_of(mark), text);
       if (anchor != 0) anchored_[anchor] = scalar(place_of(mark), text);
       return;
@@ -144,7 +145,7 @@ class Builder : public YAML::EventHandler {
     throw Refused{};
   }
   [[noreturn]] void refuse_key(const YAML::Mark& mark) {
-    refuse(place_of(mark), "a key that is no text, allowed: plain or quoted text");
+    refuse(place_of(mark), "a key that is not text, allowed: plain or quoted text");
   }
 
   bool awaits_key() const { return !open_.empty() && open_.back().awaits_key; }
@@ -223,7 +224,7 @@ bool is_text(std::string_view text, Problems& problems) {
       static constexpr char digits[] = "0123456789abcdef";
       problems.add(place, yaml_key,
                    std::string("the byte 0x") + digits[byte >> 4] + digits[byte & 15] +
-                       (is_control ? ", a control character" : ", which is no UTF-8") +
+                       (is_control ? ", a control character" : ", which is not UTF-8") +
                        ", allowed: text in UTF-8");
       return false;
     }

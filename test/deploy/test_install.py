@@ -119,7 +119,7 @@ def test_the_configuration_to_begin_with_is_refused_until_it_is_edited(tmp_path)
     assert stat.S_IMODE(file.stat().st_mode) == 0o640
     done = run_cli("check", file)
     assert done.returncode == 2
-    assert re.fullmatch(rf"{re.escape(str(file))}:\d+:\d+: broker\.url: has still to be edited: write your broker's address here, allowed: .*\n",
+    assert re.fullmatch(rf"{re.escape(str(file))}:\d+:\d+: broker\.url: is still the placeholder: write your broker's address here, allowed: .*\n",
                         done.stderr)
     text = file.read_text()
     assert text.count("EDIT-ME") == 1

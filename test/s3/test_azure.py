@@ -131,7 +131,7 @@ def test_a_reload_exchanges_the_credentials_but_not_the_container(start, azurite
     store = {**here.store, "key": "", "sas": azurite.sas()}
     here.daemon.reconfigure(stores={"archive": store})
     here.round_trip(SMALL)
-    with pytest.raises(AssertionError, match="type and place cannot change"):
+    with pytest.raises(AssertionError, match="type and location cannot change"):
         here.daemon.reconfigure(stores={"archive": {**store, "container": "other"}})
 
 

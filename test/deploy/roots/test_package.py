@@ -158,7 +158,7 @@ def test_it_does_not_start_before_its_file_is_edited(installed):
     """And says so in one line; the exit code keeps systemd from trying again."""
     done = installed.run(*AS_BELLHOP, "bellhop", "run", "--config", CONFIG, check=False)
     assert done.returncode == 2
-    assert re.fullmatch(rf"{CONFIG}:\d+:\d+: broker\.url: has still to be edited: .*\n", done.stdout)
+    assert re.fullmatch(rf"{CONFIG}:\d+:\d+: broker\.url: is still the placeholder: .*\n", done.stdout)
     assert "\nRestartPreventExitStatus=2\n" in installed.path("/lib/systemd/system/bellhop.service").read_text()
 
 
@@ -285,7 +285,7 @@ def test_systemd_starts_it_when_its_file_is_edited_and_restarts_it_at_an_upgrade
         new = debian.put(package)
         with debian.boot() as host:
             assert host.run("systemctl", "start", "bellhop", check=False).returncode != 0
-            assert "broker.url: has still to be edited" in host.run("journalctl", "-u", "bellhop").stdout
+            assert "broker.url: is still the placeholder" in host.run("journalctl", "-u", "bellhop").stdout
             assert "Active: failed" in host.run("systemctl", "status", "bellhop", check=False).stdout
 
             edit(debian, rabbit.url)

@@ -85,15 +85,15 @@ TEST_CASE("amqp+unix has a path where the host would be, and the vhost behind it
   CHECK(refused("amqp+unix://"
                 "/" +
                 std::string(107, 'x')) == "has a path of more than 107 bytes");
-  CHECK(refused("amqp+unix://") == "has no path of a socket");
-  CHECK(refused("amqp+unix:///") == "has no path of a socket");
-  CHECK(refused("amqp+unix://u:p@") == "has no path of a socket");
-  CHECK(refused("amqp+unix://run/s") == "has something else than user:password@ before its path");
-  CHECK(refused("amqp+unix://u:p@host/run/s") == "has something else than user:password@ before its path");
+  CHECK(refused("amqp+unix://") == "has no socket path");
+  CHECK(refused("amqp+unix:///") == "has no socket path");
+  CHECK(refused("amqp+unix://u:p@") == "has no socket path");
+  CHECK(refused("amqp+unix://run/s") == "has something other than user:password@ before its path");
+  CHECK(refused("amqp+unix://u:p@host/run/s") == "has something other than user:password@ before its path");
   CHECK(refused("amqp+unix:///run/%00s") == "has a %00 in it");
   for (const char* query : {"x", "vhost", "vhost=", "=y", "vhost=a&&x=y"})
     CHECK(refused("amqp+unix:///run/s?" + std::string(query)) ==
-          "has something else than name=value after its ?");
+          "has something other than name=value after its ?");
   CHECK(refused("amqp+unix:///run/s?vhost=" + std::string(256, 'v')) ==
         "has a virtual host of more than 255 bytes");
   CHECK(refused("amqp+unix:///run/s#x") ==
@@ -106,7 +106,7 @@ TEST_CASE("an IPv6 address stands in brackets", "[config]") {
   CHECK(parsed("amqp://[::1]").port == 5672);
   CHECK(parsed("amqp://u:p@[fe80::1%eth0]:5673/v").host == "fe80::1%eth0");
   CHECK(parsed("amqp://u:p@[::1]:5673/v").shown == "amqp://[::1]:5673/v");
-  CHECK(refused("amqp://::1") == "has more than one colon, an IPv6 address stands in brackets as in [::1]");
+  CHECK(refused("amqp://::1") == "has more than one colon: write an IPv6 address in brackets, as in [::1]");
   CHECK(refused("amqp://[::1") == "has no IPv6 address between [ and ]");
   CHECK(refused("amqp://[rabbit]") == "has no IPv6 address between [ and ]");
 }
@@ -118,7 +118,7 @@ TEST_CASE("what a URL must not have", "[config]") {
   CHECK(refused("amqp:///vhost") == "has no host");
   CHECK(refused("amqp://u:p@") == "has no host");
   CHECK(refused("amqp://:5672") == "has no host");
-  CHECK(refused("amqp://rab*bit") == "has a host with characters that no host has");
+  CHECK(refused("amqp://rab*bit") == "has an invalid character in its host");
   CHECK(refused("amqp://rabbit:") == "has a port that is not a number up to 65535");
   CHECK(refused("amqp://rabbit:x") == "has a port that is not a number up to 65535");
   CHECK(refused("amqp://rabbit:65536") == "has a port that is not a number up to 65535");

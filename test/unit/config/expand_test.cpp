@@ -89,7 +89,7 @@ TEST_CASE("what cannot be put in is an error that names it", "[config]") {
   for (const char* text : {"${}", "${:-x}", "${1A}", "${A B}", "${A-x}"}) {
     INFO(text);
     CHECK(expand(text).error() ==
-          "has ${...} with no variable's name in it, allowed: ${NAME}, ${NAME:-default}, ${file:/path}");
+          "has ${...} without a variable name, allowed: ${NAME}, ${NAME:-default}, ${file:/path}");
   }
   CHECK(expand("${A:-${B}}").error() == "has ${...} inside of ${A...}, allowed: a default without ${...}");
 }
@@ -98,9 +98,9 @@ TEST_CASE("only regular files are read, and nothing is waited for", "[config]") 
   const TemporaryFile file("");
   const std::string fifo = file.path() + ".fifo";
   REQUIRE(mkfifo(fifo.c_str(), 0600) == 0);
-  CHECK(expand("${file:" + fifo + "}").error() == "file '" + fifo + "' is no regular file");
+  CHECK(expand("${file:" + fifo + "}").error() == "file '" + fifo + "' is not a regular file");
   std::remove(fifo.c_str());
-  CHECK(expand("${file:/dev/zero}").error() == "file '/dev/zero' is no regular file");
+  CHECK(expand("${file:/dev/zero}").error() == "file '/dev/zero' is not a regular file");
   CHECK(expand(std::string("${file:/etc/passwd\0x}", 21)).error().find("NUL byte") != std::string::npos);
 }
 

@@ -51,17 +51,16 @@ TEST_CASE("what is wrong with admin", "[config]") {
   CHECK(
       loaded("admin: { socket: /" + std::string(107, 'a') + " }").errors ==
       Lines{
-          "f:2:18: admin.socket: has 108 bytes, allowed: at most 107, which is all that the kernel takes for "
-          "a socket's path"});
+          "f:2:18: admin.socket: has 108 bytes, allowed: at most 107, the kernel's limit for a socket path"});
   CHECK(loaded("listen: [{ unix: /a }]\nadmin: { socket: /a }").errors ==
-        Lines{"f:3:18: admin.socket: '/a' is a socket of `listen`, allowed: another path"});
+        Lines{"f:3:18: admin.socket: '/a' is already used by `listen`, allowed: another path"});
   CHECK(
       loaded("admin: { tcp: localhost }").errors ==
       Lines{
           "f:2:15: admin.tcp: 'localhost' has no port, allowed: a port or host:port, as in 127.0.0.1:9419 or "
           "[::1]:9419"});
   CHECK(loaded("listen: [{ tcp: \"127.0.0.1:1\" }]\nadmin: { tcp: \"127.0.0.1:1\" }").errors ==
-        Lines{"f:3:15: admin.tcp: '127.0.0.1:1' is an address of `listen`, allowed: another port"});
+        Lines{"f:3:15: admin.tcp: '127.0.0.1:1' is already used by `listen`, allowed: another port"});
   CHECK(loaded("admin: { port: 1 }").errors ==
         Lines{"f:2:10: admin.port: unknown key, allowed: socket, tcp, watch"});
 }

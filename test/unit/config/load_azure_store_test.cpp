@@ -63,16 +63,16 @@ TEST_CASE("a connection string names account, endpoint and secret", "[config][az
 
 TEST_CASE("an error in an Azure store says what is allowed, and shows no secret", "[config][azure]") {
   const auto [keys, said] = GENERATE(table<std::string, std::string>({
-      {"account: Acme", "account: is no storage account's name"},
+      {"account: Acme", "account: is not a valid storage account name"},
       {"key: c2VjcmV0", "account: is missing"},
       {"account: acme, key: SECRET!", "key: is not base64"},
       {"account: acme, key: SECRET=A", "key: is not base64"},
       {"account: acme, key: '===='", "key: is not base64"},
-      {"account: acme, sas: 'sv=SECRET'", "sas: is no shared access signature"},
-      {"account: acme, sas: 'sig=SECRET x'", "sas: is no shared access signature"},
+      {"account: acme, sas: 'sv=SECRET'", "sas: is not a shared access signature"},
+      {"account: acme, sas: 'sig=SECRET x'", "sas: is not a shared access signature"},
       {"account: acme, sas: 'https://acme/c?sv=1&sig=SECRET'", "sas: is a URL"},
-      {"account: acme, sas: 'sig=SECRET', identity: managed", "identity: stands beside sas"},
-      {"account: acme, client_id: c", "client_id: stands without identity"},
+      {"account: acme, sas: 'sig=SECRET', identity: managed", "identity: conflicts with sas"},
+      {"account: acme, client_id: c", "client_id: needs identity"},
       {"account: acme, identity: managed, endpoint: 'http://blobs'",
        "endpoint: would get the identity's tokens"},
       {"endpoint: 'https://acme/?sig=SECRET'", "endpoint: has a user or a query"},
@@ -101,7 +101,7 @@ TEST_CASE("an error in an Azure store says what is allowed, and shows no secret"
 
 TEST_CASE("a container's name follows Azure's rules", "[config][azure]") {
   const std::string name = GENERATE("ab", "Claims", "-abc", "abc-", "a--b", "a.b");
-  CHECK(azure_error("container: '" + name + "'").find("is no container's name") != std::string::npos);
+  CHECK(azure_error("container: '" + name + "'").find("is not a valid container name") != std::string::npos);
 }
 
 TEST_CASE("tokens go over https, or stay on this host", "[config][azure]") {

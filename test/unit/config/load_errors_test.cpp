@@ -23,7 +23,7 @@ TEST_CASE("an empty file lacks the one key that is required", "[config]") {
 
 TEST_CASE("the address that a package's file has in the broker's place is to be edited", "[config]") {
   CHECK(errors_of("broker: { url: EDIT-ME }") ==
-        Lines{"f:1:16: broker.url: has still to be edited: write your broker's address here, allowed: "
+        Lines{"f:1:16: broker.url: is still the placeholder: write your broker's address here, allowed: "
               "amqp://[user:password@]host[:port][/vhost], amqps://... likewise, "
               "amqp+unix://[user:password@]/path[?vhost=vhost]"});
 }
@@ -48,7 +48,7 @@ log: { level: loud }
              "as in 30s or 1h30m, or 0",
              "f:7:14: claim_check.threshold: '-1B' must not be negative, allowed: a number of bytes, or with "
              "KB, MB, GB, TB, KiB, MiB, GiB or TiB",
-             "f:8:10: claim_check.store: 'nowhere' is no configured store, allowed: a store of `stores`, "
+             "f:8:10: claim_check.store: 'nowhere' is not a configured store, allowed: a store of `stores`, "
              "which has none",
              "f:9:15: log.level: 'loud' is not known, allowed: trace, debug, info, warn, error"});
 }
@@ -89,13 +89,13 @@ TEST_CASE("an unknown key suggests the nearest, in every section", "[config]") {
 TEST_CASE("a key that is there twice", "[config]") {
   CHECK(
       errors_of("broker:\n  url: amqp://a\n  url: amqp://b\nlog: { level: info }\nlog: { level: warn }\n") ==
-      Lines{"f:3:3: broker.url: is there twice, allowed: once", "f:5:1: log: is there twice, allowed: once"});
+      Lines{"f:3:3: broker.url: appears twice, allowed: once", "f:5:1: log: appears twice, allowed: once"});
   CHECK(errors_after_broker("stores:\n  a: { type: memory }\n  a: { type: memory }\n") ==
-        Lines{"f:4:3: stores.a: is there twice, allowed: once"});
+        Lines{"f:4:3: stores.a: appears twice, allowed: once"});
   CHECK(errors_after_broker("pipelines:\n  p: { steps: [a] }\n  p: { steps: [b] }\n") ==
-        Lines{"f:4:3: pipelines.p: is there twice, allowed: once"});
+        Lines{"f:4:3: pipelines.p: appears twice, allowed: once"});
   CHECK(errors_after_broker("routes: [{ name: a, headers: { x: 1, x: 2 } }]") ==
-        Lines{"f:2:38: routes[0].headers.x: is there twice, allowed: once"});
+        Lines{"f:2:38: routes[0].headers.x: appears twice, allowed: once"});
 }
 
 TEST_CASE("a value of the wrong kind", "[config]") {

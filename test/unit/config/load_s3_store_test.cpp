@@ -97,9 +97,9 @@ TEST_CASE("endpoints that are none", "[config][s3]") {
 }
 
 TEST_CASE("half of a key pair is an error that shows no secret", "[config][s3]") {
-  CHECK(bad("bucket: abc, access_key: AK").find("stores.a.secret_key: is empty while") == 0);
+  CHECK(bad("bucket: abc, access_key: AK").find("stores.a.secret_key: is empty but") == 0);
   const std::string error = bad("bucket: abc, access_key: '', secret_key: hush");
-  CHECK(error.find("stores.a.access_key: is empty while") == 0);
+  CHECK(error.find("stores.a.access_key: is empty but") == 0);
   CHECK(error.find("hush") == std::string::npos);
   CHECK(bad("bucket: abc, session_token: hush").find("stores.a.session_token: ") == 0);
   CHECK(bad("bucket: abc, access_key: AK, secret_key: 'hush hush'").find("hush") == std::string::npos);

@@ -105,15 +105,15 @@ TEST_CASE("what is wrong with a file of broker.tls is told at its key", "[config
                 "' has a damaged certificate or none in it, allowed: a PEM file "
                 "with certificates"});
   CHECK(errors_of("{ cert: " + cert + " }") ==
-        Lines{"f:3:16: broker.tls.cert: stands without broker.tls.key, allowed: both or none"});
+        Lines{"f:3:16: broker.tls.cert: is set without broker.tls.key, allowed: both or none"});
   CHECK(errors_of("{ key: " + key + " }") ==
-        Lines{"f:3:15: broker.tls.key: stands without broker.tls.cert, allowed: both or none"});
+        Lines{"f:3:15: broker.tls.key: is set without broker.tls.cert, allowed: both or none"});
   const auto own_errors = [&errors_of](const std::string& certificate, const std::string& private_key) {
     return errors_of("\n    cert: " + certificate + "\n    key: " + private_key);
   };
   CHECK(own_errors(none, key) ==
         Lines{"f:4:11: broker.tls.cert: file '" + none +
-              "' has no certificate in it, allowed: a PEM file, the chain below it"});
+              "' has no certificate in it, allowed: a PEM file with the certificate, then its chain"});
   CHECK(own_errors(cert, none) ==
         Lines{"f:5:10: broker.tls.key: file '" + none +
               "' has no private key in it, allowed: a PEM file with a private key without a passphrase"});
@@ -121,17 +121,17 @@ TEST_CASE("what is wrong with a file of broker.tls is told at its key", "[config
         Lines{"f:5:10: broker.tls.key: file '" + locked +
               "' has a key with a passphrase, allowed: a PEM file with a private key without a passphrase"});
   CHECK(own_errors(cert, wrong_key) == Lines{"f:5:10: broker.tls.key: file '" + wrong_key +
-                                             "' has another key than that of the certificate in '" + cert +
+                                             "' has a key that does not match the certificate in '" + cert +
                                              "', allowed: the certificate's own"});
   CHECK(own_errors(cert, "/nowhere/k").size() == 1);
-  CHECK(errors_of("{ server_name: 'a b' }") == Lines{"f:3:23: broker.tls.server_name: is no host's name, "
-                                                     "allowed: a name or an IP address as the broker's "
-                                                     "certificate has it"});
+  CHECK(errors_of("{ server_name: 'a b' }") ==
+        Lines{"f:3:23: broker.tls.server_name: is not a valid host name, allowed: a name or IP address from "
+              "the broker's certificate"});
   CHECK(errors_of("{ certificate: x }").size() == 1);
 }
 
 TEST_CASE("broker.tls beside no amqps URL is an error: it would encrypt nothing", "[config]") {
   const Loaded loaded = load_text("broker: { url: amqp://a, tls: { verify: true } }", "f");
   CHECK(loaded.errors ==
-        Lines{"f:1:31: broker.tls: stands beside no amqps:// URL in broker.url, allowed: with one"});
+        Lines{"f:1:31: broker.tls: is set but broker.url has no amqps:// URL, allowed: only with amqps://"});
 }

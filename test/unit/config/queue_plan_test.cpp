@@ -194,7 +194,7 @@ TEST_CASE("a name must leave room for those of its wait queues", "[config][queue
   const std::string step(255 - std::string("bellhop.wait.30s.p.").size(), 's');
   CHECK(errors_after_broker("pipelines: { p: { retry: [30s], steps: [" + step + ", b] } }").empty());
   CHECK(errors_after_broker("pipelines: { p: { retry: [30s], undo: true, steps: [" + step + ", b] } }") ==
-        Lines{"f:2:53: pipelines.p.steps[0]: makes a queue's name (bellhop.wait.30s.QUEUE) of 260 bytes, "
+        Lines{"f:2:53: pipelines.p.steps[0]: makes a queue name (bellhop.wait.30s.QUEUE) of 260 bytes, "
               "allowed: at most 255"});
   CHECK(errors_after_broker("queues: [{ retry: [30s], match: qqq" + step + " }]").size() == 1);
 }

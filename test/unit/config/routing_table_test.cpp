@@ -98,7 +98,7 @@ TEST_CASE("a route on headers wants all of them, of any type", "[config]") {
   CHECK(routing.find("orders", "order.new", table({{"region", "eu"}, {"urgent", "true"}, {"priority", "5"}}))
             .name == "europe");
 
-  SECTION("of a header that is there twice the last one counts") {
+  SECTION("of a header that appears twice the last one counts") {
     proto::put_field(all, "region", "us");
     CHECK(routing.find("orders", "order.new", all).name == "orders");
   }

@@ -11,7 +11,7 @@ TEST_CASE("broker: URLs", "[config]") {
   CHECK(errors_of("broker: { url: \"amqpx://app:hunter2@a\" }") ==
         Lines{"f:1:16: broker.url: does not begin with amqp://, or amqps:// for TLS" + form});
   CHECK(errors_of("broker:\n  url:\n    - amqp://a\n    - amqp+unix://run/x\n    - amqp://b#x\n") ==
-        Lines{"f:4:7: broker.url[1]: has something else than user:password@ before its path" + form,
+        Lines{"f:4:7: broker.url[1]: has something other than user:password@ before its path" + form,
               "f:5:7: broker.url[2]: has a # in it (in a user, password, path or vhost it is written %23)" +
                   form});
   CHECK(errors_of("broker: { url: [] }") == Lines{"f:1:16: broker.url: is an empty list" + form});
@@ -20,18 +20,19 @@ TEST_CASE("broker: URLs", "[config]") {
 
 TEST_CASE("broker: credentials stand in one place and are whole", "[config]") {
   CHECK(errors_of("broker: { url: amqp://a, username: app }") ==
-        Lines{"f:1:36: broker.username: stands without broker.password, allowed: both or none"});
+        Lines{"f:1:36: broker.username: is set without broker.password, allowed: both or none"});
   CHECK(errors_of("broker: { url: amqp://a, password: hunter2 }") ==
-        Lines{"f:1:36: broker.password: stands without broker.username, allowed: both or none"});
+        Lines{"f:1:36: broker.password: is set without broker.username, allowed: both or none"});
   CHECK(errors_of("broker: { url: amqp://a, username: app, password: \"\" }") ==
-        Lines{"f:1:51: broker.password: is empty while the other of username and password is not, allowed: "
+        Lines{"f:1:51: broker.password: is empty but the other credential is set, allowed: "
               "both or none"});
   CHECK(
       errors_of("broker: { url: \"amqp://a:hunter2@h\", username: app, password: hunter2 }") ==
-      Lines{"f:1:48: broker.username: stands beside a user:password in broker.url, allowed: one of the two"});
+      Lines{
+          "f:1:48: broker.username: conflicts with a user:password in broker.url, allowed: one of the two"});
   CHECK(errors_of("broker: { url: [\"amqp://a:hunter2@h\", amqp://b] }") ==
-        Lines{"f:1:39: broker.url[1]: and the URL before it do not agree on having a user:password, allowed: "
-              "all or none"});
+        Lines{"f:1:39: broker.url[1]: mixes URLs with and without user:password, allowed: in all URLs or in "
+              "none"});
 }
 
 TEST_CASE("broker: virtual hosts and times", "[config]") {
@@ -39,7 +40,7 @@ TEST_CASE("broker: virtual hosts and times", "[config]") {
       errors_of("broker: { url: amqp://a/v, vhosts: [], vhost_map: { a: \"\" }, heartbeat: 1500ms }") ==
       Lines{
           "f:1:36: broker.vhosts: is an empty list, allowed: at least one virtual host; without the key, any",
-          "f:1:51: broker.vhost_map: stands beside a virtual host in broker.url, which every client gets, "
+          "f:1:51: broker.vhost_map: conflicts with a virtual host in broker.url, which every client gets, "
           "allowed: "
           "one of the two",
           "f:1:56: broker.vhost_map.a: is empty, allowed: a virtual host's name; the default one is \"/\"",
@@ -76,16 +77,14 @@ TEST_CASE("listen: one of unix and tcp an entry", "[config]") {
 TEST_CASE("listen: Unix sockets", "[config]") {
   CHECK(errors_after_broker("listen: [{ unix: /" + std::string(106, 'x') + " }]").empty());
   CHECK(errors_after_broker("listen: [{ unix: /" + std::string(107, 'x') + " }]") ==
-        Lines{"f:2:18: listen[0].unix: has 108 bytes, allowed: at most 107, which is all that the kernel "
-              "takes for a "
-              "socket's path"});
+        Lines{"f:2:18: listen[0].unix: has 108 bytes, allowed: at most 107, the kernel's limit for a socket "
+              "path"});
   CHECK(
       errors_after_broker("listen: [{ unix: /x, mode: rw, allow_uids: [], allow_gids: [app] }]") ==
       Lines{
           "f:2:28: listen[0].mode: 'rw' is not a file mode, allowed: three octal digits, as in 0660 or 0o660",
-          "f:2:44: listen[0].allow_uids: is an empty list, allowed: at least one id; without the key, "
-          "everybody whom "
-          "the mode lets in",
+          "f:2:44: listen[0].allow_uids: is an empty list, allowed: at least one id; omit the key to let the "
+          "socket's mode decide",
           "f:2:61: listen[0].allow_gids[0]: 'app' is not a whole number, allowed: 0 to 4294967294"});
 }
 
@@ -93,7 +92,7 @@ TEST_CASE("listen: TCP is for this host unless users are named", "[config]") {
   const std::string form = ", allowed: a port or host:port, as in 127.0.0.1:5673 or [::1]:5673";
   CHECK(errors_after_broker("listen: [{ tcp: localhost }, { tcp: \"::1\" }]") ==
         Lines{"f:2:17: listen[0].tcp: 'localhost' has no port" + form,
-              "f:2:37: listen[1].tcp: '::1' has more than one colon, an IPv6 address stands in brackets as "
+              "f:2:37: listen[1].tcp: '::1' has more than one colon: write an IPv6 address in brackets, as "
               "in [::1]" +
                   form});
   const std::string remote =
@@ -123,22 +122,24 @@ TEST_CASE("listen: users have passwords, which are not shown", "[config]") {
         Lines{"f:2:41: listen[0].users.app...: is empty, allowed: text",
               "f:2:57: listen[0].users.b: the password is empty, allowed: a password",
               "f:2:64: listen[0].users.c: is a list, allowed: text",
-              "f:2:88: listen[0].anonymous: stands beside users, allowed: one of the two"});
+              "f:2:88: listen[0].anonymous: conflicts with users, allowed: one of the two"});
   CHECK(errors_after_broker("listen: [{ tcp: \"localhost:1\", users: {} }]") ==
         Lines{"f:2:39: listen[0].users: is empty, allowed: at least one user and password"});
 }
 
 TEST_CASE("stores", "[config]") {
-  CHECK(errors_after_broker(
-            "stores:\n  a: { path: /x }\n  b: { type: s4, bucket: x }\n  _c: { type: memory }\n  d: { type: "
-            "filesystem, path: \"\", mode: 640, marker: maybe }\nclaim_check: { store: b }\n") ==
-        Lines{"f:3:6: stores.a.type: is missing, allowed: filesystem, s3, gcs, azure, memory",
-              "f:4:14: stores.b.type: 's4' is not known, allowed: filesystem, s3, gcs, azure, memory",
-              "f:5:7: stores._c: is no store's name, allowed: 1 to 128 letters, digits, '.', '_', '-', a "
-              "letter or digit "
-              "first",
-              "f:6:32: stores.d.path: is empty, allowed: a directory's path",
-              "f:6:55: stores.d.marker: 'maybe' is not known, allowed: required, optional"});
+  CHECK(
+      errors_after_broker(
+          "stores:\n  a: { path: /x }\n  b: { type: s4, bucket: x }\n  _c: { type: memory }\n  d: { type: "
+          "filesystem, path: \"\", mode: 640, marker: maybe }\nclaim_check: { store: b }\n") ==
+      Lines{
+          "f:3:6: stores.a.type: is missing, allowed: filesystem, s3, gcs, azure, memory",
+          "f:4:14: stores.b.type: 's4' is not known, allowed: filesystem, s3, gcs, azure, memory",
+          "f:5:7: stores._c: is not a valid store name, allowed: 1 to 128 letters, digits, '.', '_', '-', a "
+          "letter or digit "
+          "first",
+          "f:6:32: stores.d.path: is empty, allowed: a directory's path",
+          "f:6:55: stores.d.marker: 'maybe' is not known, allowed: required, optional"});
 }
 
 TEST_CASE("claim_check: with several stores one is named", "[config]") {
@@ -151,7 +152,7 @@ TEST_CASE("claim_check: with several stores one is named", "[config]") {
               "enabled: false"});
   CHECK(errors_after_broker(
             stores + "claim_check: { store: c }\nroutes: [{ name: x, claim_check: { threshold: 1B } }]") ==
-        Lines{"f:3:23: claim_check.store: 'c' is no configured store, allowed: a, b"});
+        Lines{"f:3:23: claim_check.store: 'c' is not a configured store, allowed: a, b"});
   CHECK(errors_after_broker(
             stores +
             "claim_check: { enabled: false }\nroutes: [{ name: x, claim_check: { enabled: true } }]") ==
@@ -171,7 +172,7 @@ TEST_CASE("stamp and consume", "[config]") {
               "f:3:43: consume.hold_max: '50d' is out of range, allowed: 0 to 49d"});
   CHECK(errors_after_broker("stores: { a: { type: memory, keys: some } }\nconsume: { stores: [a, b] }") ==
         Lines{"f:2:36: stores.a.keys: 'some' is not known, allowed: issued, any",
-              "f:3:24: consume.stores[1]: 'b' is no configured store, allowed: a"});
+              "f:3:24: consume.stores[1]: 'b' is not a configured store, allowed: a"});
   // Not "none", and not "all" either.
   CHECK(errors_after_broker("stores: { a: { type: memory } }\nconsume: { stores: [] }") ==
         Lines{"f:3:20: consume.stores: is empty, allowed: one or more names of `stores`"});
@@ -179,25 +180,26 @@ TEST_CASE("stamp and consume", "[config]") {
 
 TEST_CASE("pipelines", "[config]") {
   const std::string long_step(250, 's');
-  CHECK(
-      errors_after_broker("pipelines:\n  a: {}\n  b: { steps: [] }\n  c: { steps: [x, \"y,z\", x, \" a\"] "
-                          "}\n  amq.d: { steps: "
-                          "[x], declare: true }\n  bellhop.next: { steps: [x] }\n  abcde: { steps: [" +
-                          long_step + "] }\n") ==
-      Lines{"f:3:6: pipelines.a.steps: is missing, allowed: a list of step names",
-            "f:4:15: pipelines.b.steps: a routing slip needs at least one step",
-            "f:5:19: pipelines.c.steps[1]: 'y,z' is no step's name, allowed: UTF-8 without a comma, control "
-            "characters or outer blanks",
-            "f:5:26: pipelines.c.steps[2]: 'x' is there twice, allowed: once in a pipeline",
-            "f:5:29: pipelines.c.steps[3]: ' a' is no step's name, allowed: UTF-8 without a comma, control "
-            "characters or outer blanks",
-            "f:6:10: pipelines.amq.d: declares an exchange whose name starts with amq., which the broker "
-            "keeps for "
-            "itself, allowed: another name or declare: false",
-            "f:7:17: pipelines.bellhop.next: 'bellhop.next' exists only in bellhop, allowed: an exchange "
-            "of the broker",
-            "f:8:20: pipelines.abcde.steps[0]: makes a queue's name (pipeline.step) of 256 bytes, allowed: "
-            "at most 255"});
+  CHECK(errors_after_broker("pipelines:\n  a: {}\n  b: { steps: [] }\n  c: { steps: [x, \"y,z\", x, \" a\"] "
+                            "}\n  amq.d: { steps: "
+                            "[x], declare: true }\n  bellhop.next: { steps: [x] }\n  abcde: { steps: [" +
+                            long_step + "] }\n") ==
+        Lines{"f:3:6: pipelines.a.steps: is missing, allowed: a list of step names",
+              "f:4:15: pipelines.b.steps: a routing slip needs at least one step",
+              "f:5:19: pipelines.c.steps[1]: 'y,z' is not a valid step name, allowed: UTF-8 without a comma, "
+              "control "
+              "characters or outer blanks",
+              "f:5:26: pipelines.c.steps[2]: 'x' appears twice, allowed: once in a pipeline",
+              "f:5:29: pipelines.c.steps[3]: ' a' is not a valid step name, allowed: UTF-8 without a comma, "
+              "control "
+              "characters or outer blanks",
+              "f:6:10: pipelines.amq.d: declares an exchange whose name starts with amq., which the broker "
+              "keeps for "
+              "itself, allowed: another name or declare: false",
+              "f:7:17: pipelines.bellhop.next: 'bellhop.next' exists only in bellhop, allowed: an exchange "
+              "of the broker",
+              "f:8:20: pipelines.abcde.steps[0]: makes a queue name (pipeline.step) of 256 bytes, allowed: "
+              "at most 255"});
 }
 
 TEST_CASE("pipelines: a slip that could not start is refused here", "[config]") {
@@ -260,15 +262,15 @@ routes:
 )") == Lines{"f:4:20: routes[0].to: is empty, allowed: exchange, routing_key or both",
              "f:5:32: routes[1].to.exchange: 'bellhop.next' exists only in bellhop, allowed: an exchange of "
              "the broker",
-             "f:6:20: routes[2].to: stands beside slip, which sends the message to its own first step, "
+             "f:6:20: routes[2].to: conflicts with slip, which sends the message to its own first step, "
              "allowed: one of the "
              "two",
              "f:7:22: routes[3].slip: has neither pipeline nor itinerary, allowed: one of the two",
              "f:8:22: routes[4].slip: has both pipeline and itinerary, allowed: one of the two",
-             "f:9:34: routes[5].slip.pipeline: 'q' is no configured pipeline, allowed: p",
+             "f:9:34: routes[5].slip.pipeline: 'q' is not a configured pipeline, allowed: p",
              "f:10:22: routes[6].slip: is a single value, allowed: a mapping"});
   CHECK(errors_after_broker("routes: [{ name: a, slip: { pipeline: q } }]") ==
-        Lines{"f:2:39: routes[0].slip.pipeline: 'q' is no configured pipeline, allowed: a pipeline of "
+        Lines{"f:2:39: routes[0].slip.pipeline: 'q' is not a configured pipeline, allowed: a pipeline of "
               "`pipelines`, which "
               "has none"});
 }
@@ -281,9 +283,8 @@ TEST_CASE("routes: itineraries", "[config]") {
              "f:4:36: routes[1].slip.itinerary[0].exchange: is missing, allowed: an exchange's name; the "
              "default exchange "
              "is \"\"",
-             "f:4:56: routes[1].slip.itinerary[1].routing_key: is missing, allowed: a queue's name, which is "
-             "what the "
-             "default exchange sends by",
+             "f:4:56: routes[1].slip.itinerary[1].routing_key: is missing, allowed: a queue name, since the "
+             "default exchange routes by it",
              "f:4:74: routes[1].slip.itinerary[2]: is a single value, allowed: a mapping",
              "f:4:92: routes[1].slip.itinerary[3].key: unknown key, allowed: exchange, routing_key, name"});
   std::string long_names = "routes: [{ name: a, slip: { itinerary: [";
@@ -320,15 +321,19 @@ Lines errors_after_login(const std::string& yaml) {
 }  // namespace
 
 TEST_CASE("spool: its own values", "[config]") {
-  CHECK(errors_after_broker("spool: {}") ==
-        Lines{"f:2:8: spool: needs the broker's credentials in this file, since bellhop itself sends on what "
-              "waits, allowed: broker.username and broker.password, or user:password in broker.url"});
-  CHECK(errors_after_login("spool: { path: \"\", max_bytes: 1KiB, max_age: 0, drain_rate: 0 }") ==
-        Lines{"f:2:16: spool.path: is empty, allowed: a directory's path",
-              "f:2:31: spool.max_bytes: '1KiB' is out of range, allowed: at least 1MiB",
-              "f:2:46: spool.max_age: '0' is out of range, allowed: 1s to 3650d",
-              "f:2:61: spool.drain_rate: '0' is no rate, allowed: unlimited, or 1 to 1000000 messages a "
-              "second, without a unit, as in 100"});
+  CHECK(
+      errors_after_broker("spool: {}") ==
+      Lines{
+          "f:2:8: spool: needs the broker's credentials in this file, since bellhop itself publishes spooled "
+          "messages, allowed: broker.username and broker.password, or user:password in broker.url"});
+  CHECK(
+      errors_after_login("spool: { path: \"\", max_bytes: 1KiB, max_age: 0, drain_rate: 0 }") ==
+      Lines{
+          "f:2:16: spool.path: is empty, allowed: a directory's path",
+          "f:2:31: spool.max_bytes: '1KiB' is out of range, allowed: at least 1MiB",
+          "f:2:46: spool.max_age: '0' is out of range, allowed: 1s to 3650d",
+          "f:2:61: spool.drain_rate: '0' is not a valid rate, allowed: unlimited, or 1 to 1000000 messages a "
+          "second, without a unit, as in 100"});
 }
 
 TEST_CASE("a route that spools needs a spool, and payloads that stay as long as its messages", "[config]") {
@@ -356,10 +361,12 @@ TEST_CASE("a route that spools needs a spool, and payloads that stay as long as 
 }
 
 TEST_CASE("http: its own values", "[config]") {
-  CHECK(errors_after_broker("http: { enabled: true }") ==
-        Lines{"f:2:7: http: needs the broker's credentials in this file, since an HTTP request has none for "
-              "it, allowed: broker.username and broker.password, or user:password in broker.url; or enabled: "
-              "false"});
+  CHECK(
+      errors_after_broker("http: { enabled: true }") ==
+      Lines{
+          "f:2:7: http: needs the broker's credentials in this file, since HTTP requests do not bring their "
+          "own, allowed: broker.username and broker.password, or user:password in broker.url; or enabled: "
+          "false"});
   CHECK(errors_after_broker("http: { publish: a, connections: 0 }") ==
         Lines{"f:2:18: http.publish: is a single value, allowed: a list of exchanges",
               "f:2:34: http.connections: '0' is out of range, allowed: 1 to 65535"});

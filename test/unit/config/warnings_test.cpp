@@ -40,10 +40,9 @@ Lines warnings_of_file(const std::string& yaml, mode_t mode) {
 TEST_CASE("a step of two pipelines", "[config]") {
   CHECK(
       warnings_after_broker("pipelines:\n  a: { steps: [one, two] }\n  b: { steps: [three, two] }\n") ==
-      Lines{
-          "f:4:23: pipelines.b.steps[1]: 'two' is also a step of pipeline 'a': a worker before it has to say "
-          "which one it means, with the header bellhop-ack or with the pipeline's name as the routing key; "
-          "bellhop refuses its hop otherwise"});
+      Lines{"f:4:23: pipelines.b.steps[1]: 'two' is also a step of pipeline 'a': the worker before it must "
+            "name the pipeline, with the header bellhop-ack or with the pipeline's name as the routing key; "
+            "bellhop refuses its hop otherwise"});
   CHECK(warnings_after_broker("pipelines: { a: { steps: [one] }, b: { steps: [two] } }\n").empty());
 }
 
@@ -90,7 +89,7 @@ TEST_CASE("a secret in a file that everybody may read", "[config]") {
 TEST_CASE("text that is no UTF-8 once expanded", "[config]") {
   setenv("BELLHOP_TEST_BYTES", "a\xff", 1);
   CHECK(load_text("service: ${BELLHOP_TEST_BYTES}\nbroker: { url: amqp://x }\n", "f").errors ==
-        Lines{"f:1:10: service: has bytes in it that are no UTF-8 once expanded, allowed: text in UTF-8"});
+        Lines{"f:1:10: service: is not valid UTF-8 once expanded, allowed: text in UTF-8"});
   // A password is bytes to a broker.
   CHECK(load_text("broker: { url: amqp://x, username: a, password: \"${BELLHOP_TEST_BYTES}\" }\n", "f")
             .errors.empty());

@@ -61,7 +61,7 @@ TEST_CASE("text that is not YAML is one problem at its place", "[config]") {
   CHECK(problems_of("a: 1\n---\nb: 2\n") ==
         std::vector<std::string>{"f:3:1: yaml: a second document, allowed: one"});
   CHECK(problems_of("{[a]: 1}") ==
-        std::vector<std::string>{"f:1:2: yaml: a key that is no text, allowed: plain or quoted text"});
+        std::vector<std::string>{"f:1:2: yaml: a key that is not text, allowed: plain or quoted text"});
 }
 
 TEST_CASE("a password that YAML reads as an alias is not shown", "[config]") {
@@ -140,7 +140,7 @@ TEST_CASE("what is nested too deep or too large is refused at once", "[config]")
     REQUIRE(found.size() == 1);
     // An endless row of open brackets is a key's beginning to yaml-cpp.
     CHECK((found[0].find("nested too deep") != std::string::npos ||
-           found[0].find("a key that is no text") != std::string::npos));
+           found[0].find("a key that is not text") != std::string::npos));
   }
   CHECK(problems_of("- - - - - x\n").empty());
 }
@@ -165,7 +165,7 @@ TEST_CASE("a tab in front of a key, and an expansion in braces, get words of the
 
 TEST_CASE("a file that is no UTF-8, or has control characters, is told where", "[config]") {
   CHECK(problems_of("a: 1\n\xc3\xa9: \xff\n") ==
-        std::vector<std::string>{"f:2:4: yaml: the byte 0xff, which is no UTF-8, allowed: text in UTF-8"});
+        std::vector<std::string>{"f:2:4: yaml: the byte 0xff, which is not UTF-8, allowed: text in UTF-8"});
   CHECK(problems_of(std::string("a: \0b\n", 7)) ==
         std::vector<std::string>{"f:1:4: yaml: the byte 0x00, a control character, allowed: text in UTF-8"});
   CHECK(problems_of("a: b\xed\xa0\x80\n").size() == 1);

@@ -103,7 +103,7 @@ TEST_CASE("a spool stays where it is as long as bellhop runs", "[reload]") {
   };
   using Lines = std::vector<std::string>;
   CHECK(lines("", "spool: {}") ==
-        Lines{"f: spool: cannot come or go while bellhop runs: restart bellhop for that"});
+        Lines{"f: spool: cannot be added or removed while bellhop runs: restart bellhop for that"});
   CHECK(lines("spool: { path: /a }", "spool: { path: /b }") ==
         Lines{"f: spool.path: cannot change while bellhop runs: restart bellhop for that"});
   CHECK(lines("spool: {}", "spool: { max_bytes: 2GiB, max_age: 1d, drain_rate: 5 }").empty());
