@@ -19,7 +19,7 @@ set(BELLHOP_CORE_TESTS
   "broker/(publish_(bytes|confirms|ends|order|returns|routes|stamp|tx)|consume_(restore|no_ack|transactions))"
   "broker/same_(consuming|direct_reply|exclusive|methods|publishing|tables|transactions)"
   "broker/(http_(publish|receive)|spool_(sessions|new_clients))"
-  "fault/(broker_lost|client_dies|same_consumer_timeout)" "clients/retries" "s3/requests" "releases/.*")
+  "fault/(broker_lost|client_dies|same_consumer_timeout)" "clients/(retries|worker_crashes)" "s3/requests" "releases/.*")
 
 include(python_tests.cmake)
 foreach(kind IN ITEMS unit documents style flow broker s3 contract clients fault deploy releases upgrade platforms lint bench)

@@ -34,7 +34,8 @@ endif()
 find_program(JAVA_COMPILER javac)
 set(java_library /usr/share/java/amqp-client.jar)
 if(JAVA_COMPILER AND EXISTS ${java_library})
-  set(java_sources ${CMAKE_CURRENT_SOURCE_DIR}/java_amqp_client/Client.java ${CMAKE_CURRENT_SOURCE_DIR}/java_amqp_client/UnixSocketFactory.java)
+  set(java_sources ${CMAKE_CURRENT_SOURCE_DIR}/java_amqp_client/Client.java ${CMAKE_CURRENT_SOURCE_DIR}/java_amqp_client/UnixSocketFactory.java
+    ${CMAKE_CURRENT_SOURCE_DIR}/crashing/Worker.java)
   add_custom_command(OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/java_amqp_client/Client.class DEPENDS ${java_sources}
     COMMAND ${JAVA_COMPILER} -Xlint:all -cp ${java_library} -encoding UTF-8 -d ${CMAKE_CURRENT_BINARY_DIR}/java_amqp_client ${java_sources})
   add_custom_target(java_amqp ALL DEPENDS ${CMAKE_CURRENT_BINARY_DIR}/java_amqp_client/Client.class)
@@ -45,7 +46,7 @@ set(places BELLHOP_TEST_CLIENTS_DIR=$<TARGET_FILE_DIR:c_librabbitmq_client> BELL
 bellhop_python_tests(clients ${places} EXCEPT spool_rounds)
 # It starts a broker twenty times.
 bellhop_python_tests(long ${places} ONLY spool_rounds)
-bellhop_python_tests(long ${places} BELLHOP_TEST_FULL_SIZE=1 ONLY http_clients)
+bellhop_python_tests(long ${places} BELLHOP_TEST_FULL_SIZE=1 ONLY http_clients worker_restarts)
 set_tests_properties(long/spool_rounds PROPERTIES TIMEOUT 2400)
 # With an upper bound on the delays, which holds only on a machine that does little else.
 bellhop_python_tests(long ${places} BELLHOP_TEST_TIMED=1 ONLY retries)
