@@ -1,15 +1,20 @@
-"""The clients of test_pipeline_runs.py: each is a thread that connects again whenever it loses its connection."""
+"""The clients of run_site.py: each is a thread that connects again whenever it loses its connection."""
 
-import collections
 import itertools
 import threading
 
-from run_scripts import FINISHED, FORWARD, WITHOUT_PAYLOAD, WORKED, Script
+from run_scripts import FINISHED, FORWARD, REASONS, WITHOUT_PAYLOAD, WORKED, Script
 
 from support import amqp, slips
 
 ENDS = ["failed", *(f"{step}.{kind}" for step in WORKED for kind in ("dlq", "parked"))]
 OPEN_RUNS_MAX = 60
+
+
+def reasons_in(message):
+    """Those of REASONS that its headers name."""
+    text = " ".join(message.headers.get(name, "") for name in ("bellhop-reason", "x-acemq-error"))
+    return {reason for reason in REASONS.values() if reason in text}
 
 
 class Run:
@@ -20,6 +25,7 @@ class Run:
         self.ids = set()
         self.done = []  # noted before the hop, so a step comes after those that led to it
         self.ends = []  # (end, message)
+        self.is_bystander = False
 
     def __repr__(self):
         return f"<script {self.script.actions}, done {self.done}, ends {self.ends}>"
@@ -31,11 +37,13 @@ class Journal:
         self.runs = {}
         self.confirmed = set()
         self.open = set()  # published, and neither refused nor ended
-        self.refused_hops = 0
+        self.refused_hops = self.crashes = self.timeouts = 0
 
     def run_of(self, message):
         run = self.runs[message.headers["number"]]
         run.ids.add(message.headers[slips.RUN])
+        if reasons_in(message) - run.script.reasons:
+            run.is_bystander = True
         return run
 
     def end(self, message, end):
@@ -55,6 +63,7 @@ class Client(threading.Thread):
         self.journal, self.address = journal, address
         self.stopping = threading.Event()
         self.failure = None
+        self.is_blocked = False
 
     def run(self):
         while not self.stopping.is_set():
@@ -63,6 +72,11 @@ class Client(threading.Thread):
                     self.begin(connection)
                     self._serve(connection)
             except (OSError, amqp.SocketClosed, amqp.ConnectionClosed, Reconnect):
+                self.stopping.wait(0.2)
+            except amqp.ChannelClosed as error:
+                if error.code not in (404, 406):  # its queue's node is away; a timeout
+                    self.failure = error
+                    return
                 self.stopping.wait(0.2)
             except BaseException as error:
                 self.failure = error
@@ -77,7 +91,10 @@ class Client(threading.Thread):
                 continue
             if event.name in ("connection.close", "basic.cancel"):
                 raise Reconnect
-            self.on_event(event)
+            if event.name in ("connection.blocked", "connection.unblocked"):
+                self.is_blocked = event.name == "connection.blocked"
+            else:
+                self.on_event(event)
 
     def on_idle(self):
         pass
@@ -121,45 +138,73 @@ class Publisher(Client):
 
 
 class Worker(Client):
-    """Serves every step, each on a channel of its own."""
+    """Serves one step. It crashes by dropping its connection, and hangs until bellhop closes its channel."""
+
+    def __init__(self, journal, address, step):
+        super().__init__(journal, address)
+        self.step = step
+        self.restart = None  # set by the test: "crash" or "close"
 
     def begin(self, connection):
-        self.steps = {}
-        self.tags = collections.defaultdict(lambda: itertools.count(1))
-        self.unconfirmed = collections.defaultdict(dict)
-        for step in WORKED:
-            channel = slips.confirming(connection)
-            self.steps[channel.number] = step, channel
-            channel.call("basic.qos", prefetch_count=10)
-            channel.call("basic.consume", queue=f"{self.journal.pipeline}.{step}")
+        self.tags, self.unconfirmed, self.hangs = itertools.count(1), {}, False
+        self.channel = slips.confirming(connection)
+        self.channel.call("basic.qos", prefetch_count=10)
+        self.channel.call("basic.consume", queue=f"{self.journal.pipeline}.{self.step}", consumer_tag="worker")
+
+    def on_idle(self):
+        how = self.restart
+        if not how:
+            return
+        self.restart = None
+        if how == "close":
+            self.channel.call("basic.cancel", consumer_tag="worker")
+            self.channel.client.close()
+        raise Reconnect
 
     def on_event(self, event):
-        step, channel = self.steps[event.channel]
-        if event.name == "basic.deliver":
-            self._work(step, channel, event)
+        if event.name == "channel.close":
+            assert event.reply_code == 406 and "timeout" in event.reply_text, event
+            self.journal.timeouts += 1
+            raise Reconnect
+        if self.hangs:
             return
-        for action, tag in settled(self.unconfirmed[step], event):
+        if event.name == "basic.deliver":
+            self._work(event)
+            return
+        for action, tag in settled(self.unconfirmed, event):
             if event.name == "basic.nack" and action != "hop":
                 raise Reconnect  # a nack would count as an attempt that the script does not have
             if event.name == "basic.nack":
                 self.journal.refused_hops += 1
-                channel.send("basic.nack", delivery_tag=tag, requeue=True)
+                self.channel.send("basic.nack", delivery_tag=tag, requeue=True)
 
-    def _work(self, step, channel, delivery):
+    def _action(self, run, delivery):
+        actions, attempt = run.script.actions[self.step], delivery.headers["x-acemq-attempt"]
+        if attempt > len(actions):
+            assert run.is_bystander or reasons_in(delivery), f"an attempt too many: {delivery} {run}"
+            run.is_bystander = True
+        return actions[min(attempt, len(actions)) - 1]
+
+    def _work(self, delivery):
+        step, channel = self.step, self.channel
         run, tag = self.journal.run_of(delivery), delivery.delivery_tag
-        payload = run.script.payload_at(step)
+        action = self._action(run, delivery)
+        payloads = {run.script.order, run.script.receipt} if run.is_bystander else {run.script.payload_at(step)}
         if step in WITHOUT_PAYLOAD:
-            assert (delivery.body, delivery.headers["bellhop-payload-size"]) == (b"", len(payload)), (delivery, run)
+            assert delivery.body == b"" and delivery.headers["bellhop-payload-size"] in map(len, payloads), run
         else:
-            assert delivery.body == payload, (delivery, run)
-        attempt = delivery.headers["x-acemq-attempt"]
-        assert attempt <= len(run.script.actions[step]), f"an attempt too many: {delivery} {run}"
-        action = run.script.actions[step][attempt - 1]
+            assert delivery.body in payloads, (delivery, run)
+        if action == "crash":
+            self.journal.crashes += 1
+            raise Reconnect
+        if action == "hang":
+            self.hangs = True
+            return
         if action in ("nack", "reject", "discard"):
             channel.send("basic.nack" if action == "nack" else "basic.reject", delivery_tag=tag,
                          requeue=action != "discard")
             return
-        self.unconfirmed[step][next(self.tags[step])] = action, tag
+        self.unconfirmed[next(self.tags)] = action, tag
         if action != "hop":
             channel.publish(action, "", headers={"bellhop-ack": tag, "bellhop-reason": f"no luck at {step}"})
             return

@@ -1,7 +1,8 @@
-"""What the workers of test_pipeline_runs.py do to each run, and where that must lead.
+"""What the workers of run_site.py do to each run, and where that must lead.
 
 A script depends only on the seed and the run's number, and a worker's action only on the script and the attempt. So all
-duplicates of a run act alike, and each run has exactly one right end, whatever is killed on its way.
+duplicates of a run act alike, and each run has exactly one right end, whatever is killed on its way. The exception is
+a bystander: a run that loses an attempt because its worker died, or was slow, for another reason.
 """
 
 import random
@@ -18,6 +19,13 @@ THRESHOLD = "2KiB"
 TRY_AGAIN = ("nack", "reject", "bellhop.retry")
 GIVE_UP = ("discard", "bellhop.fail")  # discard: a reject without requeue
 FINISHED = "finished"
+
+REASONS = {"crash": "worker lost", "hang": "timeout"}
+# The actions of a step whose worker crashes or hangs. A crash fails the last attempt for good only if the attempt
+# before was lost too; otherwise there is one more.
+MISHAPS = [["crash", "hop"], ["hang", "hop"], ["crash", "crash", "crash"], ["nack", "nack", "crash", "hop"],
+           ["nack", "reject", "hang"], ["crash", "nack", "crash", "hop"], ["reject", "nack", "crash", "crash"]]
+RUNS_PER_MISHAP = 25
 
 
 def actions_of_a_step(dice):
@@ -39,6 +47,10 @@ class Script:
     def __init__(self, seed, number):
         dice = random.Random(f"{seed}/{number}")
         self.actions = {step: actions_of_a_step(dice) for step in WORKED}
+        if number % RUNS_PER_MISHAP == 0:
+            mishap = MISHAPS[number // RUNS_PER_MISHAP % len(MISHAPS)]
+            self.actions.update(dict.fromkeys([dice.choice(FORWARD), dice.choice(list(UNDO.values()))], mishap))
+        self.reasons = {REASONS[action] for actions in self.actions.values() for action in actions if action in REASONS}
         self.order = b"order %d;" % number * dice.choice([1, 1, 1, 1, 400])
         self.receipt = self.order + b"paid;" * dice.choice([1, 1, 1, 1, 500])
         self.done, self.end = [], FINISHED
