@@ -94,11 +94,16 @@ def test_a_refused_renewal_is_logged_and_stops_no_retry(site, bellhop, name):
 
 def test_a_confirmed_copy_is_sent_again_if_the_renewal_finds_no_wait_queue(site, bellhop):
     """As when the queue expires right after the confirm. Here another queue at its exchange gives the confirm."""
-    queue, other = site.queue(), site.queue(word="other")
+    queue, other, later = site.queue(), site.queue(word="other"), site.queue(word="later")
     wait = site.direct.declare(wait_queue(queue, LONG), durable=True, arguments={"x-queue-type": "classic"})
-    daemon = bellhop(rule(queue, LONG))
+    daemon = bellhop({"queues": [{"match": name, "retry": [LONG]} for name in (queue, later)]})
     worker = site.worker(daemon, queue)
     daemon.wait_log("a wait queue has other arguments", timeout=TIMEOUT_S)
+    # bellhop counts the wait queue after these declarations, and would bring it back if it were gone by then. Its
+    # questions keep their order, so that count is over once a later consumer's queues are there.
+    site.wait_count(f"{queue}.dlq", 0)
+    worker.call("basic.consume", queue=later)
+    site.wait_count(f"{later}.dlq", 0)
     site.direct.call("queue.bind", queue=other, exchange=wait)
     site.direct.call("queue.delete", queue=wait)
     fail_one(site, worker, queue, b"job")
