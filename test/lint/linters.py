@@ -31,7 +31,7 @@ def commands(root, exempt, build=None):
     python, shell, cpp = ([name for name in new if new[name] == kind] for kind in ("python", "shell", "c++"))
     runs = [("flake8", ["/usr/bin/python3", "-m", "flake8", "--max-line-length=120"], python),
             ("shellcheck", ["shellcheck", "--external-sources"], shell),
-            ("clang-tidy", [TIDY, *(["--build", build] if build else [])], cpp)]
+            ("clang-tidy", [TIDY, "--by-folder", *(["--build", build] if build else [])], cpp)]
     # One at a time: mypy takes scripts without a suffix, and files of one name, for the same module.
     mypy = ["/usr/bin/python3", "-m", "mypy", "--disallow-untyped-defs", "--disallow-incomplete-defs",
             "--follow-imports=silent", "--ignore-missing-imports", "--no-error-summary", "--cache-dir=build/mypy"]

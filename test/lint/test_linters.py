@@ -38,6 +38,19 @@ def test_a_linter_complains_of_a_new_file_and_not_of_an_exempt_one(tmp_path, lin
     assert complaints(tmp_path, exempt={name}) == {}
 
 
+def test_clang_tidy_runs_again_only_after_a_file_that_it_read_has_changed(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    write(tmp_path, "test/unit/new_test.cpp", '#include "result.h"\nResult nothing() {\n  return 0;\n}\n')
+    write(tmp_path, "test/unit/result.h", "using Result = int;\n")
+    exempt = {"test/unit/result.h"}
+    assert complaints(tmp_path, exempt) == {}
+    [entry] = (tmp_path / "cache/bellhop/tidy").iterdir()
+    entry.write_text("as it was remembered")
+    assert "as it was remembered" in complaints(tmp_path, exempt)["clang-tidy"]
+    write(tmp_path, "test/unit/result.h", "using Result = int*;\n")
+    assert "modernize-use-nullptr" in complaints(tmp_path, exempt)["clang-tidy"]
+
+
 def test_tests_need_no_annotations(tmp_path):
     write(tmp_path, "test/tool", WRONG["mypy"][1])
     assert [linter for linter, _, _ in commands(tmp_path, ())] == ["flake8"]
