@@ -13,7 +13,7 @@ else()
   target_link_libraries(bellhop_catch INTERFACE bellhop_options Catch2::Catch2WithMain)
 endif()
 
-# The main paths, which .ci/run repeats with RabbitMQ 4.3 and under the address sanitizer. They have the label core too.
+# The main paths, which .ci/run repeats with RabbitMQ 4.3 under the address sanitizer. They have the label core too.
 set(BELLHOP_CORE_TESTS
   "broker/(journey|check_broker|peek|replay|where|park_.*|slip_.*)"
   "broker/(publish_(bytes|confirms|ends|order|returns|routes|stamp|tx)|consume_(restore|no_ack|transactions))"
