@@ -61,13 +61,23 @@ install_packages() {
   return $status
 }
 
-# npm_packages FOLDER NAME: what FOLDER's lock file says, into build/NAME.
+# npm_packages FOLDER NAME: what FOLDER's lock file says, into build/NAME. It is copied from the user's cache folder, which other
+# users, as whom some tests run, may not be able to read.
 npm_packages() {
+  local kept=${XDG_CACHE_HOME:-$HOME/.cache}/bellhop/npm-$2
   if cmp -s "$1/package-lock.json" "$ROOT/build/$2/installed"; then return; fi
-  say "Installing npm packages for $2"
-  mkdir -p "$ROOT/build/$2"
-  cp "$1"/package*.json "$ROOT/build/$2/"
-  (cd "$ROOT/build/$2" && npm ci --no-audit --no-fund --loglevel=error && cp package-lock.json installed)
+  mkdir -p "$kept"
+  (
+    flock 9
+    if ! cmp -s "$1/package-lock.json" "$kept/installed"; then
+      say "Installing npm packages for $2"
+      rm -f "$kept/installed"
+      cp "$1"/package*.json "$kept/"
+      cd "$kept" && npm ci --no-audit --no-fund --loglevel=error && cp package-lock.json installed || exit 1
+    fi
+    rm -rf "$ROOT/build/$2" "$ROOT/build/$2.part"
+    cp -a "$kept" "$ROOT/build/$2.part" && mv "$ROOT/build/$2.part" "$ROOT/build/$2"
+  ) 9>"$kept.lock"
 }
 
 # use_ccache: where it is installed, every build uses it, and builds of the same sources in two folders share what was compiled.

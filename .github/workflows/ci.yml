@@ -22,6 +22,7 @@ jobs:
       options: --privileged --init
     env:
       JOBS: 4
+      XDG_CACHE_HOME: /var/cache
       CCACHE_DIR: /var/cache/ccache
       CCACHE_MAXSIZE: 500M
     steps:
@@ -33,7 +34,9 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/cache@v4
         with:
-          path: ${{ env.CCACHE_DIR }}
+          path: |
+            ${{ env.CCACHE_DIR }}
+            /var/cache/bellhop/tidy
           key: ccache-${{ github.sha }}
           restore-keys: ccache-
       - run: .ci/run

@@ -1,6 +1,9 @@
 bellhop_python_tests(fault BELLHOP_TEST_CLIENTS_DIR=$<TARGET_FILE_DIR:c_librabbitmq_large_body> EXCEPT pipeline_runs cluster)
 # With a million unsettled deliveries.
 bellhop_python_tests(long BELLHOP_TEST_FULL_SIZE=1 ONLY small_memory)
+# With 2 GiB.
+bellhop_python_tests(long BELLHOP_TEST_FULL_SIZE=1 BELLHOP_TEST_CLIENTS_DIR=$<TARGET_FILE_DIR:c_librabbitmq_large_body>
+  ONLY larger_than_the_broker_takes)
 # With 5,000 runs.
 bellhop_python_tests(long BELLHOP_TEST_FULL_SIZE=1 ONLY tracked_runs)
 # With 10,000 runs.

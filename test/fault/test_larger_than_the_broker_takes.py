@@ -1,4 +1,7 @@
-"""One message of 2 GiB through a RabbitMQ that takes none above 16 MiB: client, bellhop and broker all stay small."""
+"""One large message through a RabbitMQ that takes none above 16 MiB: client, bellhop and broker all stay small.
+
+It has 256 MiB, and 2 GiB with BELLHOP_TEST_FULL_SIZE=1.
+"""
 
 import contextlib
 import os
@@ -16,6 +19,7 @@ from support.rabbitmq import TIME_FACTOR
 MIB = 1 << 20
 GIB = 1 << 30
 BROKER_MAX_BYTES = 16 * MIB
+BODY_BYTES = 2 * GIB if os.environ.get("BELLHOP_TEST_FULL_SIZE") == "1" else 256 * MIB
 PROGRAM = pathlib.Path(os.environ.get("BELLHOP_TEST_CLIENTS_DIR", rabbitmq.__file__ + "/../../../build/dev/test/clients")) / "c_librabbitmq_large_body"
 
 
@@ -56,20 +60,20 @@ class Watched:
         return self._peak_mib() - self.peak_before, self._disk_mib() - self.disk_before
 
 
-def test_2_gib_through_a_broker_that_takes_16_mib(own_rabbit, bellhop, name):
+def test_a_large_message_through_a_broker_that_takes_16_mib(own_rabbit, bellhop, name):
     free = shutil.disk_usage(tempfile.gettempdir()).free
-    if free < 2.2 * GIB:
-        pytest.skip(f"needs 2.2 GiB in {tempfile.gettempdir()}, {free / GIB:.1f} GiB are free")
+    if free < 1.1 * BODY_BYTES:
+        pytest.skip(f"needs {1.1 * BODY_BYTES / GIB:.1f} GiB in {tempfile.gettempdir()}, {free / GIB:.1f} GiB are free")
     queue = name()
     refused = large_body("publish", own_rabbit.address, queue, BROKER_MAX_BYTES + 1)
     assert refused.startswith("refused 406 PRECONDITION_FAILED"), refused
 
     daemon = bellhop()
     watched = Watched(own_rabbit)
-    assert large_body("publish", daemon.socket, queue, 2 * GIB) == "ack"
+    assert large_body("publish", daemon.socket, queue, BODY_BYTES) == "ack"
     assert queue_count(own_rabbit, queue) == 1
     held_memory, held_disk = watched.grown_mib()
-    assert large_body("consume", daemon.socket, queue, 2 * GIB) == f"same {2 * GIB}"
+    assert large_body("consume", daemon.socket, queue, BODY_BYTES) == f"same {BODY_BYTES}"
     assert queue_count(own_rabbit, queue) == 0
 
     # Pieces of the object that are mapped for the client are in VmHWM too, with the cached pages they show.
