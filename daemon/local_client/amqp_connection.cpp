@@ -14,7 +14,7 @@ using namespace proto;
 
 namespace {
 
-constexpr size_t handshake_frame_bytes_max = size_t{128} * 1024;
+constexpr size_t opening_frame_bytes_max = size_t{128} * 1024;
 constexpr size_t full_bytes = size_t{256} * 1024;
 
 void put_flag(Buffer& out, std::string_view name) {
@@ -145,7 +145,7 @@ void AmqpConnection::on_end(Link&, std::string reason) {
 void AmqpConnection::read_frames() {
   is_reading_ = true;
   while (!has_ended() && !is_paused_) {
-    const size_t frame_max = is_open() ? frame_bytes_max_ : handshake_frame_bytes_max;
+    const size_t frame_max = is_open() ? frame_bytes_max_ : opening_frame_bytes_max;
     const SplitResult split = split_frame(link_.unread(), frame_max, broker_header_frame_bytes_max);
     if (split.status == Split::error) {
       end({501, std::string("FRAME_ERROR - ") + split.problem, true, is_open()});
