@@ -10,7 +10,8 @@ namespace {
 Lines warnings_of_reload(const std::string& before, const std::string& after) {
   const auto load = [](const std::string& yaml) {
     Loaded loaded = load_text("broker: { url: amqp://localhost }\n" + yaml, "f");
-    REQUIRE(loaded.errors == Lines{});
+    CAPTURE(loaded.errors);
+    REQUIRE(loaded.errors.empty());
     return std::move(loaded.config);
   };
   return reload_warnings(load(before), load(after));

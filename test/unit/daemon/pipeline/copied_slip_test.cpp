@@ -31,7 +31,8 @@ routes:
 slip: { allowed_exchanges: [events, shop, ""] }
 )",
                                               "test");
-    REQUIRE(loaded.errors == std::vector<std::string>{});
+    CAPTURE(loaded.errors);
+    REQUIRE(loaded.errors.empty());
     return config::RoutingTable(std::make_shared<const config::Config>(std::move(loaded.config)));
   }();
   return table;
