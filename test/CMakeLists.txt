@@ -21,6 +21,11 @@ set(BELLHOP_CORE_TESTS
   "broker/(http_(publish|receive)|spool_(sessions|new_clients))"
   "fault/(broker_lost|client_dies|same_consumer_timeout)" "clients/(retries|worker_crashes)" "s3/requests" "releases/.*")
 
+# The slowest files start first, so that a run does not end with one of them alone.
+set(BELLHOP_SLOW_TESTS "clients/.*" "s3/(store_.*|scratch|faults|credentials)" "fault/(small_memory|log_stuck|broker_.*)"
+  "broker/(demo|replay|reload|tap|consume_backlog|spool_forwarding|http_polling|upstream_(tls|external)|same_limits)"
+  "deploy/kubernetes.*")
+
 include(python_tests.cmake)
 foreach(kind IN ITEMS unit documents style flow broker s3 contract clients fault deploy releases upgrade platforms lint bench)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${kind}/CMakeLists.txt)

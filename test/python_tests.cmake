@@ -28,6 +28,11 @@ function(bellhop_python_tests label)
         list(APPEND labels core)
       endif()
     endforeach()
+    foreach(pattern IN LISTS BELLHOP_SLOW_TESTS)
+      if("${label}/${stem}" MATCHES "^${pattern}$")
+        set_tests_properties(${label}/${stem} PROPERTIES COST 500)
+      endif()
+    endforeach()
     set_tests_properties(${label}/${stem} PROPERTIES LABELS "${labels}" TIMEOUT ${limit}
       # With this variable, which many images set, each entry would compile pytest and the standard library anew.
       ENVIRONMENT_MODIFICATION PYTHONDONTWRITEBYTECODE=unset:
