@@ -181,7 +181,9 @@ class Worker(Client):
     def _action(self, run, delivery):
         actions, attempt = run.script.actions[self.step], delivery.headers["x-acemq-attempt"]
         if attempt > len(actions):
-            assert run.is_bystander or reasons_in(delivery), f"an attempt too many: {delivery} {run}"
+            # An undo step gets the reason of the run's failure, and not that of its own last attempt.
+            assert run.is_bystander or reasons_in(delivery) or self.step not in FORWARD, \
+                f"an attempt too many: {delivery} {run}"
             run.is_bystander = True
         return actions[min(attempt, len(actions)) - 1]
 

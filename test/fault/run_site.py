@@ -6,12 +6,15 @@ Seeded: BELLHOP_TEST_SEED repeats the workers' failures and the order of the fau
 import collections
 import os
 import random
+import re
+import shlex
 import time
 
 from run_clients import Collector, Journal, Publisher, Worker
 from run_scripts import FINISHED, FORWARD, RETRY, STEPS, THRESHOLD, WORKED
 
 from support import rabbitmq
+from support.bellhop import run_cli
 from support.claims import CLAIM
 
 PIPELINE = "fulfilment"
@@ -48,10 +51,20 @@ class Site:
         }) for url in (urls, urls[::-1])]
         for sidecar in self.sidecars:
             sidecar.wait_log("pipelines declared", timeout=PATIENCE_S)
+        if len(nodes) > 1:
+            self.apply_advised_policies()
         nodes[0].eval("catch mnesia:sync_log().")  # RabbitMQ 3 writes declarations some time after it confirms them
         self.workers = [Worker(self.journal, sidecar.socket, step) for sidecar in self.sidecars for step in WORKED]
         self.clients = [Collector(self.journal, nodes[0].address), *self.workers,
                         Publisher(self.journal, self.sidecars[0].socket, self.wants_runs)]
+
+    def apply_advised_policies(self):
+        """While a .dlq's node is away, a message that crashes its worker reaches the broker's delivery limit."""
+        done = run_cli("check", "--broker", "--config", str(self.sidecars[0].config_path))
+        commands = re.findall("rabbitmqctl (set_policy .*)", done.stdout)
+        assert any("at-least-once" in command for command in commands), done
+        for command in commands:
+            self.nodes[0].ctl(*shlex.split(command))
 
     def __enter__(self):
         for client in self.clients:
@@ -147,7 +160,7 @@ def check(site, run):
                                                              end.rpartition(".")[0]), run
     ends = [(end, message) for end, message in run.ends if not is_side_exit(end, message)]
     if not ends:
-        return "parked"
+        return "parked" if run.ends[0][0].endswith(".parked") else "at the delivery limit"
     assert done == script.done and {end for end, _ in ends} == {script.end}, run
     if script.end != "failed":
         return FINISHED if script.end == FINISHED else "dead-lettered"

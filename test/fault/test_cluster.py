@@ -1,4 +1,4 @@
-"""Pipelines on three nodes of RabbitMQ 4.3, without a policy. BELLHOP_TEST_FULL_SIZE=1 makes the soak 2,000 runs."""
+"""Pipelines on three nodes of RabbitMQ 4.3. BELLHOP_TEST_FULL_SIZE=1 makes the soak 2,000 runs."""
 
 import os
 
