@@ -61,10 +61,10 @@ def test_rolling_restarts_under_load_fail_no_run(site, bellhop, kind):
     assert not any(site.count(line.queue(end)) for end in ("charge.dlq", "reserve.undo", "failed"))
 
 
-# With 30 messages and a prefetch of 10, a queue that puts returned messages at its back has the same one stop two
-# consumers in a row. RabbitMQ 3.10's quorum queues do that.
+# RabbitMQ 3's quorum queues put a requeued message at their back. With 70 messages and a prefetch of 10, the same ones
+# would then be prefetched at several stops.
 @pytest.mark.parametrize("library, count, prefetch",
-                         [("pika", 60, 0), ("pika", 30, 10), ("aio-pika", 40, 25), ("kombu", 40, 25)])
+                         [("pika", 60, 0), ("pika", 70, 10), ("aio-pika", 40, 25), ("kombu", 40, 25)])
 @pytest.mark.parametrize("kind", ["classic", "quorum"])
 def test_a_consumer_that_takes_ten_and_exits_costs_no_attempt(site, bellhop, kind, library, count, prefetch):
     queue = site.queue(kind)

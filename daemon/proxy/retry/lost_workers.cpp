@@ -60,6 +60,25 @@ void LostWorkers::on_cancel(Channel& channel, uint32_t consumer) {
 }
 
 bool LostWorkers::on_requeue_after_cancel(Channel& channel, const Input& input) {
+  if (accuse_if_oldest(channel, input)) return true;
+  if (state_.broker_version.first != 3 || !input.plan->counts_crashes()) return false;
+  channel.tags.give(input.tag, TagWindow::Owner::bellhop);
+  requeues_.push_back({channel.id, channel.generation, input.tag, host_.now_ms() + close_wait_ms});
+  host_.wake_within(close_wait_ms);
+  return true;
+}
+
+void LostWorkers::send_due_requeues() {
+  for (; !requeues_.empty(); requeues_.pop_front()) {
+    const Requeue& first = requeues_.front();
+    Channel* const channel = channels_.find(first.channel, first.generation);
+    if (channel == nullptr || !channel->end.is_open() || channel->inputs.find(first.tag) == nullptr) continue;
+    if (host_.now_ms() < first.due_ms) return host_.wake_within(first.due_ms - host_.now_ms());
+    proxy_acks_.requeue(*channel, first.tag);
+  }
+}
+
+bool LostWorkers::accuse_if_oldest(Channel& channel, const Input& input) {
   if (has_ended(channel, input.consumer)) return false;
   const Input* const oldest = channel.inputs.find_oldest(older_inputs_max, [&](const Input& each) {
     return each.consumer == input.consumer && is_with_worker(channel, each);
@@ -142,6 +161,7 @@ void LostWorkers::fail(Channel& channel, const Input& input, Failure failure) {
 }
 
 void LostWorkers::pump() {
+  send_due_requeues();
   for (auto next = rejects_.begin(); next != rejects_.end();) {
     const auto each = next++;
     Channel* const channel = channels_.find(each->second.channel, each->first);

@@ -8,11 +8,15 @@
 //    that a concurrent worker's next crash has the right suspect.
 // 3. A reject with requeue waits briefly for a basic.cancel, because pika rejects what it has prefetched just
 //    before it cancels. What a cancelled consumer requeues costs no attempt, but may be the suspect.
-// 4. An input whose hop can never succeed fails at any end of its channel.
+// 4. RabbitMQ 3 puts a requeued message at the back of a quorum queue, where the same one could be the
+//    suspect of the next orderly stop. So those requeues wait for the channel's close, which keeps their
+//    place.
+// 5. An input whose hop can never succeed fails at any end of its channel.
 //
 // One thread (the session's).
 #pragma once
 
+#include <list>
 #include <map>
 #include <vector>
 
@@ -22,7 +26,7 @@ namespace bellhop {
 
 class LostWorkers {
  public:
-  static constexpr uint64_t cancel_wait_ms = 50;
+  static constexpr uint64_t cancel_wait_ms = 50, close_wait_ms = 2000;
 
   LostWorkers(const SessionState& state, SessionHost& host, Channels& channels, RetryTopology& topology,
               Retries& retries, ProxyAcks& proxy_acks)
@@ -37,7 +41,7 @@ class LostWorkers {
   void on_reject(Channel& channel, const Input& input);
   // The client's basic.cancel has gone up.
   void on_cancel(Channel& channel, uint32_t consumer);
-  // A cancelled consumer requeues the input. True: it has failed instead, and its tag is taken.
+  // A cancelled consumer requeues the input. True: it has failed or waits, and its tag is taken.
   bool on_requeue_after_cancel(Channel& channel, const Input& input);
   // The channel is about to close, and all that the client sent before has been applied. Called in each turn
   // while the close waits, because the broker may still refuse a hop.
@@ -57,6 +61,14 @@ class LostWorkers {
     Pending pending;
   };
 
+  // A cancelled consumer's requeue that waits for a close.
+  struct Requeue {
+    uint16_t channel = 0;
+    uint64_t generation = 0, tag = 0, due_ms = 0;
+  };
+
+  bool accuse_if_oldest(Channel& channel, const Input& input);
+  void send_due_requeues();
   void count_rejects(Channel& channel);
   static bool has_ended(const Channel& channel, uint32_t consumer);
   static bool is_first_end_of(Channel& channel, uint32_t consumer);
@@ -70,6 +82,7 @@ class LostWorkers {
   Retries& retries_;
   ProxyAcks& proxy_acks_;
   std::map<uint64_t, Rejects> rejects_;  // by the channel's generation
+  std::list<Requeue> requeues_;
   bool has_client_ended_ = false;
 };
 

@@ -99,6 +99,22 @@ TEST_CASE("rejects just before a cancel cost no attempt, and others do", "[retry
   CHECK(rig.waiting.size() == (is_in_time ? 0 : 2));
 }
 
+TEST_CASE("with RabbitMQ 3 a stopping worker's requeues wait for its close", "[retry]") {
+  WorkerRig rig("retry: [1s]");
+  rig.state->broker_version = {3, 10};
+  for (const char* id : {"a", "b"}) rig.put_message(id);
+  rig.start_worker();
+  rig.reject(1);
+  rig.cancel_consumer();
+  rig.nack(2);
+  rig.pass_ms(LostWorkers::close_wait_ms - 1);
+  CHECK(rig.ready.empty());
+  if (GENERATE(false, true)) rig.close_channel();
+  rig.pass_ms(1);
+  CHECK(rig.ready.size() == 2);
+  CHECK(rig.waiting.empty());
+}
+
 TEST_CASE("a result that waits for its store is no timeout", "[retry]") {
   WorkerRig rig("timeout: 2s");
   rig.put_message("m");
