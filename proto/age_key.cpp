@@ -1,6 +1,7 @@
 #include "proto/age_key.h"
 
 #include "proto/bytes.h"
+#include "proto/text.h"
 
 namespace bellhop::proto {
 
@@ -8,10 +9,6 @@ namespace {
 
 constexpr std::string_view bech32_digits = "qpzry9x8gf2tvdw0s3jn54khce6mua7l";
 constexpr size_t key_digits = 52, checksum_digits = 6;
-
-char lower_case(char c) {
-  return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-}
 
 char upper_case(char c) {
   return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
@@ -27,9 +24,9 @@ uint32_t bech32_residue(std::string_view prefix, Bytes digits) {
     for (size_t bit = 0; bit < 5; ++bit) residue ^= ((top >> bit) & 1) != 0 ? generator[bit] : 0;
   };
   prefix.remove_suffix(1);
-  for (const char c : prefix) add(static_cast<uint32_t>(lower_case(c)) >> 5);
+  for (const char c : prefix) add(static_cast<uint32_t>(lower_letter(c)) >> 5);
   add(0);
-  for (const char c : prefix) add(static_cast<uint32_t>(lower_case(c)) & 31);
+  for (const char c : prefix) add(static_cast<uint32_t>(lower_letter(c)) & 31);
   for (const uint8_t digit : digits) add(digit);
   return residue;
 }
@@ -55,7 +52,7 @@ Result<AgeKey> parse_bech32(std::string_view prefix, std::string_view text) {
     return Error{"has " + std::to_string(text.size()) + " characters instead of " + std::to_string(size)};
   AgeKey key{};
   for (size_t bit = 0; bit < key.size() * 8; ++bit) {
-    const size_t digit = bech32_digits.find(lower_case(text[prefix.size() + bit / 5]));
+    const size_t digit = bech32_digits.find(lower_letter(text[prefix.size() + bit / 5]));
     if (((digit >> (4 - bit % 5)) & 1) != 0) key[bit / 8] |= static_cast<uint8_t>(128 >> (bit % 8));
   }
   // A key has one spelling, so this checks the digits, their case, the padding and the checksum.

@@ -3,20 +3,13 @@
 #include <algorithm>
 #include <optional>
 
+#include "proto/text.h"
+
 namespace bellhop::proto {
 
 namespace {
 
 constexpr size_t shown_bytes_max = 64;
-
-// Not <cctype>: keys are ASCII whatever the locale.
-bool is_alphanumeric(char c) {
-  return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
-}
-
-bool is_hex_digit(char c) {
-  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
-}
 
 bool is_key_character(char c) {
   return is_alphanumeric(c) || c == '.' || c == '_' || c == '-';
@@ -27,7 +20,7 @@ bool is_uuid(std::string_view text) {
   if (!is_dashed && text.size() != 32) return false;
   for (size_t at = 0; at < text.size(); ++at) {
     const bool wants_dash = is_dashed && (at == 8 || at == 13 || at == 18 || at == 23);
-    if (wants_dash ? text[at] != '-' : !is_hex_digit(text[at])) return false;
+    if (wants_dash ? text[at] != '-' : hex_value(text[at]) < 0) return false;
   }
   return true;
 }
@@ -48,14 +41,13 @@ std::optional<KeyMarks> parse_issued(std::string_view text, char separator) {
 }
 
 std::string printable(std::string_view text) {
-  constexpr char digits[] = "0123456789abcdef";
   std::string out;
   for (const char c : text.substr(0, shown_bytes_max)) {
     const auto octet = static_cast<uint8_t>(c);
     if (octet >= 0x20 && octet < 0x7F && c != '\\') {
       out += c;
     } else {
-      out += {'\\', 'x', digits[octet >> 4], digits[octet & 15]};
+      out += "\\x" + hex_of_byte(c);
     }
   }
   if (text.size() > shown_bytes_max) out += "...";

@@ -8,6 +8,7 @@
 
 #include "proto/header_json_types.h"
 #include "proto/table.h"
+#include "proto/text.h"
 #include "proto/utf8.h"
 
 namespace bellhop::proto {
@@ -23,20 +24,9 @@ Json named(char type, Json value) {
   return value;
 }
 
-std::string hex_of(std::string_view bytes) {
-  constexpr std::string_view digits = "0123456789abcdef";
-  std::string out;
-  for (const char c : bytes) {
-    const auto byte = static_cast<unsigned char>(c);
-    out += digits[byte >> 4];
-    out += digits[byte & 15];
-  }
-  return out;
-}
-
 Json text_json(std::string_view text) {
   if (find_invalid_utf8(text) == std::string_view::npos) return std::string(text);
-  return named('S', hex_of(text));
+  return named('S', to_hex(as_bytes(text)));
 }
 
 Json integer_json(const Field& field) {
@@ -62,7 +52,7 @@ Json value_json(const Field& field) {
     case 'S':
       return text_json(field_string(field).value_or(""));
     case 'x':
-      return named('x', hex_of(field_string(field).value_or("")));
+      return named('x', to_hex(as_bytes(field_string(field).value_or(""))));
     case 'T':
       return named('T', load_u64(at));
     case 'f':

@@ -8,6 +8,7 @@
 #include "proto/header_json_types.h"
 #include "proto/json_members.h"
 #include "proto/table.h"
+#include "proto/text.h"
 
 namespace bellhop::proto {
 
@@ -55,11 +56,9 @@ Result<std::string> bytes_of_hex(const Json& value) {
   if (digits.size() % 2 != 0) return wrong;
   std::string out;
   for (size_t at = 0; at < digits.size(); at += 2) {
-    uint8_t byte = 0;
-    const char* const end = digits.data() + at + 2;
-    const auto [stop, fault] = std::from_chars(digits.data() + at, end, byte, 16);
-    if (fault != std::errc{} || stop != end) return wrong;
-    out += static_cast<char>(byte);
+    const int high = hex_value(digits[at]), low = hex_value(digits[at + 1]);
+    if (high < 0 || low < 0) return wrong;
+    out += static_cast<char>(high * 16 + low);
   }
   return out;
 }

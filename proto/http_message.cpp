@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <limits>
 #include <map>
 #include <optional>
@@ -12,6 +11,7 @@
 #include "proto/method.h"
 #include "proto/percent.h"
 #include "proto/table.h"
+#include "proto/text.h"
 #include "proto/utf8.h"
 
 namespace bellhop::proto {
@@ -21,32 +21,23 @@ namespace {
 constexpr size_t text_bytes_max = 255;
 constexpr uint64_t expiration_ms_max = 315'360'000'000;  // RabbitMQ's: ten years
 
-char lower(char c) {
-  return c >= 'A' && c <= 'Z' ? static_cast<char>(c + ('a' - 'A')) : c;
-}
 bool begins_with(std::string_view name, std::string_view prefix) {
-  return name.size() >= prefix.size() && std::equal(prefix.begin(), prefix.end(), name.begin(),
-                                                    [](char a, char b) { return lower(a) == lower(b); });
-}
-bool is_same_name(std::string_view a, std::string_view b) {
-  return a.size() == b.size() && begins_with(a, b);
+  return equals_ignoring_case(name.substr(0, prefix.size()), prefix);
 }
 
 std::optional<Property> property_called(std::string_view name) {
   for (size_t at = 0; at < http_property_names.size(); ++at) {
-    if (is_same_name(name, http_property_names[at])) return static_cast<Property>(at);
+    if (equals_ignoring_case(name, http_property_names[at])) return static_cast<Property>(at);
   }
   for (size_t at = 0; at < encoded_content_names.size(); ++at) {
-    if (is_same_name(name, encoded_content_names[at])) return static_cast<Property>(at);
+    if (equals_ignoring_case(name, encoded_content_names[at])) return static_cast<Property>(at);
   }
   return std::nullopt;
 }
 
 Result<uint64_t> number(std::string_view text, uint64_t min, uint64_t max) {
-  uint64_t value = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, fault] = std::from_chars(text.data(), end, value);
-  if (fault == std::errc{} && stop == end && value >= min && value <= max) return value;
+  const auto value = whole_number<uint64_t>(text);
+  if (value && *value >= min && *value <= max) return *value;
   return Error{"'" + std::string(text) + "' is not a whole number from " + std::to_string(min) + " to " +
                std::to_string(max)};
 }
@@ -117,8 +108,7 @@ Result<Buffer> encoded(Property which, const HttpHeader& header) {
 Result<std::string> field_called(std::string_view http_name) {
   const bool is_event = begins_with(http_name, event_prefix);
   if (!is_event && !begins_with(http_name, "trace")) return std::string();
-  std::string name(http_name);
-  std::transform(name.begin(), name.end(), name.begin(), lower);
+  std::string name = lower_case(http_name);
   if (!is_event) return is_trace_name(name) ? name : std::string();
   name.erase(0, event_prefix.size());
   if (!is_event_attribute(name))
@@ -222,7 +212,8 @@ bool is_content_coding(std::string_view encoding) {
   while (true) {
     const size_t comma = encoding.find(',');
     const std::string_view first = encoding.substr(0, comma);
-    if (std::none_of(codings.begin(), codings.end(), [&](auto each) { return is_same_name(first, each); }))
+    if (std::none_of(codings.begin(), codings.end(),
+                     [&](auto each) { return equals_ignoring_case(first, each); }))
       return false;
     if (comma == std::string_view::npos) return true;
     encoding.remove_prefix(std::min(encoding.find_first_not_of(' ', comma + 1), encoding.size()));

@@ -3,19 +3,13 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "proto/text.h"
+
 namespace bellhop::proto {
 
 namespace {
 
 using nlohmann::json;
-
-constexpr std::string_view blanks = " \t\r\n";
-
-std::string_view trimmed(std::string_view text) {
-  const size_t first = text.find_first_not_of(blanks);
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(blanks) - first + 1);
-}
 
 // Walks JSON text octet by octet and knows which of them stand in a string and how deep.
 class Scanner {
@@ -109,7 +103,7 @@ std::string json_compact(std::string_view value) {
   out.reserve(value.size());
   Scanner scanner;
   for (const char c : value) {
-    if (scanner.is_structure(c) && blanks.find(c) != std::string_view::npos) continue;
+    if (scanner.is_structure(c) && white_space.find(c) != std::string_view::npos) continue;
     out += c;
   }
   return out;

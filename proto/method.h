@@ -8,6 +8,7 @@
 
 #include "proto/bytes.h"
 #include "proto/frame.h"
+#include "proto/reply_codes.h"
 #include "proto/result.h"
 
 namespace bellhop::proto {
@@ -25,7 +26,7 @@ inline constexpr uint32_t connection_start = 0x000A000A, connection_start_ok = 0
   exchange_bind = 0x0028001E, exchange_unbind = 0x00280028, exchange_bind_ok = 0x0028001F,
   exchange_unbind_ok = 0x00280033,
   queue_declare = 0x0032000A, queue_declare_ok = 0x0032000B, queue_bind = 0x00320014, queue_delete = 0x00320028,
-  queue_unbind = 0x00320032, queue_bind_ok = 0x00320015, queue_purge = 0x0032001E,
+  queue_unbind = 0x00320032, queue_unbind_ok = 0x00320033, queue_bind_ok = 0x00320015, queue_purge = 0x0032001E,
   basic_qos = 0x003C000A, basic_consume = 0x003C0014, basic_consume_ok = 0x003C0015, basic_cancel = 0x003C001E,
   basic_cancel_ok = 0x003C001F, basic_publish = 0x003C0028, basic_return = 0x003C0032, basic_deliver = 0x003C003C,
   basic_get = 0x003C0046, basic_get_ok = 0x003C0047, basic_get_empty = 0x003C0048, basic_ack = 0x003C0050,
@@ -122,6 +123,9 @@ struct QueueDeclare {
   std::string queue;
   bool passive = false, exclusive = false, nowait = false;
 };
+struct QueueCounts {
+  uint32_t messages = 0, consumers = 0;
+};
 // The one or two exchanges that an exchange.* or queue.bind/unbind method names.
 struct NamedExchanges {
   std::string first, second;
@@ -137,16 +141,18 @@ Result<std::string> decode_start_mechanisms(
 Result<Consume> decode_consume(Bytes payload);
 Result<std::string> decode_consume_ok(
     Bytes payload);  // the consumer tag; also basic.cancel and basic.cancel-ok
+// `arguments` are the fields of a table.
+void put_consume(Buffer& out, uint16_t channel, const Consume& consume, Bytes arguments);
+void put_cancel(Buffer& out, uint16_t channel, std::string_view consumer_tag);
 Result<Get> decode_get(Bytes payload);
 void put_get(Buffer& out, uint16_t channel, const Get& get);
 // How many deliveries may be unsettled on the channel's next consumers.
 void put_qos(Buffer& out, uint16_t channel, uint16_t prefetch_count);
 Result<QueueDeclare> decode_queue_declare(Bytes payload);
-void put_exchange_declare_passive(Buffer& out, uint16_t channel, std::string_view exchange);
-// exchange.declare of a durable direct exchange with an argument that the broker takes for none: an exchange
-// that is not there is not made, and of one that is there the refusal says what is different, its type first.
-void put_exchange_declare_as_direct(Buffer& out, uint16_t channel, std::string_view exchange);
+void put_unbind(Buffer& out, uint16_t channel, std::string_view queue, std::string_view exchange,
+                std::string_view key);
 Result<std::string> decode_queue_declare_ok(Bytes payload);  // the queue's name
+QueueCounts queue_counts_of(Bytes payload);                  // of a queue.declare-ok; zeros if it is cut off
 Result<std::string> decode_queue_delete(Bytes payload);      // the queue's name
 Result<NamedExchanges> decode_named_exchanges(Bytes payload);
 

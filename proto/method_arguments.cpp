@@ -219,6 +219,33 @@ void put_get(Buffer& out, uint16_t channel, const Get& get) {
   put_method(out, method::basic_get, channel, to);
 }
 
+void put_consume(Buffer& out, uint16_t channel, const Consume& consume, Bytes arguments) {
+  const size_t begin = begin_frame(out, frame_method, channel);
+  put_u32(out, method::basic_consume);
+  out.resize(out.size() + 2);  // reserved
+  put_shortstr(out, consume.queue);
+  put_shortstr(out, consume.consumer_tag);
+  put_u8(out, static_cast<uint8_t>((consume.no_local ? 1 : 0) | (consume.no_ack ? 2 : 0) |
+                                   (consume.exclusive ? 4 : 0) | (consume.nowait ? 8 : 0)));
+  put_longstr(out, as_text(arguments));
+  end_frame(out, begin);
+}
+
+void put_cancel(Buffer& out, uint16_t channel, std::string_view consumer_tag) {
+  put_method(out, method::basic_cancel, channel,
+             amqp_basic_cancel_t{bytes_of(consumer_tag.substr(0, 255)), 0});
+}
+
+void put_unbind(Buffer& out, uint16_t channel, std::string_view queue, std::string_view exchange,
+                std::string_view key) {
+  put_method(out, method::queue_unbind, channel,
+             amqp_queue_unbind_t{0,
+                                 bytes_of(queue.substr(0, 255)),
+                                 bytes_of(exchange.substr(0, 255)),
+                                 bytes_of(key.substr(0, 255)),
+                                 {}});
+}
+
 void put_qos(Buffer& out, uint16_t channel, uint16_t prefetch_count) {
   amqp_basic_qos_t to = {};
   to.prefetch_count = prefetch_count;
@@ -232,31 +259,17 @@ Result<QueueDeclare> decode_queue_declare(Bytes payload) {
   return QueueDeclare{string_of(from.queue), from.passive != 0, from.exclusive != 0, from.nowait != 0};
 }
 
-void put_exchange_declare_passive(Buffer& out, uint16_t channel, std::string_view exchange) {
-  amqp_exchange_declare_t to = {};
-  to.exchange = bytes_of(exchange.substr(0, 255));
-  to.type = bytes_of("direct");
-  to.passive = 1;
-  put_method(out, method::exchange_declare, channel, to);
-}
-
-void put_exchange_declare_as_direct(Buffer& out, uint16_t channel, std::string_view exchange) {
-  amqp_table_entry_t not_a_name = {};
-  not_a_name.key = bytes_of("alternate-exchange");
-  not_a_name.value.kind = AMQP_FIELD_KIND_I32;
-  not_a_name.value.value.i32 = 0;
-  amqp_exchange_declare_t to = {};
-  to.exchange = bytes_of(exchange.substr(0, 255));
-  to.type = bytes_of("direct");
-  to.durable = 1;
-  to.arguments = {1, &not_a_name};
-  put_method(out, method::exchange_declare, channel, to);
-}
-
 Result<std::string> decode_queue_declare_ok(Bytes payload) {
   const Arguments in(payload, {method::queue_declare_ok});
   if (!in.ok()) return in.error();
   return string_of(in.as<amqp_queue_declare_ok_t>().queue);
+}
+
+QueueCounts queue_counts_of(Bytes payload) {
+  Reader in(payload);
+  in.u32();       // the method
+  in.shortstr();  // the queue
+  return {in.u32(), in.u32()};
 }
 
 Result<NamedExchanges> decode_named_exchanges(Bytes payload) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "proto/text.h"
 #include "proto/utf8.h"
 
 namespace bellhop::proto {
@@ -9,18 +10,6 @@ namespace bellhop::proto {
 namespace {
 
 constexpr size_t segment_bytes_max = 255;
-
-int hex_value(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
-bool is_unreserved(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' || c == '.' ||
-         c == '_' || c == '~';
-}
 
 bool is_printable(char c) {
   return c >= ' ' && c <= '~';
@@ -36,6 +25,12 @@ void put_percent(std::string& out, char c) {
 
 }  // namespace
 
+int percent_escape_at(std::string_view text, size_t at) {
+  if (at + 2 >= text.size()) return -1;
+  const int high = hex_value(text[at + 1]), low = hex_value(text[at + 2]);
+  return high < 0 || low < 0 ? -1 : high * 16 + low;
+}
+
 Result<std::string> percent_decoded(std::string_view text) {
   std::string out;
   out.reserve(text.size());
@@ -44,12 +39,11 @@ Result<std::string> percent_decoded(std::string_view text) {
       out += text[at];
       continue;
     }
-    const int high = at + 2 < text.size() ? hex_value(text[at + 1]) : -1;
-    const int low = at + 2 < text.size() ? hex_value(text[at + 2]) : -1;
-    if (high < 0 || low < 0)
+    const int byte = percent_escape_at(text, at);
+    if (byte < 0)
       return Error{"'" + std::string(text.substr(at, 3)) +
                    "' is not a % with two hex digits (a % itself is %25)"};
-    out += static_cast<char>(high * 16 + low);
+    out += static_cast<char>(byte);
     at += 2;
   }
   return out;
@@ -58,7 +52,7 @@ Result<std::string> percent_decoded(std::string_view text) {
 std::string percent_encoded(std::string_view text) {
   std::string out;
   for (const char c : text) {
-    if (is_unreserved(c))
+    if (is_alphanumeric(c) || c == '-' || c == '.' || c == '_' || c == '~')
       out += c;
     else
       put_percent(out, c);

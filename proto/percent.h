@@ -1,5 +1,4 @@
-// Percent-encoding (RFC 3986 section 2.1), which the HTTP door uses in two places: names in a request's path,
-// and texts in its headers (proto/http_message.h).
+// Percent-encoding (RFC 3986 section 2.1): in URLs, and for texts in HTTP headers (proto/http_message.h).
 #pragma once
 
 #include <string>
@@ -10,6 +9,8 @@
 
 namespace bellhop::proto {
 
+// The byte that the % at `at` stands for; negative if no two hex digits follow it.
+int percent_escape_at(std::string_view text, size_t at);
 // Decodes once: %2F is a slash, %252F is the text %2F, a + stays a +. An error: a % without two hex digits.
 Result<std::string> percent_decoded(std::string_view text);
 // Leaves letters, digits and -._~ as they are: fit for one segment of a path and for a query.

@@ -14,43 +14,24 @@ void put_flow_active(Buffer& out, uint32_t number, uint16_t channel) {
   end_frame(out, begin);
 }
 
-void put_queue_declare_passive(Buffer& out, uint16_t channel, std::string_view queue) {
-  const size_t begin = begin_frame(out, frame_method, channel);
-  put_u32(out, method::queue_declare);
-  out.resize(out.size() + 2);  // reserved
-  put_shortstr(out, queue);
-  put_u8(out, 1);   // passive
-  put_u32(out, 0);  // no arguments
-  end_frame(out, begin);
-}
-
-void put_consume_nothing(Buffer& out, uint16_t channel, std::string_view queue) {
-  constexpr std::string_view tag = "bellhop-renewal";
+// RabbitMQ 3 counts every requeue towards a policy's delivery limit, but has consumers that get no messages.
+// RabbitMQ 4 has none, and puts a requeued message back at the head with its TTL. The nack goes out with the
+// get, so that the message is away for no round trip.
+uint32_t put_queue_touch(Buffer& out, uint16_t channel, const std::string& queue, int broker_major) {
+  if (broker_major != 3) {
+    put_get(out, channel, {queue, false});
+    put_nack(out, channel, 0, true, true);
+    return method::basic_get_ok;
+  }
   // The broker ignores x-credit unless it has both fields, with these types.
-  Buffer credit;
+  Buffer credit, arguments;
   put_field(credit, "credit", int64_t{0});
-  put_shortstr(credit, "drain");
-  put_u8(credit, 't');
-  put_u8(credit, 0);
-  Buffer arguments;
-  put_shortstr(arguments, "x-credit");
-  put_u8(arguments, 'F');
-  put_longstr(arguments, as_text(credit));
-
-  size_t begin = begin_frame(out, frame_method, channel);
-  put_u32(out, method::basic_consume);
-  out.resize(out.size() + 2);  // reserved
-  put_shortstr(out, queue);
-  put_shortstr(out, tag);
-  put_u8(out, 8);  // no-wait
-  put_longstr(out, as_text(arguments));
-  end_frame(out, begin);
-
-  begin = begin_frame(out, frame_method, channel);
-  put_u32(out, method::basic_cancel);
-  put_shortstr(out, tag);
-  put_u8(out, 0);
-  end_frame(out, begin);
+  put_bool_field(credit, "drain", false);
+  put_table_field(arguments, "x-credit", credit);
+  const Consume consume{.queue = queue, .consumer_tag = "bellhop-renewal", .nowait = true};
+  put_consume(out, channel, consume, arguments);
+  put_cancel(out, channel, consume.consumer_tag);
+  return method::basic_cancel_ok;
 }
 
 void put_refused_publish(Buffer& out, uint16_t channel, std::string_view exchange) {

@@ -11,10 +11,9 @@ namespace bellhop::proto {
 // channel.flow or channel.flow-ok (`number`) with `active` set, which a channel is anyway.
 void put_flow_active(Buffer& out, uint32_t number, uint16_t channel);
 
-void put_queue_declare_passive(Buffer& out, uint16_t channel, std::string_view queue);
-
-// For RabbitMQ 3 only: a consumer without credit, and its cancel. The one answer is basic.cancel-ok.
-void put_consume_nothing(Buffer& out, uint16_t channel, std::string_view queue);
+// Uses a quorum queue as a consumer would, and leaves its messages there. Only that renews it, and tells
+// whether it runs. Returns the method of the one answer, for which basic.get-empty may stand.
+uint32_t put_queue_touch(Buffer& out, uint16_t channel, const std::string& queue, int broker_major);
 
 // A publish that RabbitMQ can only refuse, by closing the channel: with 403 if the user may not write to the
 // exchange, else with 404 if it is not there, else with 406 because its expiration is no number.

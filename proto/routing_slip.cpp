@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "proto/table.h"
+#include "proto/text.h"
 #include "proto/utf8.h"
 
 namespace bellhop::proto {
@@ -13,13 +14,6 @@ namespace bellhop::proto {
 namespace {
 
 constexpr uint64_t position_max = static_cast<uint64_t>(std::numeric_limits<int64_t>::max());
-
-std::string_view trimmed(std::string_view text) {
-  constexpr std::string_view blanks = " \t\r\n\f\v";
-  const size_t first = text.find_first_not_of(blanks);
-  if (first == std::string_view::npos) return {};
-  return text.substr(first, text.find_last_not_of(blanks) - first + 1);
-}
 
 // A float's whole part. What is no number at all is unreadable, so 0.
 uint64_t whole_part(double value) {
@@ -47,15 +41,6 @@ uint64_t position_of(const Field& field) {
   return value && *value > 0 ? static_cast<uint64_t>(*value) : 0;
 }
 
-std::string joined(const std::vector<std::string>& steps) {
-  std::string route;
-  for (const auto& step : steps) {
-    if (!route.empty()) route += ',';
-    route += step;
-  }
-  return route;
-}
-
 bool is_control(uint32_t point) {
   return point < 0x20 || (point >= 0x7F && point < 0xA0);
 }
@@ -72,7 +57,8 @@ std::vector<std::string> split_route(std::string_view route) {
   std::vector<std::string> steps;
   while (!route.empty()) {
     const size_t comma = std::min(route.find(','), route.size());
-    if (const auto name = trimmed(route.substr(0, comma)); !name.empty()) steps.emplace_back(name);
+    if (const auto name = trimmed(route.substr(0, comma), " \t\r\n\f\v"); !name.empty())
+      steps.emplace_back(name);
     route.remove_prefix(std::min(comma + 1, route.size()));
   }
   return steps;
@@ -98,7 +84,7 @@ Result<RoutingSlip> RoutingSlip::start_of(std::vector<std::string> steps, std::s
     if (!is_step_name(step))
       return Error{"a routing slip with a step whose name is not " + std::string(step_name_rule)};
   }
-  if (const size_t bytes = joined(steps).size(); bytes > slip_route_bytes_max) {
+  if (const size_t bytes = joined(steps, ",").size(); bytes > slip_route_bytes_max) {
     return Error{"a routing slip of " + std::to_string(bytes) + " bytes: at most " +
                  std::to_string(slip_route_bytes_max) + " are allowed"};
   }
@@ -137,11 +123,11 @@ std::optional<std::string_view> RoutingSlip::next() const {
 }
 
 std::string RoutingSlip::route() const {
-  return joined(steps_);
+  return joined(steps_, ",");
 }
 
 void RoutingSlip::to_headers(Buffer& out) const {
-  put_field(out, slip_route_header, joined(steps_));
+  put_field(out, slip_route_header, joined(steps_, ","));
   put_field(out, slip_position_header, static_cast<int64_t>(std::min(position_, position_max)));
   put_field(out, slip_id_header, run_id_);
 }

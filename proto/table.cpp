@@ -1,8 +1,8 @@
 #include "proto/table.h"
 
-#include <charconv>
 #include <limits>
 
+#include "proto/text.h"
 #include "proto/writer.h"
 
 namespace bellhop::proto {
@@ -86,15 +86,9 @@ std::optional<int64_t> fitting(uint64_t value) {
 }  // namespace
 
 std::optional<int64_t> decimal_integer(std::string_view text) {
-  const size_t first = text.find_first_not_of(" \t\r\n");
-  if (first == std::string_view::npos) return std::nullopt;
-  text = text.substr(first, text.find_last_not_of(" \t\r\n") - first + 1);
+  text = trimmed(text);
   if (text.size() > 1 && text[0] == '+' && text[1] != '-') text.remove_prefix(1);
-  int64_t value = 0;
-  const char* end = text.data() + text.size();
-  const auto [stop, fault] = std::from_chars(text.data(), end, value);
-  if (fault != std::errc{} || stop != end) return std::nullopt;
-  return value;
+  return whole_number<int64_t>(text);
 }
 
 std::optional<Field> ArrayCursor::next() {
@@ -194,6 +188,24 @@ void put_field(Buffer& out, std::string_view name, int64_t value) {
   to.shortstr(name);
   to.u8('l');
   to.u64(static_cast<uint64_t>(value));
+}
+
+void put_bool_field(Buffer& out, std::string_view name, bool value) {
+  put_shortstr(out, name);
+  put_u8(out, 't');
+  put_u8(out, value ? 1 : 0);
+}
+
+void put_timestamp_field(Buffer& out, std::string_view name, uint64_t since_epoch_s) {
+  put_shortstr(out, name);
+  put_u8(out, 'T');
+  Writer(out, 8).u64(since_epoch_s);
+}
+
+void put_table_field(Buffer& out, std::string_view name, Bytes fields) {
+  put_shortstr(out, name);
+  put_u8(out, 'F');
+  put_longstr(out, as_text(fields));
 }
 
 }  // namespace bellhop::proto

@@ -67,7 +67,10 @@ std::optional<int64_t> decimal_integer(std::string_view text);
 std::optional<std::string> field_text(const Field& field);
 
 // Appends one encoded field.
-void put_field(Buffer& out, std::string_view name, std::string_view text);  // S
-void put_field(Buffer& out, std::string_view name, int64_t value);          // l
+void put_field(Buffer& out, std::string_view name, std::string_view text);             // S
+void put_field(Buffer& out, std::string_view name, int64_t value);                     // l
+void put_bool_field(Buffer& out, std::string_view name, bool value);                   // t
+void put_timestamp_field(Buffer& out, std::string_view name, uint64_t since_epoch_s);  // T
+void put_table_field(Buffer& out, std::string_view name, Bytes fields);                // F
 
 }  // namespace bellhop::proto

@@ -13,15 +13,11 @@
 #include "daemon/base/printable.h"
 #include "daemon/log/log.h"
 #include "daemon/log/log_line.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
 namespace {
-
-std::string trimmed(const std::string& text) {
-  const size_t first = text.find_first_not_of(" \t\r\n");
-  return first == std::string::npos ? "" : text.substr(first, text.find_last_not_of(" \t\r\n") - first + 1);
-}
 
 std::string unknown_route(const std::string& wanted, const std::vector<std::string>& routes) {
   std::string text = "There is no route '" + wanted + "'. ";
@@ -77,7 +73,7 @@ HttpAnswer Endpoints::look(const HttpRequest& request, bool& known) {
 
 // An action is one line here, and one word in answer()'s list and in its 404.
 HttpAnswer Endpoints::act(const HttpRequest& request, bool& known) const {
-  if (request.path == "/log-level") return change_log_level(trimmed(request.body));
+  if (request.path == "/log-level") return change_log_level(std::string(trimmed(request.body)));
   if (request.path == "/drain") return drain();
   if (request.path == "/reload") return reload();
   if (request.path == "/spool") return ask_spool(request.body);

@@ -2,10 +2,11 @@
 
 #include <unistd.h>
 
-#include <charconv>
 #include <cstdlib>
 #include <optional>
 #include <string_view>
+
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -14,13 +15,6 @@ namespace {
 constexpr const char* variables[] = {"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID",
                                      "LISTEN_FDS",    "LISTEN_PID",    "LISTEN_FDNAMES"};
 constexpr uint64_t inherited_max = 1024;  // far more than anybody listens on
-
-std::optional<uint64_t> number_in(std::string_view text) {
-  uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end != text.data() + text.size()) return {};
-  return number;
-}
 
 std::string shown_variable(const char* name, std::string_view value) {
   return std::string(name) + "=" + std::string(value.substr(0, 100));
@@ -51,8 +45,8 @@ Result<ServiceEnvironment> parse_service_environment(const std::function<const c
   out.notify_socket = value("NOTIFY_SOCKET");
 
   const std::string_view watchdog = value("WATCHDOG_USEC"), watchdog_pid = value("WATCHDOG_PID");
-  if (!watchdog.empty() && (watchdog_pid.empty() || number_in(watchdog_pid) == own)) {
-    if (const auto us = number_in(watchdog); us && *us > 0)
+  if (!watchdog.empty() && (watchdog_pid.empty() || whole_number<uint64_t>(watchdog_pid) == own)) {
+    if (const auto us = whole_number<uint64_t>(watchdog); us && *us > 0)
       out.watchdog_us = *us;
     else
       out.warnings.push_back(shown_variable("WATCHDOG_USEC", watchdog) +
@@ -60,8 +54,8 @@ Result<ServiceEnvironment> parse_service_environment(const std::function<const c
   }
 
   const std::string_view fds = value("LISTEN_FDS");
-  if (fds.empty() || number_in(value("LISTEN_PID")) != own) return out;
-  const auto count = number_in(fds);
+  if (fds.empty() || whole_number<uint64_t>(value("LISTEN_PID")) != own) return out;
+  const auto count = whole_number<uint64_t>(fds);
   if (!count || *count > inherited_max)
     return Error{shown_variable("LISTEN_FDS", fds) + " is no number of inherited sockets, allowed: 0 to " +
                  std::to_string(inherited_max)};

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/metrics/waits.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -12,12 +13,6 @@ namespace {
 std::string sessions_text(size_t sessions) {
   if (sessions == 0) return "no session";
   return std::to_string(sessions) + (sessions == 1 ? " session" : " sessions");
-}
-
-std::string joined(const std::vector<std::string>& texts) {
-  std::string out;
-  for (const std::string& text : texts) out += (out.empty() ? "" : ", ") + text;
-  return out;
 }
 
 std::string broker_text(Meter::BrokerState seen) {
@@ -42,9 +37,9 @@ std::string status_of(const ServiceFacts& facts) {
     return "draining: " + sessions_text(facts.sessions) + " left, " +
            std::to_string((*facts.drain_left_ms + 999) / 1000) + " s at most";
   }
-  std::string out = "listening on " + joined(facts.addresses) + "; " + sessions_text(facts.sessions) +
+  std::string out = "listening on " + joined(facts.addresses, ", ") + "; " + sessions_text(facts.sessions) +
                     broker_text(facts.broker);
-  if (!facts.waits.empty()) out += "; waits for " + joined(facts.waits);
+  if (!facts.waits.empty()) out += "; waits for " + joined(facts.waits, ", ");
   if (facts.reload_failed)
     out += "; the configuration has a mistake, number " + std::to_string(*facts.reload_failed) +
            " stays in use: the log says which";

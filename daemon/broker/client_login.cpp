@@ -35,6 +35,14 @@ BrokerGreeting make_greeting(Bytes properties, const Tune& tune) {
   return out;
 }
 
+Buffer client_properties(Buffer fields, const std::vector<std::string_view>& capabilities) {
+  Buffer flags, table;
+  for (const std::string_view name : capabilities) put_bool_field(flags, name, true);
+  put_table_field(fields, "capabilities", flags);
+  put_longstr(table, as_text(fields));
+  return table;
+}
+
 ClientLogin::Status ClientLogin::on_method(Bytes payload, Buffer& out) {
   if (is_open()) return Status::ok;
   if (method_number(payload) != awaited_) return Status::broken;

@@ -21,6 +21,9 @@ struct BrokerGreeting {
 // offers the mechanisms whose passwords bellhop can check.
 BrokerGreeting make_greeting(Bytes properties, const proto::Tune& tune);
 
+// The client properties of a start-ok: the encoded `fields`, and what this client can handle.
+Buffer client_properties(Buffer fields, const std::vector<std::string_view>& capabilities);
+
 class ClientLogin {
  public:
   struct Terms {

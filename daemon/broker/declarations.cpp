@@ -13,9 +13,6 @@ namespace {
 constexpr const char* retries = "acemq.retry";
 constexpr const char* dead_suffix = ".dlq";
 
-Declaration exchange(const std::string& name) {
-  return {Declaration::Kind::exchange, name, "", ""};
-}
 // Always with its type: the broker's default may be quorum, whose delivery limit would drop parked messages
 // and dead letters that are looked at too often.
 Declaration typed_queue(const std::string& name, const char* type) {
@@ -31,7 +28,7 @@ Declaration binding(const std::string& name, const std::string& exchange, const 
   return {Declaration::Kind::binding, name, exchange, key};
 }
 Declaration fanout(const std::string& name) {
-  Declaration out = exchange(name);
+  Declaration out = exchange_named(name);
   out.type = "fanout";
   return out;
 }
@@ -57,16 +54,15 @@ void add_step(std::vector<Declaration>& all, const config::Pipeline& pipeline, c
 void put_argument(Buffer& fields, const std::string& name, const ArgumentValue& value) {
   if (const auto* text = std::get_if<std::string>(&value)) return proto::put_field(fields, name, *text);
   if (const auto* number = std::get_if<int64_t>(&value)) return proto::put_field(fields, name, *number);
-  if (const auto* number = std::get_if<int32_t>(&value))
-    return proto::put_field(fields, name, int64_t{*number});
+  if (const auto* flag = std::get_if<bool>(&value)) return proto::put_bool_field(fields, name, *flag);
   put_shortstr(fields, name);
-  put_u8(fields, 't');
-  put_u8(fields, std::get<bool>(value) ? 1 : 0);
+  put_u8(fields, 'I');
+  put_u32(fields, static_cast<uint32_t>(std::get<int32_t>(value)));
 }
 
-}  // namespace
-
-void put_declaration(Buffer& out, uint16_t channel, const Declaration& declaration) {
+// `bits` is the method's octet of flags.
+void put_topology_method(Buffer& out, uint16_t channel, const Declaration& declaration, unsigned bits,
+                         Bytes arguments) {
   using Kind = Declaration::Kind;
   const size_t begin = proto::begin_frame(out, proto::frame_method, channel);
   put_u32(out, declaration.kind == Kind::exchange ? proto::method::exchange_declare
@@ -74,22 +70,39 @@ void put_declaration(Buffer& out, uint16_t channel, const Declaration& declarati
                                                   : proto::method::queue_bind);
   out.insert(out.end(), 2, 0);  // reserved
   put_shortstr(out, declaration.name);
-  unsigned bits = declaration.durable ? 2U : 0U;
-  if (declaration.kind == Kind::exchange) {
-    put_shortstr(out, declaration.type);
-    bits |= (declaration.auto_delete ? 4U : 0U) | (declaration.internal ? 8U : 0U);
-  } else if (declaration.kind == Kind::queue) {
-    bits |= declaration.auto_delete ? 8U : 0U;
-  } else {
+  if (declaration.kind == Kind::exchange) put_shortstr(out, declaration.type);
+  if (declaration.kind == Kind::binding) {
     put_shortstr(out, declaration.exchange);
     put_shortstr(out, declaration.key);
-    bits = 0;
   }
   put_u8(out, static_cast<uint8_t>(bits));
+  put_longstr(out, as_text(arguments));
+  proto::end_frame(out, begin);
+}
+
+}  // namespace
+
+Declaration queue_named(std::string_view name) {
+  return {Declaration::Kind::queue, std::string(name), "", ""};
+}
+Declaration exchange_named(std::string_view name) {
+  return {Declaration::Kind::exchange, std::string(name), "", ""};
+}
+
+void put_declaration(Buffer& out, uint16_t channel, const Declaration& declaration) {
+  using Kind = Declaration::Kind;
+  unsigned bits = declaration.durable && declaration.kind != Kind::binding ? 2U : 0U;
+  if (declaration.kind == Kind::exchange)
+    bits |= (declaration.auto_delete ? 4U : 0U) | (declaration.internal ? 8U : 0U);
+  if (declaration.kind == Kind::queue && declaration.auto_delete) bits |= 8U;
   Buffer fields;
   for (const auto& [name, value] : declaration.arguments) put_argument(fields, name, value);
-  put_longstr(out, as_text(fields));
-  proto::end_frame(out, begin);
+  put_topology_method(out, channel, declaration, bits, fields);
+}
+
+void put_passive_declaration(Buffer& out, uint16_t channel, const Declaration& declaration) {
+  constexpr unsigned passive_bit = 1;
+  put_topology_method(out, channel, declaration, passive_bit, {});
 }
 
 std::string Declaration::text() const {
@@ -125,7 +138,7 @@ Declaration step_queue_declaration(const std::string& queue) {
 
 std::vector<Declaration> dead_letter_declarations(const std::string& queue, config::KeptQueues kept) {
   const std::string name = queue + dead_suffix;
-  return {exchange(dead_letters_exchange), kept_queue_declaration(name, kept),
+  return {exchange_named(dead_letters_exchange), kept_queue_declaration(name, kept),
           binding(name, dead_letters_exchange, name)};
 }
 
@@ -163,7 +176,7 @@ std::vector<Declaration> retry_declarations(const std::string& queue, const std:
 std::vector<Declaration> undo_declarations(const config::Pipeline& pipeline, bool has_exchange,
                                            config::KeptQueues kept) {
   if (!pipeline.has_undo()) return {};
-  std::vector<Declaration> all{exchange(dead_letters_exchange), exchange(retries)};
+  std::vector<Declaration> all{exchange_named(dead_letters_exchange), exchange_named(retries)};
   for (const std::string& step : pipeline.undo_steps) add_step(all, pipeline, step, has_exchange, kept);
   const std::string failed = config::failed_queue_of(pipeline.name);
   all.push_back(kept_queue_declaration(failed, kept));
@@ -174,7 +187,8 @@ std::vector<Declaration> undo_declarations(const config::Pipeline& pipeline, boo
 std::vector<Declaration> declarations_of(const config::Pipeline& pipeline,
                                          const std::vector<config::QueueRule>& rules,
                                          config::KeptQueues kept) {
-  std::vector<Declaration> all{exchange(pipeline.name), exchange(dead_letters_exchange), exchange(retries)};
+  std::vector<Declaration> all{exchange_named(pipeline.name), exchange_named(dead_letters_exchange),
+                               exchange_named(retries)};
   for (const std::string& step : pipeline.steps) add_step(all, pipeline, step, true, kept);
   add_missing(all, undo_declarations(pipeline, true, kept));
   for (const auto* steps : {&pipeline.steps, &pipeline.undo_steps}) {

@@ -35,8 +35,14 @@ struct Declaration {
   bool operator==(const Declaration&) const = default;
 };
 
+// As bellhop declares them by default.
+Declaration queue_named(std::string_view name);
+Declaration exchange_named(std::string_view name);
+
 // Appends its method frame, which asks for an answer.
 void put_declaration(Buffer& out, uint16_t channel, const Declaration& declaration);
+// The same, but it only asks whether the queue or the exchange is there.
+void put_passive_declaration(Buffer& out, uint16_t channel, const Declaration& declaration);
 
 // The arguments that `dead_letter: true` gives a step's queue.
 std::vector<std::pair<std::string, ArgumentValue>> dead_letter_arguments(const std::string& queue);

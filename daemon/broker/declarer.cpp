@@ -5,12 +5,11 @@
 #include "config/queue_names.h"
 #include "daemon/broker/existing.h"
 #include "daemon/log/log_line.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 namespace {
 
-constexpr uint16_t precondition_failed = 406;
-constexpr uint16_t internal_error = 541;
 constexpr int failed_checks_max = 5;  // a queue that stays down is not starting
 
 bool is_step_queue(const Declaration& item) {
@@ -52,12 +51,12 @@ Result<void> Declarer::declare(ControlConnection& connection, const config::Brok
     }
     // RabbitMQ 4 ends the connection with 541 when a name with other letters than ASCII's makes the text of a
     // refusal too long.
-    if (answer.kind == Kind::lost && answer.code != internal_error)
+    if (answer.kind == Kind::lost && answer.code != proto::reply::internal_error)
       return Error{item.text() + ": " + answer.text};
     const bool is_news = told_.insert(vhost + '\n' + item.text() + '\n' + std::to_string(answer.code)).second;
     bool is_lost = answer.kind == Kind::lost;
     Existing existing;
-    if (answer.kind == Kind::refused && answer.code == precondition_failed)
+    if (answer.kind == Kind::refused && answer.code == proto::reply::precondition_failed)
       existing = differences_of(connection, item, answer.text);
     if (!existing.differences.empty()) {
       if (is_news) warn_of(existing, item, vhost);
@@ -91,8 +90,8 @@ Result<void> Declarer::check_step_queues(ControlConnection& connection,
     const auto answer = connection.check_runs(*queue);
     if (answer.kind != ControlConnection::Answer::Kind::lost) continue;
     ++failed;
-    return Error{queue->text() + (answer.code == internal_error ? " does not run yet: " : ": ") +
-                 answer.text};
+    return Error{queue->text() +
+                 (answer.code == proto::reply::internal_error ? " does not run yet: " : ": ") + answer.text};
   }
   failed_checks_.erase(connection.vhost());
   return {};

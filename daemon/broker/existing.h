@@ -10,9 +10,10 @@
 namespace bellhop {
 
 struct Existing {
-  std::vector<Difference> differences;  // empty: the refusal is about something else
-  bool is_complete = false;             // false: there may be more that the broker did not name
-  bool is_lost = false;                 // the connection ended meanwhile
+  std::vector<Difference> differences;        // empty: the refusal is about something else
+  QueueType queue_type = QueueType::unknown;  // if that is among the differences
+  bool is_complete = false;                   // false: there may be more that the broker did not name
+  bool is_lost = false;                       // the connection ended meanwhile
 };
 
 // Blocking. The broker refused `item` with 406 and the text `refusal`. Nothing at the broker changes: each

@@ -1,35 +1,23 @@
 #include "daemon/broker/inequivalence.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "config/problems.h"
 #include "config/queue_names.h"
 #include "daemon/broker/policies.h"
+#include "proto/text.h"
 
 namespace bellhop {
 namespace {
 
-constexpr std::string_view before_name = "inequivalent arg '";
-constexpr std::string_view before_current = " but current is ";
-constexpr std::string_view before_value = "the value '";
-constexpr std::string_view before_type = "' of type '";
 constexpr const char* dead_letter_exchange = "x-dead-letter-exchange";
 constexpr const char* dead_letter_key = "x-dead-letter-routing-key";
-constexpr const char* queue_type = "x-queue-type";
+constexpr const char* queue_type_key = "x-queue-type";
 constexpr const char* delivery_limit = "x-delivery-limit";
+constexpr size_t differences_max = 24;  // more than a queue has arguments; each question costs a channel
 
 bool is_dead_letter(const Difference& difference) {
   return difference.what == dead_letter_exchange || difference.what == dead_letter_key;
-}
-
-template <typename Number>
-std::optional<ArgumentValue> number_of(const std::string& text) {
-  Number value{};
-  const char* const end = text.data() + text.size();
-  const auto [stop, problem] = std::from_chars(text.data(), end, value);
-  if (problem != std::errc{} || stop != end) return {};
-  return ArgumentValue{value};
 }
 
 std::optional<ArgumentValue> value_of(const Difference& difference) {
@@ -37,9 +25,9 @@ std::optional<ArgumentValue> value_of(const Difference& difference) {
   // RabbitMQ compares integers by value, and some clients send the narrowest type that fits.
   if (difference.type == "signedint" || difference.type.ends_with("short") ||
       difference.type.ends_with("byte"))
-    return number_of<int32_t>(difference.current);
+    return whole_number<int32_t>(difference.current);
   if (difference.type == "long" || difference.type == "unsignedint")
-    return number_of<int64_t>(difference.current);
+    return whole_number<int64_t>(difference.current);
   if (difference.type == "bool") return ArgumentValue{difference.current == "true"};
   return {};
 }
@@ -71,35 +59,21 @@ std::string json_string(const std::string& text) {
 
 }  // namespace
 
-std::optional<Difference> parse_difference(std::string_view reply_text) {
-  const size_t begin = reply_text.find(before_name);
-  if (begin == std::string_view::npos) return {};
-  std::string_view rest = reply_text.substr(begin + before_name.size());
-  const size_t end = rest.find("' for ");
-  if (end == std::string_view::npos) return {};
-  Difference out;
-  out.what = rest.substr(0, end);
-  const size_t current = rest.rfind(before_current);
-  if (current == std::string_view::npos) return out;
-  rest.remove_prefix(current + before_current.size());
-  if (rest == "none") {
-    out.is_none = out.is_known = true;
-    return out;
-  }
-  if (!rest.ends_with('\'') || rest.size() < 2) return out;
-  rest.remove_suffix(1);
-  if (rest.starts_with(before_value)) {
-    rest.remove_prefix(before_value.size());
-    const size_t type = rest.rfind(before_type);
-    if (type == std::string_view::npos) return out;
-    out.type = rest.substr(type + before_type.size());
-    out.current = rest.substr(0, type);
-  } else {
-    if (!rest.starts_with('\'')) return out;
-    out.current = rest.substr(1);
-  }
-  out.is_known = true;
-  return out;
+const Difference* ArgumentProbe::on_refusal(std::string_view text) {
+  auto difference = parse_difference(text);
+  return difference ? &differences_.emplace_back(std::move(*difference)) : nullptr;
+}
+
+bool ArgumentProbe::advance() {
+  return differences_.size() < differences_max && take_over(question_, differences_.back());
+}
+
+QueueType ArgumentProbe::queue_type() const {
+  const auto found = std::ranges::find(differences_, queue_type_key, &Difference::what);
+  if (found == differences_.end()) return QueueType::unknown;
+  if (found->is_none || found->current == "classic") return QueueType::classic;
+  if (found->current == "quorum") return QueueType::quorum;
+  return found->current == "stream" ? QueueType::stream : QueueType::unknown;
 }
 
 bool take_over(Declaration& item, const Difference& difference) {
@@ -119,7 +93,8 @@ bool take_over(Declaration& item, const Difference& difference) {
         difference.type.empty() && asked != nullptr && std::holds_alternative<int64_t>(*asked);
     std::erase_if(item.arguments, [&](const auto& each) { return each.first == difference.what; });
     if (difference.is_none) return true;
-    auto value = is_number ? number_of<int64_t>(difference.current) : value_of(difference);
+    auto value = is_number ? std::optional<ArgumentValue>(whole_number<int64_t>(difference.current))
+                           : value_of(difference);
     if (!value) return false;
     item.arguments.emplace_back(difference.what, std::move(*value));
   }
@@ -151,7 +126,7 @@ bool lacks_dead_lettering(const std::vector<Difference>& differences, const Decl
 // A queue for parked messages or dead letters that drops what is looked at too often.
 bool is_kept_queue_with_limit(const std::vector<Difference>& differences, const Declaration& wanted) {
   if (!is_kept_queue(wanted)) return false;
-  const auto type = std::ranges::find(differences, queue_type, &Difference::what);
+  const auto type = std::ranges::find(differences, queue_type_key, &Difference::what);
   const auto limit = std::ranges::find(differences, delivery_limit, &Difference::what);
   const bool wants_quorum = wanted.argument(delivery_limit) != nullptr;
   return (type == differences.end() ? wants_quorum : type->current == "quorum") &&
@@ -195,7 +170,7 @@ bool is_kept_queue(const Declaration& item) {
 bool is_kept_queue_of_other_type(const std::vector<Difference>& differences, const Declaration& wanted) {
   return !differences.empty() && is_kept_queue(wanted) &&
          std::ranges::all_of(differences, [](const Difference& each) {
-           return each.what == delivery_limit || (each.what == queue_type && each.current != "stream");
+           return each.what == delivery_limit || (each.what == queue_type_key && each.current != "stream");
          });
 }
 

@@ -1,13 +1,7 @@
 // Reads what a broker has under a name that bellhop declares otherwise. AMQP 0-9-1 cannot list the arguments
-// of a queue or an exchange. But RabbitMQ refuses a declaration that differs with a 406 that names one
-// difference:
-//
-//     PRECONDITION_FAILED - inequivalent arg 'x-dead-letter-exchange' for queue 'p.s' in vhost '/':
-//       received the value 'acemq.dlx' of type 'longstr' but current is none
-//     ... 'type' for exchange 'p' in vhost '/': received 'direct' but current is 'topic'
-//
-// So bellhop takes that difference over into the declaration, declares again, and learns the next one, until
-// the broker agrees. Pure functions; existing.h asks.
+// of a queue or an exchange. But RabbitMQ refuses a declaration that differs, and names one difference
+// (reply_texts.h). So bellhop takes that over into the declaration, declares again, and learns the next one,
+// until the broker agrees. Pure; existing.h asks for a thread that may wait.
 #pragma once
 
 #include <optional>
@@ -16,24 +10,34 @@
 #include <vector>
 
 #include "daemon/broker/declarations.h"
+#include "daemon/broker/reply_texts.h"
 
 namespace bellhop {
 
-struct Difference {
-  std::string what;     // `x-dead-letter-exchange`; also `durable`, `auto_delete`, `type`, `internal`
-  std::string current;  // the value that is there, as text; empty when there is none
-  bool is_none = false;
-  std::string type;       // RabbitMQ's name for the value's type; empty: that of the value asked for
-  bool is_known = false;  // false: a long name left no room for the value in the broker's 255 bytes
+enum class QueueType { unknown, classic, quorum, stream };
+
+// The questions and their answers. Its owner sends question(), and gives each refusal to on_refusal().
+class ArgumentProbe {
+ public:
+  explicit ArgumentProbe(Declaration first) : question_(std::move(first)) {}
+  // Asks with a type that no queue can have. That makes no queue, and in the end a refusal names the type.
+  static ArgumentProbe of_queue_type(const std::string& queue) {
+    return ArgumentProbe({Declaration::Kind::queue, queue, "", "", {{"x-queue-type", "bellhop-asks"}}});
+  }
+
+  const Declaration& question() const { return question_; }
+  // The difference that it names, until the next call. Null: it is about something else.
+  const Difference* on_refusal(std::string_view text);
+  // After a difference: makes the next question of it. False: there is none.
+  bool advance();
+
+  const std::vector<Difference>& differences() const { return differences_; }
+  QueueType queue_type() const;
+
+ private:
+  Declaration question_;
+  std::vector<Difference> differences_;
 };
-
-// A declaration with a type that no queue can have. It makes nothing, and its refusal names the queue's type.
-inline Declaration question_of_type(const std::string& queue) {
-  return {Declaration::Kind::queue, queue, "", "", {{"x-queue-type", std::string("bellhop-asks")}}};
-}
-
-// The difference that a 406 names; nothing when the text is about something else.
-std::optional<Difference> parse_difference(std::string_view reply_text);
 
 // Makes `item` agree with what is there. False: that cannot be expressed, because the value or its type is
 // unknown.

@@ -15,16 +15,10 @@ constexpr size_t in_flight_max = 256;
 
 // The broker has the queue already, with other arguments.
 bool is_about_existing_queue(const proto::Close& close) {
-  constexpr uint16_t precondition_failed = 406;
-  return close.reply_code == precondition_failed &&
+  return close.reply_code == proto::reply::precondition_failed &&
          (uint32_t{close.class_id} << 16 | close.method_id) == proto::method::queue_declare;
 }
 
-// A queue.declare-ok ends with the counts of messages and of consumers.
-uint32_t message_count_of(Bytes payload) {
-  constexpr size_t counts_bytes = 8, bytes_min = 4 + 1 + counts_bytes;
-  return payload.size() < bytes_min ? 0 : load_u32(&payload[payload.size() - counts_bytes]);
-}
 }  // namespace
 
 void PrivateChannel::post(Item item) {
@@ -47,7 +41,7 @@ void PrivateChannel::move_to(State next) {
 
 void PrivateChannel::close() {
   if (state_ != State::ready) return;
-  proto::put_close(out_.tail(), proto::method::channel_close, id_, {200, "closed", 0, 0});
+  proto::put_close(out_.tail(), proto::method::channel_close, id_, {proto::reply::success, "closed", 0, 0});
   move_to(State::closing);
   wants_close_ = false;
 }
@@ -126,7 +120,7 @@ bool PrivateChannel::on_frame(const proto::Frame& frame) {
       return true;
     case method::queue_declare_ok:
       declaring_ = false;
-      answered(message_count_of(frame.payload));
+      answered(queue_counts_of(frame.payload).messages);
       pump();
       return true;
     case method::channel_close_ok:

@@ -3,6 +3,7 @@
 #include <chrono>
 
 #include "daemon/broker/existing.h"
+#include "proto/reply_codes.h"
 #include "proto/table.h"
 
 namespace bellhop {
@@ -11,7 +12,6 @@ namespace {
 
 using Answer = ControlConnection::Answer;
 
-constexpr uint16_t not_found = 404, precondition_failed = 406;
 // RabbitMQ waits this long for a quorum queue's leader, and then reports no messages and no consumers.
 constexpr std::chrono::milliseconds leader_timeout{250};
 constexpr std::chrono::seconds busy_queue_wait_max{10};
@@ -19,23 +19,18 @@ constexpr std::chrono::seconds busy_queue_wait_max{10};
 }  // namespace
 
 Result<QueueKind> kind_of_queue(ControlConnection& connection, const std::string& queue) {
-  const Declaration question = question_of_type(queue);
+  const Declaration question = ArgumentProbe::of_queue_type(queue).question();
   const Answer answer = connection.declare(question);
   QueueKind out;
   if (answer.kind == Answer::Kind::lost) return Error{answer.text};
-  if (answer.kind == Answer::Kind::done || answer.code != precondition_failed) {
+  if (answer.kind == Answer::Kind::done || answer.code != proto::reply::precondition_failed) {
     out.problem = answer.text;
     return out;
   }
   const Existing existing = differences_of(connection, question, answer.text);
   if (existing.is_lost) return Error{"the connection was lost"};
+  out.type = existing.queue_type;
   for (const Difference& each : existing.differences) {
-    if (each.what == "x-queue-type" && (each.is_known || each.is_none)) {
-      out.type = each.is_none || each.current == "classic" ? QueueKind::Type::classic
-                 : each.current == "quorum"                ? QueueKind::Type::quorum
-                 : each.current == "stream"                ? QueueKind::Type::stream
-                                                           : QueueKind::Type::unknown;
-    }
     if (each.what == "x-delivery-limit" && each.is_known)
       out.delivery_limit = proto::decimal_integer(each.current);
     if (!each.is_known || each.is_none) continue;
@@ -43,15 +38,16 @@ Result<QueueKind> kind_of_queue(ControlConnection& connection, const std::string
     if (each.what == "x-dead-letter-exchange") out.dead_letter_exchange = each.current;
     if (each.what == "x-dead-letter-routing-key") out.dead_letter_routing_key = each.current;
   }
-  if (out.type == QueueKind::Type::unknown) out.problem = answer.text;
+  if (out.type == QueueType::unknown) out.problem = answer.text;
   return out;
 }
 
 Result<std::optional<QueueCounts>> counts_of_queue(ControlConnection& connection, const std::string& queue) {
-  const Answer answer = connection.look_for({Declaration::Kind::queue, queue, "", ""});
+  const Answer answer = connection.look_for(queue_named(queue));
   if (answer.kind == Answer::Kind::done)
     return std::optional<QueueCounts>{QueueCounts{answer.messages, answer.consumers}};
-  if (answer.kind == Answer::Kind::refused && answer.code == not_found) return std::optional<QueueCounts>{};
+  if (answer.kind == Answer::Kind::refused && answer.code == proto::reply::not_found)
+    return std::optional<QueueCounts>{};
   return Error{answer.text};
 }
 

@@ -7,12 +7,13 @@
 #include <string>
 
 #include "daemon/broker/control_connection.h"
+#include "daemon/broker/inequivalence.h"
+#include "proto/method.h"
 
 namespace bellhop {
 
 struct QueueKind {
-  enum class Type { unknown, classic, quorum, stream };
-  Type type = Type::unknown;
+  QueueType type = QueueType::unknown;
   // Of the queue's own arguments. A policy may set others, which nobody can see over AMQP.
   std::optional<int64_t> delivery_limit;
   std::optional<std::string> dead_letter_exchange, dead_letter_routing_key;
@@ -23,9 +24,7 @@ struct QueueKind {
 // The queue must be there. An error: the connection is lost.
 Result<QueueKind> kind_of_queue(ControlConnection& connection, const std::string& queue);
 
-struct QueueCounts {
-  uint32_t messages = 0, consumers = 0;
-};
+using proto::QueueCounts;
 
 // Ready messages and consumers. Nothing: no such queue. An error: refused or lost, in the broker's words.
 Result<std::optional<QueueCounts>> counts_of_queue(ControlConnection& connection, const std::string& queue);

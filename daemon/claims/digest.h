@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "proto/bytes.h"
+#include "proto/text.h"
 
 struct evp_md_ctx_st;  // OpenSSL's
 struct evp_md_st;
@@ -36,8 +37,6 @@ Buffer md5_of(Bytes bytes);
 // RFC 2104.
 Buffer hmac_sha256(Bytes key, std::string_view text);
 
-// Lower-case hex digits, two a byte.
-std::string to_hex(Bytes bytes);
 // RFC 4648, with padding.
 std::string to_base64(Bytes bytes);
 

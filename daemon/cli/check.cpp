@@ -18,6 +18,7 @@
 #include "daemon/cli/check_broker.h"
 #include "daemon/cli/report.h"
 #include "daemon/log/log.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -33,16 +34,6 @@ std::string exact_size_text(uint64_t bytes) {
   while (bytes / unit >= 1024 && unit < (uint64_t{1} << 40)) unit *= 1024;
   const bool is_exact = bytes % unit * 10 % unit == 0;
   return size_text(bytes) + (is_exact ? "" : " (" + std::to_string(bytes) + " bytes)");
-}
-
-template <typename Items, typename Show>
-std::string joined(const Items& items, const std::string& separator, Show show) {
-  std::string out;
-  for (const auto& item : items) {
-    if (!out.empty()) out += separator;
-    out += show(item);
-  }
-  return out;
 }
 
 std::string quoted_list(const std::vector<std::string>& items) {
@@ -173,7 +164,7 @@ std::string describe_match(const config::Route& route) {
   for (const auto& [name, text] : route.match_headers)
     parts.push_back("header " + quoted(name) + " = " + quoted(text));
   if (parts.empty()) return "matches every publish";
-  return "matches " + joined(parts, ", ", [](const std::string& part) { return part; });
+  return "matches " + joined(parts, ", ");
 }
 
 std::string describe_stop(const config::ItineraryStop& stop) {

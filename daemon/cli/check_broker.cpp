@@ -11,6 +11,7 @@
 #include "config/topic.h"
 #include "daemon/broker/control_login.h"
 #include "daemon/broker/existing.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -18,9 +19,6 @@ namespace {
 
 using config::quoted;
 using Kind = ControlConnection::Answer::Kind;
-
-constexpr uint16_t not_found = 404;
-constexpr uint16_t precondition_failed = 406;
 
 class Comparison {
  public:
@@ -58,7 +56,7 @@ class Comparison {
     if (!compared_.insert(item.text()).second) return true;
     const bool is_binding = item.kind == Declaration::Kind::binding;
     auto answer = is_binding ? ControlConnection::Answer{} : connection_.look_for(item);
-    const bool is_absent = answer.kind == Kind::refused && answer.code == not_found;
+    const bool is_absent = answer.kind == Kind::refused && answer.code == proto::reply::not_found;
     if (is_binding || is_absent) answer = connection_.may_declare(item);
     if (answer.kind == Kind::done && is_binding) return true;
     if (answer.kind == Kind::done && is_absent) {
@@ -76,8 +74,9 @@ class Comparison {
       return lost(item, answer.text);
     }
     Existing existing;
-    if (answer.code == precondition_failed) existing = differences_of(connection_, item, answer.text);
-    if (item.kind == Declaration::Kind::queue && answer.code == precondition_failed)
+    if (answer.code == proto::reply::precondition_failed)
+      existing = differences_of(connection_, item, answer.text);
+    if (item.kind == Declaration::Kind::queue && answer.code == proto::reply::precondition_failed)
       other_queues_.insert(item.name);
     if (existing.differences.empty()) {
       fault(item.text() + ": " + answer.text);
@@ -99,7 +98,7 @@ class Comparison {
   bool compare_undo(const config::Pipeline& pipeline) {
     if (!pipeline.has_undo()) return true;
     const bool has_exchange =
-        connection_.look_for({Declaration::Kind::exchange, pipeline.name, "", ""}).code != not_found;
+        connection_.look_for(exchange_named(pipeline.name)).code != proto::reply::not_found;
     return std::ranges::all_of(
         undo_declarations(pipeline, has_exchange, config_.kept_queues),
         [this](const Declaration& item) { return compare(item, "before the first undo", true); });
@@ -111,15 +110,11 @@ class Comparison {
       return route.slip_pipeline == pipeline.name;
     });
     const std::string left_out = "not there, and pipelines." + pipeline.name + ".declare is false";
-    Declaration exchange{Declaration::Kind::exchange, pipeline.name, "", ""};
-    const auto queue_of = [&](const std::string& step) {
-      return Declaration{Declaration::Kind::queue, pipeline.name + "." + step, "", ""};
-    };
-    if (!look_for(exchange, has_start ? left_out : left_out + "; a hop goes to the step's queue directly",
-                  has_start))
+    if (!look_for(exchange_named(pipeline.name),
+                  has_start ? left_out : left_out + "; a hop goes to the step's queue directly", has_start))
       return false;
     for (const std::string& step : pipeline.steps) {
-      if (!look_for(queue_of(step), left_out, true)) return false;
+      if (!look_for(queue_named(pipeline.name + "." + step), left_out, true)) return false;
     }
     return true;
   }
@@ -131,8 +126,9 @@ class Comparison {
       return true;
     }
     if (answer.kind == Kind::lost) return lost(item, answer.text);
-    const std::string line = item.text() + ": " + (answer.code == not_found ? when_absent : answer.text);
-    if (is_needed || answer.code != not_found)
+    const std::string line =
+        item.text() + ": " + (answer.code == proto::reply::not_found ? when_absent : answer.text);
+    if (is_needed || answer.code != proto::reply::not_found)
       fault(line);
     else
       report_.line(line);

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/cli/text_table.h"
+#include "daemon/base/text_table.h"
 
 namespace bellhop {
 

@@ -8,8 +8,8 @@
 
 #include "daemon/base/printable.h"
 #include "daemon/base/size_text.h"
+#include "daemon/base/text_table.h"
 #include "daemon/cli/depths_text.h"
-#include "daemon/cli/text_table.h"
 
 namespace bellhop {
 

@@ -5,6 +5,7 @@
 
 #include "config/queue_names.h"
 #include "config/queue_plan.h"
+#include "daemon/broker/reply_texts.h"
 #include "daemon/pipeline/park.h"
 
 namespace bellhop {
@@ -20,13 +21,13 @@ class DepthSurvey {
     QueueDepth& depth = found->second;
     if (!is_new || loss_) return depth;
     using Kind = ControlConnection::Answer::Kind;
-    const auto answer = connection_.look_for({Declaration::Kind::queue, queue, {}, {}});
+    const auto answer = connection_.look_for(queue_named(queue));
     if (answer.kind == Kind::lost) {
       loss_ = answer.text;
     } else if (answer.kind == Kind::done) {
       depth = {queue, QueueDepth::State::counted, answer.messages, answer.consumers};
-    } else if (answer.text.find("NOT_FOUND - no queue") == std::string::npos) {
-      depth.state = QueueDepth::State::refused;  // a queue whose node is down gives 404 too, in other words
+    } else if (!says_no_queue(answer.text)) {
+      depth.state = QueueDepth::State::refused;
     }
     return depth;
   }

@@ -2,12 +2,13 @@
 
 #include <arpa/inet.h>
 #include <openssl/evp.h>
-#include <strings.h>
+
+#include "proto/text.h"
 
 namespace bellhop {
 
 std::string basic_login(std::string_view authorization) {
-  if (authorization.size() < 6 || ::strncasecmp(authorization.data(), "Basic ", 6) != 0) return {};
+  if (!equals_ignoring_case(authorization.substr(0, 6), "Basic ")) return {};
   const std::string_view text = authorization.substr(6);
   if (text.empty() || text.size() % 4 != 0) return {};
   std::string out(text.size() / 4 * 3, '\0');
@@ -26,7 +27,7 @@ bool is_own_host(std::string_view host, std::string_view own) {
   if (name.empty()) return false;
   in_addr ip{};
   return ::inet_pton(AF_INET, name.c_str(), &ip) == 1 || name.find('.') == std::string::npos ||
-         ::strcasecmp(name.c_str(), std::string(own).c_str()) == 0;
+         equals_ignoring_case(name, own);
 }
 
 }  // namespace bellhop

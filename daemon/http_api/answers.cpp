@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "daemon/broker/reply_texts.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/park.h"
@@ -11,6 +12,7 @@
 #include "proto/content_header.h"
 #include "proto/http_message_names.h"
 #include "proto/percent.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -37,13 +39,13 @@ std::string text_of(const nlohmann::ordered_json& json) {
 // A channel's close: the broker's or bellhop's own reply code, with what it says.
 Answer answer_of_refusal(uint16_t code, const std::string& text) {
   switch (code) {
-    case 403:
+    case proto::reply::access_refused:
       return problem(403, text);
-    case 404:
+    case proto::reply::not_found:
       return problem(404, text);
-    case 406:
-      return problem(text.find("larger than") == std::string::npos ? 400 : 413, text);
-    case 541:  // a store or the spool
+    case proto::reply::precondition_failed:
+      return problem(says_too_large(text) ? 413 : 400, text);
+    case proto::reply::internal_error:  // a store or the spool
       return problem(507, text, retry_after_s);
     default:
       return problem(400, text);
@@ -95,7 +97,9 @@ std::vector<Fact> facts_of(const std::optional<GetRule>& rule, Bytes fields) {
 }  // namespace
 
 Answer answer_of_end(uint16_t code, const std::string& text) {
-  if (code == 402 || code == 403 || code == 530) return problem(403, text);
+  if (code == proto::reply::invalid_path || code == proto::reply::access_refused ||
+      code == proto::reply::not_allowed)
+    return problem(403, text);
   return problem(503, "no broker has taken the request: " + (text.empty() ? "it cannot be reached" : text),
                  retry_after_s);
 }
@@ -203,16 +207,17 @@ std::string json_of_message(const HeldMessage& message, uint64_t left_ms) {
 }
 
 Answer answer_of_no_message(const AmqpEnd& end, const std::string& queue) {
-  if (end.code == 540 && end.text.find("stream") != std::string::npos) return answer_of_stream(queue);
+  if (end.code == proto::reply::not_implemented && says_is_stream(end.text)) return answer_of_stream(queue);
   if (end.is_connection) return answer_of_end(end.code, end.text);
   switch (end.code) {
-    case 403:
+    case proto::reply::access_refused:
       return problem(403, end.text);
-    case 404:
+    case proto::reply::not_found:
       return problem(404, end.text);
-    case 405:  // another connection's exclusive queue, or a quorum queue with a single active consumer
+    case proto::reply::resource_locked:  // another connection's exclusive queue, or a quorum queue with a
+                                         // single active consumer
       return problem(409, end.text);
-    case 406:
+    case proto::reply::precondition_failed:
       return problem(400, end.text);
     default:
       return problem(503, end.text, retry_after_s);

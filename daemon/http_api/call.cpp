@@ -1,16 +1,14 @@
 #include "daemon/http_api/call.h"
 
-#include <strings.h>
-
 #include "daemon/base/printable.h"
 #include "proto/problem_json.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
 std::string_view Call::header(std::string_view name) const {
   for (const proto::HttpHeader& each : headers) {
-    if (each.name.size() == name.size() && ::strncasecmp(each.name.data(), name.data(), name.size()) == 0)
-      return each.value;
+    if (equals_ignoring_case(each.name, name)) return each.value;
   }
   return {};
 }

@@ -24,7 +24,6 @@ constexpr unsigned single_threaded = 1U << 19;
 constexpr size_t source_block_bytes = size_t{64} * 1024;
 constexpr size_t usual_header_count = 8;
 constexpr unsigned due_rounds_max = 4;
-constexpr std::string_view white_space = " \t";
 
 void say_nothing(void*, const char*, va_list) {}
 
@@ -132,7 +131,7 @@ MHD_Result CallServer::OpenCall::on_head() {
   auto framing = body_framing(headers);
   if (!framing) return refuse(problem(400, framing.error()));  // where this body ends nobody knows
   body_bytes = framing.value().body_bytes;
-  for (proto::HttpHeader& each : headers) each.value.erase(each.value.find_last_not_of(white_space) + 1);
+  for (proto::HttpHeader& each : headers) each.value.erase(each.value.find_last_not_of(" \t") + 1);
   server_.handler_(*this);
   if (!answer_) return MHD_YES;
   if (!header("Expect").empty()) return send();

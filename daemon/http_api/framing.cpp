@@ -1,9 +1,9 @@
 #include "daemon/http_api/framing.h"
 
-#include <strings.h>
-
 #include <algorithm>
 #include <charconv>
+
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -32,8 +32,8 @@ Result<BodyFraming> body_framing(std::span<const proto::HttpHeader> headers) {
     if (!is_token(each.name)) return Error{"'" + each.name + "' is no name of a header"};
     if (!is_text(each.value))
       return Error{"the value of " + each.name + " has a line break or control characters"};
-    const bool is_length = ::strcasecmp(each.name.c_str(), "Content-Length") == 0;
-    if (!is_length && ::strcasecmp(each.name.c_str(), "Transfer-Encoding") != 0) continue;
+    const bool is_length = equals_ignoring_case(each.name, "Content-Length");
+    if (!is_length && !equals_ignoring_case(each.name, "Transfer-Encoding")) continue;
     const std::string*& first = is_length ? length : coding;
     if (first != nullptr) return Error{each.name + " is there twice"};
     first = &each.value;
@@ -41,7 +41,7 @@ Result<BodyFraming> body_framing(std::span<const proto::HttpHeader> headers) {
   if (coding != nullptr && length != nullptr)
     return Error{"a body has a Content-Length or a Transfer-Encoding, not both"};
   if (coding != nullptr) {
-    if (::strcasecmp(coding->c_str(), "chunked") != 0)
+    if (!equals_ignoring_case(*coding, "chunked"))
       return Error{"Transfer-Encoding '" + *coding + "': only chunked is allowed"};
     return BodyFraming{};
   }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "daemon/os/random_bytes.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -58,15 +59,9 @@ uint64_t Leases::Lease::extend(uint64_t lease_ms, uint64_t lease_ms_max) {
 }
 
 std::string Leases::new_id() {
-  static constexpr std::string_view digits = "0123456789abcdef";
   std::array<uint8_t, 16> bytes{};
   random_bytes(bytes);
-  std::string out;
-  for (const uint8_t byte : bytes) {
-    out += digits[byte >> 4];
-    out += digits[byte & 15];
-  }
-  return out;
+  return to_hex(bytes);
 }
 
 void Leases::keep(std::string id, std::unique_ptr<HeldMessage> message, uint64_t lease_ms) {

@@ -6,7 +6,6 @@
 #include "daemon/log/assert.h"
 #include "proto/method.h"
 #include "proto/table.h"
-#include "proto/writer.h"
 
 namespace bellhop {
 
@@ -17,25 +16,11 @@ namespace {
 constexpr size_t opening_frame_bytes_max = size_t{128} * 1024;
 constexpr size_t full_bytes = size_t{256} * 1024;
 
-void put_flag(Buffer& out, std::string_view name) {
-  put_shortstr(out, name);
-  put_u8(out, 't');
-  put_u8(out, 1);
-}
-
-Buffer client_properties() {
-  Buffer capabilities;
-  for (const char* name : {"publisher_confirms", "basic.nack", "consumer_cancel_notify", "connection.blocked",
-                           "authentication_failure_close"})
-    put_flag(capabilities, name);
+Buffer http_properties() {
   Buffer fields;
   put_field(fields, "connection_name", "bellhop http");
-  put_shortstr(fields, "capabilities");
-  put_u8(fields, 'F');
-  put_longstr(fields, as_text(capabilities));
-  Buffer table;
-  Writer(table, 4 + fields.size()).longstr(as_text(fields));
-  return table;
+  return client_properties(fields, {"publisher_confirms", "basic.nack", "consumer_cancel_notify",
+                                    "connection.blocked", "authentication_failure_close"});
 }
 
 }  // namespace
@@ -47,8 +32,7 @@ AmqpConnection::AmqpConnection(uv_loop_t* loop, FileDescriptor fd, std::shared_p
       session_(std::move(session)),
       owner_(owner),
       // The session has credentials of its own for the broker.
-      login_(
-          {{client_properties(), "PLAIN", std::string("\0http\0http", 10), "en_US"}, {}, std::move(vhost)}),
+      login_({{http_properties(), "PLAIN", std::string("\0http\0http", 10), "en_US"}, {}, std::move(vhost)}),
       era_(era),
       channels_max_(channels_max) {
   session_->listen([this](uint16_t id) { on_progress(id); });
@@ -80,7 +64,7 @@ void AmqpConnection::drop_channel(uint16_t id) {
   slot.user = nullptr;
   if (is_open()) {
     slot.is_closing = true;
-    put_close(out(), method::channel_close, id, {200, "Goodbye", 0, 0});
+    put_close(out(), method::channel_close, id, {reply::success, "Goodbye", 0, 0});
   } else {
     --taken_;
   }
@@ -120,7 +104,7 @@ void AmqpConnection::close(bool at_once) {
     end({0, "closed", true, is_open()});
     return;
   }
-  put_close(out(), method::connection_close, 0, {200, "Goodbye", 0, 0});
+  put_close(out(), method::connection_close, 0, {reply::success, "Goodbye", 0, 0});
   move_to(Step::closing);
 }
 
@@ -148,7 +132,7 @@ void AmqpConnection::read_frames() {
     const size_t frame_max = is_open() ? frame_bytes_max_ : opening_frame_bytes_max;
     const SplitResult split = split_frame(link_.unread(), frame_max, broker_header_frame_bytes_max);
     if (split.status == Split::error) {
-      end({501, std::string("FRAME_ERROR - ") + split.problem, true, is_open()});
+      end({reply::frame_error, std::string("FRAME_ERROR - ") + split.problem, true, is_open()});
       break;
     }
     if (split.status == Split::need_more) {
@@ -176,7 +160,7 @@ void AmqpConnection::on_connection_method(const Frame& frame) {
     case method::connection_tune:
     case method::connection_open_ok:
       if (login_.on_method(frame.payload, out()) != ClientLogin::Status::ok)
-        return end({502, "the handshake is malformed", true, false});
+        return end({reply::syntax_error, "the handshake is malformed", true, false});
       if (!login_.is_open() || step_ != Step::opening) break;
       broker_version_ = login_.greeting().version();
       frame_bytes_max_ = login_.terms().tune_ok->frame_max_bytes;

@@ -11,9 +11,8 @@ using namespace proto;
 namespace {
 
 PublishChannel::Outcome outcome_of_return(Bytes payload) {
-  constexpr uint16_t no_route = 312;
   const auto said = decode_return(payload);
-  if (!said || said.value().reply_code == no_route) return {Published::unroutable};
+  if (!said || said.value().reply_code == reply::no_route) return {Published::unroutable};
   return {Published::refused, said.value().reply_code, std::string(said.value().reply_text)};
 }
 

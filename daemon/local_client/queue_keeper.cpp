@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/broker/declarations.h"
 #include "proto/method.h"
-#include "proto/questions.h"
 
 namespace bellhop {
 
@@ -40,7 +40,7 @@ void QueueKeeper::release() {
 }
 
 void QueueKeeper::on_ready() {
-  proto::put_queue_declare_passive(connection_->out(), id_, queue_);
+  put_passive_declaration(connection_->out(), id_, queue_named(queue_));
 }
 
 void QueueKeeper::on_frame(const proto::Frame& frame) {
@@ -51,7 +51,7 @@ void QueueKeeper::on_frame(const proto::Frame& frame) {
 void QueueKeeper::on_end(const AmqpEnd& end) {
   id_ = 0;
   release();
-  if (end.code == 403 || end.code == 404) due_.clear();
+  if (end.code == proto::reply::access_refused || end.code == proto::reply::not_found) due_.clear();
 }
 
 }  // namespace bellhop

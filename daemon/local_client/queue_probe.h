@@ -13,7 +13,7 @@
 #include <optional>
 #include <string>
 
-#include "daemon/broker/declarations.h"
+#include "daemon/broker/inequivalence.h"
 #include "daemon/local_client/amqp_pool.h"
 
 namespace bellhop {
@@ -49,10 +49,9 @@ class QueueProbe final : public AmqpChannelUser {
 
   AmqpPool& pool_;
   AmqpConnection& connection_;
-  Declaration question_;
+  ArgumentProbe probe_;
   Done done_;
   uint16_t id_ = 0;  // 0: no channel
-  unsigned questions_ = 0;
 };
 
 }  // namespace bellhop

@@ -4,12 +4,12 @@
 #include <pwd.h>
 
 #include <cerrno>
-#include <charconv>
 #include <limits>
 #include <optional>
 #include <vector>
 
 #include "daemon/os/errno_text.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -35,11 +35,8 @@ bool look_up(int& error, Lookup lookup, Use use) {
 
 // All digits. The largest value is no id: to the system it means "leave it as it is".
 std::optional<gid_t> number_of(const std::string& text) {
-  gid_t number = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, number);
-  if (error != std::errc{} || stop != end || number == std::numeric_limits<gid_t>::max()) return {};
-  return number;
+  const auto number = whole_number<gid_t>(text);
+  return number == std::numeric_limits<gid_t>::max() ? std::nullopt : number;
 }
 
 }  // namespace

@@ -122,10 +122,7 @@ void put_deaths_with(Buffer& out, Bytes header_fields, const Death& death, std::
     put_longstr(keys, key);
   }
   put_array_field(fields, "routing-keys", keys);
-  put_shortstr(fields, "time");
-  put_u8(fields, 'T');
-  put_u32(fields, static_cast<uint32_t>(death.first_at_s >> 32));
-  put_u32(fields, static_cast<uint32_t>(death.first_at_s));
+  proto::put_timestamp_field(fields, "time", static_cast<uint64_t>(death.first_at_s));
   put_merged_deaths(out, {{death, fields}}, header_fields, with_last);
 }
 

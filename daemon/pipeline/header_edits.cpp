@@ -23,12 +23,6 @@ void put_renamed(Buffer& fields, std::string_view name, const proto::Field& fiel
   put(fields, field.value);
 }
 
-void put_table_field(Buffer& fields, std::string_view name, Bytes inner) {
-  put_shortstr(fields, name);
-  put_u8(fields, 'F');
-  put_longstr(fields, as_text(inner));
-}
-
 void set_property(proto::ContentHeader& header, proto::Property which, std::string_view text,
                   Buffer& encoded) {
   encoded.clear();

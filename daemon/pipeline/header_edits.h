@@ -16,8 +16,6 @@ std::string_view cut_text(std::string_view text, size_t bytes_max);
 
 // Appends the field's value under another name.
 void put_renamed(Buffer& fields, std::string_view name, const proto::Field& field);
-// Appends a field that is a table of the encoded fields `inner`.
-void put_table_field(Buffer& fields, std::string_view name, Bytes inner);
 // Sets a short string property. `encoded` holds its bytes, and must outlive the header.
 void set_property(proto::ContentHeader& header, proto::Property which, std::string_view text,
                   Buffer& encoded);

@@ -41,8 +41,8 @@ void put_retry_note(Buffer& fields, const RetryNote& note) {
   if (note.wait.expires_at_ms != 0) proto::put_field(table, "expires-at", note.wait.expires_at_ms);
   if (note.wait.follows_loss) proto::put_field(table, "lost", int64_t{1});
   if (!note.reason.empty()) proto::put_field(table, "reason", note.reason);
-  if (!note.set_aside.empty()) put_table_field(table, "headers", note.set_aside);
-  put_table_field(fields, retry_header, table);
+  if (!note.set_aside.empty()) proto::put_table_field(table, "headers", note.set_aside);
+  proto::put_table_field(fields, retry_header, table);
 }
 
 Buffer fields_named(Bytes fields, bool (*is_wanted)(std::string_view name)) {

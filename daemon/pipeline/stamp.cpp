@@ -10,6 +10,7 @@
 #include "daemon/pipeline/start_key.h"
 #include "proto/claim_frame.h"
 #include "proto/envelope.h"
+#include "proto/reply_codes.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
 
@@ -57,7 +58,7 @@ bool put_header_that_fits(Buffer& out, uint16_t channel, const proto::ContentHea
 
 Stamped header_too_large(size_t frame_bytes_max) {
   Stamped stamped;
-  stamped.refused_code = 311;
+  stamped.refused_code = proto::reply::content_too_large;
   stamped.refused_text = "the content header does not fit frame_max (" + std::to_string(frame_bytes_max) +
                          " bytes) once what the route adds is in it, or its headers table is malformed";
   return stamped;
@@ -175,7 +176,7 @@ Stamped Stamper::write(Buffer& out, uint16_t channel, const StampInput& input, s
     if (facts.has_slip) {
       auto slip = carried_slip(table, plan, input.routing, input.held_runs, header.text(proto::message_id));
       if (!slip) {
-        stamped.refused_code = 406;
+        stamped.refused_code = proto::reply::precondition_failed;
         stamped.refused_text = slip.error();
         return stamped;
       }
@@ -189,7 +190,7 @@ Stamped Stamper::write(Buffer& out, uint16_t channel, const StampInput& input, s
         stamped.exchange = exchange_;
         stamped.routing_key = routing_key_;
       } else if (!has_target) {
-        stamped.refused_code = 406;
+        stamped.refused_code = proto::reply::precondition_failed;
         stamped.refused_text = "PRECONDITION_FAILED - routing slip: it is finished, and route '" + plan.name +
                                "' by its name leads nowhere else";
         return stamped;

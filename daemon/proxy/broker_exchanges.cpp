@@ -47,7 +47,7 @@ void BrokerExchanges::ask(const std::string& pipeline) {
   asked_.push_back(pipeline);
   PrivateChannel::Item question;
   question.asks = true;
-  proto::put_exchange_declare_passive(question.frames, private_channel_->id(), pipeline);
+  put_passive_declaration(question.frames, private_channel_->id(), exchange_named(pipeline));
   question.done = [this, pipeline](const PrivateChannel::Outcome& outcome) {
     if (outcome.code == 403) return ask_by_publish(pipeline);
     learn(pipeline, outcome.code == 404 ? "the broker has no exchange of that name" : "");
@@ -113,7 +113,7 @@ std::optional<BrokerExchanges::Keeps> BrokerExchanges::ask_what_it_keeps(
   if (awaited.size() > 1) return {};
   PrivateChannel::Item question;
   question.asks = true;
-  proto::put_exchange_declare_as_direct(question.frames, private_channel_->id(), exchange);
+  put_declaration(question.frames, private_channel_->id(), question_of_exchange_type(exchange));
   question.done = [this, exchange](const PrivateChannel::Outcome& outcome) {
     const std::string type = type_in_refusal(outcome.text);
     Keeps keeps = is_plain_direct(outcome.text) ? Keeps::nothing : Keeps::unknown;

@@ -4,7 +4,6 @@
 
 #include "config/queue_names.h"
 #include "daemon/proxy/second_connection.h"
-#include "proto/questions.h"
 
 namespace bellhop {
 
@@ -64,7 +63,7 @@ void Republisher::check_input(const Handle& transaction, const std::string& queu
   if (queue.empty()) return end(*transaction, refusal);
   PrivateChannel::Item question;
   question.asks = true;
-  proto::put_queue_declare_passive(question.frames, private_channel_->id(), queue);
+  put_passive_declaration(question.frames, private_channel_->id(), queue_named(queue));
   question.done = [this, transaction, refusal](const PrivateChannel::Outcome& answer) {
     // A queue whose node is down gives 404 too, in other words.
     if (answer.code == 404 && answer.text.starts_with("NOT_FOUND - no queue")) return publish(transaction);

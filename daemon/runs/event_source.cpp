@@ -4,6 +4,8 @@
 #include <thread>
 #include <utility>
 
+#include "proto/text.h"
+
 namespace bellhop {
 
 namespace {
@@ -11,12 +13,6 @@ namespace {
 constexpr std::chrono::milliseconds progress_pause{100};
 // For a stream that is missing, or a broker that is away.
 constexpr int pauses_between_looks = 10, failed_looks_max = 60;
-
-std::string_view take_line(std::string_view& body) {
-  const std::string_view line = body.substr(0, body.find('\n'));
-  body.remove_prefix(std::min(line.size() + 1, body.size()));
-  return line;
-}
 
 }  // namespace
 

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "daemon/broker/reply_texts.h"
 #include "proto/content_header.h"
 #include "proto/run_event.h"
 #include "proto/table.h"
@@ -10,7 +11,6 @@ namespace bellhop {
 
 namespace {
 
-constexpr uint16_t not_found = 404;
 constexpr uint16_t reading_prefetch = 512, acks_every = 128;
 constexpr uint32_t poll_ms = 150;
 constexpr uint64_t silent_ms_max = 30'000;
@@ -82,7 +82,6 @@ Result<void> StreamReader::read(StreamStart start, uint64_t last_offset, const E
 Result<bool> StreamReader::subscribe(StreamStart start, uint16_t prefetch) {
   link_.open_channel();
   replies_awaited_ = 1;
-  close_code_ = 0;
   silent_ms_ = 0;
   while (replies_awaited_ != 0) {
     if (const auto came = next(); !came) return Error{came.error()};
@@ -93,8 +92,8 @@ Result<bool> StreamReader::subscribe(StreamStart start, uint16_t prefetch) {
   replies_awaited_++;
   while (replies_awaited_ != 0) {
     const auto came = next();
-    if (!came && close_code_ == not_found && came.error().find("no queue") != std::string::npos) return false;
-    if (!came && came.error().find("invalid arg 'x-stream-offset'") != std::string::npos)
+    if (!came && says_no_queue(came.error())) return false;
+    if (!came && says_is_no_stream(came.error()))
       return Error{"queue 'bellhop.runs' is no stream: delete it, and a sidecar declares the stream"};
     if (!came) return Error{came.error()};
   }
@@ -124,10 +123,8 @@ Result<std::optional<Incoming>> StreamReader::next() {
   if (!came.value() || came.value()->kind == Incoming::Kind::message) return came;
   const Incoming& method = *came.value();
   if (method.kind == Incoming::Kind::cancelled) return Error{"stream 'bellhop.runs' was deleted"};
-  if (method.kind == Incoming::Kind::channel_closed) {
-    close_code_ = method.code;
+  if (method.kind == Incoming::Kind::channel_closed)
     return Error{"stream 'bellhop.runs' cannot be read: " + std::to_string(method.code) + " " + method.text};
-  }
   if (method.channel == StreamLink::channel && replies_awaited_ != 0) replies_awaited_--;
   return std::optional<Incoming>{};
 }

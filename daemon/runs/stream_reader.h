@@ -42,7 +42,7 @@ class StreamReader {
 
   StreamLink& link_;
   const GoesOn goes_on_;
-  uint16_t prefetch_ = 0, close_code_ = 0;
+  uint16_t prefetch_ = 0;
   size_t replies_awaited_ = 0;
   uint64_t silent_ms_ = 0;
 };

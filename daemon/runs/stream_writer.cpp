@@ -12,6 +12,7 @@
 #include "daemon/broker/frame_connection.h"
 #include "daemon/broker/private_channel.h"
 #include "daemon/broker/queue_kind.h"
+#include "proto/reply_codes.h"
 #include "proto/run_event.h"
 
 namespace bellhop {
@@ -25,24 +26,24 @@ constexpr Backoff backoff{200, 5000};
 constexpr std::chrono::milliseconds batch_pause{50}, idle_max{60'000};
 constexpr uint64_t look_again_ms = 1000;
 constexpr int heartbeat_s = 30;
-constexpr uint16_t events_channel = 2, precondition_failed = 406;
+constexpr uint16_t events_channel = 2;
 // The broker expires whole segments, and its own have 500 MB.
 constexpr int64_t segment_bytes = 20'000'000;
 
 // An existing stream is used as it is. Returns why it may be missing: empty if it is there.
 Result<std::string> declare_stream(ControlConnection& connection, uint64_t keep_ms) {
-  Declaration stream{Declaration::Kind::queue, std::string(proto::run_stream), "", ""};
+  Declaration stream = queue_named(proto::run_stream);
   stream.arguments = {{"x-queue-type", std::string("stream")},
                       {"x-max-age", std::to_string(keep_ms / 1000) + "s"},
                       {"x-stream-max-segment-size-bytes", segment_bytes}};
   const Answer answer = connection.declare(stream);
   if (answer.kind == Answer::Kind::lost) return Error{answer.text};
   if (answer.kind == Answer::Kind::done) return std::string();
-  if (answer.code != precondition_failed) return answer.text;
+  if (answer.code != proto::reply::precondition_failed) return answer.text;
   const auto kind = kind_of_queue(connection, stream.name);
   if (!kind) return Error{kind.error()};
   // Nothing would ever take the events off a queue.
-  if (kind.value().type == QueueKind::Type::classic || kind.value().type == QueueKind::Type::quorum)
+  if (kind.value().type == QueueType::classic || kind.value().type == QueueType::quorum)
     return Error{"queue 'bellhop.runs' is no stream: delete it"};
   return std::string();
 }

@@ -23,10 +23,10 @@ void ExchangeChecks::ask(const std::string& exchange, uint64_t now_ms) {
   answers_[exchange].asked_ms = now_ms;
   PrivateChannel::Item question;
   question.asks = true;
-  proto::put_exchange_declare_passive(question.frames, channel_.id(), exchange);
+  put_passive_declaration(question.frames, channel_.id(), exchange_named(exchange));
   question.done = [this, exchange](const PrivateChannel::Outcome& outcome) {
     // A user may be allowed to publish and not to ask. Then the publish decides.
-    if (outcome.code == not_found)
+    if (outcome.code == proto::reply::not_found)
       note_missing(exchange, outcome, now_ms_);
     else
       answers_[exchange] = {Answer::Kind::there, {}};
@@ -42,7 +42,7 @@ void ExchangeChecks::with_type(const std::string& exchange, std::function<void(c
   if (awaited.size() > 1) return;
   PrivateChannel::Item question;
   question.asks = true;
-  proto::put_exchange_declare_as_direct(question.frames, channel_.id(), exchange);
+  put_declaration(question.frames, channel_.id(), question_of_exchange_type(exchange));
   question.done = [this, exchange](const PrivateChannel::Outcome& outcome) {
     const std::string& type = types_[exchange] = type_in_refusal(outcome.text);
     const auto waiting = type_awaited_.extract(exchange);

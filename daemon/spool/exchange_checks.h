@@ -15,7 +15,6 @@ namespace bellhop {
 
 class ExchangeChecks {
  public:
-  static constexpr uint16_t not_found = 404;
   static constexpr uint64_t again_after_ms = 1000;
 
   struct Answer {

@@ -7,6 +7,7 @@
 #include "daemon/log/assert.h"
 #include "daemon/log/trouble.h"
 #include "daemon/spool/forwarded_message.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -19,7 +20,6 @@ constexpr size_t held_max = 10'000;
 constexpr uint64_t pause_ms_min = 1000, pause_ms_max = 30'000;
 constexpr uint64_t look_again_ms = 200;
 constexpr uint64_t burst_ms = 20;  // of drain_rate: what a late turn may catch up on
-constexpr uint16_t access_refused = 403;
 constexpr size_t longer_than_any_id = 256;
 
 std::string text_of(const PrivateChannel::Outcome& outcome) {
@@ -233,8 +233,7 @@ void LaneSender::settled(const Flying& flying, const PrivateChannel::Outcome& ou
     flows_until_ms_ = now_ms_ + ConfirmPacer::wait_ms_max;
     return;
   }
-  if (outcome.kind == Kind::refused && outcome.code == ExchangeChecks::not_found &&
-      !flying.exchange.empty()) {
+  if (outcome.kind == Kind::refused && outcome.code == proto::reply::not_found && !flying.exchange.empty()) {
     // Somebody deleted the exchange meanwhile. Its messages wait again, in their order.
     checks_.note_missing(flying.exchange, outcome, now_ms_);
     move_to(Stage::waiting, flying.id);
@@ -244,7 +243,7 @@ void LaneSender::settled(const Flying& flying, const PrivateChannel::Outcome& ou
   if (is_off_its_way) required_.repeat();
   move_to(Stage::held, flying.id);
   Held& held = held_.at(flying.id);
-  const bool is_for_good = outcome.kind == Kind::refused && outcome.code != access_refused;
+  const bool is_for_good = outcome.kind == Kind::refused && outcome.code != proto::reply::access_refused;
   if (is_for_good || has_had_its_time(held.since_ms, flying.age_ms)) {
     set_aside(flying.id, reason_of(outcome), text_of(outcome));
     return;

@@ -3,12 +3,12 @@
 #include <sys/statvfs.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
 #include <filesystem>
 #include <string_view>
 
 #include "daemon/log/log_line.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -23,9 +23,7 @@ constexpr uint64_t reserve_bytes_max = uint64_t{16} << 20;
 uint64_t number_of(std::string_view name) {
   if (!name.starts_with(prefix) || !name.ends_with(suffix)) return 0;
   name = name.substr(prefix.size(), name.size() - prefix.size() - suffix.size());
-  uint64_t number = 0;
-  const char* const end = std::from_chars(name.data(), name.data() + name.size(), number).ptr;
-  return end == name.data() + name.size() ? number : 0;
+  return whole_number<uint64_t>(name).value_or(0);
 }
 
 std::string path_of(const std::string& folder, uint64_t number) {

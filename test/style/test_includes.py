@@ -47,8 +47,8 @@ MAY_INCLUDE = {
                              "daemon/proxy/deliver", "daemon/proxy/retry"],
     # An AMQP client of the sessions: it knows what they say, and neither of their halves.
     "daemon/local_client": [*COMMON, "daemon/wire", "daemon/broker", "daemon/proxy"],
-    "daemon/http_api": [*COMMON, "daemon/httpio", "daemon/listen", "daemon/local_client", "daemon/pipeline",
-                        "daemon/proxy"],
+    "daemon/http_api": [*COMMON, "daemon/broker", "daemon/httpio", "daemon/listen", "daemon/local_client",
+                        "daemon/pipeline", "daemon/proxy"],
     "daemon/admin": [*COMMON, "daemon/httpio", "daemon/broker", "daemon/depths", "daemon/runs"],
     "daemon/app": [*PROXY, "daemon/claims/drivers", "daemon/listen", "daemon/proxy",
                    "daemon/proxy/session", "daemon/http_api", "daemon/admin"],

@@ -1,8 +1,9 @@
 #include "daemon/claims/remote/transfer.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstring>
+
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -16,9 +17,7 @@ constexpr long connect_timeout_max_ms = 10000;
 // In lower case; empty for a line that is no field.
 std::string field_name(std::string_view line) {
   const size_t colon = line.find(':');
-  std::string name(line.substr(0, colon == std::string_view::npos ? 0 : colon));
-  for (char& c : name) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-  return name;
+  return lower_case(line.substr(0, colon == std::string_view::npos ? 0 : colon));
 }
 
 struct Field {
@@ -35,10 +34,7 @@ constexpr Field fields[] = {{"etag", &RemoteAnswer::etag},
                             {"last-modified", &RemoteAnswer::last_modified}};
 
 std::string value_of(std::string_view line) {
-  line.remove_prefix(line.find(':') + 1);
-  const size_t begin = line.find_first_not_of(" \t\r\n");
-  if (begin == std::string_view::npos) return {};
-  return std::string(line.substr(begin, line.find_last_not_of(" \t\r\n") - begin + 1));
+  return std::string(trimmed(line.substr(line.find(':') + 1)));
 }
 
 }  // namespace
@@ -198,10 +194,7 @@ size_t RemoteTransfer::on_header(char* from, size_t size, size_t count, void* se
     if (name == field.name) answer.*field.value = value_of(line);
   }
   if (name == "content-length") {
-    const std::string text = value_of(line);
-    uint64_t number = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-    if (error == std::errc{} && end == text.data() + text.size()) answer.content_bytes = number;
+    if (const auto number = whole_number<uint64_t>(value_of(line))) answer.content_bytes = number;
   }
   return line.size();
 }

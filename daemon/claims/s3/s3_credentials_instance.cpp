@@ -1,11 +1,10 @@
 #include "daemon/claims/s3/s3_credentials_instance.h"
 
-#include <strings.h>
-
 #include "daemon/claims/remote/json_answer.h"
 #include "daemon/claims/s3/s3_address.h"
 #include "daemon/claims/s3/s3_credentials_json.h"
 #include "proto/percent.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -19,7 +18,7 @@ std::string endpoint_of(const Environment& environment) {
   std::string endpoint = variable(environment, "AWS_EC2_METADATA_SERVICE_ENDPOINT");
   const std::string mode = variable(environment, "AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE");
   if (endpoint.empty())
-    endpoint = strcasecmp(mode.c_str(), "ipv6") == 0 ? "http://[fd00:ec2::254]" : "http://169.254.169.254";
+    endpoint = equals_ignoring_case(mode, "ipv6") ? "http://[fd00:ec2::254]" : "http://169.254.169.254";
   while (endpoint.ends_with('/')) endpoint.pop_back();
   return endpoint;
 }
@@ -87,7 +86,7 @@ class Instance : public S3CredentialsSource {
 
 std::unique_ptr<S3CredentialsSource> instance_credentials(const Environment& environment,
                                                           PlainRequests& requests) {
-  if (strcasecmp(variable(environment, "AWS_EC2_METADATA_DISABLED").c_str(), "true") == 0) return nullptr;
+  if (equals_ignoring_case(variable(environment, "AWS_EC2_METADATA_DISABLED"), "true")) return nullptr;
   return std::make_unique<Instance>(environment, requests);
 }
 

@@ -1,30 +1,16 @@
 #include "daemon/claims/s3/s3_environment.h"
 
-#include <strings.h>
-
 #include <algorithm>
 
 #include "config/load_object_store.h"
 #include "config/read_file.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
 namespace {
 
 constexpr size_t file_bytes_max = 1 << 20;
-constexpr std::string_view blanks = " \t\r";
-
-std::string_view trimmed(std::string_view text) {
-  const size_t begin = text.find_first_not_of(blanks);
-  if (begin == std::string_view::npos) return {};
-  return text.substr(begin, text.find_last_not_of(blanks) - begin + 1);
-}
-
-std::string_view take_line(std::string_view& text) {
-  const std::string_view line = text.substr(0, text.find('\n'));
-  text.remove_prefix(std::min(line.size() + 1, text.size()));
-  return line;
-}
 
 // `line` is trimmed. A comment may follow the bracket.
 bool opens_section(std::string_view line, std::string_view section) {
@@ -79,7 +65,8 @@ std::optional<std::string> ini_value(std::string_view text, std::string_view sec
     }
     // An indented line belongs to the key before it.
     const size_t equals = line.find('=');
-    if (!inside || equals == std::string_view::npos || blanks.find(whole.front()) != std::string_view::npos)
+    if (!inside || equals == std::string_view::npos ||
+        white_space.find(whole.front()) != std::string_view::npos)
       continue;
     if (trimmed(line.substr(0, equals)) == key) return std::string(trimmed(line.substr(equals + 1)));
   }
@@ -104,7 +91,7 @@ std::string find_s3_region(const config::S3Store& store, const Environment& envi
 }
 
 const char* endpoint_variable(const Environment& environment, const char* own) {
-  if (strcasecmp(variable(environment, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS").c_str(), "true") == 0)
+  if (equals_ignoring_case(variable(environment, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS"), "true"))
     return nullptr;
   for (const char* name : {own, "AWS_ENDPOINT_URL"}) {
     if (!variable(environment, name).empty()) return name;

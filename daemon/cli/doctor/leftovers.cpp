@@ -11,6 +11,7 @@
 #include "config/queue_plan.h"
 #include "config/topic.h"
 #include "daemon/base/shell_word.h"
+#include "daemon/broker/reply_texts.h"
 #include "daemon/cli/admin_client.h"
 
 namespace bellhop {
@@ -86,11 +87,10 @@ std::vector<std::string> found_around(ControlConnection& connection, const std::
 void find_leftovers(const config::Config& config, ControlConnection& connection, Findings& findings) {
   const std::string& vhost = connection.vhost();
   for (const auto& [queue, delays_ms] : known_queues(config, vhost)) {
-    const auto answer = connection.look_for({Kind::queue, queue, "", ""});
+    const auto answer = connection.look_for(queue_named(queue));
     if (answer.kind == ControlConnection::Answer::Kind::lost)
       return findings.skip(leftovers_check, answer.text);
-    // A queue whose node is down gives 404 too, in other words.
-    if (answer.text.find("NOT_FOUND - no queue") == std::string::npos) continue;
+    if (!says_no_queue(answer.text)) continue;
     const std::vector<std::string> left = found_around(connection, queue, delays_ms);
     if (left.empty()) continue;
     findings.warn(leftovers_check,

@@ -8,6 +8,7 @@
 #include "config/topic.h"
 #include "daemon/base/shell_word.h"
 #include "daemon/broker/queue_kind.h"
+#include "daemon/broker/reply_texts.h"
 #include "daemon/cli/check_broker.h"
 #include "proto/run_event.h"
 
@@ -61,25 +62,25 @@ class PermissionTrial {
   explicit PermissionTrial(ControlConnection& connection) : connection_(connection) {}
 
   bool may_write(const std::string& name) {
-    if (is_refused(name, name, "to queue '")) return false;
+    if (is_refused(name, name, "queue")) return false;
     writable_ = name;
     return true;
   }
   // Nothing: it cannot be told, because the user may write to nothing that was tried.
   std::optional<bool> may_read(const std::string& name) {
     if (writable_.empty() && !may_write(name)) return std::nullopt;
-    return !is_refused(writable_, name, "to exchange '");
+    return !is_refused(writable_, name, "exchange");
   }
   // Empty: the connection has held.
   const std::string& loss() const { return loss_; }
 
  private:
-  bool is_refused(const std::string& queue, const std::string& exchange, std::string_view words) {
+  bool is_refused(const std::string& queue, const std::string& exchange, const std::string& kind) {
     using Kind = ControlConnection::Answer::Kind;
     if (!loss_.empty()) return false;
     const auto answer = connection_.may_declare({Declaration::Kind::binding, queue, exchange, ""});
     if (answer.kind == Kind::lost) loss_ = answer.text;
-    return answer.kind == Kind::refused && answer.text.find(words) != std::string::npos;
+    return answer.kind == Kind::refused && says_no_access_to(answer.text, kind);
   }
 
   ControlConnection& connection_;
@@ -90,7 +91,7 @@ class PermissionTrial {
 bool is_no_stream(ControlConnection& connection, const std::string& queue) {
   const auto kind = kind_of_queue(connection, queue);
   if (!kind) return false;
-  return kind.value().type == QueueKind::Type::classic || kind.value().type == QueueKind::Type::quorum;
+  return kind.value().type == QueueType::classic || kind.value().type == QueueType::quorum;
 }
 
 }  // namespace
@@ -135,7 +136,7 @@ void try_permissions(const config::Config& config, ControlConnection& connection
   const BrokerFindings compared = compare_with_broker(config, connection);
   std::vector<std::string> refused;
   for (const std::string& fault : compared.faults) {
-    if (fault.find("ACCESS_REFUSED") != std::string::npos)
+    if (says_access_refused(fault))
       refused.push_back(fault.substr(0, fault.find(": ")));
     else
       findings.fail("topology", place + fault,
@@ -143,7 +144,7 @@ void try_permissions(const config::Config& config, ControlConnection& connection
   }
   for (const std::string& warning : compared.warnings) findings.warn("topology", place + warning, "");
   if (config.tracks_runs()) {
-    const Declaration stream{Declaration::Kind::queue, std::string(proto::run_stream), "", ""};
+    const Declaration stream = queue_named(proto::run_stream);
     using Kind = ControlConnection::Answer::Kind;
     const Kind found = connection.look_for(stream).kind;
     if (found == Kind::refused && connection.may_declare(stream).kind == Kind::refused)

@@ -3,15 +3,13 @@
 #include <fmt/format.h>
 
 #include "daemon/cli/inspect/words.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
 namespace {
 
-using Kind = Declaration::Kind;
 using Answer = ControlConnection::Answer;
-
-constexpr uint16_t not_found = 404;
 
 }  // namespace
 
@@ -19,11 +17,11 @@ const std::string& Destinations::problem_of(bool is_queue, const std::string& na
   const auto known = problems_.find({is_queue, name});
   if (known != problems_.end()) return known->second;
   std::string& problem = problems_[{is_queue, name}];
-  const Answer answer = connection_.look_for({is_queue ? Kind::queue : Kind::exchange, name, "", ""});
+  const Answer answer = connection_.look_for(is_queue ? queue_named(name) : exchange_named(name));
   is_lost_ = is_lost_ || answer.kind == Answer::Kind::lost;
   // Who may not look may send all the same: the broker says so then.
-  if (answer.kind == Answer::Kind::lost || answer.code == not_found)
-    problem = answer.code == not_found
+  if (answer.kind == Answer::Kind::lost || answer.code == proto::reply::not_found)
+    problem = answer.code == proto::reply::not_found
                   ? fmt::format("{} '{}' is not there", is_queue ? "queue" : "exchange", printable(name))
                   : answer.text;
   return problem;

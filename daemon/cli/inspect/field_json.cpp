@@ -7,6 +7,7 @@
 #include <set>
 
 #include "proto/itinerary.h"
+#include "proto/text.h"
 #include "proto/utf8.h"
 
 namespace bellhop {
@@ -17,9 +18,7 @@ constexpr int depth_max = 64;  // as proto/table.h walks
 using Json = nlohmann::ordered_json;
 
 std::string hex_of(std::string_view bytes) {
-  std::string out = "hex:";
-  for (const char c : bytes) out += fmt::format("{:02x}", static_cast<unsigned char>(c));
-  return out;
+  return "hex:" + to_hex(as_bytes(bytes));
 }
 
 Json table(Bytes fields, int depth);

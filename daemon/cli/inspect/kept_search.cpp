@@ -66,7 +66,7 @@ Searched search_queue(ControlConnection& connection, const std::string& queue, c
   if (cost.wears())
     return Error{"a look may count towards a delivery limit, so that is left to `bellhop peek`"};
   if (cost.delays) return Error{"it has delayed retry, so a look would hide its messages"};
-  if (kind.value().type == QueueKind::Type::stream) return Error{"it is a stream"};
+  if (kind.value().type == QueueType::stream) return Error{"it is a stream"};
   auto reader = QueueReader::open(connection, queue);
   if (!reader) return Error{reader.error()};
   Searched searched = take_until_found(reader.value(), *counts.value(), run);

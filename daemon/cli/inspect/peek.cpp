@@ -33,7 +33,7 @@ class Peek {
     json_["messages"] = found.counts.messages;
     json_["consumers"] = found.counts.consumers;
     json_["shown"] = Json::array();
-    is_stream_ = found.kind.type == QueueKind::Type::stream;
+    is_stream_ = found.kind.type == QueueType::stream;
     if (options_.json) return;
     out_ << fmt::format("{} '{}' at {}: ", type, printable(options_.visit.queue), found.broker);
     // A stream's count is not to be had everywhere.

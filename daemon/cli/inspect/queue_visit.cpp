@@ -8,6 +8,7 @@
 
 #include "daemon/broker/control_login.h"
 #include "daemon/broker/queue_reader.h"
+#include "daemon/broker/reply_texts.h"
 #include "daemon/cli/inspect/kept_copy.h"
 #include "daemon/cli/inspect/message_view.h"
 #include "daemon/cli/inspect/return_cost.h"
@@ -16,8 +17,6 @@
 namespace bellhop {
 
 namespace {
-
-using Type = QueueKind::Type;
 
 constexpr std::chrono::milliseconds back_within{5000}, look_again{20};
 
@@ -38,14 +37,15 @@ class Visit {
     if (!kind) return say(kind.error());
     found.kind = kind.value();
     // Who names an offset knows that it is a stream.
-    if (found.kind.type == Type::unknown && !options_.offset.empty()) found.kind.type = Type::stream;
+    if (found.kind.type == QueueType::unknown && !options_.offset.empty())
+      found.kind.type = QueueType::stream;
     cost_ = cost_of_return(found.kind, connection_.broker_version());
     return true;
   }
 
   // What looking costs is said before anything is taken. False: it is not looked at all.
   bool warn(const VisitedQueue& found) {
-    if (found.counts.messages == 0 && found.kind.type == Type::unknown)
+    if (found.counts.messages == 0 && found.kind.type == QueueType::unknown)
       err_ << fmt::format(
           "bellhop: what kind of queue it is cannot be asked ({}); if it is a stream, --offset first reads "
           "it\n",
@@ -58,7 +58,7 @@ class Visit {
     err_ << fmt::format(
         "bellhop: {} '{}': to look at a message counts as a delivery of it ({}), and marks it as "
         "redelivered\n",
-        found.kind.type == Type::quorum ? "quorum queue" : "what may be a quorum queue",
+        found.kind.type == QueueType::quorum ? "quorum queue" : "what may be a quorum queue",
         printable(options_.queue), limit);
     if (!found.kind.problem.empty())
       err_ << "bellhop: what kind of queue it is cannot be asked: " << printable(found.kind.problem) << '\n';
@@ -68,7 +68,7 @@ class Visit {
   }
 
   int look(const VisitedQueue& found, const std::function<bool(const Incoming&, uint64_t)>& each) {
-    const bool is_stream = found.kind.type == Type::stream;
+    const bool is_stream = found.kind.type == QueueType::stream;
     auto reader = is_stream
                       ? QueueReader::open_stream(
                             connection_, options_.queue, options_.offset.empty() ? "first" : options_.offset,
@@ -81,9 +81,8 @@ class Visit {
     for (uint64_t number = 1; number <= most; ++number) {
       const auto message = reader.value().next();
       if (!message)
-        return failed(message.error() + (message.error().find("stream") == std::string::npos
-                                             ? ""
-                                             : "; --offset first reads it as a stream"));
+        return failed(message.error() +
+                      (says_is_stream(message.error()) ? "; --offset first reads it as a stream" : ""));
       if (!message.value()) break;
       const Wear wear =
           is_stream ? Wear::fine : wear_of(cost_, MessageView(*message.value()).delivery_count());
@@ -94,7 +93,7 @@ class Visit {
       if (!goes_on) break;
     }
     reader.value().give_back_all(!cost_.counts);
-    const bool may_be_quorum = found.kind.type == Type::quorum || found.kind.type == Type::unknown;
+    const bool may_be_quorum = found.kind.type == QueueType::quorum || found.kind.type == QueueType::unknown;
     if (may_be_quorum && !cost_.delays) wait_until_back(found.counts);
     connection_.close();
     return code;
@@ -174,15 +173,15 @@ class Visit {
 
 }  // namespace
 
-std::string name_of(QueueKind::Type type) {
+std::string name_of(QueueType type) {
   switch (type) {
-    case Type::classic:
+    case QueueType::classic:
       return "classic queue";
-    case Type::quorum:
+    case QueueType::quorum:
       return "quorum queue";
-    case Type::stream:
+    case QueueType::stream:
       return "stream";
-    case Type::unknown:
+    case QueueType::unknown:
       break;
   }
   return "queue";

@@ -27,7 +27,7 @@ struct VisitedQueue {
 };
 
 // What it does, as words for a person: "classic queue", "quorum queue", "stream", "queue".
-std::string name_of(QueueKind::Type type);
+std::string name_of(QueueType type);
 
 // Calls `begin` once the queue is found, then `each` for every message, numbered from 1, until it returns
 // false. Warnings and what went wrong go to `err`. Returns the exit code: 0, 1 when the broker or the queue

@@ -450,14 +450,13 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
         err);
   const auto kind = kind_of_queue(connection, options.queue);
   if (!kind) return fail(options, kind.error(), err);
-  if (kind.value().type == QueueKind::Type::stream)
+  if (kind.value().type == QueueType::stream)
     return fail(options, "is a stream: nothing can be taken off it", err);
   const ReturnCost cost = cost_of_return(kind.value(), connection.broker_version());
   if (cost.wears() && counts.value()->messages > 0)
-    err << fmt::format(
-        "bellhop: {} '{}': for what stays this counts as one more delivery\n",
-        kind.value().type == QueueKind::Type::quorum ? "quorum queue" : "what may be a quorum queue",
-        printable(options.queue));
+    err << fmt::format("bellhop: {} '{}': for what stays this counts as one more delivery\n",
+                       kind.value().type == QueueType::quorum ? "quorum queue" : "what may be a quorum queue",
+                       printable(options.queue));
   if (cost.delays && counts.value()->messages > 0)
     err << fmt::format(
         "bellhop: queue '{}' has delayed retry: what stays is hidden until its delay is over\n",

@@ -17,9 +17,8 @@ int64_t close_from(int64_t limit) {
 }  // namespace
 
 ReturnCost cost_of_return(const QueueKind& kind, std::pair<int, int> broker_version) {
-  using Type = QueueKind::Type;
   ReturnCost out;
-  const bool may_be_quorum = kind.type == Type::quorum || kind.type == Type::unknown;
+  const bool may_be_quorum = kind.type == QueueType::quorum || kind.type == QueueType::unknown;
   out.counts = may_be_quorum && broker_version < first_without_cost;
   // Messages are given back by a nack there, which the type `failed` does not delay.
   out.delays = !out.counts && (kind.delayed_retry == "all" || kind.delayed_retry == "returned");

@@ -6,6 +6,7 @@
 
 #include "daemon/base/duration_text.h"
 #include "daemon/cli/inspect/words.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -18,10 +19,6 @@ constexpr uint64_t bar_width = 24;
 
 std::string name_text(const std::string& name) {
   return printable(name, name_bytes_max);
-}
-
-size_t width_of(const std::string& utf8) {
-  return static_cast<size_t>(std::ranges::count_if(utf8, [](char c) { return (c & 0xC0) != 0x80; }));
 }
 
 std::string elapsed_text(int64_t from_ms, int64_t to_ms) {
@@ -100,7 +97,7 @@ class Bars {
 };
 
 std::string timeline_rows(const RunHistory& history) {
-  std::vector<Columns::Row> rows{{"TIME (UTC)", "STEP", "ATTEMPT", "WAIT", "WORK", "", "SERVICE", "OUTCOME"}};
+  std::vector<TableRow> rows{{"TIME (UTC)", "STEP", "ATTEMPT", "WAIT", "WORK", "", "SERVICE", "OUTCOME"}};
   Bars bars(history);
   for (const RunEntry& entry : history.entries) {
     const proto::RunEvent& event = entry.event;
@@ -113,36 +110,16 @@ std::string timeline_rows(const RunHistory& history) {
                     is_arrival ? "" : known_duration(event.work_ms), bars.next(entry),
                     name_text(event.service), what_happened(entry)});
   }
-  Columns columns;
-  for (const Columns::Row& row : rows) columns.make_room(row);
-  std::string text;
-  for (const Columns::Row& row : rows) text += "  " + columns.line(row);
-  return text;
+  return text_table(rows, Columns::Align::left);
 }
 
 }  // namespace
 
-void Columns::make_room(const Row& row) {
-  widths_.resize(std::max(widths_.size(), row.size()));
-  for (size_t i = 0; i + 1 < row.size(); ++i) widths_[i] = std::max(widths_[i], width_of(row[i]));
-}
-
-std::string Columns::line(const Row& row) {
-  make_room(row);
-  std::string text;
-  for (size_t i = 0; i < row.size(); ++i) {
-    text += row[i];
-    if (i + 1 < row.size()) text.append(widths_[i] - width_of(row[i]) + 2, ' ');
-  }
-  text.erase(text.find_last_not_of(' ') + 1);
-  return text + '\n';
-}
-
-Columns::Row run_list_head() {
+TableRow run_list_head() {
   return {"RUN", "PIPELINE", "STATE", "STEP", "BEGAN (UTC)", "TOOK", "NOTE"};
 }
 
-Columns::Row run_list_row(const RunSummary& run, int64_t now_ms) {
+TableRow run_list_row(const RunSummary& run, int64_t now_ms) {
   std::vector<std::string> notes;
   if (run.has_gap) notes.emplace_back("history has a gap");
   if (run.duplicates != 0) notes.emplace_back("has duplicates");
@@ -154,15 +131,13 @@ Columns::Row run_list_row(const RunSummary& run, int64_t now_ms) {
                                         : "for " + elapsed_text(run.due_ms, now_ms));
   }
   if (!run.reason.empty()) notes.push_back(printable(run.reason, listed_reason_bytes_max));
-  std::string note;
-  for (const std::string& each : notes) note += (note.empty() ? "" : "; ") + each;
   return {printable(run.run),
           name_text(run.pipeline),
           name_of(run.state),
           name_text(run.step),
           run.lacks_start ? "-" : date_time_text(run.began_ms),
           run.is_under_way() || run.lacks_start ? "-" : elapsed_text(run.began_ms, run.last_ms),
-          note};
+          joined(notes, "; ")};
 }
 
 std::string run_totals(const RunList& list) {

@@ -6,25 +6,14 @@
 #include <string>
 #include <vector>
 
+#include "daemon/base/text_table.h"
 #include "daemon/runs/run_advice.h"
 #include "daemon/runs/run_queries.h"
 
 namespace bellhop {
 
-// Rows of cells whose columns line up. A column only grows, so rows may be printed as they come.
-class Columns {
- public:
-  using Row = std::vector<std::string>;
-  void make_room(const Row& row);
-  // With its newline. The last cell is not padded.
-  std::string line(const Row& row);
-
- private:
-  std::vector<size_t> widths_;
-};
-
-Columns::Row run_list_head();
-Columns::Row run_list_row(const RunSummary& run, int64_t now_ms);
+TableRow run_list_head();
+TableRow run_list_row(const RunSummary& run, int64_t now_ms);
 // "5,000 runs: 4,990 finished, 10 parked"
 std::string run_totals(const RunList& list);
 

@@ -239,7 +239,7 @@ class RunsCommand {
   std::ostream &out_, &err_;
   ReadingLine reading_;
   const RunSource stream_;
-  Columns columns_;
+  Columns columns_{Columns::Align::left};
   StreamNotes told_;
   bool has_printed_ = false, has_searched_ = false;
 };

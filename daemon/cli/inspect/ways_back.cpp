@@ -90,7 +90,7 @@ Result<WayBack> WaysBack::directly(Destination to, bool keeps_cc_aside) {
 bool WaysBack::has_return_exchange(const std::string& queue) {
   const auto [known, is_new] = return_exchanges_.try_emplace(queue, true);
   if (!is_new || options_.dry_run) return known->second;
-  Declaration exchange{Declaration::Kind::exchange, return_exchange_of(queue), "", ""};
+  Declaration exchange = exchange_named(return_exchange_of(queue));
   exchange.type = "fanout";
   for (const Declaration& each :
        {exchange, Declaration{Declaration::Kind::binding, queue, exchange.name, ""}}) {

@@ -2,6 +2,7 @@
 
 #include "daemon/broker/control_connection.h"
 #include "daemon/cli/shell/door_request.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -24,9 +25,9 @@ Result<void> declare_queue(const std::string& socket, const std::string& vhost, 
     const size_t vhost_at = why.find("vhost '");  // before it stands the made-up user
     return Error{failed + (vhost_at == std::string::npos ? why : "no session for " + why.substr(vhost_at))};
   }
-  const Declaration item{Declaration::Kind::queue, queue, "", ""};
+  const Declaration item = queue_named(queue);
   ControlConnection::Answer answer = connection.look_for(item);
-  if (answer.code == 404) answer = connection.declare(item);
+  if (answer.code == proto::reply::not_found) answer = connection.declare(item);
   connection.close();
   if (answer.kind != ControlConnection::Answer::Kind::done) return Error{failed + answer.text};
   return {};

@@ -14,6 +14,7 @@
 #include "daemon/httpio/curl_library.h"
 #include "daemon/os/errno_text.h"
 #include "daemon/os/write_fully.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -50,8 +51,7 @@ size_t take_header(char* bytes, size_t, size_t count, void* raw) {
   const std::string_view line(bytes, count);
   const size_t colon = line.find(": ");
   if (colon == std::string_view::npos) return count;
-  std::string name(line.substr(0, colon));
-  for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  const std::string name = lower_case(line.substr(0, colon));
   const std::string_view value = line.substr(colon + 2);
   static_cast<Transfer*>(raw)->answer.headers[name] = value.substr(0, value.find('\r'));
   return count;

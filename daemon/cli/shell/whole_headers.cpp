@@ -6,6 +6,7 @@
 
 #include "proto/json_members.h"
 #include "proto/percent.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -21,8 +22,7 @@ Result<void> add_left_out(DoorAnswer& message, const std::string& lease_json) {
     if (member.key == R"("headers")") message.headers["amqp-headers"] = member.value;
     if (member.key != R"("properties")") continue;
     for (const proto::JsonMember& property : proto::json_members(member.value)) {
-      std::string name = proto::json_text(property.key).value_or("");
-      for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+      const std::string name = lower_case(proto::json_text(property.key).value_or(""));
       message.headers[name] = proto::json_text(property.value).value_or("");
     }
   }

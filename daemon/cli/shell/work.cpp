@@ -1,7 +1,6 @@
 #include "daemon/cli/shell/work.h"
 
 #include <fcntl.h>
-#include <strings.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -27,6 +26,7 @@
 #include "daemon/pipeline/park.h"
 #include "proto/claim_frame.h"
 #include "proto/percent.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -94,8 +94,7 @@ std::vector<std::string> with_content_headers(std::vector<std::string> own, cons
     const std::array<std::string, 2> names{plain, "amqp-" + plain};
     const auto says_it = [&names](const std::string& line) {
       const std::string name = line.substr(0, line.find(':'));
-      return ::strcasecmp(name.c_str(), names[0].c_str()) == 0 ||
-             ::strcasecmp(name.c_str(), names[1].c_str()) == 0;
+      return equals_ignoring_case(name, names[0]) || equals_ignoring_case(name, names[1]);
     };
     if (std::any_of(own.begin(), own.end(), says_it)) continue;
     for (const std::string& name : names) {

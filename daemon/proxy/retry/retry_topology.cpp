@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "config/queue_names.h"
-#include "daemon/broker/inequivalence.h"
 #include "daemon/log/trouble.h"
 
 namespace bellhop {
@@ -17,7 +16,6 @@ constexpr uint16_t not_found = 404, resource_locked = 405, precondition_failed =
 // The deletion of a queue cancels its consumers, but a client that polls does not notice it.
 constexpr uint64_t binding_age_ms = 30000, polled_binding_age_ms = 1000;
 constexpr size_t queues_max = 1000;
-constexpr int kind_rounds_max = 16;  // the broker names one argument of a queue at a time
 
 bool is_accepted(const Answer& answer) {
   return answer.kind == Answer::Kind::acked;
@@ -143,25 +141,26 @@ void RetryTopology::bind_if_older(const config::QueuePlan& plan, uint64_t age_ms
     if (answer.code == resource_locked) return set_unfit(entry, "it is exclusive");
     if (answer.code != not_found) return tell_unbound(entry, answer.text);
     if (answer.text.find("no queue '") == std::string::npos)
-      ask_kind(entry, question_of_type(entry.first), kind_rounds_max);
+      ask_kind(entry, ArgumentProbe::of_queue_type(entry.first));
   });
 }
 
 // A user who may not ask gets retries in any case.
-void RetryTopology::ask_kind(Entry& entry, const Declaration& question, int rounds_left) {
-  ask(entry, question, [this, &entry, next = question, rounds_left](const Answer& answer) mutable {
+void RetryTopology::ask_kind(Entry& entry, const ArgumentProbe& probe) {
+  ask(entry, probe.question(), [this, &entry, next = probe](const Answer& answer) mutable {
     if (answer.code == resource_locked) return set_unfit(entry, "it is exclusive");
-    const auto difference = parse_difference(answer.text);
-    if (!difference) return declare_return(entry);
+    const Difference* const difference = next.on_refusal(answer.text);
+    if (difference == nullptr) return declare_return(entry);
     if (difference->what == "auto_delete") return set_unfit(entry, "it is auto-delete");
     if (difference->what == "x-expires" && !entry.second.has_failed) {
       entry.second.awaits_failure = true;
       return;
     }
     if (difference->what == "x-queue-type")
-      return difference->current == "stream" ? set_unfit(entry, "it is a stream") : declare_return(entry);
-    if (rounds_left == 0 || !take_over(next, *difference)) return declare_return(entry);
-    ask_kind(entry, next, rounds_left - 1);
+      return next.queue_type() == QueueType::stream ? set_unfit(entry, "it is a stream")
+                                                    : declare_return(entry);
+    if (!next.advance()) return declare_return(entry);
+    ask_kind(entry, next);
   });
 }
 
@@ -226,7 +225,7 @@ bool RetryTopology::prepare_rejects(const std::string& queue) {
   if (known.questions != 0) return false;
   if (!known.rejects_checked_at_ms || host_.now_ms() >= *known.rejects_checked_at_ms + binding_age_ms) {
     known.rejects_checked_at_ms = host_.now_ms();
-    ask_dead_letters(entry, step_queue_declaration(queue), kind_rounds_max);
+    ask_dead_letters(entry, ArgumentProbe(step_queue_declaration(queue)));
   } else if (known.has_own_dead_letters && !std::exchange(known.has_dead_letter_binding, true)) {
     declare(entry, dead_letter_declarations(queue, state_.config().kept_queues));
   }
@@ -235,11 +234,11 @@ bool RetryTopology::prepare_rejects(const std::string& queue) {
 
 // Arguments win over policies. So if the queue has bellhop's, the broker's dead letters go where bellhop's
 // do.
-void RetryTopology::ask_dead_letters(Entry& entry, const Declaration& question, int rounds_left) {
-  ask(entry, question, [this, &entry, next = question, rounds_left](const Answer& answer) mutable {
+void RetryTopology::ask_dead_letters(Entry& entry, const ArgumentProbe& probe) {
+  ask(entry, probe.question(), [this, &entry, next = probe](const Answer& answer) mutable {
     entry.second.rejects_checked_at_ms = host_.now_ms();
-    const auto difference = parse_difference(answer.text);
-    if (!is_accepted(answer) && !difference) {
+    const Difference* const difference = next.on_refusal(answer.text);
+    if (!is_accepted(answer) && difference == nullptr) {
       if (entry.second.has_own_dead_letters) return;  // as the last answer said
       return tell_trouble(
           "step's arguments", entry.first,
@@ -247,9 +246,9 @@ void RetryTopology::ask_dead_letters(Entry& entry, const Declaration& question, 
           state_.who({{"queue", entry.first}, {"reason", answer.text}}));
     }
     entry.second.has_own_dead_letters = is_accepted(answer);
-    if (difference && difference->what != "x-dead-letter-exchange" &&
-        difference->what != "x-dead-letter-routing-key" && rounds_left != 0 && take_over(next, *difference))
-      ask_dead_letters(entry, next, rounds_left - 1);
+    if (difference != nullptr && difference->what != "x-dead-letter-exchange" &&
+        difference->what != "x-dead-letter-routing-key" && next.advance())
+      ask_dead_letters(entry, next);
   });
 }
 

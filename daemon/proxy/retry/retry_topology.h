@@ -19,7 +19,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/broker/declarations.h"
+#include "daemon/broker/inequivalence.h"
 #include "daemon/broker/private_channel.h"
 #include "daemon/proxy/broker_exchanges.h"
 #include "daemon/proxy/consumers.h"
@@ -95,8 +95,8 @@ class RetryTopology {
   Entry& entry_of(const std::string& queue);
   bool has_broker() const;
   void bind_if_older(const config::QueuePlan& plan, uint64_t age_ms);
-  void ask_kind(Entry& entry, const Declaration& question, int rounds_left);
-  void ask_dead_letters(Entry& entry, const Declaration& question, int rounds_left);
+  void ask_kind(Entry& entry, const ArgumentProbe& probe);
+  void ask_dead_letters(Entry& entry, const ArgumentProbe& probe);
   void declare_return(Entry& entry);
   void on_bound(Entry& entry);
   void restore_wait(const std::string& queue, uint32_t delay_ms);

@@ -16,15 +16,6 @@ constexpr uint64_t start_ms_max = 10000;  // the broker gives up the start of a 
 constexpr size_t waits_max = 4096;
 constexpr uint16_t access_refused = 403, not_found = 404;
 
-// Only a get or a consumer renews a quorum queue. RabbitMQ 3 counts every requeue towards a policy's delivery
-// limit, but has consumers that get no messages. RabbitMQ 4 has none, and puts a requeued message back at the
-// head with its TTL. The nack goes out with the get, so that the message is away for no round trip.
-void put_renewal(Buffer& out, uint16_t channel, const std::string& queue, int broker_major) {
-  if (broker_major == 3) return proto::put_consume_nothing(out, channel, queue);
-  proto::put_get(out, channel, {queue, false});
-  proto::put_nack(out, channel, 0, true, true);
-}
-
 }  // namespace
 
 void tell_wait_queue_gone(const SessionState& state, const std::string& queue, const std::string& place) {
@@ -108,10 +99,10 @@ void WaitQueueKeeper::ask(const Key& key, Wait& wait, bool renews, Kept kept) {
   PrivateChannel::Item question;
   question.asks = true;
   if (renews) {
-    put_renewal(question.frames, private_channel_->id(), name, state_.broker_version.first);
+    proto::put_queue_touch(question.frames, private_channel_->id(), name, state_.broker_version.first);
     wait.renewed_at_ms = now_ms;
   } else {
-    proto::put_queue_declare_passive(question.frames, private_channel_->id(), name);
+    put_passive_declaration(question.frames, private_channel_->id(), queue_named(name));
   }
   question.done = [this, key, renews, kept = std::move(kept)](const PrivateChannel::Outcome& answer) {
     // A session with a channel that has consumed would not outlast its broker connection.

@@ -14,23 +14,13 @@ namespace {
 // The name is what RabbitMQ's management page and its log show.
 Buffer second_properties(const SessionState& session) {
   const std::string client = session.meter.client();
-  Buffer capabilities;
-  for (const char* name :
-       {"publisher_confirms", "basic.nack", "connection.blocked", "authentication_failure_close"}) {
-    put_shortstr(capabilities, name);
-    capabilities.insert(capabilities.end(), {'t', 1});
-  }
   Buffer fields;
   proto::put_field(fields, "product", "bellhop");
   proto::put_field(fields, "connection_name",
                    "bellhop retries and parks, session " + std::to_string(session.session_id) +
                        (client.empty() ? "" : " (" + client + ")"));
-  put_shortstr(fields, "capabilities");
-  put_u8(fields, 'F');
-  put_longstr(fields, as_text(capabilities));
-  Buffer table;
-  put_longstr(table, as_text(fields));
-  return table;
+  return client_properties(
+      fields, {"publisher_confirms", "basic.nack", "connection.blocked", "authentication_failure_close"});
 }
 
 // Nothing for a Unix socket, whose URL says it all.

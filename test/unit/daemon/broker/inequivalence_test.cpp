@@ -160,3 +160,30 @@ TEST_CASE("a kept queue of the other type serves, with a warning only of a deliv
   CHECK(verdict({{"x-message-ttl", "5", false, "", true}, type("classic")}, quorum) == "fault");
   CHECK(verdict({type("classic")}, step_queue(false)) == "fault");
 }
+
+TEST_CASE("a probe takes each difference over until the broker names the queue's type", "[inequivalence]") {
+  const auto refusal = [](const std::string& arg, const std::string& current) {
+    return "inequivalent arg '" + arg + "'" + about_queue + "received none but current is " + current;
+  };
+  ArgumentProbe probe = ArgumentProbe::of_queue_type("orders.ship");
+  CHECK(probe.on_refusal("ACCESS_REFUSED - access to queue 'orders.ship'") == nullptr);
+  REQUIRE(probe.on_refusal(refusal("x-expires", "the value '5000' of type 'long'")) != nullptr);
+  CHECK(probe.queue_type() == QueueType::unknown);
+  REQUIRE(probe.advance());
+  CHECK(*probe.question().argument("x-expires") == ArgumentValue{int64_t{5000}});
+
+  const auto [current, type] = GENERATE(table<std::string, QueueType>({{"none", QueueType::classic},
+                                                                       {"'quorum'", QueueType::quorum},
+                                                                       {"'stream'", QueueType::stream},
+                                                                       {"'quo...", QueueType::unknown}}));
+  REQUIRE(probe.on_refusal(refusal("x-queue-type", current)) != nullptr);
+  CHECK(probe.queue_type() == type);
+  CHECK(probe.advance() == (type != QueueType::unknown));
+}
+
+TEST_CASE("a probe gives up on a broker that never agrees", "[inequivalence]") {
+  ArgumentProbe probe(step_queue());
+  const std::string refusal = "inequivalent arg 'x-dead-letter-exchange'" + about_queue + none_instead_of_dlx;
+  while (probe.on_refusal(refusal) != nullptr && probe.advance()) REQUIRE(probe.differences().size() < 100);
+  CHECK(probe.differences().size() == 24);
+}

@@ -41,7 +41,7 @@ struct Rig {
   void ask(const std::string& name) {
     PrivateChannel::Item question;
     question.asks = true;
-    proto::put_exchange_declare_passive(question.frames, id, name);
+    put_passive_declaration(question.frames, id, exchange_named(name));
     question.done = [this, name](const PrivateChannel::Outcome& outcome) {
       outcomes += name + (outcome.kind == Kind::acked ? "? yes " : "? " + std::to_string(outcome.code) + " ");
     };

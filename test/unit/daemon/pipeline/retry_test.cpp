@@ -103,7 +103,7 @@ TEST_CASE("a bellhop-retry that cannot be read is a first attempt", "[retry]") {
                                   {{"queue", "q"}, {"attempt", "9223372036854775807"}},
                                   {{"queue", "q"}, {"attempt", "2"}, {"exchange", std::string(256, 'e')}}}) {
     Buffer fields;
-    put_table_field(fields, "bellhop-retry", encoded_fields(note));
+    proto::put_table_field(fields, "bellhop-retry", encoded_fields(note));
     CHECK_FALSE(has_waited(header_having(fields)));
   }
   const Buffer whole = waiting_copy(first_attempt({})).header;

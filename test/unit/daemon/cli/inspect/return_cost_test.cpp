@@ -6,7 +6,7 @@ using namespace bellhop;
 
 namespace {
 
-ReturnCost cost(QueueKind::Type type, std::optional<int64_t> limit, std::pair<int, int> version) {
+ReturnCost cost(QueueType type, std::optional<int64_t> limit, std::pair<int, int> version) {
   QueueKind kind;
   kind.type = type;
   kind.delivery_limit = limit;
@@ -16,24 +16,22 @@ ReturnCost cost(QueueKind::Type type, std::optional<int64_t> limit, std::pair<in
 }  // namespace
 
 TEST_CASE("a return counts on a quorum queue before RabbitMQ 4.3", "[return_cost]") {
-  using Type = QueueKind::Type;
-  CHECK(cost(Type::quorum, {}, {3, 10}).counts);
-  CHECK(cost(Type::quorum, {}, {4, 0}).counts);
-  CHECK(cost(Type::quorum, {}, {4, 2}).counts);
-  CHECK_FALSE(cost(Type::quorum, 5, {4, 3}).counts);
-  CHECK_FALSE(cost(Type::classic, {}, {3, 10}).counts);
-  CHECK_FALSE(cost(Type::stream, {}, {3, 10}).counts);
-  CHECK(cost(Type::unknown, {}, {3, 10}).counts);
-  CHECK(cost(Type::quorum, {}, {0, 0}).counts);
+  CHECK(cost(QueueType::quorum, {}, {3, 10}).counts);
+  CHECK(cost(QueueType::quorum, {}, {4, 0}).counts);
+  CHECK(cost(QueueType::quorum, {}, {4, 2}).counts);
+  CHECK_FALSE(cost(QueueType::quorum, 5, {4, 3}).counts);
+  CHECK_FALSE(cost(QueueType::classic, {}, {3, 10}).counts);
+  CHECK_FALSE(cost(QueueType::stream, {}, {3, 10}).counts);
+  CHECK(cost(QueueType::unknown, {}, {3, 10}).counts);
+  CHECK(cost(QueueType::quorum, {}, {0, 0}).counts);
 }
 
 TEST_CASE("the limit is the queue's own, or 20 from RabbitMQ 4.0 on", "[return_cost]") {
-  using Type = QueueKind::Type;
-  CHECK_FALSE(cost(Type::quorum, {}, {3, 13}).limit);
-  CHECK(cost(Type::quorum, {}, {4, 0}).limit == 20);
-  CHECK(cost(Type::quorum, 7, {4, 0}).limit == 7);
-  CHECK_FALSE(cost(Type::quorum, -1, {4, 0}).limit);
-  CHECK(is_always_close(cost(Type::quorum, -1, {3, 10})));
+  CHECK_FALSE(cost(QueueType::quorum, {}, {3, 13}).limit);
+  CHECK(cost(QueueType::quorum, {}, {4, 0}).limit == 20);
+  CHECK(cost(QueueType::quorum, 7, {4, 0}).limit == 7);
+  CHECK_FALSE(cost(QueueType::quorum, -1, {4, 0}).limit);
+  CHECK(is_always_close(cost(QueueType::quorum, -1, {3, 10})));
 }
 
 TEST_CASE("the fewer returns are left the closer a message is to its end", "[return_cost]") {
@@ -53,7 +51,7 @@ TEST_CASE("the fewer returns are left the closer a message is to its end", "[ret
 
 TEST_CASE("delayed retry holds back what a nack returns, unless it is only for failures", "[return_cost]") {
   QueueKind kind;
-  kind.type = QueueKind::Type::quorum;
+  kind.type = QueueType::quorum;
   for (const std::string type : {"", "disabled", "failed", "returned", "all"}) {
     kind.delayed_retry = type;
     CHECK(cost_of_return(kind, {4, 3}).delays == (type == "returned" || type == "all"));

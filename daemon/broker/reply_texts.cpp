@@ -1,0 +1,74 @@
+#include "daemon/broker/reply_texts.h"
+
+namespace bellhop {
+
+namespace {
+
+constexpr std::string_view before_name = "inequivalent arg '";
+constexpr std::string_view before_current = " but current is ";
+constexpr std::string_view before_value = "the value '";
+constexpr std::string_view before_type = "' of type '";
+
+bool has_words(std::string_view text, std::string_view words) {
+  return text.find(words) != std::string_view::npos;
+}
+
+}  // namespace
+
+bool says_no_queue(std::string_view text) {
+  return has_words(text, "NOT_FOUND - no queue");
+}
+bool says_no_exchange(std::string_view text, const std::string& exchange) {
+  return has_words(text, "NOT_FOUND - no exchange '" + exchange + "'");
+}
+bool says_access_refused(std::string_view text) {
+  return has_words(text, "ACCESS_REFUSED");
+}
+bool says_no_access_to(std::string_view text, const std::string& kind) {
+  return has_words(text, "access to " + kind + " '");
+}
+bool says_too_large(std::string_view text) {
+  return has_words(text, "larger than");
+}
+bool says_is_stream(std::string_view text) {
+  return has_words(text, "stream");
+}
+bool says_is_no_stream(std::string_view text) {
+  return has_words(text, "invalid arg 'x-stream-offset'");
+}
+bool says_shutdown(std::string_view text) {
+  return text.ends_with("with reason 'shutdown'") || text.ends_with("put into maintenance mode");
+}
+
+std::optional<Difference> parse_difference(std::string_view reply_text) {
+  const size_t begin = reply_text.find(before_name);
+  if (begin == std::string_view::npos) return {};
+  std::string_view rest = reply_text.substr(begin + before_name.size());
+  const size_t end = rest.find("' for ");
+  if (end == std::string_view::npos) return {};
+  Difference out;
+  out.what = rest.substr(0, end);
+  const size_t current = rest.rfind(before_current);
+  if (current == std::string_view::npos) return out;
+  rest.remove_prefix(current + before_current.size());
+  if (rest == "none") {
+    out.is_none = out.is_known = true;
+    return out;
+  }
+  if (!rest.ends_with('\'') || rest.size() < 2) return out;
+  rest.remove_suffix(1);
+  if (rest.starts_with(before_value)) {
+    rest.remove_prefix(before_value.size());
+    const size_t type = rest.rfind(before_type);
+    if (type == std::string_view::npos) return out;
+    out.type = rest.substr(type + before_type.size());
+    out.current = rest.substr(0, type);
+  } else {
+    if (!rest.starts_with('\'')) return out;
+    out.current = rest.substr(1);
+  }
+  out.is_known = true;
+  return out;
+}
+
+}  // namespace bellhop

@@ -1,0 +1,42 @@
+// What RabbitMQ's reply texts say beyond their codes. Its wording is no standard, so it is matched only here.
+// A text may have something in front, such as the code. Pure.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace bellhop {
+
+// A queue whose node is down gives 404 too, in other words.
+bool says_no_queue(std::string_view text);
+bool says_no_exchange(std::string_view text, const std::string& exchange);
+bool says_access_refused(std::string_view text);
+// `kind` is "queue", "exchange" or "topic": what a 403 is about.
+bool says_no_access_to(std::string_view text, const std::string& kind);
+// A message is larger than the broker's limit, or bellhop's.
+bool says_too_large(std::string_view text);
+// A stream was asked for what only a queue can do.
+bool says_is_stream(std::string_view text);
+// A queue was consumed from an offset.
+bool says_is_no_stream(std::string_view text);
+// A node stops, or is drained for an upgrade. An operator's own 320 means the client.
+bool says_shutdown(std::string_view text);
+
+// RabbitMQ refuses a declaration that differs from what is there with a 406 that names one difference:
+//
+//     PRECONDITION_FAILED - inequivalent arg 'x-dead-letter-exchange' for queue 'p.s' in vhost '/':
+//       received the value 'acemq.dlx' of type 'longstr' but current is none
+//     ... 'type' for exchange 'p' in vhost '/': received 'direct' but current is 'topic'
+struct Difference {
+  std::string what;     // `x-dead-letter-exchange`; also `durable`, `auto_delete`, `type`, `internal`
+  std::string current;  // the value that is there, as text; empty when there is none
+  bool is_none = false;
+  std::string type;       // RabbitMQ's name for the value's type; empty: that of the value asked for
+  bool is_known = false;  // false: a long name left no room for the value in the broker's 255 bytes
+};
+
+// Nothing when the text is about something else.
+std::optional<Difference> parse_difference(std::string_view reply_text);
+
+}  // namespace bellhop

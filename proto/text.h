@@ -1,0 +1,82 @@
+// Small operations on text that every part needs. Letters are ASCII's, whatever the locale.
+#pragma once
+
+#include <algorithm>
+#include <charconv>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "proto/bytes.h"
+
+namespace bellhop {
+
+inline constexpr std::string_view white_space = " \t\r\n";
+
+// Without `blanks` at either end.
+inline std::string_view trimmed(std::string_view text, std::string_view blanks = white_space) {
+  text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
+  return text.substr(0, text.find_last_not_of(blanks) + 1);
+}
+
+// Takes the first line off `text`, and returns it without its newline.
+inline std::string_view take_line(std::string_view& text) {
+  const std::string_view line = text.substr(0, text.find('\n'));
+  text.remove_prefix(std::min(line.size() + 1, text.size()));
+  return line;
+}
+
+// Decimal digits and nothing else, but for a minus if Number is signed. Nothing also when it does not fit.
+template <typename Number>
+std::optional<Number> whole_number(std::string_view text) {
+  Number value{};
+  const char* const end = text.data() + text.size();
+  const auto [stop, fault] = std::from_chars(text.data(), end, value);
+  return fault == std::errc{} && stop == end ? std::optional(value) : std::nullopt;
+}
+
+inline bool is_alphanumeric(char c) {
+  return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
+}
+inline char lower_letter(char c) {
+  return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+}
+inline std::string lower_case(std::string_view text) {
+  std::string out(text);
+  for (char& c : out) c = lower_letter(c);
+  return out;
+}
+inline bool equals_ignoring_case(std::string_view one, std::string_view other) {
+  return std::ranges::equal(one, other, {}, lower_letter, lower_letter);
+}
+
+// Lower-case digits, two a byte.
+inline std::string to_hex(Bytes bytes) {
+  constexpr std::string_view digits = "0123456789abcdef";
+  std::string text;
+  for (const uint8_t byte : bytes) text += {digits[byte >> 4], digits[byte & 15]};
+  return text;
+}
+inline std::string hex_of_byte(char byte) {
+  return to_hex(as_bytes({&byte, 1}));
+}
+// Of a digit in either case; negative for any other character.
+inline int hex_value(char c) {
+  if (c >= '0' && c <= '9') return c - '0';
+  c = lower_letter(c);
+  return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+// Each item as `show` writes it, with `separator` between them.
+template <typename Items, typename Show = std::identity>
+std::string joined(const Items& items, std::string_view separator, Show show = {}) {
+  std::string out;
+  for (const auto& item : items) {
+    if (!out.empty()) out += separator;
+    out += show(item);
+  }
+  return out;
+}
+
+}  // namespace bellhop
