@@ -118,7 +118,7 @@ Result<Depths> DepthWatch::look_in(const std::string& vhost, Logins& logins) con
     if (login.connection == nullptr) return Error{login.problems.front()};
     logins.by_vhost.emplace(vhost, std::move(login));
   }
-  ControlConnection& connection = *logins.by_vhost.at(vhost).connection;
+  BrokerClient& connection = *logins.by_vhost.at(vhost).connection;
   std::vector<std::string> holding_queues;
   for (const auto& [its_vhost, queue] : sources_.meter->holding_queues()) {
     if (its_vhost == connection.vhost()) holding_queues.push_back(queue);
@@ -138,7 +138,7 @@ WorkerWatch::Answers DepthWatch::answers() const {
 }
 
 void DepthWatch::Logins::close() {
-  for (auto& [vhost, login] : by_vhost) login.connection->close_within(logout_wait);
+  for (auto& [vhost, login] : by_vhost) login.connection->close(logout_wait);
   by_vhost.clear();
 }
 

@@ -15,7 +15,7 @@
 #include "daemon/admin/errand.h"
 #include "daemon/admin/history.h"
 #include "daemon/admin/sources.h"
-#include "daemon/broker/control_login.h"
+#include "daemon/broker/broker_login.h"
 #include "daemon/depths/worker_watch.h"
 
 namespace bellhop {

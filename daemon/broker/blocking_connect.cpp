@@ -3,9 +3,7 @@
 #include <netdb.h>
 #include <poll.h>
 
-#include <algorithm>
 #include <cerrno>
-#include <chrono>
 #include <cstring>
 
 namespace bellhop {
@@ -13,13 +11,12 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-// 0 once `fd` has one of `events`; ECANCELED once `wake_fd` is readable; ETIMEDOUT.
-int wait_for(int fd, short events, int wake_fd, Clock::time_point deadline) {
-  pollfd waits[2] = {{fd, events, 0}, {wake_fd, POLLIN, 0}};
+// 0 once `fd` has one of `events`; ECANCELED once `stop_fd` is readable; ETIMEDOUT.
+int wait_for(int fd, short events, int stop_fd, Clock::time_point deadline) {
+  pollfd waits[2] = {{fd, events, 0}, {stop_fd, POLLIN, 0}};
   int ready;
   do {
-    const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now()).count();
-    ready = ::poll(waits, 2, static_cast<int>(std::clamp<int64_t>(left, 0, 60'000)));
+    ready = ::poll(waits, 2, static_cast<int>(poll_ms_until(deadline)));
   } while (ready < 0 && errno == EINTR);
   if ((waits[1].revents & POLLIN) != 0) return ECANCELED;
   return ready > 0 ? 0 : ETIMEDOUT;
@@ -41,13 +38,13 @@ Result<std::vector<Address>> addresses_of(const config::BrokerUrl& url) {
 }
 
 // Empty: done.
-std::string handshake(TlsStream& tls, int fd, int wake_fd, Clock::time_point deadline) {
+std::string handshake(TlsStream& tls, int fd, int stop_fd, Clock::time_point deadline) {
   while (true) {
     const TlsStream::Step step = tls.handshake(fd);
     if (step == TlsStream::Step::done) return "";
     if (step == TlsStream::Step::failed) return tls.error();
     const auto events = static_cast<short>(POLLIN | (tls.has_unsent() ? POLLOUT : 0));
-    if (const int error = wait_for(fd, events, wake_fd, deadline); error != 0)
+    if (const int error = wait_for(fd, events, stop_fd, deadline); error != 0)
       return std::string("the TLS handshake did not end: ") + std::strerror(error);
   }
 }
@@ -55,7 +52,7 @@ std::string handshake(TlsStream& tls, int fd, int wake_fd, Clock::time_point dea
 }  // namespace
 
 Result<Connected> connect_blocking(const config::BrokerUrl& url, std::shared_ptr<const TlsContext> tls,
-                                   int wake_fd, uint32_t timeout_ms) {
+                                   int stop_fd, uint32_t timeout_ms) {
   const auto addresses = addresses_of(url);
   if (!addresses) return Error{addresses.error()};
   std::string reason;
@@ -68,16 +65,16 @@ Result<Connected> connect_blocking(const config::BrokerUrl& url, std::shared_ptr
       reason = address.text() + ": " + std::strerror(errno);
       continue;
     }
-    int error = connected ? 0 : wait_for(fd, POLLOUT, wake_fd, deadline);
+    int error = connected ? 0 : wait_for(fd, POLLOUT, stop_fd, deadline);
     if (error == 0 && !connected) error = connect_outcome(fd);
     std::string problem = error == 0 ? "" : std::strerror(error);
     if (problem.empty() && url.transport == config::Transport::tls) {
       out.tls = std::make_unique<TlsStream>(std::move(tls), url);
-      problem = handshake(*out.tls, fd, wake_fd, deadline);
+      problem = handshake(*out.tls, fd, stop_fd, deadline);
     }
     if (problem.empty()) return out;
     reason = address.text() + ": " + problem;
-    if (wait_for(wake_fd, POLLIN, wake_fd, Clock::now()) == ECANCELED) break;
+    if (wait_for(stop_fd, POLLIN, stop_fd, Clock::now()) == ECANCELED) break;
   }
   return Error{reason};
 }

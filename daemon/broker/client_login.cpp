@@ -9,12 +9,15 @@ namespace bellhop {
 
 using namespace proto;
 
-// The broker's properties follow the method and the protocol's version.
+Bytes properties_of_start(Bytes payload) {
+  Reader in(payload);
+  in.bytes(6);  // the method and the protocol's version
+  return in.longstr();
+}
+
 std::pair<int, int> BrokerGreeting::version() const {
-  constexpr size_t length_at = 6, fields_at = length_at + 4;
   std::pair<int, int> out{0, 0};
-  if (start.size() < fields_at || start.size() - fields_at < load_u32(&start[length_at])) return out;
-  const auto field = find_field(Bytes(start).subspan(fields_at, load_u32(&start[length_at])), "version");
+  const auto field = find_field(properties_of_start(start), "version");
   const std::string_view text = field ? field_string(*field).value_or("") : "";
   const char* const end = text.data() + text.size();
   const char* const dot = std::from_chars(text.data(), end, out.first).ptr;

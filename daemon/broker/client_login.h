@@ -17,6 +17,9 @@ struct BrokerGreeting {
   std::pair<int, int> version() const;
 };
 
+// The fields of the broker's properties in a connection.start; none if it is cut off.
+Bytes properties_of_start(Bytes payload);
+
 // A greeting that bellhop can say in a broker's place. `properties` are the encoded fields of a table. It
 // offers the mechanisms whose passwords bellhop can check.
 BrokerGreeting make_greeting(Bytes properties, const proto::Tune& tune);

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "proto/content_header.h"
-#include "proto/rabbitmq_c.h"
 
 namespace bellhop {
 
@@ -13,7 +12,6 @@ using Fate = Outcome::Fate;
 
 constexpr uint16_t publishing_channel = 3;
 constexpr uint32_t silence_max_ms = 60000;
-constexpr size_t fixed_header_bytes = 12;  // class, weight, body size: rabbitmq-c decodes what is behind them
 
 std::string_view message_id_of(Bytes header) {
   const auto decoded = proto::decode_content_header(header);
@@ -32,28 +30,32 @@ bool is_return_of(const Incoming& returned, const Outgoing& sent) {
 
 Result<void> ConfirmedPublisher::open() {
   if (is_open_) return {};
-  amqp_connection_state_t const state = connection_->state();
-  if (auto opened = open_channel(state, publishing_channel); !opened) return opened;
-  if (amqp_confirm_select(state, publishing_channel) == nullptr)
+  if (auto opened = connection_->open_channel(publishing_channel); !opened) return opened;
+  proto::put_empty_method(connection_->out().tail(), proto::method::confirm_select, publishing_channel, 1);
+  if (connection_->await_reply(publishing_channel, proto::method::confirm_select_ok).kind !=
+      BrokerClient::Answer::Kind::done)
     return Error{"the broker gives no confirms on a channel"};
   is_open_ = true;
   published_ = 0;
   return {};
 }
 
+// A frame at a time, so that a large body is not copied as a whole.
 Result<void> ConfirmedPublisher::send(const Outgoing& message) {
-  amqp_connection_state_t const state = connection_->state();
-  amqp_pool_t pool;
-  init_amqp_pool(&pool, 4096);
-  void* properties = nullptr;
-  int status = amqp_decode_properties(
-      AMQP_BASIC_CLASS, &pool, bytes_of(as_text(message.header.subspan(fixed_header_bytes))), &properties);
-  if (status >= 0)
-    status = amqp_basic_publish(
-        state, publishing_channel, bytes_of(message.exchange), bytes_of(message.routing_key), 1, 0,
-        static_cast<const amqp_basic_properties_t*>(properties), bytes_of(as_text(message.body)));
-  empty_amqp_pool(&pool);
-  if (status < 0) return Error{std::string("a message cannot be sent: ") + amqp_error_string2(status)};
+  if (std::max(message.exchange.size(), message.routing_key.size()) > UINT8_MAX)
+    return Error{std::string("a message cannot be sent: ") + BrokerClient::invalid_data};
+  Outbox& out = connection_->out();
+  proto::put_publish(out.tail(), publishing_channel, {message.exchange, message.routing_key, true, false});
+  proto::put_frame(out.tail(), proto::frame_header, publishing_channel, message.header);
+  const size_t piece_bytes_max = connection_->frame_bytes_max() - proto::frame_overhead_bytes;
+  for (Bytes rest = message.body; !rest.empty();) {
+    const Bytes piece = rest.first(std::min(rest.size(), piece_bytes_max));
+    proto::put_frame(out.tail(), proto::frame_body, publishing_channel, piece);
+    rest = rest.subspan(piece.size());
+    connection_->flush();
+    if (!connection_->loss().cause.empty())
+      return Error{"a message cannot be sent: " + connection_->loss().cause};
+  }
   ++published_;
   return {};
 }
@@ -77,32 +79,26 @@ Result<std::vector<Outcome>> ConfirmedPublisher::publish(const std::vector<Outgo
     }
   };
   while (left > 0) {
-    const auto came = next_incoming(connection_->state(), silence_max_ms);
+    const auto came = connection_->next_incoming(silence_max_ms);
     if (!came) return Error{came.error()};
     if (!came.value())
       return Error{is_blocked_ ? "the broker takes no publishes now: it has a memory or disk alarm"
                                : "the broker has confirmed nothing for 60 s"};
     const Incoming& answer = *came.value();
-    if (answer.kind == Incoming::Kind::blocked && !is_blocked_) {
-      is_blocked_ = true;
-      on_blocked_();
-    }
-    if (answer.kind == Incoming::Kind::unblocked) is_blocked_ = false;
+    if (!std::exchange(is_blocked_, connection_->is_blocked()) && is_blocked_) on_blocked_();
     if (answer.channel != publishing_channel) continue;
     if (answer.kind == Incoming::Kind::acked) settle(answer.tag, answer.multiple, Fate::confirmed);
     if (answer.kind == Incoming::Kind::nacked) settle(answer.tag, answer.multiple, Fate::nacked);
     if (answer.kind == Incoming::Kind::returned) {
       for (size_t i = 0; i < out.size(); ++i) {
-        if (!is_settled[i] && is_return_of(answer, messages[i]))
-          out[i] = {Fate::returned, std::to_string(answer.code) + " " + answer.text};
+        if (!is_settled[i] && is_return_of(answer, messages[i])) out[i] = {Fate::returned, answer.reason()};
       }
     }
     if (answer.kind == Incoming::Kind::channel_closed) {
       is_open_ = false;
       for (size_t i = 0; i < out.size(); ++i) {
         if (!is_settled[i])
-          out[i] = {messages.size() == 1 ? Fate::refused : Fate::unknown,
-                    std::to_string(answer.code) + " " + answer.text};
+          out[i] = {messages.size() == 1 ? Fate::refused : Fate::unknown, answer.reason(), answer.code};
       }
       return out;
     }

@@ -6,14 +6,13 @@
 #include <string>
 #include <vector>
 
-#include "daemon/broker/control_connection.h"
-#include "daemon/broker/incoming.h"
+#include "daemon/broker/broker_client.h"
 
 namespace bellhop {
 
 struct Outgoing {
   std::string exchange, routing_key;
-  Bytes header;  // the content header's payload
+  Bytes header;  // the content header's payload, with the body's size
   Bytes body;
 };
 
@@ -22,14 +21,15 @@ struct Outcome {
   // may be there or not.
   enum class Fate { confirmed, returned, nacked, refused, unknown };
   Fate fate = Fate::unknown;
-  std::string why;  // in the broker's words
+  std::string why;    // in the broker's words
+  uint16_t code = 0;  // of the channel's close
 };
 
 class ConfirmedPublisher {
  public:
   // `connection` must outlive it. `on_blocked` is told once when the broker takes no publishes for now (a
   // memory or disk alarm).
-  ConfirmedPublisher(ControlConnection& connection, std::function<void()> on_blocked)
+  ConfirmedPublisher(BrokerClient& connection, std::function<void()> on_blocked)
       : connection_(&connection), on_blocked_(std::move(on_blocked)) {}
 
   // An outcome for each, in their order. A channel that the broker closes for one message is opened again; of
@@ -41,7 +41,7 @@ class ConfirmedPublisher {
   Result<void> open();
   Result<void> send(const Outgoing& message);
 
-  ControlConnection* connection_;
+  BrokerClient* connection_;
   std::function<void()> on_blocked_;
   bool is_open_ = false, is_blocked_ = false;
   uint64_t published_ = 0;  // on this channel: the sequence number of the last one

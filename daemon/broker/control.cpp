@@ -1,16 +1,9 @@
 #include "daemon/broker/control.h"
 
-#include <poll.h>
-#include <sys/eventfd.h>
-#include <sys/socket.h>
-
 #include <algorithm>
-#include <random>
 #include <utility>
 
-#include "daemon/base/backoff.h"
-#include "daemon/broker/client_login.h"
-#include "daemon/broker/control_connection.h"
+#include "daemon/broker/blocking_connect.h"
 #include "daemon/log/trouble.h"
 
 namespace bellhop {
@@ -19,7 +12,6 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr Backoff round_backoff{500, 30'000};
-constexpr int for_ever = -1;
 constexpr std::chrono::milliseconds last_close_wait{200};
 constexpr const char* trouble_not_declared = "pipelines not declared";
 
@@ -31,7 +23,8 @@ Control::Control(std::shared_ptr<const config::Config> config, std::shared_ptr<c
       tls_(std::move(tls)),
       saw_(std::move(saw)),
       opened_(std::move(opened)),
-      declarer_(*config_) {
+      declarer_(*config_),
+      thread_(round_backoff) {
   const config::Broker& broker = config_->broker;
   for (const std::string& vhost : vhosts) vhosts_[vhost].is_used = true;
   if (!broker.has_credentials() && !broker.has_certificate_login()) {
@@ -43,39 +36,28 @@ Control::Control(std::shared_ptr<const config::Config> config, std::shared_ptr<c
   }
   default_vhost_ = default_vhost(broker, broker.urls.front());
   vhosts_.try_emplace(default_vhost_);
-  stop_ = FileDescriptor(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
-  hurry_ = FileDescriptor(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
   has_tried_ = false;
   declares_ = !declarer_.is_empty();
-  thread_ = std::thread(&Control::run, this);
-}
-
-Control::~Control() {
-  stop();
+  thread_.start([this] { run(); });
 }
 
 void Control::stop() {
-  {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    stopping_ = true;
-    if (broker_fd_ >= 0) ::shutdown(broker_fd_, SHUT_RDWR);
-  }
+  thread_.stop();
+  const std::lock_guard<std::mutex> lock(mutex_);
   changed_.notify_all();
-  if (stop_.is_open()) ::eventfd_write(stop_.get(), 1);
-  if (thread_.joinable()) thread_.join();
 }
 
 bool Control::wait_until_done(uint32_t timeout_ms) {
   std::unique_lock<std::mutex> lock(mutex_);
   return changed_.wait_for(lock, std::chrono::milliseconds(timeout_ms),
-                           [this] { return stopping_ || (has_tried_ && !has_due()); });
+                           [this] { return thread_.is_stopped() || (has_tried_ && !has_due()); });
 }
 
 bool Control::holds_clients(const std::string& vhost) {
   const std::lock_guard<std::mutex> lock(mutex_);
   Vhost& state = vhosts_[vhost];
   state.is_used = true;
-  if (!declares_ || stopping_ || !state.is_due()) return false;
+  if (!declares_ || thread_.is_stopped() || !state.is_due()) return false;
   const Time now = Clock::now();
   if (!state.holds_until) {
     state.holds_until = now + wait_max;
@@ -133,14 +115,13 @@ void Control::request_all() {
 }
 
 void Control::hurry() {
-  if (hurry_.is_open()) ::eventfd_write(hurry_.get(), 1);
+  is_hurried_ = true;
+  thread_.wake();
 }
 
 // --- the thread ---
 
 void Control::run() {
-  std::minstd_rand random(std::random_device{}());
-  uint32_t failed_rounds = 0;
   for (bool goes_on = true; goes_on;) {
     std::unique_lock<std::mutex> lock(mutex_);
     const bool is_login_wanted = std::exchange(is_login_wanted_, false);
@@ -151,14 +132,12 @@ void Control::run() {
     changed_.notify_all();
     const bool is_more_due = has_due();
     lock.unlock();
-    failed_rounds = is_done ? 0 : failed_rounds + 1;
-    if (is_done) {
-      goes_on = wait(is_more_due ? 0 : for_ever);
-    } else {
-      goes_on = wait(static_cast<int>(round_backoff.wait_ms(failed_rounds, random)));
-    }
+    if (is_done) thread_.forget_failures();
+    goes_on = wait(!is_done ? thread_.back_off() : is_more_due ? Clock::now() : Time::max());
   }
-  if (kept_ != nullptr) kept_->close_within(last_close_wait);
+  if (kept_ == nullptr) return;
+  kept_->ignore_stop();
+  kept_->close(last_close_wait);
   kept_.reset();
 }
 
@@ -190,7 +169,7 @@ bool Control::declare_in(const std::string& vhost, uint64_t request) {
     Result<void> outcome = Error{login.problem};
     if (login.connection != nullptr) outcome = declarer_.declare(*login.connection, url);
     if (outcome && kept_ != nullptr) login.connection->close();
-    if (!lend_to_stop(-1)) return false;
+    if (thread_.is_stopped()) return false;
     if (!outcome) {
       if (!login.was_answered) saw(BrokerSeen::away);
       tell_trouble(trouble_not_declared, url.shown + ": " + subject_of_reason(outcome.error()),
@@ -219,24 +198,24 @@ bool Control::try_login() {
   for (const config::BrokerUrl& url : config_->broker.urls) {
     const Login login = log_in(url, default_vhost(config_->broker, url));
     if (login.connection != nullptr) login.connection->close();
-    if (!lend_to_stop(-1) || login.connection != nullptr) return true;
+    if (thread_.is_stopped() || login.connection != nullptr) return true;
     if (login.was_answered) has_answer = true;
   }
   if (!has_answer) saw(BrokerSeen::away);
   return has_answer;
 }
 
-// A connection that it returns is lent to stop().
 Control::Login Control::log_in(const config::BrokerUrl& url, const std::string& vhost) {
   const config::Broker& broker = config_->broker;
-  auto opened = ControlConnection::open(broker, url, tls_, stop_.get());
-  ControlConnection* const connection = opened ? opened.value().get() : nullptr;
+  auto opened = BrokerClient::open(broker, url, tls_, thread_.stop_fd());
+  BrokerClient* const connection = opened ? opened.value().get() : nullptr;
   Login login;
   if (connection == nullptr) {
     login.problem = opened.error();
-  } else if (lend_to_stop(connection->fd())) {
-    const auto heartbeat_s = static_cast<int>(std::min<uint32_t>(broker.heartbeat_ms / 1000, UINT16_MAX));
-    const Result<void> outcome = connection->log_in(vhost, declares_ ? heartbeat_s : 0);
+  } else {
+    const auto heartbeat_s =
+        static_cast<uint16_t>(declares_ ? std::min<uint32_t>(broker.heartbeat_ms / 1000, UINT16_MAX) : 0);
+    const Result<void> outcome = connection->log_in(vhost, heartbeat_s);
     if (outcome) {
       if (opened_) opened_(vhost, connection->greeting());
       if (!told_.empty() || (!was_let_in_ && !declares_))
@@ -251,7 +230,7 @@ Control::Login Control::log_in(const config::BrokerUrl& url, const std::string& 
     login.was_answered = connection->was_refused();
     login.is_vhost_refused = connection->refuses_vhost();
   }
-  if (!lend_to_stop(-1)) return login;
+  if (thread_.is_stopped()) return login;
   if (login.was_answered) was_answered_ = true;
   // Then each client's own login is passed on.
   const bool is_passed_on = login.was_answered && connection->lacks_mechanism() && !broker.has_credentials();
@@ -262,7 +241,7 @@ Control::Login Control::log_in(const config::BrokerUrl& url, const std::string& 
 
 // `refused` is null when the broker has not answered. A virtual host that no configuration names may be one
 // that no client asks for.
-void Control::say_not_let_in(const config::BrokerUrl& url, const ControlConnection* refused,
+void Control::say_not_let_in(const config::BrokerUrl& url, const BrokerClient* refused,
                              const std::string& reason) {
   if (refused == nullptr && was_answered_) return;  // no longer the start: sessions tell of an outage
   const bool is_news = told_.insert(url.shown + subject_of_reason(reason)).second;
@@ -287,41 +266,22 @@ void Control::saw(BrokerSeen seen) const {
   if (saw_) saw_(seen);
 }
 
-// False: stopped. A negative fd takes it back, before it is closed.
-bool Control::lend_to_stop(int fd) {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  broker_fd_ = fd;
-  return !stopping_;
-}
-
 // Until the time is over or somebody hurries, while the kept connection is looked after. False: stopped.
-bool Control::wait(int timeout_ms) {
-  std::optional<Time> until;
-  if (timeout_ms != for_ever) until = Clock::now() + std::chrono::milliseconds(timeout_ms);
-  while (true) {
-    if (kept_ != nullptr && !kept_->keep_alive()) {
-      kept_.reset();
-      const std::lock_guard<std::mutex> lock(mutex_);
-      request_all();
-      // Not at once: a broker may end every connection right away.
-      if (!until) until = Clock::now() + std::chrono::milliseconds(round_backoff.ms_min);
-    }
-    int64_t poll_ms =
-        kept_ != nullptr && kept_->heartbeat_s() != 0 ? kept_->heartbeat_s() * 1000 / 4 : for_ever;
-    if (until) {
-      const int64_t left_ms =
-          std::max<int64_t>(std::chrono::ceil<std::chrono::milliseconds>(*until - Clock::now()).count(), 0);
-      poll_ms = poll_ms == for_ever ? left_ms : std::min(poll_ms, left_ms);
-    }
-    pollfd watched[] = {{stop_.get(), POLLIN, 0},
-                        {hurry_.get(), POLLIN, 0},
-                        {kept_ != nullptr ? kept_->fd() : -1, POLLIN, 0}};
-    ::poll(watched, std::size(watched), static_cast<int>(poll_ms));
-    if (!lend_to_stop(-1)) return false;
-    if (watched[2].revents != 0) continue;
-    eventfd_t count = 0;
-    if (::eventfd_read(hurry_.get(), &count) == 0 || (until && Clock::now() >= *until)) return true;
+bool Control::wait(Time until) {
+  for (bool is_over = false; kept_ != nullptr && !is_over;) {
+    thread_.take_wake();
+    is_over = is_hurried_ || Clock::now() >= until;
+    const bool is_alive = kept_->wait(thread_.wake_fd(), is_over ? 0 : poll_ms_until(until)) &&
+                          kept_->hand_over([](const proto::Frame&) { return true; });
+    if (thread_.is_stopped()) return false;
+    if (is_alive) continue;
+    kept_.reset();
+    const std::lock_guard<std::mutex> lock(mutex_);
+    request_all();
+    // Not at once: a broker may end every connection right away.
+    if (until == Time::max()) until = Clock::now() + std::chrono::milliseconds(round_backoff.ms_min);
   }
+  return thread_.wait_until([this] { return is_hurried_.exchange(false); }, until);
 }
 
 }  // namespace bellhop

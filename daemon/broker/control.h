@@ -10,6 +10,7 @@
 //       └──────────────── pause ◄────────────┴─────────────────┘
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
@@ -20,19 +21,13 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <thread>
 #include <vector>
 
 #include "config/config.h"
+#include "daemon/broker/broker_thread.h"
 #include "daemon/broker/declarer.h"
-#include "daemon/os/file_descriptor.h"
-#include "proto/result.h"
 
 namespace bellhop {
-
-class ControlConnection;
-class TlsContext;
-struct BrokerGreeting;
 
 // What bellhop's own looks at the broker last found.
 enum class BrokerSeen : uint8_t { reached, away, refuses };
@@ -48,10 +43,6 @@ class Control {
   // declared gets a warning. `tls` is null when no URL is an amqps:// URL. `vhosts`: those in use already.
   Control(std::shared_ptr<const config::Config> config, std::shared_ptr<const TlsContext> tls, Saw saw = {},
           const std::vector<std::string>& vhosts = {}, Opened opened = {});
-  // stop().
-  ~Control();
-  Control(const Control&) = delete;
-  Control& operator=(const Control&) = delete;
 
   // Wakes the thread wherever it waits, and joins it. Only a name lookup under way is waited for.
   void stop();
@@ -75,7 +66,7 @@ class Control {
   static constexpr std::chrono::milliseconds wait_max{5000};
 
  private:
-  using Time = std::chrono::steady_clock::time_point;
+  using Time = BrokerThread::Time;
   struct Vhost {
     // It is due while they differ: a request that comes during the declarations needs another round.
     uint64_t requested = 1, declared = 0;
@@ -84,7 +75,7 @@ class Control {
     bool is_due() const { return requested != declared; }
   };
   struct Login {
-    std::unique_ptr<ControlConnection> connection;  // null: not let in
+    std::unique_ptr<BrokerClient> connection;  // null: not let in
     std::string problem;
     bool was_answered = false, is_vhost_refused = false;
   };
@@ -97,36 +88,31 @@ class Control {
   bool declare_in(const std::string& vhost, uint64_t request);
   bool try_login();
   Login log_in(const config::BrokerUrl& url, const std::string& vhost);
-  void say_not_let_in(const config::BrokerUrl& url, const ControlConnection* refused,
-                      const std::string& reason);
+  void say_not_let_in(const config::BrokerUrl& url, const BrokerClient* refused, const std::string& reason);
   void saw(BrokerSeen seen) const;
-  bool lend_to_stop(int fd);
-  bool wait(int timeout_ms);
+  bool wait(Time until);
 
   const std::shared_ptr<const config::Config> config_;
   const std::shared_ptr<const TlsContext> tls_;
   const Saw saw_;
   const Opened opened_;
   std::string default_vhost_;
-  bool declares_ = false;  // set before the thread starts
-  FileDescriptor stop_;    // an eventfd, readable once stop() was called: wakes a connect
-  FileDescriptor hurry_;   // an eventfd: ends a wait
+  bool declares_ = false;                // set before the thread starts
+  std::atomic<bool> is_hurried_{false};  // ends a wait
 
   std::mutex mutex_;
   std::condition_variable changed_;
   // All under the mutex.
-  bool stopping_ = false;
   bool has_tried_ = true;  // the first round is over, or there is no thread
   bool is_login_wanted_ = false;
-  int broker_fd_ = -1;  // stop() shuts it down, which wakes a blocking call of rabbitmq-c
   std::map<std::string, Vhost> vhosts_;
 
   // Its thread's.
   Declarer declarer_;
-  std::unique_ptr<ControlConnection> kept_;
+  std::unique_ptr<BrokerClient> kept_;
   std::set<std::string> told_;  // why a login failed, each cause once
   bool was_let_in_ = false, was_answered_ = false;
-  std::thread thread_;
+  BrokerThread thread_;
 };
 
 }  // namespace bellhop

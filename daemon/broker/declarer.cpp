@@ -36,8 +36,8 @@ void warn_of(const Existing& existing, const Declaration& item, const std::strin
 
 }  // namespace
 
-Result<void> Declarer::declare(ControlConnection& connection, const config::BrokerUrl& url) {
-  using Kind = ControlConnection::Answer::Kind;
+Result<void> Declarer::declare(BrokerClient& connection, const config::BrokerUrl& url) {
+  using Kind = BrokerClient::Answer::Kind;
   const std::string& vhost = connection.vhost();
   size_t declared = 0, refused = 0, different = 0;
   std::vector<const Declaration*> step_queues;
@@ -82,13 +82,13 @@ Result<void> Declarer::declare(ControlConnection& connection, const config::Brok
   return {};
 }
 
-Result<void> Declarer::check_step_queues(ControlConnection& connection,
+Result<void> Declarer::check_step_queues(BrokerClient& connection,
                                          const std::vector<const Declaration*>& queues) {
   int& failed = failed_checks_[connection.vhost()];
   for (const Declaration* const queue : queues) {
     if (failed == failed_checks_max) break;
     const auto answer = connection.check_runs(*queue);
-    if (answer.kind != ControlConnection::Answer::Kind::lost) continue;
+    if (answer.kind != BrokerClient::Answer::Kind::lost) continue;
     ++failed;
     return Error{queue->text() +
                  (answer.code == proto::reply::internal_error ? " does not run yet: " : ": ") + answer.text};

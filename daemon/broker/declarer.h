@@ -1,4 +1,4 @@
-// Declarer: sends the declarations of a configuration's pipelines over a control connection, one after the
+// Declarer: sends the declarations of a configuration's pipelines over a BrokerClient, one after the
 // other, and logs how that went.
 //
 //     there with other arguments (406): used as it is
@@ -21,7 +21,7 @@
 
 namespace bellhop {
 
-class ControlConnection;
+class BrokerClient;
 
 class Declarer {
  public:
@@ -30,11 +30,10 @@ class Declarer {
   bool is_empty() const { return all_.empty(); }
   // The connection is logged in. An error: it was lost. The next call then starts over, or goes on behind the
   // declaration over which the broker closed the connection.
-  Result<void> declare(ControlConnection& connection, const config::BrokerUrl& url);
+  Result<void> declare(BrokerClient& connection, const config::BrokerUrl& url);
 
  private:
-  Result<void> check_step_queues(ControlConnection& connection,
-                                 const std::vector<const Declaration*>& queues);
+  Result<void> check_step_queues(BrokerClient& connection, const std::vector<const Declaration*>& queues);
 
   const std::vector<Declaration> all_;
   std::map<std::string, size_t> resume_at_;   // by virtual host

@@ -2,10 +2,10 @@
 
 namespace bellhop {
 
-Existing differences_of(ControlConnection& connection, const Declaration& item, const std::string& refusal) {
-  using Kind = ControlConnection::Answer::Kind;
+Existing differences_of(BrokerClient& connection, const Declaration& item, const std::string& refusal) {
+  using Kind = BrokerClient::Answer::Kind;
   ArgumentProbe probe(item);
-  ControlConnection::Answer answer{Kind::refused, 0, refusal};
+  BrokerClient::Answer answer{Kind::refused, 0, refusal};
   while (answer.kind == Kind::refused && probe.on_refusal(answer.text) != nullptr && probe.advance())
     answer = connection.declare(probe.question());
   return {probe.differences(), probe.queue_type(), answer.kind == Kind::done, answer.kind == Kind::lost};

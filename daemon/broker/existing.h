@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/broker/control_connection.h"
+#include "daemon/broker/broker_client.h"
 #include "daemon/broker/inequivalence.h"
 
 namespace bellhop {
@@ -18,6 +18,6 @@ struct Existing {
 
 // Blocking. The broker refused `item` with 406 and the text `refusal`. Nothing at the broker changes: each
 // further declaration either differs, or says what is there already.
-Existing differences_of(ControlConnection& connection, const Declaration& item, const std::string& refusal);
+Existing differences_of(BrokerClient& connection, const Declaration& item, const std::string& refusal);
 
 }  // namespace bellhop

@@ -6,115 +6,135 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "daemon/broker/blocking_connect.h"
 #include "daemon/os/errno_text.h"
-#include "proto/method.h"
 
 namespace bellhop {
 
 namespace {
 
 constexpr size_t read_bytes = 64 * 1024;
-constexpr std::chrono::milliseconds close_wait{1000};
-
-Error lost(const std::string& why) {
-  return {"the connection to the broker is lost: " + why};
-}
+constexpr const char* socket_failure = "a socket error occurred";
 
 }  // namespace
 
-FrameConnection::FrameConnection(std::unique_ptr<ControlConnection> control)
-    : control_(std::move(control)),
-      frame_bytes_max_(control_->frame_bytes_max()),
-      heartbeat_(std::chrono::seconds(control_->heartbeat_s())) {}
+FrameConnection::~FrameConnection() {
+  if (tls_ != nullptr) tls_->end(fd_.get());
+}
+
+void FrameConnection::set_limits(const proto::Tune& agreed) {
+  frame_bytes_max_ = agreed.frame_max_bytes;
+  heartbeat_ = std::chrono::seconds(agreed.heartbeat_s);
+}
+
+Error FrameConnection::lose(std::string cause, const std::string& detail) {
+  loss_ = {"the connection to the broker is lost: " + detail, std::move(cause)};
+  return {loss_.text};
+}
 
 Result<void> FrameConnection::wait(int wake_fd, uint64_t timeout_ms) {
-  in_.erase(in_.begin(), in_.begin() + static_cast<std::ptrdiff_t>(in_begin_));
-  in_begin_ = 0;
-  if (auto alive = keep_alive(); !alive) return alive;
-  if (!out_.empty()) {
-    const ssize_t sent = out_.flush(control_->fd());
-    if (sent < 0) return lost(errno_text(errno));
-    if (sent > 0) last_sent_ = Clock::now();
+  const Result<void> sent = send();
+  return sent ? poll(wake_fd, timeout_ms) : sent;
+}
+
+void FrameConnection::flush() {
+  while (send() && has_unsent() && poll(-1, UINT64_MAX)) {
   }
-  if (heartbeat_.count() != 0)
-    timeout_ms = std::min<uint64_t>(timeout_ms, static_cast<uint64_t>(heartbeat_.count()) / 4);
-  pollfd waits[2] = {{control_->fd(), static_cast<short>(out_.empty() ? POLLIN : POLLIN | POLLOUT), 0},
-                     {wake_fd, POLLIN, 0}};
-  if (::poll(waits, 2, static_cast<int>(std::min<uint64_t>(timeout_ms, 60'000))) < 0 && errno != EINTR)
-    return lost(errno_text(errno));
-  return (waits[0].revents & ~POLLOUT) == 0 ? Result<void>() : receive();
+}
+
+Result<void> FrameConnection::send() {
+  if (!loss_.text.empty()) return Error{loss_.text};
+  if (heartbeat_.count() != 0 && Clock::now() - last_sent_ > heartbeat_ / 2 && !has_unsent())
+    out_.append(proto::heartbeat_frame);
+  if (!has_unsent()) return {};
+  const ssize_t sent = tls_ != nullptr ? tls_->flush(fd_.get(), out_) : out_.flush(fd_.get());
+  if (sent < 0) return lose(socket_failure, errno_text(errno));
+  if (sent > 0) last_sent_ = Clock::now();
+  return {};
 }
 
 // A broker that is silent for two heartbeats is gone, also when it takes no publishes.
-Result<void> FrameConnection::keep_alive() {
-  if (heartbeat_.count() == 0) return {};
-  const auto now = Clock::now();
-  if (now - last_received_ > 2 * heartbeat_) return lost("nothing was heard from it");
-  if (now - last_sent_ > heartbeat_ / 2 && out_.empty()) out_.append(proto::heartbeat_frame);
+Result<void> FrameConnection::poll(int wake_fd, uint64_t timeout_ms) {
+  const bool has_unread = tls_ != nullptr && tls_->has_unread();
+  const int64_t ms_max = has_unread ? 0 : heartbeat_.count() != 0 ? heartbeat_.count() / 4 : poll_ms_max;
+  pollfd waits[] = {{fd_.get(), static_cast<short>(has_unsent() ? POLLIN | POLLOUT : POLLIN), 0},
+                    {wake_fd, POLLIN, 0},
+                    {stop_fd_, POLLIN, 0}};
+  if (::poll(waits, std::size(waits), static_cast<int>(std::min(timeout_ms, static_cast<uint64_t>(ms_max)))) <
+      0)
+    return errno == EINTR ? Result<void>() : lose(socket_failure, errno_text(errno));
+  if (waits[2].revents != 0) return Error{"stopped"};
+  if (has_unread || (waits[0].revents & ~POLLOUT) != 0) return receive();
+  if (heartbeat_.count() != 0 && Clock::now() - last_received_ > 2 * heartbeat_)
+    return lose("heartbeat timeout, connection closed", "nothing was heard from it");
   return {};
 }
 
 Result<void> FrameConnection::receive() {
-  const size_t before = in_.size();
-  in_.resize(before + read_bytes);
-  const ssize_t got = ::recv(control_->fd(), in_.data() + before, read_bytes, 0);
-  const int error = errno;
-  in_.resize(before + static_cast<size_t>(std::max<ssize_t>(got, 0)));
-  if (got == 0) return lost("the broker ended it");
-  if (got > 0) last_received_ = Clock::now();
-  if (got < 0 && error != EAGAIN && error != EINTR) return lost(errno_text(error));
+  uint8_t bytes[read_bytes];
+  const ssize_t got =
+      tls_ != nullptr ? tls_->receive(fd_.get(), bytes, read_bytes) : ::recv(fd_.get(), bytes, read_bytes, 0);
+  // EPROTO: a TLS alert, as from a broker that wants a certificate.
+  if (got == 0 || (got < 0 && errno == EPROTO))
+    return lose("connection closed unexpectedly", "the broker ended it");
+  if (got < 0)
+    return errno == EAGAIN || errno == EINTR ? Result<void>() : lose(socket_failure, errno_text(errno));
+  in_.erase(in_.begin(), in_.begin() + static_cast<std::ptrdiff_t>(std::exchange(in_begin_, 0)));
+  put(in_, {bytes, static_cast<size_t>(got)});
+  last_received_ = Clock::now();
   return {};
 }
 
-Result<std::optional<proto::Frame>> FrameConnection::next() {
+Result<std::optional<proto::Frame>> FrameConnection::next_frame(Clock::time_point deadline) {
   while (true) {
-    const proto::SplitResult split = proto::split_frame(Bytes(in_).subspan(in_begin_), frame_bytes_max_,
-                                                        proto::broker_header_frame_bytes_max);
-    if (split.status == proto::Split::error) return lost(split.problem);
-    if (split.status == proto::Split::need_more) return std::optional<proto::Frame>{};
-    in_begin_ += split.frame.raw.size();
-    if (split.frame.channel != 0) return std::optional(split.frame);
-    if (auto taken = take_own(split.frame); !taken) return Error{taken.error()};
-  }
-}
-
-Result<void> FrameConnection::take_own(const proto::Frame& frame) {
-  if (frame.type != proto::frame_method) return {};
-  switch (proto::method_number(frame.payload)) {
-    case proto::method::connection_blocked:
-      is_blocked_ = true;
-      return {};
-    case proto::method::connection_unblocked:
-      is_blocked_ = false;
-      return {};
-    case proto::method::connection_close: {
-      const auto close = proto::decode_close(frame.payload);
-      has_hard_error_ = close && close.value().reply_code >= 500;
-      out_.clear();
-      proto::put_empty_method(out_.tail(), proto::method::connection_close_ok, 0);
-      out_.flush(control_->fd());
-      return Error{"the broker closed the connection" +
-                   (close ? ": " + std::to_string(close.value().reply_code) + " " +
-                                std::string(close.value().reply_text)
-                          : std::string())};
+    const Bytes unread = Bytes(in_).subspan(in_begin_);
+    const proto::SplitResult split =
+        proto::split_frame(unread, frame_bytes_max_, proto::broker_header_frame_bytes_max);
+    if (split.status != proto::Split::frame) {
+      // What is shorter than any frame, such as a TLS port's alert, is reported as the end that follows it.
+      if (split.status == proto::Split::error && unread.size() >= proto::frame_overhead_bytes)
+        return lose(invalid_data, split.problem);
+      if (Clock::now() >= deadline) return std::optional<proto::Frame>{};
+      if (auto waited = wait(-1, poll_ms_until(deadline)); !waited) return Error{waited.error()};
+      continue;
     }
-    case proto::method::connection_close_ok:
-      return Error{"closed"};
-    default:
-      return {};
+    const proto::Frame& frame = split.frame;
+    in_begin_ += frame.raw.size();
+    if (frame.type == proto::frame_heartbeat) continue;
+    const uint32_t number = frame.channel == 0 ? proto::method_number(frame.payload) : 0;
+    if (number == proto::method::connection_close) return on_close(frame.payload);
+    if (number == proto::method::connection_close_ok) return lose("closed", "closed");
+    if (number == proto::method::connection_blocked) is_blocked_ = true;
+    if (number == proto::method::connection_unblocked) is_blocked_ = false;
+    return std::optional(frame);
   }
 }
 
-void FrameConnection::close() {
-  const auto give_up = Clock::now() + close_wait;
+Result<void> FrameConnection::hand_over(const std::function<bool(const proto::Frame&)>& take) {
+  while (true) {
+    const auto frame = next_frame({});
+    if (!frame) return Error{frame.error()};
+    if (!frame.value()) return {};
+    if (frame.value()->channel != 0 && !take(*frame.value())) return Error{"the broker broke the protocol"};
+  }
+}
+
+Error FrameConnection::on_close(Bytes payload) {
+  const auto decoded = proto::decode_close(payload);
+  const proto::Close close = decoded ? decoded.value() : proto::Close{};
+  out_.clear();
+  proto::put_empty_method(out_.tail(), proto::method::connection_close_ok, 0);
+  (void)send();
+  const std::string cause = std::to_string(close.reply_code) + " " + std::string(close.reply_text);
+  loss_ = {"the broker closed the connection: " + cause, cause, close.reply_code};
+  return {loss_.text};
+}
+
+void FrameConnection::close(std::chrono::milliseconds timeout) {
+  const Clock::time_point deadline = Clock::now() + timeout;
   proto::put_close(out_.tail(), proto::method::connection_close, 0,
-                   {200, "bellhop has no more to send", 0, 0});
-  while (Clock::now() < give_up && wait(-1, close_wait.count())) {
-    while (true) {
-      const auto frame = next();
-      if (!frame) return;
-      if (!frame.value()) break;
-    }
+                   {proto::reply::success, "bellhop has no more to send", 0, 0});
+  while (Clock::now() < deadline && next_frame(deadline)) {
   }
 }
 

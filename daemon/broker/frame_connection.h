@@ -1,54 +1,82 @@
-// A connection to the broker that carries frames for a thread that waits: it sends what is in its outbox and
-// gives whole frames of all channels but 0, whose few it answers itself. ControlConnection has logged it in.
+// The socket of a BrokerClient, with or without TLS: it sends what is in its outbox, gives whole frames, and
+// looks after heartbeats and the connection's close. One thread, which may wait.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
 
-#include "daemon/broker/control_connection.h"
-#include "daemon/wire/outbox.h"
-#include "proto/bytes.h"
-#include "proto/frame.h"
-#include "proto/result.h"
+#include "daemon/os/file_descriptor.h"
+#include "daemon/wire/tls_stream.h"
+#include "proto/method.h"
 
 namespace bellhop {
 
+// An error of any call means that the connection is lost, or that its thread is being stopped.
 class FrameConnection {
  public:
-  // Logged in, with the heartbeat that was asked for.
-  explicit FrameConnection(std::unique_ptr<ControlConnection> control);
+  using Clock = std::chrono::steady_clock;
+  static constexpr std::chrono::milliseconds answer_timeout{10'000};
+  static constexpr uint32_t default_frame_bytes_max = 131072;
+  static constexpr const char* invalid_data = "invalid AMQP data";
+
+  struct Loss {
+    std::string text;   // empty: it is not lost
+    std::string cause;  // a few words, for a message that already says what failed
+    uint16_t code = 0;  // of the broker's connection.close
+  };
+
+  // `fd` does not block. `tls` may be null. Every wait ends once `stop_fd` is readable; -1: none.
+  FrameConnection(FileDescriptor fd, std::unique_ptr<TlsStream> tls, int stop_fd)
+      : fd_(std::move(fd)), tls_(std::move(tls)), stop_fd_(stop_fd) {}
+  ~FrameConnection();
 
   Outbox& out() { return out_; }
+  // The largest frame that both sides take.
   size_t frame_bytes_max() const { return frame_bytes_max_; }
   // The broker takes no publishes for now (a memory or disk alarm).
   bool is_blocked() const { return is_blocked_; }
-  // The broker closed the connection with a code from 500 on: it could not handle something that it got.
-  bool has_hard_error() const { return has_hard_error_; }
+  const Loss& loss() const { return loss_; }
+  bool has_hard_error() const { return proto::reply::is_hard_error(loss_.code); }
 
-  // Sends and receives. Returns when something came, when some of the outbox went out, when `wake_fd` is
-  // readable, or after `timeout_ms`. Error: the connection is lost, and why.
+  // Sends and receives. Returns when something came, when the socket takes more of the outbox, when `wake_fd`
+  // is readable, or at the latest after `timeout_ms`.
   Result<void> wait(int wake_fd, uint64_t timeout_ms);
-  // The next frame that came; good until wait(). An error as above.
-  Result<std::optional<proto::Frame>> next();
+  // Gives `take` the frames that came, except those of channel 0. It returns false for a protocol error.
+  Result<void> hand_over(const std::function<bool(const proto::Frame&)>& take);
+  // Waits for the next frame that is no heartbeat; it is good until the next call. Nothing: none in time.
+  Result<std::optional<proto::Frame>> next_frame(Clock::time_point deadline);
+  // Waits until the socket has taken the outbox. The next read reports a loss.
+  void flush();
   // Ends it in order, if the broker still answers.
-  void close();
+  void close(std::chrono::milliseconds timeout = answer_timeout);
+  // For a last close().
+  void ignore_stop() { stop_fd_ = -1; }
+
+ protected:
+  void set_limits(const proto::Tune& agreed);
+  Error lose(std::string cause, const std::string& detail);
 
  private:
-  using Clock = std::chrono::steady_clock;
-  Result<void> keep_alive();
+  bool has_unsent() const { return !out_.empty() || (tls_ != nullptr && tls_->has_unsent()); }
+  Result<void> send();
+  Result<void> poll(int wake_fd, uint64_t timeout_ms);
   Result<void> receive();
-  Result<void> take_own(const proto::Frame& frame);
+  Error on_close(Bytes payload);
 
-  const std::unique_ptr<ControlConnection> control_;
-  const size_t frame_bytes_max_;
-  const std::chrono::milliseconds heartbeat_;  // 0: none was agreed
+  const FileDescriptor fd_;
+  const std::unique_ptr<TlsStream> tls_;
+  int stop_fd_;
+  size_t frame_bytes_max_ = default_frame_bytes_max;
+  std::chrono::milliseconds heartbeat_{0};  // 0: none was agreed
   Outbox out_;
   Buffer in_;
   size_t in_begin_ = 0;
-  bool is_blocked_ = false, has_hard_error_ = false;
+  bool is_blocked_ = false;
+  Loss loss_;
   Clock::time_point last_sent_ = Clock::now(), last_received_ = Clock::now();
 };
 

@@ -10,7 +10,7 @@ namespace bellhop {
 
 namespace {
 
-using Answer = ControlConnection::Answer;
+using Answer = BrokerClient::Answer;
 
 // RabbitMQ waits this long for a quorum queue's leader, and then reports no messages and no consumers.
 constexpr std::chrono::milliseconds leader_timeout{250};
@@ -18,7 +18,7 @@ constexpr std::chrono::seconds busy_queue_wait_max{10};
 
 }  // namespace
 
-Result<QueueKind> kind_of_queue(ControlConnection& connection, const std::string& queue) {
+Result<QueueKind> kind_of_queue(BrokerClient& connection, const std::string& queue) {
   const Declaration question = ArgumentProbe::of_queue_type(queue).question();
   const Answer answer = connection.declare(question);
   QueueKind out;
@@ -42,7 +42,7 @@ Result<QueueKind> kind_of_queue(ControlConnection& connection, const std::string
   return out;
 }
 
-Result<std::optional<QueueCounts>> counts_of_queue(ControlConnection& connection, const std::string& queue) {
+Result<std::optional<QueueCounts>> counts_of_queue(BrokerClient& connection, const std::string& queue) {
   const Answer answer = connection.look_for(queue_named(queue));
   if (answer.kind == Answer::Kind::done)
     return std::optional<QueueCounts>{QueueCounts{answer.messages, answer.consumers}};
@@ -51,8 +51,7 @@ Result<std::optional<QueueCounts>> counts_of_queue(ControlConnection& connection
   return Error{answer.text};
 }
 
-Result<std::optional<QueueCounts>> await_counts_of_queue(ControlConnection& connection,
-                                                         const std::string& queue) {
+Result<std::optional<QueueCounts>> await_counts_of_queue(BrokerClient& connection, const std::string& queue) {
   using Clock = std::chrono::steady_clock;
   const Clock::time_point deadline = Clock::now() + busy_queue_wait_max;
   while (true) {

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "daemon/broker/control_connection.h"
+#include "daemon/broker/broker_client.h"
 #include "daemon/broker/inequivalence.h"
 #include "proto/method.h"
 
@@ -22,15 +22,14 @@ struct QueueKind {
 };
 
 // The queue must be there. An error: the connection is lost.
-Result<QueueKind> kind_of_queue(ControlConnection& connection, const std::string& queue);
+Result<QueueKind> kind_of_queue(BrokerClient& connection, const std::string& queue);
 
 using proto::QueueCounts;
 
 // Ready messages and consumers. Nothing: no such queue. An error: refused or lost, in the broker's words.
-Result<std::optional<QueueCounts>> counts_of_queue(ControlConnection& connection, const std::string& queue);
+Result<std::optional<QueueCounts>> counts_of_queue(BrokerClient& connection, const std::string& queue);
 // The same for a caller that acts on the count: it waits up to 10 s for a quorum queue that is too busy to
 // tell.
-Result<std::optional<QueueCounts>> await_counts_of_queue(ControlConnection& connection,
-                                                         const std::string& queue);
+Result<std::optional<QueueCounts>> await_counts_of_queue(BrokerClient& connection, const std::string& queue);
 
 }  // namespace bellhop

@@ -6,17 +6,16 @@
 #include <string>
 #include <vector>
 
-#include "daemon/broker/control_connection.h"
-#include "daemon/broker/incoming.h"
+#include "daemon/broker/broker_client.h"
 
 namespace bellhop {
 
 class QueueReader {
  public:
   // `connection` must outlive it. The queue must be there.
-  static Result<QueueReader> open(ControlConnection& connection, std::string queue);
+  static Result<QueueReader> open(BrokerClient& connection, std::string queue);
   // `offset`: first, last, next, or a number. At most `messages_max` come.
-  static Result<QueueReader> open_stream(ControlConnection& connection, std::string stream,
+  static Result<QueueReader> open_stream(BrokerClient& connection, std::string stream,
                                          const std::string& offset, uint16_t messages_max);
 
   // The next message; nothing when none is left. An error in the broker's words: the connection or the
@@ -32,10 +31,10 @@ class QueueReader {
   void give_back_all(bool by_nack);
 
  private:
-  QueueReader(ControlConnection& connection, std::string queue)
+  QueueReader(BrokerClient& connection, std::string queue)
       : connection_(&connection), queue_(std::move(queue)) {}
 
-  ControlConnection* connection_;
+  BrokerClient* connection_;
   std::string queue_;
   bool is_stream_ = false;
 };

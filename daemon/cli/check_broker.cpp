@@ -9,7 +9,7 @@
 #include "config/queue_names.h"
 #include "config/queue_plan.h"
 #include "config/topic.h"
-#include "daemon/broker/control_login.h"
+#include "daemon/broker/broker_login.h"
 #include "daemon/broker/existing.h"
 #include "proto/reply_codes.h"
 
@@ -18,11 +18,11 @@ namespace bellhop {
 namespace {
 
 using config::quoted;
-using Kind = ControlConnection::Answer::Kind;
+using Kind = BrokerClient::Answer::Kind;
 
 class Comparison {
  public:
-  Comparison(const config::Config& config, ControlConnection& connection, Report& report)
+  Comparison(const config::Config& config, BrokerClient& connection, Report& report)
       : config_(config), connection_(connection), report_(report) {}
 
   // False: the connection was lost, and `problem` says why.
@@ -55,7 +55,7 @@ class Comparison {
   bool compare(const Declaration& item, const std::string& when, bool any_will_do = false) {
     if (!compared_.insert(item.text()).second) return true;
     const bool is_binding = item.kind == Declaration::Kind::binding;
-    auto answer = is_binding ? ControlConnection::Answer{} : connection_.look_for(item);
+    auto answer = is_binding ? BrokerClient::Answer{} : connection_.look_for(item);
     const bool is_absent = answer.kind == Kind::refused && answer.code == proto::reply::not_found;
     if (is_binding || is_absent) answer = connection_.may_declare(item);
     if (answer.kind == Kind::done && is_binding) return true;
@@ -146,7 +146,7 @@ class Comparison {
   }
 
   const config::Config& config_;
-  ControlConnection& connection_;
+  BrokerClient& connection_;
   Report& report_;
   std::set<std::string> compared_, other_queues_;
   std::string problem_;
@@ -168,7 +168,7 @@ void advise(const config::Config& config, const Comparison& comparison, const st
 
 }  // namespace
 
-BrokerFindings compare_with_broker(const config::Config& config, ControlConnection& connection) {
+BrokerFindings compare_with_broker(const config::Config& config, BrokerClient& connection) {
   std::ostringstream unread;
   Report report(unread);
   Comparison comparison(config, connection, report);
@@ -180,7 +180,7 @@ bool check_broker(const config::Config& config, Report& report) {
   const BrokerLogin login = log_in_to_broker(config.broker, {});
   for (const std::string& problem : login.problems) report.line(problem);
   if (login.connection == nullptr) return false;
-  ControlConnection& connection = *login.connection;
+  BrokerClient& connection = *login.connection;
   report.line(login.shown_url + ", virtual host " + quoted(connection.vhost()));
   Comparison comparison(config, connection, report);
   const bool is_whole = comparison.run();

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "config/config.h"
-#include "daemon/broker/control_connection.h"
+#include "daemon/broker/broker_client.h"
 #include "daemon/broker/policies.h"
 #include "daemon/cli/report.h"
 
@@ -20,6 +20,6 @@ struct BrokerFindings {
 };
 
 // Blocking. The same comparison on a connection that has logged in.
-BrokerFindings compare_with_broker(const config::Config& config, ControlConnection& connection);
+BrokerFindings compare_with_broker(const config::Config& config, BrokerClient& connection);
 
 }  // namespace bellhop

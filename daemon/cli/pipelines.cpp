@@ -10,7 +10,7 @@
 #include "config/problems.h"
 #include "daemon/base/json_output.h"
 #include "daemon/base/printable.h"
-#include "daemon/broker/control_login.h"
+#include "daemon/broker/broker_login.h"
 #include "daemon/cli/admin_client.h"
 #include "daemon/cli/admin_commands.h"
 #include "daemon/cli/depths_text.h"
@@ -69,7 +69,7 @@ void print_depths(const Json& depths, const PipelinesOptions& options, std::ostr
   out.flush();
 }
 
-int watch_depths(ControlConnection& connection, const config::Config& config, const PipelinesOptions& options,
+int watch_depths(BrokerClient& connection, const config::Config& config, const PipelinesOptions& options,
                  std::ostream& out, std::ostream& err) {
   WorkerWatch workers;
   for (bool is_first = true; out; is_first = false) {

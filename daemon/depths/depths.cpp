@@ -14,13 +14,13 @@ namespace {
 
 class DepthSurvey {
  public:
-  explicit DepthSurvey(ControlConnection& connection) : connection_(connection) {}
+  explicit DepthSurvey(BrokerClient& connection) : connection_(connection) {}
 
   QueueDepth ask(const std::string& queue) {
     const auto [found, is_new] = answers_.try_emplace(queue, QueueDepth{queue});
     QueueDepth& depth = found->second;
     if (!is_new || loss_) return depth;
-    using Kind = ControlConnection::Answer::Kind;
+    using Kind = BrokerClient::Answer::Kind;
     const auto answer = connection_.look_for(queue_named(queue));
     if (answer.kind == Kind::lost) {
       loss_ = answer.text;
@@ -47,7 +47,7 @@ class DepthSurvey {
   const std::optional<std::string>& loss() const { return loss_; }
 
  private:
-  ControlConnection& connection_;
+  BrokerClient& connection_;
   std::map<std::string, QueueDepth> answers_;
   std::optional<std::string> loss_;
 };
@@ -58,7 +58,7 @@ bool names_queues(const config::Config& config) {
   return !config.pipelines.empty() || !config::plans_of_named_queues(config).empty();
 }
 
-Result<Depths> ask_depths(ControlConnection& connection, const config::Config& config,
+Result<Depths> ask_depths(BrokerClient& connection, const config::Config& config,
                           const std::vector<std::string>& holding_queues) {
   DepthSurvey survey(connection);
   Depths depths;

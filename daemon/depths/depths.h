@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "config/config.h"
-#include "daemon/broker/control_connection.h"
+#include "daemon/broker/broker_client.h"
 #include "proto/result.h"
 
 namespace bellhop {
@@ -51,7 +51,7 @@ bool names_queues(const config::Config& config);
 
 // Waits. Asks for each queue once. `holding_queues`: dead-letter and parked queues besides those of the
 // configuration. Error: the connection is lost.
-Result<Depths> ask_depths(ControlConnection& connection, const config::Config& config,
+Result<Depths> ask_depths(BrokerClient& connection, const config::Config& config,
                           const std::vector<std::string>& holding_queues = {});
 
 }  // namespace bellhop

@@ -26,13 +26,13 @@ class StreamLink {
 
   virtual ~StreamLink() = default;
 
-  // None of these waits. The broker replies to each but ack().
+  // They go out with next(). The broker replies to each but ack().
   virtual void open_channel() = 0;
   virtual void qos(uint16_t prefetch) = 0;
   virtual void consume(StreamStart start) = 0;
   virtual void ack(uint64_t tag) = 0;  // and all before it
   virtual void close_channel() = 0;
-  // As next_incoming().
+  // As BrokerClient::next_incoming().
   virtual Result<std::optional<Incoming>> next(uint32_t timeout_ms) = 0;
 
   // As counts_of_queue(). Precondition: the channel is closed.

@@ -124,7 +124,7 @@ Result<std::optional<Incoming>> StreamReader::next() {
   const Incoming& method = *came.value();
   if (method.kind == Incoming::Kind::cancelled) return Error{"stream 'bellhop.runs' was deleted"};
   if (method.kind == Incoming::Kind::channel_closed)
-    return Error{"stream 'bellhop.runs' cannot be read: " + std::to_string(method.code) + " " + method.text};
+    return Error{"stream 'bellhop.runs' cannot be read: " + method.reason()};
   if (method.channel == StreamLink::channel && replies_awaited_ != 0) replies_awaited_--;
   return std::optional<Incoming>{};
 }

@@ -13,12 +13,10 @@
 #include <functional>
 #include <memory>
 #include <mutex>
-#include <thread>
 
 #include "config/config.h"
+#include "daemon/broker/broker_thread.h"
 #include "daemon/broker/current_control.h"
-#include "daemon/broker/frame_connection.h"
-#include "daemon/os/file_descriptor.h"
 #include "daemon/spool/broker_memory.h"
 #include "daemon/spool/disk_lane.h"
 #include "daemon/spool/poison_search.h"
@@ -26,8 +24,6 @@
 #include "proto/result.h"
 
 namespace bellhop {
-
-class TlsContext;
 
 // How the broker is reached now.
 struct BrokerAccess {
@@ -42,15 +38,12 @@ class Forwarder {
  public:
   using Access = std::function<BrokerAccess()>;  // asked on its thread
 
-  // Begins at once. The memory and the lane outlive it.
+  // Begins at once. The memory and the lane outlive it. Its destruction ends the connection wherever it
+  // stands: what the broker has not confirmed stays in the spool.
   Forwarder(BrokerMemory& memory, DiskLane& lane, Access access);
-  // Ends the connection wherever it stands: what the broker has not confirmed stays in the spool.
-  ~Forwarder();
-  Forwarder(const Forwarder&) = delete;
-  Forwarder& operator=(const Forwarder&) = delete;
 
   // Any thread. More waits.
-  void wake();
+  void wake() { thread_.wake(); }
   // Any thread. Forgets the last failure and tries the broker at once.
   void hurry();
   // Any thread. Something waits, and nothing is known yet that keeps it from being sent.
@@ -58,27 +51,20 @@ class Forwarder {
 
  private:
   void run();
-  void pause(uint64_t ms);
   Result<void> forward();
-  Result<std::unique_ptr<FrameConnection>> connect(const BrokerAccess& access);
-  Result<void> log_in(ControlConnection& connection, const config::Config& config);
-  Result<void> serve(FrameConnection& connection, const config::Broker& at_login);
+  Result<void> log_in(BrokerClient& connection, const config::Config& config);
+  Result<void> serve(BrokerClient& connection, const config::Broker& at_login);
   void set_aside_old_ones();
-  bool lend_to_stop(int fd);
 
   BrokerMemory& memory_;
   DiskLane& lane_;
   const Access access_;
-  FileDescriptor more_, stop_;  // eventfds
-  std::atomic<bool> stopping_{false}, is_hurried_{false};
+  std::atomic<bool> is_hurried_{false};
   std::atomic<bool> is_failing_{false};  // the last connection was refused or lost
-  std::mutex mutex_;
-  int broker_fd_ = -1;     // under the lock: shut down to end a call that waits
-  size_t url_ = 0;         // its thread: the one that worked last
-  uint32_t failures_ = 0;  // its thread: connections in a row
+  std::mutex mutex_;                     // for changing both
   PoisonSearch poison_;
   SkippedDeclarations skipped_;  // its thread: until a connection ends for another reason
-  std::thread thread_;
+  BrokerThread thread_;
 };
 
 }  // namespace bellhop

@@ -59,7 +59,7 @@ std::map<std::string, std::vector<uint32_t>> known_queues(const config::Config& 
   return queues;
 }
 
-std::vector<std::string> found_around(ControlConnection& connection, const std::string& queue,
+std::vector<std::string> found_around(BrokerClient& connection, const std::string& queue,
                                       const std::vector<uint32_t>& delays_ms) {
   std::vector<std::pair<Kind, std::string>> around;
   for (const uint32_t delay_ms : std::set(delays_ms.begin(), delays_ms.end())) {
@@ -74,7 +74,7 @@ std::vector<std::string> found_around(ControlConnection& connection, const std::
     if (name.size() > UINT8_MAX) continue;
     const Declaration item{kind, name, "", ""};
     const auto answer = connection.look_for(item);
-    if (answer.kind != ControlConnection::Answer::Kind::done) continue;
+    if (answer.kind != BrokerClient::Answer::Kind::done) continue;
     found.push_back(item.text() + (answer.messages == 0 ? ""
                                                         : fmt::format(" ({} message{})", answer.messages,
                                                                       answer.messages == 1 ? "" : "s")));
@@ -84,12 +84,11 @@ std::vector<std::string> found_around(ControlConnection& connection, const std::
 
 }  // namespace
 
-void find_leftovers(const config::Config& config, ControlConnection& connection, Findings& findings) {
+void find_leftovers(const config::Config& config, BrokerClient& connection, Findings& findings) {
   const std::string& vhost = connection.vhost();
   for (const auto& [queue, delays_ms] : known_queues(config, vhost)) {
     const auto answer = connection.look_for(queue_named(queue));
-    if (answer.kind == ControlConnection::Answer::Kind::lost)
-      return findings.skip(leftovers_check, answer.text);
+    if (answer.kind == BrokerClient::Answer::Kind::lost) return findings.skip(leftovers_check, answer.text);
     if (!says_no_queue(answer.text)) continue;
     const std::vector<std::string> left = found_around(connection, queue, delays_ms);
     if (left.empty()) continue;

@@ -3,13 +3,13 @@
 #pragma once
 
 #include "config/config.h"
-#include "daemon/broker/control_connection.h"
+#include "daemon/broker/broker_client.h"
 #include "daemon/cli/doctor/findings.h"
 
 namespace bellhop {
 
 // AMQP cannot list queues. So it looks at those that the file names, and at those whose dead letters or
 // parked messages the file's running bellhop knows of. Waits.
-void find_leftovers(const config::Config& config, ControlConnection& connection, Findings& findings);
+void find_leftovers(const config::Config& config, BrokerClient& connection, Findings& findings);
 
 }  // namespace bellhop

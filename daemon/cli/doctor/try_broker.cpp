@@ -5,7 +5,7 @@
 #include <set>
 
 #include "daemon/base/shell_word.h"
-#include "daemon/broker/control_connection.h"
+#include "daemon/broker/broker_client.h"
 #include "daemon/cli/doctor/leftovers.h"
 #include "daemon/cli/doctor/try_permissions.h"
 #include "daemon/wire/tls_context.h"
@@ -25,7 +25,7 @@ std::set<std::string> named_vhosts(const config::Broker& broker, const config::B
   return vhosts;
 }
 
-std::string login_fix(const ControlConnection& connection, const config::BrokerUrl& url) {
+std::string login_fix(const BrokerClient& connection, const config::BrokerUrl& url) {
   const std::string user = connection.user().empty() ? "USER" : shell_word(connection.user());
   if (connection.lacks_mechanism())
     return "give a user and password, or enable the plugin rabbitmq_auth_mechanism_ssl and EXTERNAL";
@@ -48,7 +48,7 @@ void try_url(const config::Config& config, const config::BrokerUrl& url,
   const config::Broker& broker = config.broker;
   bool is_reached = false;
   for (const std::string& vhost : named_vhosts(broker, url)) {
-    const auto opened = ControlConnection::open(broker, url, tls, -1);
+    const auto opened = BrokerClient::open(broker, url, tls);
     if (!opened)
       return findings.fail("broker", url.shown + " cannot be reached: " + opened.error(),
                            std::string("start RabbitMQ there, or correct the broker's URL") +
@@ -57,7 +57,7 @@ void try_url(const config::Config& config, const config::BrokerUrl& url,
     if (!broker.has_credentials() && !broker.has_certificate_login(url))
       return findings.skip("login",
                            "each client brings its own credentials, so permissions are not tried either");
-    ControlConnection& connection = *opened.value();
+    BrokerClient& connection = *opened.value();
     if (const auto logged_in = connection.log_in(vhost); !logged_in) {
       findings.fail("login", url.shown + " " + logged_in.error(), login_fix(connection, url));
       continue;

@@ -59,7 +59,7 @@ NamedResources resources_of(const config::Config& config) {
 // `write` on its queue and then `read` on its exchange, and the refusal says which of the two was lacking.
 class PermissionTrial {
  public:
-  explicit PermissionTrial(ControlConnection& connection) : connection_(connection) {}
+  explicit PermissionTrial(BrokerClient& connection) : connection_(connection) {}
 
   bool may_write(const std::string& name) {
     if (is_refused(name, name, "queue")) return false;
@@ -76,19 +76,19 @@ class PermissionTrial {
 
  private:
   bool is_refused(const std::string& queue, const std::string& exchange, const std::string& kind) {
-    using Kind = ControlConnection::Answer::Kind;
+    using Kind = BrokerClient::Answer::Kind;
     if (!loss_.empty()) return false;
     const auto answer = connection_.may_declare({Declaration::Kind::binding, queue, exchange, ""});
     if (answer.kind == Kind::lost) loss_ = answer.text;
     return answer.kind == Kind::refused && says_no_access_to(answer.text, kind);
   }
 
-  ControlConnection& connection_;
+  BrokerClient& connection_;
   std::string writable_, loss_;
 };
 
 // False also if it cannot be told.
-bool is_no_stream(ControlConnection& connection, const std::string& queue) {
+bool is_no_stream(BrokerClient& connection, const std::string& queue) {
   const auto kind = kind_of_queue(connection, queue);
   if (!kind) return false;
   return kind.value().type == QueueType::classic || kind.value().type == QueueType::quorum;
@@ -96,7 +96,7 @@ bool is_no_stream(ControlConnection& connection, const std::string& queue) {
 
 }  // namespace
 
-void try_permissions(const config::Config& config, ControlConnection& connection, Findings& findings) {
+void try_permissions(const config::Config& config, BrokerClient& connection, Findings& findings) {
   constexpr const char* check = "permissions";
   const std::string place = "in virtual host '" + connection.vhost() + "' ";
   const auto widen = [&connection](const char* patterns) {
@@ -145,7 +145,7 @@ void try_permissions(const config::Config& config, ControlConnection& connection
   for (const std::string& warning : compared.warnings) findings.warn("topology", place + warning, "");
   if (config.tracks_runs()) {
     const Declaration stream = queue_named(proto::run_stream);
-    using Kind = ControlConnection::Answer::Kind;
+    using Kind = BrokerClient::Answer::Kind;
     const Kind found = connection.look_for(stream).kind;
     if (found == Kind::refused && connection.may_declare(stream).kind == Kind::refused)
       refused.push_back(stream.text());

@@ -2,13 +2,13 @@
 #pragma once
 
 #include "config/config.h"
-#include "daemon/broker/control_connection.h"
+#include "daemon/broker/broker_client.h"
 #include "daemon/cli/doctor/findings.h"
 
 namespace bellhop {
 
 // Blocking. Tries what bellhop declares, writing to the configuration's exchanges, and reading its queues. It
 // changes nothing and moves no message. Names with wildcards cannot be tried. Precondition: logged in.
-void try_permissions(const config::Config& config, ControlConnection& connection, Findings& findings);
+void try_permissions(const config::Config& config, BrokerClient& connection, Findings& findings);
 
 }  // namespace bellhop

@@ -9,7 +9,7 @@ namespace bellhop {
 
 namespace {
 
-using Answer = ControlConnection::Answer;
+using Answer = BrokerClient::Answer;
 
 }  // namespace
 

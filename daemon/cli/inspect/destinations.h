@@ -5,14 +5,14 @@
 #include <map>
 #include <string>
 
-#include "daemon/broker/control_connection.h"
+#include "daemon/broker/broker_client.h"
 #include "daemon/pipeline/next_stop.h"
 
 namespace bellhop {
 
 class Destinations {
  public:
-  explicit Destinations(ControlConnection& connection) : connection_(connection) {}
+  explicit Destinations(BrokerClient& connection) : connection_(connection) {}
 
   // Makes `to` one that can be sent to: the step's queue where the broker has no exchange of its pipeline's
   // name. The error says what is not there, or what the broker refused before. Waits.
@@ -31,7 +31,7 @@ class Destinations {
  private:
   const std::string& problem_of(bool is_queue, const std::string& name);
 
-  ControlConnection& connection_;
+  BrokerClient& connection_;
   std::map<std::pair<bool, std::string>, std::string> problems_;  // by kind and name; empty: it is there
   std::map<std::string, bool> proven_;
   bool is_lost_ = false;

@@ -4,7 +4,7 @@
 
 namespace bellhop {
 
-Result<void> put_to_the_end(ControlConnection& connection, ConfirmedPublisher& publisher, QueueReader& reader,
+Result<void> put_to_the_end(BrokerClient& connection, ConfirmedPublisher& publisher, QueueReader& reader,
                             const std::string& queue, const Incoming& message) {
   const auto header = copied_header(message.header, connection.user(), connection.frame_bytes_max());
   if (!header) return Error{"its headers cannot be read"};

@@ -11,7 +11,7 @@ namespace bellhop {
 
 // Puts a copy to the queue's end, with a delivery count of 0, and acknowledges the message once the broker
 // has confirmed it. An error says why not; the message then is as it was. Waits.
-Result<void> put_to_the_end(ControlConnection& connection, ConfirmedPublisher& publisher, QueueReader& reader,
+Result<void> put_to_the_end(BrokerClient& connection, ConfirmedPublisher& publisher, QueueReader& reader,
                             const std::string& queue, const Incoming& message);
 
 }  // namespace bellhop

@@ -6,7 +6,7 @@
 
 #include "config/queue_names.h"
 #include "daemon/base/epoch.h"
-#include "daemon/broker/control_login.h"
+#include "daemon/broker/broker_login.h"
 #include "daemon/broker/queue_reader.h"
 #include "daemon/cli/inspect/message_view.h"
 #include "daemon/cli/inspect/return_cost.h"
@@ -56,7 +56,7 @@ Searched take_until_found(QueueReader& reader, QueueCounts counts, const RunSumm
   return std::optional<Sighting>{};
 }
 
-Searched search_queue(ControlConnection& connection, const std::string& queue, const RunSummary& run) {
+Searched search_queue(BrokerClient& connection, const std::string& queue, const RunSummary& run) {
   const auto counts = await_counts_of_queue(connection, queue);
   if (!counts) return Error{counts.error()};
   if (!counts.value() || counts.value()->messages == 0) return std::optional<Sighting>{};

@@ -6,7 +6,7 @@
 #include <chrono>
 #include <thread>
 
-#include "daemon/broker/control_login.h"
+#include "daemon/broker/broker_login.h"
 #include "daemon/broker/queue_reader.h"
 #include "daemon/broker/reply_texts.h"
 #include "daemon/cli/inspect/kept_copy.h"
@@ -22,7 +22,7 @@ constexpr std::chrono::milliseconds back_within{5000}, look_again{20};
 
 class Visit {
  public:
-  Visit(ControlConnection& connection, const VisitOptions& options, std::ostream& err)
+  Visit(BrokerClient& connection, const VisitOptions& options, std::ostream& err)
       : connection_(connection), options_(options), err_(err) {}
 
   // False: there is nothing to look at, and why is said.
@@ -165,7 +165,7 @@ class Visit {
           name, printable(kept.error()));
   }
 
-  ControlConnection& connection_;
+  BrokerClient& connection_;
   const VisitOptions& options_;
   std::ostream& err_;
   ReturnCost cost_;

@@ -16,7 +16,7 @@
 #include "config/queue_names.h"
 #include "daemon/base/epoch.h"
 #include "daemon/base/json_output.h"
-#include "daemon/broker/control_login.h"
+#include "daemon/broker/broker_login.h"
 #include "daemon/cli/inspect/destinations.h"
 #include "daemon/cli/inspect/field_json.h"
 #include "daemon/cli/inspect/kept_copy.h"
@@ -126,7 +126,7 @@ class ReplayEvents {
 
 class Replaying {
  public:
-  Replaying(ControlConnection& connection, QueueReader& reader, ObjectSearch& search,
+  Replaying(BrokerClient& connection, QueueReader& reader, ObjectSearch& search,
             const config::RoutingTable& routing, const ReplayOptions& options, const Wishes& wishes,
             const ReturnCost& cost, ReplayReport& report, ReplayEvents& events, std::ostream& err)
       : connection_(connection),
@@ -312,7 +312,7 @@ class Replaying {
         return;
       case Fate::refused:
         // 403, 404: nobody else gets in either. Anything else may be this message's own.
-        if (outcome.why.starts_with("403") || outcome.why.starts_with("404")) {
+        if (outcome.code == proto::reply::access_refused || outcome.code == proto::reply::not_found) {
           if (item.way.by_return_exchange && !destinations_.is_proven(item.way.via))
             return ways_.give_up_return_exchange(item.way.to.routing_key, outcome.why);
           destinations_.refuse(item.way.via, outcome.why);
@@ -343,7 +343,7 @@ class Replaying {
           printable(kept.error()));
   }
 
-  ControlConnection& connection_;
+  BrokerClient& connection_;
   QueueReader& reader_;
   ObjectSearch& search_;
   const ReplayOptions& options_;
@@ -440,7 +440,7 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
   for (const std::string& problem : login.problems)
     err << "bellhop: broker " << printable_line(problem) << '\n';
   if (login.connection == nullptr) return login.has_no_credentials ? 2 : 1;
-  ControlConnection& connection = *login.connection;
+  BrokerClient& connection = *login.connection;
   const auto counts = await_counts_of_queue(connection, options.queue);
   if (!counts) return fail(options, counts.error(), err);
   if (!counts.value())

@@ -95,7 +95,7 @@ bool WaysBack::has_return_exchange(const std::string& queue) {
   for (const Declaration& each :
        {exchange, Declaration{Declaration::Kind::binding, queue, exchange.name, ""}}) {
     const auto answer = connection_.declare(each);
-    if (answer.kind == ControlConnection::Answer::Kind::done) continue;
+    if (answer.kind == BrokerClient::Answer::Kind::done) continue;
     give_up_return_exchange(queue, answer.text);
     break;
   }

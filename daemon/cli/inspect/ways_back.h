@@ -29,7 +29,7 @@ struct WayBack {
 class WaysBack {
  public:
   // All must outlive it. Warnings go to `err`.
-  WaysBack(ControlConnection& connection, Destinations& destinations, const config::RoutingTable& routing,
+  WaysBack(BrokerClient& connection, Destinations& destinations, const config::RoutingTable& routing,
            const ReplayOptions& options, std::ostream& err)
       : connection_(connection),
         destinations_(destinations),
@@ -55,7 +55,7 @@ class WaysBack {
   bool has_return_exchange(const std::string& queue);
   bool is_dead_letter_of(const MessageView& message, const std::string& queue);
 
-  ControlConnection& connection_;
+  BrokerClient& connection_;
   Destinations& destinations_;
   const config::RoutingTable& routing_;
   const ReplayOptions& options_;

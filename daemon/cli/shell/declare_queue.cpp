@@ -1,6 +1,6 @@
 #include "daemon/cli/shell/declare_queue.h"
 
-#include "daemon/broker/control_connection.h"
+#include "daemon/broker/broker_client.h"
 #include "daemon/cli/shell/door_request.h"
 #include "proto/reply_codes.h"
 
@@ -17,19 +17,19 @@ Result<void> declare_queue(const std::string& socket, const std::string& vhost, 
   config::BrokerUrl url;
   url.transport = config::Transport::unix_socket;
   url.socket_path = socket;
-  const auto opened = ControlConnection::open(bellhop, url, nullptr, -1);
+  const auto opened = BrokerClient::open(bellhop, url, nullptr);
   if (!opened) return Error{failed + opened.error()};
-  ControlConnection& connection = *opened.value();
+  BrokerClient& connection = *opened.value();
   if (const auto logged_in = connection.log_in(vhost); !logged_in) {
     const std::string& why = logged_in.error();
     const size_t vhost_at = why.find("vhost '");  // before it stands the made-up user
     return Error{failed + (vhost_at == std::string::npos ? why : "no session for " + why.substr(vhost_at))};
   }
   const Declaration item = queue_named(queue);
-  ControlConnection::Answer answer = connection.look_for(item);
+  BrokerClient::Answer answer = connection.look_for(item);
   if (answer.code == proto::reply::not_found) answer = connection.declare(item);
   connection.close();
-  if (answer.kind != ControlConnection::Answer::Kind::done) return Error{failed + answer.text};
+  if (answer.kind != BrokerClient::Answer::Kind::done) return Error{failed + answer.text};
   return {};
 }
 

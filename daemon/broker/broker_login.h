@@ -6,14 +6,14 @@
 #include <string>
 #include <vector>
 
-#include "daemon/broker/control_connection.h"
+#include "daemon/broker/broker_client.h"
 #include "daemon/wire/tls_context.h"
 
 namespace bellhop {
 
 struct BrokerLogin {
   std::shared_ptr<const TlsContext> tls;
-  std::unique_ptr<ControlConnection> connection;  // null: nobody let it in, `problems` say why
+  std::unique_ptr<BrokerClient> connection;  // null: nobody let it in, `problems` say why
   std::string shown_url;
   std::vector<std::string> problems;  // of the brokers that were tried before, one a line
   bool has_no_credentials = false;    // the configuration has none: nothing was tried

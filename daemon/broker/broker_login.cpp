@@ -1,4 +1,4 @@
-#include "daemon/broker/control_login.h"
+#include "daemon/broker/broker_login.h"
 
 #include "daemon/os/signals.h"
 
@@ -23,7 +23,7 @@ BrokerLogin log_in_to_broker(const config::Broker& config, const std::string& vh
     out.tls = std::move(opened.value());
   }
   for (const config::BrokerUrl& url : config.urls) {
-    auto opened = ControlConnection::open(config, url, out.tls, -1);
+    auto opened = BrokerClient::open(config, url, out.tls);
     const Result<void> logged_in =
         opened ? opened.value()->log_in(vhost.empty() ? default_vhost(config, url) : vhost)
                : Result<void>(Error{"cannot be reached: " + opened.error()});
