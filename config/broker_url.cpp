@@ -5,6 +5,7 @@
 
 #include "config/host_port.h"
 #include "config/spelling.h"
+#include "proto/percent.h"
 
 namespace bellhop::config {
 
@@ -25,54 +26,16 @@ Error problem(const std::string& what) {
   return Error{what + ", allowed: " + broker_url_form};
 }
 
-int hex_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
-// The byte of the %XX at `at`; negative if there is none.
-int escaped_byte(std::string_view text, size_t at) {
-  const int high = at + 2 < text.size() ? hex_digit(text[at + 1]) : -1;
-  const int low = at + 2 < text.size() ? hex_digit(text[at + 2]) : -1;
-  return high < 0 || low < 0 ? -1 : high * 16 + low;
-}
-
 bool is_blank_or_control(char c) {
   return static_cast<unsigned char>(c) <= 0x20 || c == 0x7f;
 }
 
+// The errors do not show the text, which may be a password.
 Result<std::string> percent_decode(std::string_view text) {
-  std::string out;
-  for (size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      out += text[i];
-      continue;
-    }
-    const int byte = escaped_byte(text, i);
-    if (byte < 0) return problem("has a % without two hexadecimal digits after it");
-    if (byte == 0) return problem("has a %00 in it");
-    out += static_cast<char>(byte);
-    i += 2;
-  }
-  return out;
-}
-
-std::string percent_encode(std::string_view text) {
-  static constexpr char digits[] = "0123456789ABCDEF";
-  std::string out;
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    const bool plain = (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-                       c == '-' || c == '.' || c == '_' || c == '~';
-    if (plain) {
-      out += c;
-    } else {
-      out += {'%', digits[byte >> 4], digits[byte & 15]};
-    }
-  }
-  return out;
+  Result<std::string> decoded = proto::percent_decoded(text);
+  if (!decoded) return problem("has a % without two hexadecimal digits after it");
+  if (text.find("%00") != std::string_view::npos) return problem("has a %00 in it");
+  return decoded;
 }
 
 Result<void> read_credentials(std::string_view text, BrokerUrl& url) {
@@ -111,7 +74,7 @@ Result<void> read_host(std::string_view authority, std::string_view path, const 
     if (Result<void> read = read_vhost(path.substr(1), url); !read) return read;
   }
   url.shown = std::string(scheme.begin) + show_host_port(url.host, url.port);
-  if (url.vhost) url.shown += "/" + percent_encode(*url.vhost);
+  if (url.vhost) url.shown += "/" + proto::percent_encoded(*url.vhost);
   return {};
 }
 
@@ -125,13 +88,13 @@ Result<void> read_socket(std::string_view authority, std::string_view path, cons
   if (socket.value().size() > socket_path_bytes_max) return problem("has a path of more than 107 bytes");
   url.socket_path = socket.value();
   url.shown = std::string(scheme.begin);
-  for (const char c : socket.value()) url.shown += c == '/' ? "/" : percent_encode({&c, 1});
+  for (const char c : socket.value()) url.shown += c == '/' ? "/" : proto::percent_encoded({&c, 1});
   const auto vhost =
       std::ranges::find_if(parsed.query, [](const auto& each) { return each.first == "vhost"; });
   if (vhost == parsed.query.end()) return {};
   if (vhost->second.size() > 255) return problem("has a virtual host of more than 255 bytes");
   url.vhost = vhost->second;
-  url.shown += "?vhost=" + percent_encode(*url.vhost);
+  url.shown += "?vhost=" + proto::percent_encoded(*url.vhost);
   parsed.query.erase(vhost);
   return {};
 }
@@ -255,8 +218,9 @@ std::string escape_credentials(const Expansion& url) {
   for (size_t i = 0; i < url.text.size(); ++i) {
     const char c = url.text[i];
     const bool is_special = c == '/' || c == '?' || c == '#' || is_blank_or_control(c) ||
-                            (c == '%' && escaped_byte(url.text, i) <= 0);
-    out += is_special && inside[i] && url.is_substituted[i] ? percent_encode({&c, 1}) : std::string(1, c);
+                            (c == '%' && proto::percent_escape_at(url.text, i) <= 0);
+    out += is_special && inside[i] && url.is_substituted[i] ? proto::percent_encoded({&c, 1})
+                                                            : std::string(1, c);
   }
   return out;
 }

@@ -6,6 +6,7 @@
 
 #include "config/problems.h"
 #include "config/read_file.h"
+#include "proto/text.h"
 
 namespace bellhop::config {
 
@@ -14,7 +15,7 @@ namespace {
 constexpr size_t file_bytes_max = 65536;
 
 bool is_name_character(char c) {
-  return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
+  return is_alphanumeric(c) || c == '_';
 }
 
 bool is_variable_name(std::string_view name) {

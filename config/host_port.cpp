@@ -2,21 +2,19 @@
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
+#include <unistd.h>
 
 #include "config/spelling.h"
 #include "config/units.h"
+#include "proto/percent.h"
 
 namespace bellhop::config {
 
 namespace {
 
 bool is_host_name(std::string_view host) {
-  for (const char c : host) {
-    const bool allowed = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-                         c == '-' || c == '.' || c == '_';
-    if (!allowed) return false;
-  }
-  return !host.empty() && host.size() <= 253;
+  const auto is_allowed = [](char c) { return proto::is_unreserved(c) && c != '~'; };
+  return !host.empty() && host.size() <= 253 && std::ranges::all_of(host, is_allowed);
 }
 
 bool is_ipv6(std::string_view host) {
@@ -76,6 +74,11 @@ bool is_loopback(const std::string& host) {
   if (inet_pton(AF_INET, host.c_str(), &v4) == 1) return (ntohl(v4.s_addr) >> 24) == 127;
   in6_addr v6;
   return inet_pton(AF_INET6, host.c_str(), &v6) == 1 && IN6_IS_ADDR_LOOPBACK(&v6);
+}
+
+std::string host_name() {
+  char name[256] = {};
+  return gethostname(name, sizeof name - 1) == 0 && name[0] != '\0' ? name : "localhost";
 }
 
 }  // namespace bellhop::config

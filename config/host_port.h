@@ -24,5 +24,7 @@ std::string show_host_port(const std::string& host, uint16_t port);
 // Whether `host` is in 127.0.0.0/8, ::1 or localhost. It looks up no other name: that counts as an address
 // that others reach.
 bool is_loopback(const std::string& host);
+// This host's own; "localhost" if it has none.
+std::string host_name();
 
 }  // namespace bellhop::config

@@ -42,11 +42,6 @@ const char* problem_of_prefix(std::string_view prefix) {
 
 }  // namespace
 
-bool is_unreserved(char c) {
-  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '-' || c == '.' ||
-         c == '_' || c == '~';
-}
-
 Result<void> check_endpoint(std::string_view endpoint) {
   if (!endpoint.starts_with("http://") && !endpoint.starts_with("https://"))
     return Error{std::string("is not an HTTP address, ") + endpoint_form};

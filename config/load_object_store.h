@@ -7,12 +7,13 @@
 
 #include "config/config.h"
 #include "config/reader.h"
+#include "proto/percent.h"
 #include "proto/result.h"
 
 namespace bellhop::config {
 
-// Whether a URL may hold the character without an escape.
-bool is_unreserved(char c);
+using proto::is_unreserved;
+
 // Allows http://host and https://host:port, without user, path or query.
 Result<void> check_endpoint(std::string_view endpoint);
 // Whether the host of a checked endpoint is an IP address, which has no names below it.

@@ -1,6 +1,6 @@
 // The sections of single values: service, consume, limits, log.
-#include <unistd.h>
 
+#include "config/host_port.h"
 #include "config/load_sections.h"
 #include "config/names.h"
 #include "config/units.h"
@@ -9,11 +9,6 @@
 namespace bellhop::config {
 
 namespace {
-
-std::string host_name() {
-  char name[256] = {};
-  return gethostname(name, sizeof name - 1) == 0 && name[0] != '\0' ? name : "localhost";
-}
 
 // A client waits for the broker before its handshake begins, so the handshake's limit must leave time for
 // that.

@@ -4,6 +4,7 @@
 #include "config/topic.h"
 #include "proto/itinerary.h"
 #include "proto/routing_slip.h"
+#include "proto/text.h"
 
 namespace bellhop::config {
 
@@ -44,11 +45,8 @@ bool check_name(const Value& value, const std::string& text) {
 }
 
 bool check_store_name(const Value& value, const std::string& name) {
-  const auto is_alnum = [](char c) {
-    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-  };
-  bool good = !name.empty() && name.size() <= store_name_bytes_max && is_alnum(name[0]);
-  for (const char c : name) good = good && (is_alnum(c) || c == '.' || c == '_' || c == '-');
+  bool good = !name.empty() && name.size() <= store_name_bytes_max && is_alphanumeric(name[0]);
+  for (const char c : name) good = good && (is_alphanumeric(c) || c == '.' || c == '_' || c == '-');
   if (!good)
     value.error(
         "is not a valid store name, allowed: 1 to 128 letters, digits, '.', '_', '-', a letter or digit "

@@ -17,26 +17,15 @@ constexpr size_t kept_max = 1000;
 constexpr size_t shown_max = 100;
 constexpr size_t listed_max = 30;
 
-bool is_alnum(char c) {
-  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-}
-
 void append_printable(std::string& out, char c, bool is_ascii) {
-  static constexpr char digits[] = "0123456789abcdef";
   const auto byte = static_cast<unsigned char>(c);
-  if (is_ascii && byte >= 0x20 && byte != 0x7f) {
-    out += c;
-    return;
-  }
-  out += "\\x";
-  out += digits[byte >> 4];
-  out += digits[byte & 15];
+  out += is_ascii && byte >= 0x20 && byte != 0x7f ? std::string(1, c) : "\\x" + hex_of_byte(c);
 }
 
 constexpr size_t identity_digits = 58;  // after the prefix
 
 size_t end_of_word(std::string_view text, size_t at) {
-  while (at < text.size() && is_alnum(text[at])) ++at;
+  while (at < text.size() && is_alphanumeric(text[at])) ++at;
   return at;
 }
 
@@ -156,7 +145,7 @@ std::string shown_key(std::string_view key) {
   if (key == "<<") return "<<";
   std::string out;
   for (const char c : key) {
-    if (!is_alnum(c) && c != '_' && c != '-' && c != '.' && c != '/') return out + "...";
+    if (!is_alphanumeric(c) && c != '_' && c != '-' && c != '.' && c != '/') return out + "...";
     if (out.size() == quoted_bytes_max) return out + "...";
     out += c;
   }

@@ -5,6 +5,7 @@
 #include "config/read_file.h"
 #include "config/yaml_string.h"
 #include "config/yaml_tree.h"
+#include "proto/text.h"
 
 namespace bellhop::config {
 
@@ -72,12 +73,6 @@ WrittenSockets sockets_in_text(std::string_view text) {
   return out;
 }
 
-Error joined(const std::vector<std::string>& errors) {
-  std::string text;
-  for (const std::string& error : errors) text.append(text.empty() ? "" : "\n").append(error);
-  return Error{text};
-}
-
 }  // namespace
 
 Sockets sockets_of(const Config& config) {
@@ -92,7 +87,7 @@ Result<Sockets> sockets_in(const Source& source) {
   if (loaded.errors.empty()) return sockets_of(loaded.config);
   const Result<std::string> text =
       source.text ? Result<std::string>(*source.text) : read_file(source.name, broken_file_bytes_max);
-  if (!text) return joined(loaded.errors);
+  if (!text) return Error{joined(loaded.errors, "\n")};
   YamlNode tree;
   Problems ignored;
   const WrittenSockets written =
@@ -102,13 +97,13 @@ Result<Sockets> sockets_in(const Source& source) {
   if (written.client) rest += "listen: [{ unix: " + yaml_string(*written.client) + " }]\n";
   if (written.admin) rest += "admin: { socket: " + yaml_string(*written.admin) + " }\n";
   const Loaded reduced = load_text(rest, source.name);
-  if (!reduced.errors.empty()) return joined(loaded.errors);
+  if (!reduced.errors.empty()) return Error{joined(loaded.errors, "\n")};
   const Sockets sockets = sockets_of(reduced.config);
   // The default sockets may be another bellhop's, so a file that is something else does not lead to them.
   const bool is_tcp_only = written.has_tcp && sockets_of(loaded.config).client.empty();
   const bool is_configuration = text.value().find("url") != std::string::npos;
   if (written.client || (is_configuration && !is_tcp_only)) return sockets;
-  if (!written.admin) return joined(loaded.errors);
+  if (!written.admin) return Error{joined(loaded.errors, "\n")};
   return Sockets{"", sockets.admin};
 }
 

@@ -4,26 +4,6 @@
 
 namespace bellhop::config {
 
-namespace {
-
-char lower_letter(char c) {
-  return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-}
-
-}  // namespace
-
-std::string_view trimmed(std::string_view text) {
-  constexpr std::string_view blanks = " \t\r\n";
-  text.remove_prefix(std::min(text.find_first_not_of(blanks), text.size()));
-  return text.substr(0, text.find_last_not_of(blanks) + 1);
-}
-
-std::string lower_case(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) c = lower_letter(c);
-  return out;
-}
-
 bool is_word(std::string_view text, std::string_view word) {
   const auto folded = [](char c) { return c == '-' ? '_' : lower_letter(c); };
   return std::ranges::equal(trimmed(text), word, {}, folded, folded);

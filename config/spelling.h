@@ -6,11 +6,9 @@
 #include <string_view>
 #include <vector>
 
-namespace bellhop::config {
+#include "proto/text.h"
 
-// Without blanks, tabs and line ends at either end.
-std::string_view trimmed(std::string_view text);
-std::string lower_case(std::string_view text);  // of ASCII letters
+namespace bellhop::config {
 
 // Whether `text` is `word` in any case, with - for _, and with blanks around it.
 bool is_word(std::string_view text, std::string_view word);

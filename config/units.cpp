@@ -1,7 +1,6 @@
 #include "config/units.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <span>
 
@@ -225,11 +224,8 @@ Result<uint32_t> parse_mode(std::string_view text) {
 }
 
 Result<uint64_t> parse_integer(std::string_view text) {
-  uint64_t value = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, problem] = std::from_chars(text.data(), end, value);
-  if (problem != std::errc{} || stop != end) return Error{"is not a whole number"};
-  return value;
+  if (const auto value = whole_number<uint64_t>(text)) return *value;
+  return Error{"is not a whole number"};
 }
 
 Result<uint64_t> parse_count(std::string_view text) {

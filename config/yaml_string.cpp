@@ -1,14 +1,15 @@
 #include "config/yaml_string.h"
 
+#include "proto/text.h"
+
 namespace bellhop::config {
 
 std::string yaml_string(std::string_view text) {
-  constexpr std::string_view digits = "0123456789abcdef";
   std::string out = "\"";
   for (const char c : text) {
     const auto byte = static_cast<unsigned char>(c);
     if (byte < 0x20 || byte == 0x7f)
-      out += {'\\', 'x', digits[byte >> 4], digits[byte & 15]};
+      out += "\\x" + hex_of_byte(c);
     else if (c == '"' || c == '\\')
       out += {'\\', c};
     else

@@ -6,6 +6,7 @@
 #include "proto/json_members.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
+#include "proto/text.h"
 
 namespace bellhop::proto {
 
@@ -101,8 +102,7 @@ Result<Itinerary> Itinerary::parse(std::string_view json) {
   if (!is_json(json, itinerary_depth_max)) {
     return itinerary_error("not JSON, or nested more than " + std::to_string(itinerary_depth_max) + " deep");
   }
-  json.remove_prefix(json.find_first_not_of(" \t\r\n"));
-  json = json.substr(0, json.find_last_not_of(" \t\r\n") + 1);
+  json = trimmed(json);
   if (!is_json_object(json)) return itinerary_error("its root is no object");
 
   // Of a key that is there twice the last one counts, as it does for a reader that makes a map of them.

@@ -25,6 +25,10 @@ void put_percent(std::string& out, char c) {
 
 }  // namespace
 
+bool is_unreserved(char c) {
+  return is_alphanumeric(c) || c == '-' || c == '.' || c == '_' || c == '~';
+}
+
 int percent_escape_at(std::string_view text, size_t at) {
   if (at + 2 >= text.size()) return -1;
   const int high = hex_value(text[at + 1]), low = hex_value(text[at + 2]);
@@ -52,7 +56,7 @@ Result<std::string> percent_decoded(std::string_view text) {
 std::string percent_encoded(std::string_view text) {
   std::string out;
   for (const char c : text) {
-    if (is_alphanumeric(c) || c == '-' || c == '.' || c == '_' || c == '~')
+    if (is_unreserved(c))
       out += c;
     else
       put_percent(out, c);

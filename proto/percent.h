@@ -9,6 +9,8 @@
 
 namespace bellhop::proto {
 
+// Whether a URL may hold the character without an escape.
+bool is_unreserved(char c);
 // The byte that the % at `at` stands for; negative if no two hex digits follow it.
 int percent_escape_at(std::string_view text, size_t at);
 // Decodes once: %2F is a slash, %252F is the text %2F, a + stays a +. An error: a % without two hex digits.

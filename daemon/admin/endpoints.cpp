@@ -5,7 +5,6 @@
 
 #include "config/units.h"
 #include "daemon/admin/exposition.h"
-#include "daemon/admin/later_body.h"
 #include "daemon/admin/page.h"
 #include "daemon/admin/polled_body.h"
 #include "daemon/admin/status.h"
@@ -172,12 +171,15 @@ HttpAnswer Endpoints::reload() const {
 
 HttpAnswer Endpoints::ask_spool(const std::string& request) const {
   if (!sources_.ask_spool) return {404, "This bellhop has no spool.\n"};
-  auto coming = sources_.ask_spool(request);
+  const std::shared_future<std::string> coming = sources_.ask_spool(request);
   if (!coming.valid())
     return {503, "The spool is busy with other commands, or bellhop is ending: try again.\n"};
   return {.body = {},
           .content_type = "application/cbor",
-          .stream = std::make_shared<LaterBody>(std::move(coming))};
+          .stream = std::make_shared<PolledBody>([coming] {
+            const bool is_ready = coming.wait_for(std::chrono::seconds(0)) == std::future_status::ready;
+            return is_ready ? std::optional(coming.get()) : std::nullopt;
+          })};
 }
 
 }  // namespace bellhop

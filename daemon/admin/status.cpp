@@ -3,12 +3,12 @@
 #include <spdlog/spdlog.h>
 #include <unistd.h>
 
-#include <ctime>
 #include <nlohmann/json.hpp>
 
 #include "daemon/admin/process_numbers.h"
 #include "daemon/base/json_output.h"
 #include "daemon/log/log.h"
+#include "proto/itinerary.h"
 
 namespace bellhop {
 
@@ -17,11 +17,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 std::string utc(std::chrono::system_clock::time_point when) {
-  const std::time_t seconds = std::chrono::system_clock::to_time_t(when);
-  std::tm parts{};
-  gmtime_r(&seconds, &parts);
-  char text[32];
-  return {text, std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts)};
+  return proto::utc_seconds(std::chrono::system_clock::to_time_t(when));
 }
 
 template <typename Values, typename Names>

@@ -1,21 +1,11 @@
 #include "daemon/app/make_snapshot.h"
 
-#include <unistd.h>
-
 #include <utility>
 
+#include "config/host_port.h"
 #include "daemon/app/open_stores.h"
 
 namespace bellhop {
-
-namespace {
-
-std::string host_name() {
-  char name[256] = {};
-  return gethostname(name, sizeof name - 1) == 0 ? name : "localhost";
-}
-
-}  // namespace
 
 Result<std::shared_ptr<const Snapshot>> make_snapshot(std::shared_ptr<const config::Config> config,
                                                       Meter& meter, const Snapshot* before) {
@@ -38,7 +28,7 @@ Result<std::shared_ptr<const Snapshot>> make_snapshot(std::shared_ptr<const conf
   made->names = meter.names();
   made->routing = std::make_unique<config::RoutingTable>(
       config, [&names = *made->names](const std::string& route) { return names.route(route); });
-  made->origin = config->service + "@" + host_name();
+  made->origin = config->service + "@" + config::host_name();
   made->config = std::move(config);
   return std::shared_ptr<const Snapshot>(std::move(made));
 }

@@ -9,6 +9,7 @@
 
 #include "config/problems.h"
 #include "daemon/claims/drivers/driver_table.h"
+#include "daemon/listen/folder_lock.h"
 #include "daemon/os/scratch_file.h"
 
 namespace bellhop {
@@ -23,12 +24,6 @@ std::string what_is_wrong(const std::string& folder) {
   if (::stat(folder.c_str(), &info) != 0)
     return errno == ENOENT ? "is not there" : std::string("cannot be looked at: ") + std::strerror(errno);
   return S_ISDIR(info.st_mode) ? "" : "is no folder";
-}
-
-std::string folder_of(const std::string& path) {
-  const size_t slash = path.rfind('/');
-  if (slash == std::string::npos) return ".";
-  return slash == 0 ? "/" : path.substr(0, slash);
 }
 
 }  // namespace

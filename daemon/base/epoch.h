@@ -1,14 +1,25 @@
-// The wall clock, for times that travel in messages.
+// The wall clock, for times that travel in messages and requests.
 #pragma once
 
 #include <chrono>
 #include <cstdint>
+#include <ctime>
+#include <string>
 
 namespace bellhop {
 
 inline int64_t epoch_ms() {
   using namespace std::chrono;
   return duration_cast<milliseconds>(system_clock::now().time_since_epoch()).count();
+}
+
+// `format` is strftime's, for at most 31 bytes.
+inline std::string utc_now(const char* format) {
+  const std::time_t now = std::time(nullptr);
+  std::tm parts{};
+  gmtime_r(&now, &parts);
+  char text[32];
+  return {text, std::strftime(text, sizeof text, format, &parts)};
 }
 
 }  // namespace bellhop

@@ -1,7 +1,6 @@
 #include "daemon/http_api/framing.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "proto/text.h"
 
@@ -12,8 +11,7 @@ namespace {
 // RFC 9110 section 5.6.2.
 bool is_token(std::string_view name) {
   return !name.empty() && std::all_of(name.begin(), name.end(), [](char c) {
-    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-           std::string_view("!#$%&'*+-.^_`|~").find(c) != std::string_view::npos;
+    return is_alphanumeric(c) || std::string_view("!#$%&'*+-.^_`|~").find(c) != std::string_view::npos;
   });
 }
 
@@ -45,14 +43,9 @@ Result<BodyFraming> body_framing(std::span<const proto::HttpHeader> headers) {
       return Error{"Transfer-Encoding '" + *coding + "': only chunked is allowed"};
     return BodyFraming{};
   }
-  uint64_t bytes = 0;
-  if (length != nullptr) {
-    const char* const end = length->data() + length->size();
-    const auto read = std::from_chars(length->data(), end, bytes);
-    if (read.ec != std::errc{} || read.ptr != end)
-      return Error{"Content-Length '" + *length + "' is no number"};
-  }
-  return BodyFraming{bytes};
+  const auto bytes = whole_number<uint64_t>(length == nullptr ? "0" : *length);
+  if (!bytes) return Error{"Content-Length '" + *length + "' is no number"};
+  return BodyFraming{*bytes};
 }
 
 }  // namespace bellhop

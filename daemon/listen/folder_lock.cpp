@@ -14,13 +14,13 @@ namespace {
 constexpr std::chrono::seconds wait_max{5};
 constexpr std::chrono::milliseconds pause{10};
 
+}  // namespace
+
 std::string folder_of(const std::string& path) {
   const size_t slash = path.rfind('/');
   if (slash == std::string::npos) return ".";
   return slash == 0 ? "/" : path.substr(0, slash);
 }
-
-}  // namespace
 
 Result<FolderLock> FolderLock::of(const std::string& path) {
   const std::string folder = folder_of(path);

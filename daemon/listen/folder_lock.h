@@ -13,6 +13,9 @@
 
 namespace bellhop {
 
+// That of a bare name is the one where the process is.
+std::string folder_of(const std::string& path);
+
 class FolderLock {
  public:
   // The folder of `path`. Waits while another holds it, a few seconds at most: then an error. Where a folder

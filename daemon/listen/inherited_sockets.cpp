@@ -16,6 +16,7 @@
 #include <optional>
 
 #include "config/host_port.h"
+#include "daemon/listen/folder_lock.h"
 #include "daemon/listen/socket_address.h"
 #include "daemon/log/log_line.h"
 #include "daemon/os/accounts.h"
@@ -119,23 +120,15 @@ void warn_of_file(const config::UnixListen& entry) {
         {{"path", entry.path}, {"group", group_name(found.st_gid)}, {"configured", entry.group}});
 }
 
-// Both parts of a path; the folder of a bare name is the one where the process is.
-std::pair<std::string, std::string> split(const std::string& path) {
-  const size_t slash = path.rfind('/');
-  if (slash == std::string::npos) return {".", path};
-  return {slash == 0 ? "/" : path.substr(0, slash), path.substr(slash + 1)};
-}
-
 }  // namespace
 
 bool is_same_socket_path(const std::string& bound, const std::string& configured) {
   if (bound == configured) return true;
-  const auto [one_folder, one_name] = split(bound);
-  const auto [other_folder, other_name] = split(configured);
+  const auto name_of = [](const std::string& path) { return path.substr(path.rfind('/') + 1); };
   struct stat one {
   }, other{};
-  return one_name == other_name && ::stat(one_folder.c_str(), &one) == 0 &&
-         ::stat(other_folder.c_str(), &other) == 0 && one.st_dev == other.st_dev &&
+  return name_of(bound) == name_of(configured) && ::stat(folder_of(bound).c_str(), &one) == 0 &&
+         ::stat(folder_of(configured).c_str(), &other) == 0 && one.st_dev == other.st_dev &&
          one.st_ino == other.st_ino;
 }
 

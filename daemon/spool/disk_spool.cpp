@@ -1,9 +1,8 @@
 #include "daemon/spool/disk_spool.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 
+#include "config/host_port.h"
 #include "daemon/log/log_line.h"
 
 namespace bellhop {
@@ -11,11 +10,6 @@ namespace bellhop {
 namespace {
 
 constexpr int last_cleans_max = 256;
-
-std::string host_name() {
-  char name[256] = {};
-  return ::gethostname(name, sizeof name - 1) == 0 ? name : "localhost";
-}
 
 }  // namespace
 
@@ -30,7 +24,7 @@ Result<std::unique_ptr<DiskSpool>> DiskSpool::open(const config::Spool& config) 
   return out;
 }
 
-DiskSpool::DiskSpool(SpoolFolder folder) : folder_(std::move(folder)), host_(host_name()) {}
+DiskSpool::DiskSpool(SpoolFolder folder) : folder_(std::move(folder)), host_(config::host_name()) {}
 
 DiskSpool::~DiskSpool() {
   if (shared_.disk != nullptr) settle();

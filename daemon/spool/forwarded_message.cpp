@@ -1,7 +1,6 @@
 #include "daemon/spool/forwarded_message.h"
 
 #include <algorithm>
-#include <ctime>
 #include <string>
 
 #include "proto/content_header.h"
@@ -14,14 +13,6 @@
 namespace bellhop {
 
 namespace {
-
-std::string utc_text(uint64_t unix_ms) {
-  const auto seconds = static_cast<time_t>(unix_ms / 1000);
-  tm parts{};
-  gmtime_r(&seconds, &parts);
-  char text[32];
-  return {text, std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts)};
-}
 
 // One that was consumed and published again still has its first mark.
 bool keep(const void*, std::string_view name) {
@@ -69,7 +60,8 @@ bool put_forwarded(Buffer& out, uint16_t channel, const WaitingPublish& waiting,
       header.value().property[proto::expiration] = expiration;
     }
   }
-  proto::put_field(mark, spooled_header, utc_text(waiting.accepted_ms));
+  proto::put_field(mark, spooled_header,
+                   proto::utc_seconds(static_cast<int64_t>(waiting.accepted_ms / 1000)));
   proto::HeaderEdits edits;
   edits.keep = keep;
   edits.append = mark;

@@ -4,6 +4,8 @@
 #include <ctime>
 #include <fstream>
 
+#include "daemon/base/epoch.h"
+
 namespace bellhop {
 
 namespace {
@@ -29,8 +31,7 @@ uint64_t time_since(const SpoolClock::Note& last, const SpoolClock::Note& now) {
 }  // namespace
 
 uint64_t SpoolClock::unix_ms() {
-  const auto now = std::chrono::system_clock::now().time_since_epoch();
-  return static_cast<uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
+  return static_cast<uint64_t>(epoch_ms());
 }
 
 SpoolClock::Note SpoolClock::look_at_host() {

@@ -1,10 +1,9 @@
 #include "daemon/claims/azure/azure_signers.h"
 
 #include <algorithm>
-#include <array>
-#include <ctime>
 #include <map>
 
+#include "daemon/base/epoch.h"
 #include "daemon/claims/digest.h"
 #include "proto/percent.h"
 
@@ -12,19 +11,10 @@ namespace bellhop {
 
 namespace {
 
-std::string http_date_now() {
-  const std::time_t now = std::time(nullptr);
-  std::tm parts{};
-  gmtime_r(&now, &parts);
-  std::array<char, 32> text{};
-  std::strftime(text.data(), text.size(), "%a, %d %b %Y %H:%M:%S GMT", &parts);
-  return text.data();
-}
-
 std::vector<std::string> common_headers(const RemoteRequest& request) {
   std::vector<std::string> headers = request.headers;
   headers.emplace_back("x-ms-version: 2021-08-06");
-  headers.push_back("x-ms-date: " + http_date_now());
+  headers.push_back("x-ms-date: " + utc_now("%a, %d %b %Y %H:%M:%S GMT"));
   // Otherwise libcurl calls the body a form.
   if (request.method == "PUT") headers.emplace_back("content-type: application/octet-stream");
   return headers;

@@ -8,6 +8,7 @@
 #include <array>
 
 #include "proto/claim_frame.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -21,7 +22,7 @@ bool is_digit(char c) {
 }
 
 bool is_host_character(char c) {
-  return is_digit(c) || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '-' || c == '_';
+  return is_alphanumeric(c) || c == '-' || c == '_';
 }
 
 bool is_partial_name(std::string_view name) {

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "proto/json_members.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -10,13 +11,10 @@ JsonTexts json_texts(std::string_view json) {
   constexpr int depth_max = 8;
   JsonTexts out;
   if (!proto::is_json(json, depth_max)) return out;
-  constexpr std::string_view blanks = " \t\r\n";
-  json.remove_prefix(json.find_first_not_of(blanks));
-  json.remove_suffix(json.size() - json.find_last_not_of(blanks) - 1);
+  json = trimmed(json);
   if (!proto::is_json_object(json)) return out;
   for (const proto::JsonMember& member : proto::json_members(json)) {
-    std::string name = proto::json_text(member.key).value_or("");
-    for (char& c : name) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    const std::string name = lower_case(proto::json_text(member.key).value_or(""));
     if (auto text = proto::json_text(member.value)) out[name] = std::move(*text);
   }
   return out;

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 #include <algorithm>
 #include <utility>
+#include "proto/text.h"
 #include "proto/xml.h"
 
 namespace bellhop {
@@ -82,8 +83,7 @@ std::string s3_doubt(Operation operation, const RemoteAnswer& answer) {
 bool etag_is(const RemoteAnswer& answer, std::string_view md5_hex) {
   std::string_view etag = answer.etag;
   if (etag.size() >= 2 && etag.front() == '"' && etag.back() == '"') etag = etag.substr(1, etag.size() - 2);
-  return std::equal(etag.begin(), etag.end(), md5_hex.begin(), md5_hex.end(),
-                    [](char a, char b) { return (a >= 'A' && a <= 'F' ? a - 'A' + 'a' : a) == b; });
+  return equals_ignoring_case(etag, md5_hex);
 }
 
 }  // namespace bellhop

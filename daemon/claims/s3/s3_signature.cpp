@@ -1,9 +1,8 @@
 #include "daemon/claims/s3/s3_signature.h"
 
-#include <array>
-#include <ctime>
 #include <map>
 
+#include "daemon/base/epoch.h"
 #include "daemon/claims/digest.h"
 
 namespace bellhop {
@@ -32,15 +31,6 @@ std::string host_header(std::string_view origin) {
   const std::string_view default_port = origin.starts_with("https://") ? ":443" : ":80";
   if (origin.ends_with(default_port)) origin.remove_suffix(default_port.size());
   return "host: " + std::string(origin.substr(origin.find("://") + 3));
-}
-
-std::string s3_time_now() {
-  const std::time_t now = std::time(nullptr);
-  std::tm parts{};
-  gmtime_r(&now, &parts);
-  std::array<char, 32> text{};
-  std::strftime(text.data(), text.size(), "%Y%m%dT%H%M%SZ", &parts);
-  return text.data();
 }
 
 }  // namespace
@@ -84,8 +74,8 @@ std::vector<std::string> S3Signer::sign(const RemoteRequest& request) const {
     headers.push_back("x-amz-security-token: " + credentials_->session_token);
   if (request.method == "PUT" || request.method == "POST")
     headers.emplace_back("content-type: application/octet-stream");
-  for (std::string& line :
-       sign_s3(*credentials_, {request.method, request.url, headers, sha256, s3_time_now(), region_}))
+  for (std::string& line : sign_s3(
+           *credentials_, {request.method, request.url, headers, sha256, utc_now("%Y%m%dT%H%M%SZ"), region_}))
     headers.push_back(std::move(line));
   return headers;
 }
