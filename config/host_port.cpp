@@ -4,6 +4,8 @@
 #include <netinet/in.h>
 #include <unistd.h>
 
+#include <algorithm>
+
 #include "config/spelling.h"
 #include "config/units.h"
 #include "proto/percent.h"

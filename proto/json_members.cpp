@@ -1,6 +1,5 @@
 #include "proto/json_members.h"
 
-#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "proto/text.h"

@@ -181,7 +181,7 @@ BrokerClient::Answer BrokerClient::may_declare(const Declaration& item) {
 
 // A queue that does not run counts 0 of both, and only a consumer or a get tells it from an idle one.
 BrokerClient::Answer BrokerClient::check_runs(const Declaration& queue) {
-  Answer counts = look_for(queue);
+  Answer counts = declare_passive(queue);
   if (counts.kind != Answer::Kind::done || counts.messages != 0 || counts.consumers != 0) return counts;
   return await_control_reply(
       proto::put_queue_touch(out().tail(), control_channel, queue.name, broker_version().first));

@@ -54,8 +54,8 @@ class BrokerClient : public FrameConnection {
 
   // Declares or binds. Here and below, the channel is open again after a refusal.
   Answer declare(const Declaration& item) { return send_declaration(item, put_declaration); }
-  // Looks whether an exchange or a queue is there, whatever its properties: refused with 404 when it is not.
-  Answer look_for(const Declaration& item) { return send_declaration(item, put_passive_declaration); }
+  // Asks whether an exchange or a queue is there, whatever its properties: refused with 404 when it is not.
+  Answer declare_passive(const Declaration& item) { return send_declaration(item, put_passive_declaration); }
   // Whether this user has the permissions to declare it: refused with 403 if not, else done. It changes
   // nothing. An exchange or a queue must not be there yet.
   Answer may_declare(const Declaration& item);

@@ -29,7 +29,6 @@ BrokerLogin log_in_to_broker(const config::Broker& config, const std::string& vh
                : Result<void>(Error{"cannot be reached: " + opened.error()});
     if (logged_in) {
       out.connection = std::move(opened.value());
-      out.shown_url = url.shown;
       return out;
     }
     out.problems.push_back(url.shown + " " + logged_in.error());

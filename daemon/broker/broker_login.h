@@ -14,9 +14,8 @@ namespace bellhop {
 struct BrokerLogin {
   std::shared_ptr<const TlsContext> tls;
   std::unique_ptr<BrokerClient> connection;  // null: nobody let it in, `problems` say why
-  std::string shown_url;
-  std::vector<std::string> problems;  // of the brokers that were tried before, one a line
-  bool has_no_credentials = false;    // the configuration has none: nothing was tried
+  std::vector<std::string> problems;         // of the brokers that were tried before, one a line
+  bool has_no_credentials = false;           // the configuration has none: nothing was tried
 };
 
 // `config` must outlive it. `vhost` is empty for the one that the configuration leads to. Waits.

@@ -1,6 +1,8 @@
-// Asks a broker how a queue or an exchange differs from its declaration.
+// Asks a broker about a queue or an exchange that exists: how it differs from its declaration, what kind it
+// is, how much it holds. AMQP 0-9-1 has no question for the first two, so refusals tell (inequivalence.h).
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,5 +21,25 @@ struct Existing {
 // Blocking. The broker refused `item` with 406 and the text `refusal`. Nothing at the broker changes: each
 // further declaration either differs, or says what is there already.
 Existing differences_of(BrokerClient& connection, const Declaration& item, const std::string& refusal);
+
+struct QueueKind {
+  QueueType type = QueueType::unknown;
+  // Of the queue's own arguments. A policy may set others, which nobody can see over AMQP.
+  std::optional<int64_t> delivery_limit;
+  std::optional<std::string> dead_letter_exchange, dead_letter_routing_key;
+  std::string delayed_retry;  // x-delayed-retry-type; empty: none
+  std::string problem;        // why the type is unknown: mostly a missing permission to configure
+};
+
+// The queue must be there. An error: the connection is lost.
+Result<QueueKind> kind_of_queue(BrokerClient& connection, const std::string& queue);
+
+using proto::QueueCounts;
+
+// Ready messages and consumers. Nothing: no such queue. An error: refused or lost, in the broker's words.
+Result<std::optional<QueueCounts>> counts_of_queue(BrokerClient& connection, const std::string& queue);
+// The same for a caller that acts on the count: it waits up to 10 s for a quorum queue that is too busy to
+// tell.
+Result<std::optional<QueueCounts>> await_counts_of_queue(BrokerClient& connection, const std::string& queue);
 
 }  // namespace bellhop

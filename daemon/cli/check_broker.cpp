@@ -55,7 +55,7 @@ class Comparison {
   bool compare(const Declaration& item, const std::string& when, bool any_will_do = false) {
     if (!compared_.insert(item.text()).second) return true;
     const bool is_binding = item.kind == Declaration::Kind::binding;
-    auto answer = is_binding ? BrokerClient::Answer{} : connection_.look_for(item);
+    auto answer = is_binding ? BrokerClient::Answer{} : connection_.declare_passive(item);
     const bool is_absent = answer.kind == Kind::refused && answer.code == proto::reply::not_found;
     if (is_binding || is_absent) answer = connection_.may_declare(item);
     if (answer.kind == Kind::done && is_binding) return true;
@@ -98,7 +98,7 @@ class Comparison {
   bool compare_undo(const config::Pipeline& pipeline) {
     if (!pipeline.has_undo()) return true;
     const bool has_exchange =
-        connection_.look_for(exchange_named(pipeline.name)).code != proto::reply::not_found;
+        connection_.declare_passive(exchange_named(pipeline.name)).code != proto::reply::not_found;
     return std::ranges::all_of(
         undo_declarations(pipeline, has_exchange, config_.kept_queues),
         [this](const Declaration& item) { return compare(item, "before the first undo", true); });
@@ -120,7 +120,7 @@ class Comparison {
   }
 
   bool look_for(const Declaration& item, const std::string& when_absent, bool is_needed) {
-    const auto answer = connection_.look_for(item);
+    const auto answer = connection_.declare_passive(item);
     if (answer.kind == Kind::done) {
       ++same_;
       return true;
@@ -181,7 +181,7 @@ bool check_broker(const config::Config& config, Report& report) {
   for (const std::string& problem : login.problems) report.line(problem);
   if (login.connection == nullptr) return false;
   BrokerClient& connection = *login.connection;
-  report.line(login.shown_url + ", virtual host " + quoted(connection.vhost()));
+  report.line(login.connection->url().shown + ", virtual host " + quoted(connection.vhost()));
   Comparison comparison(config, connection, report);
   const bool is_whole = comparison.run();
   if (!is_whole) report.line(comparison.problem());

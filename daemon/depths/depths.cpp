@@ -21,7 +21,7 @@ class DepthSurvey {
     QueueDepth& depth = found->second;
     if (!is_new || loss_) return depth;
     using Kind = BrokerClient::Answer::Kind;
-    const auto answer = connection_.look_for(queue_named(queue));
+    const auto answer = connection_.declare_passive(queue_named(queue));
     if (answer.kind == Kind::lost) {
       loss_ = answer.text;
     } else if (answer.kind == Kind::done) {

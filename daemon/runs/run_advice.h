@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "daemon/broker/queue_kind.h"
+#include "daemon/broker/existing.h"
 #include "daemon/runs/run_history.h"
 
 namespace bellhop {

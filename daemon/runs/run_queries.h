@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/broker/queue_kind.h"
+#include "daemon/broker/existing.h"
 #include "daemon/runs/event_source.h"
 #include "daemon/runs/run_history.h"
 

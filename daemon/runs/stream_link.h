@@ -8,8 +8,8 @@
 #include <string>
 
 #include "config/config.h"
+#include "daemon/broker/existing.h"
 #include "daemon/broker/incoming.h"
-#include "daemon/broker/queue_kind.h"
 #include "proto/result.h"
 
 namespace bellhop {

@@ -1,11 +1,10 @@
 #include "daemon/runs/stream_writer.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "daemon/broker/blocking_connect.h"
+#include "daemon/broker/existing.h"
 #include "daemon/broker/private_channel.h"
-#include "daemon/broker/queue_kind.h"
 #include "proto/reply_codes.h"
 #include "proto/run_event.h"
 

@@ -1,6 +1,5 @@
 #include "daemon/spool/spool_clock.h"
 
-#include <chrono>
 #include <ctime>
 #include <fstream>
 

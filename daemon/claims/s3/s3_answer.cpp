@@ -1,6 +1,5 @@
 #include "daemon/claims/s3/s3_answer.h"
 #include <fmt/format.h>
-#include <algorithm>
 #include <utility>
 #include "proto/text.h"
 #include "proto/xml.h"

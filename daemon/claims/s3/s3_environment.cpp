@@ -1,7 +1,5 @@
 #include "daemon/claims/s3/s3_environment.h"
 
-#include <algorithm>
-
 #include "config/load_object_store.h"
 #include "config/read_file.h"
 #include "proto/text.h"

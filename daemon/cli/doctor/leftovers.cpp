@@ -73,7 +73,7 @@ std::vector<std::string> found_around(BrokerClient& connection, const std::strin
   for (const auto& [kind, name] : around) {
     if (name.size() > UINT8_MAX) continue;
     const Declaration item{kind, name, "", ""};
-    const auto answer = connection.look_for(item);
+    const auto answer = connection.declare_passive(item);
     if (answer.kind != BrokerClient::Answer::Kind::done) continue;
     found.push_back(item.text() + (answer.messages == 0 ? ""
                                                         : fmt::format(" ({} message{})", answer.messages,
@@ -87,7 +87,7 @@ std::vector<std::string> found_around(BrokerClient& connection, const std::strin
 void find_leftovers(const config::Config& config, BrokerClient& connection, Findings& findings) {
   const std::string& vhost = connection.vhost();
   for (const auto& [queue, delays_ms] : known_queues(config, vhost)) {
-    const auto answer = connection.look_for(queue_named(queue));
+    const auto answer = connection.declare_passive(queue_named(queue));
     if (answer.kind == BrokerClient::Answer::Kind::lost) return findings.skip(leftovers_check, answer.text);
     if (!says_no_queue(answer.text)) continue;
     const std::vector<std::string> left = found_around(connection, queue, delays_ms);

@@ -7,7 +7,7 @@
 #include "config/problems.h"
 #include "config/topic.h"
 #include "daemon/base/shell_word.h"
-#include "daemon/broker/queue_kind.h"
+#include "daemon/broker/existing.h"
 #include "daemon/broker/reply_texts.h"
 #include "daemon/cli/check_broker.h"
 #include "proto/run_event.h"
@@ -146,7 +146,7 @@ void try_permissions(const config::Config& config, BrokerClient& connection, Fin
   if (config.tracks_runs()) {
     const Declaration stream = queue_named(proto::run_stream);
     using Kind = BrokerClient::Answer::Kind;
-    const Kind found = connection.look_for(stream).kind;
+    const Kind found = connection.declare_passive(stream).kind;
     if (found == Kind::refused && connection.may_declare(stream).kind == Kind::refused)
       refused.push_back(stream.text());
     if (found == Kind::done && is_no_stream(connection, stream.name))

@@ -17,7 +17,7 @@ const std::string& Destinations::problem_of(bool is_queue, const std::string& na
   const auto known = problems_.find({is_queue, name});
   if (known != problems_.end()) return known->second;
   std::string& problem = problems_[{is_queue, name}];
-  const Answer answer = connection_.look_for(is_queue ? queue_named(name) : exchange_named(name));
+  const Answer answer = connection_.declare_passive(is_queue ? queue_named(name) : exchange_named(name));
   is_lost_ = is_lost_ || answer.kind == Answer::Kind::lost;
   // Who may not look may send all the same: the broker says so then.
   if (answer.kind == Answer::Kind::lost || answer.code == proto::reply::not_found)

@@ -195,7 +195,7 @@ int visit_queue(const config::Config& config, const VisitOptions& options, std::
     err << "bellhop: broker " << printable_line(problem) << '\n';
   if (login.connection == nullptr) return login.has_no_credentials ? 2 : 1;
   Visit visit(*login.connection, options, err);
-  VisitedQueue found{login.shown_url, login.connection->vhost(), {}, {}};
+  VisitedQueue found{login.connection->url().shown, login.connection->vhost(), {}, {}};
   if (!visit.find(found)) return 1;
   begin(found);
   if (!visit.warn(found)) return 1;

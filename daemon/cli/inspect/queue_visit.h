@@ -7,8 +7,8 @@
 #include <string>
 
 #include "config/config.h"
+#include "daemon/broker/existing.h"
 #include "daemon/broker/incoming.h"
-#include "daemon/broker/queue_kind.h"
 
 namespace bellhop {
 

@@ -8,7 +8,7 @@
 #include <optional>
 #include <string>
 
-#include "daemon/broker/queue_kind.h"
+#include "daemon/broker/existing.h"
 
 namespace bellhop {
 

@@ -10,7 +10,7 @@
 #include <ostream>
 #include <string>
 
-#include "daemon/broker/queue_kind.h"
+#include "daemon/broker/existing.h"
 #include "daemon/cli/inspect/destinations.h"
 #include "daemon/cli/inspect/message_view.h"
 #include "daemon/cli/inspect/replay.h"

@@ -26,7 +26,7 @@ Result<void> declare_queue(const std::string& socket, const std::string& vhost, 
     return Error{failed + (vhost_at == std::string::npos ? why : "no session for " + why.substr(vhost_at))};
   }
   const Declaration item = queue_named(queue);
-  BrokerClient::Answer answer = connection.look_for(item);
+  BrokerClient::Answer answer = connection.declare_passive(item);
   if (answer.code == proto::reply::not_found) answer = connection.declare(item);
   connection.close();
   if (answer.kind != BrokerClient::Answer::Kind::done) return Error{failed + answer.text};

@@ -1,6 +1,5 @@
 #include "daemon/cli/shell/whole_headers.h"
 
-#include <cctype>
 #include <limits>
 #include <utility>
 

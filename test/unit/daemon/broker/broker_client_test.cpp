@@ -128,7 +128,7 @@ TEST_CASE("a refusal opens the channel again, and another channel's close is kep
   rig.reply(1, proto::method::channel_open_ok);
   rig.close(0, 541, "INTERNAL_ERROR");
   rig.say();
-  const ClientAnswer refused = rig.client->look_for(queue_named("q"));
+  const ClientAnswer refused = rig.client->declare_passive(queue_named("q"));
   CHECK(refused.kind == ClientAnswer::Kind::refused);
   CHECK(refused.text == "404 NOT_FOUND");
   CHECK(rig.client->next_incoming(0).value().value().reason() == "406 timeout");
