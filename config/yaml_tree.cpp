@@ -10,6 +10,7 @@
 #include <sstream>
 #include <utility>
 
+#include "proto/text.h"
 #include "proto/utf8.h"
 
 namespace bellhop::config {
@@ -221,9 +222,8 @@ bool is_text(std::string_view text, Problems& problems) {
     const auto byte = static_cast<unsigned char>(text[at]);
     const bool is_control = byte < 0x20 && byte != '\t' && byte != '\n' && byte != '\r';
     if (length == 0 || is_control) {
-      static constexpr char digits[] = "0123456789abcdef";
       problems.add(place, yaml_key,
-                   std::string("the byte 0x") + digits[byte >> 4] + digits[byte & 15] +
+                   "the byte 0x" + hex_of_byte(text[at]) +
                        (is_control ? ", a control character" : ", which is not UTF-8") +
                        ", allowed: text in UTF-8");
       return false;

@@ -12,7 +12,7 @@ constexpr uint32_t answer_timeout_ms = 30000;
 // A stream does not say that it is at its end.
 constexpr uint32_t stream_silence_ms = 2000;
 
-Buffer offset_argument(const std::string& text) {
+Buffer offset_field(const std::string& text) {
   Buffer field;
   if (!text.empty() && text.find_first_not_of("0123456789") == std::string::npos && text.size() < 19)
     proto::put_field(field, "x-stream-offset", int64_t{std::stoll(text)});
@@ -44,7 +44,7 @@ Result<QueueReader> QueueReader::open_stream(BrokerClient& connection, std::stri
   reader.value().is_stream_ = true;
   proto::put_qos(connection.out().tail(), reading_channel, messages_max);
   proto::put_consume(connection.out().tail(), reading_channel, {reader.value().queue_, ""},
-                     offset_argument(offset));
+                     offset_field(offset));
   for (int replies = 0; replies < 2; ++replies) {
     if (const auto answer = next_answer(connection); !answer) return Error{answer.error()};
   }
