@@ -72,6 +72,8 @@ class Taps {
 
   // Any thread. Somebody looks.
   bool is_on() const { return on_.load(std::memory_order_relaxed) != 0; }
+  // Any thread. is_on() stays true, for a listener that is no tap.
+  void keep_on() { on_.fetch_add(1, std::memory_order_relaxed); }
   // Any thread; never waits. To the taps of this route, and to those of all.
   void tell(std::string_view route, const std::string& line);
   // Any thread. `route` is empty for all messages, else one of the configuration's: its name is kept. Null:

@@ -17,6 +17,7 @@ class RepeatedStamp {
   // `generation`: of the configuration, not 0. Sets `start_key` if it is a start (Stamped::start_key).
   bool write(Buffer& out, const proto::WholePublish& publish, uint64_t generation,
              proto::UuidGenerator& uuids, uint64_t& start_key) const;
+  size_t written_bytes() const { return frames_.size(); }
   // `frames`: what the Stamper wrote for `publish` by `plan`, with no claim, framing or missing exchange.
   // Keeps only one of many, so that publishes that all differ pay little. Preconditions: the publish has no
   // headers table, and the plan's stamp repeats.

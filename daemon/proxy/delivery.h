@@ -21,9 +21,9 @@
 #include "daemon/claims/claim_store.h"
 #include "daemon/claims/stored_claim.h"
 #include "daemon/metrics/session_meter.h"
+#include "daemon/proxy/events/message_facts.h"
 #include "daemon/proxy/local_link.h"
 #include "daemon/proxy/session_memory.h"
-#include "daemon/proxy/tap_line.h"
 #include "daemon/proxy/transfer_slots.h"
 #include "proto/bytes.h"
 
@@ -103,7 +103,7 @@ class Delivery : public Settlement {
   // Bytes of the session's memory that it takes.
   uint64_t held_bytes() const {
     return sizeof(Delivery) + method.size() + header.size() + frames.size() + spilling_bytes_ + body.size() +
-           (tapped != nullptr ? tapped->text.size() : 0);
+           (facts != nullptr ? facts->bytes() : 0);
   }
 
   // It has more bytes than before: they count as held.
@@ -117,12 +117,12 @@ class Delivery : public Settlement {
   std::string queue;          // where it came from, for a park
   bool names_offset = false;  // its consumer has the argument x-stream-offset
   bool redelivered = false;
+  std::unique_ptr<MessageFacts> facts;  // for when the client has it; null: nobody watched
 
-  Buffer frames;                    // plain: whole frames as the client gets them
-  bool unframed = false;            // plain: an inline frame's prefix was stripped
-  std::unique_ptr<TapLine> tapped;  // plain: told to the taps when it is handed over; null: nobody looked
-  bool open = false;                // plain: more frames of its content are still to come
-  bool parks_when_whole = false;    // no_ack, and its consumer ended before all of it was here
+  Buffer frames;                  // plain: whole frames as the client gets them
+  bool unframed = false;          // plain: an inline frame's prefix was stripped
+  bool open = false;              // plain: more frames of its content are still to come
+  bool parks_when_whole = false;  // no_ack, and its consumer ended before all of it was here
 
   std::shared_ptr<SpillFile> spilled_in;  // spilled, returning: where its frames are
   uint64_t spilled_at = 0;
@@ -151,7 +151,7 @@ class Delivery : public Settlement {
   bool was_held = false;              // the log knows
   CountLease held;                    // from then on, until its outcome is known
   uint32_t failures = 0;              // in a row: of rounds of fetches, then of parks
-  bool is_told = false;               // that it can be neither restored nor parked
+  bool is_reported = false;           // that it can be neither restored nor parked
   bool is_answered = false;           // a get: the client knows that there is nothing for it
   GetProgress progress{};             // a get of a local client: what it was told last
   std::string reason;                 // why a store said no, then why it is parked

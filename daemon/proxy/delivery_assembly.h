@@ -40,9 +40,10 @@ struct DeliveryAssembly : Settlement {
   bool may_have_waited = false;                               // it shows traces of a wait
   config::PayloadMode payload = config::PayloadMode::change;  // as this client gets it
   CopyDraft copy;
-  bool has_copy = false;        // also once it is whole
-  bool digests_body = false;    // it has no message id, so its body is part of Input::identity
-  std::unique_ptr<Sent> match;  // a return: the publish it belongs to
+  bool has_copy = false;                // also once it is whole
+  bool digests_body = false;            // it has no message id, so its body is part of Input::identity
+  std::unique_ptr<MessageFacts> facts;  // relaying; null: nobody watched
+  std::unique_ptr<Sent> match;          // a return: the publish it belongs to
 };
 
 }  // namespace bellhop

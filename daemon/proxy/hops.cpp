@@ -1,7 +1,8 @@
 #include "daemon/proxy/hops.h"
 
+#include <tuple>
+
 #include "daemon/base/epoch.h"
-#include "daemon/log/trouble.h"
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/next_stop.h"
@@ -10,13 +11,11 @@
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/proxy/hop_input.h"
-#include "daemon/proxy/log_about.h"
+#include "daemon/proxy/read_facts.h"
 #include "daemon/proxy/run_tracking.h"
-#include "daemon/proxy/tap_lines.h"
 #include "proto/claim_frame.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
-#include "proto/trace_context.h"
 
 namespace bellhop {
 
@@ -66,16 +65,6 @@ proto::ContentHeader with_slip(const proto::ContentHeader& header, const HopInpu
   return borrowed;
 }
 
-std::vector<proto::RunEvent> events_of_park(const SessionState& state, const Input* input,
-                                            const proto::ContentHeader& header, const HopInput& taken,
-                                            const std::string& queue) {
-  auto event =
-      event_of_park(state, input, taken.sends_input ? taken.header() : header, queue,
-                    taken.lost ? taken.lost->reason : header_text(header.header_fields(), error_header));
-  if (!event) return {};
-  return {std::move(*event)};
-}
-
 // The step may have had `payload: read` or `none`, and then its worker sends no payload. Empty: the hop is
 // right.
 std::string unknown_step_error(const NextStop& next, const Input* input) {
@@ -95,31 +84,52 @@ RefusedHop refusal_of(const Republisher::Outcome& outcome, bool is_park) {
 
 }  // namespace
 
+// A hop as the client sent it, while it is released.
+struct Hops::Request {
+  Channel& channel;
+  PublishJob& job;
+  proto::Publish publish;
+  proto::ContentHeader header;
+  uint64_t input_tag;      // that bellhop-ack names; 0 without that header
+  const Input* input;      // of that tag; may be null
+  const Input* worked_on;  // the same, or without a tag the one that the slip leads to
+  HopInput* taken;         // job.input
+
+  bool is_park() const { return taken != nullptr && taken->is_park; }
+  bool sends_input() const { return taken != nullptr && taken->sends_input; }
+};
+
+// What is kept of it until the broker's outcome.
 struct Hops::Hop {
+  uint16_t channel = 0;
   NextStop next;            // but its `pipeline`, which a reload may end
   std::string pipeline;     // the name of that one
   uint64_t client_tag = 0;  // 0 without confirms
   bool mandatory = false;
   bool is_park = false;
   std::optional<FetchFailure> lost;  // why bellhop parks the input of its own accord
-  std::string routing_key, message_id, trace_id;
-  uint64_t size_bytes = 0;    // of the payload; for a log
+  std::string routing_key, route, message_id;
+  std::string parked_from;    // the queue of a park's input
+  uint64_t size_bytes = 0;    // of the client's body
   Buffer header_frame, body;  // the client's, for a return
   StoredClaim stored;
   MemoryLease memory;
-  std::vector<proto::RunEvent> events;  // of a tracked run, for when the broker has confirmed the hop
+  HopPlaces places;
+};
+
+struct Hops::Refusal {
+  uint16_t code;
+  std::string text;
 };
 
 void Hops::release(Channel& channel, PublishJob& job) {
-  const proto::Publish publish = proto::decode_publish(job.method()).value();
-  const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
-  const Bytes fields = header.header_fields();
   if (!republisher_.is_available()) {
     return refusals_.refuse(channel, job, 541,
                             "INTERNAL_ERROR - the broker allows one channel a connection, and a hop needs a "
                             "second: raise its channel_max");
   }
-  const std::optional<uint64_t> input_tag = input_tag_of(channel.tags, fields);
+  const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
+  const std::optional<uint64_t> input_tag = input_tag_of(channel.tags, header.header_fields());
   if (!input_tag) {
     return closing_.close(
         channel, 406,
@@ -127,120 +137,124 @@ void Hops::release(Channel& channel, PublishJob& job) {
         "channel; set it to the input's delivery tag, as an integer",
         proto::method::basic_publish);
   }
-  const config::RoutingTable& routing = *job.snapshot->routing;
   const Input* const input = channel.inputs.find(*input_tag);
-  const Input* const worked_on = *input_tag != 0 ? input : input_of_hop(channel, fields);
-  channel.inputs.end_work(*input_tag, state_.meter);
+  const Input* const worked_on = *input_tag != 0 ? input : input_of_hop(channel, header.header_fields());
+  channel.inputs.end_work(*input_tag, state_.events);
   if (input != nullptr) acquit(state_.shared, *input);
+
+  const proto::Publish publish = proto::decode_publish(job.method()).value();
+  const Request request{channel, job, publish, header, *input_tag, input, worked_on, job.input.get()};
+  const auto hop = std::make_shared<Hop>();
+  std::optional<Republisher::Message> message;
+  std::optional<Refusal> refusal = decide(request, hop->next);
+  if (!refusal) refusal = write(request, *hop, message);
+  if (refusal) return refusals_.refuse(channel, job, refusal->code, refusal->text);
+  send(request, hop, std::move(message));
+}
+
+// Finds the next stop, and whether the hop may go there.
+std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next) {
+  const auto& [channel, job, publish, header, input_tag, input, worked_on, taken] = request;
+  if (taken != nullptr && taken->refused_code != 0) return Refusal{taken->refused_code, taken->refused_text};
+  const config::RoutingTable& routing = *job.snapshot->routing;
   const config::PipelineStep step = input == nullptr ? config::PipelineStep{} : routing.step_of(*input->plan);
-  HopInput* const taken = job.input.get();
-  if (taken != nullptr && taken->refused_code != 0)
-    return refusals_.refuse(channel, job, taken->refused_code, taken->refused_text);
-  const bool is_park = taken != nullptr && taken->is_park;
-  const bool sends_input = taken != nullptr && taken->sends_input;
-  const Bytes slip_fields =
-      taken != nullptr && taken->borrows_slip ? taken->header().header_fields() : fields;
-  const auto run_id = state_.uuids.next();
-  auto next = is_park ? parked_stop(publish.routing_key)
-                      : next_stop(slip_fields, publish.routing_key, step, routing, proto::view(run_id),
-                                  epoch_ms() / 1000);
-  if (!next) return refusals_.refuse(channel, job, 406, "PRECONDITION_FAILED - " + next.error());
+  auto found = request.is_park()
+                   ? parked_stop(publish.routing_key)
+                   : next_stop(with_slip(header, taken).header_fields(), publish.routing_key, step, routing,
+                               proto::view(state_.uuids.next()), epoch_ms() / 1000);
+  if (!found) return Refusal{406, "PRECONDITION_FAILED - " + found.error()};
+  next = std::move(found.value());
   // The tag was not the client's when the hop arrived, so its body was treated as another input's.
   const bool needs_input =
-      input != nullptr && input->plan->payload != config::PayloadMode::change && !sends_input;
-  if ((needs_input && input->copy) || (taken != nullptr && taken->is_last && !next.value().is_finished)) {
+      input != nullptr && input->plan->payload != config::PayloadMode::change && !request.sends_input();
+  if ((needs_input && input->copy) || (taken != nullptr && taken->is_last && !next.is_finished)) {
     job.refusal_may_pass = true;
-    return refusals_.refuse(
-        channel, job, 406,
-        "PRECONDITION_FAILED - the hop came while an earlier one held its input: send it again");
+    return Refusal{406,
+                   "PRECONDITION_FAILED - the hop came while an earlier one held its input: send it again"};
   }
-  if (needs_input && header.body_bytes == 0 && !next.value().is_finished)
-    return refusals_.refuse(
-        channel, job, 541,
-        "INTERNAL_ERROR - there was no room for a copy of the input, so an empty result cannot stand for it");
-  if (!is_park && !sends_input) {
-    std::string error = *input_tag == 0 ? ackless_error(next.value(), header, routing) : "";
-    if (error.empty() && header.body_bytes == 0) error = unknown_step_error(next.value(), worked_on);
+  if (needs_input && header.body_bytes == 0 && !next.is_finished)
+    return Refusal{
+        541,
+        "INTERNAL_ERROR - there was no room for a copy of the input, so an empty result cannot stand for it"};
+  if (!request.is_park() && !request.sends_input()) {
+    std::string error = input_tag == 0 ? ackless_error(next, header, routing) : "";
+    if (error.empty() && header.body_bytes == 0) error = unknown_step_error(next, worked_on);
     if (!error.empty()) {
-      if (const config::Pipeline* pipeline = next.value().pipeline;
-          pipeline != nullptr && worked_on == nullptr)
-        state_.meter.hopped(pipeline->name, next.value().result_of, HopOutcome::refused);
-      return refusals_.refuse(channel, job, 406, "PRECONDITION_FAILED - " + error);
+      // PublishRefusals knows the step only by the input.
+      if (next.pipeline != nullptr && worked_on == nullptr)
+        state_.events.report(event::HopRefused{next.pipeline->name, next.result_of},
+                             facts_of(channel.id, job));
+      return Refusal{406, "PRECONDITION_FAILED - " + error};
     }
   }
-  if (*input_tag == 0 && !next.value().result_of.empty())
+  if (input_tag == 0 && !next.result_of.empty())
     state_.shared.held_runs.note_hop(
-        {next.value().run_id, proto::RoutingSlip::from(next.value().fields, {})->position() - 1});
+        {next.run_id, proto::RoutingSlip::from(next.fields, {})->position() - 1});
+  return {};
+}
 
-  const auto hop = std::make_shared<Hop>();
-  hop->next = std::move(next.value());
-  if (hop->next.pipeline != nullptr && hop->next.pipeline->track)
-    hop->events = events_of_hop(state_, worked_on, with_slip(header, taken), hop->next);
-  if (measures_waits(hop->next.pipeline)) proto::put_field(hop->next.fields, sent_at_header, epoch_ms());
-  if (const auto* pipeline = std::exchange(hop->next.pipeline, nullptr)) hop->pipeline = pipeline->name;
-  hop->mandatory = publish.mandatory;
-  hop->is_park = is_park;
-  hop->size_bytes = header.body_bytes;
-  hop->trace_id = proto::trace_id_in(fields);
-  hop->routing_key = publish.routing_key;
-  if (hop->next.was_finished) {
-    tell_trouble("hop beyond the end", "",
-                 "hop confirmed and discarded, its routing slip was at its end already",
-                 state_.who({{"channel", channel.id},
-                             {"run", hop->next.run_id},
-                             {"message_id", header.text(proto::message_id)},
-                             if_known("trace_id", hop->trace_id)}));
-  }
-  std::optional<Republisher::Message> message;
-  if (sends_input && (is_park || taken->lost)) {
+// Writes the message for the broker: the result, or a park. A slip that ends here has none.
+std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
+                                         std::optional<Republisher::Message>& message) {
+  NextStop& next = hop.next;
+  HopInput* const taken = request.taken;
+  hop.is_park = request.is_park();
+  if (measures_waits(next.pipeline)) proto::put_field(next.fields, sent_at_header, epoch_ms());
+  if (request.sends_input() && (hop.is_park || taken->lost)) {
     const std::string& queue = taken->original->attempt.queue;
-    auto park = is_park
-                    ? park_of_input(*taken, hop->next.to.routing_key, header_text(fields, error_header))
+    auto park = hop.is_park
+                    ? park_of_input(*taken, next.to.routing_key,
+                                    header_text(request.header.header_fields(), error_header))
                     : park_of_input(*taken, parked_queue_of(queue, state_.exclusive_queues.contains(queue)),
                                     taken->lost->reason);
-    if (!park) return refusals_.refuse(channel, job, 311, park.error());
+    if (!park) return Refusal{311, park.error()};
     message = std::move(park.value());
-    hop->is_park = true;
-    hop->mandatory = false;
-    hop->lost = taken->lost;
-  } else if (!hop->next.is_finished) {
-    hop->stored = std::move(sends_input ? taken->stored : job.stored);
-    hop->body = std::move(job.body);
-    if (sends_input && header.body_bytes != 0 && !hop->stored.claim())
-      put(hop->body, inline_payload_of(taken->original->body));
-    message = {with_exchange(std::move(hop->next.to), exchanges_.missing()), {}, {}, is_park};
-    if (!put_hop(*message, *hop, publish, header, job)) {
-      return refusals_.refuse(
-          channel, job, 311,
-          "the hop's content header is larger than the broker's frame_max, or its headers table is "
-          "malformed");
-    }
+    hop.is_park = true;
+    hop.lost = taken->lost;
+    return {};
   }
-  if (hop->is_park && message)
-    hop->events = events_of_park(state_, input, header, *taken, message->to.routing_key);
+  hop.mandatory = request.publish.mandatory;
+  if (next.is_finished) return {};
+  hop.stored = std::move(request.sends_input() ? taken->stored : request.job.stored);
+  hop.body = std::move(request.job.body);
+  if (request.sends_input() && request.header.body_bytes != 0 && !hop.stored.claim())
+    put(hop.body, inline_payload_of(taken->original->body));
+  message = {with_exchange(std::move(next.to), exchanges_.missing()), {}, {}, hop.is_park};
+  if (put_hop(*message, hop, request)) return {};
+  return Refusal{
+      311,
+      "the hop's content header is larger than the broker's frame_max, or its headers table is malformed"};
+}
+
+// Keeps what the report and the answer will need, and hands the message to the republisher.
+void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
+                std::optional<Republisher::Message> message) {
+  const auto& [channel, job, publish, header, input_tag, input, worked_on, taken] = request;
+  NextStop& next = hop->next;
+  if (hop->is_park) {
+    hop->places.hop =
+        place_of_park(state_, input, taken->sends_input ? taken->header() : header, message->to.routing_key);
+    if (input != nullptr) hop->parked_from = input->plan->queue;
+  } else {
+    hop->places = places_of_hop(state_, worked_on, with_slip(header, taken), next);
+  }
+  if (const auto* pipeline = std::exchange(next.pipeline, nullptr)) hop->pipeline = pipeline->name;
+  hop->channel = channel.id;
+  hop->size_bytes = header.body_bytes;
+  hop->routing_key = publish.routing_key;
+  hop->route = job.plan->name;
   hop->message_id = message ? std::string_view(message->message_id) : header.text(proto::message_id);
+  hop->header_frame = std::move(job.header_frame);
   if (message) {
     hop->stored.sent();
     hop->memory = MemoryLease(memory_, MemoryUse::publish, message->frames.size() + hop->body.size());
   }
-  if (state_.shared.taps.is_on()) {
-    const auto& claim = hop->stored.claim();
-    tell(state_,
-         tap_line(state_,
-                  {publish.exchange, publish.routing_key, message ? message->to.exchange : publish.exchange,
-                   message ? message->to.routing_key : publish.routing_key, job.plan, header.body_bytes,
-                   claim ? &*claim : nullptr, hop->next.fields, fields, hop->message_id}));
-  }
-  hop->header_frame = std::move(job.header_frame);
   if (channel.confirm) hop->client_tag = tracker_.take_local_tag(channel);
-  republisher_.begin(channel, *input_tag, std::move(message),
+  republisher_.begin(channel, input_tag, std::move(message),
                      [this, hop, tag = worked_on != nullptr ? worked_on->tag : 0](
                          Channel* alive, const Republisher::Outcome& outcome) {
                        hop->memory.end();
-                       count(*hop, outcome);
-                       if (outcome.is_confirmed()) {
-                         for (proto::RunEvent& event : hop->events) record_event(state_, std::move(event));
-                       }
+                       report(*hop, outcome);
                        if (alive != nullptr && !outcome.is_confirmed())
                          alive->inputs.note_refused_hop(tag, refusal_of(outcome, hop->is_park), outcome.text);
                        if (alive != nullptr) answer(*alive, *hop, outcome);
@@ -281,22 +295,50 @@ Result<Republisher::Message> Hops::park_of_input(const HopInput& input, std::str
       {"", std::move(queue)}, std::string(input.header().text(proto::message_id)), std::move(frames), true};
 }
 
-void Hops::count(const Hop& hop, const Republisher::Outcome& outcome) const {
-  const auto hopped = [&](HopOutcome how) { state_.meter.hopped(hop.pipeline, hop.next.result_of, how); };
-  if (hop.is_park) {
-    if (outcome.is_confirmed()) state_.meter.parked(hop.lost ? park_reason_of(*hop.lost) : ParkReason::other);
-  } else if (!outcome.is_confirmed()) {
-    hopped(outcome.kind == Republisher::Outcome::Kind::returned ? HopOutcome::returned : HopOutcome::refused);
-  } else if (!hop.next.was_finished) {  // one too many finishes nothing
-    hopped(hop.next.is_finished ? HopOutcome::finished : HopOutcome::forwarded);
+void Hops::report(Hop& hop, const Republisher::Outcome& outcome) const {
+  const Bytes header = proto::whole_frame(hop.header_frame).payload;
+  const auto facts = [&] {
+    MessageFacts read = read_facts(hop.channel, header, hop.next.fields);
+    read.address = {std::string(next_exchange), hop.routing_key};
+    if (hop.is_park || !hop.next.is_finished) read.sent_to = {outcome.to.exchange, outcome.to.routing_key};
+    read.route = hop.route;
+    read.queue = hop.parked_from;
+    read.message_id = hop.message_id;
+    read.pipeline = hop.pipeline;
+    read.next_step = hop.next.step;
+    if (const auto& claim = hop.stored.claim())
+      std::tie(read.store, read.key) = std::tie(claim->store, claim->key);
+    return read;
+  };
+  const MessageEvents& events = state_.events;
+  const NextStop& next = hop.next;
+  if (!outcome.is_confirmed()) {
+    const bool is_returned = outcome.kind == Republisher::Outcome::Kind::returned;
+    events.report(event::HopFailed{hop.pipeline, next.result_of,
+                                   is_returned ? HopOutcome::returned : HopOutcome::refused, hop.is_park,
+                                   outcome.code, outcome.text},
+                  facts);
+  } else if (hop.is_park) {
+    const std::string& queue = outcome.to.routing_key;
+    events.report(hop.lost ? event::Parked{event::Parked::lost_input, park_reason_of(*hop.lost),
+                                           hop.lost->reason, queue}
+                           : event::Parked{event::Parked::asked, ParkReason::other,
+                                           header_text(table_of(header), error_header), queue},
+                  facts, std::move(hop.places.hop));
+  } else {
+    if (hop.places.start) events.report(event::Started{}, facts, std::move(hop.places.start));
+    events.report(
+        event::Hopped{hop.pipeline, next.result_of, next.step,
+                      next.is_finished ? HopOutcome::finished : HopOutcome::forwarded, next.was_finished},
+        facts, std::move(hop.places.hop));
   }
 }
 
 // Writes the message's frames and id. False: its header does not fit, or is malformed.
-bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const proto::Publish& publish,
-                   proto::ContentHeader header, const PublishJob& job) {
-  const config::Plan& plan = *job.plan;
-  const HopInput* const sent_on = job.input != nullptr && job.input->sends_input ? job.input.get() : nullptr;
+bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request& request) {
+  const config::Plan& plan = *request.job.plan;
+  const HopInput* const sent_on = request.sends_input() ? request.taken : nullptr;
+  proto::ContentHeader header = request.header;
   if (sent_on != nullptr) keep_payload_properties(header, sent_on->header(), sent_on->is_amqp10_claim);
   Buffer fields = hop.next.fields;
   proto::HeaderEdits edits;
@@ -332,25 +374,12 @@ bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const proto::P
     if (!put_asked_park(frames, id, message.to.routing_key, header, claim, sent_body.size(), state_))
       return false;
   } else {
-    proto::put_publish(frames, id, {message.to.exchange, message.to.routing_key, true, publish.immediate});
+    proto::put_publish(frames, id,
+                       {message.to.exchange, message.to.routing_key, true, request.publish.immediate});
     if (!proto::put_content_header(frames, id, header, edits, state_.broker_frame_bytes_max)) return false;
   }
   proto::put_body_frames(frames, id, sent_body, state_.broker_frame_bytes_max);
   return true;
-}
-
-// For a log.
-LogFields Hops::about(const Channel& channel, const Hop& hop, const Destination& to) const {
-  LogFields fields = state_.who({{"channel", channel.id},
-                                 {"exchange", to.exchange},
-                                 {"routing_key", to.routing_key},
-                                 if_known("pipeline", hop.pipeline),
-                                 if_known("step", hop.next.step),
-                                 if_known("run", hop.next.run_id),
-                                 {"message_id", hop.message_id},
-                                 if_known("trace_id", hop.trace_id)});
-  if (const auto& claim = hop.stored.claim()) fields.add({{"store", claim->store}, {"key", claim->key}});
-  return fields;
 }
 
 // Tells the client the outcome: by a confirm, else a failure by the channel's close.
@@ -358,18 +387,7 @@ void Hops::answer(Channel& channel, Hop& hop, const Republisher::Outcome& outcom
   if (channel.end.is_local() || channel.end.is_broker_closing()) return;
   const Destination& to = outcome.to;
   const bool is_returned = outcome.kind == Republisher::Outcome::Kind::returned;
-  if (!outcome.is_confirmed()) {
-    tell_trouble("hop failed", to.exchange + "/" + to.routing_key + ": " + subject_of_reason(outcome.text),
-                 "hop failed",
-                 about(channel, hop, to).add({{"code", outcome.code}, {"reason", outcome.text}}));
-    if (is_returned && hop.mandatory) hand_back(channel, hop, outcome);
-  } else if (hop.lost) {
-    tell_trouble("message parked", to.routing_key + ": " + subject_of_reason(hop.lost->reason),
-                 "message parked, its claim cannot be sent on",
-                 about(channel, hop, to).add({"reason", hop.lost->reason}));
-  } else if (logs(spdlog::level::debug)) {
-    log_debug("hop confirmed", about(channel, hop, to).add({"size", hop.size_bytes}));
-  }
+  if (is_returned && hop.mandatory) hand_back(channel, hop, outcome);
   if (channel.confirm) {
     tracker_.settle_local(channel, hop.client_tag, !outcome.is_confirmed());
   } else if (!outcome.is_confirmed()) {

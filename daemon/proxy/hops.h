@@ -1,5 +1,9 @@
 // Hops: what a publish to bellhop.next does. The slip is advanced, and the result is republished to the next
 // stop in place of the input (header bellhop-ack). The outcome is the client's confirm.
+//
+//   decide ─► write ─► send ─► the broker's outcome ─► report, answer
+//     └─────────┴─► refused
+//
 // One thread (the session's).
 #pragma once
 
@@ -25,16 +29,21 @@ class Hops {
   void release(Channel& channel, PublishJob& job);
 
  private:
+  struct Request;
   struct Hop;
-  Result<Republisher::Message> park_of_input(const HopInput& input, std::string queue,
-                                             std::string_view reason) const;
+  struct Refusal;
+  std::optional<Refusal> decide(const Request& request, NextStop& next);
   std::string ackless_error(const NextStop& next, const proto::ContentHeader& header,
                             const config::RoutingTable& routing) const;
-  bool put_hop(Republisher::Message& message, const Hop& hop, const proto::Publish& publish,
-               proto::ContentHeader header, const PublishJob& job);
-  void count(const Hop& hop, const Republisher::Outcome& outcome) const;
+  std::optional<Refusal> write(const Request& request, Hop& hop,
+                               std::optional<Republisher::Message>& message);
+  Result<Republisher::Message> park_of_input(const HopInput& input, std::string queue,
+                                             std::string_view reason) const;
+  bool put_hop(Republisher::Message& message, const Hop& hop, const Request& request);
+  void send(const Request& request, const std::shared_ptr<Hop>& hop,
+            std::optional<Republisher::Message> message);
+  void report(Hop& hop, const Republisher::Outcome& outcome) const;
   void answer(Channel& channel, Hop& hop, const Republisher::Outcome& outcome);
-  LogFields about(const Channel& channel, const Hop& hop, const Destination& to) const;
   void hand_back(Channel& channel, Hop& hop, const Republisher::Outcome& outcome);
 
   SessionState& state_;

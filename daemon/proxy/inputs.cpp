@@ -3,10 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/metrics/session_meter.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/park.h"
+#include "daemon/proxy/events/message_events.h"
+#include "daemon/proxy/read_facts.h"
 #include "proto/table.h"
 
 namespace bellhop {
@@ -46,12 +47,12 @@ std::string Inputs::refusal_of(uint64_t tag) const {
   return found == refusals_.end() ? "hop refused" : "hop refused: " + found->second;
 }
 
-void Inputs::end_work(uint64_t tag, SessionMeter& meter) {
+void Inputs::end_work(uint64_t tag, const MessageEvents& events) {
   Input* const input = find(tag);
   if (input == nullptr || input->is_answered) return;
   input->is_answered = true;
   if (!input->plan->step.empty())
-    meter.times(input->plan->pipeline, input->plan->step).work.add(meter.now_ms - input->arrived_ms);
+    events.report(event::Answered{*input->plan, events.meter.now_ms - input->arrived_ms}, *input);
 }
 
 void Inputs::remove(uint64_t tag) {

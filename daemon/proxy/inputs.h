@@ -18,7 +18,7 @@ namespace bellhop {
 
 struct Claim;
 struct CopyBlock;
-class SessionMeter;
+class MessageEvents;
 struct RunInput;
 
 // Where the copy of a delivery is (copies.h). The copy lives as long as a place names it.
@@ -81,7 +81,7 @@ class Inputs {
   // The reason of its failure. Precondition: its hop was refused for good.
   std::string refusal_of(uint64_t tag) const;
   // The worker has answered. Its first answer ends the time that counts as the step's work.
-  void end_work(uint64_t tag, SessionMeter& meter);
+  void end_work(uint64_t tag, const MessageEvents& events);
 
   void remove(uint64_t tag);
   void remove_settled(const TagWindow& tags);

@@ -5,10 +5,17 @@
 
 #include "daemon/base/epoch.h"
 #include "daemon/pipeline/run_events.h"
-#include "daemon/proxy/run_tracking.h"
-#include "daemon/runs/event_sender.h"
 
 namespace bellhop {
+
+namespace {
+
+// Its event is all that is kept of a start.
+MessageFacts facts_of_start(const proto::RunEvent& start) {
+  return {.size_bytes = start.size_bytes, .message_id = start.message_id, .run = start.run};
+}
+
+}  // namespace
 
 std::shared_ptr<TrackedStart> tracked_start_of(const Snapshot& snapshot, std::string_view exchange,
                                                std::string_view routing_key, Bytes header_payload,
@@ -25,7 +32,8 @@ void PendingStarts::add(const SessionState& state, Channel& channel, TrackedStar
   event.time_ms = epoch_ms();
   if (!channel.confirm && !channel.tx) {
     event.is_unconfirmed = true;
-    return record_event(state, std::move(event));
+    return state.events.report(
+        event::Started{}, [&event] { return facts_of_start(event); }, event);
   }
   QuotaShare room(state.shared.tracked_starts,
                   sizeof(TrackedStart) + event.run.size() + event.step.size() + event.message_id.size());
@@ -33,14 +41,16 @@ void PendingStarts::add(const SessionState& state, Channel& channel, TrackedStar
     channel.tracked_starts->entries_.push_back(
         {channel.tx ? channel.tx_number : channel.confirms.last_client_tag(),
          std::make_unique<TrackedStart>(std::move(start)), std::move(room)});
-  } else if (state.shared.run_events != nullptr) {
-    state.shared.run_events->drop(state.vhost);
+  } else {
+    state.events.report(event::StartForgotten{}, facts_of_start(event));
   }
 }
 
 void PendingStarts::settle(Entry& entry, bool is_taken) {
   const auto start = std::move(entry.start);
-  if (start != nullptr && is_taken) record_event(state_, std::move(start->event));
+  if (start != nullptr && is_taken)
+    state_.events.report(
+        event::Started{}, [&start] { return facts_of_start(start->event); }, start->event);
 }
 
 void PendingStarts::settle(uint64_t client_tag, bool multiple, bool is_taken) {
@@ -69,10 +79,8 @@ void PendingStarts::on_return(const Channel& channel, const proto::Return& retur
   });
   if (found != entries_.end()) return settle(*found, false);
   if (channel.confirm || channel.tx) return;
-  event->outcome = proto::RunOutcome::failure;
   event->time_ms = epoch_ms();
-  event->reason = "no queue took its start";
-  record_event(state_, std::move(*event));
+  state_.events.report(event::StartReturned{}, facts_of_start(*event), event);
 }
 
 void PendingStarts::record_as_unconfirmed() {

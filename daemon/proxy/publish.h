@@ -13,10 +13,10 @@
 #include "daemon/metrics/session_meter.h"
 #include "daemon/pipeline/retry.h"
 #include "daemon/proxy/borrowed_frame.h"
+#include "daemon/proxy/events/message_facts.h"
 #include "daemon/proxy/session_memory.h"
 #include "daemon/proxy/snapshot.h"
 #include "daemon/proxy/standby_link.h"
-#include "daemon/proxy/tap_line.h"
 #include "daemon/proxy/transfer_slots.h"
 #include "proto/content_header.h"
 #include "proto/method.h"
@@ -105,7 +105,7 @@ struct PublishRecord {
   uint64_t start_key = 0;                 // Stamped::start_key
   std::optional<PublishTerms> terms;      // for the standby
   std::unique_ptr<Sent> sent;             // null: nothing to remember
-  std::unique_ptr<TapLine> tapped;        // null: nobody looked
+  std::unique_ptr<MessageFacts> facts;    // null: it is not reported
   std::shared_ptr<TrackedStart> tracked;  // null: it starts no tracked run
 };
 

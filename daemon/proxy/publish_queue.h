@@ -52,9 +52,9 @@ class PublishQueue {
   }
 
   void push(Entry entry) {
-    entry.memory = MemoryLease(
-        memory_, MemoryUse::queued_publish,
-        entry.frames.size() + (entry.record.tapped != nullptr ? entry.record.tapped->text.size() : 0));
+    entry.memory =
+        MemoryLease(memory_, MemoryUse::queued_publish,
+                    entry.frames.size() + (entry.record.facts != nullptr ? entry.record.facts->bytes() : 0));
     entries_.push_back(std::move(entry));
   }
   // A basic.get goes up: all that is here stands behind it.

@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "daemon/log/trouble.h"
 #include "daemon/pipeline/claim_headers.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/start_key.h"
@@ -134,14 +133,13 @@ void ReturnedStarts::settle(Start& start, BrokerExchanges::Keeps keeps) {
 }
 
 void ReturnedStarts::report(const Start& start) const {
-  if (!start.is_confirmed) state_.shared.meter->dropped_unroutable();
-  tell_trouble("start failed", start.exchange + "/" + start.routing_key,
-               "no queue takes the start of a routing slip: declare and bind the step's queue",
-               state_.who({{"channel", start.channel},
-                           {"exchange", start.exchange},
-                           {"routing_key", start.routing_key},
-                           if_known("run", start.run_id),
-                           if_known("message_id", start.message_id)}));
+  using event::Unroutable;
+  state_.events.report(
+      Unroutable{start.is_confirmed ? Unroutable::nacked_start : Unroutable::unconfirmed_start},
+      MessageFacts{.channel = start.channel,
+                   .address = MessageAddress{start.exchange, start.routing_key},
+                   .message_id = start.message_id,
+                   .run = start.run_id});
 }
 
 void ReturnedStarts::refuse(Channel& channel, const Start& start) {

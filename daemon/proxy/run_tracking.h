@@ -1,5 +1,5 @@
-// Where a session notices what happens to the runs of pipelines with `track`. An event is made when the
-// worker answers, and recorded only once the broker has confirmed what it says. Nothing here waits.
+// Finds where a message stands in its run, for pipelines with `track`. That place is taken when the worker
+// answers, and goes with the report (events/) once the broker has confirmed what happened.
 // One thread (the session's).
 #pragma once
 
@@ -8,7 +8,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "daemon/pipeline/next_stop.h"
 #include "daemon/proxy/channel.h"
@@ -44,30 +43,26 @@ std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const 
 // the same place of the same run. Null: there is none.
 const Input* input_of_hop(Channel& channel, Bytes header_fields);
 
-// Sets the service, and hands the event to the sender.
-void record_event(const SessionState& state, proto::RunEvent event);
+// Of the message with this content header, at this moment. `input` may be null. Precondition: the pipeline is
+// tracked.
+RunPlace place_in_run(const SessionState& state, const std::string& pipeline,
+                      const proto::ContentHeader& header, const Input* input);
+// For an answer that names only its tag.
+RunPlace place_in_run(const SessionState& state, const Input& input);
+RunPlace place_of_park(const SessionState& state, const Input* input, const proto::ContentHeader& header,
+                       const std::string& parked_queue);
 
-// An event of the message with this content header, at this moment. `input` may be null. Nothing: the message
-// is in no run.
-std::optional<proto::RunEvent> run_event_of(const SessionState& state, proto::RunOutcome outcome,
-                                            const std::string& pipeline, const proto::ContentHeader& header,
-                                            const Input* input);
-
-// What a hop means once it is confirmed: its own event, after a start if it gives the message its slip.
-// `header` is the one that `next` was made of. Precondition: next.pipeline is tracked.
-std::vector<proto::RunEvent> events_of_hop(const SessionState& state, const Input* input,
-                                           const proto::ContentHeader& header, const NextStop& next);
-
-// Nothing: the parked queue is no tracked pipeline's, or the message is in no run.
-std::optional<proto::RunEvent> event_of_park(const SessionState& state, const Input* input,
-                                             const proto::ContentHeader& header,
-                                             const std::string& parked_queue, std::string_view reason);
+struct HopPlaces {
+  RunPlace start;  // if the hop gives the message its slip
+  RunPlace hop;
+};
+// `header` is the one that `next` was made of.
+HopPlaces places_of_hop(const SessionState& state, const Input* input, const proto::ContentHeader& header,
+                        const NextStop& next);
 
 // The input goes to the broker as rejected without requeue. Without a reason, its worker did that.
 // `may_reach_dlq`: false if its queue is known to lack bellhop's dead-letter arguments.
-void record_reject(const SessionState& state, const Input& input, std::string_view reason,
+void report_reject(const SessionState& state, const Input& input, std::string_view reason,
                    bool may_reach_dlq = true);
-// Its worker has acknowledged the input without a hop. Precondition: input.run.
-void record_ack(const SessionState& state, const Input& input);
 
 }  // namespace bellhop

@@ -9,7 +9,6 @@
 #include <string>
 #include <utility>
 
-#include "daemon/log/log_line.h"
 #include "daemon/os/random_bytes.h"
 #include "daemon/proxy/local_link.h"
 #include "daemon/proxy/shared.h"
@@ -25,16 +24,14 @@ struct SessionState {
         snapshot(all.current.get()),
         session_id(id),
         meter(*all.meter, id, door, std::move(peer)),
-        uuids(random_bytes) {}
+        uuids(random_bytes),
+        events(all, meter, id, vhost) {
+    events.service = config().service;
+  }
   SessionState(const SessionState&) = delete;
   SessionState& operator=(const SessionState&) = delete;
 
-  // Whose a line of the log is, and what else it says. Any thread.
-  LogFields who(std::initializer_list<LogField> more = {}) const {
-    LogFields fields{{"session", session_id}, if_known("client", meter.client())};
-    fields.add(more);
-    return fields;
-  }
+  LogFields who(std::initializer_list<LogField> more = {}) const { return events.who(more); }
 
   Shared& shared;
   // Changes between two turns only, once the handshake is done (session.cpp).
@@ -78,6 +75,8 @@ struct SessionState {
   bool client_gone = false;  // the client's socket ended: nothing more goes there
   bool ending = false;       // a connection.close is on its way down or up: client frames are dropped
   bool closing = false;      // the connection's close waits for the returns that are being restored
+
+  MessageEvents events;
 };
 
 }  // namespace bellhop

@@ -9,9 +9,8 @@
 #include "daemon/base/quota.h"
 #include "daemon/broker/broker_nodes.h"
 #include "daemon/broker/current_control.h"
-#include "daemon/metrics/meter.h"
-#include "daemon/metrics/taps.h"
 #include "daemon/pipeline/held_runs.h"
+#include "daemon/proxy/events/message_events.h"
 #include "daemon/proxy/inputs.h"
 #include "daemon/proxy/recent_hashes.h"
 #include "daemon/proxy/session_memory.h"
@@ -21,15 +20,11 @@
 
 namespace bellhop {
 
-class EventSender;
-
-struct Shared {
+struct Shared : MessageOutlets {
   CurrentSnapshot current;
   // limits.inflight_bytes: of all bodies on their way. A session that finds it exceeded stops reading its own
   // socket until its own transfers give memory back, so no session has to wake another.
   std::unique_ptr<Quota> budget;
-  std::shared_ptr<Meter> meter;
-  Taps taps;
   SpillSpace spill;
   CopyTotals copies;
   RecentHashes suspects, witnesses;  // by Input::identity; see retry/lost_workers.h
@@ -47,7 +42,6 @@ struct Shared {
   // limits.inflight_bytes: of large spoolable publishes, until the broker or the disk has them.
   Quota spoolable_bodies{0};
   CurrentControl control;
-  std::shared_ptr<EventSender> run_events;   // null: no events are sent
   Quota tracked_starts{uint64_t{16} << 20};  // the events of starts that wait for the broker's answer
 
   // At the start, and for each configuration that is read again.

@@ -8,9 +8,9 @@ import subprocess
 import pytest
 
 from support import amqp, slips
-from support.admin import Admin, open_socket
+from support.admin import Admin, Changes, open_socket
 from support.bellhop import binary, run_cli
-from support.claims import body_of
+from support.claims import MISSING, body_of, claim
 from support.rabbitmq import TIME_FACTOR, wait_until
 
 TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
@@ -154,13 +154,43 @@ def test_slips_show_their_position(bellhop, broker, name, tap):
     slips.hop(channel, got, b"x" * 100_000, message_id=ids["message_id"])
     channel.expect("basic.ack")
     has(watched.lines(1)[0], direction="publish", exchange="bellhop.next", to_exchange=line.name, to_routing_key="pack", slip_position=1,
-        slip_steps=3, size=100_000, store="claims", key=daemon.objects()[0], **ids)
+        slip_steps=3, size=100_000, store="claims", key=daemon.objects()[0], outcome="forwarded", **ids)
     channel.publish("bellhop.next", "", b"x", headers=slips.itinerary(*line.stops()))
     channel.expect("basic.ack")
     has(watched.lines(1)[0], to_exchange=line.name, to_routing_key="pack", slip_position=1, slip_steps=3)
     channel.publish("bellhop.next", "", b"x", headers=slips.declared(line.steps, 2))
     channel.expect("basic.ack")
-    has(watched.lines(1)[0], exchange="bellhop.next", to_exchange=None)
+    has(watched.lines(1)[0], exchange="bellhop.next", to_exchange=None, outcome="finished")
+    channel.publish("bellhop.next", "", b"x", headers=slips.declared(line.steps, 3))
+    channel.expect("basic.ack")
+    has(watched.lines(1)[0], exchange="bellhop.next", to_exchange=None, outcome="discarded")
+
+
+def test_a_hop_shows_the_outcome_that_is_counted(bellhop, broker, name, tap):
+    line = slips.Line(broker.channel(), name("line"), "pick", "pack")
+    daemon = bellhop({"pipelines": line.config()})
+    watched, changes = tap(daemon, "--json"), Changes(Admin(daemon.admin_socket))
+    broker.channel().call("queue.delete", queue=line.queue("pack"))
+    channel = publisher(daemon)
+    channel.publish("bellhop.next", "", b"x", headers=slips.declared(line.steps, 0, "run-7"))
+    has(watched.lines(1)[0], direction="publish", outcome="returned", to_routing_key="pack", run="run-7")
+    assert changes("bellhop_hops") == {("bellhop_hops_total", f"outcome=returned,pipeline={line.name},step=pick"): 1}
+    channel.expect("basic.nack")
+
+
+def test_a_parked_claim_has_a_line(bellhop, broker, name, tap):
+    daemon = bellhop()
+    watched = tap(daemon, "--json")
+    direct = broker.channel()
+    queue = direct.declare(name())
+    direct.publish("", queue, claim(MISSING), message_id="m1")
+    publisher(daemon).call("basic.consume", queue=queue)
+    parked = has(watched.lines(1)[0], direction="failure", outcome="parked", exchange="", routing_key=queue,
+                 queue=queue, key=MISSING, message_id="m1")
+    assert "no such object" in parked["reason"]
+    assert direct.get(f"{queue}.parked").properties["message_id"] == "m1"
+    for each in (queue, f"{queue}.parked"):
+        direct.call("queue.delete", queue=each)
 
 
 def test_as_text_it_is_a_line_of_fields(bellhop, name, tap):

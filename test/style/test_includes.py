@@ -9,7 +9,8 @@ import re
 from tree import ROOT, sources
 
 COMMON = ["proto", "config", "daemon/base", "daemon/log", "daemon/os", "daemon/metrics"]
-PROXY = [*COMMON, "daemon/wire", "daemon/claims", "daemon/broker", "daemon/pipeline", "daemon/spool", "daemon/runs"]
+PROXY = [*COMMON, "daemon/wire", "daemon/claims", "daemon/broker", "daemon/pipeline", "daemon/spool",
+         "daemon/proxy/events"]
 DRIVERS = ["daemon/claims/filesystem", "daemon/claims/memory", "daemon/claims/s3", "daemon/claims/gcs",
            "daemon/claims/azure"]
 # The two halves of a session do not know each other; what they share does not know them.
@@ -38,6 +39,8 @@ MAY_INCLUDE = {
     "daemon/runs": [*COMMON, "daemon/wire", "daemon/broker"],
     "daemon/pipeline": [*COMMON, "daemon/claims", "daemon/broker"],
     "daemon/depths": [*COMMON, "daemon/broker", "daemon/pipeline"],
+    # It knows no session and no frame, so it serves any protocol.
+    "daemon/proxy/events": [*COMMON, "daemon/runs"],
     "daemon/proxy": PROXY,
     "daemon/proxy/retry": [*PROXY, "daemon/proxy"],
     "daemon/proxy/publish": [*PROXY, "daemon/proxy", "daemon/proxy/retry"],
@@ -50,7 +53,7 @@ MAY_INCLUDE = {
     "daemon/http_api": [*COMMON, "daemon/broker", "daemon/httpio", "daemon/listen", "daemon/local_client",
                         "daemon/pipeline", "daemon/proxy"],
     "daemon/admin": [*COMMON, "daemon/httpio", "daemon/broker", "daemon/depths", "daemon/runs"],
-    "daemon/app": [*PROXY, "daemon/claims/drivers", "daemon/listen", "daemon/proxy",
+    "daemon/app": [*PROXY, "daemon/runs", "daemon/claims/drivers", "daemon/listen", "daemon/proxy",
                    "daemon/proxy/session", "daemon/http_api", "daemon/admin"],
     "daemon/cli": [*COMMON, "daemon/httpio", "daemon/claims", "daemon/claims/codec", "daemon/claims/drivers",
                    "daemon/broker", "daemon/spool", "daemon/depths", "daemon/app"],
@@ -64,6 +67,16 @@ MAY_INCLUDE = {
     "daemon/cli/spool": [*COMMON, "daemon/app", "daemon/cli", "daemon/cli/inspect"],
     "daemon": [*COMMON, "daemon/app", "daemon/cli", "daemon/cli/inspect", "daemon/cli/shell", "daemon/cli/spool",
                "daemon/cli/parser", "daemon/cli/doctor"],
+}
+
+# What writes about a message, which in a session only daemon/proxy/events/ may do. Includes alone cannot tell, since
+# they are passed on. The inline count of publishes (`begin_publish`, `settle`) and the gauges are not among them.
+MESSAGE_WRITERS = {
+    "a counter": r"meter_?(\.|->)(delivered|parked|hopped|failures|times|dropped_unroutable)\(",
+    "a tap line": r"\btaps\b[.]\w|metrics/taps\.h",
+    "a log line": r'[{(]"(message_id|run|trace_id|key)",',
+    "a run event": r"\brun_events\b(?!\.h)|\bRunOutcome\b",
+    "a listener's call": r"events/listeners\.h",
 }
 
 
@@ -92,6 +105,15 @@ def wrong_includes(files):
                 yield f"{path}:{number}: {folder}/ must not include {target}/ ({included})"
 
 
+def message_writers(files):
+    """(what is written, where) for each line that writes about a message."""
+    for path in files:
+        for number, line in enumerate((ROOT / path).read_text().splitlines(), 1):
+            for what, pattern in MESSAGE_WRITERS.items():
+                if re.search(pattern, line.split("//")[0]):
+                    yield what, f"{path}:{number}"
+
+
 def first_cycle(table):
     """A list of folders, each of which may include the next and the last the first; None when there is no such list."""
     done, path = set(), []
@@ -115,6 +137,17 @@ def first_cycle(table):
 
 def test_every_include_is_one_that_the_table_allows():
     assert list(wrong_includes(sources("proto", "config", "daemon"))) == []
+
+
+def test_only_the_events_folder_writes_about_messages():
+    inside = set(sources("daemon/proxy/events"))
+    assert list(message_writers(path for path in sources("daemon/proxy") if path not in inside)) == []
+    assert {what for what, _ in message_writers(inside)} == set(MESSAGE_WRITERS)
+
+
+def test_events_know_no_type_of_the_wire():
+    included = {str(each) for path in sources("daemon/proxy/events") for _, each in includes(path)}
+    assert {each for each in included if each.startswith("proto/")} == {"proto/run_event.h"}
 
 
 def test_every_line_of_the_table_is_about_something_that_is_there():

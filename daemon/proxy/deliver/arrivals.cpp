@@ -9,6 +9,7 @@
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/undo.h"
 #include "daemon/proxy/local_link.h"
+#include "daemon/proxy/read_facts.h"
 #include "daemon/proxy/run_tracking.h"
 
 namespace bellhop {
@@ -56,35 +57,24 @@ Buffer restored_method(Bytes method, const Origin& origin, const Attempt& attemp
   return restored;
 }
 
-// A client sees neither policies nor a message that its queue refuses. The length of the wait is their only
-// sign.
-void check_wait(const SessionState& state, const Attempt& attempt) {
-  constexpr int64_t early_ms = 2000, late_ms = 60000;
-  if (attempt.wait.due_at_ms <= 0) return;
-  const int64_t ahead_ms = attempt.wait.due_at_ms - epoch_ms();
-  if (ahead_ms > early_ms) {
-    tell_trouble("retry came early", attempt.queue,
-                 "a retry came back early: unless clocks differ, a policy applies to the wait queues and may "
-                 "also lose messages; `bellhop check --broker` prints one that outranks it",
-                 state.who({{"queue", attempt.queue}, {"early_ms", ahead_ms}}));
-  } else if (ahead_ms < -late_ms) {
-    tell_trouble(
-        "retry came late", attempt.queue,
-        "a retry came back late: its queue has a backlog, or was full or missing when the wait ended",
-        state.who({{"queue", attempt.queue}, {"late_ms", -ahead_ms}}));
-  }
-}
-
 bool is_redelivered(const DeliveryAssembly& out) {
   return out.kind == DeliveryKind::get_ok ? proto::decode_get_ok(out.method.payload()).value().redelivered
                                           : proto::decode_deliver(out.method.payload()).value().redelivered;
 }
 
-// The sender's clock may be ahead.
-void count_wait(SessionMeter& meter, const DeliveryAssembly& out, int64_t since_ms) {
-  if (since_ms <= 0 || out.plan == nullptr || out.plan->step.empty()) return;
+void report_wait(const MessageEvents& events, const Channel& channel, const Attempt& attempt,
+                 bool is_redelivered) {
+  const DeliveryAssembly& out = channel.out;
+  const auto facts = [&channel] { return facts_of_arrival(channel); };
+  const int64_t due_at_ms = attempt.wait.due_at_ms;
+  if (due_at_ms > 0) events.report(event::RetryReturned{attempt.queue, due_at_ms - epoch_ms()}, facts);
+  // A redelivery's wait includes an earlier worker's time.
+  if (is_redelivered || out.plan == nullptr || out.plan->step.empty()) return;
+  const int64_t since_ms = attempt.has_waited ? due_at_ms : sent_at_ms_of(out.header.payload());
+  if (since_ms <= 0) return;
+  // The sender's clock may be ahead.
   const int64_t wait_ms = std::max<int64_t>(epoch_ms() - since_ms, 0);
-  meter.times(out.plan->pipeline, out.plan->step).wait.add(static_cast<uint64_t>(wait_ms));
+  events.report(event::Waited{*out.plan, static_cast<uint64_t>(wait_ms)}, facts);
 }
 
 // The first delivery starts the clock of a message's expiration.
@@ -153,11 +143,7 @@ bool Arrivals::on_header(Channel& channel) {
       }
     }
   }
-  check_wait(state_, attempt);
-  // A redelivery's wait includes an earlier worker's time.
-  if (!input.is_redelivered)
-    count_wait(state_.meter, out,
-               attempt.has_waited ? attempt.wait.due_at_ms : sent_at_ms_of(out.header.payload()));
+  report_wait(state_.events, channel, attempt, input.is_redelivered);
   if (!is_input || out.plan == nullptr) return true;
   add_input(channel, std::move(input), attempt);
   if (out.has_copy) begin_copy(channel, attempt);

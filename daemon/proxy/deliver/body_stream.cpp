@@ -5,7 +5,7 @@
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/pipeline/stamp.h"
-#include "daemon/proxy/tap_lines.h"
+#include "daemon/proxy/read_facts.h"
 
 namespace bellhop {
 
@@ -29,8 +29,8 @@ bool BodyStream::has_room() const {
 
 void BodyStream::begin(const std::shared_ptr<Delivery>& delivery) {
   const uint16_t channel = delivery->channel;
-  if (state_.shared.taps.is_on() && delivery->kind != DeliveryKind::returned)
-    tell(state_, tap_line(state_, *delivery));
+  if (state_.events.is_watched() && delivery->kind != DeliveryKind::returned)
+    delivery->facts = std::make_unique<MessageFacts>(facts_of(*delivery));
   to_client_.begin_content();
   Buffer& out = to_client_.content();
   proto::put_frame(out, proto::frame_method, channel, delivery->method);

@@ -5,10 +5,9 @@
 #include <utility>
 
 #include "config/queue_names.h"
-#include "daemon/log/trouble.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
-#include "daemon/proxy/tap_lines.h"
+#include "daemon/proxy/read_facts.h"
 #include "proto/claim_frame.h"
 
 namespace bellhop {
@@ -254,9 +253,7 @@ void DeliveryFrames::start_body(Channel& channel, const Frame& frame, bool whole
   }
   if (framing == Framing::claim && out.body_bytes > collected_bytes_max) {
     // No key is that long, so bellhop does not collect it in memory.
-    tell_trouble("oversized claim", "channel " + std::to_string(channel.id),
-                 "a message looks like a claim, and no key is that long: relayed as it came",
-                 state_.who({{"channel", channel.id}, {"bytes", out.body_bytes}}));
+    state_.events.report(event::ClaimTooLong{}, facts_of_arrival(channel));
     framing = Framing::raw;
   }
   if (framing == Framing::claim) {
@@ -313,13 +310,9 @@ void DeliveryFrames::begin_plain(Channel& channel, size_t strip_bytes) {
   } else {
     to_client_.begin_content();
   }
-  if (state_.shared.taps.is_on() && out.kind != DeliveryKind::returned) {
-    TapLine line = tap_line(state_, channel, out.body_bytes - strip_bytes);
-    if (out.entry != nullptr) {
-      out.entry->tapped = std::make_unique<TapLine>(std::move(line));
-    } else {
-      tell(state_, line);
-    }
+  if (state_.events.is_watched() && out.kind != DeliveryKind::returned) {
+    out.facts = std::make_unique<MessageFacts>(facts_of_arrival(channel));
+    out.facts->size_bytes = out.body_bytes - strip_bytes;
   }
   if (out.match != nullptr) {
     put_original_return(frames_of(out), channel);
@@ -379,6 +372,8 @@ void DeliveryFrames::finish_plain(Channel& channel) {
   out.stage = DeliveryAssembly::Stage::idle;
   if (out.kind == DeliveryKind::get_ok && !channel.gets_awaited.empty()) channel.gets_awaited.pop_front();
   if (out.entry != nullptr) {
+    out.entry->facts = std::move(out.facts);
+    out.entry->grow();
     std::exchange(out.entry, nullptr)->open = false;
     return;
   }
@@ -386,7 +381,7 @@ void DeliveryFrames::finish_plain(Channel& channel) {
     channel.tags.add(out.tag, TagWindow::Owner::bellhop);
   }
   to_client_.end_content();
-  handover_.handed(channel, out.unframed ? DeliveryPath::unframed : DeliveryPath::relayed, out);
+  handover_.handed(channel, out.unframed ? DeliveryPath::unframed : DeliveryPath::relayed, out, out.facts);
 }
 
 // A whole claim came: it goes to the fetcher, behind what its queue holds.
@@ -473,6 +468,7 @@ void DeliveryFrames::abandon(Channel& channel) {
     out.stage = Stage::dropping;
     out.start.clear();
     out.entry.reset();
+    out.facts.reset();
   }
 }
 

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/proxy/tap_lines.h"
-
 namespace bellhop {
 
 namespace {
@@ -81,7 +79,8 @@ void DeliveryPump::pump_stream() {
 void DeliveryPump::take_handed(Channel& channel, DeliveryQueue& queue) {
   const std::shared_ptr<Delivery> front = queue.front();
   queue.pop_front();
-  handover_.handed(channel, front->is_withheld ? DeliveryPath::relayed : DeliveryPath::restored, *front);
+  handover_.handed(channel, front->is_withheld ? DeliveryPath::relayed : DeliveryPath::restored, *front,
+                   front->facts);
 }
 
 void DeliveryPump::pump_channel(Channel& channel) {
@@ -172,7 +171,6 @@ bool DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
 
 void DeliveryPump::hand_plain(Channel& channel, DeliveryQueue& queue) {
   const std::shared_ptr<Delivery> front = queue.front();
-  if (front->tapped != nullptr) tell(state_, *front->tapped);
   put(to_client_.content(), front->frames);
   queue.pop_front();
   if (front->open) {
@@ -181,7 +179,8 @@ void DeliveryPump::hand_plain(Channel& channel, DeliveryQueue& queue) {
     channel.out.entry.reset();
     return;
   }
-  handover_.handed(channel, front->unframed ? DeliveryPath::unframed : DeliveryPath::relayed, *front);
+  handover_.handed(channel, front->unframed ? DeliveryPath::unframed : DeliveryPath::relayed, *front,
+                   front->facts);
 }
 
 void DeliveryPump::recover(Channel& channel) {

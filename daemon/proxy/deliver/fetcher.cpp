@@ -9,11 +9,10 @@
 #include "daemon/base/backoff.h"
 #include "daemon/claims/memory_object.h"
 #include "daemon/claims/payload_codec.h"
-#include "daemon/log/trouble.h"
 #include "daemon/pipeline/claim_headers.h"
 #include "daemon/pipeline/deaths.h"
 #include "daemon/pipeline/park.h"
-#include "daemon/proxy/log_about.h"
+#include "daemon/proxy/read_facts.h"
 #include "daemon/proxy/store_order.h"
 #include "proto/claim_frame.h"
 
@@ -40,11 +39,6 @@ void read_claim_headers(Delivery& delivery) {
 
 std::shared_ptr<LocalObject> empty_object() {
   return std::make_shared<MemoryObject>(std::make_shared<const Buffer>());
-}
-
-// Held deliveries of one queue are logged as one trouble.
-std::string held_subject(const Delivery& delivery) {
-  return "queue " + delivery.queue;
 }
 
 bool is_pending(const std::shared_ptr<Delivery>& delivery) {
@@ -183,8 +177,10 @@ void Fetcher::fetched(const std::shared_ptr<Delivery>& delivery, FetchResult res
   last_piece_at_ms_ = host_.now_ms();
   read_ahead_.on_fetched(delivery->quiet_since_ms, last_piece_at_ms_);
   if (result.object != nullptr) {
-    if (!delivery->is_withheld && logs(spdlog::level::debug)) tell_restored(*delivery, *result.object);
     const std::string& store = delivery->store->name();
+    event::Restored restored{store, {}, delivery->was_held};
+    if (!delivery->is_withheld) restored.size_bytes = result.object->size_bytes();
+    state_.events.report(restored, *delivery);
     const bool headers_say_all =
         delivery->expected.size_bytes && delivery->expected.xxh128 && delivery->named_store == store;
     const bool is_transformed = proto::marks_of(delivery->key).any();
@@ -196,9 +192,6 @@ void Fetcher::fetched(const std::shared_ptr<Delivery>& delivery, FetchResult res
       result.object = empty_object();
     }
     delivery->take_object(std::move(result.object));
-    if (delivery->was_held && has_trouble())
-      trouble_over(trouble_delivery_held, held_subject(*delivery),
-                   "deliveries that were held are handed over", {{"queue", delivery->queue}});
     return;
   }
   switch (result.failure.kind) {
@@ -230,13 +223,6 @@ void Fetcher::fetched(const std::shared_ptr<Delivery>& delivery, FetchResult res
   ask(delivery);
 }
 
-// The store that gave it may be another than the message names.
-void Fetcher::tell_restored(const Delivery& delivery, const LocalObject& object) const {
-  LogFields fields = about(state_, delivery);
-  fields.add({"from", delivery.store->name()});
-  log_debug("payload restored", fields.add({"size", object.size_bytes()}));
-}
-
 void Fetcher::hold(const std::shared_ptr<Delivery>& delivery, const std::string& why) {
   const uint64_t now = host_.now_ms();
   delivery->wait_for_store(why);
@@ -246,7 +232,7 @@ void Fetcher::hold(const std::shared_ptr<Delivery>& delivery, const std::string&
       give_up(delivery);
       return;
     }
-    tell_held(*delivery);
+    report_held(*delivery);
   }
   if (now >= delivery->give_up_at_ms) {
     give_up(delivery);
@@ -262,11 +248,10 @@ void Fetcher::give_up(const std::shared_ptr<Delivery>& delivery) {
   fail(delivery, delivery->end_hold());
 }
 
-void Fetcher::tell_held(Delivery& delivery) const {
+void Fetcher::report_held(Delivery& delivery) const {
   delivery.was_held = true;
   delivery.held = CountLease(state_.meter.held);
-  tell_trouble(trouble_delivery_held, held_subject(delivery), "delivery held",
-               about(state_, delivery).add({"reason", delivery.unavailable}));
+  state_.events.report(event::Held{delivery.unavailable}, delivery);
 }
 
 std::optional<uint64_t> Fetcher::tick() {
@@ -323,7 +308,7 @@ std::optional<uint64_t> Fetcher::look_for_silence() {
     if (is_queued || quiet_ms < stalled_after_ms || std::exchange(delivery->is_stalled, true)) continue;
     delivery->unavailable =
         fmt::format("claim {}: its store has not answered for {} s", delivery->key, quiet_ms / 1000);
-    tell_held(*delivery);
+    report_held(*delivery);
   }
   next_look_ms_ = now + next;
   return next;

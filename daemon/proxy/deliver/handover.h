@@ -8,14 +8,15 @@ namespace bellhop {
 
 class Handover {
  public:
-  Handover(PublishTracker& tracker, ProxyAcks& proxy_acks, SessionMeter& meter)
-      : tracker_(tracker), proxy_acks_(proxy_acks), meter_(meter) {}
+  Handover(PublishTracker& tracker, ProxyAcks& proxy_acks, const MessageEvents& events)
+      : tracker_(tracker), proxy_acks_(proxy_acks), events_(events) {}
 
   // Its tag is the client's now, or acknowledged; a return's confirm may follow.
-  void handed(Channel& channel, DeliveryPath path, const Settlement& content) {
+  void handed(Channel& channel, DeliveryPath path, const Settlement& content,
+              std::unique_ptr<MessageFacts>& facts) {
     if (content.client_tag != 0) tracker_.return_handed(channel, content.client_tag);
     if (content.kind == DeliveryKind::returned || content.kind == DeliveryKind::notice) return;
-    meter_.delivered(path);
+    events_.delivered(path, facts);
     if (content.no_ack) return;
     if (content.settle_when_handed) {
       proxy_acks_.ack(channel, content.tag);
@@ -27,7 +28,7 @@ class Handover {
  private:
   PublishTracker& tracker_;
   ProxyAcks& proxy_acks_;
-  SessionMeter& meter_;
+  const MessageEvents& events_;
 };
 
 }  // namespace bellhop

@@ -5,9 +5,8 @@
 #include <utility>
 
 #include "daemon/base/backoff.h"
-#include "daemon/log/trouble.h"
 #include "daemon/pipeline/park.h"
-#include "daemon/proxy/log_about.h"
+#include "daemon/proxy/read_facts.h"
 #include "daemon/proxy/run_tracking.h"
 #include "proto/claim_frame.h"
 
@@ -30,20 +29,12 @@ void unframe(Delivery& delivery) {
   delivery.frames = {};
 }
 
-void record_park(const SessionState& state, const Delivery& delivery) {
-  const auto header = proto::decode_content_header(delivery.header);
-  if (!header) return;
-  const std::string queue = parked_queue_of(delivery.queue, state.exclusive_queues.contains(delivery.queue));
-  if (auto event = event_of_park(state, nullptr, header.value(), queue, delivery.reason))
-    record_event(state, std::move(*event));
-}
-
 }  // namespace
 
 void Undeliverable::take(const std::shared_ptr<Delivery>& delivery) {
   Channel* channel = channels_.of(*delivery);
   if (channel == nullptr || !delivery->is(Delivery::State::failed)) return;
-  tell_failed(*delivery, "delivery cannot be restored");
+  report(*delivery, event::Unrestorable::found);
   if (delivery->kind == DeliveryKind::returned) {
     give_up_return(*channel, delivery);
     return;
@@ -54,14 +45,14 @@ void Undeliverable::take(const std::shared_ptr<Delivery>& delivery) {
     return;
   const Delivery::OfStream of_stream = delivery->of_stream();
   if (of_stream == Delivery::OfStream::surely) {
-    tell_failed(*delivery, "message skipped, a stream's message cannot be parked");
+    report(*delivery, event::Unrestorable::skipped);
     if (!delivery->no_ack && channel->tags.owner(delivery->tag) == TagWindow::Owner::bellhop)
       proxy_acks_.ack(*channel, delivery->tag);
     return finish(*channel, *delivery);
   }
   if (state_.config().undeliverable_reject && !delivery->no_ack && of_stream == Delivery::OfStream::no) {
     if (const Input* const input = channel->inputs.find(delivery->tag))
-      record_reject(state_, *input, delivery->reason);
+      report_reject(state_, *input, delivery->reason);
     proxy_acks_.reject(*channel, delivery->tag, false);
     return finish(*channel, *delivery);
   }
@@ -84,36 +75,15 @@ void Undeliverable::tell_caller(Channel& channel, const Delivery& reply) {
 // says so, and it publishes again. A close of the channel would give back all that it has not acknowledged.
 void Undeliverable::give_up_return(Channel& channel, const std::shared_ptr<Delivery>& delivery) {
   const bool confirms = delivery->client_tag != 0;
-  if (confirms) {
-    tell_trouble(
-        "return given up", subject_of_reason(delivery->reason),
-        "a returned message is not handed over, its payload stays in the store, its publish is nacked",
-        about(state_, *delivery).add({"reason", delivery->reason}), spdlog::level::err);
-  } else {
-    tell_lost_return(*delivery, "a returned message is not handed over, its payload stays in the store",
-                     delivery->reason);
-  }
+  state_.events.report(event::ReturnGivenUp{delivery->reason, confirms, false}, *delivery);
   delivery->end();
   if (confirms) tracker_.return_lost(channel, delivery->client_tag);
 }
 
 void Undeliverable::give_up_return_at_close(Delivery& delivery) {
-  constexpr const char* what =
-      "a returned message is not handed over, since its channel closes; its payload stays in the store";
   const std::string& why = delivery.reason.empty() ? delivery.unavailable : delivery.reason;
-  if (delivery.client_tag != 0) {
-    tell_trouble("return given up at a close", subject_of_reason(why), what,
-                 about(state_, delivery).add({"reason", why}));
-  } else {
-    tell_lost_return(delivery, what, why);
-  }
+  state_.events.report(event::ReturnGivenUp{why, delivery.client_tag != 0, true}, delivery);
   delivery.end();
-}
-
-// Its publisher takes it for routed. So each one is logged: only the line leads to its payload.
-void Undeliverable::tell_lost_return(const Delivery& delivery, const char* what, const std::string& why) {
-  state_.shared.meter->dropped_unroutable();
-  log_error(what, about(state_, delivery).add({"reason", why}));
 }
 
 // A consumer's delivery leaves its queue. A get stays at its place until it is answered, which must not come
@@ -137,17 +107,14 @@ void Undeliverable::parked(const std::shared_ptr<Delivery>& delivery, Parker::Ou
                            const std::string& why) {
   Channel* channel = channels_.of(*delivery);
   if (outcome == Parker::Outcome::parked) {
-    state_.meter.parked(delivery->counted_as);
-    if (state_.config().tracks_runs()) record_park(state_, *delivery);
-    tell_failed(*delivery, "message parked", spdlog::level::warn);
-    if (logs(spdlog::level::debug))
-      log_debug("park confirmed", about(state_, *delivery).add({"size", delivery->body.size()}));
+    const std::string queue =
+        parked_queue_of(delivery->queue, state_.exclusive_queues.contains(delivery->queue));
+    const auto header = proto::decode_content_header(delivery->header);
+    state_.events.report(
+        event::Parked{event::Parked::delivery, delivery->counted_as, delivery->reason, queue}, *delivery,
+        header ? place_of_park(state_, nullptr, header.value(), queue) : std::nullopt);
   } else if (channel == nullptr) {
-    if (delivery->no_ack)
-      tell_lost(*delivery, why);
-    else
-      tell_trouble("park given up", "queue " + delivery->queue, "message not parked, the broker has it back",
-                   about(state_, *delivery).add({"reason", why}), spdlog::level::err);
+    report(*delivery, delivery->no_ack ? event::NotParked::lost : event::NotParked::given_back, why);
   }
   if (channel == nullptr) return;
   if (outcome != Parker::Outcome::parked) return not_parked(*channel, delivery, outcome, why);
@@ -162,35 +129,23 @@ void Undeliverable::not_parked(Channel& channel, const std::shared_ptr<Delivery>
     if (again) {
       set_aside(delivery);
     } else {
-      tell_lost(*delivery, why);
+      report(*delivery, event::NotParked::lost, why);
     }
     return;
   }
-  if (!std::exchange(delivery->is_told, true)) {
-    tell_trouble(
-        "message stays unacknowledged", "queue " + delivery->queue,
-        again ? "message stays unacknowledged, those behind it go on: bellhop can neither restore nor park "
-                "it, and retries"
-              : "message stays unacknowledged, those behind it go on: bellhop can neither restore nor park "
-                "it",
-        about(state_, *delivery).add({{"reason", delivery->reason}, {"not_parked", why}}),
-        spdlog::level::err);
-  }
+  if (!std::exchange(delivery->is_reported, true))
+    report(*delivery, again ? event::NotParked::retried : event::NotParked::left, why);
   if (again) set_aside(delivery);
   if (delivery->kind == DeliveryKind::get_ok) finish(channel, *delivery);
 }
 
-// Each one is told: the line is all that is left of it.
-void Undeliverable::tell_lost(const Delivery& delivery, const std::string& why) {
-  log_error("message not parked, it is lost",
-            about(state_, delivery).add({{"reason", delivery.reason}, {"not_parked", why}}));
+void Undeliverable::report(const Delivery& delivery, event::Unrestorable::Kind kind) const {
+  state_.events.report(event::Unrestorable{kind, delivery.reason}, delivery);
 }
 
-// A queue may hold many that nobody can restore, so its first one is told, and how many more there are.
-void Undeliverable::tell_failed(const Delivery& delivery, const char* what,
-                                spdlog::level::level_enum level) const {
-  tell_trouble(what, delivery.queue + ": " + subject_of_reason(delivery.reason), what,
-               about(state_, delivery).add({"reason", delivery.reason}), level);
+void Undeliverable::report(const Delivery& delivery, event::NotParked::Kind kind,
+                           const std::string& why) const {
+  state_.events.report(event::NotParked{kind, delivery.reason, why}, delivery);
 }
 
 void Undeliverable::set_aside(const std::shared_ptr<Delivery>& delivery) {
@@ -205,7 +160,8 @@ std::optional<uint64_t> Undeliverable::tick() {
   for (Aside& aside : std::exchange(aside_, {})) {
     Channel* channel = channels_.of(*aside.delivery);
     const bool is_open = channel != nullptr && channel->end.is_open();
-    if (!is_open && aside.delivery->no_ack) tell_lost(*aside.delivery, "its channel ended");
+    if (!is_open && aside.delivery->no_ack)
+      report(*aside.delivery, event::NotParked::lost, "its channel ended");
     // A channel that ended, or recovered, gave it back.
     if (!is_open ||
         (!aside.delivery->no_ack && channel->tags.owner(aside.delivery->tag) != TagWindow::Owner::bellhop))
@@ -226,7 +182,8 @@ bool Undeliverable::hand_over(Channel& channel, const std::shared_ptr<Delivery>&
   if (state_.client_gone || !channel.end.is_open() || delivery->method.empty()) return false;
   if (delivery->kind == DeliveryKind::deliver && channel.consumers.find(delivery->consumer_tag) == nullptr)
     return false;
-  tell_failed(*delivery, "message handed over as it stands", spdlog::level::warn);
+  report(*delivery, event::Unrestorable::handed_over);
+  if (state_.events.is_watched()) delivery->facts = std::make_unique<MessageFacts>(facts_of(*delivery));
   Buffer frames;
   proto::put_frame(frames, proto::frame_method, channel.id, delivery->method);
   proto::put_frame(frames, proto::frame_header, channel.id, delivery->header);

@@ -73,10 +73,8 @@ class Undeliverable {
   void set_aside(const std::shared_ptr<Delivery>& delivery);
   bool hand_over(Channel& channel, const std::shared_ptr<Delivery>& delivery);
   void finish(Channel& channel, Delivery& delivery);
-  void tell_lost(const Delivery& delivery, const std::string& why);
-  void tell_lost_return(const Delivery& delivery, const char* what, const std::string& why);
-  void tell_failed(const Delivery& delivery, const char* what,
-                   spdlog::level::level_enum level = spdlog::level::err) const;
+  void report(const Delivery& delivery, event::Unrestorable::Kind kind) const;
+  void report(const Delivery& delivery, event::NotParked::Kind kind, const std::string& why) const;
 
   const SessionState& state_;
   SessionHost& host_;

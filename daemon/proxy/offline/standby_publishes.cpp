@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "daemon/log/trouble.h"
 #include "proto/method.h"
 
 namespace bellhop {
@@ -228,8 +227,7 @@ void StandbyPublishes::on_spooled(const std::vector<SpoolWriter::Receipt>& recei
 
 void StandbyPublishes::refuse(StandbyChannel& channel, uint64_t tag, Published why, const std::string& text) {
   if (channel.is_closed()) return;
-  tell_trouble(trouble_publish_refused, subject_of_reason(text), "publish refused",
-               state_.session.who({{"channel", channel.id}, {"reason", text}}));
+  state_.session.events.report(event::PublishRefused{{}, 0, text}, MessageFacts{.channel = channel.id});
   if (state_.session.local != nullptr && !state_.is_private(channel)) {
     state_.session.local->report(channel.id, LocalLink::closing_tag, why);
     const uint16_t logged_code = why == Published::not_sent ? 320 : why == Published::unknown ? 504 : 541;

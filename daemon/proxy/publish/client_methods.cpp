@@ -204,7 +204,7 @@ void ClientMethods::remove_inputs(Channel& channel, const proto::Settle& settle,
     const Input* const input = channel.inputs.find(tag);
     if (input == nullptr) return;
     if (is_ack) verdicts_.on_ack(channel, *input);
-    channel.inputs.end_work(tag, state_.meter);
+    channel.inputs.end_work(tag, state_.events);
     channel.inputs.remove(tag);
   };
   if (settle.multiple) {

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "daemon/proxy/hop_input.h"
-#include "daemon/proxy/log_about.h"
 #include "proto/method.h"
 
 namespace bellhop {
@@ -94,7 +93,6 @@ void PublishPump::release_job(Channel& channel, PublishJob& job) {
       nullptr, record);
   if (stamped.refused_code != 0)
     return refusals_.refuse(channel, job, stamped.refused_code, stamped.refused_text);
-  if (logs(spdlog::level::debug)) log_debug("payload offloaded", about(state_, channel.id, job));
   if (!channel.tx) job.stored.sent();
   if (record.sent != nullptr) record.sent->stored = std::move(job.stored);
   record.mark = job.mark;

@@ -1,7 +1,10 @@
 #include "daemon/proxy/publish/publish_writer.h"
 
+#include <tuple>
+
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/proxy/pending_starts.h"
+#include "daemon/proxy/read_facts.h"
 #include "proto/claim_frame.h"
 #include "proto/routing_slip.h"
 
@@ -50,11 +53,11 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
                              {std::string(stamped.message_id),
                               std::string(header_text(table_of(sent_header()), proto::slip_id_header))});
   }
-  if (state_.shared.taps.is_on()) {
-    record.tapped = std::make_unique<TapLine>(
-        tap_line(state_, {publish.exchange, publish.routing_key, stamped.exchange, stamped.routing_key,
-                          &message.plan, message.header.body_bytes, claim, table_of(sent_header()),
-                          message.header.header_fields(), stamped.message_id}));
+  if (state_.events.wants_publish(claim != nullptr)) {
+    record.facts = facts_of_sent(channel.id, publish, message.plan, {stamped.exchange, stamped.routing_key},
+                                 sent_header(), message.header.body_bytes);
+    if (claim != nullptr)
+      std::tie(record.facts->store, record.facts->key) = std::tie(claim->store, claim->key);
   }
   if (stamped.as_it_is && queued != nullptr) {
     put(out, message.method_frame);
@@ -71,6 +74,10 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
     proto::put_frame(out, proto::frame_body, channel.id, proto::claim_inline_prefix);
   }
   return stamped;
+}
+
+void PublishWriter::report(const MessageFacts& facts) const {
+  state_.events.report(event::Published{}, facts);
 }
 
 void PublishWriter::book_start(Channel& channel, TrackedStart& start) {

@@ -8,7 +8,6 @@
 #include "daemon/proxy/broker_exchanges.h"
 #include "daemon/proxy/broker_writer.h"
 #include "daemon/proxy/publish_tracker.h"
-#include "daemon/proxy/tap_lines.h"
 
 namespace bellhop {
 
@@ -48,12 +47,14 @@ class PublishWriter {
   Stamped write(const Channel& channel, const Message& message, Buffer* queued, PublishRecord& record);
   // The publish has begun to leave for the broker. Call it in the channel's order.
   void book(Channel& channel, PublishRecord&& record) {
-    if (record.tapped != nullptr) tell(state_, *record.tapped);
+    if (record.facts != nullptr) report(*record.facts);
     tracker_.published(channel, record);
     if (record.tracked != nullptr) book_start(channel, *record.tracked);
   }
 
  private:
+  // Both are out of line, to keep book() small.
+  void report(const MessageFacts& facts) const;
   void book_start(Channel& channel, TrackedStart& start);
 
   SessionState& state_;

@@ -1,12 +1,23 @@
 #include "daemon/proxy/publish/whole_publishes.h"
 
+#include "daemon/proxy/read_facts.h"
 #include "proto/claim_frame.h"
 
 namespace bellhop {
 
 namespace {
+
 // Bounds what one batch adds to the outbox. A stamp may be much larger than its publish.
 constexpr size_t stamped_bytes_max = size_t{256} * 1024;
+
+// For the shortcuts, which decode nothing. `sent` begins with the method and header frames for the broker.
+[[gnu::cold, gnu::noinline]] void add_facts(PublishRecord& record, const Channel& channel, Bytes sent) {
+  const proto::Publish publish = proto::decode_publish(take_frame(sent).payload).value();
+  const Bytes header = take_frame(sent).payload;
+  record.facts = facts_of_sent(channel.id, channel.last_publish.publish, *channel.last_publish.plan, publish,
+                               header, load_u64(header.data() + 4));
+}
+
 }  // namespace
 
 size_t WholePublishes::take(Bytes unread) {
@@ -21,9 +32,7 @@ size_t WholePublishes::take(Bytes unread) {
 }
 
 bool WholePublishes::send(Channel& channel, const proto::WholePublish& whole) {
-  if (channel.in.stage != PublishAssembly::Stage::idle || !channel.publishes.empty() ||
-      state_.shared.taps.is_on())
-    return false;
+  if (channel.in.stage != PublishAssembly::Stage::idle || !channel.publishes.empty()) return false;
   LastPublish& last = channel.last_publish;
   const bool is_known =
       last.generation == state_.snapshot->generation && as_text(whole.method()) == as_text(last.method);
@@ -37,6 +46,7 @@ bool WholePublishes::send(Channel& channel, const proto::WholePublish& whole) {
   if (last.shortcuts.passes_as_it_is(whole.flags)) {
     const Bytes properties = proto::whole_frame(whole.header()).payload.subspan(proto::header_fixed_bytes);
     if (!proto::are_whole_properties(whole.flags, properties)) return false;
+    if (state_.events.is_watched()) add_facts(record, channel, whole.raw());
     to_broker_.relay(whole.raw());
   } else {
     if (!stamp(channel, whole, record)) return false;
@@ -75,8 +85,11 @@ bool WholePublishes::stamp(const Channel& channel, const proto::WholePublish& wh
       (pipeline == nullptr ||
        (exchanges_.missing().empty() && (exchanges_.know_all() || exchanges_.know(pipeline->name))));
   if (may_repeat &&
-      repeated_.write(to_broker_.tail(), whole, last.generation, state_.uuids, record.start_key))
+      repeated_.write(to_broker_.tail(), whole, last.generation, state_.uuids, record.start_key)) {
+    if (state_.events.is_watched())
+      add_facts(record, channel, Bytes(to_broker_.tail()).last(repeated_.written_bytes()));
     return true;
+  }
   const auto header = proto::decode_content_header(proto::whole_frame(whole.header()).payload);
   if (!header || !writer_.knows_destination(*last.plan, header.value())) return false;
   const size_t begin = to_broker_.tail().size();

@@ -7,7 +7,7 @@
 //   3. else the PublishWriter writes it
 //
 // It knows no option of a route. Anything unusual is left to PublishFrames, with the same result.
-// One thread (the session's). Hot path: allocates nothing.
+// One thread (the session's). Hot path: allocates nothing, unless a tap needs the facts of each publish.
 #pragma once
 
 #include "daemon/pipeline/repeated_stamp.h"

@@ -5,11 +5,9 @@
 #include "config/queue_names.h"
 #include "daemon/base/epoch.h"
 #include "daemon/broker/declarations.h"
-#include "daemon/log/trouble.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/undo.h"
-#include "daemon/proxy/log_about.h"
-#include "daemon/proxy/tap_lines.h"
+#include "daemon/proxy/read_facts.h"
 
 namespace bellhop {
 
@@ -30,13 +28,6 @@ Disposal failed_for_good(const Attempt& attempt, const Failure& failure) {
     disposal.reason = "rejected by its worker";
   }
   return disposal;
-}
-
-void count(StepFailures<Counter>& counters, const Disposal& disposal) {
-  if (disposal.outcome == FailureOutcome::retried)
-    return counters.retries[static_cast<size_t>(disposal.retry)].add();
-  auto& by_reason = disposal.outcome == FailureOutcome::undone ? counters.undos : counters.dead_letters;
-  by_reason[static_cast<size_t>(disposal.failure)].add();
 }
 
 }  // namespace
@@ -110,43 +101,6 @@ Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input
   }
   proto::put_body_frames(frames, on.channel, original.body, on.frame_bytes_max);
   return disposal;
-}
-
-void report(const SessionState& state, uint16_t channel, const config::QueuePlan& plan,
-            const Attempt& attempt, const Disposal& disposal) {
-  count(state.meter.failures(plan.pipeline, plan.step), disposal);
-  const bool is_retry = disposal.outcome == FailureOutcome::retried;
-  const bool is_hop_refused = is_retry && disposal.retry == RetryReason::hop_refused;
-  const auto add_facts = [&](LogFields& fields) {
-    fields.add({{"queue", attempt.queue}, {"attempt", attempt.number}});
-    if (is_retry) fields.add({"delay_ms", disposal.delay_ms});
-    fields.add({if_known("undo", disposal.undo_route),
-                if_known("reason", is_hop_refused && disposal.reason.empty()
-                                       ? std::string_view("its hop was refused")
-                                       : std::string_view(disposal.reason))});
-  };
-  if (state.shared.taps.is_on()) {
-    LogFields fields = begin_tap_line(state, "failure");
-    fields.add({{"outcome", name_of(disposal.outcome)},
-                {"exchange", attempt.exchange},
-                {"routing_key", attempt.routing_key}});
-    add_facts(fields);
-    tell(state, end_tap_line(fields, attempt.header));
-  }
-  LogFields fields = state.who({{"channel", channel}});
-  add_facts(fields);
-  add_message(fields, attempt.header);
-  if (is_retry) {
-    tell_trouble("retry", attempt.queue + " " + std::to_string(attempt.number), "message retried", fields,
-                 spdlog::level::info);
-  } else {
-    const char* const what =
-        disposal.outcome == FailureOutcome::undone ? "undo started" : "message dead-lettered";
-    tell_trouble(what, attempt.queue + ": " + failure_reason_names[static_cast<size_t>(disposal.failure)],
-                 what, fields);
-  }
-  if (logs(spdlog::level::debug))
-    log_debug("copy confirmed", fields.add({"outcome", name_of(disposal.outcome)}));
 }
 
 }  // namespace bellhop

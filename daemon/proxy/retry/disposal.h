@@ -1,5 +1,5 @@
 // Decides where the copy of a failed delivery goes, and writes it: to a wait queue, on an undo's slip, or to
-// the dead-letter queue. Then reports it to the counters, the taps and the log. The session's thread.
+// the dead-letter queue. The session's thread.
 #pragma once
 
 #include <optional>
@@ -20,9 +20,5 @@ std::optional<int64_t> life_left_ms(const SessionState& state, const Input& inpu
 Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input, const Original& original,
                          const Failure& failure, const std::vector<std::string>& missing,
                          bool has_own_dead_letters);
-
-// The broker has confirmed the copy.
-void report(const SessionState& state, uint16_t channel, const config::QueuePlan& plan,
-            const Attempt& attempt, const Disposal& disposal);
 
 }  // namespace bellhop

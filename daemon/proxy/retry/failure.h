@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "daemon/metrics/metric_names.h"
 #include "daemon/pipeline/next_stop.h"
+#include "daemon/proxy/events/happenings.h"
 
 namespace bellhop {
 
@@ -20,13 +20,6 @@ enum class Verdict : uint8_t {
   dead_letter,  // the same after a refused hop: the step is done, so no undo starts
   expire,       // a retry whose delay would outlast the message's expiration
 };
-
-// rejected and requeued: bellhop has passed the verdict on to the broker.
-enum class FailureOutcome : uint8_t { retried, dead_lettered, undone, rejected, requeued };
-inline const char* name_of(FailureOutcome outcome) {
-  constexpr std::array<const char*, 5> names{"retried", "dead-lettered", "undone", "rejected", "requeued"};
-  return names[static_cast<size_t>(outcome)];
-}
 
 struct Failure {
   Verdict verdict = Verdict::retry;
@@ -41,14 +34,8 @@ inline bool is_rejection(Verdict verdict) {
 }
 
 // Where the copy of a failed delivery goes.
-struct Disposal {
-  FailureOutcome outcome = FailureOutcome::rejected;
+struct Disposal : FailureFate {
   Destination to;
-  std::string reason;
-  uint32_t delay_ms = 0;                             // retried
-  RetryReason retry = RetryReason::attempt_failed;   // retried
-  FailureReason failure = FailureReason::exhausted;  // dead_lettered, undone
-  std::string undo_route;                            // undone
 };
 
 }  // namespace bellhop

@@ -5,7 +5,7 @@
 
 #include "daemon/base/backoff.h"
 #include "daemon/log/trouble.h"
-#include "daemon/proxy/log_about.h"
+#include "daemon/proxy/read_facts.h"
 #include "daemon/proxy/run_tracking.h"
 
 namespace bellhop {
@@ -17,36 +17,9 @@ constexpr size_t lane_sending_max = 128;
 constexpr uint64_t sending_bytes_max = uint64_t{4} << 20;
 constexpr uint64_t batch_ms = 100;
 constexpr uint64_t queue_start_ms = 2000, queue_start_pause_ms = 50;
-constexpr const char* trouble_held = "failed message held";
 
 bool is_bare(const Failure& failure) {
   return failure.reason.empty() && !failure.done;
-}
-
-// The event has the time of the worker's verdict, which was `ago_ms` before the broker's confirm.
-void record_disposal(const SessionState& state, const Input& input, const Attempt& attempt,
-                     const Disposal& disposal, uint64_t ago_ms) {
-  using proto::RunOutcome;
-  const RunOutcome outcome = disposal.outcome == FailureOutcome::retried  ? RunOutcome::retry
-                             : disposal.outcome == FailureOutcome::undone ? RunOutcome::undo
-                                                                          : RunOutcome::failure;
-  auto event = run_event_of(state, outcome, input.plan->pipeline,
-                            proto::decode_content_header(attempt.header).value(), &input);
-  if (!event) return;
-  ago_ms = std::min(ago_ms, *event->work_ms);
-  event->time_ms -= static_cast<int64_t>(ago_ms);
-  *event->work_ms -= ago_ms;
-  event->reason = disposal.reason;
-  if (outcome == RunOutcome::retry) {
-    event->delay_ms = disposal.delay_ms;
-    event->is_uncounted = disposal.retry == RetryReason::hop_refused;
-    if (event->is_uncounted && event->reason.empty()) event->reason = "its hop was refused";
-  } else if (outcome == RunOutcome::undo) {
-    event->next = disposal.undo_route.substr(0, disposal.undo_route.find(','));
-  } else {
-    event->queue = disposal.to.routing_key;
-  }
-  record_event(state, std::move(*event));
 }
 
 }  // namespace
@@ -88,7 +61,7 @@ void Retries::take(Channel& channel, const Input& input, Failure failure) {
   BELLHOP_ASSERT(input.copy && channel.tags.owner(input.tag) != TagWindow::Owner::settled,
                  "a failed delivery is unsettled and has a copy");
   channel.tags.give(input.tag, TagWindow::Owner::bellhop);
-  channel.inputs.end_work(input.tag, state_.meter);
+  channel.inputs.end_work(input.tag, state_.events);
   acquit(state_.shared, input);
   complete(channel, input, failure);
   const auto delay_ms = delay_of(input, failure);
@@ -242,7 +215,8 @@ void Retries::on_answer(Sending& sending, Channel* channel, const Republisher::O
   if (outcome.is_confirmed()) {
     end(sending);
     if (is_of_this_round && std::exchange(lane.refusals, 0) > 1)
-      trouble_over(trouble_held, lane.queue, "the broker takes copies again", {{"queue", lane.queue}});
+      trouble_over(event::FailureHeld::trouble, lane.queue, "the broker takes copies again",
+                   {{"queue", lane.queue}});
     lane.first_nack_ms.reset();
     if (sending.disposal.outcome != FailureOutcome::retried) report_confirmed(sending);
     const Batch& batch = *sending.entry.batch;
@@ -279,10 +253,20 @@ void Retries::on_answer(Sending& sending, Channel* channel, const Republisher::O
 
 void Retries::report_confirmed(const Sending& sending) {
   const Batch& batch = *sending.entry.batch;
-  report(state_, batch.channel, *sending.input.plan, sending.attempt, sending.disposal);
-  if (sending.input.plan->is_tracked)
-    record_disposal(state_, sending.input, sending.attempt, sending.disposal,
-                    host_.now_ms() - batch.began_ms);
+  const config::QueuePlan& plan = *sending.input.plan;
+  RunPlace place;
+  if (plan.is_tracked)
+    place = place_in_run(state_, plan.pipeline, proto::decode_content_header(sending.attempt.header).value(),
+                         &sending.input);
+  if (place) {
+    // The event has the time of the worker's verdict, not of the broker's confirm.
+    const uint64_t ago_ms = std::min(host_.now_ms() - batch.began_ms, *place->work_ms);
+    place->time_ms -= static_cast<int64_t>(ago_ms);
+    *place->work_ms -= ago_ms;
+  }
+  state_.events.report(
+      event::Failed{plan, sending.disposal, sending.disposal.to.routing_key},
+      [&] { return facts_of(batch.channel, sending.attempt); }, std::move(place));
 }
 
 // A quorum queue nacks while another connection is still creating it. True: the nack does not count as a
@@ -322,12 +306,9 @@ void Retries::on_refused(Sending& sending, const std::string& why) {
   lane.round++;
   lane.refusals++;
   if (!lane.is_held()) return;
-  LogFields fields = state_.who({{"channel", sending.entry.batch->channel}, {"queue", lane.queue}});
-  add_message(fields, sending.attempt.header);
-  tell_trouble(
-      trouble_held, lane.queue,
-      "failed message held: it stays unacknowledged while bellhop tries again, up to consume.hold_max",
-      fields.add({"reason", why}), spdlog::level::err);
+  MessageFacts facts = facts_of(sending.entry.batch->channel, sending.attempt);
+  facts.queue = lane.queue;  // the copy may not have been read
+  state_.events.report(event::FailureHeld{why}, facts);
   lane.again_at_ms = host_.now_ms() + backoff.wait_ms(lane.refusals - 1, jitter_);
   hold(lane);
   host_.wake_within(lane.again_at_ms - host_.now_ms());
@@ -350,11 +331,9 @@ void Retries::hold(Lane& lane) {
 
 void Retries::give_up(const Entry& entry) {
   if (const Input* const input = input_of(entry)) {
-    const config::QueuePlan& plan = *input->plan;
-    state_.meter.failures(plan.pipeline, plan.step).requeued.add();
-    tell_trouble("failed message requeued", plan.queue,
-                 "failed message requeued, the broker did not take its copy: the attempt does not count",
-                 state_.who({{"channel", entry.batch->channel}, {"queue", plan.queue}}), spdlog::level::err);
+    MessageFacts facts = facts_of(*input);
+    facts.channel = entry.batch->channel;
+    state_.events.report(event::FailureRequeued{*input->plan}, facts);
   }
   pass_on(entry, FailureOutcome::requeued);
 }
@@ -366,7 +345,7 @@ void Retries::pass_on(const Entry& entry, FailureOutcome outcome) {
   if (channel->tags.owner(entry.tag) == TagWindow::Owner::bellhop) {
     if (outcome == FailureOutcome::rejected) {
       if (const Input* const input = input_of(entry))
-        record_reject(state_, *input, batch.failure.reason, false);
+        report_reject(state_, *input, batch.failure.reason, false);
       proxy_acks_.reject(*channel, entry.tag, false);
     } else {
       proxy_acks_.requeue(*channel, entry.tag);

@@ -4,8 +4,8 @@
 
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/park.h"
+#include "daemon/proxy/read_facts.h"
 #include "daemon/proxy/run_tracking.h"
-#include "daemon/proxy/tap_lines.h"
 
 namespace bellhop {
 
@@ -48,7 +48,7 @@ bool Verdicts::take(Channel& channel, uint64_t tag, bool requeue, bool is_reject
       return true;
     }
   }
-  if (!requeue && channel.revoked.queue_of(tag) == nullptr) record_reject(state_, *input, {});
+  if (!requeue && channel.revoked.queue_of(tag) == nullptr) report_reject(state_, *input, {});
   return false;
 }
 
@@ -72,13 +72,10 @@ void Verdicts::on_ack(const Channel& channel, const Input& input) {
   if (input.run == nullptr || input.plan->step.empty() || input.run->hold.has_hopped() ||
       channel.revoked.queue_of(input.tag) != nullptr)
     return;
-  record_ack(state_, input);
-  const std::string& queue = input.plan->queue;
-  if (input.run->is_last || !state_.shared.acknowledged_steps.add(std::hash<std::string>{}(queue))) return;
-  log_warn(
-      "a worker acknowledged a step without a hop, which ends the run there: publish the result to "
-      "bellhop.next (this version has no `advance: ack`)",
-      state_.who({{"queue", queue}, {"run", input.run->id}}));
+  const bool is_first = !input.run->is_last &&
+                        state_.shared.acknowledged_steps.add(std::hash<std::string>{}(input.plan->queue));
+  state_.events.report(event::AckedWithoutHop{input.run->is_last, is_first}, input,
+                       place_in_run(state_, input));
 }
 
 void Verdicts::on_publish(Channel& channel, const PublishJob& job) {

@@ -48,7 +48,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       lost_workers_(state, host, channels_, topology_, retries_, proxy_acks_),
       hung_workers_(state, host, memory, channels_, retries_, closing_),
       verdicts_(state, topology_, retries_, lost_workers_, proxy_acks_, tracker_, refusals_),
-      handover_(tracker_, proxy_acks_, state.meter),
+      handover_(tracker_, proxy_acks_, state.events),
       arrivals_(state, host, channels_, to_client_, proxy_acks_, copies_, topology_),
       fetcher_(state, host, channels_, memory, slots_, executor),
       spill_(state, host, channels_, memory, closing_, executor),
@@ -101,6 +101,7 @@ void Relay::pump() {
 void Relay::use(std::shared_ptr<const Snapshot> snapshot) {
   state_.snapshot.swap(snapshot);  // the former one is needed until nothing points into it
   state_.meter.use(state_.snapshot->names);
+  state_.events.service = state_.config().service;
   for (const auto& channel : channels_.all()) {
     if (channel != nullptr) channel->consumers.update_plans(*state_.snapshot->routing);
   }

@@ -32,12 +32,10 @@ void note_late_return(const SessionState& session, const Frame& frame) {
   if (method_of(frame) != method::basic_return) return;
   const auto returned = decode_return(frame.payload);
   if (!returned) return;
-  const std::string exchange(returned.value().exchange), routing_key(returned.value().routing_key);
-  session.shared.meter->dropped_unroutable();
-  tell_trouble(
-      "late return", exchange + "/" + routing_key,
-      "no queue takes a message, and its publisher is gone: publish with confirms, and wait for them",
-      session.who({{"channel", frame.channel}, {"exchange", exchange}, {"routing_key", routing_key}}));
+  const MessageAddress address{std::string(returned.value().exchange),
+                               std::string(returned.value().routing_key)};
+  session.events.report(event::Unroutable{event::Unroutable::publisher_gone},
+                        MessageFacts{.channel = frame.channel, .address = address});
 }
 
 }  // namespace

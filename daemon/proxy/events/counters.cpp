@@ -1,0 +1,42 @@
+// What each happening adds to the metrics (docs/operations.md).
+#include "daemon/proxy/events/listeners.h"
+
+namespace bellhop {
+
+namespace {
+
+Counter& counter_of(StepFailures<Counter>& counters, const FailureFate& fate) {
+  if (fate.outcome == FailureOutcome::retried) return counters.retries[static_cast<size_t>(fate.retry)];
+  auto& by_reason = fate.outcome == FailureOutcome::undone ? counters.undos : counters.dead_letters;
+  return by_reason[static_cast<size_t>(fate.failure)];
+}
+
+}  // namespace
+
+void count_event(const MessageEvent& event) {
+  SessionMeter& meter = event.session.meter;
+  // What its publisher takes for routed.
+  const auto dropped = [&event] { event.session.outlets.meter->dropped_unroutable(); };
+  match(
+      event.what, [&](const event::PublishRefused& e) { meter.settle(e.mark, PublishOutcome::refused); },
+      [&](const event::Unroutable& e) {
+        if (e.kind != event::Unroutable::nacked_start) dropped();
+      },
+      [&](const event::ReturnGivenUp& e) {
+        if (!e.is_nacked) dropped();
+      },
+      [&](const event::Waited& e) { meter.times(e.plan.pipeline, e.plan.step).wait.add(e.wait_ms); },
+      [&](const event::Answered& e) { meter.times(e.plan.pipeline, e.plan.step).work.add(e.work_ms); },
+      [&](const event::Parked& e) { meter.parked(e.counted_as); },
+      [&](const event::Hopped& e) {
+        if (!e.is_discarded) meter.hopped(e.pipeline, e.step, e.outcome);
+      },
+      [&](const event::HopFailed& e) {
+        if (!e.is_park) meter.hopped(e.pipeline, e.step, e.outcome);
+      },
+      [&](const event::HopRefused& e) { meter.hopped(e.pipeline, e.step, HopOutcome::refused); },
+      [&](const event::Failed& e) { counter_of(meter.failures(e.plan.pipeline, e.plan.step), e.fate).add(); },
+      [&](const event::FailureRequeued& e) { meter.failures(e.plan.pipeline, e.plan.step).requeued.add(); });
+}
+
+}  // namespace bellhop

@@ -1,0 +1,160 @@
+// Happening: each thing that can happen to a message in a session, with what it adds to the message's facts.
+// Texts and references are good only while it is reported.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <variant>
+
+#include "config/queue_plan.h"
+#include "daemon/metrics/session_meter.h"
+
+namespace bellhop {
+
+// rejected and requeued: bellhop has passed the verdict on to the broker.
+enum class FailureOutcome : uint8_t { retried, dead_lettered, undone, rejected, requeued };
+inline const char* name_of(FailureOutcome outcome) {
+  constexpr std::array<const char*, 5> names{"retried", "dead-lettered", "undone", "rejected", "requeued"};
+  return names[static_cast<size_t>(outcome)];
+}
+
+// What becomes of a delivery that its worker could not process.
+struct FailureFate {
+  FailureOutcome outcome = FailureOutcome::rejected;
+  std::string reason;
+  uint32_t delay_ms = 0;                             // retried
+  RetryReason retry = RetryReason::attempt_failed;   // retried
+  FailureReason failure = FailureReason::exhausted;  // dead_lettered, undone
+  std::string undo_route;                            // undone
+
+  bool is_uncounted() const {
+    return outcome == FailureOutcome::retried && retry == RetryReason::hop_refused;
+  }
+  std::string_view shown_reason() const {
+    return is_uncounted() && reason.empty() ? "its hop was refused" : std::string_view(reason);
+  }
+};
+
+namespace event {
+
+// --- a publish ---
+struct Published {};  // it leaves for the broker
+struct PublishRefused {
+  PublishMark mark;
+  uint16_t code;  // 0: none is sent
+  std::string_view reason;
+  bool is_by_store = false;
+};
+// No queue took it, and its publisher did not ask for the return.
+struct Unroutable {
+  enum Kind : uint8_t { nacked_start, unconfirmed_start, publisher_gone } kind;
+};
+// A tracked run begins; or its start, recorded without a confirm, came back; or there was no room to keep its
+// event until the confirm.
+struct Started {};
+struct StartReturned {};
+struct StartForgotten {};
+
+// --- a delivery ---
+struct Delivered {};  // the client has it whole
+// In the queue of a step.
+struct Waited {
+  const config::QueuePlan& plan;
+  uint64_t wait_ms;
+};
+struct RetryReturned {
+  std::string_view queue;
+  int64_t early_ms;  // negative: late
+};
+struct ClaimTooLong {};  // it is relayed as it came
+// No store can be asked.
+struct Held {
+  std::string_view reason;
+};
+// A store gave its payload, perhaps another store than the message names.
+struct Restored {
+  std::string_view store;
+  std::optional<uint64_t> size_bytes;  // nothing: `payload: none`, so it was only found
+  bool was_held;
+};
+// No store gives its payload: first `found`, then perhaps what is done in place of a park.
+struct Unrestorable {
+  enum Kind : uint8_t { found, skipped, handed_over } kind;
+  std::string_view reason;
+};
+struct ReturnGivenUp {
+  std::string_view reason;
+  bool is_nacked, is_at_close;
+};
+// The broker has confirmed the park: of a delivery, of a hop's input whose claim is lost, or one that a
+// worker asked for.
+struct Parked {
+  enum Kind : uint8_t { delivery, lost_input, asked } kind;
+  ParkReason counted_as;
+  std::string_view reason, parked_queue;
+};
+struct NotParked {
+  enum Kind : uint8_t { given_back, retried, left, lost } kind;
+  std::string_view reason, park_error;
+};
+
+// --- a worker's answer ---
+// Its first answer, of any kind, to a delivery of a step.
+struct Answered {
+  const config::QueuePlan& plan;
+  uint64_t work_ms;
+};
+struct AckedWithoutHop {
+  bool is_last_step;
+  bool is_first_of_step;  // in this process, for a step before the last
+};
+// It goes to the broker as rejected without requeue.
+struct Rejected {
+  std::string_view reason;
+  std::string dead_letter_queue;  // empty: not known
+};
+// The broker has confirmed a hop, the result of `step`. Without a next step the slip is at its end.
+struct Hopped {
+  const std::string &pipeline, &step;
+  std::string_view next_step;
+  HopOutcome outcome;
+  bool is_discarded;  // the slip was at its end before
+};
+// The broker has not taken a hop, or the park that a hop became.
+struct HopFailed {
+  const std::string &pipeline, &step;
+  HopOutcome outcome;
+  bool is_park;
+  uint16_t code;
+  std::string_view reason;
+};
+// The step whose result bellhop has refused. PublishRefused follows.
+struct HopRefused {
+  const std::string &pipeline, &step;
+};
+// The broker has confirmed the copy of a failed delivery.
+struct Failed {
+  const config::QueuePlan& plan;
+  const FailureFate& fate;
+  std::string_view routing_key;  // of the copy
+};
+// The broker does not take that copy: bellhop tries again, and in the end requeues the delivery.
+struct FailureHeld {
+  static constexpr const char* trouble = "failed message held";
+  std::string_view reason;
+};
+struct FailureRequeued {
+  const config::QueuePlan& plan;
+};
+
+}  // namespace event
+
+using Happening =
+    std::variant<event::Published, event::PublishRefused, event::Unroutable, event::Started,
+                 event::StartReturned, event::StartForgotten, event::Delivered, event::Waited,
+                 event::RetryReturned, event::ClaimTooLong, event::Held, event::Restored, event::Unrestorable,
+                 event::ReturnGivenUp, event::Parked, event::NotParked, event::Answered,
+                 event::AckedWithoutHop, event::Rejected, event::Hopped, event::HopFailed, event::HopRefused,
+                 event::Failed, event::FailureHeld, event::FailureRequeued>;
+
+}  // namespace bellhop

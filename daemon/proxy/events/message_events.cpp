@@ -1,0 +1,29 @@
+#include "daemon/proxy/events/message_events.h"
+
+#include "daemon/proxy/events/listeners.h"
+
+namespace bellhop {
+
+LogFields MessageEvents::who(std::initializer_list<LogField> more) const {
+  LogFields fields{{"session", session_id}, if_known("client", meter.client())};
+  fields.add(more);
+  return fields;
+}
+
+void MessageEvents::report_delivery(std::unique_ptr<MessageFacts>& facts) const {
+  report(event::Delivered{}, *std::exchange(facts, nullptr));
+}
+
+void MessageEvents::dispatch(const Happening& what, RunPlace& run,
+                             std::function<MessageFacts()> read_facts) const {
+  if (run) {
+    run->service = service;
+    add_outcome(*run, what);
+  }
+  const MessageEvent event{*this, what, run, std::move(read_facts)};
+  // Whoever has seen a line finds the counters up to date.
+  for (const auto listen : {count_event, send_run_event, tap_event, log_event}) listen(event);
+  for (const MessageListener& listen : outlets.listeners) listen(event);
+}
+
+}  // namespace bellhop
