@@ -4,12 +4,14 @@
 
 #include "daemon/broker/exchange_type.h"
 #include "daemon/broker/private_channel.h"
+#include "daemon/broker/reply_texts.h"
 #include "daemon/claims/stored_claim.h"
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/session_state.h"
 #include "daemon/spool/broker_memory.h"
 #include "proto/method.h"
 #include "proto/questions.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -49,8 +51,8 @@ void BrokerExchanges::ask(const std::string& pipeline) {
   question.asks = true;
   put_passive_declaration(question.frames, private_channel_->id(), exchange_named(pipeline));
   question.done = [this, pipeline](const PrivateChannel::Outcome& outcome) {
-    if (outcome.code == 403) return ask_by_publish(pipeline);
-    learn(pipeline, outcome.code == 404 ? "the broker has no exchange of that name" : "");
+    if (outcome.code == proto::reply::access_refused) return ask_by_publish(pipeline);
+    learn(pipeline, outcome.code == proto::reply::not_found ? "the broker has no exchange of that name" : "");
   };
   private_channel_->post(std::move(question));
 }
@@ -62,14 +64,14 @@ void BrokerExchanges::ask_by_publish(const std::string& pipeline) {
   proto::put_refused_publish(question.frames, private_channel_->id(), pipeline);
   question.done = [this, pipeline](const PrivateChannel::Outcome& outcome) {
     const bool is_forbidden =
-        outcome.code == 403 && outcome.text.find("access to topic") == std::string::npos;
+        outcome.code == proto::reply::access_refused && !says_no_access_to(outcome.text, "topic");
     // The standby remembers only what passive declarations find.
     if (state_.shared.spool != nullptr)
-      state_.shared.spool->broker_memory().note_exchange(state_.vhost, pipeline,
-                                                         is_forbidden || outcome.code == 404);
-    learn(pipeline, is_forbidden          ? "the user may not publish to an exchange of that name"
-                    : outcome.code == 404 ? "the broker has no exchange of that name"
-                                          : "");
+      state_.shared.spool->broker_memory().note_exchange(
+          state_.vhost, pipeline, is_forbidden || outcome.code == proto::reply::not_found);
+    learn(pipeline, is_forbidden ? "the user may not publish to an exchange of that name"
+                    : outcome.code == proto::reply::not_found ? "the broker has no exchange of that name"
+                                                              : "");
   };
   private_channel_->post_first(std::move(question));
 }
@@ -123,7 +125,7 @@ std::optional<BrokerExchanges::Keeps> BrokerExchanges::ask_what_it_keeps(
                    "the exchange keeps messages and also returns them: bellhop counts a hop that it returns "
                    "as sent, and a start too",
                    state_.who({{"exchange", exchange}, {"type", type}}), spdlog::level::info);
-    } else if (outcome.code == 403) {
+    } else if (outcome.code == proto::reply::access_refused) {
       tell_trouble(
           "exchange of unknown type", exchange,
           "bellhop cannot find out the exchange's type and refuses every hop and start that it returns, even "

@@ -6,6 +6,7 @@
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/pending_starts.h"
 #include "proto/method.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -22,7 +23,7 @@ void Closing::close(Channel& channel, uint16_t code, const std::string& text, ui
   tell_trouble("channel closed", subject_of_reason(text), "channel closed by bellhop",
                state_.who({{"channel", channel.id}, {"code", code}, {"reason", text}}));
   // A worker that breaks a rule at the same message each time must not get it for ever.
-  upper_.end_consumers(channel, code == 406 && method != 0);
+  upper_.end_consumers(channel, code == reply::precondition_failed && method != 0);
   channel.end.is_held_ = waits_for_republishes(channel);
   lower_.park_unhanded(channel);
   channel.end.state_ = State::local_closing;
@@ -118,7 +119,7 @@ void Closing::on_broker_close(Channel& channel, const Frame& frame) {
   auto close = decode_close(frame.payload);
   // The HTTP API learns a queue's type from declarations that must fail (local_client/queue_probe.h).
   const bool is_expected =
-      close && state_.local != nullptr && close.value().reply_code == 406 &&
+      close && state_.local != nullptr && close.value().reply_code == reply::precondition_failed &&
       (uint32_t{close.value().class_id} << 16 | close.value().method_id) == method::queue_declare;
   if (is_expected) {
     log_debug("queue probe answered",

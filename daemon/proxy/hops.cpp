@@ -14,6 +14,7 @@
 #include "daemon/proxy/read_facts.h"
 #include "daemon/proxy/run_tracking.h"
 #include "proto/claim_frame.h"
+#include "proto/reply_codes.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
 
@@ -77,8 +78,8 @@ std::string unknown_step_error(const NextStop& next, const Input* input) {
 
 // The broker answers 406 to a message that it never takes, such as one above its max_message_size.
 RefusedHop refusal_of(const Republisher::Outcome& outcome, bool is_park) {
-  const bool is_for_good =
-      outcome.kind == Republisher::Outcome::Kind::refused && outcome.code == 406 && !is_park;
+  const bool is_for_good = outcome.kind == Republisher::Outcome::Kind::refused &&
+                           outcome.code == proto::reply::precondition_failed && !is_park;
   return is_for_good ? RefusedHop::for_good : RefusedHop::for_now;
 }
 
@@ -207,7 +208,7 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
                                     header_text(request.header.header_fields(), error_header))
                     : park_of_input(*taken, parked_queue_of(queue, state_.exclusive_queues.contains(queue)),
                                     taken->lost->reason);
-    if (!park) return Refusal{311, park.error()};
+    if (!park) return Refusal{proto::reply::content_too_large, park.error()};
     message = std::move(park.value());
     hop.is_park = true;
     hop.lost = taken->lost;
@@ -222,7 +223,7 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
   message = {with_exchange(std::move(next.to), exchanges_.missing()), {}, {}, hop.is_park};
   if (put_hop(*message, hop, request)) return {};
   return Refusal{
-      311,
+      proto::reply::content_too_large,
       "the hop's content header is larger than the broker's frame_max, or its headers table is malformed"};
 }
 
@@ -391,7 +392,9 @@ void Hops::answer(Channel& channel, Hop& hop, const Republisher::Outcome& outcom
   if (channel.confirm) {
     tracker_.settle_local(channel, hop.client_tag, !outcome.is_confirmed());
   } else if (!outcome.is_confirmed()) {
-    const uint16_t code = is_returned ? uint16_t{312} : outcome.code != 0 ? outcome.code : uint16_t{541};
+    const uint16_t code = is_returned         ? proto::reply::no_route
+                          : outcome.code != 0 ? outcome.code
+                                              : proto::reply::internal_error;
     closing_.close(channel, code,
                    "the hop to exchange '" + to.exchange + "', routing key '" + to.routing_key +
                        "' failed: " + outcome.text,

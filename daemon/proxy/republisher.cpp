@@ -3,7 +3,9 @@
 #include <utility>
 
 #include "config/queue_names.h"
+#include "daemon/broker/reply_texts.h"
 #include "daemon/proxy/second_connection.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -66,7 +68,7 @@ void Republisher::check_input(const Handle& transaction, const std::string& queu
   put_passive_declaration(question.frames, private_channel_->id(), queue_named(queue));
   question.done = [this, transaction, refusal](const PrivateChannel::Outcome& answer) {
     // A queue whose node is down gives 404 too, in other words.
-    if (answer.code == 404 && answer.text.starts_with("NOT_FOUND - no queue")) return publish(transaction);
+    if (answer.code == proto::reply::not_found && says_no_queue(answer.text)) return publish(transaction);
     end(*transaction, refusal);
   };
   private_channel_->post(std::move(question));
@@ -120,7 +122,7 @@ void Republisher::on_answer(const Handle& transaction, const PrivateChannel::Out
   const bool is_returned = answer.kind == Outcome::Kind::returned;
   if (!to.pipeline.empty() && (is_returned || answer.kind == Outcome::Kind::refused)) {
     // The pipeline's exchange or queue has changed at the broker.
-    if (answer.code == 404 || to.exchange.empty()) exchanges_.forget(to.pipeline);
+    if (answer.code == proto::reply::not_found || to.exchange.empty()) exchanges_.forget(to.pipeline);
     const config::Pipeline* const pipeline = state_.snapshot->routing->pipeline(to.pipeline);
     if (pipeline != nullptr && pipeline->declare) state_.shared.control.repair(state_.vhost);
   }

@@ -5,18 +5,18 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/broker/reply_texts.h"
 #include "daemon/pipeline/claim_headers.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/start_key.h"
 #include "daemon/proxy/pending_starts.h"
+#include "proto/reply_codes.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
 
 namespace bellhop {
 
 namespace {
-
-constexpr uint16_t no_route = 312;
 
 // The payload that bellhop stored for the returned message, if that is still remembered.
 StoredClaim take_stored(Channel& channel, Bytes fields) {
@@ -84,7 +84,7 @@ void ReturnedStarts::on_broker_close(const proto::Frame& frame) {
   const auto close = proto::decode_close(frame.payload);
   if (!close) return;
   for (const config::Pipeline& pipeline : state_.config().pipelines) {
-    if (!close.value().reply_text.starts_with("NOT_FOUND - no exchange '" + pipeline.name + "'")) continue;
+    if (!says_no_exchange(close.value().reply_text, pipeline.name)) continue;
     exchanges_.doubt(pipeline.name);
     if (pipeline.declare) state_.shared.control.repair(state_.vhost);
   }
@@ -144,13 +144,13 @@ void ReturnedStarts::report(const Start& start) const {
 
 void ReturnedStarts::refuse(Channel& channel, const Start& start) {
   if (channel.tracked_starts != nullptr)
-    channel.tracked_starts->on_return(channel, {no_route, {}, start.exchange, start.routing_key},
-                                      start.tracked_header);
+    channel.tracked_starts->on_return(
+        channel, {proto::reply::no_route, {}, start.exchange, start.routing_key}, start.tracked_header);
   const std::string text = "NO_ROUTE - no queue takes the start of the routing slip at exchange '" +
                            start.exchange + "', routing key '" + start.routing_key + "'";
   if (!start.is_confirmed) {
     if (!state_.closing)
-      closing_.close_before_close_ok(channel, no_route, text, proto::method::basic_publish);
+      closing_.close_before_close_ok(channel, proto::reply::no_route, text, proto::method::basic_publish);
     return;
   }
   --channel.starts.in_doubt;

@@ -5,6 +5,7 @@
 
 #include "proto/method.h"
 #include "proto/questions.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -285,7 +286,7 @@ bool Standby::on_broker_method(StandbyChannel& channel, const Frame& frame, uint
     case method::channel_close:
       if (state_.is_private(channel) && !requests.empty() && requests.front().topology) {
         const auto close = decode_close(frame.payload);
-        if (close && close.value().reply_code == 404 && requests.front().topology->passive)
+        if (close && close.value().reply_code == reply::not_found && requests.front().topology->passive)
           remembered().note_exchange(vhost_, requests.front().topology->name, true);
       }
       return channels_.on_broker_close(channel, frame.raw);

@@ -7,6 +7,7 @@
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/read_facts.h"
 #include "daemon/proxy/run_tracking.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -234,7 +235,7 @@ void Retries::on_answer(Sending& sending, Channel* channel, const Republisher::O
                       "the broker nacked the copy for " + place + ": a queue is full, perhaps by a policy");
   }
   const std::string refusal = topology_.refusal(lane.queue);
-  const bool is_missing = outcome.kind == Kind::returned || outcome.code == 404;
+  const bool is_missing = outcome.kind == Kind::returned || outcome.code == proto::reply::not_found;
   if (is_missing && is_of_this_round) {
     if (lane.refusals == 0 && refusal.empty()) {
       if (sending.disposal.outcome == FailureOutcome::retried) {

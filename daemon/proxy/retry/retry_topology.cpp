@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "config/queue_names.h"
+#include "daemon/broker/reply_texts.h"
 #include "daemon/log/trouble.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -12,7 +14,6 @@ namespace {
 
 using Answer = PrivateChannel::Outcome;
 
-constexpr uint16_t not_found = 404, resource_locked = 405, precondition_failed = 406;
 // The deletion of a queue cancels its consumers, but a client that polls does not notice it.
 constexpr uint64_t binding_age_ms = 30000, polled_binding_age_ms = 1000;
 constexpr size_t queues_max = 1000;
@@ -138,17 +139,16 @@ void RetryTopology::bind_if_older(const config::QueuePlan& plan, uint64_t age_ms
   ask(entry, return_declarations(plan.queue).back(), [this, &entry](const Answer& answer) {
     if (is_accepted(answer)) return on_bound(entry);
     entry.second.is_bound = false;
-    if (answer.code == resource_locked) return set_unfit(entry, "it is exclusive");
-    if (answer.code != not_found) return tell_unbound(entry, answer.text);
-    if (answer.text.find("no queue '") == std::string::npos)
-      ask_kind(entry, ArgumentProbe::of_queue_type(entry.first));
+    if (answer.code == proto::reply::resource_locked) return set_unfit(entry, "it is exclusive");
+    if (answer.code != proto::reply::not_found) return tell_unbound(entry, answer.text);
+    if (!says_no_queue(answer.text)) ask_kind(entry, ArgumentProbe::of_queue_type(entry.first));
   });
 }
 
 // A user who may not ask gets retries in any case.
 void RetryTopology::ask_kind(Entry& entry, const ArgumentProbe& probe) {
   ask(entry, probe.question(), [this, &entry, next = probe](const Answer& answer) mutable {
-    if (answer.code == resource_locked) return set_unfit(entry, "it is exclusive");
+    if (answer.code == proto::reply::resource_locked) return set_unfit(entry, "it is exclusive");
     const Difference* const difference = next.on_refusal(answer.text);
     if (difference == nullptr) return declare_return(entry);
     if (difference->what == "auto_delete") return set_unfit(entry, "it is auto-delete");
@@ -168,7 +168,7 @@ void RetryTopology::ask_kind(Entry& entry, const ArgumentProbe& probe) {
 void RetryTopology::declare_return(Entry& entry) {
   const std::vector<Declaration> declarations = return_declarations(entry.first);
   ask(entry, declarations.front(), [this, &entry, binding = declarations.back()](const Answer& exchange) {
-    if (!is_accepted(exchange) && exchange.code != precondition_failed)
+    if (!is_accepted(exchange) && exchange.code != proto::reply::precondition_failed)
       return tell_unbound(entry, exchange.text);
     ask(entry, binding, [this, &entry](const Answer& answer) {
       if (!is_accepted(answer)) return tell_unbound(entry, answer.text);

@@ -6,6 +6,7 @@
 #include "daemon/log/trouble.h"
 #include "proto/method.h"
 #include "proto/questions.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -14,7 +15,6 @@ namespace {
 constexpr uint64_t busy_every_ms = 10000, idle_every_ms = 60000;
 constexpr uint64_t start_ms_max = 10000;  // the broker gives up the start of a quorum queue after 7 s
 constexpr size_t waits_max = 4096;
-constexpr uint16_t access_refused = 403, not_found = 404;
 
 }  // namespace
 
@@ -108,7 +108,7 @@ void WaitQueueKeeper::ask(const Key& key, Wait& wait, bool renews, Kept kept) {
     // A session with a channel that has consumed would not outlast its broker connection.
     if (renews && state_.shared.spool != nullptr) private_channel_->close_when_idle();
     on_answer(key, answer, renews);
-    if (kept) kept(answer.code == not_found ? answer : PrivateChannel::Outcome{});
+    if (kept) kept(answer.code == proto::reply::not_found ? answer : PrivateChannel::Outcome{});
   };
   wait.questions++;
   // The next renewal of a queue that is not busy begins with a count, and may have to wait after it.
@@ -133,7 +133,7 @@ void WaitQueueKeeper::on_answer(const Key& key, const PrivateChannel::Outcome& a
     wait.runs_until_ms = now_ms + start_ms_max + busy_every_ms;
     if (!was_renewal && is_renewal_due(queue, delay_ms))
       set_due(wait, now_ms + (answer.message_count == 0 ? start_ms_max : 0));
-  } else if (answer.code == not_found) {
+  } else if (answer.code == proto::reply::not_found) {
     wait.busy_until_ms = 0;
     wait.renewed_at_ms.reset();
     // Sessions that failed together renew together, and must all have their 404 before one declares.
@@ -145,7 +145,7 @@ void WaitQueueKeeper::on_answer(const Key& key, const PrivateChannel::Outcome& a
                  "cannot renew a wait queue: a policy with `expires` would delete it with its retries",
                  state_.who({{"queue", name}, {"reason", answer.text}}));
     // Each refusal is an error in the broker's log.
-    if (answer.code == access_refused) set_due(wait, now_ms + idle_every_ms);
+    if (answer.code == proto::reply::access_refused) set_due(wait, now_ms + idle_every_ms);
   }
 }
 

@@ -5,6 +5,7 @@
 
 #include "daemon/log/assert.h"
 #include "daemon/log/trouble.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -136,9 +137,9 @@ void Lifecycle::refuse(std::string reason) {
 void Lifecycle::close(uint16_t code, const std::string& text, uint32_t method) {
   if (is_ending()) return;
   move_to(is_client_open() ? State::close_pending : State::half_closed);
-  set_end(code == 320   ? SessionEnd::drained
-          : code == 541 ? SessionEnd::internal
-                        : SessionEnd::protocol,
+  set_end(code == reply::connection_forced ? SessionEnd::drained
+          : code == reply::internal_error  ? SessionEnd::internal
+                                           : SessionEnd::protocol,
           text);
   if (broker_.is_open()) {
     // Deliveries that no_ack consumers did not get are parked before the broker's leg closes.
@@ -146,7 +147,7 @@ void Lifecycle::close(uint16_t code, const std::string& text, uint32_t method) {
     deadlines_.set(Deadline::linger, stop_within_ms_ != 0 ? wait_ms(linger_ms) : linger_ms);
   }
   const LogFields fields = about({{"code", code}, {"reason", text}});
-  if (session_.is_draining && code == 320) {
+  if (session_.is_draining && code == reply::connection_forced) {
     log_info("session closed by bellhop", fields);
   } else {
     tell_trouble("session closed", subject_of_reason(text), "session closed by bellhop", fields);

@@ -5,6 +5,7 @@
 
 #include "daemon/base/backoff.h"
 #include "daemon/log/trouble.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -125,7 +126,7 @@ void SpoolingUpstream::begin_turn() {
     if (standby_->is_writing() && !is_late) return;
     hand_over_answers();
     drop();
-    lifecycle_.close(320, leave_text_);
+    lifecycle_.close(reply::connection_forced, leave_text_);
     session_.meter.ends(SessionEnd::broker_lost);
   } else if (is_late) {
     refuse_vhost();

@@ -3,8 +3,10 @@
 #include <utility>
 
 #include "daemon/broker/own_login.h"
+#include "daemon/broker/reply_texts.h"
 #include "daemon/log/assert.h"
 #include "daemon/log/trouble.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -12,19 +14,12 @@ using namespace proto;
 
 namespace {
 
-constexpr uint16_t connection_forced = 320, access_refused = 403;
 constexpr uint64_t first_tick_ms = 250;  // soon enough for the shortest heartbeat; a brief session needs none
 constexpr uint64_t pipelines_poll_ms = 25;
 
 // What answers a protocol header where TLS is spoken (RFC 8446 sections 5.1 and 6).
 bool is_tls_alert(Bytes answer) {
   return answer.size() >= 2 && answer[0] == 21 && answer[1] == 3;
-}
-
-// RabbitMQ's words when a node stops, or is drained for an upgrade. An operator's own 320 means the client.
-bool is_shutdown(const Close& close) {
-  return close.reply_code == connection_forced && (close.reply_text.ends_with("with reason 'shutdown'") ||
-                                                   close.reply_text.ends_with("put into maintenance mode"));
 }
 
 // A return that no client will see. It may be that of a slip's start.
@@ -213,14 +208,14 @@ void Upstream::on_close(const Frame& frame) {
   const Close close = decoded ? decoded.value() : Close{0, "?"};
   put_empty_method(io_.outbox(Side::broker).tail(), method::connection_close_ok, 0);
   io_.flush(Side::broker);
-  if (close.reply_code == connection_forced) session_.shared.control.broker_lost();
-  if (!is_shutdown(close)) {
+  if (close.reply_code == reply::connection_forced) session_.shared.control.broker_lost();
+  if (close.reply_code != reply::connection_forced || !says_shutdown(close.reply_text)) {
     on_rejected();
   } else if (survive_loss(std::string(close.reply_text))) {
     return;
   }
   std::string reason = "closed by the broker: " + std::string(close.reply_text);
-  if (close.reply_code == access_refused && lifecycle_.is_opening() && session_.has_own_login)
+  if (close.reply_code == reply::access_refused && lifecycle_.is_opening() && session_.has_own_login)
     reason += " (bellhop logged in as user '" + session_.broker_user +
               "': check the credentials under broker in its configuration)";
   lifecycle_.on_broker_close(frame.raw, std::move(reason));
@@ -249,7 +244,7 @@ void Upstream::on_lost(const std::string& reason) {
     lifecycle_.refuse("the broker ended the connection during the handshake: " + reason);
     return lifecycle_.log_end();
   }
-  lifecycle_.close(connection_forced, text);
+  lifecycle_.close(reply::connection_forced, text);
   session_.meter.ends(SessionEnd::broker_lost);
   session_.shared.meter->saw_broker(false);
 }
