@@ -134,7 +134,7 @@ void Hops::release(Channel& channel, PublishJob& job) {
   if (!input_tag) {
     return closing_.close(
         channel, 406,
-        "PRECONDITION_FAILED - bellhop-ack is no delivery tag of an unacknowledged delivery of this "
+        "PRECONDITION_FAILED - bellhop-ack is not the tag of an unacknowledged delivery on this "
         "channel; set it to the input's delivery tag, as an integer",
         proto::method::basic_publish);
   }

@@ -1,4 +1,4 @@
-// What each happening adds to the metrics (docs/operations.md).
+// What each event adds to the metrics (docs/operations.md).
 #include "daemon/proxy/events/listeners.h"
 
 namespace bellhop {

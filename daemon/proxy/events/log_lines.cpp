@@ -1,4 +1,4 @@
-// What the log says of each happening. A line names its message so that all lines about one can be found:
+// What the log says of each event. A line names its message so that all lines about one can be found:
 // whose it is, where it goes or comes from, its run, its id, its trace, and its claim.
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/events/listeners.h"

@@ -14,7 +14,7 @@ void MessageEvents::report_delivery(std::unique_ptr<MessageFacts>& facts) const 
   report(event::Delivered{}, *std::exchange(facts, nullptr));
 }
 
-void MessageEvents::dispatch(const Happening& what, RunPlace& run,
+void MessageEvents::dispatch(const AnyEvent& what, RunPlace& run,
                              std::function<MessageFacts()> read_facts) const {
   if (run) {
     run->service = service;

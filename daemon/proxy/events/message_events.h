@@ -1,7 +1,7 @@
-// MessageEvents: where a session reports what happens to its messages, one call for each happening. Nothing
+// MessageEvents: where a session reports what happens to its messages, one call for each event. Nothing
 // outside this folder writes a message's counters, tap lines, log lines or run events.
 //
-//   report(happening, message) ─► MessageEvent ─► counters, taps, log, run stream (listeners.h), added
+//   report(event, message) ─► MessageEvent ─► counters, taps, log, run stream (listeners.h), added
 //   listeners
 //
 // Publishes and deliveries are too many for that. They are counted inline (SessionMeter::begin_publish,
@@ -17,7 +17,7 @@
 #include "daemon/log/log_line.h"
 #include "daemon/metrics/meter.h"
 #include "daemon/metrics/taps.h"
-#include "daemon/proxy/events/happenings.h"
+#include "daemon/proxy/events/event_types.h"
 #include "daemon/proxy/events/message_facts.h"
 #include "proto/run_event.h"
 
@@ -33,7 +33,7 @@ using RunPlace = std::optional<proto::RunEvent>;
 // What a listener is given, for the time of its call.
 struct MessageEvent {
   const MessageEvents& session;
-  const Happening& what;
+  const AnyEvent& what;
   const RunPlace& run;  // with its outcome
   std::function<MessageFacts()> read_facts;
   mutable std::optional<MessageFacts> facts{};
@@ -73,7 +73,7 @@ class MessageEvents {
 
   // `message` is anything that has a facts_of(): a form of the message, its facts, or a function that reads
   // them.
-  void report(const Happening& what, const auto& message, RunPlace run = {}) const {
+  void report(const AnyEvent& what, const auto& message, RunPlace run = {}) const {
     dispatch(what, run, [&message] { return facts_of(message); });
   }
   // One relaxed load. While it is true, a publish or a delivery takes its facts along until it is reported.
@@ -99,7 +99,7 @@ class MessageEvents {
 
  private:
   void report_delivery(std::unique_ptr<MessageFacts>& facts) const;  // out of line, to keep delivered() small
-  void dispatch(const Happening& what, RunPlace& run, std::function<MessageFacts()> read_facts) const;
+  void dispatch(const AnyEvent& what, RunPlace& run, std::function<MessageFacts()> read_facts) const;
 };
 
 }  // namespace bellhop

@@ -1,4 +1,4 @@
-// What each happening means for a tracked run, and the way of that event to the stream (docs/wire-format.md,
+// What each event means for a tracked run, and how the run's event reaches the stream (docs/wire-format.md,
 // "Run events").
 #include "config/queue_names.h"
 #include "daemon/proxy/events/listeners.h"
@@ -40,7 +40,7 @@ void add_fate(RunEvent& run, const event::Failed& failed) {
 
 }  // namespace
 
-void add_outcome(RunEvent& run, const Happening& what) {
+void add_outcome(RunEvent& run, const AnyEvent& what) {
   const auto left_in = [&run](RunOutcome outcome, std::string_view queue, std::string_view reason) {
     run.outcome = outcome;
     run.queue = queue;

@@ -1,4 +1,4 @@
-// What a tap (metrics/taps.h) is shown of a happening: a JSON object a line (docs/commands.md, "Tap").
+// What a tap (metrics/taps.h) is shown of an event: a JSON object a line (docs/commands.md, "Tap").
 #include "daemon/log/log.h"
 #include "daemon/proxy/events/listeners.h"
 

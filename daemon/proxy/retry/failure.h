@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "daemon/pipeline/next_stop.h"
-#include "daemon/proxy/events/happenings.h"
+#include "daemon/proxy/events/event_types.h"
 
 namespace bellhop {
 

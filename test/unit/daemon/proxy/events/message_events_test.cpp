@@ -9,20 +9,20 @@ using namespace bellhop::test;
 
 namespace {
 
-constexpr std::array happening_names{
+constexpr std::array event_names{
     "Published",      "PublishRefused", "Unroutable",      "Started",       "StartReturned",
     "StartForgotten", "Delivered",      "Waited",          "RetryReturned", "ClaimTooLong",
     "Held",           "Restored",       "Unrestorable",    "ReturnGivenUp", "Parked",
     "NotParked",      "Answered",       "AckedWithoutHop", "Rejected",      "Hopped",
     "HopFailed",      "HopRefused",     "Failed",          "FailureHeld",   "FailureRequeued"};
-static_assert(happening_names.size() == std::variant_size_v<Happening>);
+static_assert(event_names.size() == std::variant_size_v<AnyEvent>);
 
 // A listener of the test's own.
 class Witness {
  public:
   explicit Witness(Rig& rig) : rig_(rig) {
     rig.shared.add_listener([this](const MessageEvent& event) {
-      seen_ += (seen_.empty() ? "" : ", ") + std::string(happening_names[event.what.index()]);
+      seen_ += (seen_.empty() ? "" : ", ") + std::string(event_names[event.what.index()]);
       if (event.run) seen_ += std::string(" (") + proto::name_of(event.run->outcome) + ")";
       message = event.message();
       run = event.run;

@@ -1,5 +1,5 @@
-// Happening: each thing that can happen to a message in a session, with what it adds to the message's facts.
-// Texts and references are good only while it is reported.
+// One type for each thing that can happen to a message in a session, with what it adds to the message's
+// facts. Texts and references are good only while it is reported.
 #pragma once
 
 #include <string>
@@ -149,7 +149,7 @@ struct FailureRequeued {
 
 }  // namespace event
 
-using Happening =
+using AnyEvent =
     std::variant<event::Published, event::PublishRefused, event::Unroutable, event::Started,
                  event::StartReturned, event::StartForgotten, event::Delivered, event::Waited,
                  event::RetryReturned, event::ClaimTooLong, event::Held, event::Restored, event::Unrestorable,
