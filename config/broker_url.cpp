@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "config/host_port.h"
+#include "config/names.h"
 #include "config/spelling.h"
 #include "proto/percent.h"
 
@@ -19,8 +20,7 @@ struct Scheme {
 constexpr Scheme schemes[] = {{"amqp://", Transport::tcp, 5672},
                               {"amqps://", Transport::tls, 5671},
                               {"amqp+unix://", Transport::unix_socket, 0}};
-constexpr size_t socket_path_bytes_max = 107;  // sockaddr_un
-constexpr size_t urls_max = 1000;              // each host gets a copy of the rest of its URL
+constexpr size_t urls_max = 1000;  // each host gets a copy of the rest of its URL
 
 Error problem(const std::string& what) {
   return Error{what + ", allowed: " + broker_url_form};

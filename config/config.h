@@ -76,6 +76,7 @@ struct Broker {
   }
   // Without credentials a client certificate is bellhop's login (SASL EXTERNAL) at a broker that offers it.
   bool has_certificate_login() const { return !has_credentials() && !tls.cert.text.empty(); }
+  bool can_log_in() const { return has_credentials() || has_certificate_login(); }
   bool has_certificate_login(const BrokerUrl& url) const {
     return url.transport == Transport::tls && has_certificate_login();
   }
@@ -352,6 +353,9 @@ struct Config {
   Admin admin;
   LogLevel log_level = LogLevel::info;
   bool log_json = false;
+  bool has_spooling_route() const {
+    return std::ranges::find(routes, Durability::spool, &Route::durability) != routes.end();
+  }
   bool tracks_runs() const {
     return std::any_of(pipelines.begin(), pipelines.end(), [](const Pipeline& each) { return each.track; });
   }

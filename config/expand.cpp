@@ -53,13 +53,7 @@ Result<std::string> value_of(std::string_view inner) {
 
 }  // namespace
 
-Result<std::string> expand(std::string_view text, bool* lacks_file) {
-  Result<Expansion> expansion = expand_marked(text, lacks_file);
-  if (!expansion) return Error{expansion.error()};
-  return std::move(expansion.value().text);
-}
-
-Result<Expansion> expand_marked(std::string_view text, bool* lacks_file) {
+Result<Expansion> expand(std::string_view text, bool* lacks_file) {
   Expansion out;
   while (true) {
     const size_t begin = text.find("${");

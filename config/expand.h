@@ -11,19 +11,18 @@
 
 namespace bellhop::config {
 
-// - ${NAME}: the environment's value, an error when the variable is not set.
-// - ${NAME:-default}: the default when the variable is not set or empty. It ends at the first `}`.
-// - ${file:/path}: the file's content without one newline at its end, an error when it cannot be read.
-// A `$` before anything but `{` is a dollar sign. The result is not expanded again. Errors name the variable
-// or the file, never a value. `lacks_file` is set when it is a file that cannot be read.
-Result<std::string> expand(std::string_view text, bool* lacks_file = nullptr);
-
 // An expanded value that knows where its bytes came from.
 struct Expansion {
   std::string text;
   std::vector<bool> is_substituted;  // for each byte: it comes from a ${...}
 };
-Result<Expansion> expand_marked(std::string_view text, bool* lacks_file = nullptr);
+
+// - ${NAME}: the environment's value, an error when the variable is not set.
+// - ${NAME:-default}: the default when the variable is not set or empty. It ends at the first `}`.
+// - ${file:/path}: the file's content without one newline at its end, an error when it cannot be read.
+// A `$` before anything but `{` is a dollar sign. The result is not expanded again. Errors name the variable
+// or the file, never a value. `lacks_file` is set when it is a file that cannot be read.
+Result<Expansion> expand(std::string_view text, bool* lacks_file = nullptr);
 
 // The first $NAME or $(NAME) that a shell or Kubernetes would replace, because such a variable is set.
 struct BareVariable {

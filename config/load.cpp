@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "config/load_pipelines_only.h"
 #include "config/load_retention.h"
 #include "config/load_sections.h"
 #include "config/lookalikes.h"
 #include "config/read_file.h"
+#include "config/source.h"
 #include "config/url_parameters.h"
 #include "config/url_password.h"
 #include "config/yaml_tree.h"

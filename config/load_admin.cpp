@@ -1,16 +1,14 @@
 // admin: where bellhop is watched and told what to do while it runs.
-#include <sys/un.h>
 
 #include <algorithm>
 
 #include "config/host_port.h"
 #include "config/load_sections.h"
+#include "config/names.h"
 
 namespace bellhop::config {
 
 namespace {
-
-constexpr size_t unix_path_bytes_max = sizeof(sockaddr_un::sun_path) - 1;
 
 bool is_listened_on(const Config& config, const std::string& path) {
   return std::any_of(config.listen.begin(), config.listen.end(), [&](const Listen& each) {
@@ -26,25 +24,18 @@ std::string default_socket(const Config& config) {
     if (socket == nullptr) continue;
     const size_t slash = socket->path.rfind('/');
     std::string path = (slash == std::string::npos ? "" : socket->path.substr(0, slash + 1)) + "admin.sock";
-    return path.size() > unix_path_bytes_max || is_listened_on(config, path) ? "" : path;
+    return path.size() > socket_path_bytes_max || is_listened_on(config, path) ? "" : path;
   }
   return "";
 }
 
 void read_socket(const Value& value, const Config& config, Admin& admin) {
   const auto text = value.text();
-  if (!text) return;
-  if (text->empty()) {
-    value.error("is empty, allowed: a path");
-  } else if (text->size() > unix_path_bytes_max) {
-    value.error("has " + std::to_string(text->size()) + " bytes, allowed: at most " +
-                std::to_string(unix_path_bytes_max) + ", the kernel's limit for a socket path");
-  } else if (is_listened_on(config, *text)) {
-    value.error_with_value("is already used by `listen`, allowed: another path");
-  } else {
-    admin.socket = *text;
-    admin.is_default_socket = false;
-  }
+  if (!text || !check_socket_path(value, *text)) return;
+  if (is_listened_on(config, *text))
+    return value.error_with_value("is already used by `listen`, allowed: another path");
+  admin.socket = *text;
+  admin.is_default_socket = false;
 }
 
 void read_tcp(const Value& value, const Config& config, Admin& admin) {
@@ -72,9 +63,7 @@ void read_tcp(const Value& value, const Config& config, Admin& admin) {
 void load_admin(Section& root, Config& config) {
   Admin& admin = config.admin;
   admin.socket = default_socket(config);
-  const auto value = root.find("admin");
-  if (!value) return;
-  Section section(*value);
+  Section section(root.find_mapping("admin"));
   if (!section.ok()) return;
   if (const auto socket = section.find("socket")) read_socket(*socket, config, admin);
   if (const auto tcp = section.find("tcp")) read_tcp(*tcp, config, admin);

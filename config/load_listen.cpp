@@ -1,5 +1,4 @@
 // listen: where clients connect to, and which of them may.
-#include <sys/un.h>
 
 #include <set>
 
@@ -10,8 +9,6 @@
 namespace bellhop::config {
 
 namespace {
-
-constexpr size_t unix_path_bytes_max = sizeof(sockaddr_un::sun_path) - 1;
 
 std::vector<uint32_t> read_ids(Section& section, const std::string& key) {
   std::vector<uint32_t> ids;
@@ -29,16 +26,7 @@ std::vector<uint32_t> read_ids(Section& section, const std::string& key) {
 
 UnixListen read_unix(Section& section, const Value& path) {
   UnixListen out;
-  if (auto text = path.text()) {
-    if (text->empty()) {
-      path.error("is empty, allowed: a path");
-    } else if (text->size() > unix_path_bytes_max) {
-      path.error("has " + std::to_string(text->size()) + " bytes, allowed: at most " +
-                 std::to_string(unix_path_bytes_max) + ", the kernel's limit for a socket path");
-    } else {
-      out.path = std::move(*text);
-    }
-  }
+  if (auto text = path.text(); text && check_socket_path(path, *text)) out.path = std::move(*text);
   if (const auto mode = section.find("mode"))
     if (const auto bits = mode->mode()) out.mode = *bits;
   section.read("group", out.group);
@@ -77,16 +65,14 @@ TcpListen read_tcp(Section& section, const Value& address, const Broker& broker)
   }
   const auto users = section.find("users");
   if (users) read_users(*users, out);
-  const auto anonymous = section.find("anonymous");
-  if (anonymous)
-    if (const auto boolean = anonymous->boolean()) out.anonymous = *boolean;
-
-  if (users && out.anonymous) anonymous->error("conflicts with users, allowed: one of the two");
+  section.read("anonymous", out.anonymous);
+  if (users && out.anonymous)
+    section.find("anonymous")->error("conflicts with users, allowed: one of the two");
   if (address_read && !is_loopback(out.host) && !users) {
     address.error_with_value(
         "can be reached from other hosts, allowed: a loopback address (127.0.0.1, [::1], localhost), or "
         "`users` with it");
-  } else if ((broker.has_credentials() || broker.has_certificate_login()) && !users && !out.anonymous) {
+  } else if (broker.can_log_in() && !users && !out.anonymous) {
     // Otherwise everybody who reaches the port would be the broker's user.
     address.error(
         "lets everybody in as the broker's user, because the configuration has the broker's credentials, "

@@ -71,19 +71,14 @@ bool is_safe_for_tokens(std::string_view url) {
 }
 
 void read_endpoint(Section& section, ObjectStore& out) {
-  if (const auto endpoint = section.find("endpoint")) {
-    if (auto text = endpoint->text()) {
-      if (text->ends_with('/')) text->pop_back();
-      if (const size_t end = text->find("://"); end != std::string::npos)
-        text->replace(0, end, lower_case(text->substr(0, end)));
-      const Result<void> checked = check_endpoint(*text);
-      if (checked) {
-        out.endpoint = std::move(*text);
-      } else {
-        endpoint->error(checked.error());
-      }
-    }
-  }
+  const auto endpoint = section.find("endpoint");
+  auto text = endpoint ? endpoint->text() : std::nullopt;
+  if (!text) return;
+  if (text->ends_with('/')) text->pop_back();
+  if (const size_t end = text->find("://"); end != std::string::npos)
+    text->replace(0, end, lower_case(text->substr(0, end)));
+  if (const auto checked = check_endpoint(*text); !checked) return endpoint->error(checked.error());
+  out.endpoint = std::move(*text);
 }
 
 std::optional<std::string> read_name_or_url(Section& section, const std::string& key, std::string_view scheme,
@@ -131,15 +126,11 @@ void read_bucket(Section& section, std::string_view scheme, std::string& bucket,
 }
 
 void read_prefix(Section& section, ObjectStore& out) {
-  if (const auto prefix = section.find("prefix")) {
-    if (auto text = prefix->text()) {
-      const char* const problem = problem_of_prefix(*text);
-      if (problem == nullptr)
-        out.prefix = std::move(*text);
-      else
-        prefix->error_with_value(problem);
-    }
-  }
+  const auto prefix = section.find("prefix");
+  auto text = prefix ? prefix->text() : std::nullopt;
+  if (!text) return;
+  if (const char* const problem = problem_of_prefix(*text)) return prefix->error_with_value(problem);
+  out.prefix = std::move(*text);
 }
 
 void read_requests_and_retention(Section& section, ObjectStore& out) {

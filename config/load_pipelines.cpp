@@ -137,7 +137,7 @@ void read_steps(const Value& value, const StepKeys& defaults, const Config& conf
 
 void read_track(Section& section, const Config& config, Pipeline& pipeline) {
   section.read("track", pipeline.track);
-  if (!pipeline.track || config.broker.has_credentials() || config.broker.has_certificate_login()) return;
+  if (!pipeline.track || config.broker.can_log_in()) return;
   section.find("track")->error(
       "needs the broker's credentials in this file, since bellhop itself sends the events, allowed: "
       "broker.username and broker.password, user:password in broker.url, or broker.tls.cert");
@@ -147,9 +147,7 @@ void read_track(Section& section, const Config& config, Pipeline& pipeline) {
 
 void load_runs(Section& root, Config& config) {
   constexpr uint64_t keep_ms_max = uint64_t{3650} * 24 * 3600000;
-  const auto value = root.find("runs");
-  if (!value) return;
-  Section section(*value);
+  Section section(root.find_mapping("runs"));
   if (!section.ok()) return;
   if (const auto keep = section.find("keep")) {
     // The broker counts in seconds.

@@ -37,17 +37,13 @@ void check_timeouts(Section& root, Config& config) {
 
 void load_service(Section& root, Config& config) {
   config.service = host_name();
-  if (const auto value = root.find("service")) {
-    if (auto text = value->text()) {
-      if (check_name(*value, *text)) config.service = std::move(*text);
-    }
-  }
+  const auto value = root.find("service");
+  auto text = value ? value->text() : std::nullopt;
+  if (text && check_name(*value, *text)) config.service = std::move(*text);
 }
 
 void load_consume(Section& root, Config& config) {
-  const auto value = root.find("consume");
-  if (!value) return;
-  Section section(*value);
+  Section section(root.find_mapping("consume"));
   if (!section.ok()) return;
   section.read_choice<bool>("undeliverable", config.undeliverable_reject,
                             {{"park", false}, {"reject", true}});
@@ -85,9 +81,7 @@ void load_limits(Section& root, const UrlParameters& parameters, Config& config)
 }
 
 void load_log(Section& root, Config& config) {
-  const auto value = root.find("log");
-  if (!value) return;
-  Section section(*value);
+  Section section(root.find_mapping("log"));
   if (!section.ok()) return;
   section.read_choice<LogLevel>("level", config.log_level,
                                 {{"trace", LogLevel::trace},

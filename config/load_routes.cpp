@@ -11,8 +11,8 @@ namespace bellhop::config {
 
 namespace {
 
-std::optional<std::string> read_exchange(Section& section, const std::string& key = "exchange") {
-  const auto value = section.find(key);
+std::optional<std::string> read_exchange(Section& section) {
+  const auto value = section.find("exchange");
   if (!value) return {};
   auto text = value->text();
   if (text) check_exchange(*value, *text);
@@ -86,11 +86,7 @@ std::vector<ItineraryStop> read_itinerary(const Value& value) {
       good = false;
     }
     section.finish();
-    proto::Stop start;
-    start.exchange = stop.exchange;
-    start.routing_key = stop.routing_key;
-    start.name = stop.name;
-    stops.push_back(std::move(start));
+    stops.push_back({stop.exchange, stop.routing_key, stop.name, {}, {}});
     out.push_back(std::move(stop));
   }
   if (good) {
@@ -144,9 +140,7 @@ Route read_route(const Value& item, const Config& config, const PipelineNames& p
   if (!section.ok()) return route;
   for (const char* key : {"claim_check", "headers", "stamp"}) section.allow_empty(key);
   if (const auto name = section.find("name")) {
-    if (auto text = name->text()) {
-      if (check_name(*name, *text)) route.name = std::move(*text);
-    }
+    if (auto text = name->text(); text && check_name(*name, *text)) route.name = std::move(*text);
   } else {
     section.missing("name", "is missing, allowed: a name that no other route has");
   }

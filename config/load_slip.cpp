@@ -1,4 +1,5 @@
 // slip: where a carried itinerary may send a message. A header must not be able to send one anywhere.
+#include <algorithm>
 #include <unordered_set>
 
 #include "config/load_sections.h"
@@ -8,51 +9,38 @@ namespace bellhop::config {
 
 namespace {
 
-// Each exchange once, in the order in which they came.
-class Exchanges {
- public:
-  explicit Exchanges(std::vector<std::string>& list) : list_(list) {}
-  void add(const std::string& exchange) {
-    if (seen_.insert(exchange).second) list_.push_back(exchange);
-  }
-
- private:
-  std::vector<std::string>& list_;
-  std::unordered_set<std::string> seen_;
-};
-
 // The exchanges that the configuration itself names. The default exchange reaches every queue, so it has to
 // be written in slip.allowed_exchanges.
-void add_named(const Config& config, Exchanges& out) {
-  const auto add = [&out](const std::string& exchange) {
-    if (!exchange.empty()) out.add(exchange);
-  };
-  for (const Pipeline& pipeline : config.pipelines) add(pipeline.name);
+std::vector<std::string> named_exchanges(const Config& config) {
+  std::vector<std::string> out;
+  std::ranges::transform(config.pipelines, std::back_inserter(out), &Pipeline::name);
   for (const Route& route : config.routes) {
-    if (route.match_exchange) add(*route.match_exchange);
-    if (route.to_exchange) add(*route.to_exchange);
-    for (const ItineraryStop& stop : route.slip_itinerary) add(stop.exchange);
+    if (route.match_exchange) out.push_back(*route.match_exchange);
+    if (route.to_exchange) out.push_back(*route.to_exchange);
+    for (const ItineraryStop& stop : route.slip_itinerary) out.push_back(stop.exchange);
   }
+  std::erase(out, "");
+  return out;
 }
 
 }  // namespace
 
 void load_slip(Section& root, Config& config) {
-  Exchanges named(config.slip_allowed_exchanges);
-  add_named(config, named);
-  const auto value = root.find("slip");
-  if (!value) return;
-  Section section(*value);
+  // Each exchange once, in the order in which they came.
+  std::unordered_set<std::string> seen;
+  const auto allow = [&](const std::string& exchange) {
+    if (seen.insert(exchange).second) config.slip_allowed_exchanges.push_back(exchange);
+  };
+  Section section(root.find_mapping("slip"));
   if (!section.ok()) return;
   const auto allowed = section.find("allowed_exchanges");
-  const auto items = allowed ? allowed->sequence("exchanges") : std::nullopt;
-  if (items) {
-    config.slip_allowed_exchanges.clear();
-    Exchanges written(config.slip_allowed_exchanges);
+  if (const auto items = allowed ? allowed->sequence("exchanges") : std::nullopt) {
     for (const Value& item : *items) {
       const auto exchange = item.text();
-      if (exchange && check_exchange(item, *exchange)) written.add(*exchange);
+      if (exchange && check_exchange(item, *exchange)) allow(*exchange);
     }
+  } else {
+    std::ranges::for_each(named_exchanges(config), allow);
   }
   section.finish();
 }

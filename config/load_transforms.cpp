@@ -43,9 +43,7 @@ bool read_age_entry(const Value& entry, const AgeKeyKind& kind, std::vector<prot
   if (!text) return false;
   std::string_view rest = *text;
   for (size_t number = 1; !rest.empty(); ++number) {
-    const size_t end = std::min(rest.find('\n'), rest.size());
-    const std::string_view line = trimmed(rest.substr(0, end));
-    rest.remove_prefix(std::min(end + 1, rest.size()));
+    const std::string_view line = trimmed(take_line(rest));
     if (line.empty() || line.starts_with('#')) continue;
     const auto key = kind.parse(line);
     if (!key) {

@@ -1,5 +1,7 @@
 #include "config/names.h"
 
+#include <algorithm>
+
 #include "config/problems.h"
 #include "config/topic.h"
 #include "proto/itinerary.h"
@@ -12,11 +14,8 @@ namespace {
 
 constexpr size_t store_name_bytes_max = 128;
 
-bool has_control_character(const std::string& text) {
-  for (const char c : text) {
-    if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) return true;
-  }
-  return false;
+bool is_control_character(char c) {
+  return static_cast<unsigned char>(c) < 0x20 || c == 0x7f;
 }
 
 bool is_slip_header(const std::string& name) {
@@ -37,7 +36,7 @@ bool check_name(const Value& value, const std::string& text) {
     value.error("is empty, allowed: a name of 1 to 255 bytes");
     return false;
   }
-  if (has_control_character(text)) {
+  if (std::ranges::any_of(text, is_control_character)) {
     value.error("has a control character in it, allowed: printable text");
     return false;
   }
@@ -52,6 +51,14 @@ bool check_store_name(const Value& value, const std::string& name) {
         "is not a valid store name, allowed: 1 to 128 letters, digits, '.', '_', '-', a letter or digit "
         "first");
   return good;
+}
+
+bool check_socket_path(const Value& value, const std::string& path) {
+  if (path.empty()) value.error("is empty, allowed: a path");
+  if (path.size() > socket_path_bytes_max)
+    value.error("has " + std::to_string(path.size()) + " bytes, allowed: at most " +
+                std::to_string(socket_path_bytes_max) + ", the kernel's limit for a socket path");
+  return !path.empty() && path.size() <= socket_path_bytes_max;
 }
 
 bool check_exchange(const Value& value, const std::string& exchange) {

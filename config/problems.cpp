@@ -154,12 +154,9 @@ std::string shown_key(std::string_view key) {
 
 std::string listed(const std::vector<std::string>& names) {
   std::string out;
-  for (size_t i = 0; i < names.size(); ++i) {
-    if (i == listed_max) return out + " and " + std::to_string(names.size() - i) + " more";
-    if (i > 0) out += ", ";
-    out += names[i];
-  }
-  return out;
+  for (size_t i = 0; i < std::min(names.size(), listed_max); ++i) out += (i == 0 ? "" : ", ") + names[i];
+  return names.size() > listed_max ? out + " and " + std::to_string(names.size() - listed_max) + " more"
+                                   : out;
 }
 
 std::string nearest(std::string_view word, const std::vector<std::string>& candidates) {

@@ -104,7 +104,7 @@ std::optional<Expansion> Value::expanded() const {
   if (node_->is_literal) return Expansion{node_->text, std::vector<bool>(node_->text.size())};
   for (const std::string& path : files_in(node_->text)) problems_->note_file(path);
   bool lacks_file = false;
-  Result<Expansion> expanded = expand_marked(node_->text, &lacks_file);
+  Result<Expansion> expanded = expand(node_->text, &lacks_file);
   if (!expanded) {
     lacks_file ? error_outside(expanded.error()) : error(expanded.error());
     return {};

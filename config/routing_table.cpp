@@ -16,13 +16,9 @@ constexpr size_t compared_max = 16;  // so many routes are compared one by one
 std::optional<proto::Itinerary> itinerary_of(const Route& route) {
   if (route.slip_itinerary.empty()) return {};
   std::vector<proto::Stop> stops;
-  for (const ItineraryStop& stop : route.slip_itinerary) {
-    proto::Stop out;
-    out.exchange = stop.exchange;
-    out.routing_key = stop.routing_key;
-    out.name = stop.name;
-    stops.push_back(std::move(out));
-  }
+  stops.reserve(route.slip_itinerary.size());
+  for (const ItineraryStop& stop : route.slip_itinerary)
+    stops.push_back({stop.exchange, stop.routing_key, stop.name, {}, {}});
   auto itinerary = proto::Itinerary::start_of(std::move(stops));
   if (!itinerary) return {};  // the loader has refused it
   return std::move(itinerary.value());
@@ -237,10 +233,8 @@ PipelineStep RoutingTable::step_of(const QueuePlan& plan) const {
 }
 
 bool RoutingTable::may_send_to(std::string_view exchange) const {
-  for (const std::string& allowed : config_->slip_allowed_exchanges) {
-    if (allowed == exchange) return true;
-  }
-  return false;
+  const auto& allowed = config_->slip_allowed_exchanges;
+  return std::ranges::find(allowed, exchange) != allowed.end();
 }
 
 }  // namespace bellhop::config

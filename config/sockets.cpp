@@ -59,8 +59,7 @@ std::string first_scalar(std::string_view text) {
 WrittenSockets sockets_in_text(std::string_view text) {
   WrittenSockets out;
   while (!text.empty()) {
-    std::string_view line = text.substr(0, text.find('\n'));
-    text.remove_prefix(std::min(line.size() + 1, text.size()));
+    std::string_view line = take_line(text);
     line = line.substr(0, line.starts_with('#') ? 0 : line.find(" #"));
     for (size_t colon = line.find(':'); colon != std::string_view::npos; colon = line.find(':', colon + 1)) {
       std::string_view key = line.substr(0, colon);

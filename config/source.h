@@ -27,5 +27,8 @@ struct Source {
 
 // Blocks as long as the files do.
 Loaded load(const Source& source);
+// For commands that only ask the broker. If only other sections are wrong, as when this shell lacks a store's
+// variable, the result has no errors, and only service, broker, pipelines, runs and queues are filled in.
+Loaded load_pipelines_only(const Source& source);
 
 }  // namespace bellhop::config

@@ -1,5 +1,7 @@
 #include "config/topic.h"
 
+#include <algorithm>
+
 namespace bellhop::config {
 
 namespace {
@@ -30,10 +32,7 @@ std::vector<std::string> topic_words(std::string_view pattern) {
 }
 
 bool has_wildcard(const std::vector<std::string>& pattern_words) {
-  for (const std::string& word : pattern_words) {
-    if (word == "*" || word == "#") return true;
-  }
-  return false;
+  return std::ranges::any_of(pattern_words, [](const auto& word) { return word == "*" || word == "#"; });
 }
 
 bool topic_matches(const std::vector<std::string>& pattern_words, std::string_view routing_key) {

@@ -1,6 +1,5 @@
 #include "config/units.h"
 
-#include <algorithm>
 #include <optional>
 #include <span>
 

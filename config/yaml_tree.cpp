@@ -237,12 +237,8 @@ bool is_text(std::string_view text, Problems& problems) {
 
 // The line with that number, counted from 0.
 std::string_view line_of(std::string_view text, int number) {
-  for (; number > 0; --number) {
-    const size_t end = text.find('\n');
-    if (end == std::string_view::npos) return {};
-    text.remove_prefix(end + 1);
-  }
-  return text.substr(0, text.find('\n'));
+  for (; number > 0; --number) take_line(text);
+  return take_line(text);
 }
 
 bool is_indented_by_tab(std::string_view line) {

@@ -11,10 +11,6 @@ namespace {
 
 constexpr std::chrono::milliseconds request_poll{100}, logout_wait{200};
 
-bool can_log_in(const config::Broker& broker) {
-  return broker.has_credentials() || broker.has_certificate_login();
-}
-
 StepsAtSidecar steps_at_sidecar(const Meter& meter) {
   const auto names = meter.names();  // before the totals, which may then know more
   const Totals totals = meter.totals();
@@ -33,7 +29,7 @@ void DepthWatch::request() {
   const bool has_queues = names_queues(*config) || !sources_.meter->holding_queues().empty();
   const std::lock_guard lock(mutex_);
   const Clock::time_point now = Clock::now();
-  if (!is_looking_ && (!has_queues || !can_log_in(config->broker))) {
+  if (!is_looking_ && (!has_queues || !config->broker.can_log_in())) {
     found_ = std::vector<Depths>{};
     ended_at_ = now;
     return;
@@ -58,7 +54,7 @@ nlohmann::ordered_json DepthWatch::json(bool with_reasons) const {
     return out;
   };
   const auto config = sources_.config();
-  if (names_queues(*config) && !can_log_in(config->broker))
+  if (names_queues(*config) && !config->broker.can_log_in())
     return unknown("the configuration has no credentials for the broker");
   const std::lock_guard lock(mutex_);
   const auto age = std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - ended_at_);

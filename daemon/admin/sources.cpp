@@ -28,11 +28,6 @@ ReadyCheck check_of(const SpoolState& spool) {
           !spool.is_nearly_full};
 }
 
-bool has_spooling_route(const config::Config& config) {
-  return std::any_of(config.routes.begin(), config.routes.end(),
-                     [](const config::Route& each) { return each.durability == config::Durability::spool; });
-}
-
 }  // namespace
 
 std::vector<std::string> vhosts_to_ask(const AdminSources& sources) {
@@ -49,7 +44,7 @@ std::vector<ReadyCheck> ready_checks(const AdminSources& sources) {
   if (sources.spool) {
     const SpoolState spool = sources.spool();
     // A service that is taken out of its load balancer gains nothing from a spool.
-    if (broker == Meter::BrokerState::down && spool.knows_broker && has_spooling_route(*sources.config()))
+    if (broker == Meter::BrokerState::down && spool.knows_broker && sources.config()->has_spooling_route())
       checks.back() = {"broker", "no broker can be reached; the spool stands in for it", true};
     checks.push_back(check_of(spool));
   }

@@ -3,7 +3,6 @@
 #include <linux/magic.h>
 #include <sys/vfs.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <filesystem>
 
@@ -51,10 +50,8 @@ std::vector<std::string> spool_warnings(const config::Config& config) {
   } else if (const std::string why = why_unsafe(static_cast<uint32_t>(info.f_type)); !why.empty()) {
     out.push_back(folder + " " + why + ": put it on a disk of this host");
   }
-  const bool is_used = std::any_of(config.routes.begin(), config.routes.end(), [](const config::Route& each) {
-    return each.durability == config::Durability::spool;
-  });
-  if (!is_used) out.emplace_back("spool: no route has durability: spool, so nothing ever waits in it");
+  if (!config.has_spooling_route())
+    out.emplace_back("spool: no route has durability: spool, so nothing ever waits in it");
   return out;
 }
 

@@ -214,8 +214,7 @@ void print_routes(const config::Config& config, Report& report) {
 // Declaring is bellhop's own business with the broker, so it needs credentials of its own.
 const char* describe_declare(const config::Pipeline& pipeline, const config::Broker& broker) {
   if (!pipeline.declare) return "; not declared";
-  if (!broker.has_credentials() && !broker.has_certificate_login())
-    return "; not declared, because the file has no credentials for the broker";
+  if (!broker.can_log_in()) return "; not declared, because the file has no credentials for the broker";
   return "; declared at the broker";
 }
 

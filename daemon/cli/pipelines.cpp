@@ -6,7 +6,6 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
-#include "config/load_pipelines_only.h"
 #include "config/problems.h"
 #include "daemon/base/json_output.h"
 #include "daemon/base/printable.h"

@@ -8,7 +8,6 @@
 #include <csignal>
 #include <utility>
 
-#include "config/load_pipelines_only.h"
 #include "config/units.h"
 #include "daemon/base/epoch.h"
 #include "daemon/base/json_output.h"
@@ -278,8 +277,7 @@ int runs(const config::Source& source, const RunsOptions& options, std::ostream&
   const config::Loaded loaded = config::load_pipelines_only(source);
   for (const std::string& error : loaded.errors) err << error << '\n';
   if (!loaded.errors.empty()) return 2;
-  const config::Broker& broker = loaded.config.broker;
-  if (!broker.has_credentials() && !broker.has_certificate_login()) {
+  if (!loaded.config.broker.can_log_in()) {
     err << "bellhop: " << source.name
         << " has no credentials for the broker (broker.username and password, in the URL, or "
            "broker.tls.cert)\n";

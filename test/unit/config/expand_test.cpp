@@ -36,7 +36,7 @@ class TemporaryFile {
 std::string expanded(const std::string& text) {
   const auto result = expand(text);
   REQUIRE(result.ok());
-  return result.value();
+  return result.value().text;
 }
 
 }  // namespace
