@@ -2,12 +2,12 @@
 
 #include <chrono>
 #include <cstdlib>
-#include <iostream>
 #include <nlohmann/json.hpp>
 #include <thread>
 #include <vector>
 
 #include "daemon/base/json_output.h"
+#include "daemon/base/problem_lines.h"
 #include "daemon/cli/admin_client.h"
 #include "daemon/cli/status_text.h"
 
@@ -21,10 +21,7 @@ constexpr std::chrono::milliseconds reload_pause{50};
 constexpr const char* clear_screen = "\033[H\033[2J";
 
 int tell(const Result<AdminClient::Answer>& answer, std::ostream& out, std::ostream& err) {
-  if (!answer) {
-    err << "bellhop: " << answer.error() << '\n';
-    return 1;
-  }
+  if (!answer) return fail_with(1, err, answer.error());
   const bool done = answer.value().status < 300;
   (done ? out : err) << answer.value().body;
   return done ? 0 : 1;
@@ -35,10 +32,7 @@ int show_once(const AdminClient& client, bool as_json, bool redraw, std::ostream
   if (redraw) out << clear_screen;
   if (as_json || !answer || answer.value().status != 200) return tell(answer, out, err);
   const Result<std::string> text = status_text(answer.value().body);
-  if (!text) {
-    err << "bellhop: " << text.error() << '\n';
-    return 1;
-  }
+  if (!text) return fail_with(1, err, text.error());
   out << text.value();
   return 0;
 }
@@ -85,10 +79,8 @@ int reload(const AdminClient& client, bool as_json, std::ostream& out, std::ostr
     if (!answer || answer.value().status != 200) return tell(answer, out, err);
     const auto status = nlohmann::json::parse(answer.value().body, nullptr, false);
     const nlohmann::json config = status.is_object() ? status.value("config", nlohmann::json()) : status;
-    if (!config.is_object()) {
-      err << "bellhop: the bellhop that runs answers what this one does not understand\n";
-      return 1;
-    }
+    if (!config.is_object())
+      return fail_with(1, err, "the running bellhop sent an answer that this version cannot read");
     if (config.value("looks", uint64_t{0}) >= look) return tell_reload(config, as_json, out, err);
     std::this_thread::sleep_for(reload_pause);
   }

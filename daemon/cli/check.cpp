@@ -14,6 +14,7 @@
 #include "config/units.h"
 #include "daemon/app/missing_folders.h"
 #include "daemon/app/spool_warnings.h"
+#include "daemon/base/problem_lines.h"
 #include "daemon/base/size_text.h"
 #include "daemon/cli/check_broker.h"
 #include "daemon/cli/report.h"
@@ -367,10 +368,7 @@ void print_admin(const config::Admin& admin, Report& report) {
 int check(const config::Source& source, bool at_broker, std::ostream& out, std::ostream& err,
           DriverTable drivers) {
   const config::Loaded loaded = config::load(source);
-  if (!loaded.errors.empty()) {
-    for (const std::string& error : loaded.errors) err << error << '\n';
-    return 2;
-  }
+  if (print_errors(err, loaded.errors)) return 2;
   const config::Config& config = loaded.config;
   Report report(out);
   report.section("service");

@@ -12,6 +12,7 @@
 
 #include "config/store_url.h"
 #include "config/yaml_string.h"
+#include "daemon/base/problem_lines.h"
 #include "daemon/base/shell_word.h"
 #include "daemon/claims/drivers/driver_table.h"
 #include "daemon/cli/default_sockets.h"
@@ -142,13 +143,9 @@ int init(const std::string& file, const Settings& settings, std::ostream& out, s
   std::error_code ignored;
   const fs::path path = fs::weakly_canonical(fs::absolute(file, ignored), ignored);
   const Result<config::Source> starter = starter_of(path.parent_path(), settings);
-  if (!starter) {
-    err << "bellhop: " << starter.error() << '\n';
-    return 2;
-  }
+  if (!starter) return fail_with(2, err, starter.error());
   const config::Loaded loaded = config::load(starter.value());
-  for (const std::string& error : loaded.errors) err << error << '\n';
-  if (!loaded.errors.empty()) return 2;
+  if (print_errors(err, loaded.errors)) return 2;
   if (file == "-") {
     out << *starter.value().text;
     return 0;
@@ -156,10 +153,8 @@ int init(const std::string& file, const Settings& settings, std::ostream& out, s
   const auto account = is_system_folder(path.parent_path()) ? find_service_account() : std::nullopt;
   if (const auto written =
           write_starter(path.empty() ? fs::path(file) : path, *starter.value().text, loaded.config, account);
-      !written) {
-    err << "bellhop: " << written.error() << '\n';
-    return 1;
-  }
+      !written)
+    return fail_with(1, err, written.error());
   if (account)
     act_as(*account, [&loaded] { prepare_directories(loaded.config); });
   else

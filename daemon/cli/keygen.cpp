@@ -7,7 +7,7 @@
 #include <ctime>
 #include <filesystem>
 
-#include "daemon/base/printable.h"
+#include "daemon/base/problem_lines.h"
 #include "daemon/claims/codec/age_crypto.h"
 #include "daemon/os/errno_text.h"
 #include "daemon/os/file_descriptor.h"
@@ -42,26 +42,19 @@ int keygen(const std::string& path, std::ostream& out, std::ostream& err) {
   proto::AgeKey secret_key{};
   random_bytes(secret_key);
   const auto identity = AgeIdentity::of(secret_key);
-  if (!identity) {
-    err << "bellhop: " << identity.error() << '\n';
-    return 1;
-  }
+  if (!identity) return fail_with(1, err, identity.error());
   const std::string recipient = proto::age_recipient_text(identity.value().recipient());
   const std::string text = "# created: " + proto::utc_seconds(std::time(nullptr)) +
                            "\n# public key: " + recipient + "\n" + proto::age_identity_text(secret_key) +
                            "\n";
   if (path.empty() || path == "-") {
-    if (!(out << text << std::flush)) {
-      err << "bellhop: the key cannot be written to standard output\n";
-      return 1;
-    }
+    if (!(out << text << std::flush))
+      return fail_with(1, err, "the key cannot be written to standard output");
     err << "public key: " << recipient << '\n';
     return 0;
   }
-  if (const auto saved = save_identity(path, text); !saved) {
-    err << "bellhop: " << printable_line(path) << ": " << saved.error() << '\n';
-    return 1;
-  }
+  if (const auto saved = save_identity(path, text); !saved)
+    return fail_with(1, err, path + ": " + saved.error());
   out << recipient << '\n';
   return 0;
 }

@@ -8,7 +8,7 @@
 
 #include "config/problems.h"
 #include "daemon/base/json_output.h"
-#include "daemon/base/printable.h"
+#include "daemon/base/problem_lines.h"
 #include "daemon/broker/broker_login.h"
 #include "daemon/cli/admin_client.h"
 #include "daemon/cli/admin_commands.h"
@@ -73,10 +73,7 @@ int watch_depths(BrokerClient& connection, const config::Config& config, const P
   WorkerWatch workers;
   for (bool is_first = true; out; is_first = false) {
     auto found = ask_depths(connection, config);
-    if (!found) {
-      err << "bellhop: the connection to the broker is lost: " << printable_line(found.error()) << '\n';
-      return 1;
-    }
+    if (!found) return fail_with(1, err, "the connection to the broker is lost: " + found.error());
     if (!options.pipeline.empty()) found.value().named_queues.clear();
     std::vector<Depths> all{std::move(found.value())};
     workers.judge(all, {}, std::chrono::steady_clock::now());
@@ -100,14 +97,10 @@ int watch_depths(BrokerClient& connection, const config::Config& config, const P
 int show_pipelines(const config::Source& source, const PipelinesOptions& options, std::ostream& out,
                    std::ostream& err) {
   config::Loaded loaded = config::load_pipelines_only(source);
-  for (const std::string& error : loaded.errors) err << error << '\n';
-  if (!loaded.errors.empty()) return 2;
+  if (print_errors(err, loaded.errors)) return 2;
   config::Config& config = loaded.config;
   if (!options.pipeline.empty()) {
-    if (const auto kept = keep_only(config, options.pipeline); !kept) {
-      err << "bellhop: " << printable_line(kept.error()) << '\n';
-      return 2;
-    }
+    if (const auto kept = keep_only(config, options.pipeline); !kept) return fail_with(2, err, kept.error());
   }
   if (!names_queues(config)) {
     print_depths(depths_json({}), options, out);
@@ -115,8 +108,7 @@ int show_pipelines(const config::Source& source, const PipelinesOptions& options
   }
   const BrokerLogin login = log_in_to_broker(config.broker, options.vhost);
   if (login.connection == nullptr) {
-    for (const std::string& problem : login.problems)
-      err << "bellhop: broker " << printable_line(problem) << '\n';
+    for (const std::string& problem : login.problems) print_problem(err, "broker " + problem);
     return login.has_no_credentials ? 2 : 1;
   }
   std::signal(SIGHUP, SIG_DFL);  // a watch ends with its terminal

@@ -4,6 +4,7 @@
 
 #include "daemon/app/adopt_sockets.h"
 #include "daemon/app/daemon.h"
+#include "daemon/base/problem_lines.h"
 #include "daemon/cli/folders.h"
 #include "daemon/cli/greeting.h"
 #include "daemon/cli/settings.h"
@@ -20,14 +21,10 @@ int run(const config::Source& source) {
   const Result<ServiceEnvironment> environment = take_service_environment();
   config::Loaded loaded = config::load(source);
   if (!environment) loaded.errors.push_back("bellhop: " + environment.error());
-  if (!loaded.errors.empty()) {
-    for (const std::string& error : loaded.errors) std::cerr << error << '\n';
+  if (print_errors(std::cerr, loaded.errors))
     return environment && loaded.lacks_only_files ? 1 : exit_wrong_usage;
-  }
-  if (const auto made = source.is_generated() ? make_folders(loaded.config) : Result<void>(); !made) {
-    std::cerr << "bellhop: " << made.error() << '\n';
-    return 1;
-  }
+  if (const auto made = source.is_generated() ? make_folders(loaded.config) : Result<void>(); !made)
+    return fail_with(1, std::cerr, made.error());
   auto config = std::make_shared<const config::Config>(std::move(loaded.config));
   set_up_log(*config);
   ignore_other_signals();

@@ -7,6 +7,7 @@
 
 #include "config/units.h"
 #include "daemon/app/spool_claims.h"
+#include "daemon/base/problem_lines.h"
 #include "daemon/cli/spool_access.h"
 #include "proto/claim_frame.h"
 
@@ -51,39 +52,31 @@ int sweep(const config::Source& source, const std::string& store_name, const Swe
   std::optional<uint64_t> older_than_ms;
   if (options.older_than) {
     const Result<uint64_t> time = config::parse_time_ms(*options.older_than);
-    if (!time) {
-      err << "bellhop: --older-than: '" << *options.older_than << "' " << time.error() << '\n';
-      return 2;
-    }
+    if (!time) return fail_with(2, err, "--older-than: '" + *options.older_than + "' " + time.error());
     older_than_ms = time.value();
   }
   const config::Loaded loaded = config::load(source);
-  for (const std::string& error : loaded.errors) err << error << '\n';
-  if (!loaded.errors.empty()) return 2;
+  if (print_errors(err, loaded.errors)) return 2;
   for (const config::Store& store : loaded.config.stores) {
     if (store.name != store_name) continue;
     const auto driver = drivers(store);
     if (driver->traits.touch && !options.dry_run) {
       if (const auto renewed = renew_payloads_at_rest(loaded.config, store.name, driver->traits.touch);
-          !renewed) {
-        err << "bellhop: " << renewed.error() << '\n';
-        return 1;
-      }
+          !renewed)
+        return fail_with(1, err, renewed.error());
     }
     SweepJob job{older_than_ms, options.dry_run, out, err, options.payloads, {}, progress_display(out)};
     if (driver->traits.sweeps_on_request && options.payloads) {
       auto spared = spooled_objects(loaded.config);
-      if (!spared) {
-        err << "bellhop: nothing is removed, because the spool cannot say which payloads it needs: "
-            << spared.error() << '\n';
-        return 1;
-      }
+      if (!spared)
+        return fail_with(
+            1, err,
+            "nothing is removed, because the spool cannot say which payloads it needs: " + spared.error());
       job.spared = std::move(spared.value());
     }
     return driver->sweep(job);
   }
-  err << "bellhop: " << source.name << " has no store '" << store_name << "'\n";
-  return 2;
+  return fail_with(2, err, source.name + " has no store '" + store_name + "'");
 }
 
 }  // namespace bellhop

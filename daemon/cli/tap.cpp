@@ -3,9 +3,10 @@
 #include <unistd.h>
 
 #include <csignal>
-#include <iostream>
 #include <nlohmann/json.hpp>
+#include <ostream>
 
+#include "daemon/base/problem_lines.h"
 #include "daemon/log/log.h"
 #include "proto/percent.h"
 
@@ -64,10 +65,7 @@ int tap(const AdminClient& client, const TapOptions& options, std::ostream& out,
   const std::string path =
       "/tap" + (options.route.empty() ? "" : "?route=" + proto::percent_encoded(options.route));
   const auto answer = client.follow(path, on_bytes);
-  if (!answer) {
-    err << "bellhop: " << answer.error() << '\n';
-    return 1;
-  }
+  if (!answer) return fail_with(1, err, answer.error());
   if (answer.value().status != 200) {
     err << "bellhop: " << answer.value().body;
     return 1;

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "daemon/base/json_output.h"
+#include "daemon/base/problem_lines.h"
 #include "daemon/cli/inspect/field_json.h"
 #include "daemon/cli/inspect/message_view.h"
 #include "daemon/cli/inspect/payload_output.h"
@@ -110,12 +111,9 @@ class Peek {
 
 int peek(const config::Source& source, const PeekOptions& options, std::ostream& out, std::ostream& err) {
   const config::Loaded loaded = config::load(source);
-  for (const std::string& error : loaded.errors) err << error << '\n';
-  if (!loaded.errors.empty()) return 2;
-  if (options.save_dir && ::mkdir(options.save_dir->c_str(), 0700) != 0 && errno != EEXIST) {
-    err << fmt::format("bellhop: --save: {}: {}\n", *options.save_dir, errno_text(errno));
-    return 2;
-  }
+  if (print_errors(err, loaded.errors)) return 2;
+  if (options.save_dir && ::mkdir(options.save_dir->c_str(), 0700) != 0 && errno != EEXIST)
+    return fail_with(2, err, fmt::format("--save: {}: {}", *options.save_dir, errno_text(errno)));
   const auto search = ObjectSearch::open(loaded.config);
   if (!search) {
     err << search.error() << '\n';

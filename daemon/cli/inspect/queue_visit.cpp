@@ -6,6 +6,7 @@
 #include <chrono>
 #include <thread>
 
+#include "daemon/base/problem_lines.h"
 #include "daemon/broker/broker_login.h"
 #include "daemon/broker/queue_reader.h"
 #include "daemon/broker/reply_texts.h"
@@ -191,8 +192,7 @@ int visit_queue(const config::Config& config, const VisitOptions& options, std::
                 const std::function<void(const VisitedQueue&)>& begin,
                 const std::function<bool(const Incoming&, uint64_t number)>& each) {
   const BrokerLogin login = log_in_to_broker(config.broker, options.vhost);
-  for (const std::string& problem : login.problems)
-    err << "bellhop: broker " << printable_line(problem) << '\n';
+  for (const std::string& problem : login.problems) print_problem(err, "broker " + problem);
   if (login.connection == nullptr) return login.has_no_credentials ? 2 : 1;
   Visit visit(*login.connection, options, err);
   VisitedQueue found{login.connection->url().shown, login.connection->vhost(), {}, {}};

@@ -16,6 +16,7 @@
 #include "config/queue_names.h"
 #include "daemon/base/epoch.h"
 #include "daemon/base/json_output.h"
+#include "daemon/base/problem_lines.h"
 #include "daemon/broker/broker_login.h"
 #include "daemon/cli/inspect/destinations.h"
 #include "daemon/cli/inspect/field_json.h"
@@ -419,14 +420,10 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
   Wishes wishes;
   if (!understand(options, wishes, err)) return 2;
   config::Loaded loaded = config::load(source);
-  for (const std::string& error : loaded.errors) err << error << '\n';
-  if (!loaded.errors.empty()) return 2;
+  if (print_errors(err, loaded.errors)) return 2;
   const auto config = std::make_shared<const config::Config>(std::move(loaded.config));
   const auto pipeline = pipeline_to_restart(options, *config);
-  if (!pipeline) {
-    err << "bellhop: " << printable_line(pipeline.error()) << '\n';
-    return 2;
-  }
+  if (!pipeline) return fail_with(2, err, pipeline.error());
   wishes.pipeline = pipeline.value();
   for (const config::Pipeline& each : config->pipelines) {
     if (each.name == wishes.pipeline) wishes.retired_steps = each.retired_steps;
@@ -437,8 +434,7 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
     return 1;
   }
   const BrokerLogin login = log_in_to_broker(config->broker, options.vhost);
-  for (const std::string& problem : login.problems)
-    err << "bellhop: broker " << printable_line(problem) << '\n';
+  for (const std::string& problem : login.problems) print_problem(err, "broker " + problem);
   if (login.connection == nullptr) return login.has_no_credentials ? 2 : 1;
   BrokerClient& connection = *login.connection;
   const auto counts = await_counts_of_queue(connection, options.queue);

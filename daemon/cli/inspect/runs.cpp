@@ -11,6 +11,7 @@
 #include "config/units.h"
 #include "daemon/base/epoch.h"
 #include "daemon/base/json_output.h"
+#include "daemon/base/problem_lines.h"
 #include "daemon/base/shell_word.h"
 #include "daemon/cli/inspect/field_json.h"
 #include "daemon/cli/inspect/kept_search.h"
@@ -116,8 +117,7 @@ class RunsCommand {
  private:
   int fail(const std::string& why) {
     reading_.clear();
-    err_ << "bellhop: " << printable_line(why) << '\n';
-    return 1;
+    return fail_with(1, err_, why);
   }
 
   bool is_pipeline_unknown() const {
@@ -153,7 +153,7 @@ class RunsCommand {
 
   void tell_why_empty(const StreamNotes& notes) {
     const auto pipeline = std::ranges::find(config_.pipelines, options_.pipeline, &config::Pipeline::name);
-    if (!notes.exists) err_ << "bellhop: " << printable_line(no_stream(notes)) << '\n';
+    if (!notes.exists) print_problem(err_, no_stream(notes));
     if (!options_.pipeline.empty() && (pipeline == config_.pipelines.end() || !pipeline->track)) {
       err_ << "bellhop: the configuration has no pipeline '" << printable(options_.pipeline)
            << "' with `track: true`\n";
@@ -210,7 +210,7 @@ class RunsCommand {
                                 ? std::vector<std::string>{}
                                 : search_kept_queues(config_.broker, options_.vhost, found);
     print(found);
-    for (const std::string& each : unsearched) err_ << "bellhop: " << printable_line(each) << '\n';
+    for (const std::string& each : unsearched) print_problem(err_, each);
   }
 
   void print(const FoundRun& found) {
@@ -270,19 +270,14 @@ Result<RunFilter> filter_of(const RunsOptions& options) {
 
 int runs(const config::Source& source, const RunsOptions& options, std::ostream& out, std::ostream& err) {
   const auto filter = filter_of(options);
-  if (!filter) {
-    err << "bellhop: " << printable_line(filter.error()) << '\n';
-    return 2;
-  }
+  if (!filter) return fail_with(2, err, filter.error());
   const config::Loaded loaded = config::load_pipelines_only(source);
-  for (const std::string& error : loaded.errors) err << error << '\n';
-  if (!loaded.errors.empty()) return 2;
-  if (!loaded.config.broker.can_log_in()) {
-    err << "bellhop: " << source.name
-        << " has no credentials for the broker (broker.username and password, in the URL, or "
-           "broker.tls.cert)\n";
-    return 2;
-  }
+  if (print_errors(err, loaded.errors)) return 2;
+  if (!loaded.config.broker.can_log_in())
+    return fail_with(2, err,
+                     source.name +
+                         " has no credentials for the broker (broker.username and password, in the URL, or "
+                         "broker.tls.cert)");
   RunsCommand command(source, loaded.config, options, out, err);
   if (!options.follow)
     return options.run ? command.show(filter.value().since_ms) : command.list(filter.value());

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "daemon/base/json_output.h"
+#include "daemon/base/problem_lines.h"
 #include "daemon/cli/inspect/claim_report.h"
 #include "daemon/cli/inspect/field_json.h"
 #include "daemon/cli/inspect/message_view.h"
@@ -146,23 +147,18 @@ int where_are(const config::Config& config, const WhereOptions& options, ObjectS
 
 int where(const config::Source& source, const WhereOptions& options, std::ostream& out, std::ostream& err) {
   const config::Loaded loaded = config::load(source);
-  for (const std::string& error : loaded.errors) err << error << '\n';
-  if (!loaded.errors.empty()) return 2;
-  if (options.key.empty() == options.visit.queue.empty()) {
-    err << "bellhop: where takes a KEY or --queue QUEUE, one of them\n";
-    return 2;
-  }
+  if (print_errors(err, loaded.errors)) return 2;
+  if (options.key.empty() == options.visit.queue.empty())
+    return fail_with(2, err, "where takes a KEY or --queue QUEUE, one of them");
   const auto is_run = [&] { return show_as_run(source, loaded.config, options, out, err); };
   if (loaded.config.stores.empty()) {
     if (is_run()) return 0;
-    err << "bellhop: " << source.name << " has no stores, so there is nowhere to look\n";
-    return 2;
+    return fail_with(2, err, source.name + " has no stores, so there is nowhere to look");
   }
   if (!options.key.empty() && !proto::is_redeemable_key(options.key, proto::KeyRule::any)) {
     if (is_run()) return 0;
-    err << "bellhop: " << proto::bad_key_reason(options.key)
-        << ": a key is what follows AC 01 01 in a message's body\n";
-    return 2;
+    return fail_with(
+        2, err, proto::bad_key_reason(options.key) + ": a key is what follows AC 01 01 in a message's body");
   }
   const auto search = ObjectSearch::open(loaded.config);
   if (!search) {

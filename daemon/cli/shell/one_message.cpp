@@ -6,7 +6,7 @@
 #include <cerrno>
 #include <iostream>
 
-#include "daemon/base/printable.h"
+#include "daemon/base/problem_lines.h"
 #include "daemon/cli/shell/door_request.h"
 #include "daemon/cli/shell/message_environment.h"
 #include "daemon/cli/shell/message_json.h"
@@ -22,12 +22,8 @@ namespace bellhop {
 
 namespace {
 
-void say(const std::string& text) {
-  std::cerr << "bellhop: " << printable_line(text) << '\n';
-}
-
 int fail(const std::string& problem, const std::string& advice = "") {
-  say(problem);
+  print_problem(std::cerr, problem);
   std::cerr << advice;
   return 1;
 }
@@ -65,8 +61,8 @@ Result<void> keep(const std::string& socket, DoorAnswer& message, const std::str
 // Says what the acknowledgement has given up.
 void warn_of_losses(const DoorAnswer& message) {
   if (message.header("bellhop-payload") == "none") {
-    say("the queue has `payload: none`, so the payload of " + message.header("bellhop-payload-size") +
-        " bytes was not written");
+    print_problem(std::cerr, "the queue has `payload: none`, so the payload of " +
+                                 message.header("bellhop-payload-size") + " bytes was not written");
   }
   const SlipPlace place = slip_place(message.headers);
   const bool has_failed = place.ahead.empty() && message.headers.contains("bellhop-failed-step");
@@ -76,7 +72,7 @@ void warn_of_losses(const DoorAnswer& message) {
   if (!place.ahead.empty())
     text +=
         ": step '" + place.ahead.front() + "' will not get this message. `bellhop work` sends messages on";
-  say(text);
+  print_problem(std::cerr, text);
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 
 #include "config/units.h"
 #include "daemon/base/printable.h"
+#include "daemon/base/problem_lines.h"
 #include "daemon/cli/shell/declare_queue.h"
 #include "daemon/cli/shell/one_message.h"
 #include "daemon/cli/shell/work.h"
@@ -49,8 +50,7 @@ constexpr const char* work_footer =
     "Exit codes: 0 ended by a signal or by --limit, 1 it cannot work, 2 wrong usage.";
 
 int wrong(const std::string& problem) {
-  std::cerr << "bellhop: " << problem << '\n';
-  return 2;
+  return fail_with(2, std::cerr, problem);
 }
 
 // The door ignores a header that is no property, as it must with User-Agent. Here that would hide a mistake.
@@ -85,7 +85,7 @@ struct ShellArguments {
 bool has_queue(const std::string& socket, const ShellArguments& given) {
   if (!given.declares) return true;
   const Result<void> declared = declare_queue(socket, given.vhost, given.queue);
-  if (!declared) std::cerr << "bellhop: " << printable_line(declared.error()) << '\n';
+  if (!declared) print_problem(std::cerr, declared.error());
   return declared.ok();
 }
 

@@ -13,7 +13,7 @@
 
 #include "config/config.h"
 #include "daemon/base/backoff.h"
-#include "daemon/base/printable.h"
+#include "daemon/base/problem_lines.h"
 #include "daemon/cli/shell/child_process.h"
 #include "daemon/cli/shell/kept_lease.h"
 #include "daemon/cli/shell/message_environment.h"
@@ -61,10 +61,6 @@ struct Output {
 uint64_t result_bytes_max_of(const DoorAnswer& message) {
   const std::string said = message.header("bellhop-result-bytes-max");
   return said.empty() ? config::Limits{}.message_bytes : std::strtoull(said.c_str(), nullptr, 10);
-}
-
-void say(const std::string& text) {
-  std::cerr << "bellhop: " + printable_line(text) + "\n";
 }
 
 int rewound(int fd) {
@@ -134,9 +130,11 @@ void warn_if_emptied(const DoorAnswer& message, int payload_fd, int result_fd) {
   const off_t input_bytes = ::lseek(payload_fd, 0, SEEK_END);
   if (input_bytes <= 0 || ::lseek(result_fd, 0, SEEK_END) != 0 || slip_place(message.headers).ahead.empty())
     return;
-  say("warning: " + name_of(message) +
-      ": the command printed nothing, so the next step gets an empty payload in place of " +
-      std::to_string(input_bytes) + " bytes. If this step only reads its input, give it `payload: read`");
+  print_problem(std::cerr,
+                "warning: " + name_of(message) +
+                    ": the command printed nothing, so the next step gets an empty payload in place of " +
+                    std::to_string(input_bytes) +
+                    " bytes. If this step only reads its input, give it `payload: read`");
 }
 
 class Worker {
@@ -175,7 +173,7 @@ Result<void> Worker::run() {
   for (uint32_t failures = 0; goes_on();) {
     const Verdict verdict = take_one();
     if (verdict.kind == Kind::give_up) return Error{verdict.why};
-    if (!verdict.why.empty()) say(verdict.why);
+    if (!verdict.why.empty()) print_problem(std::cerr, verdict.why);
     // Without a pause the same message would use up its queue's delivery limit at once.
     const bool comes_again =
         verdict.kind == Kind::put_back || (verdict.kind == Kind::park && is_parked_queue(options_.queue));
@@ -315,7 +313,7 @@ Verdict Worker::run_command(const MessageHeaders& headers, KeptLease& lease, int
     if (const auto exit = child.exit()) return judge(*exit, child);
     if (stops > 1) return {Kind::put_back, "the command was killed after a second signal"};
     if (stops == 1 && !std::exchange(has_told, true))
-      say("stopping after this message; a second signal kills the command");
+      print_problem(std::cerr, "stopping after this message; a second signal kills the command");
     const KeptLease::State state = lease.keep();
     if (state == KeptLease::State::lost)
       return {Kind::put_back, "the lease is lost, so the command was killed"};
@@ -340,7 +338,7 @@ Verdict Worker::judge(ChildProcess::Exit exit, const ChildProcess& child) {
 int work(const std::string& socket, const WorkOptions& options) {
   Worker worker(socket, options);
   const auto worked = worker.run();
-  if (!worked) say(worked.error());
+  if (!worked) print_problem(std::cerr, worked.error());
   std::cerr << worker.advice();
   return worked ? 0 : 1;
 }

@@ -10,6 +10,7 @@
 #include <ostream>
 
 #include "daemon/base/json_output.h"
+#include "daemon/base/problem_lines.h"
 #include "daemon/cli/inspect/field_json.h"
 #include "daemon/cli/inspect/payload_output.h"
 #include "daemon/cli/inspect/words.h"
@@ -204,13 +205,9 @@ int spool_command(const config::Source& source, const SpoolOptions& options, std
     loaded.errors.push_back("bellhop: " + source.name + " has no section `spool`");
   if (const std::string wrong = what_is_wrong(options); !wrong.empty())
     loaded.errors.push_back("bellhop: " + wrong);
-  for (const std::string& error : loaded.errors) err << error << '\n';
-  if (!loaded.errors.empty()) return 2;
+  if (print_errors(err, loaded.errors)) return 2;
   auto access = reach_spool(loaded.config);
-  if (!access) {
-    err << "bellhop: " << access.error() << '\n';
-    return 1;
-  }
+  if (!access) return fail_with(1, err, access.error());
   return Command(loaded.config, options, std::move(access.value()), out, err).run();
 }
 
