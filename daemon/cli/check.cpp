@@ -142,18 +142,9 @@ std::string describe(const config::ClaimCheck& claim_check) {
 }
 
 std::string describe(const config::Stamp& stamp) {
-  std::string out;
-  switch (stamp.delivery_mode) {
-    case config::DeliveryMode::persistent:
-      out = "delivery mode persistent when unset";
-      break;
-    case config::DeliveryMode::transient:
-      out = "delivery mode transient when unset";
-      break;
-    case config::DeliveryMode::keep:
-      out = "delivery mode as it is";
-      break;
-  }
+  std::string out = "delivery mode as it is";
+  if (stamp.delivery_mode == config::DeliveryMode::persistent) out = "delivery mode persistent when unset";
+  if (stamp.delivery_mode == config::DeliveryMode::transient) out = "delivery mode transient when unset";
   out += stamp.fill_message_id ? ", message id filled in when unset" : ", message id as it is";
   return out + (stamp.envelope ? ", acemq envelope" : "");
 }

@@ -29,18 +29,6 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Collects the text, and for each line the setting that an error in it is about.
-class StarterText {
- public:
-  void add(const Setting& about, const std::string& lines) {
-    *source.text += lines;
-    source.line_origins.insert(source.line_origins.end(),
-                               static_cast<size_t>(std::ranges::count(lines, '\n')), about.origin());
-  }
-
-  config::Source source{"the command line", ""};
-};
-
 bool is_system_folder(const fs::path& folder) {
   return folder.string().starts_with("/etc/") || folder == "/etc";
 }
@@ -70,38 +58,42 @@ Result<config::Source> starter_of(const fs::path& folder, const Settings& settin
     keys.value().emplace_back("retention", "30d");
   const bool has_credentials = url_has_credentials(broker);
 
-  StarterText text;
-  text.add(settings.broker,
-           "# `bellhop check` explains this file, and `bellhop doctor` tries it. `man bellhop.yaml` lists "
-           "all keys.\n"
-           "\n"
-           "# Without user:password, each client's own go to the broker. ${NAME} reads a variable.\n"
-           "broker:\n"
-           "  url: " +
-               config::yaml_string(broker) + "\n");
-  text.add(
-      settings.listen,
+  config::Source source{"the command line", ""};
+  // Each line is noted with the setting that an error in it is about.
+  const auto add = [&source](const Setting& about, const std::string& lines) {
+    *source.text += lines;
+    source.line_origins.insert(source.line_origins.end(),
+                               static_cast<size_t>(std::ranges::count(lines, '\n')), about.origin());
+  };
+  add(settings.broker,
+      "# `bellhop check` explains this file, and `bellhop doctor` tries it. `man bellhop.yaml` lists "
+      "all keys.\n"
+      "\n"
+      "# Without user:password, each client's own go to the broker. ${NAME} reads a variable.\n"
+      "broker:\n"
+      "  url: " +
+          config::yaml_string(broker) + "\n");
+  add(settings.listen,
       "\n# Where clients connect. The admin socket is beside the first Unix socket.\n"
       "listen:\n" +
           starter_listen(settings.listen.value(),
                          is_system ? default_socket_to_serve() : socket_beside(folder), has_credentials));
-  text.add(
-      settings.store,
+  add(settings.store,
       "\n# Bodies of 64 KiB or more go here. Publishers and consumers need the same directory or bucket.\n"
       "# Retention removes old payloads: keep it longer than any message waits in a queue.\n"
       "stores:\n"
       "  claims: " +
           config::store_yaml(keys.value()) + "\n");
   if (has_credentials) {
-    text.add(settings.broker,
-             "\n# For curl and `bellhop publish`, `receive` and `work`. \"#\" is any name; \"\" publishes to "
-             "queues.\n"
-             "http:\n"
-             "  enabled: true\n"
-             "  publish: [\"\", \"#\"]\n"
-             "  consume: [\"#\"]\n");
+    add(settings.broker,
+        "\n# For curl and `bellhop publish`, `receive` and `work`. \"#\" is any name; \"\" publishes to "
+        "queues.\n"
+        "http:\n"
+        "  enabled: true\n"
+        "  publish: [\"\", \"#\"]\n"
+        "  consume: [\"#\"]\n");
   }
-  return std::move(text.source);
+  return source;
 }
 
 // As the first start would, so that `doctor` finds stores that are ready.

@@ -30,35 +30,20 @@ struct StoreFaults {
   bool is_empty_directory = false;
 };
 
-// Waits for the callback that `ask` is given.
-template <typename Answer, typename Ask>
-Answer await_store(const Ask& ask) {
-  const auto executor = std::make_shared<WaitingExecutor>();
-  std::optional<Answer> answer;
-  bool is_done = false;
-  [[maybe_unused]] const auto kept = ask(executor, [&](Answer given) {
-    answer.emplace(std::move(given));
-    is_done = true;
-  });
-  executor->run_until(is_done);
-  return std::move(*answer);
-}
-
 Result<Claim> write_trial(ClaimStore& store) {
+  std::unique_ptr<Upload> upload;
   return await_store<Result<Claim>>([&](const auto& executor, const auto& done) {
-    auto upload = store.begin(trial_bytes, executor);
+    upload = store.begin(trial_bytes, executor);
     upload->write(Buffer(trial_bytes, 'b'), [](size_t) {});
     upload->finish(done);
-    return upload;
   });
 }
 
 // The store compares size and checksum.
 std::string read_fault(ClaimStore& store, const Claim& claim) {
+  const auto watch = std::make_shared<FetchWatch>();
   const auto fetched = await_store<FetchResult>([&](const auto& executor, const auto& done) {
-    auto watch = std::make_shared<FetchWatch>();
     store.fetch(claim.key, {claim.size_bytes, claim.xxh128}, watch, executor, done);
-    return watch;
   });
   return fetched.object != nullptr ? "" : fetched.failure.reason;
 }
@@ -66,10 +51,8 @@ std::string read_fault(ClaimStore& store, const Claim& claim) {
 ObjectLook look_at(const StoreDriver& driver, StoreUse use, const std::string& key) {
   const auto opened = driver.open(use);
   if (!opened) return {ObjectLook::Kind::unavailable, opened.error()};
-  return await_store<ObjectLook>([&](const auto& executor, const auto& done) {
-    opened.value()->stat(key, executor, done);
-    return true;
-  });
+  return await_store<ObjectLook>(
+      [&](const auto& executor, const auto& done) { opened.value()->stat(key, executor, done); });
 }
 
 StoreFaults trial_of(const config::Store& configured) {

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <array>
 #include <nlohmann/json.hpp>
 
 #include "config/units.h"
@@ -16,36 +17,9 @@ namespace {
 using Kind = ObjectLook::Kind;
 using State = Checksum::State;
 
-std::string_view name_of(const FoundObject& object) {
-  if (!object.is_issued) return "no_key";
-  switch (object.look.kind) {
-    case Kind::present:
-      return "present";
-    case Kind::missing:
-      return "missing";
-    case Kind::no_object:
-      return "no_object";
-    case Kind::unavailable:
-      return "unavailable";
-  }
-  return "unavailable";
-}
-
-std::string_view name_of(State state) {
-  switch (state) {
-    case State::not_read:
-      return "not_read";
-    case State::right:
-      return "right";
-    case State::wrong:
-      return "wrong";
-    case State::unknown:
-      return "unknown";
-    case State::unreadable:
-      return "unreadable";
-  }
-  return "not_read";
-}
+// In the order of their enums.
+constexpr std::array look_names{"present", "missing", "no_object", "unavailable"};
+constexpr std::array checksum_names{"not_read", "right", "wrong", "unknown", "unreadable"};
 
 std::optional<int64_t> retention_s(const StoreDriver& driver) {
   if (!driver.traits.retention_ms) return std::nullopt;
@@ -157,7 +131,7 @@ nlohmann::ordered_json json_of(const ClaimReport& report, int64_t now_s) {
   nlohmann::ordered_json out;
   const FoundObject& object = report.object;
   out["key"] = report.key;
-  out["object"] = name_of(object);
+  out["object"] = object.is_issued ? look_names.at(static_cast<size_t>(object.look.kind)) : "no_key";
   if (!object.look.reason.empty()) out["reason"] = object.look.reason;
   if (object.store == nullptr) return out;
   const StoreDriver& driver = *object.store->driver;
@@ -182,7 +156,7 @@ nlohmann::ordered_json json_of(const ClaimReport& report, int64_t now_s) {
   }
   if (!object.look.expires.empty()) out["expires"] = object.look.expires;
   if (report.checksum.state != State::not_read) {
-    out["checksum"] = {{"state", name_of(report.checksum.state)}};
+    out["checksum"] = {{"state", checksum_names.at(static_cast<size_t>(report.checksum.state))}};
     if (!report.checksum.found.empty()) out["checksum"]["xxh128"] = report.checksum.found;
     if (report.expected.xxh128) out["checksum"]["expected"] = *report.expected.xxh128;
     if (!report.checksum.problem.empty()) out["checksum"]["problem"] = report.checksum.problem;

@@ -7,23 +7,18 @@
 
 namespace bellhop {
 
-namespace {
-
-using Answer = BrokerClient::Answer;
-
-}  // namespace
-
 const std::string& Destinations::problem_of(bool is_queue, const std::string& name) {
   const auto known = problems_.find({is_queue, name});
   if (known != problems_.end()) return known->second;
   std::string& problem = problems_[{is_queue, name}];
-  const Answer answer = connection_.declare_passive(is_queue ? queue_named(name) : exchange_named(name));
-  is_lost_ = is_lost_ || answer.kind == Answer::Kind::lost;
+  const auto answer = connection_.declare_passive(is_queue ? queue_named(name) : exchange_named(name));
+  if (answer.kind == BrokerClient::Answer::Kind::lost) {
+    is_lost_ = true;
+    problem = answer.text;
+  }
   // Who may not look may send all the same: the broker says so then.
-  if (answer.kind == Answer::Kind::lost || answer.code == proto::reply::not_found)
-    problem = answer.code == proto::reply::not_found
-                  ? fmt::format("{} '{}' is not there", is_queue ? "queue" : "exchange", printable(name))
-                  : answer.text;
+  if (answer.code == proto::reply::not_found)
+    problem = fmt::format("{} '{}' is not there", is_queue ? "queue" : "exchange", printable(name));
   return problem;
 }
 

@@ -1,6 +1,7 @@
 #include "daemon/cli/inspect/object_search.h"
 
 #include <algorithm>
+#include <array>
 
 #include "daemon/claims/transforms.h"
 #include "daemon/cli/inspect/waiting_executor.h"
@@ -28,33 +29,10 @@ std::vector<ObjectLook> look_for(const InspectedStore& store, const std::vector<
   return looks;
 }
 
-// `start` gets a request without a key.
-FetchResult wait_for_fetch(const std::function<void(FetchRequest)>& start) {
-  const auto executor = std::make_shared<WaitingExecutor>();
-  const auto watch = std::make_shared<FetchWatch>();
-  FetchResult out;
-  bool is_done = false;
-  start({{}, {}, watch, executor, [&](FetchResult result) {
-           out = std::move(result);
-           is_done = true;
-         }});
-  executor->run_until(is_done);
-  return out;
-}
-
 // More telling comes first.
-int rank(const FoundObject& found) {
-  switch (found.look.kind) {
-    case Kind::present:
-      return 0;
-    case Kind::no_object:
-      return 1;
-    case Kind::unavailable:
-      return 2;
-    case Kind::missing:
-      return 3;
-  }
-  return 4;
+auto rank(const FoundObject& found) {
+  constexpr std::array order{Kind::present, Kind::no_object, Kind::unavailable, Kind::missing};
+  return std::ranges::find(order, found.look.kind) - order.begin();
 }
 
 }  // namespace
@@ -144,30 +122,23 @@ std::vector<FoundObject> ObjectSearch::find(const std::vector<WantedObject>& wan
 }
 
 FetchResult ObjectSearch::fetch(const FoundObject& found, const WantedObject& wanted) {
-  return wait_for_fetch([&](const FetchRequest& request) {
-    found.store->backend->fetch(wanted.key, wanted.headers.expected, request.wanted, request.executor,
-                                request.done);
+  const auto watch = std::make_shared<FetchWatch>();
+  return await_store<FetchResult>([&](const auto& executor, const auto& done) {
+    found.store->backend->fetch(wanted.key, wanted.headers.expected, watch, executor, done);
   });
 }
 
 FetchResult ObjectSearch::fetch_stored(const FoundObject& found, const WantedObject& wanted) {
-  return wait_for_fetch([&](FetchRequest request) {
-    request.key = proto::object_name(wanted.key);
-    request.expected.xxh128 = wanted.headers.expected.xxh128;
-    found.store->backend->fetch_stored(std::move(request));
+  const auto watch = std::make_shared<FetchWatch>();
+  return await_store<FetchResult>([&](const auto& executor, const auto& done) {
+    found.store->backend->fetch_stored(
+        {proto::object_name(wanted.key), {{}, wanted.headers.expected.xxh128}, watch, executor, done});
   });
 }
 
 Result<Piece> ObjectSearch::read(const std::shared_ptr<LocalObject>& object, uint64_t offset, size_t count) {
-  const auto executor = std::make_shared<WaitingExecutor>();
-  Result<Piece> out = Error{"not read"};
-  bool is_done = false;
-  object->read(offset, count, executor, [&](Result<Piece> piece) {
-    out = std::move(piece);
-    is_done = true;
-  });
-  executor->run_until(is_done);
-  return out;
+  return await_store<Result<Piece>>(
+      [&](const auto& executor, const auto& done) { object->read(offset, count, executor, done); });
 }
 
 }  // namespace bellhop

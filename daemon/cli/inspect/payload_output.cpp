@@ -15,6 +15,7 @@
 #include "daemon/os/file_descriptor.h"
 #include "daemon/os/read_fully.h"
 #include "daemon/os/write_fully.h"
+#include "proto/text.h"
 #include "proto/utf8.h"
 
 namespace bellhop {
@@ -97,12 +98,8 @@ std::string in_words(const PayloadStart& start) {
   size_t shown_bytes = start.bytes.size();
   if (is_text(as_text(text))) {
     shown_bytes = text.size();
-    std::string_view rest = as_text(text);
-    while (!rest.empty()) {
-      const size_t end = std::min(rest.find('\n'), rest.size());
-      out += "    " + printable(rest.substr(0, end), shown_bytes_max) + "\n";
-      rest.remove_prefix(std::min(end + 1, rest.size()));
-    }
+    for (std::string_view rest = as_text(text); !rest.empty();)
+      out += "    " + printable(take_line(rest), shown_bytes_max) + "\n";
   } else {
     for (size_t at = 0; at < start.bytes.size(); at += 16) {
       out += fmt::format("    {:06x} ", at);

@@ -9,7 +9,6 @@
 
 #include "daemon/base/json_output.h"
 #include "daemon/base/problem_lines.h"
-#include "daemon/cli/inspect/field_json.h"
 #include "daemon/cli/inspect/message_view.h"
 #include "daemon/cli/inspect/payload_output.h"
 #include "daemon/cli/inspect/words.h"

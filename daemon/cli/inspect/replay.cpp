@@ -19,10 +19,8 @@
 #include "daemon/base/problem_lines.h"
 #include "daemon/broker/broker_login.h"
 #include "daemon/cli/inspect/destinations.h"
-#include "daemon/cli/inspect/field_json.h"
 #include "daemon/cli/inspect/kept_copy.h"
 #include "daemon/cli/inspect/message_view.h"
-#include "daemon/cli/inspect/queue_visit.h"
 #include "daemon/cli/inspect/replay_report.h"
 #include "daemon/cli/inspect/replay_words.h"
 #include "daemon/cli/inspect/return_cost.h"
@@ -409,8 +407,7 @@ Result<std::string> pipeline_to_restart(const ReplayOptions& options, const conf
 }
 
 int fail(const ReplayOptions& options, const std::string& why, std::ostream& err) {
-  err << fmt::format("bellhop: queue '{}': {}\n", printable(options.queue), printable(why, 1000));
-  return 1;
+  return fail_with(1, err, fmt::format("queue '{}': {}", printable(options.queue), printable(why, 1000)));
 }
 
 }  // namespace
@@ -440,10 +437,9 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
   const auto counts = await_counts_of_queue(connection, options.queue);
   if (!counts) return fail(options, counts.error(), err);
   if (!counts.value())
-    return fail(
-        options,
-        fmt::format("is not there, in virtual host '{}' (--vhost looks into another)", connection.vhost()),
-        err);
+    return fail(options,
+                "is not there, in virtual host '" + connection.vhost() + "' (--vhost looks into another)",
+                err);
   const auto kind = kind_of_queue(connection, options.queue);
   if (!kind) return fail(options, kind.error(), err);
   if (kind.value().type == QueueType::stream)

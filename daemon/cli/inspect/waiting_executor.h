@@ -3,7 +3,9 @@
 
 #include <condition_variable>
 #include <deque>
+#include <memory>
 #include <mutex>
+#include <optional>
 
 #include "daemon/base/executor.h"
 
@@ -33,5 +35,19 @@ class WaitingExecutor : public Executor {
   std::condition_variable wake_;
   std::deque<std::function<void()>> tasks_;
 };
+
+// Calls `ask` with an executor and a callback, and waits for what the callback gets.
+template <typename Answer, typename Ask>
+Answer await_store(const Ask& ask) {
+  const auto executor = std::make_shared<WaitingExecutor>();
+  std::optional<Answer> answer;
+  bool is_done = false;
+  ask(executor, [&](Answer given) {
+    answer.emplace(std::move(given));
+    is_done = true;
+  });
+  executor->run_until(is_done);
+  return std::move(*answer);
+}
 
 }  // namespace bellhop

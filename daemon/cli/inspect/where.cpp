@@ -10,7 +10,6 @@
 #include "daemon/base/json_output.h"
 #include "daemon/base/problem_lines.h"
 #include "daemon/cli/inspect/claim_report.h"
-#include "daemon/cli/inspect/field_json.h"
 #include "daemon/cli/inspect/message_view.h"
 #include "daemon/cli/inspect/runs.h"
 #include "daemon/cli/inspect/words.h"
