@@ -19,26 +19,17 @@ namespace bellhop {
 namespace {
 
 std::string unknown_route(const std::string& wanted, const std::vector<std::string>& routes) {
-  std::string text = "There is no route '" + wanted + "'. ";
-  if (routes.empty()) return text + "The configuration has none.\n";
-  text += "There is: ";
-  for (size_t i = 0; i < routes.size(); ++i) text += (i == 0 ? "" : ", ") + routes[i];
-  return text + ".\n";
+  return "There is no route '" + wanted + "'. " +
+         (routes.empty() ? "The configuration has none" : "There is: " + joined(routes, ", ")) + ".\n";
 }
 
 }  // namespace
 
 HttpAnswer Endpoints::answer(const HttpRequest& request) {
-  bool is_look = true, is_act = true;
-  const bool reads = request.method == "GET" || request.method == "HEAD";
-  if (reads) {
-    HttpAnswer looked = look(request, is_look);
-    if (is_look) return looked;
-  }
-  if (request.method == "POST" && request.may_act) {
-    HttpAnswer acted = act(request, is_act);
-    if (is_act) return acted;
-  }
+  std::optional<HttpAnswer> known;
+  if (request.method == "GET" || request.method == "HEAD") known = look(request);
+  if (request.method == "POST" && request.may_act) known = act(request);
+  if (known) return std::move(*known);
   static constexpr const char* actions[] = {"/log-level", "/drain", "/reload", "/spool"};
   static constexpr const char* looks[] = {"/healthz", "/readyz", "/metrics", "/status",
                                           "/history", "/runs",   "/tap",     "/"};
@@ -55,29 +46,27 @@ HttpAnswer Endpoints::answer(const HttpRequest& request) {
           "/tap?route=, POST /log-level, /drain, /reload, /spool.\n"};
 }
 
-HttpAnswer Endpoints::look(const HttpRequest& request, bool& known) {
-  if (request.path == "/healthz") return {200, "ok\n"};
+std::optional<HttpAnswer> Endpoints::look(const HttpRequest& request) {
+  if (request.path == "/healthz") return HttpAnswer{200, "ok\n"};
   if (request.path == "/readyz") return ready(request.is_verbose);
-  if (request.path == "/metrics") return {200, exposition(sources_), exposition_type};
-  if (request.path == "/paths" && request.may_act) return {200, sources_.paths, "application/json"};
+  if (request.path == "/metrics") return HttpAnswer{200, exposition(sources_), exposition_type};
+  if (request.path == "/paths" && request.may_act) return HttpAnswer{200, sources_.paths, "application/json"};
   if (request.path == "/status") return status(request);
   if (request.path == "/history")
-    return {200, history_.json(std::chrono::steady_clock::now()), "application/json"};
+    return HttpAnswer{200, history_.json(std::chrono::steady_clock::now()), "application/json"};
   if (request.path == "/runs") return runs(request);
   if (request.path == "/tap") return tap(request);
-  if (request.path == "/") return {200, std::string(page()), "text/html; charset=utf-8"};
-  known = false;
-  return {};
+  if (request.path == "/") return HttpAnswer{200, std::string(page()), "text/html; charset=utf-8"};
+  return std::nullopt;
 }
 
 // An action is one line here, and one word in answer()'s list and in its 404.
-HttpAnswer Endpoints::act(const HttpRequest& request, bool& known) const {
+std::optional<HttpAnswer> Endpoints::act(const HttpRequest& request) const {
   if (request.path == "/log-level") return change_log_level(std::string(trimmed(request.body)));
   if (request.path == "/drain") return drain();
   if (request.path == "/reload") return reload();
   if (request.path == "/spool") return ask_spool(request.body);
-  known = false;
-  return {};
+  return std::nullopt;
 }
 
 // Waiting answers are few, so that they cannot take the connections that probes need.

@@ -45,10 +45,10 @@ class Endpoints {
   using Poll = std::function<std::optional<std::string>(bool may_wait)>;
 
   HttpAnswer polled_json(Poll poll);
-  HttpAnswer look(const HttpRequest& request, bool& known);
+  std::optional<HttpAnswer> look(const HttpRequest& request);
   HttpAnswer status(const HttpRequest& request);
   HttpAnswer runs(const HttpRequest& request);
-  HttpAnswer act(const HttpRequest& request, bool& known) const;
+  std::optional<HttpAnswer> act(const HttpRequest& request) const;
   HttpAnswer ready(bool verbose) const;
   HttpAnswer change_log_level(const std::string& wanted) const;
   HttpAnswer drain() const;

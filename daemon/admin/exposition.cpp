@@ -30,6 +30,15 @@ class Families {
  public:
   void counter(const char* name, const char* help) { begin(name, help, MetricType::Counter); }
   void gauge(const char* name, const char* help) { begin(name, help, MetricType::Gauge); }
+  // A family of one line without labels.
+  void counter(const char* name, const char* help, auto value) {
+    counter(name, help);
+    add(value);
+  }
+  void gauge(const char* name, const char* help, auto value) {
+    gauge(name, help);
+    add(value);
+  }
   void histogram(const char* name, const char* help) { begin(name, help, MetricType::Histogram); }
 
   void add(double value, Labels labels = {}) {
@@ -78,16 +87,15 @@ void add_sessions(Families& out, const AdminSources& sources, const Totals& tota
   for (size_t door = 0; door < door_names.size(); ++door)
     out.add_each(totals.sessions_ended[door], session_end_names, "reason", {{"door", door_names[door]}});
   out.gauge("bellhop_broker_up",
-            "1: a session is at the broker, or bellhop's own last look reached it and no login was refused.");
-  out.add(meter.broker() == Meter::BrokerState::up ? 1.0 : 0.0);
+            "1: a session is at the broker, or bellhop's own last look reached it and no login was refused.",
+            meter.broker() == Meter::BrokerState::up ? 1.0 : 0.0);
   out.counter("bellhop_broker_connects_total", "Attempts to reach a broker, by how they ended.");
   out.add(meter.connects(), {{"result", "ok"}});
   out.add(meter.failed_connects(), {{"result", "failed"}});
   out.counter("bellhop_unroutable_total",
-              "Messages that no queue took and that got neither a nack nor a return.");
-  out.add(meter.unroutable());
-  out.gauge("bellhop_broker_blocked", "Sessions that the broker blocks now (connection.blocked).");
-  out.add(totals.blocked_sessions);
+              "Messages that no queue took and that got neither a nack nor a return.", meter.unroutable());
+  out.gauge("bellhop_broker_blocked", "Sessions that the broker blocks now (connection.blocked).",
+            totals.blocked_sessions);
 }
 
 void add_messages(Families& out, const MetricNames& names, const Totals& totals) {
@@ -104,8 +112,7 @@ void add_messages(Families& out, const MetricNames& names, const Totals& totals)
               "restored: their payload came from a store.");
   out.add_each(totals.deliveries, delivery_path_names, "kind");
   out.gauge("bellhop_held_deliveries",
-            "Deliveries that wait for a store, or for an identity that opens them.");
-  out.add(totals.held);
+            "Deliveries that wait for a store, or for an identity that opens them.", totals.held);
   out.counter("bellhop_parked_total", "Messages sent to their parked queue, by why.");
   out.add_each(totals.parked, park_reason_names, "reason");
   out.counter("bellhop_hops_total", "Results published to bellhop.next, by the step whose result it is.");
@@ -144,12 +151,11 @@ void add_runs(Families& out, const Meter& meter, const MetricNames& names, const
 }
 
 void add_http(Families& out, const HttpMeter& http) {
-  out.gauge("bellhop_http_connections", "Connections of HTTP clients now.");
-  out.add(http.connections.value());
-  out.gauge("bellhop_http_leases", "Messages that HTTP clients have received and not yet settled.");
-  out.add(http.leases.value());
-  out.gauge("bellhop_http_receives_waiting", "HTTP receives that wait for a message now.");
-  out.add(http.receives_waiting.value());
+  out.gauge("bellhop_http_connections", "Connections of HTTP clients now.", http.connections.value());
+  out.gauge("bellhop_http_leases", "Messages that HTTP clients have received and not yet settled.",
+            http.leases.value());
+  out.gauge("bellhop_http_receives_waiting", "HTTP receives that wait for a message now.",
+            http.receives_waiting.value());
   out.counter(
       "bellhop_http_requests_total",
       "HTTP requests by what they were about and how they were answered. 499: the client went before.");
@@ -181,59 +187,48 @@ void add_stores(Families& out, const Meter& meter) {
 }
 
 void add_spool(Families& out, const SpoolState& spool) {
-  out.gauge("bellhop_spool_messages", "Messages that wait in the spool for the broker.");
-  out.add(spool.waiting);
-  out.gauge("bellhop_spool_set_aside_messages", "Messages that are set aside and wait for a person.");
-  out.add(spool.set_aside);
-  out.gauge("bellhop_spool_bytes", "Bytes of the messages that wait or are set aside.");
-  out.add(spool.bytes);
-  out.gauge("bellhop_spool_max_bytes", "spool.max_bytes; 0 without a spool.");
-  out.add(spool.bytes_max);
-  out.gauge("bellhop_spool_oldest_seconds", "The age of the oldest message that waits.");
-  out.add(seconds_of(spool.oldest_age_ms));
-  out.gauge("bellhop_spool_failing", "1: the spool's disk is full or cannot be written.");
-  out.add(spool.trouble.empty() ? 0.0 : 1.0);
-  out.gauge("bellhop_spool_damaged_files", "Files of the spool that bellhop cannot read.");
-  out.add(spool.damaged_files);
-  out.counter("bellhop_spool_appended_total", "Messages written to the spool.");
-  out.add(spool.appended);
-  out.counter("bellhop_spool_forwarded_total", "Spooled messages that the broker confirmed.");
-  out.add(spool.forwarded);
+  out.gauge("bellhop_spool_messages", "Messages that wait in the spool for the broker.", spool.waiting);
+  out.gauge("bellhop_spool_set_aside_messages", "Messages that are set aside and wait for a person.",
+            spool.set_aside);
+  out.gauge("bellhop_spool_bytes", "Bytes of the messages that wait or are set aside.", spool.bytes);
+  out.gauge("bellhop_spool_max_bytes", "spool.max_bytes; 0 without a spool.", spool.bytes_max);
+  out.gauge("bellhop_spool_oldest_seconds", "The age of the oldest message that waits.",
+            seconds_of(spool.oldest_age_ms));
+  out.gauge("bellhop_spool_failing", "1: the spool's disk is full or cannot be written.",
+            spool.trouble.empty() ? 0.0 : 1.0);
+  out.gauge("bellhop_spool_damaged_files", "Files of the spool that bellhop cannot read.",
+            spool.damaged_files);
+  out.counter("bellhop_spool_appended_total", "Messages written to the spool.", spool.appended);
+  out.counter("bellhop_spool_forwarded_total", "Spooled messages that the broker confirmed.",
+              spool.forwarded);
   out.counter("bellhop_spool_set_aside_total", "Spooled messages that were set aside, by why.");
   out.add_each(spool.set_aside_for, set_aside_names, "reason");
 }
 
 void add_process(Families& out, const AdminSources& sources) {
-  out.gauge("bellhop_inflight_bytes", "Bodies in memory on their way in (limits.inflight_bytes).");
-  out.add(sources.inflight_bytes());
-  out.gauge("bellhop_scratch_bytes", "Bytes in scratch files.");
-  out.add(sources.scratch_bytes());
-  out.counter("bellhop_log_lines_dropped_total", "Log lines that nobody read fast enough.");
-  out.add(log_lines_dropped());
+  out.gauge("bellhop_inflight_bytes", "Bodies in memory on their way in (limits.inflight_bytes).",
+            sources.inflight_bytes());
+  out.gauge("bellhop_scratch_bytes", "Bytes in scratch files.", sources.scratch_bytes());
+  out.counter("bellhop_log_lines_dropped_total", "Log lines that nobody read fast enough.",
+              log_lines_dropped());
   const ReloadView reload = sources.reload->view();
   out.gauge("bellhop_config_last_reload_successful",
-            "1: the last attempt to read the configuration succeeded.");
-  out.add(reload.last_was_successful ? 1.0 : 0.0);
+            "1: the last attempt to read the configuration succeeded.",
+            reload.last_was_successful ? 1.0 : 0.0);
   out.gauge("bellhop_config_last_reload_success_timestamp_seconds",
-            "When the configuration in use was read, in Unix time.");
-  out.add(std::chrono::duration<double>(reload.last_success.time_since_epoch()).count());
-  out.gauge("bellhop_config_generation", "How often a configuration was taken into use; 1 at the start.");
-  out.add(reload.generation);
+            "When the configuration in use was read, in Unix time.",
+            std::chrono::duration<double>(reload.last_success.time_since_epoch()).count());
+  out.gauge("bellhop_config_generation", "How often a configuration was taken into use; 1 at the start.",
+            reload.generation);
   const ProcessNumbers process = process_numbers();
-  out.counter("process_cpu_seconds_total", "User and system CPU time.");
-  out.add(process.cpu_seconds);
-  out.gauge("process_resident_memory_bytes", "Resident memory.");
-  out.add(process.resident_bytes);
-  out.gauge("process_virtual_memory_bytes", "Virtual memory.");
-  out.add(process.virtual_bytes);
-  out.gauge("process_open_fds", "Open descriptors.");
-  out.add(process.open_descriptors);
-  out.gauge("process_max_fds", "How many descriptors may be open.");
-  out.add(process.descriptors_max);
-  out.gauge("process_threads", "Threads.");
-  out.add(process.threads);
-  out.gauge("process_start_time_seconds", "When the process began, in Unix time.");
-  out.add(std::chrono::duration<double>(sources.started_at.time_since_epoch()).count());
+  out.counter("process_cpu_seconds_total", "User and system CPU time.", process.cpu_seconds);
+  out.gauge("process_resident_memory_bytes", "Resident memory.", process.resident_bytes);
+  out.gauge("process_virtual_memory_bytes", "Virtual memory.", process.virtual_bytes);
+  out.gauge("process_open_fds", "Open descriptors.", process.open_descriptors);
+  out.gauge("process_max_fds", "How many descriptors may be open.", process.descriptors_max);
+  out.gauge("process_threads", "Threads.", process.threads);
+  out.gauge("process_start_time_seconds", "When the process began, in Unix time.",
+            std::chrono::duration<double>(sources.started_at.time_since_epoch()).count());
 }
 
 }  // namespace

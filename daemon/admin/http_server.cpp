@@ -106,13 +106,11 @@ void HttpServer::began(MHD_Connection* connection) {
   // Asked last: in libmicrohttpd 1.0 the next question about this connection overwrites the answer.
   const auto* info = http_->get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
   connections_.push_back({connection, info != nullptr ? info->connect_fd : -1, by_unix});
-  const auto taken = std::count_if(connections_.begin(), connections_.end(), [&](const Connection& each) {
+  const auto takes_a_place = [by_unix](const Connection& each) {
     return each.is_unix == by_unix && !each.gives_way && !each.is_stream;
-  });
-  if (static_cast<size_t>(taken) <= connections_max) return;
-  const auto oldest = std::find_if(connections_.begin(), connections_.end(), [&](const Connection& each) {
-    return each.is_unix == by_unix && !each.gives_way && !each.is_stream;
-  });
+  };
+  if (static_cast<size_t>(std::ranges::count_if(connections_, takes_a_place)) <= connections_max) return;
+  const auto oldest = std::ranges::find_if(connections_, takes_a_place);
   // The server's thread alone closes descriptors, and this is it: the number is still that connection's.
   oldest->gives_way = true;
   ::shutdown(oldest->fd, SHUT_RDWR);

@@ -1,5 +1,6 @@
 #include "daemon/app/make_snapshot.h"
 
+#include <optional>
 #include <utility>
 
 #include "config/host_port.h"
@@ -16,13 +17,9 @@ Result<std::shared_ptr<const Snapshot>> make_snapshot(std::shared_ptr<const conf
     if (!tls) return Error{tls.error()};
     made->tls = std::move(tls.value());
   }
-  Result<std::unique_ptr<Stores>> stores(nullptr);
-  if (before == nullptr) {
-    stores = open_stores(*config, &meter);
-  } else {
-    const StoresBefore known{*before->config, *before->stores};
-    stores = open_stores(*config, &meter, &known);
-  }
+  const auto known =
+      before == nullptr ? std::nullopt : std::optional(StoresBefore{*before->config, *before->stores});
+  auto stores = open_stores(*config, &meter, known ? &*known : nullptr);
   if (!stores) return Error{stores.error()};
   made->stores = std::move(stores.value());
   made->names = meter.names();

@@ -167,8 +167,8 @@ std::shared_ptr<Control> Reloader::declare(const Snapshot& before, const Snapsho
   return control;
 }
 
-// Waits until it was run. False: stop() was called first, and it never will be.
-bool Reloader::on_main_thread(const std::function<void()>& task) {
+// Waits until it was run, or until stop() is called: then it never will be.
+void Reloader::on_main_thread(const std::function<void()>& task) {
   struct Shared {
     std::mutex mutex;
     bool is_given_up = false;
@@ -186,12 +186,10 @@ bool Reloader::on_main_thread(const std::function<void()>& task) {
   {
     std::unique_lock<std::mutex> lock(mutex_);
     changed_.wait(lock, [&] { return stopping_ || main_tasks_done_ == number; });
-    if (main_tasks_done_ == number) return true;
+    if (main_tasks_done_ == number) return;
   }
   const std::lock_guard<std::mutex> waited(shared->mutex);
   shared->is_given_up = true;
-  const std::lock_guard<std::mutex> lock(mutex_);
-  return main_tasks_done_ == number;
 }
 
 }  // namespace bellhop

@@ -65,7 +65,7 @@ class Reloader {
   void tell_begin();
   void fail(std::vector<std::string> errors, bool only_if_changed, uint64_t stays);
   std::shared_ptr<Control> declare(const Snapshot& before, const Snapshot& next);
-  bool on_main_thread(const std::function<void()>& task);
+  void on_main_thread(const std::function<void()>& task);
   bool is_stopping();
 
   const config::Source source_;

@@ -48,11 +48,8 @@ std::string status_of(const ServiceFacts& facts) {
 
 Control::Saw tells(std::shared_ptr<Meter> meter) {
   return [meter = std::move(meter)](BrokerSeen found) {
-    if (found == BrokerSeen::away) {
-      meter->saw_broker(false);
-    } else {
-      meter->answered_login(found == BrokerSeen::reached);
-    }
+    if (found == BrokerSeen::away) return meter->saw_broker(false);
+    meter->answered_login(found == BrokerSeen::reached);
   };
 }
 
