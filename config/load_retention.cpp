@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "config/retention_warnings.h"
 #include "config/spelling.h"
+#include "config/warnings.h"
 
 namespace bellhop::config {
 

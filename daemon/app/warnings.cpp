@@ -2,9 +2,7 @@
 
 #include <string>
 
-#include "config/hold_warnings.h"
-#include "config/retention_warnings.h"
-#include "config/slip_warnings.h"
+#include "config/warnings.h"
 #include "daemon/app/missing_folders.h"
 #include "daemon/app/spool_warnings.h"
 #include "daemon/log/log_line.h"

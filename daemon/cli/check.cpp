@@ -3,15 +3,13 @@
 #include <algorithm>
 #include <type_traits>
 
-#include "config/hold_warnings.h"
 #include "config/host_port.h"
 #include "config/load.h"
 #include "config/problems.h"
 #include "config/queue_names.h"
 #include "config/queue_plan.h"
-#include "config/retention_warnings.h"
-#include "config/slip_warnings.h"
 #include "config/units.h"
+#include "config/warnings.h"
 #include "daemon/app/missing_folders.h"
 #include "daemon/app/spool_warnings.h"
 #include "daemon/base/problem_lines.h"

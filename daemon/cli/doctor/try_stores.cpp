@@ -7,7 +7,7 @@
 #include <future>
 #include <thread>
 
-#include "config/retention_warnings.h"
+#include "config/warnings.h"
 #include "daemon/base/shell_word.h"
 #include "daemon/claims/drivers/driver_table.h"
 #include "daemon/claims/transforms.h"

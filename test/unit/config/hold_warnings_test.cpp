@@ -1,4 +1,4 @@
-#include "config/hold_warnings.h"
+#include "config/warnings.h"
 
 #include "test/support/catch.h"
 

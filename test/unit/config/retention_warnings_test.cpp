@@ -1,4 +1,4 @@
-#include "config/retention_warnings.h"
+#include "config/warnings.h"
 
 #include "config/load.h"
 #include "test/support/catch.h"

@@ -1,0 +1,76 @@
+#include "config/warnings.h"
+
+#include <algorithm>
+#include <set>
+
+#include "config/units.h"
+
+namespace bellhop::config {
+
+bool is_written_to(const Config& config, const std::string& store) {
+  const auto offloads_there = [&store](const ClaimCheck& rule) {
+    return rule.offloads() && rule.store == store;
+  };
+  return offloads_there(config.claim_check) ||
+         std::ranges::any_of(config.routes, offloads_there, &Route::claim_check);
+}
+
+std::vector<std::string> retention_warnings(const Config& config) {
+  // A worker that stops before a weekend leaves its queue alone for that long.
+  constexpr uint64_t short_retention_ms = uint64_t{3} * 86'400'000;
+  std::vector<std::string> warnings;
+  for (const Pipeline& pipeline : config.pipelines) {
+    if (!pipeline.declare) continue;
+    // What a hop offloads goes by the general rule, what a start offloads by its route's.
+    std::set<std::string> stores;
+    if (config.claim_check.offloads()) stores.insert(config.claim_check.store);
+    for (const Route& route : config.routes) {
+      if (route.slip_pipeline == pipeline.name && route.claim_check.offloads())
+        stores.insert(route.claim_check.store);
+    }
+    for (const std::string& store : stores) {
+      const auto found = std::ranges::find(config.stores, store, &Store::name);
+      const auto kept_ms = found == config.stores.end() ? std::nullopt : found->retention_ms();
+      if (!kept_ms || *kept_ms >= short_retention_ms) continue;
+      warnings.push_back(
+          "the queues of pipeline '" + pipeline.name + "' hold messages without a time limit, and store '" +
+          store + "' removes their payloads after " + show_time(*kept_ms) +
+          ": a message that waits longer is parked; give the store a retention of 3d or more, or "
+          "the queues a shorter message-ttl by a policy");
+    }
+  }
+  return warnings;
+}
+
+std::vector<std::string> slip_warnings(const Config& config) {
+  std::vector<std::string> warnings;
+  const auto& allowed = config.slip_allowed_exchanges;
+  for (const Route& route : config.routes) {
+    std::set<std::string> told;
+    // The first stop is the route's own doing; a hop follows what the message carries.
+    for (size_t at = 1; at < route.slip_itinerary.size(); ++at) {
+      const std::string& exchange = route.slip_itinerary[at].exchange;
+      if (std::find(allowed.begin(), allowed.end(), exchange) != allowed.end() ||
+          !told.insert(exchange).second)
+        continue;
+      const std::string named = exchange.empty() ? "the default exchange" : "exchange '" + exchange + "'";
+      warnings.push_back("the itinerary of route '" + route.name + "' goes on to " + named +
+                         ", which slip.allowed_exchanges does not have: hops to it are refused; add \"" +
+                         exchange + "\" to slip.allowed_exchanges");
+    }
+  }
+  return warnings;
+}
+
+std::vector<std::string> hold_warnings(const Config& config) {
+  constexpr uint32_t minute_ms = 60000;
+  constexpr uint32_t consumer_timeout_ms = 30 * minute_ms;  // RabbitMQ's default
+  constexpr uint32_t margin_ms = 5 * minute_ms;  // until it is asked for, handed over and worked on
+  if (config.hold_max_ms <= consumer_timeout_ms - margin_ms) return {};
+  return {"consume.hold_max is " + show_time(config.hold_max_ms) +
+          ", and RabbitMQ closes a channel whose delivery is not acknowledged within its consumer_timeout (" +
+          show_time(consumer_timeout_ms) + " by default): set hold_max to at most " +
+          show_time(consumer_timeout_ms - margin_ms) + ", or raise consumer_timeout at the broker"};
+}
+
+}  // namespace bellhop::config
