@@ -119,7 +119,7 @@ std::string why_malformed(std::string_view text, const char* what) {
   if (text.starts_with('-')) return "must not be negative";
   if (text.find(',') != std::string_view::npos)
     return "has a comma: write a fraction with a point, and thousands without a separator";
-  return std::string("is no ") + what;
+  return std::string("is not a valid ") + what;
 }
 
 // An error repeats the number, so its length has a bound.

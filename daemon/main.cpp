@@ -136,7 +136,7 @@ void add_pipelines(Commands& commands) {
   command.footer(
       "The command asks the broker, so the counts are those of all services. It needs no track: true.\n"
       "waiting leaves out what workers hold. retrying is what stands in the step's wait queues.\n"
-      "HTTP workers are no consumers: a step has no worker only if its depth does not fall within 2 s.\n"
+      "HTTP workers are not consumers: a step has no worker only if its depth does not fall within 2 s.\n"
       "If the file's bellhop runs, it adds the age of the oldest delivery that its workers have not "
       "settled.");
 }

@@ -49,14 +49,15 @@ Result<ServiceEnvironment> parse_service_environment(const std::function<const c
       out.watchdog_us = *us;
     else
       out.warnings.push_back(shown_variable("WATCHDOG_USEC", watchdog) +
-                             " is no number of microseconds: no signs of life are sent");
+                             " is not a valid number of microseconds: no watchdog pings are sent");
   }
 
   const std::string_view fds = value("LISTEN_FDS");
   if (fds.empty() || whole_number<uint64_t>(value("LISTEN_PID")) != own) return out;
   const auto count = whole_number<uint64_t>(fds);
   if (!count || *count > inherited_max)
-    return Error{shown_variable("LISTEN_FDS", fds) + " is no number of inherited sockets, allowed: 0 to " +
+    return Error{shown_variable("LISTEN_FDS", fds) +
+                 " is not a valid number of inherited sockets, allowed: 0 to " +
                  std::to_string(inherited_max)};
   out.inherited = names_in(value("LISTEN_FDNAMES"), *count);
   return out;

@@ -69,7 +69,7 @@ Result<SpoolRequest> decode_request(const std::string& bytes) {
     if (json.contains("is_set_aside")) json.at("is_set_aside").get_to(out.which.is_set_aside.emplace());
     return out;
   } catch (const Json::exception& error) {
-    return Error{std::string("this is no request of `bellhop spool`: ") + error.what()};
+    return Error{std::string("this is not a valid `bellhop spool` request: ") + error.what()};
   }
 }
 

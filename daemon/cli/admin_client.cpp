@@ -62,8 +62,7 @@ std::string AdminClient::what_is_in_the_way(int error) const {
     case EPERM:
       return "no permission for the admin socket " + socket_ + ": ask as bellhop's own user, or as root";
     case EAGAIN:
-      return "the admin socket " + socket_ +
-             " takes no connection: bellhop stands still, or is asked too much";
+      return "the admin socket " + socket_ + " accepts no connections: bellhop is stuck or overloaded";
     default:
       return "the admin socket " + socket_ + ": " + std::strerror(error);
   }
@@ -76,7 +75,7 @@ Result<AdminClient::Answer> AdminClient::ask(const std::string& path, const std:
   if (!library) return Error{library.error()};
   const CurlLibrary& curl = *library.value();
   const std::unique_ptr<CURL, decltype(curl.easy_cleanup)> request(curl.easy_init(), curl.easy_cleanup);
-  if (request == nullptr) return Error{"libcurl makes no request"};
+  if (request == nullptr) return Error{"libcurl cannot create a request"};
   Followed followed{curl, request.get(), on_bytes, {}};
   const std::string url = "http://bellhop" + path;
   curl.easy_setopt(request.get(), CURLOPT_UNIX_SOCKET_PATH, socket_.c_str());
@@ -92,17 +91,16 @@ Result<AdminClient::Answer> AdminClient::ask(const std::string& path, const std:
   }
   const CURLcode code = curl.easy_perform(request.get());
   if (code != CURLE_OK && on_bytes && !followed.was_ended) {
-    return Error{fmt::format("the answer by {} broke off: {}; bellhop has ended, or was killed", socket_,
+    return Error{fmt::format("the answer from {} broke off: {}; bellhop has ended, or was killed", socket_,
                              curl.easy_strerror(code))};
   }
   if (code == CURLE_OPERATION_TIMEDOUT) {
-    return Error{
-        fmt::format("no answer by {} within {} s: bellhop stands still, or this host has too much to do",
-                    socket_, static_cast<double>(within_ms) / 1000)};
+    return Error{fmt::format("no answer from {} within {} s: bellhop is stuck, or this host is overloaded",
+                             socket_, static_cast<double>(within_ms) / 1000)};
   }
   if (code != CURLE_OK && !followed.was_ended) {
     return Error{
-        fmt::format("no answer by {}: {}; bellhop may have just ended", socket_, curl.easy_strerror(code))};
+        fmt::format("no answer from {}: {}; bellhop may have just ended", socket_, curl.easy_strerror(code))};
   }
   curl.easy_getinfo(request.get(), CURLINFO_RESPONSE_CODE, &followed.answer.status);
   return std::move(followed.answer);

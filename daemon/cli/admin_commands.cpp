@@ -85,9 +85,8 @@ int reload(const AdminClient& client, bool as_json, std::ostream& out, std::ostr
     std::this_thread::sleep_for(reload_pause);
   }
   err << "bellhop: not reloaded within " << reload_wait_max.count()
-      << " s: a file or a store's place stands still. bellhop goes on trying; its log and `bellhop status` "
-         "say "
-         "how it ended\n";
+      << " s: a file or a store is not responding. bellhop keeps trying; see its log or `bellhop status` for "
+         "the result\n";
   return 1;
 }
 

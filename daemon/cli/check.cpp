@@ -58,7 +58,7 @@ std::string describe(const config::UnixListen& listen) {
 std::string describe(const config::TcpListen& listen) {
   const std::string out = "tcp " + config::show_host_port(listen.host, listen.port);
   if (listen.anonymous) return out + ", for everybody who reaches it";
-  if (listen.users.empty()) return out + ", for whom the broker lets in";
+  if (listen.users.empty()) return out + ", for anyone with a login at the broker";
   return out + ", for users " +
          joined(listen.users, ", ", [](const auto& user) { return quoted(user.first); });
 }

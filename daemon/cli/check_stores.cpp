@@ -16,7 +16,7 @@ int check_stores(const config::Source& source, std::ostream& out) {
   for (const config::Store& store : loaded.config.stores) {
     const std::optional<Result<RetentionFinding>> found = driver_of(store)->probe();
     if (!found) {
-      report.line(store.name + ": is no service, so there is nothing to ask");
+      report.line(store.name + ": is not a remote store, so there is nothing to ask");
     } else if (!*found) {
       report.line(store.name + ": UNAVAILABLE: " + found->error());
       exit_code = 1;

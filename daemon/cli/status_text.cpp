@@ -199,7 +199,7 @@ Result<std::string> status_text(const std::string& json) {
                        size_text(memory.at("scratch_bytes").get<uint64_t>())) +
            routes(status) + stores(status) + steps(status) + sessions(status);
   } catch (const Json::exception& error) {
-    return Error{std::string("the bellhop that runs answers what this one does not understand (") +
+    return Error{std::string("the running bellhop sent an answer that this version cannot read (") +
                  error.what() + "); `bellhop status --json` prints it"};
   }
 }

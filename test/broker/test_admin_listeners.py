@@ -132,7 +132,7 @@ def test_health_gives_up_after_a_second(tmp_path):
         listening.listen()
         done = run_cli("health", "--socket", silent)
     assert done.returncode == 1
-    assert done.stderr == (f"bellhop: no answer by {silent} within 1 s: bellhop stands still, or this host has too much to do\n")
+    assert done.stderr == (f"bellhop: no answer from {silent} within 1 s: bellhop is stuck, or this host is overloaded\n")
 
 
 def test_health_and_status_of_one_that_runs(watched):

@@ -71,7 +71,7 @@ def test_every_fault_of_the_host_is_told_at_once(doctor, config, place):
         found = doctor(config, 1)
     assert "127.0.0.1:1 cannot be reached" in found["broker", "fail"] and ("login", "ok") in found
     assert f"mount or create {place}/unmounted" in found["store", "fail"]
-    for words in (f"{place}/none`", "no socket", "in use by another process"):
+    for words in (f"{place}/none`", "not a socket", "in use by another process"):
         assert words in found["socket", "fail"]
     assert f"{place}/none" in found["spool", "fail"]
 

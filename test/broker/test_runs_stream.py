@@ -3,6 +3,7 @@
 import json
 import os
 import pty
+import re
 import signal
 import subprocess
 import sys
@@ -103,7 +104,7 @@ def test_a_queue_of_that_name_is_neither_filled_nor_emptied(site, bellhop):
     line.daemon.wait_log("is no stream", TIMEOUT_S)
     for command in ("runs", "doctor"):
         done = line.cli(command)
-        assert done.returncode == 1 and "queue 'bellhop.runs' is no stream" in done.stdout + done.stderr, done
+        assert done.returncode == 1 and re.search("'bellhop.runs' is (no|not a) stream", done.stdout + done.stderr), done
     site.wait_count(STREAM, 1)
 
 

@@ -41,7 +41,7 @@ def health_answer(ask):
     """`ask` runs `bellhop health`, which gives up after a second: the first run that did not."""
     def answered():
         done = ask()
-        return None if "within 1 s: bellhop stands still" in done.stderr else done
+        return None if "within 1 s: bellhop is stuck" in done.stderr else done
     return wait_until(answered, what="an answer to bellhop health")
 
 

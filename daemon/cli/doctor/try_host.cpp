@@ -59,7 +59,7 @@ class HostTrial {
       return findings_.fail("socket", path + ": " + id.error(), "`sudo groupadd " + shell_word(group) + "`");
     struct stat status {};
     if (::lstat(path.c_str(), &status) == 0 && !S_ISSOCK(status.st_mode))
-      return findings_.fail("socket", path + " is a file, and no socket",
+      return findings_.fail("socket", path + " exists and is not a socket",
                             "remove it, or choose another path");
     const int error = try_to_connect(path);
     if (error == 0 || error == EAGAIN) return report_in_use("socket", path, "end it, or choose another path");

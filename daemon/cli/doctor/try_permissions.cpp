@@ -150,7 +150,7 @@ void try_permissions(const config::Config& config, BrokerClient& connection, Fin
     if (found == Kind::refused && connection.may_declare(stream).kind == Kind::refused)
       refused.push_back(stream.text());
     if (found == Kind::done && is_no_stream(connection, stream.name))
-      findings.fail("topology", place + "queue 'bellhop.runs' is no stream, so no run is tracked",
+      findings.fail("topology", place + "queue 'bellhop.runs' is not a stream, so no run is tracked",
                     "delete it, and bellhop declares the stream");
   }
   if (!refused.empty())

@@ -64,8 +64,9 @@ Result<void> check_header(const std::string& line) {
   const auto encoded = proto::content_header_of_http({&header, 1}, 0);
   if (!encoded) return Error{encoded.error()};
   if (encoded.value().size() > proto::header_fixed_bytes) return {};
-  return Error{header.name +
-               R"( is no property; a header of your own goes into 'Amqp-Headers: {"name":"value"}')"};
+  return Error{
+      header.name +
+      R"( is not a message property; a header of your own goes into 'Amqp-Headers: {"name":"value"}')"};
 }
 
 struct ShellArguments {
@@ -155,8 +156,7 @@ void add_shell_commands(Commands& commands) {
   publish.add_option("--key,--routing-key", to->key, "The routing key for the exchange")->type_name("KEY");
   publish.add_option("--route", to->route, "By this route of the configuration")->type_name("ROUTE");
   add_header(publish, *to, "A property as an HTTP header, such as 'Content-Type: image/tiff'");
-  publish.add_flag("--allow-unroutable", to->allows_unroutable,
-                   "It is no error if no queue takes the message");
+  publish.add_flag("--allow-unroutable", to->allows_unroutable, "Succeed even if no queue takes the message");
   add_json(publish, to->json, "Print the message id and the run id as JSON");
 
   CLI::App& receive = add("receive", "Write one message's payload to standard output (receive QUEUE)",

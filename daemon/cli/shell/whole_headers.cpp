@@ -15,7 +15,7 @@ namespace {
 Result<void> add_left_out(DoorAnswer& message, const std::string& lease_json) {
   const std::string_view lease = std::string_view(lease_json).substr(0, lease_json.find('\n'));
   if (!proto::is_json(lease, std::numeric_limits<int>::max()) || !proto::is_json_object(lease))
-    return Error{"bellhop's answer is no JSON object"};
+    return Error{"bellhop's answer is not a JSON object"};
   for (const proto::JsonMember& member : proto::json_members(lease)) {
     if (member.key == R"("slip")") message.headers["bellhop-slip"] = member.value;
     if (member.key == R"("headers")") message.headers["amqp-headers"] = member.value;

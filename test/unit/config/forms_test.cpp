@@ -186,7 +186,7 @@ const std::vector<Form> refused_forms = {
     {{in_url}, "amqp://h?auth_mechanism=external", "has ?auth_mechanism, which bellhop chooses itself"},
     {{in_url}, "amqp://h?frame_max=8192", "has ?frame_max, which bellhop does not support"},
     {{in_url}, "amqp://h?hartbeat=1", "did you mean heartbeat?"},
-    {{in_url}, "amqp://h?heartbeat=often", "broker.url?heartbeat: 'often' is no time"},
+    {{in_url}, "amqp://h?heartbeat=often", "broker.url?heartbeat: 'often' is not a valid time"},
     {{in_url},
      "amqp://h?heartbeat=1\n  heartbeat: 2s",
      "broker.heartbeat: conflicts with broker.url?heartbeat"},

@@ -44,7 +44,8 @@ log: { level: loud }
              "admin, log",
              "f:4:14: broker.heartbeat: '30' is ambiguous: write 30s for seconds or 30ms for milliseconds",
              "f:5:21: limits.sessions: '0' is out of range, allowed: 1 to 1000000",
-             "f:5:39: limits.drain_timeout: 'soon' is no time, allowed: a number with ms, s, m, h, d or w, "
+             "f:5:39: limits.drain_timeout: 'soon' is not a valid time, allowed: a number with ms, s, m, h, "
+             "d or w, "
              "as in 30s or 1h30m, or 0",
              "f:7:14: claim_check.threshold: '-1B' must not be negative, allowed: a number of bytes, or with "
              "KB, MB, GB, TB, KiB, MiB, GiB or TiB",

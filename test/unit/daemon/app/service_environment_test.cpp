@@ -45,8 +45,9 @@ TEST_CASE("the watchdog is for whom it names, or for everybody", "[service]") {
   for (const char* time : {"0", "30s", "-1", "99999999999999999999999", "0x10"}) {
     const auto odd = parse({{"WATCHDOG_USEC", time}});
     CHECK(odd.value().watchdog_us == 0);
-    CHECK(odd.value().warnings == Names{"WATCHDOG_USEC=" + std::string(time) +
-                                        " is no number of microseconds: no signs of life are sent"});
+    CHECK(odd.value().warnings ==
+          Names{"WATCHDOG_USEC=" + std::string(time) +
+                " is not a valid number of microseconds: no watchdog pings are sent"});
   }
 }
 
@@ -75,8 +76,8 @@ TEST_CASE("a number of sockets that is none is an error", "[service]") {
   for (const char* count : {"one", "-1", "1.5", "1025", "99999999999999999999", "1 "}) {
     const auto odd = parse({{"LISTEN_FDS", count}, {"LISTEN_PID", "4242"}});
     REQUIRE_FALSE(odd);
-    CHECK(odd.error() ==
-          "LISTEN_FDS=" + std::string(count) + " is no number of inherited sockets, allowed: 0 to 1024");
+    CHECK(odd.error() == "LISTEN_FDS=" + std::string(count) +
+                             " is not a valid number of inherited sockets, allowed: 0 to 1024");
   }
 }
 

@@ -145,7 +145,8 @@ warnings      the itinerary of route 'stops' goes on to the default exchange, wh
 TEST_CASE("check says that without a store nothing is offloaded, and whose credentials are used", "[cli]") {
   const Checked result = checked("broker: { url: amqp://localhost }\nlisten: [{ tcp: \"localhost:1\" }]\n");
   CHECK(result.code == 0);
-  CHECK(result.out.find("listen        tcp localhost:1, for whom the broker lets in\n") != std::string::npos);
+  CHECK(result.out.find("listen        tcp localhost:1, for anyone with a login at the broker\n") !=
+        std::string::npos);
   CHECK(result.out.find("broker        amqp://localhost:5672 with each client's own credentials\n") !=
         std::string::npos);
   CHECK(result.out.find("stores        none\n") != std::string::npos);
