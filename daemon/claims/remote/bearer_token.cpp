@@ -58,13 +58,14 @@ std::shared_ptr<Authorizer> bearer_tokens(std::string store, CurlLoop& loop, std
   return std::make_shared<BearerTokens>(std::move(store), loop, std::move(ca_bundle), std::move(flow));
 }
 
-RemoteRequest form_post(std::string url, const std::vector<std::pair<std::string, std::string>>& fields) {
+RemoteRequest form_post(std::string url, const std::vector<std::pair<std::string, std::string>>& fields,
+                        const std::string& accept) {
   std::string form;
   for (const auto& [name, value] : fields)
     form += (form.empty() ? "" : "&") + proto::percent_encoded(name) + "=" + proto::percent_encoded(value);
   return {"POST",
           std::move(url),
-          {"content-type: application/x-www-form-urlencoded", "accept: application/json"},
+          {"content-type: application/x-www-form-urlencoded", "accept: " + accept},
           std::make_shared<TextBody>(std::move(form))};
 }
 

@@ -36,7 +36,8 @@ std::shared_ptr<Authorizer> bearer_tokens(std::string store, CurlLoop& loop, std
                                           TokenFlow flow);
 
 // A POST of application/x-www-form-urlencoded.
-RemoteRequest form_post(std::string url, const std::vector<std::pair<std::string, std::string>>& fields);
+RemoteRequest form_post(std::string url, const std::vector<std::pair<std::string, std::string>>& fields,
+                        const std::string& accept = "application/json");
 
 struct AccessToken {
   std::string text;

@@ -17,13 +17,10 @@ struct S3Credentials {
   bool operator==(const S3Credentials&) const = default;
 };
 
-// A place that credentials come from. Only the store's thread.
-class S3CredentialsSource {
- public:
-  virtual ~S3CredentialsSource() = default;
-  // Calls `done` once, at once or later, unless the source was destroyed first. One fetch at a time. Errors
-  // say where bellhop asked and what it was told, and show no secret.
-  virtual void fetch(std::function<void(Result<S3Credentials>)> done) = 0;
-};
+using S3CredentialsDone = std::function<void(Result<S3Credentials>)>;
+// Fetches credentials from one place; only on the store's thread, one fetch at a time. Calls `done` once, at
+// once or later, unless the store ends first. Errors say where bellhop asked and what it was told, and show
+// no secret.
+using S3CredentialsSource = std::function<void(S3CredentialsDone done)>;
 
 }  // namespace bellhop

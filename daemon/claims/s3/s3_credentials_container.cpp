@@ -37,40 +37,6 @@ bool is_near(std::string_view authority) {
   return IN6_IS_ADDR_LOOPBACK(&v6) || IN6_ARE_ADDR_EQUAL(&v6, &eks);
 }
 
-class Container : public S3CredentialsSource {
- public:
-  Container(std::string url, const Environment& environment, PlainRequests& requests)
-      : url_(std::move(url)),
-        token_file_(variable(environment, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE")),
-        token_(variable(environment, "AWS_CONTAINER_AUTHORIZATION_TOKEN")),
-        requests_(requests) {}
-
-  void fetch(std::function<void(Result<S3Credentials>)> done) override {
-    RemoteRequest request;
-    request.url = url_;
-    request.within_ms = answer_within_ms;
-    request.is_direct = url_.starts_with("http://");
-    request.headers = {"accept: application/json"};
-    // Read each time: whoever gave it may renew it.
-    const Result<std::string> token =
-        token_file_.empty() ? Result<std::string>(token_) : read_token(token_file_);
-    if (!token) return done(Error{"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: " + token.error()});
-    if (!can_be_header(token.value()))
-      return done(Error{"AWS_CONTAINER_AUTHORIZATION_TOKEN has characters that no header has"});
-    if (!token.value().empty()) request.headers.push_back("authorization: " + token.value());
-    requests_.start(std::move(request), [url = url_, done = std::move(done)](const RemoteAnswer& answer) {
-      const std::string who = "the container's endpoint " + url + ": ";
-      if (!answer.ok() || answer.status != 200) return done(Error{who + json_words(answer)});
-      auto found = read_json_credentials(answer.body);
-      done(found ? std::move(found) : Error{who + found.error()});
-    });
-  }
-
- private:
-  const std::string url_, token_file_, token_;
-  PlainRequests& requests_;
-};
-
 }  // namespace
 
 Result<std::string> container_credentials_url(const Environment& environment) {
@@ -91,9 +57,27 @@ Result<std::string> container_credentials_url(const Environment& environment) {
       full)};
 }
 
-std::unique_ptr<S3CredentialsSource> container_credentials(std::string url, const Environment& environment,
-                                                           PlainRequests& requests) {
-  return std::make_unique<Container>(std::move(url), environment, requests);
+S3CredentialsSource container_credentials(std::string url, const Environment& environment,
+                                          PlainRequests& requests) {
+  return [url = std::move(url), token_file = variable(environment, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"),
+          fixed_token = variable(environment, "AWS_CONTAINER_AUTHORIZATION_TOKEN"),
+          &requests](S3CredentialsDone done) {
+    // Read each time: whoever gave it may renew it.
+    const auto token = token_file.empty() ? Result<std::string>(fixed_token) : read_token(token_file);
+    if (!token) return done(Error{"AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: " + token.error()});
+    if (!can_be_header(token.value()))
+      return done(Error{"AWS_CONTAINER_AUTHORIZATION_TOKEN has characters that no header has"});
+    RemoteRequest request{"GET", url, {"accept: application/json"}};
+    request.within_ms = answer_within_ms;
+    request.is_direct = url.starts_with("http://");
+    if (!token.value().empty()) request.headers.push_back("authorization: " + token.value());
+    requests.start(std::move(request), [url, done = std::move(done)](const RemoteAnswer& answer) {
+      const std::string who = "the container's endpoint " + url + ": ";
+      if (!answer.ok() || answer.status != 200) return done(Error{who + json_words(answer)});
+      auto found = read_json_credentials(answer.body);
+      done(found ? std::move(found) : Error{who + found.error()});
+    });
+  };
 }
 
 }  // namespace bellhop

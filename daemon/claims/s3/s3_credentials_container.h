@@ -17,7 +17,7 @@ namespace bellhop {
 Result<std::string> container_credentials_url(const Environment& environment);
 
 // Precondition: `url` is not empty.
-std::unique_ptr<S3CredentialsSource> container_credentials(std::string url, const Environment& environment,
-                                                           PlainRequests& requests);
+S3CredentialsSource container_credentials(std::string url, const Environment& environment,
+                                          PlainRequests& requests);
 
 }  // namespace bellhop

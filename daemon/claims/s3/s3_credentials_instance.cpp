@@ -28,12 +28,12 @@ std::string first_line(const std::string& text) {
   return line.substr(0, line.find_last_not_of(" \t") + 1);
 }
 
-class Instance : public S3CredentialsSource {
+class Instance {
  public:
   Instance(const Environment& environment, PlainRequests& requests)
       : endpoint_(endpoint_of(environment)), requests_(requests) {}
 
-  void fetch(std::function<void(Result<S3Credentials>)> done) override {
+  void fetch(S3CredentialsDone done) {
     done_ = std::move(done);
     ask("PUT", "/latest/api/token", "x-aws-ec2-metadata-token-ttl-seconds: 21600", &Instance::got_token);
   }
@@ -41,10 +41,7 @@ class Instance : public S3CredentialsSource {
  private:
   void ask(const char* method, const std::string& path, const std::string& header,
            void (Instance::*next)(const RemoteAnswer&)) {
-    RemoteRequest request;
-    request.method = method;
-    request.url = endpoint_ + path;
-    request.headers = {header};
+    RemoteRequest request{method, endpoint_ + path, {header}};
     request.within_ms = answer_within_ms;
     request.is_direct = true;
     requests_.start(std::move(request), [this, path, next](const RemoteAnswer& answer) {
@@ -79,15 +76,14 @@ class Instance : public S3CredentialsSource {
   const std::string endpoint_;
   PlainRequests& requests_;
   std::string token_;
-  std::function<void(Result<S3Credentials>)> done_;
+  S3CredentialsDone done_;
 };
 
 }  // namespace
 
-std::unique_ptr<S3CredentialsSource> instance_credentials(const Environment& environment,
-                                                          PlainRequests& requests) {
+S3CredentialsSource instance_credentials(const Environment& environment, PlainRequests& requests) {
   if (equals_ignoring_case(variable(environment, "AWS_EC2_METADATA_DISABLED"), "true")) return nullptr;
-  return std::make_unique<Instance>(environment, requests);
+  return std::bind_front(&Instance::fetch, std::make_shared<Instance>(environment, requests));
 }
 
 }  // namespace bellhop

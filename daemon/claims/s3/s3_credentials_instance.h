@@ -14,7 +14,6 @@ namespace bellhop {
 
 // Null: AWS_EC2_METADATA_DISABLED is true. The service is at AWS_EC2_METADATA_SERVICE_ENDPOINT, else at its
 // address for AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE (IPv4, IPv6).
-std::unique_ptr<S3CredentialsSource> instance_credentials(const Environment& environment,
-                                                          PlainRequests& requests);
+S3CredentialsSource instance_credentials(const Environment& environment, PlainRequests& requests);
 
 }  // namespace bellhop

@@ -46,8 +46,7 @@ Result<std::shared_ptr<S3CredentialsProvider>> S3CredentialsProvider::open(const
   if (!self->endpoint_ && !in_file)
     return Error{
         "no credentials: access_key and secret_key are empty, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY "
-        "are "
-        "not set, nor are AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN, or a container's endpoint; "
+        "are not set, nor are AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN, or a container's endpoint; "
         "AWS_EC2_METADATA_DISABLED is true; and " +
         in_file.error()};
   return self;
@@ -57,15 +56,15 @@ void S3CredentialsProvider::fetch(Fetched done) {
   const auto found = [this, done = std::move(done)](const Result<S3Credentials>& result) {
     if (!result) return done(Error{result.error()});
     const S3Credentials& keys = result.value();
-    done(Credentials{std::make_shared<S3Signer>(std::make_shared<const S3Credentials>(keys), region_),
+    done(Credentials{std::make_shared<S3Signer>(keys, region_),
                      keys.access_key + '\n' + keys.secret_key + '\n' + keys.session_token, keys.expires_at});
   };
   if (fixed_) return found(*fixed_);
-  if (web_identity_) return web_identity_->fetch(found);
+  if (web_identity_) return web_identity_(found);
   const auto in_file = file_->read();
   are_from_file_ = static_cast<bool>(in_file);
   if (in_file || !endpoint_ || file_->forbids_others()) return found(in_file);
-  endpoint_->fetch([found, why_not_file = in_file.error()](const Result<S3Credentials>& result) {
+  endpoint_([found, why_not_file = in_file.error()](const Result<S3Credentials>& result) {
     found(result ? result : Error{why_not_file + ", and " + result.error()});
   });
 }

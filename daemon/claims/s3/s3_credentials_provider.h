@@ -35,9 +35,9 @@ class S3CredentialsProvider : public CredentialCache {
 
   std::string region_;
   std::optional<S3Credentials> fixed_;
-  std::unique_ptr<S3CredentialsSource> web_identity_;
-  std::unique_ptr<S3CredentialsFile> file_;        // null: a web identity goes before it
-  std::unique_ptr<S3CredentialsSource> endpoint_;  // the container's, else the instance's
+  S3CredentialsSource web_identity_;
+  std::unique_ptr<S3CredentialsFile> file_;  // null: a web identity goes before it
+  S3CredentialsSource endpoint_;             // the container's, else the instance's
   bool are_from_file_ = false;
 };
 

@@ -1,5 +1,6 @@
 #include "daemon/claims/s3/s3_credentials_web_identity.h"
 
+#include "daemon/claims/remote/bearer_token.h"
 #include "daemon/claims/remote/token_file.h"
 #include "daemon/claims/s3/iso_time.h"
 #include "daemon/claims/s3/s3_address.h"
@@ -13,51 +14,34 @@ namespace {
 
 constexpr uint32_t answer_within_ms = 10000;
 
-class WebIdentity : public S3CredentialsSource {
- public:
-  WebIdentity(const Environment& environment, const std::string& region, PlainRequests& requests)
-      : token_file_(variable(environment, "AWS_WEB_IDENTITY_TOKEN_FILE")),
-        role_(variable(environment, "AWS_ROLE_ARN")),
-        session_(variable(environment, "AWS_ROLE_SESSION_NAME")),
-        endpoint_(sts_endpoint(environment, region)),
-        requests_(requests) {}
-
-  void fetch(std::function<void(Result<S3Credentials>)> done) override {
-    // Read each time: Kubernetes renews it.
-    const Result<std::string> token = read_token(token_file_);
-    if (!token) return done(Error{"AWS_WEB_IDENTITY_TOKEN_FILE: " + token.error()});
-    RemoteRequest request;
-    request.method = "POST";
-    request.url = endpoint_;
-    request.within_ms = answer_within_ms;
-    request.headers = {"content-type: application/x-www-form-urlencoded", "accept: application/xml"};
-    request.body = std::make_shared<TextBody>(
-        "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=" + proto::percent_encoded(role_) +
-        "&RoleSessionName=" + proto::percent_encoded(session_.empty() ? "bellhop" : session_) +
-        "&WebIdentityToken=" + proto::percent_encoded(token.value()));
-    requests_.start(std::move(request),
-                    [who = "STS at " + endpoint_ + ": ", done = std::move(done)](RemoteAnswer answer) {
-                      answer.error = s3_error(answer);
-                      if (!answer.ok() || answer.status != 200) return done(Error{who + words_of(answer)});
-                      auto found = read_web_identity_answer(answer.body);
-                      done(found ? std::move(found) : Error{who + found.error()});
-                    });
-  }
-
- private:
-  const std::string token_file_, role_, session_, endpoint_;
-  PlainRequests& requests_;
-};
-
 }  // namespace
 
-std::unique_ptr<S3CredentialsSource> web_identity_credentials(const Environment& environment,
-                                                              const std::string& region,
-                                                              PlainRequests& requests) {
-  if (variable(environment, "AWS_WEB_IDENTITY_TOKEN_FILE").empty() ||
-      variable(environment, "AWS_ROLE_ARN").empty())
-    return nullptr;
-  return std::make_unique<WebIdentity>(environment, region, requests);
+S3CredentialsSource web_identity_credentials(const Environment& environment, const std::string& region,
+                                             PlainRequests& requests) {
+  const std::string token_file = variable(environment, "AWS_WEB_IDENTITY_TOKEN_FILE");
+  const std::string role = variable(environment, "AWS_ROLE_ARN");
+  if (token_file.empty() || role.empty()) return nullptr;
+  return [token_file, role, session = variable(environment, "AWS_ROLE_SESSION_NAME"),
+          url = sts_endpoint(environment, region), &requests](S3CredentialsDone done) {
+    // Read each time: Kubernetes renews it.
+    const Result<std::string> token = read_token(token_file);
+    if (!token) return done(Error{"AWS_WEB_IDENTITY_TOKEN_FILE: " + token.error()});
+    RemoteRequest request = form_post(url,
+                                      {{"Action", "AssumeRoleWithWebIdentity"},
+                                       {"Version", "2011-06-15"},
+                                       {"RoleArn", role},
+                                       {"RoleSessionName", session.empty() ? "bellhop" : session},
+                                       {"WebIdentityToken", token.value()}},
+                                      "application/xml");
+    request.within_ms = answer_within_ms;
+    requests.start(std::move(request), [url, done = std::move(done)](RemoteAnswer answer) {
+      const std::string who = "STS at " + url + ": ";
+      answer.error = s3_error(answer);
+      if (!answer.ok() || answer.status != 200) return done(Error{who + words_of(answer)});
+      auto found = read_web_identity_answer(answer.body);
+      done(found ? std::move(found) : Error{who + found.error()});
+    });
+  };
 }
 
 std::string sts_endpoint(const Environment& environment, const std::string& region) {

@@ -12,9 +12,8 @@
 namespace bellhop {
 
 // Null: the environment names no token file and no role.
-std::unique_ptr<S3CredentialsSource> web_identity_credentials(const Environment& environment,
-                                                              const std::string& region,
-                                                              PlainRequests& requests);
+S3CredentialsSource web_identity_credentials(const Environment& environment, const std::string& region,
+                                             PlainRequests& requests);
 
 std::string sts_endpoint(const Environment& environment, const std::string& region);
 Result<S3Credentials> read_web_identity_answer(std::string_view xml);

@@ -9,10 +9,6 @@ namespace bellhop {
 
 namespace {
 
-std::string name_of(const std::string& header) {
-  return header.substr(0, header.find(':'));
-}
-
 // A header's value as it is signed: trimmed, with each run of blanks as one space.
 std::string canonical_value(std::string_view header) {
   std::string out;
@@ -41,7 +37,8 @@ std::vector<std::string> sign_s3(const S3Credentials& credentials, S3Signing sig
   std::vector<std::string> added{host_header(signing.url.substr(0, path)), "x-amz-date: " + signing.time};
   signing.headers.insert(signing.headers.end(), added.begin(), added.end());
   std::map<std::string, std::string> sorted;
-  for (const std::string& header : signing.headers) sorted[name_of(header)] = canonical_value(header);
+  for (const std::string& header : signing.headers)
+    sorted[header.substr(0, header.find(':'))] = canonical_value(header);
   std::string lines, names;
   for (const auto& [name, value] : sorted) {
     lines += name + ":" + value + "\n";
@@ -56,9 +53,7 @@ std::vector<std::string> sign_s3(const S3Credentials& credentials, S3Signing sig
       "AWS4-HMAC-SHA256\n" + signing.time + "\n" + scope + "\n" + sha256_hex(as_bytes(canonical));
   const std::string secret = "AWS4" + credentials.secret_key;
   Buffer key = hmac_sha256(as_bytes(secret), date);
-  for (const std::string_view part :
-       {std::string_view(signing.region), std::string_view("s3"), std::string_view("aws4_request")})
-    key = hmac_sha256(key, part);
+  for (const char* part : {signing.region.c_str(), "s3", "aws4_request"}) key = hmac_sha256(key, part);
   added.push_back("authorization: AWS4-HMAC-SHA256 Credential=" + credentials.access_key + "/" + scope +
                   ",SignedHeaders=" + names + ",Signature=" + to_hex(hmac_sha256(key, text)));
   return added;
@@ -70,12 +65,12 @@ std::vector<std::string> S3Signer::sign(const RemoteRequest& request) const {
     sha256 = request.body && request.url.starts_with("https://") ? "UNSIGNED-PAYLOAD" : sha256_hex({});
   std::vector<std::string> headers = request.headers;
   headers.push_back("x-amz-content-sha256: " + sha256);
-  if (!credentials_->session_token.empty())
-    headers.push_back("x-amz-security-token: " + credentials_->session_token);
+  if (!credentials_.session_token.empty())
+    headers.push_back("x-amz-security-token: " + credentials_.session_token);
   if (request.method == "PUT" || request.method == "POST")
     headers.emplace_back("content-type: application/octet-stream");
   for (std::string& line : sign_s3(
-           *credentials_, {request.method, request.url, headers, sha256, utc_now("%Y%m%dT%H%M%SZ"), region_}))
+           credentials_, {request.method, request.url, headers, sha256, utc_now("%Y%m%dT%H%M%SZ"), region_}))
     headers.push_back(std::move(line));
   return headers;
 }

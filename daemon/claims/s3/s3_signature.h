@@ -25,13 +25,13 @@ std::vector<std::string> sign_s3(const S3Credentials& credentials, S3Signing sig
 
 class S3Signer : public Signer {
  public:
-  S3Signer(std::shared_ptr<const S3Credentials> credentials, std::string region)
+  S3Signer(S3Credentials credentials, std::string region)
       : credentials_(std::move(credentials)), region_(std::move(region)) {}
-  const S3Credentials& credentials() const { return *credentials_; }
+  const S3Credentials& credentials() const { return credentials_; }
   std::vector<std::string> sign(const RemoteRequest& request) const override;
 
  private:
-  const std::shared_ptr<const S3Credentials> credentials_;
+  const S3Credentials credentials_;
   const std::string region_;
 };
 
