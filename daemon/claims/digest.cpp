@@ -16,11 +16,7 @@ Buffer digest_of(Digest digest, Bytes bytes) {
 
 }  // namespace
 
-void Digest::Free::operator()(EVP_MD_CTX* context) const {
-  EVP_MD_CTX_free(context);
-}
-
-Digest::Digest(const EVP_MD* kind) : kind_(kind), context_(EVP_MD_CTX_new()) {
+Digest::Digest(const EVP_MD* kind) : kind_(kind), context_(EVP_MD_CTX_new(), EVP_MD_CTX_free) {
   if (context_ == nullptr || EVP_DigestInit_ex(context_.get(), kind_, nullptr) != 1) throw std::bad_alloc();
 }
 

@@ -24,11 +24,8 @@ class Digest {
 
  private:
   explicit Digest(const evp_md_st* kind);
-  struct Free {
-    void operator()(evp_md_ctx_st* context) const;
-  };
   const evp_md_st* kind_;
-  std::unique_ptr<evp_md_ctx_st, Free> context_;
+  std::unique_ptr<evp_md_ctx_st, void (*)(evp_md_ctx_st*)> context_;
 };
 
 // 64 lower-case hex digits.

@@ -23,10 +23,8 @@ class MemoryObject : public LocalObject {
     executor->post(
         [alive = std::weak_ptr<int>(alive_), piece = piece_, offset, count, done = std::move(done)] {
           if (alive.expired()) return;
-          if (offset > piece.bytes.size() || count > piece.bytes.size() - offset) {
-            done(Error{"a read past the object's end"});
-            return;
-          }
+          if (offset > piece.bytes.size() || count > piece.bytes.size() - offset)
+            return done(Error{"a read past the object's end"});
           done(Piece{piece.bytes.subspan(offset, count), piece.owner});
         });
   }

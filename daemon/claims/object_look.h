@@ -10,6 +10,8 @@ namespace bellhop {
 struct ObjectLook {
   // no_object: something else stands under its name. unavailable: the store could not say.
   enum class Kind { present, missing, no_object, unavailable };
+  static ObjectLook gone() { return {Kind::missing, "removed by retention, or stored elsewhere"}; }
+
   Kind kind = Kind::unavailable;
   std::string reason = {};  // of all but present
   uint64_t size_bytes = 0;

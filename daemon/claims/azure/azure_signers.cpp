@@ -11,15 +11,6 @@ namespace bellhop {
 
 namespace {
 
-std::vector<std::string> common_headers(const RemoteRequest& request) {
-  std::vector<std::string> headers = request.headers;
-  headers.emplace_back("x-ms-version: 2021-08-06");
-  headers.push_back("x-ms-date: " + utc_now("%a, %d %b %Y %H:%M:%S GMT"));
-  // Otherwise libcurl calls the body a form.
-  if (request.method == "PUT") headers.emplace_back("content-type: application/octet-stream");
-  return headers;
-}
-
 // A line for each parameter, decoded and sorted. No request has a parameter twice.
 std::string canonical_query(std::string_view query) {
   std::map<std::string_view, std::string> parameters;
@@ -34,45 +25,29 @@ std::string canonical_query(std::string_view query) {
   return out;
 }
 
-class KeySigner : public Signer {
- public:
-  KeySigner(std::string account, std::string key) : account_(std::move(account)), key_(std::move(key)) {}
+struct AzureSigner : Signer {
+  // The value of the authorization field for a request with these headers.
+  using Authorize = std::function<std::string(const RemoteRequest&, const std::vector<std::string>&)>;
+
+  AzureSigner(Authorize with, std::string query) : authorize(std::move(with)), sas(std::move(query)) {}
+
   std::vector<std::string> sign(const RemoteRequest& request) const override {
-    std::vector<std::string> headers = common_headers(request);
-    const Buffer signature = hmac_sha256(as_bytes(key_), azure_string_to_sign(account_, request, headers));
-    headers.push_back("authorization: SharedKey " + account_ + ":" + to_base64(signature));
+    std::vector<std::string> headers = request.headers;
+    headers.emplace_back("x-ms-version: 2021-08-06");
+    headers.push_back("x-ms-date: " + utc_now("%a, %d %b %Y %H:%M:%S GMT"));
+    // Otherwise libcurl calls the body a form.
+    if (request.method == "PUT") headers.emplace_back("content-type: application/octet-stream");
+    if (authorize) headers.push_back("authorization: " + authorize(request, headers));
     return headers;
   }
 
- private:
-  const std::string account_, key_;
-};
-
-class SasSigner : public Signer {
- public:
-  explicit SasSigner(std::string sas) : sas_(std::move(sas)) {}
-  std::vector<std::string> sign(const RemoteRequest& request) const override {
-    return common_headers(request);
-  }
   std::string url_of(const RemoteRequest& request) const override {
-    return request.url + (request.url.find('?') == std::string::npos ? '?' : '&') + sas_;
+    if (sas.empty()) return request.url;
+    return request.url + (request.url.find('?') == std::string::npos ? '?' : '&') + sas;
   }
 
- private:
-  const std::string sas_;
-};
-
-class TokenSigner : public Signer {
- public:
-  explicit TokenSigner(std::string token) : token_(std::move(token)) {}
-  std::vector<std::string> sign(const RemoteRequest& request) const override {
-    std::vector<std::string> headers = common_headers(request);
-    headers.push_back("authorization: Bearer " + token_);
-    return headers;
-  }
-
- private:
-  const std::string token_;
+  Authorize authorize;  // empty: `sas` authorizes
+  std::string sas;
 };
 
 }  // namespace
@@ -102,15 +77,21 @@ std::string azure_string_to_sign(const std::string& account, const RemoteRequest
 }
 
 std::shared_ptr<const Signer> azure_key_signer(std::string account, std::string key) {
-  return std::make_shared<KeySigner>(std::move(account), std::move(key));
+  auto shared_key = [account = std::move(account), key = std::move(key)](const auto& request,
+                                                                         const auto& headers) {
+    const Buffer signature = hmac_sha256(as_bytes(key), azure_string_to_sign(account, request, headers));
+    return "SharedKey " + account + ":" + to_base64(signature);
+  };
+  return std::make_shared<AzureSigner>(std::move(shared_key), "");
 }
 
 std::shared_ptr<const Signer> azure_sas_signer(std::string sas) {
-  return std::make_shared<SasSigner>(std::move(sas));
+  return std::make_shared<AzureSigner>(nullptr, std::move(sas));
 }
 
 std::shared_ptr<const Signer> azure_token_signer(std::string token) {
-  return std::make_shared<TokenSigner>(std::move(token));
+  auto bearer = [token = std::move(token)](const auto&, const auto&) { return "Bearer " + token; };
+  return std::make_shared<AzureSigner>(std::move(bearer), "");
 }
 
 }  // namespace bellhop

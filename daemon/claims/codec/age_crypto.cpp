@@ -52,15 +52,11 @@ std::array<uint8_t, 12> chunk_nonce(uint64_t number, bool is_last) {
 
 }  // namespace
 
-void AgeCipher::Free::operator()(EVP_CIPHER_CTX* context) const {
-  EVP_CIPHER_CTX_free(context);
-}
-
 Result<AgeCipher> AgeCipher::derive(Bytes secret, Bytes salt, std::string_view info) {
   WipedKey key{};
   if (!hkdf(secret, salt, info, key)) return openssl_failed("HKDF");
   AgeCipher cipher;
-  cipher.context_.reset(EVP_CIPHER_CTX_new());
+  cipher.context_ = {EVP_CIPHER_CTX_new(), EVP_CIPHER_CTX_free};
   if (cipher.context_ == nullptr ||
       EVP_CipherInit_ex(cipher.context_.get(), EVP_chacha20_poly1305(), nullptr, key.data(), nullptr, 1) != 1)
     return openssl_failed("ChaCha20-Poly1305");

@@ -33,12 +33,9 @@ class AgeCipher {
   [[nodiscard]] bool open(uint64_t number, bool is_last, Bytes sealed, uint8_t* out);
 
  private:
-  struct Free {
-    void operator()(evp_cipher_ctx_st* context) const;
-  };
   bool start(uint64_t number, bool is_last, bool encrypts);
 
-  std::unique_ptr<evp_cipher_ctx_st, Free> context_;
+  std::unique_ptr<evp_cipher_ctx_st, void (*)(evp_cipher_ctx_st*)> context_{nullptr, nullptr};
 };
 
 // Checks the tags of an AgeCipher's chunks without decrypting them, in a quarter of the time. One thread at a

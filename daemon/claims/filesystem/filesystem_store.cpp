@@ -57,7 +57,7 @@ ObjectLook stat_file(const StorePlace& place, const std::string& key) {
       return {unavailable, marker.error()};
     error = look();  // the object may have come back together with the marker
   }
-  if (error == ENOENT) return {missing, "removed by retention, or stored elsewhere"};
+  if (error == ENOENT) return ObjectLook::gone();
   if (error != 0)
     return {unavailable, fmt::format("store '{}' is unavailable: {}", place.name, errno_text(error))};
   if (!S_ISREG(status.st_mode)) return {no_object, "is there, but no regular file"};
@@ -76,7 +76,7 @@ void remove_object(const std::shared_ptr<FilesystemCore>& core, const std::strin
     if (!directory) {
       tell_left_behind(place->name, key, directory.error());
     } else if (unlinkat(directory.value().fd(), key.c_str(), 0) != 0 && errno != ENOENT) {
-      tell_left_behind(place->name, key, std::string("unlink: ") + errno_text(errno));
+      tell_left_behind(place->name, key, "unlink: " + errno_text(errno));
     }
   });
 }

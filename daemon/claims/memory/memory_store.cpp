@@ -44,6 +44,12 @@ class MemoryUpload : public BackendUpload {
 
 }  // namespace
 
+MemoryStore::Core::Object MemoryStore::Core::find(const std::string& key) {
+  const std::lock_guard lock(mutex);
+  const auto found = objects.find(key);
+  return found == objects.end() ? Object{} : found->second;
+}
+
 void MemoryStore::Core::remove(const std::string& key) {
   const std::lock_guard lock(mutex);
   objects.erase(key);
@@ -55,12 +61,7 @@ std::shared_ptr<BackendUpload> MemoryStore::make_upload(std::unique_ptr<PayloadE
 }
 
 void MemoryStore::fetch_verified(FetchRequest request) {
-  Core::Object object;
-  {
-    const std::lock_guard lock(core_->mutex);
-    if (const auto found = core_->objects.find(request.key); found != core_->objects.end())
-      object = found->second;
-  }
+  Core::Object object = core_->find(request.key);
   const std::string subject = fmt::format("claim {}: store '{}'", request.key, name());
   if (!object.bytes)
     return request.answer({nullptr,
@@ -73,13 +74,9 @@ void MemoryStore::fetch_verified(FetchRequest request) {
 }
 
 void MemoryStore::stat_redeemable(const std::string& key, std::function<void(ObjectLook)> done) {
-  ObjectLook look{ObjectLook::Kind::missing, "removed by retention, or stored elsewhere"};
-  {
-    const std::lock_guard lock(core_->mutex);
-    if (const auto found = core_->objects.find(key); found != core_->objects.end())
-      look = {ObjectLook::Kind::present, {}, found->second.bytes->size(), found->second.written_at_s};
-  }
-  done(std::move(look));
+  const Core::Object object = core_->find(key);
+  if (!object.bytes) return done(ObjectLook::gone());
+  done({ObjectLook::Kind::present, {}, object.bytes->size(), object.written_at_s});
 }
 
 size_t MemoryStore::object_count() const {

@@ -20,6 +20,7 @@ class MemoryStore : public StoreBackend {
       std::string xxh128;
       int64_t written_at_s = 0;
     };
+    Object find(const std::string& key);  // without bytes if there is none
     void remove(const std::string& key);
 
     KeySource keys;

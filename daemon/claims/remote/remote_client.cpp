@@ -89,10 +89,7 @@ void RemoteClient::pump() {
     auto credentials = credentials_->signer();
     if (!credentials && credentials_->is_coming()) break;
     const std::shared_ptr<RemoteCall> call = std::move(turns_.take()->job);
-    if (credentials)
-      run(call, std::move(credentials));
-    else
-      run_without_credentials(call);
+    run(call, std::move(credentials));
   }
   pumping_ = false;
   arm();
@@ -101,21 +98,18 @@ void RemoteClient::pump() {
 void RemoteClient::run(const std::shared_ptr<RemoteCall>& call, std::shared_ptr<const Signer> signer) {
   call->move_to(RemoteCall::State::running);
   call->attempt_++;
+  if (signer == nullptr) {
+    RemoteAnswer answer;
+    answer.unsent = true;
+    answer.transport_error = credentials_->problem();
+    return ended(call, std::move(answer));
+  }
   call->signed_with_ = std::move(signer);
   if (call->before_attempt) call->before_attempt(call->attempt_);
   call->transfer_ = transport_->send(call->request, *call->signed_with_,
                                      [this, weak = std::weak_ptr(call)](RemoteAnswer answer) {
                                        if (const auto alive = weak.lock()) ended(alive, std::move(answer));
                                      });
-}
-
-void RemoteClient::run_without_credentials(const std::shared_ptr<RemoteCall>& call) {
-  call->move_to(RemoteCall::State::running);
-  call->attempt_++;
-  RemoteAnswer answer;
-  answer.unsent = true;
-  answer.transport_error = credentials_->problem();
-  ended(call, std::move(answer));
 }
 
 // For its credentials, and there may be others.

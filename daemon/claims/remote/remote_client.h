@@ -99,7 +99,6 @@ class RemoteClient {
   static void drop_callbacks(RemoteCall& call);
   void pump();
   void run(const std::shared_ptr<RemoteCall>& call, std::shared_ptr<const Signer> signer);
-  void run_without_credentials(const std::shared_ptr<RemoteCall>& call);
   bool is_refused(const RemoteCall& call, const RemoteAnswer& answer);
   void ended(const std::shared_ptr<RemoteCall>& call, RemoteAnswer answer);
   void leave(const std::shared_ptr<RemoteCall>& call);

@@ -32,22 +32,21 @@ class RemoteFetch : public std::enable_shared_from_this<RemoteFetch> {
 
   void start() {
     call_ = core_->call("GET", request_.key);
+    const auto self = shared_from_this();
     call_->owner = request_.executor.get();
     call_->work = Work::fetch;
-    call_->before_attempt = [self = shared_from_this()](uint32_t) { self->prepare(); };
-    call_->request.sink = [self = shared_from_this()](const RemoteAnswer& head, Bytes piece) {
-      return self->take(head, piece);
-    };
+    call_->before_attempt = [self](uint32_t) { self->prepare(); };
+    call_->request.sink = [self](const RemoteAnswer& head, Bytes piece) { return self->take(head, piece); };
     // The object is another one than the half that is here: from the start then.
-    call_->is_transient_too = [self = shared_from_this()](const RemoteAnswer& answer) {
+    call_->is_transient_too = [self](const RemoteAnswer& answer) {
       const bool changed = self->received_bytes_ != 0 &&
                            (answer.status == precondition_failed || answer.status == range_not_satisfiable);
       if (changed) self->etag_.clear();
       return changed;
     };
     call_->asks_in_doubt = true;
-    call_->doubt = [self = shared_from_this()](const RemoteAnswer& answer) { return self->doubt(answer); };
-    call_->done = [self = shared_from_this()](const RemoteAnswer& answer) { self->ended(answer); };
+    call_->doubt = [self](const RemoteAnswer& answer) { return self->doubt(answer); };
+    call_->done = [self](const RemoteAnswer& answer) { self->ended(answer); };
     core_->client->start(call_);
   }
 
@@ -202,11 +201,9 @@ class RemoteFetch : public std::enable_shared_from_this<RemoteFetch> {
              missing ? "no such object: removed by retention, or stored elsewhere (" + why + ")"
                      : "unavailable: " + why);
     }
-    FetchResult result;
-    if (!failure_) result.xxh128 = hash_->hex();
-    if (failure_) {
-      result.failure = std::move(*failure_);
-    } else if (file_) {
+    if (failure_) return request_.answer({nullptr, std::move(*failure_)});
+    FetchResult result{nullptr, {}, hash_->hex()};
+    if (file_) {
       result.object = std::make_shared<ScratchObject>(core_, std::move(file_), request_.key, received_bytes_,
                                                       result.xxh128);
     } else if (is_small_) {

@@ -11,10 +11,8 @@ void say(const std::shared_ptr<Executor>& executor, std::weak_ptr<int> alive, Re
          std::function<void(Result<Piece>)> done) {
   executor->post([alive = std::move(alive), result = std::move(result), done = std::move(done)]() mutable {
     if (alive.expired()) return;
-    if (result)
-      done(piece_of(std::move(result.value())));
-    else
-      done(Error{result.error()});
+    if (!result) return done(Error{result.error()});
+    done(piece_of(std::move(result.value())));
   });
 }
 

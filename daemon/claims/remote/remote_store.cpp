@@ -25,10 +25,6 @@ ObjectLook unavailable_look(const RemoteCore& core, const RemoteAnswer& answer, 
           fmt::format("store '{}' is unavailable: {}", core.name, core.problem(answer, method))};
 }
 
-ObjectLook missing_look() {
-  return {ObjectLook::Kind::missing, "removed by retention, or stored elsewhere"};
-}
-
 // S3's 404 to a HEAD has no body that says whether the object is missing or the whole bucket.
 void ask_what_is_missing(const std::shared_ptr<RemoteCore>& core, const std::string& key,
                          std::function<void(ObjectLook)> done) {
@@ -36,7 +32,7 @@ void ask_what_is_missing(const std::shared_ptr<RemoteCore>& core, const std::str
   call->request.headers = {"range: bytes=0-0"};
   call->done = [core, done = std::move(done)](const RemoteAnswer& answer) {
     if (outcome_of(answer) != RemoteOutcome::missing) return done(unavailable_look(*core, answer, "GET"));
-    done(missing_look());
+    done(ObjectLook::gone());
   };
   core->client->start(call);
 }
@@ -60,7 +56,7 @@ std::shared_ptr<BackendUpload> RemoteStore::make_upload(std::unique_ptr<PayloadE
 void RemoteStore::stat_redeemable(const std::string& key, std::function<void(ObjectLook)> done) {
   const auto call = core_->call("HEAD", key, Operation::head);
   call->done = [core = core_, key, done = std::move(done)](const RemoteAnswer& answer) {
-    if (outcome_of(answer) == RemoteOutcome::missing) return done(missing_look());
+    if (outcome_of(answer) == RemoteOutcome::missing) return done(ObjectLook::gone());
     if (answer.status == 404) return ask_what_is_missing(core, key, done);
     if (!answer.ok()) return done(unavailable_look(*core, answer, "HEAD"));
     done({ObjectLook::Kind::present,

@@ -140,10 +140,7 @@ void RemoteUpload::release_written() {
 // Starts what can be started now.
 void RemoteUpload::advance() {
   if (is_over() || !core_->client) return;
-  if (in_parts()) {
-    send_parts();
-    return;
-  }
+  if (in_parts()) return send_parts();
   if (state_ == State::sealed && !whole_) send_whole();
 }
 

@@ -14,12 +14,6 @@ constexpr size_t header_bytes_max = size_t{128} << 10;
 constexpr long piece_bytes = 128 * 1024;
 constexpr long connect_timeout_max_ms = 10000;
 
-// In lower case; empty for a line that is no field.
-std::string field_name(std::string_view line) {
-  const size_t colon = line.find(':');
-  return lower_case(line.substr(0, colon == std::string_view::npos ? 0 : colon));
-}
-
 struct Field {
   std::string_view name;
   std::string RemoteAnswer::*value;
@@ -32,10 +26,6 @@ constexpr Field fields[] = {{"etag", &RemoteAnswer::etag},
                             {"date", &RemoteAnswer::date},
                             {"retry-after", &RemoteAnswer::retry_after},
                             {"last-modified", &RemoteAnswer::last_modified}};
-
-std::string value_of(std::string_view line) {
-  return std::string(trimmed(line.substr(line.find(':') + 1)));
-}
 
 }  // namespace
 
@@ -185,16 +175,18 @@ size_t RemoteTransfer::on_header(char* from, size_t size, size_t count, void* se
     for (const Field& field : fields) (answer.*field.value).clear();
     return line.size();
   }
-  const std::string name = field_name(line);
+  const size_t colon = line.find(':');
+  if (colon == std::string_view::npos) return line.size();
+  const std::string name = lower_case(line.substr(0, colon)), value(trimmed(line.substr(colon + 1)));
   if (name.starts_with("x-")) {
     std::string& values = answer.extensions[name];
-    values += (values.empty() ? "" : ", ") + value_of(line);  // RFC 9110 section 5.3
+    values += (values.empty() ? "" : ", ") + value;  // RFC 9110 section 5.3
   }
   for (const Field& field : fields) {
-    if (name == field.name) answer.*field.value = value_of(line);
+    if (name == field.name) answer.*field.value = value;
   }
   if (name == "content-length") {
-    if (const auto number = whole_number<uint64_t>(value_of(line))) answer.content_bytes = number;
+    if (const auto number = whole_number<uint64_t>(value)) answer.content_bytes = number;
   }
   return line.size();
 }
