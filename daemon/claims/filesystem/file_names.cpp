@@ -17,17 +17,13 @@ namespace {
 constexpr std::string_view unfinished_prefix = ".bellhop-upload.", partial_suffix = ".partial";
 constexpr size_t key_sizes[] = {36, 32};  // with dashes and without
 
-bool is_digit(char c) {
-  return c >= '0' && c <= '9';
-}
-
 bool is_host_character(char c) {
   return is_alphanumeric(c) || c == '-' || c == '_';
 }
 
 bool is_partial_name(std::string_view name) {
   if (!name.ends_with(partial_suffix)) return false;
-  return std::any_of(std::begin(key_sizes), std::end(key_sizes), [name](size_t size) {
+  return std::ranges::any_of(key_sizes, [name](size_t size) {
     return name.size() > size && proto::is_issued_name(name.substr(0, size));
   });
 }
@@ -44,8 +40,8 @@ bool is_unfinished_name(std::string_view name) {
   const size_t process_end = name.find('.');
   if (process_end == std::string_view::npos) return false;
   const std::string_view process = name.substr(0, process_end);
-  return std::all_of(host.begin(), host.end(), is_host_character) && !process.empty() &&
-         std::all_of(process.begin(), process.end(), is_digit) &&
+  return std::ranges::all_of(host, is_host_character) && !process.empty() &&
+         process.find_first_not_of("0123456789") == std::string_view::npos &&
          proto::is_issued_name(name.substr(process_end + 1));
 }
 

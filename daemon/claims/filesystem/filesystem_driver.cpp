@@ -48,17 +48,15 @@ std::string FilesystemDriver::describe() const {
 }
 
 int FilesystemDriver::sweep(const SweepJob& job) const {
-  std::optional<uint64_t> older_than_ms = job.older_than_ms;
-  const bool dry_run = job.dry_run;
+  const std::optional<uint64_t> older_than_ms = job.older_than_ms ? job.older_than_ms : files_.retention_ms;
   std::ostream &out = job.out, &err = job.err;
   const auto place = FilesystemStore::place_of(store.name, files_);
   if (!place) {
     err << place.error() << '\n';
     return 1;
   }
-  if (!older_than_ms) older_than_ms = files_.retention_ms;
   SweepRule rule;
-  rule.dry_run = dry_run;
+  rule.dry_run = job.dry_run;
   if (older_than_ms) rule.age_max = std::chrono::seconds(*older_than_ms / 1000);
   const std::atomic<bool> stop = false;
   const auto swept = sweep_directory(place.value(), rule, stop);
@@ -71,7 +69,7 @@ int FilesystemDriver::sweep(const SweepJob& job) const {
     return 1;
   }
   const SweepCounts& counts = *swept.value();
-  const char* const done = dry_run ? " would be removed" : " removed";
+  const char* const done = job.dry_run ? " would be removed" : " removed";
   out << "store '" << store.name << "', " << files_.path << ": ";
   if (older_than_ms)
     out << counts.removed << " objects older than " << config::show_time(*older_than_ms) << " ("

@@ -23,49 +23,34 @@ FilesystemUpload::FilesystemUpload(std::shared_ptr<FilesystemCore> core,
 
 void FilesystemUpload::write(Buffer piece, std::function<void(size_t bytes)> written) {
   const size_t size = piece.size();
-  bool start = false;
-  {
-    std::lock_guard lock(mutex_);
-    queued_.push_back({std::move(piece), size, std::move(written)});
-    start = claim_strand();
-  }
-  if (start) start_strand();
+  std::unique_lock lock(mutex_);
+  queued_.push_back({std::move(piece), size, std::move(written)});
+  start_strand(lock);
 }
 
 void FilesystemUpload::finish(std::function<void(Result<Claim>)> done) {
-  bool start = false;
-  {
-    std::lock_guard lock(mutex_);
-    done_ = std::move(done);
-    finishing_ = true;
-    start = claim_strand();
-  }
-  if (start) start_strand();
+  std::unique_lock lock(mutex_);
+  done_ = std::move(done);
+  finishing_ = true;
+  start_strand(lock);
 }
 
 void FilesystemUpload::drop() {
   // Callbacks that no pool thread has taken end here, on the thread that made them.
   std::vector<Piece> pieces;
   Done done;
-  bool start = false;
-  {
-    std::lock_guard lock(mutex_);
-    dropped_ = true;
-    pieces.swap(queued_);
-    done.swap(done_);
-    finishing_ = false;
-    if (may_have_file_) start = claim_strand();
-  }
-  if (start) start_strand();
+  std::unique_lock lock(mutex_);
+  dropped_ = true;
+  pieces.swap(queued_);
+  done.swap(done_);
+  finishing_ = false;
+  if (may_have_file_) start_strand(lock);
 }
 
-bool FilesystemUpload::claim_strand() {
+void FilesystemUpload::start_strand(std::unique_lock<std::mutex>& lock) {
   may_have_file_ = true;
-  return !std::exchange(scheduled_, true);
-}
-
-// Not with the mutex held: a pool that was stopped runs it here and now.
-void FilesystemUpload::start_strand() {
+  if (std::exchange(scheduled_, true)) return;
+  lock.unlock();  // a pool that was stopped runs the job here and now
   core_->pool.run(executor_.get(), Work::write, [this, self = shared_from_this()] { run(); });
 }
 
@@ -85,16 +70,12 @@ void FilesystemUpload::run() {
     if (finishing) done.swap(done_);
   }
   if (finishing) commit(std::move(done));
-  bool again = false;
-  {
-    std::lock_guard lock(mutex_);
-    scheduled_ = false;
-    if (dropped_) let_go();
-    if (finishing || dropped_) may_have_file_ = false;
-    // Behind the jobs of other uploads, so that a long one does not keep a thread to itself.
-    if (!queued_.empty() || finishing_) again = claim_strand();
-  }
-  if (again) start_strand();
+  std::unique_lock lock(mutex_);
+  scheduled_ = false;
+  if (dropped_) let_go();
+  if (finishing || dropped_) may_have_file_ = false;
+  // Behind the jobs of other uploads, so that a long one does not keep a thread to itself.
+  if (!queued_.empty() || finishing_) start_strand(lock);
 }
 
 void FilesystemUpload::append(std::vector<Piece> batch) {

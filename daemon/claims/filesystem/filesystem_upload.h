@@ -36,9 +36,8 @@ class FilesystemUpload : public BackendUpload {
     std::function<void(size_t bytes)> written;
   };
 
-  bool claim_strand();  // mutex_ held; true: start_strand() is to be called after it
-  void start_strand();
-  void run();  // a pool thread, one at a time
+  void start_strand(std::unique_lock<std::mutex>& lock);  // unless it runs; may release `lock`
+  void run();                                             // a pool thread, one at a time
   void append(std::vector<Piece> batch);
   void append_some(std::vector<Piece> pieces);
   void gather(Buffer stored);

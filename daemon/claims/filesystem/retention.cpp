@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "daemon/base/signals_blocked.h"
 #include "daemon/claims/filesystem/file_names.h"
 #include "daemon/log/log_line.h"
 #include "daemon/os/errno_text.h"
@@ -27,8 +28,8 @@ constexpr seconds clock_difference_max{5 * 60};  // of two hosts; more is an err
 // The right to sweep a directory, from the taking to the destruction.
 struct SweepTurn {
   FileDescriptor file;
-  time_t now;        // the filesystem's, which may not be this host's
-  seconds ahead{0};  // of this host's clock: how far the lock file was dated, when that cannot be
+  time_t now = ::time(nullptr);  // the filesystem's, which may not be this host's
+  seconds ahead{0};              // of this host's clock: how far the lock file was dated, when that cannot be
 };
 
 Error no_lock(const StorePlace& place, const std::string& why) {
@@ -66,8 +67,7 @@ Result<std::optional<SweepTurn>> take_turn(const StorePlace& place, const StoreD
       openat(directory.fd(), sweep_lock_name, O_RDWR | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0600));
   if (!file.is_open()) {
     // Not even an empty file can be made. Two that sweep at once do no harm.
-    if (is_full_disk(errno))
-      return std::optional<SweepTurn>(SweepTurn{FileDescriptor(), ::time(nullptr), seconds(0)});
+    if (is_full_disk(errno)) return std::optional(SweepTurn());
     return no_lock(place, "cannot be opened: " + errno_text(errno));
   }
   struct stat before {
@@ -97,13 +97,11 @@ Result<std::optional<SweepTurn>> take_turn(const StorePlace& place, const StoreD
 
 Result<std::optional<SweepCounts>> sweep_directory(const StorePlace& place, const SweepRule& rule,
                                                    const std::atomic<bool>& stop) {
-  const auto directory = StoreDirectory::open(place);
+  const auto directory = StoreDirectory::open_marked(place);
   if (!directory) return Error{directory.error()};
-  if (auto marker = directory.value().check_marker(place); !marker) return Error{marker.error()};
   // Who only looks is in nobody's way, and puts off nobody's next sweep.
-  Result<std::optional<SweepTurn>> turn =
-      std::optional<SweepTurn>(SweepTurn{FileDescriptor(), ::time(nullptr), seconds(0)});
-  if (!rule.dry_run) turn = take_turn(place, directory.value(), rule.pause);
+  const auto turn =
+      rule.dry_run ? std::optional(SweepTurn()) : take_turn(place, directory.value(), rule.pause);
   if (!turn) return Error{turn.error()};
   if (!turn.value()) return std::optional<SweepCounts>{};
   const time_t now = turn.value()->now;
@@ -172,12 +170,8 @@ Retention::Retention(StorePlace place, seconds age_max, RenewPayloads renew)
     : place_(std::move(place)), renew_(std::move(renew)) {
   rule_.age_max = age_max;
   rule_.pause = std::clamp(age_max / 24, seconds(1), seconds(3600));
-  // Signals are for the threads that wait for them.
-  sigset_t all, before;
-  sigfillset(&all);
-  pthread_sigmask(SIG_SETMASK, &all, &before);
+  const SignalsBlocked blocked;
   thread_ = std::thread([this] { run(); });
-  pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 
 void Retention::end() {
@@ -206,9 +200,7 @@ Result<void> Retention::renew_if_due() {
   const time_t now = ::time(nullptr);
   if (!renew_ || std::chrono::abs(seconds(now - renewed_at_)) < renew_every) return {};
   // A store that is away now may come with old dates.
-  const auto directory = StoreDirectory::open(place_);
-  if (!directory) return Error{directory.error()};
-  if (auto marker = directory.value().check_marker(place_); !marker) return Error{marker.error()};
+  if (const auto directory = StoreDirectory::open_marked(place_); !directory) return Error{directory.error()};
   Result<void> renewed = renew_(place_.name, touch_in(place_.path), stop_);
   if (renewed) renewed_at_ = now;
   return renewed;

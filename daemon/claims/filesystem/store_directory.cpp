@@ -40,6 +40,13 @@ Result<StoreDirectory> StoreDirectory::open(const StorePlace& place) {
   return unavailable(place, fmt::format("{}: {}", place.path, errno_text(error)));
 }
 
+Result<StoreDirectory> StoreDirectory::open_marked(const StorePlace& place) {
+  auto directory = open(place);
+  if (!directory) return directory;
+  if (const auto marker = directory.value().check_marker(place); !marker) return Error{marker.error()};
+  return directory;
+}
+
 StoreDirectory::StoreDirectory(FileDescriptor fd) : fd_(std::move(fd)) {
   struct stat status {};
   if (fstat(fd_.get(), &status) == 0) identity_ = {status.st_dev, status.st_ino};
@@ -65,23 +72,16 @@ Result<void> StoreDirectory::write_marker(const StorePlace& place, bool sync_dir
   if (has_marker()) return {};
   FileDescriptor marker(
       openat(fd(), marker_name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0644));
-  if (!marker.is_open()) {
-    if (errno == EEXIST) return {};
+  const auto failed = [&place] {
     return unavailable(place,
                        fmt::format("cannot write {}/{}: {}", place.path, marker_name, errno_text(errno)));
-  }
+  };
+  if (!marker.is_open()) return errno == EEXIST ? Result<void>() : failed();
   // Empty on purpose: that it is there says everything, also when the disk is full. Others must see that it
   // is, so it is as open as can be; a mount that sets no modes gives it its own.
   (void)fchmod(marker.get(), 0644);
-  if (place.fsync && fsync(marker.get()) != 0) {
-    return unavailable(place,
-                       fmt::format("cannot write {}/{}: {}", place.path, marker_name, errno_text(errno)));
-  }
-  return sync_directory ? sync() : Result<void>{};
-}
-
-Result<void> StoreDirectory::sync() const {
-  if (fsync(fd()) == 0) return {};
+  if (place.fsync && fsync(marker.get()) != 0) return failed();
+  if (!sync_directory || fsync(fd()) == 0) return {};
   return Error{fmt::format("fsync of the directory: {}", errno_text(errno))};
 }
 

@@ -33,6 +33,7 @@ class StoreDirectory {
  public:
   // Error: the store is unavailable, and why.
   static Result<StoreDirectory> open(const StorePlace& place);
+  static Result<StoreDirectory> open_marked(const StorePlace& place);  // and check_marker()
 
   int fd() const { return fd_.get(); }
   // Device and inode; both are 0 when the filesystem does not say.
@@ -50,7 +51,6 @@ class StoreDirectory {
 
  private:
   explicit StoreDirectory(FileDescriptor fd);
-  Result<void> sync() const;
 
   FileDescriptor fd_;
   std::pair<dev_t, ino_t> identity_;

@@ -13,9 +13,8 @@ Result<std::shared_ptr<UploadDirectory>> UploadDirectories::open(const std::stri
   if (last && !last->has_failed && std::chrono::steady_clock::now() - last->opened_at < shared_for_max)
     return last;
 
-  auto opened = StoreDirectory::open(place_);
+  auto opened = StoreDirectory::open_marked(place_);
   if (!opened) return Error{opened.error()};
-  if (auto marker = opened.value().check_marker(place_); !marker) return Error{marker.error()};
   const Abilities can = abilities_.of(place_, opened.value(), fresh_key);
   auto directory = std::make_shared<UploadDirectory>(std::move(opened.value()), can);
   lock.lock();
