@@ -38,18 +38,10 @@ std::string text_of(const nlohmann::ordered_json& json) {
 
 // A channel's close: the broker's or bellhop's own reply code, with what it says.
 Answer answer_of_refusal(uint16_t code, const std::string& text) {
-  switch (code) {
-    case proto::reply::access_refused:
-      return problem(403, text);
-    case proto::reply::not_found:
-      return problem(404, text);
-    case proto::reply::precondition_failed:
-      return problem(says_too_large(text) ? 413 : 400, text);
-    case proto::reply::internal_error:  // a store or the spool
-      return problem(507, text, retry_after_s);
-    default:
-      return problem(400, text);
-  }
+  if (code == proto::reply::access_refused) return problem(403, text);
+  if (code == proto::reply::not_found) return problem(404, text);
+  if (code == proto::reply::internal_error) return problem(507, text, retry_after_s);  // a store or the spool
+  return problem(code == proto::reply::precondition_failed && says_too_large(text) ? 413 : 400, text);
 }
 
 Answer answer_with_ids(unsigned status, const PublishIds& ids) {
@@ -147,8 +139,7 @@ Answer answer_of(const PublishChannel::Outcome& outcome, const PublishTarget& ta
 }
 
 Answer answer_of_message(const HeldMessage& message, const std::string& lease_id, uint64_t result_bytes_max) {
-  Answer answer;
-  answer.status = 200;
+  Answer answer{200};
   answer.headers = {{"Bellhop-Lease", lease_id},
                     {"Bellhop-Redelivered", message.is_redelivered() ? "true" : "false"},
                     {"Bellhop-Result-Bytes-Max", std::to_string(result_bytes_max)},
@@ -209,19 +200,12 @@ std::string json_of_message(const HeldMessage& message, uint64_t left_ms) {
 Answer answer_of_no_message(const AmqpEnd& end, const std::string& queue) {
   if (end.code == proto::reply::not_implemented && says_is_stream(end.text)) return answer_of_stream(queue);
   if (end.is_connection) return answer_of_end(end.code, end.text);
-  switch (end.code) {
-    case proto::reply::access_refused:
-      return problem(403, end.text);
-    case proto::reply::not_found:
-      return problem(404, end.text);
-    case proto::reply::resource_locked:  // another connection's exclusive queue, or a quorum queue with a
-                                         // single active consumer
-      return problem(409, end.text);
-    case proto::reply::precondition_failed:
-      return problem(400, end.text);
-    default:
-      return problem(503, end.text, retry_after_s);
-  }
+  if (end.code == proto::reply::access_refused) return problem(403, end.text);
+  if (end.code == proto::reply::not_found) return problem(404, end.text);
+  // Another connection's exclusive queue, or a quorum queue with a single active consumer.
+  if (end.code == proto::reply::resource_locked) return problem(409, end.text);
+  if (end.code == proto::reply::precondition_failed) return problem(400, end.text);
+  return problem(503, end.text, retry_after_s);
 }
 
 Answer answer_of_stream(const std::string& queue) {

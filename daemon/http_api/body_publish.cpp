@@ -63,7 +63,6 @@ class KeptPublish : public PublishWork {
     });
   }
 
-  size_t on_body(Bytes bytes) override { return bytes.size(); }
   void on_whole() override {
     is_whole_ = true;
     advance();

@@ -14,9 +14,7 @@ std::string_view Call::header(std::string_view name) const {
 }
 
 Answer problem(unsigned status, std::string_view detail, unsigned retry_after_s) {
-  Answer answer;
-  answer.status = status;
-  answer.headers.push_back({"Content-Type", std::string(proto::problem_content_type)});
+  Answer answer{status, {{"Content-Type", std::string(proto::problem_content_type)}}};
   if (retry_after_s != 0) answer.headers.push_back({"Retry-After", std::to_string(retry_after_s)});
   answer.body = printable_json(proto::problem_json(static_cast<int>(status), detail));
   return answer;

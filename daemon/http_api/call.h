@@ -44,8 +44,8 @@ struct Answer {
 class CallWork {
  public:
   virtual ~CallWork() = default;
-  // Returns how many bytes it took.
-  virtual size_t on_body(Bytes bytes) = 0;
+  // Returns how many bytes it took. By default a body is dropped.
+  virtual size_t on_body(Bytes bytes) { return bytes.size(); }
   virtual void on_whole() = 0;
   // The whole answer is on its way to the client.
   virtual void on_answered() {}

@@ -25,6 +25,11 @@ constexpr size_t source_block_bytes = size_t{64} * 1024;
 constexpr size_t usual_header_count = 8;
 constexpr unsigned due_rounds_max = 4;
 
+void send_last_words(int fd, const Answer& answer) {
+  const std::string words = last_words(answer);
+  [[maybe_unused]] const ssize_t sent = ::send(fd, words.data(), words.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
 void say_nothing(void*, const char*, va_list) {}
 
 // Paths and queries are decoded once, by the door (proto/percent.h).
@@ -104,7 +109,6 @@ class CallServer::OpenCall final : public Call {
   }
   MHD_Result refuse(Answer refusal);
   void interrupt();
-  MHD_Response* make_response();
   MHD_Result send();
 
   CallServer& server_;
@@ -174,9 +178,7 @@ MHD_Result CallServer::OpenCall::on_event(const char* bytes, size_t* count) {
 void CallServer::OpenCall::interrupt() {
   if (is_interrupted_ || may_swallow() || answer_->status < 400) return;
   is_interrupted_ = true;
-  const std::string words = last_words(*answer_);
-  [[maybe_unused]] const ssize_t sent =
-      ::send(connection().fd, words.data(), words.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+  send_last_words(connection().fd, *answer_);
 }
 
 void CallServer::OpenCall::completed(bool is_whole) {
@@ -195,17 +197,14 @@ ssize_t CallServer::OpenCall::read(void* raw, uint64_t, char* out, size_t bytes_
   return count;
 }
 
-MHD_Response* CallServer::OpenCall::make_response() {
-  const MicrohttpdLibrary& http = *server_.http_;
-  if (answer_->source != nullptr)
-    return http.create_response_from_callback(answer_->source_bytes, source_block_bytes, read, this, nullptr);
-  return http.create_response_from_buffer(answer_->body.size(), answer_->body.data(), MHD_RESPMEM_PERSISTENT);
-}
-
 // The answer is kept until the call is completed: the response reads it.
 MHD_Result CallServer::OpenCall::send() {
   const MicrohttpdLibrary& http = *server_.http_;
-  MHD_Response* const response = make_response();
+  MHD_Response* const response =
+      answer_->source != nullptr
+          ? http.create_response_from_callback(answer_->source_bytes, source_block_bytes, read, this, nullptr)
+          : http.create_response_from_buffer(answer_->body.size(), answer_->body.data(),
+                                             MHD_RESPMEM_PERSISTENT);
   if (response == nullptr) return MHD_NO;
   for (const proto::HttpHeader& each : answer_->headers)
     http.add_response_header(response, each.name.c_str(), each.value.c_str());
@@ -270,10 +269,7 @@ void CallServer::accept(FileDescriptor fd, Peer peer, size_t connections_max) {
   if (!connections_.make_place(connections_max)) {
     tell_trouble(trouble_connection_refused, "http.connections", "HTTP connection refused",
                  {{"peer", peer.name}, {"limit", "http.connections"}});
-    const std::string words = last_words(problem(503, "all connections are busy (http.connections)", 1));
-    [[maybe_unused]] const ssize_t sent =
-        ::send(fd.get(), words.data(), words.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
-    return;
+    return send_last_words(fd.get(), problem(503, "all connections are busy (http.connections)", 1));
   }
   sockaddr_storage from{};
   from.ss_family = peer.tcp == nullptr ? AF_UNIX : AF_INET;

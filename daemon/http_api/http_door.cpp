@@ -33,12 +33,7 @@ class HttpDoor::Inside {
     alarms_ = std::make_unique<Alarms>(&loop_);
     pool_ = std::make_unique<AmqpPool>(&loop_, *alarms_, current_,
                                        [this](FileDescriptor fd) { return open_session(std::move(fd)); });
-    publisher_ = std::make_unique<Publisher>(*pool_, *alarms_, scratch_);
-    leases_ = std::make_unique<Leases>(*alarms_);
-    receiver_ = std::make_unique<Receiver>(*pool_, *alarms_, scratch_, *leases_);
-    lease_requests_ = std::make_unique<LeaseRequests>(*alarms_, scratch_, *leases_);
-    endpoints_ =
-        std::make_unique<HttpEndpoints>(current_, *publisher_, *receiver_, *leases_, *lease_requests_);
+    endpoints_ = std::make_unique<HttpEndpoints>(current_, *pool_, *alarms_, scratch_);
     server_ = std::make_unique<CallServer>(&loop_, *alarms_, meter_,
                                            [this](Call& call) { endpoints_->handle(call); });
     before_waiting_.open(uv_prepare_init, &loop_, [this] { before_waiting(); });
@@ -60,16 +55,11 @@ class HttpDoor::Inside {
   }
   void drain() {
     endpoints_->drain();
-    receiver_->drain();
-    leases_->drain();
-    publisher_->close();
     server_->drain();
   }
   void stop() {
     server_->stop();
-    receiver_->drain();
-    leases_->drain();
-    publisher_->close();
+    endpoints_->drain();
     pool_->close();
     pool_->flush();
     alarms_->close();
@@ -91,8 +81,8 @@ class HttpDoor::Inside {
     server_->run_due();
     pool_->flush();  // a write that fails answers calls
     meter_.connections.set(server_->connections());
-    meter_.leases.set(leases_->size());
-    meter_.receives_waiting.set(receiver_->waiting());
+    meter_.leases.set(endpoints_->lease_count());
+    meter_.receives_waiting.set(endpoints_->receives_waiting());
     if (server_->is_due()) {
       uv_idle_start(do_not_wait_.get(), [](uv_idle_t*) {});
     } else {
@@ -111,10 +101,6 @@ class HttpDoor::Inside {
   BodyScratch scratch_;
   std::unique_ptr<Alarms> alarms_;
   std::unique_ptr<AmqpPool> pool_;
-  std::unique_ptr<Publisher> publisher_;
-  std::unique_ptr<Leases> leases_;
-  std::unique_ptr<Receiver> receiver_;
-  std::unique_ptr<LeaseRequests> lease_requests_;
   std::unique_ptr<HttpEndpoints> endpoints_;
   std::unique_ptr<CallServer> server_;
 };

@@ -13,6 +13,7 @@
 #include "daemon/listen/http_off.h"
 #include "daemon/listen/paths_json.h"
 #include "daemon/proxy/publish.h"
+#include "proto/text.h"
 #include "proto/utf8.h"
 
 namespace bellhop {
@@ -42,8 +43,7 @@ Answer no_such_place() {
 
 // Nothing: the handler goes on. OPTIONS, and a method that this place does not take, are answered here.
 std::optional<Answer> answer_of_method(std::string_view method, const std::string& allowed) {
-  if (method == allowed || (", " + allowed + ",").find(", " + std::string(method) + ",") != std::string::npos)
-    return std::nullopt;
+  if ((", " + allowed + ",").find(", " + std::string(method) + ",") != std::string::npos) return std::nullopt;
   const std::string all = allowed + ", OPTIONS";
   Answer answer = method == "OPTIONS" ? Answer{204} : problem(405, "allowed here: " + all);
   answer.headers.push_back({"Allow", all});
@@ -56,10 +56,8 @@ std::optional<Answer> answer_of_query(const Target& target, std::initializer_lis
     if (name != "reason" && (value.size() > 255 || proto::find_invalid_utf8(value) != std::string::npos))
       return problem(400, "?" + name + " must be UTF-8 of at most 255 bytes");
     if (std::find(known.begin(), known.end(), name) != known.end()) continue;
-    std::string allowed;
-    for (const std::string_view each : known) allowed += (allowed.empty() ? "?" : ", ?") + std::string(each);
-    return problem(400,
-                   "?" + name + " means nothing here" + (allowed.empty() ? "" : "; allowed: " + allowed));
+    return problem(400, "?" + name + " means nothing here" +
+                            (known.size() == 0 ? "" : "; allowed: ?" + joined(known, ", ?")));
   }
   return std::nullopt;
 }
@@ -77,6 +75,13 @@ const config::Config& HttpEndpoints::config() {
     small_bytes_max_ = small_bytes_of(*snapshot_->config);
   }
   return *snapshot_->config;
+}
+
+void HttpEndpoints::drain() {
+  is_draining_ = true;
+  receiver_.drain();
+  leases_.drain();
+  publisher_.close();
 }
 
 void HttpEndpoints::handle(Call& call) {

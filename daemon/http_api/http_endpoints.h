@@ -17,17 +17,19 @@ namespace bellhop {
 
 class HttpEndpoints {
  public:
-  HttpEndpoints(const CurrentSnapshot& current, Publisher& publisher, Receiver& receiver, Leases& leases,
-                LeaseRequests& lease_requests)
+  HttpEndpoints(const CurrentSnapshot& current, AmqpPool& pool, Alarms& alarms, BodyScratch& scratch)
       : current_(current),
-        publisher_(publisher),
-        receiver_(receiver),
-        leases_(leases),
-        lease_requests_(lease_requests) {}
+        publisher_(pool, alarms, scratch),
+        leases_(alarms),
+        receiver_(pool, alarms, scratch, leases_),
+        lease_requests_(alarms, scratch, leases_) {}
 
   // The door's thread. Answers the call, or gives it its work.
   void handle(Call& call);
-  void drain() { is_draining_ = true; }
+  // New requests get 503, and messages that no request is settling go back. Again is harmless.
+  void drain();
+  size_t lease_count() const { return leases_.size(); }
+  size_t receives_waiting() const { return receiver_.waiting(); }
 
  private:
   const config::Config& config();
@@ -36,10 +38,10 @@ class HttpEndpoints {
   void about_lease(Call& call, const Target& target);
 
   const CurrentSnapshot& current_;
-  Publisher& publisher_;
-  Receiver& receiver_;
-  Leases& leases_;
-  LeaseRequests& lease_requests_;
+  Publisher publisher_;
+  Leases leases_;
+  Receiver receiver_;
+  LeaseRequests lease_requests_;
   std::shared_ptr<const Snapshot> snapshot_;
   uint64_t small_bytes_max_ = 0;  // of that snapshot
   bool is_draining_ = false;

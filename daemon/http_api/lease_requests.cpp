@@ -21,7 +21,6 @@ class LeaseRequests::Settling final : public CallWork {
   ~Settling() override {
     if (is_settling_) leases_.end(id_);
   }
-  size_t on_body(Bytes bytes) override { return bytes.size(); }
   void on_whole() override {
     Leases::Lease* const lease = leases_.find(id_);
     if (lease == nullptr) return call_.answer(answer_of_lost_lease());
@@ -55,9 +54,8 @@ void LeaseRequests::handle(Call& call, const std::string& id, const std::string&
   }
   if (lease == nullptr) return call.answer(answer_of_lost_lease());
   if (action.empty()) {
-    Answer answer{200, {{"Content-Type", "application/json"}}};
-    answer.body = json_of_message(lease->message(), lease->left_ms());
-    return call.answer(std::move(answer));
+    const std::string json = json_of_message(lease->message(), lease->left_ms());
+    return call.answer({200, {{"Content-Type", "application/json"}}, json});
   }
   if (action == "extend") {
     const auto wished = config::parse_time_ms(target.asked("lease", "60s"));

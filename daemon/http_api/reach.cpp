@@ -13,20 +13,21 @@ namespace bellhop {
 
 namespace {
 
-std::string addition(std::string_view exchange) {
-  return "add that in bellhop's configuration: http: { publish: [" + config::yaml_string(exchange) + "] }";
-}
-
 Error forbidden(std::string_view header, std::string_view exchange) {
   return Error{"header " + std::string(header) + " leads to " +
                (exchange.empty()
                     ? "a queue by its name, and http.publish does not have \"\""
                     : "exchange '" + std::string(exchange) + "', which http.publish does not have") +
-               ": leave the header out, or " + addition(exchange)};
+               ": leave the header out, or add that in bellhop's configuration: http: { publish: [" +
+               config::yaml_string(exchange) + "] }"};
 }
 
 bool has(const std::vector<std::string>& steps, const std::string& step) {
   return std::find(steps.begin(), steps.end(), step) != steps.end();
+}
+
+bool is_same_stop(const proto::Stop& a, const proto::Stop& b) {
+  return a.exchange == b.exchange && a.routing_key == b.routing_key;
 }
 
 // An itinerary that cannot be read leads nowhere.
@@ -108,10 +109,7 @@ Result<void> Reach::check_carried(Bytes fields, const config::Plan& plan, const 
       slip->steps() == plan.pipeline->active_steps())
     granted.steps = slip->steps();
   if (const auto stops = stops_ahead(fields);
-      plan.itinerary && std::equal(stops.begin(), stops.end(), plan.itinerary->steps().begin(),
-                                   plan.itinerary->steps().end(), [](const auto& a, const auto& b) {
-                                     return a.exchange == b.exchange && a.routing_key == b.routing_key;
-                                   }))
+      plan.itinerary && std::ranges::equal(stops, plan.itinerary->steps(), is_same_stop))
     granted.stops = stops;
   // The step's name need not say which pipeline it resumes in: it may have been removed, or be shared.
   if (carried.resumes_at && granted.steps.empty()) {
@@ -156,9 +154,7 @@ Result<void> Reach::check_slips(Bytes fields, const Granted& granted,
                                 const config::Pipeline* preferred) const {
   if (auto checked = check_no_slip_twice(fields); !checked) return checked;
   for (const proto::Stop& stop : stops_ahead(fields)) {
-    const bool is_granted = std::any_of(granted.stops.begin(), granted.stops.end(), [&](const auto& each) {
-      return each.exchange == stop.exchange && each.routing_key == stop.routing_key;
-    });
+    const bool is_granted = std::ranges::any_of(granted.stops, std::bind_front(is_same_stop, stop));
     if (!is_granted && !allows(stop.exchange)) return forbidden(proto::itinerary_header, stop.exchange);
   }
   const auto slip = proto::RoutingSlip::from(fields, {});

@@ -36,7 +36,6 @@ class Receiver::Waiting final : public CallWork, public Waiter {
     if (line_ != nullptr) line_->leave(*this);
   }
 
-  size_t on_body(Bytes bytes) override { return bytes.size(); }  // there should be none
   void on_whole() override {
     if (receiver_.is_draining_) return call_.answer(answer_of_shutdown());
     if (wish_.wait_ms != 0) over_.set(wish_.wait_ms);

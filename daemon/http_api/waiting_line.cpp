@@ -54,8 +54,7 @@ void WaitingLine::join(Waiter& waiter) {
 }
 
 void WaitingLine::leave(const Waiter& waiter) {
-  take_out(std::find_if(places_.begin(), places_.end(),
-                        [&](const Place& each) { return each.waiter == &waiter; }));
+  take_out(std::ranges::find(places_, &waiter, &Place::waiter));
   advance();
 }
 
@@ -133,8 +132,7 @@ void WaitingLine::ask() {
     if ((*get)->state() == State::nothing && !(*get)->is_current()) take_out(get);
   }
   if (probed_era_ != shared_.pool.era()) return probe();
-  auto idle = std::find_if(gets_.begin(), gets_.end(),
-                           [](const auto& get) { return get->state() == State::nothing; });
+  auto idle = std::ranges::find(gets_, State::nothing, &HeldMessage::state);
   if (idle == gets_.end()) {
     AmqpConnection* const connection =
         shared_.gets < shared_.gets_max ? shared_.pool.unblocked(vhost_) : nullptr;
@@ -212,8 +210,7 @@ std::unique_ptr<HeldMessage> WaitingLine::take_out(Gets::iterator get) {
 }
 
 size_t WaitingLine::count(State state) const {
-  return static_cast<size_t>(
-      std::count_if(gets_.begin(), gets_.end(), [state](const auto& get) { return get->state() == state; }));
+  return static_cast<size_t>(std::ranges::count(gets_, state, &HeldMessage::state));
 }
 
 }  // namespace bellhop

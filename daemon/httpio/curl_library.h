@@ -19,7 +19,6 @@ struct CurlLibrary : SharedLibrary {
   BELLHOP_LIBRARY_FUNCTION(curl_, easy_setopt);
   BELLHOP_LIBRARY_FUNCTION(curl_, easy_getinfo);
   BELLHOP_LIBRARY_FUNCTION(curl_, easy_perform);
-  BELLHOP_LIBRARY_FUNCTION(curl_, easy_pause);
   BELLHOP_LIBRARY_FUNCTION(curl_, easy_cleanup);
   BELLHOP_LIBRARY_FUNCTION(curl_, easy_strerror);
   BELLHOP_LIBRARY_FUNCTION(curl_, slist_append);

@@ -16,6 +16,12 @@ namespace {
 constexpr size_t opening_frame_bytes_max = size_t{128} * 1024;
 constexpr size_t full_bytes = size_t{256} * 1024;
 
+AmqpEnd end_by_close(Bytes payload, bool is_connection, bool was_open) {
+  const auto said = decode_close(payload);
+  if (!said) return {0, "closed", is_connection, was_open};
+  return {said.value().reply_code, std::string(said.value().reply_text), is_connection, was_open};
+}
+
 Buffer http_properties() {
   Buffer fields;
   put_field(fields, "connection_name", "bellhop http");
@@ -100,10 +106,7 @@ void AmqpConnection::move_to(Step next) {
 
 void AmqpConnection::close(bool at_once) {
   if (has_ended()) return;
-  if (at_once || !is_open()) {
-    end({0, "closed", true, is_open()});
-    return;
-  }
+  if (at_once || !is_open()) return end({0, "closed", true, is_open()});
   put_close(out(), method::connection_close, 0, {reply::success, "Goodbye", 0, 0});
   move_to(Step::closing);
 }
@@ -147,11 +150,8 @@ void AmqpConnection::read_frames() {
 
 void AmqpConnection::on_frame(const Frame& frame) {
   if (frame.type == frame_heartbeat) return;
-  if (frame.channel == 0) {
-    on_connection_method(frame);
-  } else {
-    on_channel_frame(frame);
-  }
+  if (frame.channel == 0) return on_connection_method(frame);
+  on_channel_frame(frame);
 }
 
 void AmqpConnection::on_connection_method(const Frame& frame) {
@@ -171,14 +171,11 @@ void AmqpConnection::on_connection_method(const Frame& frame) {
         slots_[i].user->on_ready();
       }
       break;
-    case method::connection_close: {
-      auto said = decode_close(frame.payload);
+    case method::connection_close:
       put_empty_method(out(), method::connection_close_ok, 0);
       link_.flush();
-      end({said ? said.value().reply_code : uint16_t{0},
-           std::string(said ? said.value().reply_text : "closed"), true, is_open()});
+      end(end_by_close(frame.payload, true, is_open()));
       break;
-    }
     case method::connection_close_ok:
       end({0, "closed", true, true});
       break;
@@ -202,9 +199,7 @@ void AmqpConnection::on_channel_frame(const Frame& frame) {
     AmqpChannelUser* const user = std::exchange(slots_[at].user, nullptr);
     if (user == nullptr) return;
     --taken_;
-    auto said = decode_close(frame.payload);
-    user->on_end({said ? said.value().reply_code : uint16_t{0},
-                  std::string(said ? said.value().reply_text : "closed"), false, true});
+    user->on_end(end_by_close(frame.payload, false, true));
   } else if (slots_[at].user != nullptr) {
     slots_[at].user->on_frame(frame);
   }
