@@ -22,12 +22,12 @@ std::string folder_of(const std::string& path) {
   return slash == 0 ? "/" : path.substr(0, slash);
 }
 
-Result<FolderLock> FolderLock::of(const std::string& path) {
+Result<FileDescriptor> lock_folder_of(const std::string& path) {
   const std::string folder = folder_of(path);
-  FolderLock lock(FileDescriptor(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)));
-  if (!lock.folder_.is_open()) return lock;
+  FileDescriptor lock(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!lock.is_open()) return lock;
   const auto deadline = std::chrono::steady_clock::now() + wait_max;
-  while (::flock(lock.folder_.get(), LOCK_EX | LOCK_NB) != 0) {
+  while (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno != EWOULDBLOCK && errno != EINTR) break;
     if (std::chrono::steady_clock::now() >= deadline)
       return Error{folder + ": another process holds the folder's lock (flock); end it and start again"};

@@ -16,15 +16,9 @@ namespace bellhop {
 // That of a bare name is the one where the process is.
 std::string folder_of(const std::string& path);
 
-class FolderLock {
- public:
-  // The folder of `path`. Waits while another holds it, a few seconds at most: then an error. Where a folder
-  // cannot be locked (it is not there, may not be read, or its filesystem knows no locks) it goes on without.
-  static Result<FolderLock> of(const std::string& path);
-
- private:
-  explicit FolderLock(FileDescriptor folder) : folder_(std::move(folder)) {}
-  FileDescriptor folder_;  // closed: there is no lock
-};
+// Locks the folder of `path` until the result is closed. Waits while another holds the lock, a few seconds at
+// most: then an error. Where a folder cannot be locked (it is not there, may not be read, or its filesystem
+// knows no locks) it goes on without.
+Result<FileDescriptor> lock_folder_of(const std::string& path);
 
 }  // namespace bellhop

@@ -16,10 +16,12 @@
 #include <optional>
 
 #include "config/host_port.h"
+#include "config/units.h"
 #include "daemon/listen/folder_lock.h"
 #include "daemon/listen/socket_address.h"
 #include "daemon/log/log_line.h"
 #include "daemon/os/accounts.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -36,12 +38,6 @@ std::optional<int> option_of(int fd, int option) {
   socklen_t size = sizeof value;
   if (::getsockopt(fd, SOL_SOCKET, option, &value, &size) != 0) return {};
   return value;
-}
-
-std::string mode_text(mode_t mode) {
-  char text[8];
-  std::snprintf(text, sizeof text, "0%03o", static_cast<unsigned>(mode & 0777));
-  return text;
 }
 
 // Empty: clients can connect to it.
@@ -110,7 +106,9 @@ void warn_of_file(const config::UnixListen& entry) {
     log_warn(
         "inherited socket has another mode than the configuration says: SocketMode in the .socket unit "
         "counts",
-        {{"path", entry.path}, {"mode", mode_text(found.st_mode)}, {"configured", mode_text(entry.mode)}});
+        {{"path", entry.path},
+         {"mode", config::show_mode(found.st_mode)},
+         {"configured", config::show_mode(entry.mode)}});
   if (entry.group.empty()) return;
   const auto group = group_id(entry.group);
   if (!group || group.value() != found.st_gid)
@@ -158,15 +156,12 @@ Result<void> InheritedSockets::match(const std::vector<config::Listen>& entries)
     const auto entry = std::find_if(entries.begin(), entries.end(),
                                     [&bound](const config::Listen& each) { return serves(bound, each); });
     if (entry == entries.end()) {
-      std::string all;
-      for (const config::Listen& each : entries) all += (all.empty() ? "" : ", ") + place_of(each);
       return Error{socket.shown +
                    ", is for no entry of the configuration, allowed: the addresses of listen and admin (" +
-                   all + "); change the .socket unit or the configuration"};
+                   joined(entries, ", ", place_of) + "); change the .socket unit or the configuration"};
     }
     const std::string place = place_of(*entry);
-    const auto twin = std::find_if(sockets_.begin(), sockets_.end(),
-                                   [&place](const Socket& each) { return each.for_place == place; });
+    const auto twin = std::ranges::find(sockets_, place, &Socket::for_place);
     if (twin != sockets_.end())
       return Error{twin->shown + ", and " + socket.shown + ", are for the same entry, allowed: one"};
     socket.for_place = place;
@@ -176,8 +171,7 @@ Result<void> InheritedSockets::match(const std::vector<config::Listen>& entries)
 
 FileDescriptor InheritedSockets::take(const config::Listen& entry) {
   const std::string place = place_of(entry);
-  const auto found = std::find_if(sockets_.begin(), sockets_.end(),
-                                  [&place](const Socket& each) { return each.for_place == place; });
+  const auto found = std::ranges::find(sockets_, place, &Socket::for_place);
   if (found == sockets_.end() || !found->fd.is_open()) return FileDescriptor();
   log_info("socket inherited", {{"address", place}, {"descriptor", found->fd.get()}});
   if (const auto* file = std::get_if<config::UnixListen>(&entry)) warn_of_file(*file);

@@ -17,6 +17,7 @@
 #include "daemon/listen/socket_file.h"
 #include "daemon/log/log_line.h"
 #include "daemon/log/trouble.h"
+#include "daemon/os/errno_text.h"
 #include "daemon/os/uv_handle.h"
 
 namespace bellhop {
@@ -28,10 +29,6 @@ constexpr uint64_t pause_ms = 100;
 
 FileDescriptor open_spare() {
   return FileDescriptor(::open("/dev/null", O_RDONLY | O_CLOEXEC));
-}
-
-std::string because(const std::string& what) {
-  return what + ": " + std::strerror(errno);
 }
 
 bool admits(const config::UnixListen& listen, const ucred& peer) {
@@ -87,14 +84,14 @@ Result<void> Listener::Socket::bind_tcp() {
   if (!resolved) return Error{"listen: tcp: " + shown + ": " + resolved.error()};
   const addrinfo* const list = resolved.value().get();
   FileDescriptor socket(::socket(list->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  if (!socket.is_open()) return Error{because("listen: tcp: cannot open a socket")};
+  if (!socket.is_open()) return Error{"listen: tcp: cannot open a socket: " + errno_text(errno)};
   const int on = 1;
   ::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   if (::bind(socket.get(), list->ai_addr, list->ai_addrlen) != 0) {
     const int error = errno;
-    return Error{"listen: tcp: " + shown + ": cannot bind: " + std::strerror(error) + advice_for(error)};
+    return Error{"listen: tcp: " + shown + ": cannot bind: " + errno_text(error) + advice_for(error)};
   }
-  if (::listen(socket.get(), backlog) != 0) return Error{because("listen: tcp: " + shown)};
+  if (::listen(socket.get(), backlog) != 0) return Error{"listen: tcp: " + shown + ": " + errno_text(errno)};
   address = bound_address(socket.get()).shown();
   fd = std::move(socket);
   return {};
@@ -159,8 +156,7 @@ void Listener::accept_one(Socket& socket) {
       ::accept4(socket.fd.get(), reinterpret_cast<sockaddr*>(&from), &size, SOCK_NONBLOCK | SOCK_CLOEXEC));
   if (!accepted.is_open()) {
     if (errno == EINTR || errno == ECONNABORTED || errno == EAGAIN || errno == EWOULDBLOCK) return;
-    refuse_one_or_pause(socket);
-    return;
+    return refuse_one_or_pause(socket);
   }
   Accepted one;
   one.tcp = socket.tcp_listen;
@@ -168,9 +164,9 @@ void Listener::accept_one(Socket& socket) {
     ucred peer{};
     socklen_t peer_size = sizeof peer;
     if (::getsockopt(accepted.get(), SOL_SOCKET, SO_PEERCRED, &peer, &peer_size) != 0) {
-      tell_trouble("peer refused", socket.address + std::strerror(errno),
+      tell_trouble("peer refused", socket.address + errno_text(errno),
                    "peer refused, its credentials cannot be read",
-                   {{"socket", socket.address}, {"reason", std::strerror(errno)}}, spdlog::level::err);
+                   {{"socket", socket.address}, {"reason", errno_text(errno)}}, spdlog::level::err);
       return;
     }
     if (!admits(*socket.unix_listen, peer)) {
@@ -201,9 +197,9 @@ void Listener::refuse_one_or_pause(Socket& socket) {
     refused = FileDescriptor(::accept4(socket.fd.get(), nullptr, nullptr, SOCK_CLOEXEC)).is_open();
   }
   if (!spare_.is_open()) spare_ = open_spare();
-  tell_trouble("accepting failed", socket.address + std::strerror(reason), "accepting failed",
+  tell_trouble("accepting failed", socket.address + errno_text(reason), "accepting failed",
                {{"socket", socket.address},
-                {"reason", std::strerror(reason)},
+                {"reason", errno_text(reason)},
                 {"refused", refused ? 1 : 0},
                 {"pause_ms", uint64_t{pause_ms}}},
                spdlog::level::err);

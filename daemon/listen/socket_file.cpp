@@ -11,13 +11,16 @@
 #include "daemon/listen/folder_lock.h"
 #include "daemon/log/log_line.h"
 #include "daemon/os/accounts.h"
+#include "daemon/os/errno_text.h"
 
 namespace bellhop {
 
 namespace {
 
-std::string because(const std::string& what) {
-  return what + ": " + std::strerror(errno);
+// For a call on `path` that has just failed.
+Error unix_failure(const std::string& path, const std::string& what = {}) {
+  const std::string reason = errno_text(errno);
+  return {"listen: unix: " + path + ": " + (what.empty() ? reason : what + ": " + reason)};
 }
 
 // What to do when the socket's file cannot be made.
@@ -49,24 +52,22 @@ Result<void> clear_the_way(const std::string& path, const sockaddr_un& address) 
   struct stat found {};
   if (::lstat(path.c_str(), &found) != 0) {
     if (errno == ENOENT) return {};
-    return Error{because("listen: unix: " + path)};
+    return unix_failure(path);
   }
   if (!S_ISSOCK(found.st_mode)) {
     return Error{"listen: unix: " + path +
                  ": a file that is not a socket is in the way; remove it or choose another path"};
   }
   const FileDescriptor probe(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
-  if (!probe.is_open()) return Error{because("listen: unix: cannot open a socket")};
+  if (!probe.is_open()) return Error{"listen: unix: cannot open a socket: " + errno_text(errno)};
   const int answer = ::connect(probe.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address);
   if (answer == 0 || errno == EAGAIN || errno == EINPROGRESS) {
     return Error{"listen: unix: " + path + ": another process listens there; end it or choose another path"};
   }
   if (errno != ECONNREFUSED)
-    return Error{
-        because("listen: unix: " + path + ": cannot find out whether another process listens there")};
-  if (::unlink(path.c_str()) != 0 && errno != ENOENT) {
-    return Error{because("listen: unix: " + path + ": the stale socket cannot be removed")};
-  }
+    return unix_failure(path, "cannot find out whether another process listens there");
+  if (::unlink(path.c_str()) != 0 && errno != ENOENT)
+    return unix_failure(path, "the stale socket cannot be removed");
   log_info("stale socket removed", {{"path", path}});
   return {};
 }
@@ -80,23 +81,22 @@ Result<SocketFile::Made> SocketFile::make(const config::UnixListen& listen, int 
   const Result<sockaddr_un> name = unix_address(path);
   if (!name) return Error{name.error()};
   // Until it listens: from then on another process sees that somebody does.
-  const Result<FolderLock> lock = FolderLock::of(path);
+  const auto lock = lock_folder_of(path);
   if (!lock) return Error{"listen: unix: " + path + ": " + lock.error()};
   if (Result<void> clear = clear_the_way(path, name.value()); !clear) return Error{clear.error()};
 
   FileDescriptor socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  if (!socket.is_open()) return Error{because("listen: unix: cannot open a socket")};
+  if (!socket.is_open()) return Error{"listen: unix: cannot open a socket: " + errno_text(errno)};
   const mode_t before = ::umask(0777);
   const int bound =
       ::bind(socket.get(), reinterpret_cast<const sockaddr*>(&name.value()), sizeof(sockaddr_un));
   const int bind_error = errno;
   ::umask(before);
-  if (bound != 0) {
-    errno = bind_error;
-    return Error{because("listen: unix: " + path + ": cannot bind") + advice_for(bind_error)};
-  }
+  if (bound != 0)
+    return Error{"listen: unix: " + path + ": cannot bind: " + errno_text(bind_error) +
+                 advice_for(bind_error)};
   struct stat made {};
-  if (::lstat(path.c_str(), &made) != 0) return Error{because("listen: unix: " + path)};
+  if (::lstat(path.c_str(), &made) != 0) return unix_failure(path);
   SocketFile file(path, made.st_dev, made.st_ino);
 
   Result<void> ready;
@@ -105,13 +105,13 @@ Result<SocketFile::Made> SocketFile::make(const config::UnixListen& listen, int 
     if (!gid) {
       ready = Error{"listen: group: " + gid.error()};
     } else if (::lchown(path.c_str(), static_cast<uid_t>(-1), gid.value()) != 0) {
-      ready = Error{because("listen: unix: " + path + ": cannot give the socket to group '" + listen.group +
-                            "' (bellhop's user must be a member of it)")};
+      ready = unix_failure(path, "cannot give the socket to group '" + listen.group +
+                                     "' (bellhop's user must be a member of it)");
     }
   }
   if (ready && ::chmod(path.c_str(), listen.mode & 0777) != 0)
-    ready = Error{because("listen: unix: " + path + ": cannot set the socket's mode")};
-  if (ready && ::listen(socket.get(), backlog) != 0) ready = Error{because("listen: unix: " + path)};
+    ready = unix_failure(path, "cannot set the socket's mode");
+  if (ready && ::listen(socket.get(), backlog) != 0) ready = unix_failure(path);
   if (!ready) {
     file.remove();
     return Error{ready.error()};

@@ -277,10 +277,7 @@ bool LaneSender::on_frame(const proto::Frame& frame, uint64_t now_ms) {
 
 void LaneSender::on_hard_error(const std::string& reason) {
   // With messages under way a declaration may not be the reason. The next connection sends it first, alone.
-  if (in_flight_.empty() && !is_asking_) {
-    required_.on_hard_error(reason);
-    return;
-  }
+  if (in_flight_.empty() && !is_asking_) return required_.on_hard_error(reason);
   if (const uint64_t id = poison_.note_close(); id != 0) set_aside(id, SetAside::refused, reason);
 }
 

@@ -92,12 +92,10 @@ void SpoolFile::begin() {
   if (is_writable_) database_->begin();
 }
 
-Result<void> SpoolFile::commit(Database::Trouble& trouble) {
-  if (!is_writable_) return end_reading(trouble);
+Result<void> SpoolFile::commit() {
+  if (!is_writable_) return end_reading();
   const size_t deleted = std::exchange(deleting_, 0);
-  Result<void> outcome = database_->commit();
-  trouble = outcome ? Database::Trouble::none : see_trouble();
-  if (!outcome) return outcome;
+  if (auto outcome = note_trouble(database_->commit()); !outcome) return outcome;
   to_delete_.erase(to_delete_.begin(), to_delete_.begin() + static_cast<std::ptrdiff_t>(deleted));
   undeleted_ -= deleted;
   if (deleted != 0) has_remains_ = may_be_empty_ = true;
@@ -105,10 +103,8 @@ Result<void> SpoolFile::commit(Database::Trouble& trouble) {
   return {};
 }
 
-Result<void> SpoolFile::end_reading(Database::Trouble& trouble) {
-  Result<void> outcome = database_->outcome();
-  trouble = outcome ? Database::Trouble::none : see_trouble();
-  return outcome;
+Result<void> SpoolFile::end_reading() {
+  return note_trouble(database_->outcome());
 }
 
 void SpoolFile::clean() {
@@ -144,15 +140,13 @@ bool SpoolFile::is_used_up() {
   return left_ == 0;
 }
 
-Result<void> SpoolFile::tidy_up(Database::Trouble& trouble) {
-  trouble = Database::Trouble::none;
+Result<void> SpoolFile::tidy_up() {
   Result<void> outcome = is_writable_ ? database_->tidy_up() : Result<void>();
   if (outcome && is_worth_erasing()) {
     outcome = database_->erase_deleted();
     has_remains_ = !outcome;
   }
-  if (!outcome) trouble = see_trouble();
-  return outcome;
+  return note_trouble(std::move(outcome));
 }
 
 // Erasing copies the set-aside messages, so with many of them it waits for a person. SQLite's secure_delete
@@ -164,13 +158,14 @@ bool SpoolFile::is_worth_erasing() {
          database_->ask("SELECT 1 FROM log WHERE is_set_aside = 0 LIMIT 1") == 0;
 }
 
-Database::Trouble SpoolFile::see_trouble() {
-  const Database::Trouble trouble = database_->trouble();
-  if (trouble == Database::Trouble::failed || trouble == Database::Trouble::damaged) {
+Result<void> SpoolFile::note_trouble(Result<void> outcome) {
+  if (outcome) return outcome;
+  is_damaged_ = database_->trouble() == Database::Trouble::damaged;
+  if (is_damaged_ || database_->trouble() == Database::Trouble::failed) {
     is_writable_ = false;
     to_delete_ = {};
   }
-  return trouble;
+  return outcome;
 }
 
 void SpoolFile::put(const LogEntry& entry, const SpooledPublish& publish) {

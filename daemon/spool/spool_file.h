@@ -55,16 +55,17 @@ class SpoolFile {
   static Result<std::unique_ptr<SpoolFile>> open(const std::string& path, Database::Trouble& trouble);
 
   const std::string& path() const { return path_; }
+  bool is_damaged() const { return is_damaged_; }  // found by commit(), tidy_up() or end_reading()
   bool takes_more() const { return is_writable_ && is_newest_; }
 
   void begin();
-  // `trouble` as above. After `failed` the file is written no more.
-  Result<void> commit(Database::Trouble& trouble);
+  // After a failed write or flush the file is written no more.
+  Result<void> commit();
   // Between transactions: moves what was committed to its place, when it has become much. Once no message
   // waits, it erases what is left of the deleted ones.
-  Result<void> tidy_up(Database::Trouble& trouble);
+  Result<void> tidy_up();
   // What went wrong with reads outside of a transaction.
-  Result<void> end_reading(Database::Trouble& trouble);
+  Result<void> end_reading();
 
   // From now on another file takes what comes.
   void take_no_more() { is_newest_ = false; }
@@ -98,7 +99,7 @@ class SpoolFile {
   std::vector<std::pair<std::string, Buffer>> facts();
 
  private:
-  Database::Trouble see_trouble();
+  Result<void> note_trouble(Result<void> outcome);
   bool is_worth_erasing();
   void enqueue(const LogEntry& entry);
   bool is_log_empty() { return database_->ask("SELECT 1 FROM log LIMIT 1") == 0; }
@@ -108,7 +109,7 @@ class SpoolFile {
   const std::unique_ptr<Database> database_;
   Query put_, get_, get_without_body_, renumber_, delete_, enqueue_, dequeue_, read_;
   Query note_state_, note_fact_, forget_fact_;
-  bool is_writable_ = true, is_newest_ = true;
+  bool is_writable_ = true, is_newest_ = true, is_damaged_ = false;
   bool has_remains_ = false;        // bytes of deleted messages may be in the files
   bool may_be_empty_ = false;       // a message has stopped waiting since is_worth_erasing()
   std::optional<uint64_t> left_;    // messages, once it takes no more

@@ -119,9 +119,9 @@ Result<void> SpoolFiles::commit() {
     note_at_ = now + std::chrono::seconds(1);
   }
   // An older file only deletes, and tries that again by itself.
-  static_cast<void>(for_each_file([&outcome](SpoolFile& file, Database::Trouble& trouble) {
+  static_cast<void>(for_each_file([&outcome](SpoolFile& file) {
     const bool takes_more = file.takes_more();
-    Result<void> done = file.commit(trouble);
+    Result<void> done = file.commit();
     if (takes_more) outcome = done;
     return done;
   }));
@@ -153,14 +153,12 @@ bool SpoolFiles::has_removed() const {
   return std::any_of(files_.begin(), files_.end(), [](const auto& file) { return file->has_removed(); });
 }
 
-Result<void> SpoolFiles::for_each_file(
-    const std::function<Result<void>(SpoolFile&, Database::Trouble&)>& work) {
+Result<void> SpoolFiles::for_each_file(const std::function<Result<void>(SpoolFile&)>& work) {
   Result<void> outcome;
   for (size_t i = files_.size(); i-- > 0;) {
-    Database::Trouble trouble{};
-    const Result<void> done = work(*files_[i], trouble);
+    const Result<void> done = work(*files_[i]);
     if (outcome) outcome = done;
-    if (trouble != Database::Trouble::damaged) continue;
+    if (!files_[i]->is_damaged()) continue;
     const std::string path = files_[i]->path();
     files_.erase(files_.begin() + static_cast<std::ptrdiff_t>(i));
     set_aside_damaged(path, done.error());
@@ -237,8 +235,7 @@ std::vector<LogEntry> SpoolFiles::read(const std::string& vhost, bool is_set_asi
   if (files_.size() == 1) return files_[0]->read(vhost, is_set_aside, after_id, count);
   std::vector<LogEntry> out;
   for (const auto& file : files_) {
-    std::vector<LogEntry> its = file->read(vhost, is_set_aside, after_id, count);
-    std::move(its.begin(), its.end(), std::back_inserter(out));
+    for (LogEntry& entry : file->read(vhost, is_set_aside, after_id, count)) out.push_back(std::move(entry));
   }
   std::erase_if(out, [this](const LogEntry& entry) { return copied_.contains(entry.id); });
   std::sort(out.begin(), out.end(), [](const LogEntry& a, const LogEntry& b) { return a.id < b.id; });

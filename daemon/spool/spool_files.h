@@ -82,7 +82,7 @@ class SpoolFiles {
   void remove_used_up();
   void measure_room();
   // Sets those aside that turn out to be damaged. Gives the error of the newest file that has one.
-  Result<void> for_each_file(const std::function<Result<void>(SpoolFile&, Database::Trouble&)>& work);
+  Result<void> for_each_file(const std::function<Result<void>(SpoolFile&)>& work);
 
   const std::string folder_;
   std::vector<std::unique_ptr<SpoolFile>> files_;  // oldest first

@@ -302,11 +302,11 @@ TEST_CASE("without descriptors a peer is turned away, and later ones are accepte
 TEST_CASE("of several that start on one stale socket only one looks and binds at a time", "[listener]") {
   Folder folder;
   const std::string path = folder.path + "/bellhop.sock";
-  auto held = std::make_optional(FolderLock::of(path));
+  auto held = std::make_optional(lock_folder_of(path));
   REQUIRE(held->ok());
   std::atomic<bool> has_lock{false};
   std::thread other([&] {
-    const Result<FolderLock> lock = FolderLock::of(path);
+    const auto lock = lock_folder_of(path);
     has_lock = lock.ok();
   });
   std::this_thread::sleep_for(std::chrono::milliseconds(100));
@@ -318,5 +318,5 @@ TEST_CASE("of several that start on one stale socket only one looks and binds at
 }
 
 TEST_CASE("a folder that cannot be locked is used all the same", "[listener]") {
-  REQUIRE(FolderLock::of("/no/such/folder/bellhop.sock").ok());
+  REQUIRE(lock_folder_of("/no/such/folder/bellhop.sock").ok());
 }
