@@ -215,7 +215,7 @@ Answer answer_of_stream(const std::string& queue) {
 Answer answer_of_single_consumer(const std::string& queue) {
   return problem(409, "queue '" + queue +
                           "' has a single active consumer (x-single-active-consumer), and an HTTP receive is "
-                          "no consumer: read the queue with an AMQP client");
+                          "not a consumer: read the queue with an AMQP client");
 }
 
 Answer answer_of_no_rule(const std::string& queue) {

@@ -27,7 +27,7 @@ bool is_text(std::string_view value) {
 Result<BodyFraming> body_framing(std::span<const proto::HttpHeader> headers) {
   const std::string *length = nullptr, *coding = nullptr;
   for (const proto::HttpHeader& each : headers) {
-    if (!is_token(each.name)) return Error{"'" + each.name + "' is no name of a header"};
+    if (!is_token(each.name)) return Error{"'" + each.name + "' is not a valid header name"};
     if (!is_text(each.value))
       return Error{"the value of " + each.name + " has a line break or control characters"};
     const bool is_length = equals_ignoring_case(each.name, "Content-Length");
@@ -44,7 +44,7 @@ Result<BodyFraming> body_framing(std::span<const proto::HttpHeader> headers) {
     return BodyFraming{};
   }
   const auto bytes = whole_number<uint64_t>(length == nullptr ? "0" : *length);
-  if (!bytes) return Error{"Content-Length '" + *length + "' is no number"};
+  if (!bytes) return Error{"Content-Length '" + *length + "' is not a number"};
   return BodyFraming{*bytes};
 }
 

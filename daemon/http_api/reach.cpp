@@ -56,7 +56,8 @@ Result<void> check_no_slip_twice(Bytes fields) {
     proto::TableCursor cursor(fields);
     while (const auto field = cursor.next()) {
       if (field->name == name && ++count == 2)
-        return Error{"header " + std::string(name) + " is there twice, so where it leads is not known"};
+        return Error{"header " + std::string(name) +
+                     " appears twice, so the message's destination is ambiguous"};
     }
   }
   return {};

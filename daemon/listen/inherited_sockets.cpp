@@ -43,11 +43,11 @@ std::optional<int> option_of(int fd, int option) {
 // Empty: clients can connect to it.
 std::string what_is_wrong(int fd) {
   const auto type = option_of(fd, SO_TYPE);
-  if (!type) return errno == EBADF ? "is not open" : "is no socket";
+  if (!type) return errno == EBADF ? "is not open" : "is not a socket";
   const int family = option_of(fd, SO_DOMAIN).value_or(AF_UNSPEC);
   if (family != AF_UNIX && family != AF_INET && family != AF_INET6)
     return "is neither a Unix nor a TCP socket";
-  if (type != SOCK_STREAM) return "is no stream socket";
+  if (type != SOCK_STREAM) return "is not a stream socket";
   if (option_of(fd, SO_ACCEPTCONN) != 1) return "does not listen (Accept=yes hands over connections)";
   return "";
 }
@@ -97,7 +97,7 @@ void warn_of_file(const config::UnixListen& entry) {
   }
   if (!S_ISSOCK(found.st_mode)) {
     log_warn(
-        "inherited socket's file is no socket any more: nobody can connect to it by its path; restart the "
+        "inherited socket's file is no longer a socket: nobody can connect to it by its path; restart the "
         ".socket unit",
         {{"path", entry.path}});
     return;
@@ -157,7 +157,7 @@ Result<void> InheritedSockets::match(const std::vector<config::Listen>& entries)
                                     [&bound](const config::Listen& each) { return serves(bound, each); });
     if (entry == entries.end()) {
       return Error{socket.shown +
-                   ", is for no entry of the configuration, allowed: the addresses of listen and admin (" +
+                   ", matches no entry of the configuration, allowed: the addresses of listen and admin (" +
                    joined(entries, ", ", place_of) + "); change the .socket unit or the configuration"};
     }
     const std::string place = place_of(*entry);

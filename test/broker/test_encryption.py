@@ -135,7 +135,7 @@ def test_a_damaged_object_is_parked_with_its_reason_and_no_byte_is_delivered(
              ("~age", sealed, flipped(sealed, start - 1), "changed: chunk 1 fails authentication"),
              ("~age", sealed, sealed.replace(b"\n---", b"\n-> more\n\n---", 1), "age header fails authentication"),
              ("~age", whole, whole + b"more", "goes on after its last chunk"),
-             ("~age", sealed, LARGE, "no age file"),
+             ("~age", sealed, LARGE, "not an age file"),
              ("~zst", frame, frame[:-5], "cut off in its zstd frame"),
              ("~zst", frame, flipped(frame, -1), "zstd frame is damaged"),
              ("~zst", frame, tool("zstd", "-q", "--long=27", given=LARGE), "window of more than 8 MiB"),

@@ -92,7 +92,7 @@ def test_without_a_token_publishes_are_nacked_and_deliveries_held(setting, cloud
     ((404, b"no service account"), ": 404"),
     ((200, b"<html>"), "the answer has no access_token"),
     ((200, {"access_token": "ya29.a\r\nx: y"}), "characters that no token has"),
-    ((200, {"access_token": "ya29.a", "expires_in": "soon"}), "expires_in is no number of seconds: soon"),
+    ((200, {"access_token": "ya29.a", "expires_in": "soon"}), "expires_in is not a number of seconds: soon"),
     ((200, {"access_token": "ya29.a", "expires_in": 0}), "have already expired")])
 def test_an_answer_without_a_good_token_is_named(cloud, google, tmp_path, answer, words):
     google.answer = answer
@@ -102,12 +102,12 @@ def test_an_answer_without_a_good_token_is_named(cloud, google, tmp_path, answer
 
 @pytest.mark.parametrize("members, words", [
     ({"type": "external_account"}, "has the type 'external_account', allowed: service_account, authorized_user"),
-    ({"type": None}, "is no JSON object with a"),
+    ({"type": None}, "is not a JSON object with a"),
     ({"universe_domain": "sovereign.invalid"}, "has the universe_domain 'sovereign.invalid', allowed: googleapis.com"),
     ({"client_email": ""}, "has no client_email"),
-    ({"private_key": "-----BEGIN PRIVATE KEY-----\nhush\n-----END PRIVATE KEY-----\n"}, "no unencrypted RSA key"),
-    ({"token_uri": "file:///dev/null"}, "has a token_uri that is no HTTP address"),
-    (None, "is no file")])
+    ({"private_key": "-----BEGIN PRIVATE KEY-----\nhush\n-----END PRIVATE KEY-----\n"}, "not an unencrypted RSA key"),
+    ({"token_uri": "file:///dev/null"}, "has a token_uri that is not an HTTP address"),
+    (None, "is not a file")])
 def test_a_key_file_that_cannot_be_used_stops_the_start(bellhop, cloud, google, members, words):
     path = google.key_file(**members) if members else str(google.folder / "nowhere")
     daemon = bellhop({"stores": {"archive": cloud.config(credentials_file=path)}}, env=cloud.env, start=False)

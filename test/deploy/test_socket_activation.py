@@ -185,7 +185,7 @@ def test_one_that_no_entry_is_for_is_refused_and_nothing_is_opened(rabbit, run_f
     wanted = run_folder / "wanted"
     with listening(run_folder / "other") as made:
         said = refusal({"listen": [{"unix": str(wanted)}]}, made, rabbit=rabbit)
-        assert (f"inherited descriptor 3 (test.socket), bound to unix:{run_folder}/other, is for no entry of the configuration, allowed: "
+        assert (f"inherited descriptor 3 (test.socket), bound to unix:{run_folder}/other, matches no entry of the configuration, allowed: "
                 f"the addresses of listen and admin (unix:{wanted}, unix:{run_folder}/admin.sock); change the .socket unit or the configuration") in said
         assert not wanted.exists()
 
@@ -193,14 +193,14 @@ def test_one_that_no_entry_is_for_is_refused_and_nothing_is_opened(rabbit, run_f
 def test_a_port_that_no_entry_has_is_refused(rabbit, run_folder):
     with listening_tcp() as made:
         said = refusal({"listen": [{"tcp": f"127.0.0.1:{free_port()}"}, {"tcp": "127.0.0.1:0"}]}, made, rabbit=rabbit)
-        assert f"bound to tcp:127.0.0.1:{made.getsockname()[1]}, is for no entry" in said
+        assert f"bound to tcp:127.0.0.1:{made.getsockname()[1]}, matches no entry" in said
 
 
 def test_an_abstract_name_is_refused(rabbit, run_folder):
     with socket.socket(socket.AF_UNIX) as made:
         made.bind(f"\0bellhop-test-{os.getpid()}")
         made.listen()
-        assert f"the abstract name @bellhop-test-{os.getpid()}, is for no entry" in refusal({}, made, rabbit=rabbit)
+        assert f"the abstract name @bellhop-test-{os.getpid()}, matches no entry" in refusal({}, made, rabbit=rabbit)
 
 
 def test_one_that_comes_twice_is_refused(rabbit, run_folder):
@@ -223,9 +223,9 @@ def datagrams(folder):
 
 
 @pytest.mark.parametrize("make, says", [
-    (not_listening, "does not listen (Accept=yes hands over connections)"), (datagrams, "is no stream socket"),
+    (not_listening, "does not listen (Accept=yes hands over connections)"), (datagrams, "is not a stream socket"),
     (lambda folder: socket.socketpair()[0], "does not listen (Accept=yes hands over connections)"),
-    (lambda folder: open(folder / "file", "w"), "is no socket")])
+    (lambda folder: open(folder / "file", "w"), "is not a socket")])
 def test_what_clients_cannot_connect_to_is_refused(rabbit, run_folder, make, says):
     with make(run_folder) as made:
         said = refusal({"listen": [{"unix": str(run_folder / "s")}]}, made, rabbit=rabbit)

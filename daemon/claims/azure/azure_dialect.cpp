@@ -121,7 +121,7 @@ ServiceError AzureDialect::error_of(const RemoteAnswer& answer) const {
 }
 
 std::string AzureDialect::doubt(Operation operation, const RemoteAnswer& answer) const {
-  if (answer.status != success_status(operation)) return "is no answer to this request";
+  if (answer.status != success_status(operation)) return "is not a valid answer to this request";
   if (answer.extension("x-ms-request-id").empty()) return "without the x-ms-request-id of the blob service";
   if (operation == Operation::list)
     return proto::Xml(answer.body).all("EnumerationResults").empty() ? "without a list of blobs" : "";

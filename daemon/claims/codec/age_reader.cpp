@@ -57,7 +57,7 @@ Result<Bytes> AgeReader::next(std::span<uint8_t> into) {
                                      : cipher_->open(chunks_, is_last, sealed, into.data());
   if (!is_authentic) return why_not_authentic(sealed, is_last);
   if (count == age_tag_bytes && chunks_ != 0)
-    return Error{"the object is no age file: its last chunk is empty"};
+    return Error{"the object is not an age file: its last chunk is empty"};
   held_.clear();
   ++chunks_;
   is_done_ = is_last;
@@ -84,7 +84,7 @@ Result<void> AgeReader::read_header() {
       return is_last_input_ ? Error{"the object is cut off in its age header"} : Result<void>();
     hold(std::min(input_.size(), header_step_bytes));
     auto parsed = proto::parse_age_header(held_);
-    if (!parsed) return Error{"the object is no age file: " + parsed.error()};
+    if (!parsed) return Error{"the object is not an age file: " + parsed.error()};
     header = std::move(parsed.value());
   }
   const auto file_key = file_key_of(*header);

@@ -60,7 +60,7 @@ ObjectLook stat_file(const StorePlace& place, const std::string& key) {
   if (error == ENOENT) return ObjectLook::gone();
   if (error != 0)
     return {unavailable, fmt::format("store '{}' is unavailable: {}", place.name, errno_text(error))};
-  if (!S_ISREG(status.st_mode)) return {no_object, "is there, but no regular file"};
+  if (!S_ISREG(status.st_mode)) return {no_object, "is there, but is not a regular file"};
   if (status.st_nlink > 1)
     return {no_object, fmt::format("its file has {} names (hard links), an object has one", status.st_nlink)};
   return {present, {}, static_cast<uint64_t>(status.st_size), int64_t{status.st_mtime}};

@@ -75,7 +75,7 @@ Result<std::optional<SweepTurn>> take_turn(const StorePlace& place, const StoreD
   if (fstat(file.get(), &before) != 0) return no_lock(place, "cannot be looked at: " + errno_text(errno));
   // Whoever may link files into the directory would have another file of bellhop's overwritten by this name.
   if (!S_ISREG(before.st_mode) || before.st_nlink > 1)
-    return no_lock(place, "is not bellhop's lock but a hard link or no regular file: remove it");
+    return no_lock(place, "is not bellhop's lock (it is a hard link, or not a regular file): remove it");
   if (flock(file.get(), LOCK_EX | LOCK_NB) != 0) {
     if (errno == EWOULDBLOCK) return std::optional<SweepTurn>{};
     if (!has_no_locks(errno)) return no_lock(place, "cannot be locked: " + errno_text(errno));

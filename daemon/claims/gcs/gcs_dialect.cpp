@@ -71,7 +71,7 @@ Result<std::optional<uint64_t>> GcsDialect::lifetime_ms_by_rules(const RemoteAns
   const auto bucket = proto::is_json(answer.body, depth_max)
                           ? nlohmann::json::parse(answer.body, nullptr, false)
                           : nlohmann::json();
-  if (!bucket.is_object()) return Error{"the bucket's rules cannot be read: the answer is no JSON object"};
+  if (!bucket.is_object()) return Error{"the bucket's rules cannot be read: the answer is not a JSON object"};
   std::optional<uint64_t> shortest_ms;
   const nlohmann::json::json_pointer rules("/lifecycle/rule");
   if (!bucket.contains(rules)) return shortest_ms;

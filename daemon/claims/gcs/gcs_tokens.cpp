@@ -46,7 +46,7 @@ Result<Buffer> sign_rs256(const std::string& pem, const std::string& text) {
   if (!is_rsa || EVP_DigestSignInit(context.get(), nullptr, EVP_sha256(), nullptr, key.get()) != 1 ||
       EVP_DigestSign(context.get(), signature.data(), &size, as_bytes(text).data(), text.size()) != 1) {
     ERR_clear_error();  // libcurl's TLS on this thread would take them for its own
-    return Error{"has a private_key that is no unencrypted RSA key in PEM"};
+    return Error{"has a private_key that is not an unencrypted RSA key in PEM"};
   }
   signature.resize(size);
   return signature;
@@ -72,7 +72,7 @@ Result<RemoteRequest> service_account_request(JsonTexts& key, const std::string&
 // Errors follow the file's name.
 Result<RemoteRequest> request_of_key(JsonTexts key) {
   const std::string& type = key["type"];
-  if (type.empty()) return Error{"is no JSON object with a \"type\", as Google's key files are"};
+  if (type.empty()) return Error{"is not a JSON object with a \"type\", as Google's key files are"};
   const bool is_user = type == "authorized_user";  // of `gcloud auth application-default login`
   if (!is_user && type != "service_account")
     return Error{"has the type '" + shown(type) + "', allowed: service_account, authorized_user"};
@@ -85,7 +85,7 @@ Result<RemoteRequest> request_of_key(JsonTexts key) {
   }
   const std::string url = key["token_uri"].empty() ? google_token_url : key["token_uri"];
   if (!(url.starts_with("https://") || url.starts_with("http://")) || !can_be_header(url))
-    return Error{"has a token_uri that is no HTTP address"};
+    return Error{"has a token_uri that is not an HTTP address"};
   if (!config::is_safe_for_tokens(url))
     return Error{"has a token_uri that would get secrets in the clear, allowed: https, or http on loopback"};
   if (!is_user) return service_account_request(key, url);

@@ -83,7 +83,7 @@ Result<AccessToken> read_access_token(std::string_view json, std::time_t now) {
     uint32_t seconds = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), seconds);
     if (error != std::errc{} || (end != text.data() + text.size() && *end != '.'))
-      return Error{std::string("the answer's ") + name + " is no number of seconds: " + shown(text)};
+      return Error{std::string("the answer's ") + name + " is not a number of seconds: " + shown(text)};
     token.expires_at = from + seconds;
     break;
   }

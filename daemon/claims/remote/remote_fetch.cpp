@@ -108,7 +108,7 @@ class RemoteFetch : public std::enable_shared_from_this<RemoteFetch> {
     if (head.status == 206 && received_bytes_ != 0 && goes_on(head.content_range)) return true;
     if (head.status == 206)
       return odd("with a range that was not asked for: " + head.content_range.substr(0, 100));
-    if (head.status != 200) return odd("is no answer to this request");
+    if (head.status != 200) return odd("is not a valid answer to this request");
     // The whole object, from its first byte.
     from_the_start();
     etag_ = head.etag;

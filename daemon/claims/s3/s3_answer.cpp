@@ -30,7 +30,7 @@ ServiceError::Kind kind_of_code(const std::string& code, long status) {
 
 // Services send the status first, blanks while they work, and then perhaps an error.
 std::string doubt_of_status(const RemoteAnswer& answer) {
-  if (answer.status != 200) return "is no answer to this request";
+  if (answer.status != 200) return "is not a valid answer to this request";
   if (answer.body.empty()) return {};
   const proto::Xml xml(answer.body);
   if (xml.all("Error").empty()) return {};

@@ -44,11 +44,11 @@ Result<std::string> container_credentials_url(const Environment& environment) {
   const std::string full = variable(environment, "AWS_CONTAINER_CREDENTIALS_FULL_URI");
   if (!relative.empty()) {
     if (relative.front() != '/' || !can_be_header(relative))
-      return Error{"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI is no path: it begins with '/'"};
+      return Error{"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI is not a path: it must begin with '/'"};
     return ecs_host + relative;
   }
   if (full.empty()) return std::string();
-  if (!can_be_header(full)) return Error{"AWS_CONTAINER_CREDENTIALS_FULL_URI is no URL"};
+  if (!can_be_header(full)) return Error{"AWS_CONTAINER_CREDENTIALS_FULL_URI is not a valid URL"};
   if (full.starts_with("https://") || (full.starts_with("http://") && is_near(authority_of(full))))
     return full;
   return Error{fmt::format(

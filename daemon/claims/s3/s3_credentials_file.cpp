@@ -73,7 +73,7 @@ Result<S3Credentials> S3CredentialsFile::read() {
     return unusable("has no keys in the credentials file " + shown(credentials_) +
                     ", and is not in the config file " + shown(config_));
   }
-  if (credentials_.path.empty()) return Error{"there is no HOME with a shared credentials file"};
+  if (credentials_.path.empty()) return Error{"HOME is not set, so there is no shared credentials file"};
   return Error{"the shared credentials file " + credentials_.path +
                (credentials_.seen ? " has none for profile '" + profile_ + "'" : " is not there")};
 }

@@ -16,7 +16,7 @@ Result<S3Credentials> read_json_credentials(std::string_view json) {
     return Error{"the answer's keys have characters that no key has"};
   if (const std::string& until = found["expiration"]; !until.empty()) {
     out.expires_at = parse_iso_time(until);
-    if (!out.expires_at) return Error{"the answer's Expiration is no time: " + shown(until)};
+    if (!out.expires_at) return Error{"the answer's Expiration is not a valid time: " + shown(until)};
   }
   return out;
 }

@@ -61,7 +61,8 @@ Result<S3Credentials> read_web_identity_answer(std::string_view xml) {
   if (!can_be_header(out.access_key) || !can_be_header(out.secret_key) || !can_be_header(out.session_token))
     return Error{"the answer's keys have characters that no key has"};
   out.expires_at = parse_iso_time(text("Expiration"));
-  if (!out.expires_at) return Error{"the answer's Expiration is no time: " + shown(text("Expiration"))};
+  if (!out.expires_at)
+    return Error{"the answer's Expiration is not a valid time: " + shown(text("Expiration"))};
   return out;
 }
 

@@ -117,15 +117,15 @@ TEST_CASE("what clients cannot connect to is refused, and closed", "[inherited]"
   }
   SECTION("a file") {
     fd = ::open("/dev/null", O_RDONLY);
-    wrong = "is no socket";
+    wrong = "is not a socket";
   }
   SECTION("datagrams") {
     fd = unix_socket(folder.path + "/s", SOCK_DGRAM, false);
-    wrong = "is no stream socket";
+    wrong = "is not a stream socket";
   }
   SECTION("packets") {
     fd = unix_socket(folder.path + "/s", SOCK_SEQPACKET);
-    wrong = "is no stream socket";
+    wrong = "is not a stream socket";
   }
   SECTION("a socket that nobody listens on") {
     fd = unix_socket(folder.path + "/s", SOCK_STREAM, false);
@@ -182,7 +182,7 @@ TEST_CASE("a TCP socket is for the entry with its address and port", "[inherited
     const std::string shown = (family == AF_INET ? host : "[" + host + "]") + ":";
     CHECK(matched.error() ==
           "inherited descriptor " + std::to_string(fd) + ", bound to tcp:" + shown + std::to_string(port) +
-              ", is for no entry of the configuration, allowed: the addresses of listen and admin (tcp:" +
+              ", matches no entry of the configuration, allowed: the addresses of listen and admin (tcp:" +
               shown + std::to_string(port ^ 1) + ", tcp:0.0.0.0:" + std::to_string(port) + ", tcp:" + shown +
               "0, unix:/run/s); change the .socket unit or the configuration");
   }
@@ -193,7 +193,7 @@ TEST_CASE("an abstract name is no path, and no entry is for it", "[inherited]") 
   InheritedSockets sockets = adopt(unix_socket('\0' + name), "x.socket");
   const auto matched = sockets.match({file("@" + name), file(name)});
   REQUIRE_FALSE(matched);
-  CHECK(matched.error().find("(x.socket), bound to the abstract name @" + name + ", is for no entry") !=
+  CHECK(matched.error().find("(x.socket), bound to the abstract name @" + name + ", matches no entry") !=
         std::string::npos);
 }
 
