@@ -8,7 +8,7 @@
 
 #include <new>
 
-#include "daemon/claims/digest.h"
+#include "proto/text.h"
 
 namespace bellhop {
 

@@ -2,7 +2,6 @@
 // (docs/wire-format.md, "Claim headers"). It protects against damage, not against an attacker.
 #pragma once
 
-#include <memory>
 #include <string>
 
 #include "proto/bytes.h"

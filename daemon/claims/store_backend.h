@@ -9,7 +9,6 @@
 #include <memory>
 #include <mutex>
 #include <string>
-#include <vector>
 #include "daemon/claims/claim_store.h"
 #include "daemon/claims/payload_codec.h"
 #include "daemon/metrics/store_meter.h"

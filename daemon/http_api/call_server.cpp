@@ -1,11 +1,8 @@
 #include "daemon/http_api/call_server.h"
 
-#include <strings.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#include <algorithm>
-#include <charconv>
 #include <cstring>
 #include <utility>
 

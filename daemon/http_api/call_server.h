@@ -15,7 +15,6 @@
 #include <uv.h>
 
 #include <functional>
-#include <memory>
 
 #include "daemon/http_api/call.h"
 #include "daemon/http_api/connections.h"

@@ -1,6 +1,5 @@
 #include "daemon/http_api/http_door.h"
 
-#include <csignal>
 #include <system_error>
 #include <utility>
 

@@ -1,6 +1,7 @@
 #include "daemon/http_api/http_endpoints.h"
 
 #include <algorithm>
+#include <initializer_list>
 #include <map>
 #include <optional>
 #include <utility>

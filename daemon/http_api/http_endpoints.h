@@ -2,10 +2,8 @@
 // here, before its body comes: who may ask, what there is, which methods it takes, what may be named.
 #pragma once
 
-#include <initializer_list>
 #include <memory>
 #include <string>
-#include <string_view>
 
 #include "daemon/http_api/lease_requests.h"
 #include "daemon/http_api/publisher.h"

@@ -1,6 +1,5 @@
 #include "daemon/http_api/publisher.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "daemon/http_api/answers.h"

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <string>
-#include <utility>
 
 #include "daemon/os/file_descriptor.h"
 #include "proto/result.h"

@@ -7,7 +7,6 @@
 #include <cstdint>
 #include <memory>
 #include <string>
-#include <string_view>
 
 #include "daemon/spool/sqlite_library.h"
 #include "proto/bytes.h"

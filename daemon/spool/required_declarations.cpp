@@ -7,7 +7,6 @@
 #include "config/topic.h"
 #include "daemon/broker/exchange_type.h"
 #include "proto/content_header.h"
-#include "proto/method.h"
 #include "proto/table.h"
 
 namespace bellhop {

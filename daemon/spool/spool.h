@@ -8,7 +8,6 @@
 // Any thread may call everything here. Only the spool's own threads touch the disk.
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>

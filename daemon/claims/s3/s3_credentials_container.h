@@ -5,8 +5,6 @@
 // anybody could read the token and the keys.
 #pragma once
 
-#include <memory>
-
 #include "daemon/claims/remote/plain_request.h"
 #include "daemon/claims/s3/s3_credentials.h"
 #include "daemon/claims/s3/s3_environment.h"

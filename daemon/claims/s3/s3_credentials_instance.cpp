@@ -1,7 +1,6 @@
 #include "daemon/claims/s3/s3_credentials_instance.h"
 
 #include "daemon/claims/remote/json_answer.h"
-#include "daemon/claims/s3/s3_address.h"
 #include "daemon/claims/s3/s3_credentials_json.h"
 #include "proto/percent.h"
 #include "proto/text.h"

@@ -4,8 +4,6 @@
 //   PUT /latest/api/token ─► GET .../security-credentials/ ─► GET .../security-credentials/ROLE
 #pragma once
 
-#include <memory>
-
 #include "daemon/claims/remote/plain_request.h"
 #include "daemon/claims/s3/s3_credentials.h"
 #include "daemon/claims/s3/s3_environment.h"

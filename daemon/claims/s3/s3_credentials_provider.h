@@ -14,7 +14,6 @@
 #include "daemon/claims/remote/credential_cache.h"
 #include "daemon/claims/s3/s3_credentials.h"
 #include "daemon/claims/s3/s3_credentials_file.h"
-#include "daemon/claims/s3/s3_environment.h"
 
 namespace bellhop {
 

@@ -5,7 +5,6 @@
 #include "daemon/claims/s3/iso_time.h"
 #include "daemon/claims/s3/s3_address.h"
 #include "daemon/claims/s3/s3_answer.h"
-#include "proto/percent.h"
 #include "proto/xml.h"
 
 namespace bellhop {

@@ -3,8 +3,6 @@
 // token, at the region's STS or where AWS_ENDPOINT_URL_STS or AWS_ENDPOINT_URL says.
 #pragma once
 
-#include <memory>
-
 #include "daemon/claims/remote/plain_request.h"
 #include "daemon/claims/s3/s3_credentials.h"
 #include "daemon/claims/s3/s3_environment.h"
