@@ -85,13 +85,10 @@ void ObjectCopy::read_next() {
   source_->read(offset_, count, executor_, [this, alive = std::weak_ptr(alive_)](Result<Piece> piece) {
     if (alive.expired()) return;
     if (!piece) return fail(piece.error());
-    write(piece.value());
+    const Bytes bytes = piece.value().bytes;
+    offset_ += bytes.size();
+    upload_->write(Buffer(bytes.begin(), bytes.end()), [this](size_t) { read_next(); });
   });
-}
-
-void ObjectCopy::write(const Piece& piece) {
-  offset_ += piece.bytes.size();
-  upload_->write(Buffer(piece.bytes.begin(), piece.bytes.end()), [this](size_t) { read_next(); });
 }
 
 void ObjectCopy::fail(std::string reason) {

@@ -27,7 +27,6 @@ class ObjectCopy : public Copy {
   void on_server_copy(const std::string& key);
   void on_fetched(FetchResult result);
   void read_next();
-  void write(const Piece& piece);
   void fail(std::string reason);
   void end(CopyResult result);
 

@@ -21,12 +21,12 @@ constexpr uint64_t stat_from_bytes = uint64_t{4} << 20;
 // The session's thread up to unpack(), then the strand.
 class UnpackingFetch : public std::enable_shared_from_this<UnpackingFetch> {
  public:
-  UnpackingFetch(StoreBackend& store, std::string subject, UnpackingPools pools,
-                 std::shared_ptr<const Transforms> transforms, FetchRequest request)
+  UnpackingFetch(StoreBackend& store, UnpackingPools pools, std::shared_ptr<const Transforms> transforms,
+                 FetchRequest request)
       : store_(store),
         pools_(std::move(pools)),
         request_(std::move(request)),
-        subject_(std::move(subject)),
+        subject_(fmt::format("claim {}: store '{}'", request_.key, store.name())),
         source_{nullptr, strand_for(pools_.general, Work::verify), std::move(transforms),
                 proto::marks_of(request_.key), request_.expected.size_bytes} {}
 
@@ -164,7 +164,7 @@ class UnpackingFetch : public std::enable_shared_from_this<UnpackingFetch> {
   void try_again() {
     lent_.reset();
     const auto again =
-        std::make_shared<UnpackingFetch>(store_, subject_, pools_, source_.transforms, std::move(request_));
+        std::make_shared<UnpackingFetch>(store_, pools_, source_.transforms, std::move(request_));
     again->is_second_try_ = true;
     again->request_.executor->post([again] {
       if (!again->ends_unwanted()) again->fetch({});
@@ -193,9 +193,7 @@ class UnpackingFetch : public std::enable_shared_from_this<UnpackingFetch> {
 
 void fetch_and_unpack(StoreBackend& store, UnpackingPools pools, std::shared_ptr<const Transforms> transforms,
                       FetchRequest request) {
-  std::string subject = fmt::format("claim {}: store '{}'", request.key, store.name());
-  std::make_shared<UnpackingFetch>(store, std::move(subject), std::move(pools), std::move(transforms),
-                                   std::move(request))
+  std::make_shared<UnpackingFetch>(store, std::move(pools), std::move(transforms), std::move(request))
       ->start();
 }
 

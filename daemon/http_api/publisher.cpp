@@ -34,8 +34,7 @@ class Publisher::Small final : public CallWork {
 
  private:
   void send() {
-    if (is_sent_) return;
-    if (!channel_->may_write()) return;
+    if (is_sent_ || !channel_->may_write()) return;
     is_sent_ = true;
     channel_->write_whole(body_);
   }

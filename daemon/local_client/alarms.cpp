@@ -28,14 +28,12 @@ void Alarm::set(uint64_t after_ms) {
   clear();
   const uint64_t now_ms = alarms_.now_ms();
   entry_ = alarms_.entries_.emplace(now_ms + std::min(after_ms, UINT64_MAX - now_ms), this);
-  is_set_ = true;
   alarms_.arm();
 }
 
 void Alarm::clear() {
-  if (!is_set_) return;
-  is_set_ = false;
-  alarms_.entries_.erase(entry_);
+  if (entry_) alarms_.entries_.erase(*entry_);
+  entry_.reset();
 }
 
 }  // namespace bellhop

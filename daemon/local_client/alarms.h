@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 
 #include "daemon/os/uv_handle.h"
 
@@ -44,16 +45,15 @@ class Alarm {
 
   void set(uint64_t after_ms);
   void clear();
-  bool is_set() const { return is_set_; }
+  bool is_set() const { return entry_.has_value(); }
   // Of the loop's clock. Precondition: is_set().
-  uint64_t due_ms() const { return entry_->first; }
+  uint64_t due_ms() const { return entry_.value()->first; }
 
  private:
   friend class Alarms;
   Alarms& alarms_;
   const std::function<void()> rings_;
-  Alarms::Entries::iterator entry_;
-  bool is_set_ = false;
+  std::optional<Alarms::Entries::iterator> entry_;
 };
 
 }  // namespace bellhop

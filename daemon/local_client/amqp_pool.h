@@ -30,7 +30,6 @@ class AmqpPool final : public AmqpConnectionOwner {
   static constexpr uint64_t idle_ms_max = 10'000;
 
   AmqpPool(uv_loop_t* loop, Alarms& alarms, const CurrentSnapshot& current, OpenSession open_session);
-  ~AmqpPool() = default;
 
   // Has a free channel. Null: descriptors have run out, or too many channels wait for a broker that does not
   // read.

@@ -29,11 +29,6 @@ struct FilesystemCore {
         verifying(verifying_threads),
         verifying_cached(fewer(verifying_threads)) {}
 
-  void stop_verifying() {
-    verifying.stop();
-    verifying_cached.stop();
-  }
-
   // Any thread. The place can be used: told if it was missing at the start.
   void is_there() {
     if (wait.over()) log_info("store is available again", {{"store", place.name}});

@@ -169,7 +169,8 @@ FilesystemStore::FilesystemStore(StorePlace place, proto::KeyRule keys, std::opt
       retention_ms_(retention_ms) {}
 
 FilesystemStore::~FilesystemStore() {
-  core_->stop_verifying();
+  core_->verifying.stop();
+  core_->verifying_cached.stop();
   core_->pool.stop();
 }
 

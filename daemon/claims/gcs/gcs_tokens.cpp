@@ -104,8 +104,8 @@ Result<RemoteRequest> request_of_key_file(const std::string& path) {
 }
 
 TokenFlow metadata_server_flow(const Environment& environment) {
-  const std::string host = variable(environment, "GCE_METADATA_HOST");
-  const std::string server = "http://" + (host.empty() ? "metadata.google.internal" : host);
+  const std::string server =
+      "http://" + variable(environment, "GCE_METADATA_HOST", "metadata.google.internal");
   RemoteRequest request{"GET",
                         server + "/computeMetadata/v1/instance/service-accounts/default/token",
                         {"metadata-flavor: Google"}};

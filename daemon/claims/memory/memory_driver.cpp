@@ -9,6 +9,9 @@ namespace {
 // The store as another process sees it: a payload that it lacks is not missing.
 class ForeignMemoryStore : public MemoryStore {
   using MemoryStore::MemoryStore;
+  std::string out_of_reach() const {
+    return "store '" + name() + "' is in the memory of the bellhop that runs, nobody else can look there";
+  }
   void fetch_verified(FetchRequest request) override {
     request.answer({nullptr, {FetchFailure::Kind::unavailable, out_of_reach()}});
   }

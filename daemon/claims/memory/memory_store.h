@@ -35,11 +35,6 @@ class MemoryStore : public StoreBackend {
   std::string locate(const std::string&) const override { return "memory of the bellhop that runs"; }
   size_t object_count() const;
 
- protected:
-  std::string out_of_reach() const {
-    return "store '" + name() + "' is in the memory of the bellhop that runs, nobody else can look there";
-  }
-
  private:
   std::shared_ptr<BackendUpload> make_upload(std::unique_ptr<PayloadEncoder> encoder,
                                              std::shared_ptr<Executor> executor) override;

@@ -14,17 +14,17 @@ inline const char* from_process(const char* name) {
   return std::getenv(name);
 }
 
-// Empty for one that is not set.
-inline std::string variable(const Environment& environment, const char* name) {
+// `fallback` for one that is not set, or empty.
+inline std::string variable(const Environment& environment, const char* name,
+                            std::string_view fallback = {}) {
   const char* const value = environment(name);
-  return value == nullptr ? std::string() : std::string(value);
+  return std::string(value == nullptr || *value == '\0' ? fallback : value);
 }
 
 // The file of certificates that verifies https endpoints: CURL_CA_BUNDLE or SSL_CERT_FILE. Empty: the
 // system's own.
 inline std::string find_ca_bundle(const Environment& environment) {
-  const std::string path = variable(environment, "CURL_CA_BUNDLE");
-  return path.empty() ? variable(environment, "SSL_CERT_FILE") : path;
+  return variable(environment, "CURL_CA_BUNDLE", variable(environment, "SSL_CERT_FILE"));
 }
 
 }  // namespace bellhop

@@ -169,14 +169,12 @@ class RangeFetch : public std::enable_shared_from_this<RangeFetch> {
   }
 
   void verify() {
-    FetchResult result;
-    result.xxh128 = hash_.hex();
-    if (const std::string mismatch = checksum_mismatch(request_.expected, result.xxh128); !mismatch.empty())
-      return fall_back(mismatch);
-    result.object =
-        std::make_shared<ScratchObject>(core_, file_, request_.key, plan_.payload_bytes, result.xxh128);
+    const std::string xxh128 = hash_.hex();
+    if (const auto wrong = checksum_mismatch(request_.expected, xxh128); !wrong.empty())
+      return fall_back(wrong);
+    auto object = std::make_shared<ScratchObject>(core_, file_, request_.key, plan_.payload_bytes, xxh128);
     stop();
-    request_.answer(std::move(result));
+    request_.answer({std::move(object), {}, xxh128});
   }
 
   void fail(const std::string& why) {

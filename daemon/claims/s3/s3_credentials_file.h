@@ -9,6 +9,7 @@
 #include <ctime>
 #include <optional>
 #include <string>
+#include <tuple>
 
 #include "daemon/claims/s3/s3_credentials.h"
 #include "daemon/claims/s3/s3_environment.h"
@@ -31,14 +32,7 @@ class S3CredentialsFile {
   bool has_changed(uint64_t now_ms);
 
  private:
-  struct Look {
-    dev_t device = 0;
-    ino_t inode = 0;
-    off_t size_bytes = 0;
-    time_t seconds = 0;
-    long nanoseconds = 0;
-    bool operator==(const Look&) const = default;
-  };
+  using Look = std::tuple<dev_t, ino_t, off_t, time_t, long>;  // the file, its size, and its time in s and ns
   struct File {
     std::string path;
     std::optional<Look> seen;

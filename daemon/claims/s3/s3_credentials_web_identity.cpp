@@ -20,7 +20,7 @@ S3CredentialsSource web_identity_credentials(const Environment& environment, con
   const std::string token_file = variable(environment, "AWS_WEB_IDENTITY_TOKEN_FILE");
   const std::string role = variable(environment, "AWS_ROLE_ARN");
   if (token_file.empty() || role.empty()) return nullptr;
-  return [token_file, role, session = variable(environment, "AWS_ROLE_SESSION_NAME"),
+  return [token_file, role, session = variable(environment, "AWS_ROLE_SESSION_NAME", "bellhop"),
           url = sts_endpoint(environment, region), &requests](S3CredentialsDone done) {
     // Read each time: Kubernetes renews it.
     const Result<std::string> token = read_token(token_file);
@@ -29,7 +29,7 @@ S3CredentialsSource web_identity_credentials(const Environment& environment, con
                                       {{"Action", "AssumeRoleWithWebIdentity"},
                                        {"Version", "2011-06-15"},
                                        {"RoleArn", role},
-                                       {"RoleSessionName", session.empty() ? "bellhop" : session},
+                                       {"RoleSessionName", session},
                                        {"WebIdentityToken", token.value()}},
                                       "application/xml");
     request.within_ms = answer_within_ms;

@@ -18,17 +18,14 @@ bool opens_section(std::string_view line, std::string_view section) {
 }
 
 std::string shared_file(const Environment& environment, const char* name, const char* below_home) {
-  std::string path = variable(environment, name);
-  if (!path.empty()) return path;
   const std::string home = variable(environment, "HOME");
-  return home.empty() ? std::string() : home + below_home;
+  return variable(environment, name, home.empty() ? "" : home + below_home);
 }
 
 }  // namespace
 
 std::string aws_profile(const Environment& environment) {
-  const std::string name = variable(environment, "AWS_PROFILE");
-  return name.empty() ? "default" : name;
+  return variable(environment, "AWS_PROFILE", "default");
 }
 
 std::string credentials_file(const Environment& environment) {
@@ -109,8 +106,7 @@ Result<config::S3Store> with_endpoint_of(const Environment& environment, config:
 }
 
 std::string find_s3_ca_bundle(const Environment& environment) {
-  const std::string path = variable(environment, "AWS_CA_BUNDLE");
-  return path.empty() ? find_ca_bundle(environment) : path;
+  return variable(environment, "AWS_CA_BUNDLE", find_ca_bundle(environment));
 }
 
 }  // namespace bellhop
