@@ -4,6 +4,7 @@
 
 #include "daemon/app/adopt_sockets.h"
 #include "daemon/app/daemon.h"
+#include "daemon/base/fixed_wait.h"
 #include "daemon/base/problem_lines.h"
 #include "daemon/cli/folders.h"
 #include "daemon/cli/greeting.h"
@@ -21,8 +22,9 @@ int run(const config::Source& source) {
   const Result<ServiceEnvironment> environment = take_service_environment();
   config::Loaded loaded = config::load(source);
   if (!environment) loaded.errors.push_back("bellhop: " + environment.error());
+  if (!test_waits()) loaded.errors.push_back("bellhop: " + test_waits().error());
   if (print_errors(std::cerr, loaded.errors))
-    return environment && loaded.lacks_only_files ? 1 : exit_wrong_usage;
+    return environment && test_waits() && loaded.lacks_only_files ? 1 : exit_wrong_usage;
   if (const auto made = source.is_generated() ? make_folders(loaded.config) : Result<void>(); !made)
     return fail_with(1, std::cerr, made.error());
   auto config = std::make_shared<const config::Config>(std::move(loaded.config));

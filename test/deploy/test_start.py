@@ -92,6 +92,11 @@ def test_a_variable_that_is_not_set_is_wrong_for_good(start):
     assert code == 2 and "service: environment variable BELLHOP_TEST_NONE is not set" in line
 
 
+def test_a_test_wait_that_cannot_be_read_is_wrong_for_good(start):
+    code, [line] = start({}, env={"BELLHOP_TEST_WAITS": "close=1s"})
+    assert code == 2 and "BELLHOP_TEST_WAITS: 'close=1s' must be NAME=MILLISECONDS" in line
+
+
 AS_NOBODY = "import os, sys; os.setgroups([]); os.setgid(65534); os.setuid(65534); os.execv(sys.argv[1], sys.argv[1:])"
 
 
