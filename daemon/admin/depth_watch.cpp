@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "daemon/base/fixed_wait.h"
 #include "daemon/depths/depths_json.h"
 
 namespace bellhop {
@@ -10,6 +11,7 @@ namespace bellhop {
 namespace {
 
 constexpr std::chrono::milliseconds request_poll{100}, logout_wait{200};
+const std::chrono::milliseconds depths_interval{fixed_wait_ms("depths", 5000)};
 
 StepsAtSidecar steps_at_sidecar(const Meter& meter) {
   const auto names = meter.names();  // before the totals, which may then know more
@@ -34,7 +36,7 @@ void DepthWatch::request() {
     ended_at_ = now;
     return;
   }
-  if (!is_looking_ && (!began_at_ || now >= *began_at_ + interval)) {
+  if (!is_looking_ && (!began_at_ || now >= *began_at_ + depths_interval)) {
     is_looking_ = true;
     began_at_ = now;
   }

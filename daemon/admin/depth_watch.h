@@ -1,5 +1,5 @@
 // DepthWatch: the depths of the queues, for whoever looks at a running bellhop. It asks the broker only when
-// it is asked itself, at most once in `interval`, and on a thread of its own. Its connections close soon
+// it is asked itself, at most once in 5 seconds, and on a thread of its own. Its connections close soon
 // after the last look. Any thread.
 #pragma once
 
@@ -22,7 +22,7 @@ namespace bellhop {
 
 class DepthWatch {
  public:
-  static constexpr std::chrono::seconds interval{5}, patience{2}, linger{15};
+  static constexpr std::chrono::seconds patience{2}, linger{15};
 
   // Both outlive it.
   DepthWatch(const AdminSources& sources, History& history) : sources_(sources), history_(history) {}

@@ -8,6 +8,7 @@
 #include "daemon/app/make_snapshot.h"
 #include "daemon/app/service_status.h"
 #include "daemon/app/warnings.h"
+#include "daemon/base/fixed_wait.h"
 #include "daemon/listen/paths_json.h"
 #include "daemon/log/assert.h"
 #include "daemon/log/log.h"
@@ -21,7 +22,7 @@ namespace {
 
 // The end of drain_timeout is kept for closing the remaining sessions and the stores.
 constexpr uint64_t last_closes_ms_max = 2000;
-constexpr uint64_t housekeeping_ms = 5000;
+const uint64_t housekeeping_ms = fixed_wait_ms("housekeeping", 5000);
 constexpr unsigned trims_after_shrinking = 2;  // threads that have just ended give some back only later
 constexpr std::chrono::milliseconds last_wait{1000};
 

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "daemon/base/fixed_wait.h"
+
 namespace bellhop {
 
 BrokerWatch::BrokerWatch(uv_loop_t* loop, std::shared_ptr<const config::Config> config,
@@ -14,7 +16,7 @@ BrokerWatch::BrokerWatch(uv_loop_t* loop, std::shared_ptr<const config::Config> 
       is_needed_(std::move(is_needed)),
       found_(std::move(found)),
       timer_(loop, [this] { look(); }) {
-  timer_.start(0, pause_ms);
+  timer_.start(0, fixed_wait_ms("broker_watch", pause_ms));
 }
 
 void BrokerWatch::look() {

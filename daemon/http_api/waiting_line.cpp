@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "daemon/base/fixed_wait.h"
 #include "daemon/http_api/answers.h"
 #include "daemon/log/trouble.h"
 
@@ -15,7 +16,7 @@ namespace {
 
 constexpr uint64_t pause_ms_min = 5, pause_ms_max = 100;
 // Longer, and other hosts' workers would miss the message.
-constexpr uint64_t unclaimed_ms_max = 10'000;
+const uint64_t unclaimed_ms_max = fixed_wait_ms("unclaimed", 10'000);
 // A queue's arguments change only when it is declared anew, and each probe is an error in the broker's log.
 constexpr uint64_t probe_every_ms = 600'000;
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/base/fixed_wait.h"
 #include "daemon/log/assert.h"
 #include "daemon/log/trouble.h"
 #include "proto/reply_codes.h"
@@ -13,11 +14,12 @@ using namespace proto;
 
 namespace {
 
-constexpr uint64_t close_wait_ms = 5000;     // for a close-ok
 constexpr uint64_t content_wait_ms = 5000;   // for returns that are being restored, before a connection.close
 constexpr uint64_t drain_wait_ms = 1000;     // for an answer while draining: the process waits with it
-constexpr uint64_t linger_ms = 5000;         // for a gone client's complete publishes
 constexpr uint64_t peer_end_wait_ms = 2000;  // for the end of a socket whose writes are shut
+
+const uint64_t close_wait_ms = fixed_wait_ms("close", 5000);  // for a close-ok
+const uint64_t linger_ms = fixed_wait_ms("linger", 5000);     // for a gone client's complete publishes
 
 }  // namespace
 
