@@ -4,6 +4,7 @@ import pytest
 
 from support import amqp, slips
 from support.admin import Admin, Changes
+from support.bellhop import short_waits
 from support.claims import MISSING, Consumer, Marker, Side, claim, put_object
 from support.proxy import Proxy
 from support.publishing import declare, publisher
@@ -165,7 +166,8 @@ def test_sessions_and_how_they_end(daemon, admin):
 
 def test_the_broker_is_gone_and_comes_back(bellhop, rabbit):
     with Proxy(rabbit.upstream) as proxy:
-        daemon = bellhop({"broker": {"url": f"{rabbit.url.split('://')[0]}://{proxy.address}"}})
+        daemon = bellhop({"broker": {"url": f"{rabbit.url.split('://')[0]}://{proxy.address}"}},
+                         env=short_waits(broker_watch=1000))
         admin = Admin(daemon.admin_socket)
         client = amqp.connect(daemon.socket)
         wait_until(lambda: admin.metrics()["bellhop_broker_up", ""] == 1, 20, "the broker")

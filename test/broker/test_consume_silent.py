@@ -2,6 +2,7 @@
 
 import pytest
 
+from support.bellhop import short_waits
 from support.claims import Consumer, Side, body_of, claim, put_object
 
 SILENT = "its store did not answer"
@@ -9,9 +10,11 @@ SILENT = "its store did not answer"
 
 @pytest.fixture
 def silent(bellhop, broker, name, gate):
-    """A daemon with a store that can be made to stand still, and a queue: silent({...}, arguments=...)."""
-    def run(config=None, **options):
-        return bellhop(config, env=gate.env), Side(broker, name(), **options)
+    """A daemon with a store that can be made to stand still, and a queue: silent({...}, arguments=...).
+    The least wait is 2 s instead of 10, unless it `is_patient`."""
+    def run(config=None, is_patient=False, **options):
+        waits = {} if is_patient else short_waits(silent_store=2000)
+        return bellhop(config, env={**gate.env, **waits}), Side(broker, name(), **options)
 
     yield run
     gate.open()
@@ -29,6 +32,7 @@ def test_after_hold_max_that_claim_alone_is_parked_and_the_late_answer_is_ignore
     daemon.wait_log(SILENT)
     # Its transfer is free again, and what it reads at last is nobody's.
     gate.open()
+    daemon.reconfigure(consume={"hold_max": "10m"})  # a busy disk must not count as silent
     side.send(*[claim(put_object(daemon, b"later %d" % n)) for n in range(3)])
     assert consumer.bodies(3) == [b"later %d" % n for n in range(3)]
     consumer.ack(0, multiple=True)
@@ -37,12 +41,12 @@ def test_after_hold_max_that_claim_alone_is_parked_and_the_late_answer_is_ignore
 
 
 def test_what_waits_for_its_turn_behind_the_silent_ones_is_given_up_with_them(silent, gate):
-    """Each would have its own ten seconds otherwise, and the broker's consumer timeout would end before the last."""
+    """Each would have its own wait otherwise, and the broker's consumer timeout would end before the last."""
     daemon, side = silent({"consume": {"hold_max": "1s"}, "limits": {"transfers_per_session": 2}})
     gate.close(call="pread")
-    side.send(*[claim(put_object(daemon, b"payload")) for _ in range(12)], b"behind")
+    side.send(*[claim(put_object(daemon, b"payload")) for _ in range(48)], b"behind")
     assert Consumer(daemon, side.queue).deliver(timeout=30).body == b"behind"
-    side.wait_parked(12)
+    side.wait_parked(48)
 
 
 def test_one_that_came_back_twice_does_not_wait_for_hold_max(silent, gate):
@@ -75,7 +79,7 @@ def test_it_is_told_and_no_consumers_end_waits_for_it(silent, gate):
 
 def test_a_store_that_is_slow_is_not_silent(silent, gate):
     """Each piece of a large object takes its time, all of it longer than hold_max."""
-    daemon, side = silent({"consume": {"hold_max": "1s"}})
+    daemon, side = silent({"consume": {"hold_max": "1s"}}, is_patient=True)
     body = body_of(4 << 20)
     gate.delay(call="pread", milliseconds=1000)
     side.send(claim(put_object(daemon, body)))

@@ -6,6 +6,7 @@ import uuid
 import pytest
 
 from support import amqp
+from support.bellhop import short_waits
 from support.claims import Consumer, Side, body_of, claim, put_object
 from support.packing import MARKS, Key, headers_of, object_name, pack, settings
 from support.publishing import KIB, MIB
@@ -19,7 +20,8 @@ class Setting:
         self.key, self.store = Key.make(folder), folder / "store"
         self.store.mkdir()
         store = {"type": "filesystem", "path": str(self.store), "fsync": False, **settings(self.key)}
-        self.daemon, self.side = bellhop({"stores": {"claims": store}}), Side(broker, name())
+        self.daemon = bellhop({"stores": {"claims": store}}, env=short_waits(housekeeping=1000))
+        self.side = Side(broker, name())
 
     def put(self, payload, marks="~age"):
         """Stores it, and returns its claim's headers."""

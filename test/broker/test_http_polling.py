@@ -10,7 +10,7 @@ import pytest
 from support import http
 from support.admin import Admin
 from support.amqp import Typed
-from support.bellhop import run_cli
+from support.bellhop import run_cli, short_waits
 from support.proxy import Proxy
 from support.publishing import KIB, MIB, count, pattern
 from support.rabbitmq import TIME_FACTOR, version, wait_until
@@ -157,7 +157,7 @@ def leave_unclaimed(door, wire, queue, body):
 
 @pytest.mark.parametrize("size", [70 * KIB, 3 * MIB], ids=["whole at the door", "larger than its buffer"])
 def test_a_message_that_nobody_comes_for_goes_back_where_that_counts_no_delivery(door, queue, connect, size):
-    door, jobs = door(), queue({**QUORUM, "x-delivery-limit": 0})
+    door, jobs = door(env=short_waits(unclaimed=2000)), queue({**QUORUM, "x-delivery-limit": 0})
     wire, body = connect(door), pattern(size)
     for each in (jobs, door.queue):
         leave_unclaimed(door, wire, each, body)

@@ -7,6 +7,7 @@ import urllib.parse
 import pytest
 
 from support import slips
+from support.bellhop import short_waits
 from support.http_shop import PATIENT
 from support.publishing import MIB, count, key_of, pattern
 
@@ -80,8 +81,8 @@ def test_an_expired_lease_counts_no_attempt(http_shop):
 
 
 def test_a_message_that_no_client_saw_counts_no_attempt(http_shop):
-    """Its receive has ended while the store was away. bellhop gives it back by a nack after 10 s."""
-    shop = http_shop("one", retry=["1h"])
+    """Its receive has ended while the store was away. bellhop gives it back by a nack when nobody comes for it."""
+    shop = http_shop("one", retry=["1h"], env=short_waits(unclaimed=2000))
     shop.start(pattern(MIB))
     (payload,) = shop.daemon.store_path.glob("[!.]*")
     with shop.store_away():

@@ -7,7 +7,7 @@ import pytest
 
 from support import amqp
 from support.admin import Admin
-from support.bellhop import run_cli
+from support.bellhop import run_cli, short_waits
 from support.certificates import Authority
 from support.rabbitmq import free_port, wait_until
 from support.tls_front import TlsFront
@@ -61,7 +61,8 @@ def test_readiness_follows_the_user_without_a_client(bellhop, rabbit, name):
     """Two daemons share the wait for the next look."""
     comes, goes = name("comes"), name("goes")
     rabbit.add_user(goes, "secret")
-    daemons = [bellhop({"broker": {"username": user, "password": "secret"}}) for user in (comes, goes)]
+    env = short_waits(broker_watch=2000)
+    daemons = [bellhop({"broker": {"username": user, "password": "secret"}}, env=env) for user in (comes, goes)]
     admins = [Admin(daemon.admin_socket) for daemon in daemons]
     wait_until(lambda: [admin.get("/readyz").status for admin in admins] == [503, 200], what="the first looks")
     rabbit.add_user(comes, "secret")

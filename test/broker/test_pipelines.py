@@ -8,7 +8,7 @@ import pytest
 
 from support import slips
 from support.admin import Admin
-from support.bellhop import run_cli
+from support.bellhop import run_cli, short_waits
 from support.proxy import Proxy
 from support.rabbitmq import free_port
 from support.retries import TIMEOUT_S, rule, verdict
@@ -41,7 +41,7 @@ def status_with(daemon, words):
 
 def test_the_command_and_status_say_where_a_pipeline_is_stuck(bellhop, site, name):
     shop = StuckShop(site, name("shop"))
-    daemon = bellhop(shop.config)
+    daemon = bellhop(shop.config, env=short_waits(depths=1000))
     shop.get_stuck(daemon)
     expected = {key: STUCK.get(key, 0) for key in shop.at_broker()}
     eventually(lambda: shop.at_broker() == expected, "the broker's counts")
@@ -69,7 +69,8 @@ def test_a_step_whose_depth_falls_has_a_worker(bellhop, site, name):
     line = slips.Line(site.direct, name("line"), "polled", "idle")
     for step in line.steps:
         site.put(line.queue(step), b"1", b"2", b"3")
-    admin = Admin(bellhop({"broker": broker_of(site), "pipelines": line.config()}).admin_socket)
+    daemon = bellhop({"broker": broker_of(site), "pipelines": line.config()}, env=short_waits(depths=1000))
+    admin = Admin(daemon.admin_socket)
 
     def steps():
         return [(step["waiting"], step["state"]) for step in known_depths(admin)["pipelines"][0]["steps"]]

@@ -5,6 +5,7 @@ import os
 
 import pytest
 
+from support.bellhop import short_waits
 from support.publishing import KIB, MIB, count, declare, key_of, open_payloads, pattern, publisher
 from support.rabbitmq import wait_until
 
@@ -146,8 +147,8 @@ def test_a_flood_of_small_publishes_of_a_client_that_dies_at_once_is_published(b
         wait_until(lambda: count(direct, queue) == 4000 * round_, what="all publishes in the queue")
 
 
-def test_a_dead_clients_uploads_are_given_up_after_the_linger(held_up, gate):
-    queue, direct, daemon, up = held_up()
+def test_a_dead_clients_uploads_are_given_up_after_the_linger(publishing, gate):
+    queue, direct, daemon, up = publishing(env={**gate.env, **short_waits(linger=1500)})
     gate.close()
     up.channel.publish("", queue, pattern(70 * KIB))
     up.client.abort()

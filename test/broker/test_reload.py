@@ -13,7 +13,7 @@ import pytest
 
 from support import amqp
 from support.admin import Admin
-from support.bellhop import run_cli
+from support.bellhop import run_cli, short_waits
 from support.certificates import Authority, shared_authority
 from support.claims import Consumer, Side, body_of, claim, put_object
 from support.publishing import count, declare, open_payloads, publisher
@@ -264,7 +264,7 @@ def test_a_claim_of_a_store_that_is_not_configured_is_held_until_it_is_again(bel
 
 
 def test_a_removed_store_ends_when_nothing_needs_it(bellhop, broker, name):
-    daemon = bellhop({"claim_check": {"store": "claims"}})
+    daemon = bellhop({"claim_check": {"store": "claims"}}, env=short_waits(housekeeping=200))
     other = daemon.folder / "other"
     other.mkdir()
     stores = json.loads(daemon.config_path.read_text())["stores"]
@@ -301,7 +301,7 @@ def test_a_retention_that_was_taken_away_removes_nothing_more(bellhop, tmp_path)
     claims = tmp_path / "claims"
     claims.mkdir()
     store = {"type": "filesystem", "path": str(claims)}
-    daemon = bellhop({"stores": {"claims": {**store, "retention": "1m"}}})
+    daemon = bellhop({"stores": {"claims": {**store, "retention": "1m"}}}, env=short_waits(housekeeping=200))
     first = old_object(claims)
     wait_until(lambda: not first.exists(), 20, "retention")
     rewrite(daemon, stores={"claims": store})

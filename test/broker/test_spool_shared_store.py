@@ -5,7 +5,7 @@ import time
 import uuid
 
 from support.backlog import NO_BROKER, config_for, message, wait_for, write_spool
-from support.bellhop import run_cli
+from support.bellhop import run_cli, short_waits
 from support.publishing import CLAIM, declare
 from support.rabbitmq import wait_until
 from support.spool_host import Host
@@ -34,7 +34,7 @@ def test_waiting_payloads_are_renewed_at_start_and_hourly(bellhop, tmp_path):
     waiting, orphan = old_payload(store), old_payload(store)
     write_spool(tmp_path / "spool", [message("a", CLAIM + waiting.name.encode())])
     bellhop(config_for(tmp_path / "spool", {"url": NO_BROKER}, {"max_age": "3650d"}, stores=stores(store)),
-            env=host.env)
+            env={**host.env, **short_waits(housekeeping=200)})
     wait_until(lambda: is_renewed(waiting), what="the renewal at start")
     os.utime(waiting, (LONG_AGO, LONG_AGO))
     wait_until(lambda: host.pass_time(3601) or is_renewed(waiting), what="the hourly renewal")

@@ -4,14 +4,16 @@
 import pytest
 
 from support import amqp
+from support.bellhop import short_waits
 from support.proxy import Proxy
 from support.rabbitmq import TLS, wait_until
 
 
 @pytest.fixture
-def through_proxy(bellhop, rabbit):
+def through_proxy(request, bellhop, rabbit):
+    """Its parameter, if it has one, is the daemon's environment."""
     with Proxy(rabbit.upstream) as proxy:
-        yield proxy, bellhop({"broker": {"url": proxy.url}})
+        yield proxy, bellhop({"broker": {"url": proxy.url}}, env=getattr(request, "param", None))
 
 
 @pytest.mark.parametrize("fault", ["cut", "reset"])
@@ -83,6 +85,7 @@ def test_a_connection_that_breaks_anywhere_is_told(through_proxy, broker, name, 
     direct.call("queue.delete", queue=queue)
 
 
+@pytest.mark.parametrize("through_proxy", [short_waits(close=1000)], ids=["no close-ok"], indirect=True)
 def test_the_last_whole_frames_of_the_broker_come_before_the_close(through_proxy, name):
     """A content that is half out when the connection breaks is never followed by a frame that the client takes for its rest."""
     proxy, daemon = through_proxy

@@ -10,7 +10,7 @@ import time
 import pytest
 
 from support import amqp
-from support.bellhop import binary, run_cli
+from support.bellhop import binary, run_cli, short_waits
 from support.proxy import Proxy
 from support.publishing import count, open_payloads
 from support.rabbitmq import wait_until
@@ -263,8 +263,9 @@ def test_what_a_client_publishes_in_the_rest_before_the_close_was_not_accepted(b
 @pytest.fixture
 def waiting_for_its_store(session, gate):
     """daemon, client = waiting_for_its_store(drain_timeout): a client with a publish whose upload stands still."""
-    def run(drain_timeout):
-        daemon, client, channel, queue = session({"limits": {"drain_timeout": drain_timeout}}, env=gate.env, expect_exit=1)
+    def run(drain_timeout, **waits_ms):
+        daemon, client, channel, queue = session({"limits": {"drain_timeout": drain_timeout}},
+                                                 env={**gate.env, **short_waits(**waits_ms)}, expect_exit=1)
         channel.call("confirm.select")
         gate.close()
         channel.publish("", queue, b"x" * 100_000)
@@ -287,7 +288,7 @@ def test_a_store_that_stands_still_does_not_keep_the_process(waiting_for_its_sto
 
 
 def test_a_second_signal_ends_at_once_what_waits_for_a_store(waiting_for_its_store):
-    daemon, client = waiting_for_its_store("60s")
+    daemon, client = waiting_for_its_store("60s", linger=2000)
     client.abort()
     drain(daemon)
     daemon.wait_log("session closed session=")  # no session is left, the store is being closed

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from support import amqp
-from support.bellhop import run_cli
+from support.bellhop import run_cli, short_waits
 from support.claims import body_of
 from support.publishing import publisher
 from support.rabbitmq import free_port, wait_until
@@ -55,7 +55,8 @@ def test_a_bucket_that_refuses_the_key(bellhop, manager, plain_s3rver):
 
 def test_a_store_that_a_reload_takes_away_is_waited_for_no_more(bellhop, manager, plain_s3rver):
     nobody = plain_s3rver.store(endpoint=f"http://127.0.0.1:{free_port()}")
-    daemon = bellhop({"stores": {"archive": nobody, "claims": {"type": "memory"}}, "claim_check": {"store": "claims"}}, env=manager.env)
+    daemon = bellhop({"stores": {"archive": nobody, "claims": {"type": "memory"}}, "claim_check": {"store": "claims"}},
+                     env={**manager.env, **short_waits(housekeeping=200)})
     manager.wait_for_status("waits for store 'archive'")
     config = json.loads(daemon.config_path.read_text())
     del config["stores"]["archive"]

@@ -41,6 +41,11 @@ def binary():
     return os.environ.get("BELLHOP_BIN") or str(ROOT / "build" / "dev" / "daemon" / "bellhop")
 
 
+def short_waits(**waits_ms):
+    """The environment that shortens these fixed waits of the daemon. test/README.md has the names."""
+    return {"BELLHOP_TEST_WAITS": ",".join(f"{name}={wait_ms}" for name, wait_ms in waits_ms.items())}
+
+
 def loader():
     """BELLHOP_TEST_NEWER=1: the daemon runs as after an upgrade of its host, with the libraries of the later RabbitMQ's Debian. Only
     those that this Debian has not installed under the same name are still the host's."""
