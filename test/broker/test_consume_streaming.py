@@ -222,7 +222,7 @@ def test_an_object_whose_name_is_taken_away_while_it_is_handed_over_reaches_the_
     while client.read_frame().type != amqp.FRAME_HEADER:
         pass
     (daemon.store_path / key).unlink()  # by retention
-    have = b""
+    have = bytearray()
     while len(have) < len(payload):
         have += client.read_frame().payload
     assert have == payload

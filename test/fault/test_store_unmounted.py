@@ -88,7 +88,7 @@ def test_a_delivery_that_has_begun_is_finished(mounted, broker, name):
     consumer.client.read_frame()
     mounted.undo()
     consumer.client.assembler._open = None
-    have = b""
+    have = bytearray()
     while len(have) < 30 * MIB:
         frame = consumer.client.read_frame()
         have += frame.payload if frame.type == 3 else b""

@@ -9,6 +9,7 @@
 
 import os
 import pathlib
+import struct
 import uuid
 
 from . import amqp
@@ -25,7 +26,7 @@ def claim(key):
 
 def body_of(size, seed=0):
     """Bytes that show what was lost or moved: no two neighbouring blocks are alike."""
-    block = b"".join(((i * 2654435761 + seed) & 0xFFFFFFFF).to_bytes(4, "big") for i in range(4096))
+    block = struct.pack(">4096I", *[(i * 2654435761 + seed) & 0xFFFFFFFF for i in range(4096)])
     return (block * (size // len(block) + 1))[:size]
 
 

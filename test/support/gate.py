@@ -15,11 +15,17 @@ import subprocess
 SUPPORT = pathlib.Path(__file__).parent
 SOURCE = SUPPORT / "gated_disk.c"
 
+_libraries = {}  # by source; a process compiles each only once
+
 
 def preloaded(source, folder):
     """The environment with which a daemon loads the C file, compiled into the folder."""
     library = pathlib.Path(folder) / (source.stem + ".so")
-    subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-o", str(library), str(source), "-ldl"], check=True)
+    if source not in _libraries:
+        subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-o", str(library), str(source), "-ldl"], check=True)
+        _libraries[source] = library.read_bytes()
+    elif not library.exists():  # one that is there may be loaded
+        library.write_bytes(_libraries[source])
     asan = os.environ.get("ASAN_OPTIONS", "detect_leaks=1:abort_on_error=0:halt_on_error=1")
     return {"LD_PRELOAD": str(library), "ASAN_OPTIONS": asan + ":verify_asan_link_order=0"}
 

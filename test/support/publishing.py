@@ -2,6 +2,7 @@
 
 import pathlib
 import re
+import struct
 import types
 
 from . import amqp
@@ -17,7 +18,8 @@ CLAIM_HEADERS = ["bellhop-claim-key", "bellhop-claim-store", "bellhop-claim-size
 
 def pattern(size, seed=0):
     """A body of that size, in which a shifted or repeated piece would show."""
-    words = b"".join((i * 2654435761 + seed & 0xFFFFFFFF).to_bytes(4, "big") for i in range(min(size, 65536) // 4 + 1))
+    numbers = [i * 2654435761 + seed & 0xFFFFFFFF for i in range(min(size, 65536) // 4 + 1)]
+    words = struct.pack(f">{len(numbers)}I", *numbers)
     return (words * (size // len(words) + 1))[:size]
 
 
