@@ -1,5 +1,6 @@
 #include "proto/table.h"
 
+#include <array>
 #include <limits>
 
 #include "proto/text.h"
@@ -12,54 +13,32 @@ namespace {
 constexpr size_t malformed = std::numeric_limits<size_t>::max();
 constexpr int depth_max = 64;
 
+// By type octet. 0: the type has no value (V), says its length itself, or is unknown.
+constexpr std::array<uint8_t, 256> fixed_value_bytes = [] {
+  std::array<uint8_t, 256> sizes{};
+  sizes['t'] = sizes['b'] = sizes['B'] = 1;
+  sizes['s'] = sizes['u'] = 2;
+  sizes['I'] = sizes['i'] = sizes['f'] = 4;
+  sizes['D'] = 5;
+  sizes['l'] = sizes['L'] = sizes['d'] = sizes['T'] = 8;
+  return sizes;
+}();
+
 bool is_walkable(Bytes bytes, bool is_table, int depth);
 
 // The size of the value that `rest` starts with, which is at nesting level `depth` (1 in the outermost
 // table).
 size_t value_bytes(char type, Bytes rest, int depth) {
-  size_t size = 0;
-  switch (type) {
-    case 't':
-    case 'b':
-    case 'B':
-      size = 1;
-      break;
-    case 's':
-    case 'u':
-      size = 2;
-      break;
-    case 'I':
-    case 'i':
-    case 'f':
-      size = 4;
-      break;
-    case 'l':
-    case 'L':
-    case 'd':
-    case 'T':
-      size = 8;
-      break;
-    case 'D':
-      size = 5;
-      break;
-    case 'V':
-      return 0;
-    case 'S':
-    case 'x':
-    case 'A':
-    case 'F': {
-      if (rest.size() < 4) return malformed;
-      const size_t content = load_u32(rest.data());
-      if (rest.size() - 4 < content) return malformed;
-      if ((type == 'A' || type == 'F') && !is_walkable(rest.subspan(4, content), type == 'F', depth + 1)) {
-        return malformed;
-      }
-      return 4 + content;
-    }
-    default:
-      return malformed;
+  if (type != 'S' && type != 'x' && type != 'A' && type != 'F') {
+    const size_t size = fixed_value_bytes[static_cast<uint8_t>(type)];
+    return rest.size() < size || (size == 0 && type != 'V') ? malformed : size;
   }
-  return rest.size() < size ? malformed : size;
+  if (rest.size() < 4) return malformed;
+  const size_t content = load_u32(rest.data());
+  if (rest.size() - 4 < content) return malformed;
+  if ((type == 'A' || type == 'F') && !is_walkable(rest.subspan(4, content), type == 'F', depth + 1))
+    return malformed;
+  return 4 + content;
 }
 
 // Whether the content of a table (named values) or of an array (values) is well-formed. Every byte is looked
@@ -91,32 +70,17 @@ std::optional<int64_t> decimal_integer(std::string_view text) {
   return whole_number<int64_t>(text);
 }
 
-std::optional<Field> ArrayCursor::next() {
+template <bool has_names>
+std::optional<Field> FieldCursor<has_names>::next() {
   if (rest_.empty() || !ok_) return std::nullopt;
-  Field field;
-  field.type = static_cast<char>(rest_[0]);
-  const size_t size = value_bytes(field.type, rest_.subspan(1), 1);
-  if (size == malformed) {
-    ok_ = false;
-    return std::nullopt;
-  }
-  field.value = rest_.subspan(1, size);
-  field.raw = rest_.first(1 + size);
-  rest_ = rest_.subspan(1 + size);
-  return field;
-}
-
-std::optional<Field> TableCursor::next() {
-  if (rest_.empty() || !ok_) return std::nullopt;
-  const size_t name_bytes = rest_[0];
-  const size_t value_at = name_bytes + 2;
+  const size_t type_at = has_names ? size_t{1} + rest_[0] : 0, value_at = type_at + 1;
   if (rest_.size() < value_at) {
     ok_ = false;
     return std::nullopt;
   }
   Field field;
-  field.name = as_text(rest_.subspan(1, name_bytes));
-  field.type = static_cast<char>(rest_[name_bytes + 1]);
+  if constexpr (has_names) field.name = as_text(rest_.subspan(1, type_at - 1));
+  field.type = static_cast<char>(rest_[type_at]);
   const size_t size = value_bytes(field.type, rest_.subspan(value_at), 1);
   if (size == malformed) {
     ok_ = false;
@@ -127,6 +91,8 @@ std::optional<Field> TableCursor::next() {
   rest_ = rest_.subspan(value_at + size);
   return field;
 }
+template class FieldCursor<true>;
+template class FieldCursor<false>;
 
 bool table_is_well_formed(Bytes fields) {
   return is_walkable(fields, true, 1);

@@ -19,9 +19,10 @@ struct Field {
 // Walks the fields of one table. `fields`: the table without its length. When next() returned nothing, ok()
 // says whether the table was walked to its end. False: an unknown type, truncation, or a nested table or
 // array that is malformed or more than 64 deep.
-class TableCursor {
+template <bool has_names>
+class FieldCursor {
  public:
-  explicit TableCursor(Bytes fields) : rest_(fields) {}
+  explicit FieldCursor(Bytes fields) : rest_(fields) {}
   std::optional<Field> next();
   bool ok() const { return ok_; }
 
@@ -29,6 +30,10 @@ class TableCursor {
   Bytes rest_;
   bool ok_ = true;
 };
+using TableCursor = FieldCursor<true>;
+// For the values of an array (A), given without its own length. Nested ones count their depth anew, so a
+// caller that goes into them bounds its own.
+using ArrayCursor = FieldCursor<false>;
 
 bool table_is_well_formed(Bytes fields);
 
@@ -40,19 +45,6 @@ inline std::optional<Field> find_field(Bytes fields, std::string_view name) {
   }
   return std::nullopt;
 }
-
-// Walks the values of an array (A), given without its own length, as fields without a name. As TableCursor;
-// nested ones count their depth anew, so a caller that goes into them bounds its own.
-class ArrayCursor {
- public:
-  explicit ArrayCursor(Bytes values) : rest_(values) {}
-  std::optional<Field> next();
-  bool ok() const { return ok_; }
-
- private:
-  Bytes rest_;
-  bool ok_ = true;
-};
 
 // A string (S) or byte array (x) field's bytes; nothing for another type.
 std::optional<std::string_view> field_string(const Field& field);
