@@ -4,17 +4,29 @@
 // recurse as deep as a peer likes. So the arguments are first measured against the method's layout, tables
 // walked to a bounded depth, and only what fits exactly is handed to it.
 
+#include <algorithm>
 #include <initializer_list>
 
 #include "proto/method.h"
 #include "proto/rabbitmq_c.h"
 #include "proto/table.h"
+#include "proto/topology.h"
+#include "proto/writer.h"
 
 namespace bellhop::proto {
 
 namespace {
 
-// One letter an argument: o octet or packed bits, h short, w long, s short string, S long string, T table.
+// Borrows, up to a short string's length. rabbitmq-c does not write to what it encodes.
+amqp_bytes_t shortstr_of(std::string_view text) {
+  return {shortstr_cut(text).size(), const_cast<char*>(text.data())};
+}
+
+std::string string_of(amqp_bytes_t bytes) {
+  return std::string(std::string_view(static_cast<const char*>(bytes.bytes), bytes.len));
+}
+
+// One character an argument: a digit for so many octets, s short string, S long string, T table.
 struct Layout {
   uint32_t number;
   const char* name;
@@ -22,58 +34,37 @@ struct Layout {
 };
 
 constexpr Layout layouts[] = {
-    {method::connection_start, "connection.start", "ooTSS"},
+    {method::connection_start, "connection.start", "11TSS"},
     {method::connection_start_ok, "connection.start-ok", "TsSs"},
-    {method::connection_open, "connection.open", "sso"},
-    {method::exchange_declare, "exchange.declare", "hssoT"},
-    {method::exchange_delete, "exchange.delete", "hso"},
-    {method::exchange_bind, "exchange.bind", "hsssoT"},
-    {method::exchange_unbind, "exchange.unbind", "hsssoT"},
-    {method::queue_declare, "queue.declare", "hsoT"},
-    {method::queue_declare_ok, "queue.declare-ok", "sww"},
-    {method::queue_bind, "queue.bind", "hsssoT"},
-    {method::queue_delete, "queue.delete", "hso"},
-    {method::queue_unbind, "queue.unbind", "hsssT"},
-    {method::basic_consume, "basic.consume", "hssoT"},
+    {method::connection_open, "connection.open", "ss1"},
+    {method::exchange_declare, "exchange.declare", "2ss1T"},
+    {method::exchange_delete, "exchange.delete", "2s1"},
+    {method::exchange_bind, "exchange.bind", "2sss1T"},
+    {method::exchange_unbind, "exchange.unbind", "2sss1T"},
+    {method::queue_declare, "queue.declare", "2s1T"},
+    {method::queue_declare_ok, "queue.declare-ok", "s44"},
+    {method::queue_bind, "queue.bind", "2sss1T"},
+    {method::queue_delete, "queue.delete", "2s1"},
+    {method::queue_unbind, "queue.unbind", "2sssT"},
+    {method::basic_consume, "basic.consume", "2ss1T"},
     {method::basic_consume_ok, "basic.consume-ok", "s"},
-    {method::basic_cancel, "basic.cancel", "so"},
+    {method::basic_cancel, "basic.cancel", "s1"},
     {method::basic_cancel_ok, "basic.cancel-ok", "s"},
-    {method::basic_get, "basic.get", "hso"},
-    {method::confirm_select, "confirm.select", "o"},
+    {method::basic_get, "basic.get", "2s1"},
 };
-
-const Layout* layout_of(uint32_t number, std::initializer_list<uint32_t> allowed) {
-  for (const uint32_t one : allowed) {
-    if (one != number) continue;
-    for (const Layout& layout : layouts) {
-      if (layout.number == number) return &layout;
-    }
-  }
-  return nullptr;
-}
 
 // What is wrong with the arguments, nothing when they fit the layout exactly.
 const char* misfit(Bytes arguments, const char* layout) {
   Reader in(arguments);
   for (; *layout != '\0' && in.ok(); ++layout) {
-    switch (*layout) {
-      case 'o':
-        in.u8();
-        break;
-      case 'h':
-        in.u16();
-        break;
-      case 'w':
-        in.u32();
-        break;
-      case 's':
-        in.shortstr();
-        break;
-      case 'S':
-        in.longstr();
-        break;
-      default:
-        if (!table_is_well_formed(in.longstr())) return "a table that is malformed or nested too deep";
+    if (*layout == 's') {
+      in.shortstr();
+    } else if (*layout == 'S') {
+      in.longstr();
+    } else if (*layout != 'T') {
+      in.bytes(static_cast<size_t>(*layout - '0'));
+    } else if (!table_is_well_formed(in.longstr())) {
+      return "a table that is malformed or nested too deep";
     }
   }
   if (!in.ok()) return "the arguments are cut off";
@@ -85,8 +76,8 @@ class Arguments {
  public:
   Arguments(Bytes payload, std::initializer_list<uint32_t> allowed) : number_(method_number(payload)) {
     init_amqp_pool(&pool_, 256);  // small, because rabbitmq-c zeroes each page; larger values get their own
-    const Layout* layout = layout_of(number_, allowed);
-    if (layout == nullptr) {
+    const Layout* const layout = std::ranges::find(layouts, number_, &Layout::number);
+    if (layout == std::end(layouts) || std::ranges::find(allowed, number_) == allowed.end()) {
       problem_ = "a method that is not expected here";
       return;
     }
@@ -103,10 +94,9 @@ class Arguments {
   Arguments(const Arguments&) = delete;
   Arguments& operator=(const Arguments&) = delete;
 
-  uint32_t number() const { return number_; }
   bool ok() const { return problem_ == nullptr; }
   Error error() const { return Error{std::string(name_) + ": " + problem_}; }
-  // Precondition: ok(), and T is the struct of number().
+  // Precondition: ok(), and T is the struct of the method.
   template <typename T>
   const T& as() const {
     return *static_cast<const T*>(decoded_);
@@ -164,7 +154,7 @@ Result<std::string> decode_open(Bytes payload) {
 
 void put_open(Buffer& out, std::string_view vhost) {
   amqp_connection_open_t open = {};
-  open.virtual_host = bytes_of(vhost.substr(0, 255));
+  open.virtual_host = shortstr_of(vhost);
   put_method(out, method::connection_open, 0, open);
 }
 
@@ -189,14 +179,7 @@ Result<Consume> decode_consume(Bytes payload) {
 Result<std::string> decode_consume_ok(Bytes payload) {
   const Arguments in(payload, {method::basic_consume_ok, method::basic_cancel, method::basic_cancel_ok});
   if (!in.ok()) return in.error();
-  switch (in.number()) {
-    case method::basic_consume_ok:
-      return string_of(in.as<amqp_basic_consume_ok_t>().consumer_tag);
-    case method::basic_cancel:
-      return string_of(in.as<amqp_basic_cancel_t>().consumer_tag);
-    default:
-      return string_of(in.as<amqp_basic_cancel_ok_t>().consumer_tag);
-  }
+  return std::string(Reader(payload.subspan(4)).shortstr());  // all three begin with it
 }
 
 Result<std::string> decode_queue_delete(Bytes payload) {
@@ -214,7 +197,7 @@ Result<Get> decode_get(Bytes payload) {
 
 void put_get(Buffer& out, uint16_t channel, const Get& get) {
   amqp_basic_get_t to = {};
-  to.queue = bytes_of(std::string_view(get.queue).substr(0, 255));
+  to.queue = shortstr_of(get.queue);
   to.no_ack = get.no_ack ? 1 : 0;
   put_method(out, method::basic_get, channel, to);
 }
@@ -232,18 +215,13 @@ void put_consume(Buffer& out, uint16_t channel, const Consume& consume, Bytes ar
 }
 
 void put_cancel(Buffer& out, uint16_t channel, std::string_view consumer_tag) {
-  put_method(out, method::basic_cancel, channel,
-             amqp_basic_cancel_t{bytes_of(consumer_tag.substr(0, 255)), 0});
+  put_method(out, method::basic_cancel, channel, amqp_basic_cancel_t{shortstr_of(consumer_tag), 0});
 }
 
 void put_unbind(Buffer& out, uint16_t channel, std::string_view queue, std::string_view exchange,
                 std::string_view key) {
   put_method(out, method::queue_unbind, channel,
-             amqp_queue_unbind_t{0,
-                                 bytes_of(queue.substr(0, 255)),
-                                 bytes_of(exchange.substr(0, 255)),
-                                 bytes_of(key.substr(0, 255)),
-                                 {}});
+             amqp_queue_unbind_t{0, shortstr_of(queue), shortstr_of(exchange), shortstr_of(key), {}});
 }
 
 void put_qos(Buffer& out, uint16_t channel, uint16_t prefetch_count) {
@@ -276,37 +254,10 @@ Result<NamedExchanges> decode_named_exchanges(Bytes payload) {
   const Arguments in(payload, {method::exchange_declare, method::exchange_delete, method::exchange_bind,
                                method::exchange_unbind, method::queue_bind, method::queue_unbind});
   if (!in.ok()) return in.error();
-  NamedExchanges named;
-  switch (in.number()) {
-    case method::exchange_declare: {
-      const auto& from = in.as<amqp_exchange_declare_t>();
-      named = {string_of(from.exchange), {}, from.passive != 0, from.nowait != 0};
-      break;
-    }
-    case method::exchange_delete: {
-      const auto& from = in.as<amqp_exchange_delete_t>();
-      named = {string_of(from.exchange), {}, false, from.nowait != 0};
-      break;
-    }
-    case method::exchange_bind: {
-      const auto& from = in.as<amqp_exchange_bind_t>();
-      named = {string_of(from.destination), string_of(from.source), false, from.nowait != 0};
-      break;
-    }
-    case method::exchange_unbind: {
-      const auto& from = in.as<amqp_exchange_unbind_t>();
-      named = {string_of(from.destination), string_of(from.source), false, from.nowait != 0};
-      break;
-    }
-    case method::queue_bind: {
-      const auto& from = in.as<amqp_queue_bind_t>();
-      named = {string_of(from.exchange), {}, false, from.nowait != 0};
-      break;
-    }
-    default:
-      named = {string_of(in.as<amqp_queue_unbind_t>().exchange), {}, false, false};
-  }
-  return named;
+  const auto named = decode_topology_method(payload);
+  if (!named) return Error{"the arguments cannot be decoded"};
+  if (named->is_about_queue()) return NamedExchanges{named->source, {}, false, named->nowait};
+  return NamedExchanges{named->name, named->source, named->passive, named->nowait};
 }
 
 }  // namespace bellhop::proto
