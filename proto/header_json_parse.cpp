@@ -1,5 +1,4 @@
 #include <bit>
-#include <charconv>
 #include <limits>
 #include <map>
 #include <nlohmann/json.hpp>
@@ -91,17 +90,13 @@ Result<double> real_of(const Json& value) {
 // "125e-2" is 1.25: an octet of decimal places and 32 bits of digits.
 Result<void> put_decimal(Buffer& out, const Json& value) {
   const std::string text = value.is_string() ? value.get<std::string>() : "";
-  int32_t digits = 0;
-  uint8_t places = 0;
-  const char* const end = text.data() + text.size();
-  const auto [mark, fault] = std::from_chars(text.data(), end, digits);
-  const bool has_mark = fault == std::errc{} && end - mark > 2 && mark[0] == 'e' && mark[1] == '-';
-  const auto after = has_mark ? std::from_chars(mark + 2, end, places)
-                              : std::from_chars_result{mark, std::errc::invalid_argument};
-  if (after.ec != std::errc{} || after.ptr != end)
+  const size_t mark = text.find("e-");
+  const auto digits = whole_number<int32_t>(text.substr(0, mark));
+  const auto places = whole_number<uint8_t>(mark == std::string::npos ? "" : text.substr(mark + 2));
+  if (!digits || !places)
     return Error{shown(value) + " is not a decimal such as \"125e-2\" (32 bits, 0 to 255 places)"};
-  put_u8(out, places);
-  put_u32(out, static_cast<uint32_t>(digits));
+  put_u8(out, *places);
+  put_u32(out, static_cast<uint32_t>(*digits));
   return {};
 }
 
@@ -153,12 +148,11 @@ Result<void> put_named(Buffer& out, char type, const Json& value) {
 // The type that an object with one member stands for; 0: it is a table.
 Result<char> named_type(const Json& object) {
   if (object.size() != 1 || !object.begin().key().starts_with('$')) return '\0';
-  std::string allowed;
   for (const NamedType& each : named_types) {
     if (each.name == object.begin().key()) return each.type;
-    allowed += (allowed.empty() ? "" : ", ") + std::string(each.name);
   }
-  return Error{"no type is called " + shown(object.begin().key()) + "; there are " + allowed};
+  return Error{"no type is called " + shown(object.begin().key()) + "; there are " +
+               joined(named_types, ", ", [](const NamedType& each) { return each.name; })};
 }
 
 // Type octet and value.

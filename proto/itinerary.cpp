@@ -54,21 +54,13 @@ Result<std::vector<Stop>> read_stops(std::string_view json, const char* key) {
   return stops;
 }
 
-void write_stop(std::string& out, const Stop& stop) {
-  out += "{\"exchange\":" + json_quoted(stop.exchange) + ",\"routingKey\":" + json_quoted(stop.routing_key);
+std::string stop_json(const Stop& stop) {
+  std::string out =
+      "{\"exchange\":" + json_quoted(stop.exchange) + ",\"routingKey\":" + json_quoted(stop.routing_key);
   if (!stop.name.empty()) out += ",\"name\":" + json_quoted(stop.name);
   if (!stop.completed_at.empty()) out += ",\"completedAt\":" + json_quoted(stop.completed_at);
   if (!stop.unknown.empty()) out += ',' + stop.unknown;
-  out += '}';
-}
-
-void write_stops(std::string& out, const std::vector<Stop>& stops) {
-  out += '[';
-  for (size_t at = 0; at < stops.size(); ++at) {
-    if (at != 0) out += ',';
-    write_stop(out, stops[at]);
-  }
-  out += ']';
+  return out + '}';
 }
 
 Error itinerary_error(const std::string& what) {
@@ -140,15 +132,10 @@ void Itinerary::advance(std::string completed_at) {
 }
 
 std::string Itinerary::to_json() const {
-  std::string out = "{\"steps\":";
-  write_stops(out, steps_);
-  if (!done_.empty()) {
-    out += ",\"done\":";
-    write_stops(out, done_);
-  }
+  std::string out = "{\"steps\":[" + joined(steps_, ",", stop_json) + ']';
+  if (!done_.empty()) out += ",\"done\":[" + joined(done_, ",", stop_json) + ']';
   if (!unknown_.empty()) out += ',' + unknown_;
-  out += '}';
-  return out;
+  return out + '}';
 }
 
 std::optional<std::string_view> itinerary_text(Bytes header_fields) {

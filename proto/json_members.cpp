@@ -15,20 +15,10 @@ class Scanner {
  public:
   // Takes the next octet. True when it is one of the text's own: not part of a string.
   bool is_structure(char c) {
-    if (in_string_) {
-      if (is_escaped_) {
-        is_escaped_ = false;
-      } else if (c == '\\') {
-        is_escaped_ = true;
-      } else if (c == '"') {
-        in_string_ = false;
-      }
-      return false;
-    }
-    if (c == '"') {
-      in_string_ = true;
-      return false;
-    }
+    const bool was_in_string = in_string_;
+    if (c == '"' && !is_escaped_) in_string_ = !in_string_;
+    is_escaped_ = in_string_ && !is_escaped_ && c == '\\';
+    if (was_in_string || in_string_) return false;
     if (c == '{' || c == '[') ++depth_;
     if (c == '}' || c == ']') --depth_;
     return true;

@@ -175,6 +175,11 @@ void put_tune(Buffer& out, uint32_t number, const Tune& tune) {
   to.u16(tune.heartbeat_s);
 }
 
+void put_text_method(Buffer& out, uint32_t number, uint16_t channel, std::string_view text) {
+  text = shortstr_cut(text);
+  open_method(out, number, channel, 1 + text.size()).shortstr(text);
+}
+
 void put_empty_method(Buffer& out, uint32_t number, uint16_t channel, size_t argument_bytes) {
   open_method(out, number, channel, argument_bytes);  // the buffer grew by zeros
 }

@@ -103,6 +103,8 @@ void put_tune(Buffer& out, uint32_t number, const Tune& tune);
 // A method without arguments, or with `argument_bytes` bytes of arguments that are all zero (channel.open,
 // tx.select-ok, ...).
 void put_empty_method(Buffer& out, uint32_t number, uint16_t channel, size_t argument_bytes = 0);
+// A method whose only argument is a short string (basic.consume-ok, connection.blocked, ...).
+void put_text_method(Buffer& out, uint32_t number, uint16_t channel, std::string_view text);
 
 // --- through rabbitmq-c's amqp_decode_method; strings are copied ---
 

@@ -42,9 +42,7 @@ std::string_view trace_id_of(std::string_view traceparent) {
 
 std::string_view trace_id_in(Bytes header_fields) {
   const auto field = find_field(header_fields, traceparent_header);
-  if (!field) return {};
-  const auto text = field_string(*field);
-  return text ? trace_id_of(*text) : std::string_view{};
+  return field ? trace_id_of(field_string(*field).value_or("")) : std::string_view{};
 }
 
 }  // namespace bellhop::proto

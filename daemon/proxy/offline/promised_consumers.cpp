@@ -12,13 +12,6 @@ using namespace proto;
 
 namespace {
 
-void put_method_with_tag(Buffer& out, uint32_t number, uint16_t channel, const std::string& consumer_tag) {
-  const size_t begin = begin_frame(out, frame_method, channel);
-  put_u32(out, number);
-  put_shortstr(out, consumer_tag);
-  end_frame(out, begin);
-}
-
 // The client's basic.consume, with this tag and with no-wait.
 void put_silent_consume(Buffer& out, uint16_t channel, Bytes payload, const Consume& asked,
                         const std::string& tag) {
@@ -51,7 +44,7 @@ bool PromisedConsumers::promise(const Frame& consume, std::span<const Buffer> qo
   }
   put_silent_consume(consumer.frames, consume.channel, consume.payload, asked, consumer.tag);
   consumer.memory = MemoryLease(memory, MemoryUse::standby, sizeof consumer + consumer.frames.size());
-  if (!asked.nowait) put_method_with_tag(to_relay, method::basic_consume_ok, consume.channel, consumer.tag);
+  if (!asked.nowait) put_text_method(to_relay, method::basic_consume_ok, consume.channel, consumer.tag);
   return true;
 }
 
@@ -60,7 +53,7 @@ bool PromisedConsumers::cancel(const Frame& cancel, Buffer& to_relay) {
   const auto tag = decode_consume_ok(cancel.payload);
   if (!tag || consumers_.remove_if([&tag](const auto& each) { return each.tag == tag.value(); }) == 0)
     return false;
-  put_method_with_tag(to_relay, method::basic_cancel_ok, cancel.channel, tag.value());
+  put_text_method(to_relay, method::basic_cancel_ok, cancel.channel, tag.value());
   return true;
 }
 

@@ -94,9 +94,8 @@ bool SpoolingUpstream::play_broker() {
 
 void SpoolingUpstream::open_offline() {
   Buffer open_ok;
-  put_u32(open_ok, method::connection_open_ok);
-  put_shortstr(open_ok, "");
-  handshake().play_broker(open_ok);
+  put_text_method(open_ok, method::connection_open_ok, 0, "");
+  handshake().play_broker(whole_frame(open_ok).payload);
   deadlines().clear(Deadline::offline);
   open_session();
 }
@@ -178,10 +177,7 @@ void SpoolingUpstream::on_blocked(Bytes frame) {
   Buffer& out = lifecycle_.relay()->own_frames();
   if (!is_blocked) return put_empty_method(out, method::connection_unblocked, 0);
   if (!is_nearly_full) return put(out, frame);
-  const size_t begin = begin_frame(out, frame_method, 0);
-  put_u32(out, method::connection_blocked);
-  put_shortstr(out, "bellhop's spool is nearly full");
-  end_frame(out, begin);
+  put_text_method(out, method::connection_blocked, 0, "bellhop's spool is nearly full");
 }
 
 // --- losing the broker ---
