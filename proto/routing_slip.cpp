@@ -41,10 +41,6 @@ uint64_t position_of(const Field& field) {
   return value && *value > 0 ? static_cast<uint64_t>(*value) : 0;
 }
 
-bool is_control(uint32_t point) {
-  return point < 0x20 || (point >= 0x7F && point < 0xA0);
-}
-
 // What the libraries' trims take off (those of Python and .NET all of Unicode's white space).
 bool is_blank(uint32_t point) {
   return point == ' ' || point == 0xA0 || point == 0x1680 || (point >= 0x2000 && point <= 0x200A) ||

@@ -21,7 +21,7 @@ std::string printable(std::string_view text, size_t bytes_max) {
       out += "\\n";
     } else if (*code_point == '\t') {
       out += "\\t";
-    } else if (*code_point < 0x20 || (*code_point >= 0x7f && *code_point < 0xa0)) {
+    } else if (proto::is_control(*code_point)) {
       out += fmt::format("\\x{:02x}", *code_point);
     } else {
       out += text.substr(0, length);

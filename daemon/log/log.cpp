@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstdio>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -16,6 +15,7 @@
 
 #include "daemon/log/log_line.h"
 #include "daemon/log/log_queue.h"
+#include "proto/text.h"
 
 namespace bellhop {
 namespace {
@@ -41,15 +41,6 @@ void put_time(std::string& out, spdlog::log_clock::time_point when) {
   out += text;
 }
 
-// Of the character that `text` is: those below 0x20, 0x7f, and those from 0x80 to 0x9f, which are two bytes.
-std::optional<unsigned> control_code(std::string_view text) {
-  const auto first = static_cast<unsigned char>(text.front());
-  if (text.size() == 1 && (first < 0x20 || first == 0x7f)) return first;
-  if (text.size() != 2 || first != 0xc2) return {};
-  const auto second = static_cast<unsigned char>(text.back());
-  return second < 0xa0 ? std::optional<unsigned>(second) : std::nullopt;
-}
-
 // A byte that is no UTF-8 becomes U+FFFD; no text can begin a line of its own or move a terminal's cursor.
 // `quoted`: as inside a JSON string, else quotes and backslashes stay as they are.
 void put_escaped(std::string& out, std::string_view text, bool quoted) {
@@ -59,26 +50,19 @@ void put_escaped(std::string& out, std::string_view text, bool quoted) {
     return;
   }
   while (!text.empty()) {
-    const auto first = static_cast<unsigned char>(text.front());
-    const size_t length = proto::utf8_length(text);
-    if (length == 0) {
+    const std::string_view before = text;
+    const std::optional<uint32_t> point = proto::take_code_point(text);
+    if (!point) {
       out += "\xEF\xBF\xBD";
       text.remove_prefix(1);
-      continue;
-    }
-    if (quoted && (first == '"' || first == '\\')) {
-      out.push_back('\\');
-      out.push_back(static_cast<char>(first));
-    } else if (first == '\n') {
+    } else if (*point == '\n') {
       out += "\\n";
-    } else if (const std::optional<unsigned> code = control_code(text.substr(0, length))) {
-      char hex[8];
-      const int size = std::snprintf(hex, sizeof hex, "\\u%04x", *code & 0xffU);
-      out.append(hex, static_cast<size_t>(size));
+    } else if (proto::is_control(*point)) {
+      out += "\\u00" + hex_of_byte(static_cast<char>(*point));
     } else {
-      out += text.substr(0, length);
+      if (quoted && (*point == '"' || *point == '\\')) out += '\\';
+      out += before.substr(0, before.size() - text.size());
     }
-    text.remove_prefix(length);
   }
 }
 

@@ -90,16 +90,10 @@ inline void log_info(std::string_view message, std::initializer_list<LogField> f
 inline void log_info(std::string_view message, const LogFields& fields) {
   log_line(spdlog::level::info, message, fields);
 }
-inline void log_warn(std::string_view message, std::initializer_list<LogField> fields = {}) {
+inline void log_warn(std::string_view message, const LogFields& fields = {}) {
   log_line(spdlog::level::warn, message, fields);
 }
-inline void log_warn(std::string_view message, const LogFields& fields) {
-  log_line(spdlog::level::warn, message, fields);
-}
-inline void log_error(std::string_view message, std::initializer_list<LogField> fields = {}) {
-  log_line(spdlog::level::err, message, fields);
-}
-inline void log_error(std::string_view message, const LogFields& fields) {
+inline void log_error(std::string_view message, const LogFields& fields = {}) {
   log_line(spdlog::level::err, message, fields);
 }
 

@@ -10,10 +10,6 @@ int64_t seconds(TroubleBook::Clock::duration time) {
   return std::chrono::duration_cast<std::chrono::seconds>(time).count();
 }
 
-bool is_hex(char c) {
-  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f');
-}
-
 std::pair<std::string, std::string> key_of(const std::string& kind, const std::string& subject) {
   return {kind, subject.substr(0, TroubleBook::subject_bytes_max)};
 }
@@ -125,21 +121,13 @@ void TroubleBook::make_room(Clock::time_point now) {
 
 std::string subject_of_reason(const std::string& reason) {
   std::string out;
-  const size_t end = std::min(reason.size(), TroubleBook::subject_bytes_max);
-  for (size_t at = 0; at < end;) {
-    size_t word_end = at;
-    while (word_end < end && (is_hex(reason[word_end]) || (reason[word_end] == '-' && word_end > at)))
-      ++word_end;
-    const auto word = reason.begin() + static_cast<std::ptrdiff_t>(at);
-    const bool has_digit = std::any_of(word, reason.begin() + static_cast<std::ptrdiff_t>(word_end),
-                                       [](char c) { return c >= '0' && c <= '9'; });
-    if (has_digit) {
-      out += '#';
-    } else {
-      word_end = std::max(word_end, at + 1);
-      out.append(reason, at, word_end - at);
-    }
-    at = word_end;
+  std::string_view rest = std::string_view(reason).substr(0, TroubleBook::subject_bytes_max);
+  while (!rest.empty()) {
+    // A number or an id, with its inner dashes; else one character.
+    const size_t id_bytes = rest.front() == '-' ? 0 : rest.find_first_not_of("0123456789abcdef-");
+    const std::string_view word = rest.substr(0, std::max<size_t>(id_bytes, 1));
+    out += word.find_first_of("0123456789") == std::string_view::npos ? word : "#";
+    rest.remove_prefix(word.size());
   }
   return out;
 }
