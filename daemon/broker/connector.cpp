@@ -315,15 +315,10 @@ bool Connector::receive_answer(std::string& problem) {
 }
 
 std::string Connector::what_did_not_come() const {
-  switch (attempt_->stage) {
-    case Attempt::Stage::connecting:
-      return "no answer from " + attempt_address();
-    case Attempt::Stage::securing:
-      return "the TLS handshake with " + attempt_address() + " did not end";
-    case Attempt::Stage::asking:
-      return attempt_address() + " accepted the connection and sent no connection.start";
-  }
-  return "";
+  if (attempt_->stage == Attempt::Stage::connecting) return "no answer from " + attempt_address();
+  if (attempt_->stage == Attempt::Stage::securing)
+    return "the TLS handshake with " + attempt_address() + " did not end";
+  return attempt_address() + " accepted the connection and sent no connection.start";
 }
 
 // An attempt failed: others come first for a while, and the log names the node.

@@ -5,6 +5,7 @@
 #include "config/problems.h"
 #include "config/queue_names.h"
 #include "daemon/broker/policies.h"
+#include "proto/json_members.h"
 #include "proto/text.h"
 
 namespace bellhop {
@@ -46,15 +47,6 @@ std::string wanted_value(const std::string& what, const Declaration& wanted) {
   if (what == "type") return config::quoted(wanted.type);
   const ArgumentValue* const value = wanted.argument(what);
   return value == nullptr ? "none" : shown(*value);
-}
-
-std::string json_string(const std::string& text) {
-  std::string out = "\"";
-  for (const char c : text) {
-    if (c == '"' || c == '\\') out += '\\';
-    out += c;
-  }
-  return out + "\"";
 }
 
 }  // namespace
@@ -102,17 +94,11 @@ bool take_over(Declaration& item, const Difference& difference) {
 }
 
 std::string describe(const std::vector<Difference>& differences, const Declaration& wanted) {
-  std::string out;
-  for (const Difference& each : differences) {
-    if (!out.empty()) out += ", ";
-    if (each.is_none) {
-      out += "no " + each.what;
-    } else {
-      out += each.what + " " + (each.is_known ? config::quoted(each.current) : "of another value");
-    }
-    out += " (bellhop declares " + wanted_value(each.what, wanted) + ")";
-  }
-  return out;
+  return joined(differences, ", ", [&wanted](const Difference& each) {
+    const std::string value = each.is_known ? config::quoted(each.current) : "of another value";
+    return (each.is_none ? "no " + each.what : each.what + " " + value) + " (bellhop declares " +
+           wanted_value(each.what, wanted) + ")";
+  });
 }
 
 namespace {
@@ -155,8 +141,8 @@ std::string dead_letter_policy(const std::vector<Difference>& differences, const
     if (!each.is_none) return "";
     const ArgumentValue* const value = wanted.argument(each.what);
     if (value == nullptr) return "";
-    definition += (definition.empty() ? "{" : ",") + json_string(each.what.substr(2)) + ":" +
-                  json_string(std::get<std::string>(*value));
+    definition += (definition.empty() ? "{" : ",") + proto::json_quoted(each.what.substr(2)) + ":" +
+                  proto::json_quoted(std::get<std::string>(*value));
   }
   return policy_command(
       vhost, {"dead-letter " + wanted.name, "^" + as_pattern(wanted.name) + "$", definition + "}"});
@@ -179,14 +165,12 @@ std::string advice(const std::vector<Difference>& differences, const Declaration
   if (!differences.empty() &&
       (wanted.name.starts_with(config::wait_prefix) || wanted.name.starts_with(config::return_prefix)))
     return "; a retry through it may be lost or come early, so delete it when no message waits and let "
-           "bellhop "
-           "declare it";
+           "bellhop declare it";
   if (wanted.kind == Declaration::Kind::exchange) {
     for (const Difference& each : differences) {
       if (each.what == "type" && each.current != "topic")
         return "; through an exchange of this type a message may reach other steps than its own, so declare "
-               "it "
-               "again as a direct one";
+               "it again as a direct one";
     }
     return "";
   }

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <numeric>
 #include <utility>
 
 namespace bellhop {
@@ -66,11 +67,7 @@ struct DurationsOf {
     ++buckets[bucket_of(ms)];
     sum_ms += ms;
   }
-  uint64_t count() const {
-    uint64_t all = 0;
-    for (const uint64_t each : buckets) all += each;
-    return all;
-  }
+  uint64_t count() const { return std::accumulate(buckets.begin(), buckets.end(), uint64_t{0}); }
 
   std::array<uint64_t, bucket_count> buckets{};  // each with what fell into it alone
   uint64_t sum_ms = 0;

@@ -81,20 +81,17 @@ std::string SessionMeter::client() const {
 }
 
 SessionLine SessionMeter::line() const {
-  SessionLine out;
-  out.id = id_;
-  out.peer = peer_;
-  out.door = door_;
-  out.channels = channels.value();
-  out.unconfirmed = unconfirmed.value();
-  out.held = held.value();
-  out.age_s = static_cast<uint64_t>(
-      std::chrono::duration_cast<std::chrono::seconds>(std::chrono::steady_clock::now() - began_).count());
-  out.at_broker = at_broker.load(std::memory_order_relaxed);
-  out.blocked = blocked.load(std::memory_order_relaxed);
-  const std::lock_guard<std::mutex> lock(mutex_);
-  out.client = client_;
-  return out;
+  const auto age = std::chrono::floor<std::chrono::seconds>(std::chrono::steady_clock::now() - began_);
+  return {.id = id_,
+          .client = client(),
+          .peer = peer_,
+          .door = door_,
+          .channels = channels.value(),
+          .unconfirmed = unconfirmed.value(),
+          .held = held.value(),
+          .age_s = static_cast<uint64_t>(age.count()),
+          .at_broker = at_broker.load(std::memory_order_relaxed),
+          .blocked = blocked.load(std::memory_order_relaxed)};
 }
 
 void SessionMeter::add_to(Totals& sum) const {

@@ -34,10 +34,8 @@ bool Wait::over() {
 
 std::vector<std::string> what_is_waited_for() {
   const std::lock_guard<std::mutex> lock(all().mutex);
-  std::vector<std::string> whats;
-  for (const std::string& what : all().whats)
-    if (whats.empty() || whats.back() != what) whats.push_back(what);
-  return whats;
+  const std::set<std::string> distinct(all().whats.begin(), all().whats.end());
+  return {distinct.begin(), distinct.end()};
 }
 
 }  // namespace bellhop

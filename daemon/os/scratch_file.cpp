@@ -30,16 +30,13 @@ FileDescriptor open_in(const std::string& path) {
   return named;
 }
 
-Error cannot_create(const std::string& path) {
-  return {fmt::format("cannot create a scratch file in {} (TMPDIR): {}", path, errno_text(errno))};
-}
-
 }  // namespace
 
 Result<FileDescriptor> open_scratch_descriptor() {
   const std::string path = folder();
   FileDescriptor file = open_in(path);
-  if (!file.is_open()) return cannot_create(path);
+  if (!file.is_open())
+    return Error{fmt::format("cannot create a scratch file in {} (TMPDIR): {}", path, errno_text(errno))};
   return file;
 }
 

@@ -10,10 +10,6 @@ void EventSender::send(const std::string& vhost, const proto::RunEvent& event) {
   std::string line;
   line.reserve(384);
   proto::put_run_event(line, event);
-  send_line(vhost, line);
-}
-
-void EventSender::send_line(const std::string& vhost, std::string_view line) {
   const std::lock_guard lock(mutex_);
   if (StreamWriter* const writer = writer_of(vhost)) return writer->add(line);
   outlet_.dropped(1);

@@ -20,8 +20,6 @@ class EventSender {
   explicit EventSender(EventOutlet outlet) : outlet_(std::move(outlet)) {}
 
   void send(const std::string& vhost, const proto::RunEvent& event);
-  // `line` is what put_run_event wrote.
-  void send_line(const std::string& vhost, std::string_view line);
   // The caller had no room for an event.
   void drop(const std::string& vhost);
   // For an end in order: waits until all is written or nothing gets on, but no longer than `at_most`. What is

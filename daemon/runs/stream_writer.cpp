@@ -64,7 +64,8 @@ void StreamWriter::hurry() {
 // --- the thread ---
 
 void StreamWriter::run() {
-  while (wait_for_events()) {
+  const auto is_due = [this] { return is_hurried_ || batches_.has_waiting(); };
+  while (thread_.wait_until(is_due) && batches_.has_more()) {
     const bool is_last_attempt = is_hurried_;
     const uint64_t confirmed = batches_.confirmed();
     const Result<void> written = write();
@@ -76,11 +77,6 @@ void StreamWriter::run() {
     thread_.wait_until([this] { return is_hurried_.load(); }, thread_.back_off());
   }
   done_.set_value();
-}
-
-// False: there will be none.
-bool StreamWriter::wait_for_events() {
-  return thread_.wait_until([this] { return is_hurried_ || batches_.has_waiting(); }) && batches_.has_more();
 }
 
 Result<void> StreamWriter::write() {

@@ -36,7 +36,6 @@ class StreamWriter {
 
  private:
   void run();
-  bool wait_for_events();
   Result<void> write();
   Result<void> log_in(BrokerClient& connection, uint64_t keep_ms);
   Result<void> serve(FrameConnection& connection, const config::Broker& at_login);

@@ -311,8 +311,6 @@ void Link::on_poll(int events) {
     ::getsockopt(fd_.get(), SOL_SOCKET, SO_ERROR, &error, &size);
     errno = error != 0 ? error : EPIPE;
     if (write_error_.empty()) write_error_ = reason_of("the connection broke");
-    drain_then_end(handle);
-    return;
   }
   if (!write_error_.empty()) {
     drain_then_end(handle);

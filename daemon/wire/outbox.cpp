@@ -111,7 +111,7 @@ Bytes Outbox::front() {
 
 void Outbox::drop_front(size_t count) {
   drop_sent(count);
-  if (segments_bytes_ == 0) reset_when_empty();
+  if (segments_bytes_ == 0) clear();
 }
 
 void Outbox::drop_sent(size_t sent) {
@@ -134,7 +134,7 @@ void Outbox::drop_sent(size_t sent) {
 void Outbox::own() {
   record_open();
   if (segments_bytes_ == 0) {
-    reset_when_empty();
+    clear();
     return;
   }
   if (!owners_.empty()) {
@@ -144,24 +144,14 @@ void Outbox::own() {
   size_t begin = segments_[first_].elsewhere == nullptr ? segments_[first_].offset : owned_.size();
   size_t i = first_;
   size_t keep_until = begin;
-  bool only_owned = true;
-  for (; i < segments_.size(); ++i) {
-    if (segments_[i].elsewhere != nullptr) {
-      only_owned = false;
-      break;
-    }
+  for (; i < segments_.size() && segments_[i].elsewhere == nullptr; ++i)
     keep_until = segments_[i].offset + segments_[i].size;
-  }
-  if (!only_owned) {
+  if (i < segments_.size()) {
     if (i == first_) {
       // The owned pieces behind it, if there are any, begin where the first of them does.
-      begin = keep_until = owned_.size();
-      for (size_t j = i; j < segments_.size(); ++j) {
-        if (segments_[j].elsewhere == nullptr) {
-          begin = keep_until = segments_[j].offset;
-          break;
-        }
-      }
+      const auto owned = std::find_if(segments_.begin() + static_cast<ptrdiff_t>(i), segments_.end(),
+                                      [](const Segment& each) { return each.elsewhere == nullptr; });
+      begin = keep_until = owned == segments_.end() ? owned_.size() : owned->offset;
     }
     moved_.assign(owned_.begin() + static_cast<ptrdiff_t>(keep_until), owned_.end());
     owned_.resize(keep_until);
@@ -207,7 +197,7 @@ void Outbox::own_between_held() {
   if (moved_.capacity() > kept_bytes_max) Buffer().swap(moved_);
 }
 
-void Outbox::reset_when_empty() {
+void Outbox::clear() {
   segments_.clear();
   owners_.clear();
   first_ = 0;
@@ -215,10 +205,6 @@ void Outbox::reset_when_empty() {
   recorded_ = 0;
   owned_.clear();
   if (owned_.capacity() > kept_bytes_max) Buffer().swap(owned_);
-}
-
-void Outbox::clear() {
-  reset_when_empty();
 }
 
 }  // namespace bellhop

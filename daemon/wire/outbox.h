@@ -62,7 +62,6 @@ class Outbox {
   void record_open();
   ssize_t send_front(int fd, size_t& wanted);
   void drop_sent(size_t sent);
-  void reset_when_empty();
   void own_between_held();
 
   Buffer owned_;
