@@ -36,16 +36,13 @@ ClaimHeaders claim_headers_of(Bytes header_fields, std::string_view key) {
   return out;
 }
 
-bool is_too_old_to_send_on(int64_t written_at_ms, std::optional<uint64_t> retention_ms, int64_t now_ms) {
-  constexpr int64_t day_ms = 86'400'000;
-  const int64_t age_ms_max = retention_ms ? static_cast<int64_t>(*retention_ms / 10) : day_ms;
-  return written_at_ms < now_ms - age_ms_max || written_at_ms > now_ms + age_ms_max;
-}
-
 SendOn how_to_send_on(const ClaimHeaders& headers, std::optional<uint64_t> retention_ms, int64_t now_ms) {
   if (headers.written_at_ms == 0 || !headers.expected.size_bytes) return SendOn::ask_the_store;
-  return is_too_old_to_send_on(headers.written_at_ms, retention_ms, now_ms) ? SendOn::copy_first
-                                                                            : SendOn::as_it_is;
+  constexpr int64_t day_ms = 86'400'000;
+  const int64_t age_ms_max = retention_ms ? static_cast<int64_t>(*retention_ms / 10) : day_ms;
+  const bool is_old =
+      headers.written_at_ms < now_ms - age_ms_max || headers.written_at_ms > now_ms + age_ms_max;
+  return is_old ? SendOn::copy_first : SendOn::as_it_is;
 }
 
 std::optional<std::string> claim_key_of(Bytes body) {

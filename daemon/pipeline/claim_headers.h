@@ -23,8 +23,6 @@ ClaimHeaders claim_headers_of(Bytes header_fields, std::string_view key);
 // Retention counts from the first write, so a claim is sent on only while it is young: a tenth of the store's
 // retention, or a day without one. An older one's object is copied to a new key first. A time that far in the
 // future is nobody's, and counts as old.
-bool is_too_old_to_send_on(int64_t written_at_ms, std::optional<uint64_t> retention_ms, int64_t now_ms);
-
 enum class SendOn { as_it_is, copy_first, ask_the_store };
 // ask_the_store: the headers lack the time or the size.
 SendOn how_to_send_on(const ClaimHeaders& headers, std::optional<uint64_t> retention_ms, int64_t now_ms);

@@ -39,17 +39,15 @@ std::string step_at(const proto::Stop& stop, const config::Pipeline& pipeline) {
   return stop.routing_key.substr(prefix.size());
 }
 
-bool has_stop_at(const proto::Itinerary& itinerary, std::string_view exchange, std::string_view routing_key) {
-  return std::ranges::any_of(itinerary.steps(), [exchange, routing_key](const proto::Stop& stop) {
-    return stop.exchange == exchange && stop.routing_key == routing_key;
-  });
-}
-
 // Precondition: `carried` is not finished.
 bool is_routes_itinerary(const proto::Itinerary& carried, const config::Plan& plan,
                          const config::RoutingTable& routing) {
   const proto::Stop& current = *carried.current();
-  if (plan.itinerary) return has_stop_at(*plan.itinerary, current.exchange, current.routing_key);
+  if (plan.itinerary) {
+    return std::ranges::any_of(plan.itinerary->steps(), [&current](const proto::Stop& stop) {
+      return stop.exchange == current.exchange && stop.routing_key == current.routing_key;
+    });
+  }
   const std::string step = step_at(current, *plan.pipeline);
   if (step.empty()) return false;
   std::vector<std::string> steps;

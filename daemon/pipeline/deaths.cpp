@@ -76,13 +76,11 @@ void put_death_summary(Buffer& out, const std::string& prefix, const Death& deat
 // `newer` is not empty.
 void put_merged_deaths(Buffer& out, std::vector<DeathEntry> newer, Bytes older_fields, bool with_last) {
   const auto counted = [](int64_t count) { return std::clamp<int64_t>(count, 0, INT32_MAX); };
-  const Death first{header_text(older_fields, "x-first-death-queue").empty()
-                        ? newer.back().death
-                        : Death{std::string(header_text(older_fields, "x-first-death-queue")),
-                                std::string(header_text(older_fields, "x-first-death-reason")),
-                                1,
-                                std::string(header_text(older_fields, "x-first-death-exchange")),
-                                {}}};
+  const auto older_first = [older_fields](const std::string& what) {
+    return std::string(header_text(older_fields, "x-first-death-" + what));
+  };
+  Death first{older_first("queue"), older_first("reason"), 1, older_first("exchange"), {}};
+  if (first.queue.empty()) first = newer.back().death;
   put_death_summary(out, "x-first-death-", first);
   if (with_last) put_death_summary(out, "x-last-death-", newer.front().death);
   const auto newer_count = std::ssize(newer);

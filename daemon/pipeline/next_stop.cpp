@@ -16,10 +16,6 @@ namespace {
 
 constexpr size_t short_string_bytes_max = 255;  // AMQP 0-9-1 section 4.2.5.3
 
-bool has_step(const config::Pipeline* pipeline, std::string_view step) {
-  return pipeline != nullptr && pipeline->has_stop(step);
-}
-
 // The route that a message without a slip is given where it stands. Nobody can tell an undo's.
 // Of the retired steps it has only the one at which the message stands.
 std::optional<proto::RoutingSlip> slip_at(const config::PipelineStep& input, std::string_view fresh_run_id) {
@@ -91,7 +87,8 @@ Result<std::optional<Destination>> current_stop(Bytes header_fields, const confi
   if (!slip || slip->is_finished()) return std::optional<Destination>{};
   std::string_view step = *slip->current();
   // Its publish may be lost without a word where nobody takes it: only a step that is known is gone to.
-  auto to = destination_of(step, has_step(preferred, step) ? preferred : routing.only_pipeline_with(step));
+  const bool is_preferred = preferred != nullptr && preferred->has_stop(step);
+  auto to = destination_of(step, is_preferred ? preferred : routing.only_pipeline_with(step));
   if (!to) return Error{to.error()};
   return std::optional<Destination>{to.value()};
 }
@@ -124,8 +121,7 @@ Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
   if (!slip) {
     return Error{
         "routing slip: the message has none, and bellhop-ack names no delivery from a step's queue; pass on "
-        "the "
-        "headers of the input"};
+        "the headers of the input"};
   }
   next.was_finished = slip->is_finished();
   if (!next.was_finished) {
