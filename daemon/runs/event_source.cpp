@@ -16,17 +16,10 @@ constexpr int pauses_between_looks = 10, failed_looks_max = 60;
 
 }  // namespace
 
-Result<std::unique_ptr<EventSource>> EventSource::open(const RunSource& source) {
-  auto events = std::make_unique<EventSource>(source);
-  if (auto found = events->find_end(); !found) return Error{found.error()};
-  return events;
-}
-
 EventSource::~EventSource() {
   if (is_sound_) link_->log_out();
 }
 
-// Logs in first, unless the connection is sound.
 Result<void> EventSource::find_end() {
   if (!is_sound_) {
     reader_.reset();

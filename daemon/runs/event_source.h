@@ -44,15 +44,16 @@ class EventSource {
   using Each = std::function<void(proto::RunEvent)>;
   using Skim = std::function<void(std::string_view run)>;
 
-  // Logs in and finds the stream's end. `source` must outlive it.
-  static Result<std::unique_ptr<EventSource>> open(const RunSource& source);
+  // `source` must outlive it.
   explicit EventSource(const RunSource& source) : source_(source) {}
   ~EventSource();
   EventSource(const EventSource&) = delete;
   EventSource& operator=(const EventSource&) = delete;
 
-  // Those that were there at open(), from a time by the broker's clock or from the first. Only the lines of
-  // runs that it `wants` are parsed.
+  // Logs in, unless the connection is sound, and finds the stream's end. It comes before any read.
+  Result<void> find_end();
+  // The events that were there at find_end(), from a time by the broker's clock or from the first. Only the
+  // lines of runs that it `wants` are parsed.
   Result<void> read(std::optional<int64_t> since_ms, const Wants& wants, const Each& each);
   // From the `each` of read(), once: before the messages after this one are read, `skim` gets the run of each
   // of their events. That parses next to nothing.
@@ -70,7 +71,6 @@ class EventSource {
   StreamLink& link() { return *link_; }
 
  private:
-  Result<void> find_end();
   Result<void> read_range(StreamStart start, uint64_t last_offset, const Wants& wants, const Each& each);
   void take_lines(std::string_view body, const Wants& wants, const Each& each);
   void skim_lines(std::string_view body);

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <memory>
 #include <set>
 #include <tuple>
@@ -199,15 +198,15 @@ bool RunFilter::matches(const RunSummary& run, int64_t now_ms) const {
 }
 
 Result<RunList> list_runs(const RunSource& source, const RunFilter& filter) {
-  const auto events = EventSource::open(source);
-  if (!events) return Error{events.error()};
-  return Listing(*events.value(), filter).list();
+  EventSource events(source);
+  if (auto end = events.find_end(); !end) return Error{end.error()};
+  return Listing(events, filter).list();
 }
 
 Result<FoundRun> find_run(const RunSource& source, const std::string& run, std::optional<int64_t> since_ms) {
-  const auto events = EventSource::open(source);
-  if (!events) return Error{events.error()};
-  OneRun one(*events.value(), run);
+  EventSource events(source);
+  if (auto end = events.find_end(); !end) return Error{end.error()};
+  OneRun one(events, run);
   if (auto read = one.read(since_ms); !read) return Error{read.error()};
   return one.result(true);
 }
@@ -216,10 +215,10 @@ Result<void> follow_runs(const RunSource& source, const RunFilter& filter,
                          const std::function<void(const RunList&)>& listed,
                          const std::function<void(const RunSummary&)>& changed,
                          const std::function<bool(const StreamNotes&)>& goes_on) {
-  const auto events = EventSource::open(source);
-  if (!events) return Error{events.error()};
+  EventSource events(source);
+  if (auto end = events.find_end(); !end) return Error{end.error()};
   int64_t looked_at_ms = epoch_ms();
-  Listing listing(*events.value(), filter);
+  Listing listing(events, filter);
   const auto list = listing.list();
   if (!list) return Error{list.error()};
   listed(list.value());
@@ -252,21 +251,21 @@ Result<void> follow_runs(const RunSource& source, const RunFilter& filter,
       looked_at = Steady::now();
     }
     if (Steady::now() - shown_at >= settle_pause) show();
-    return goes_on(events.value()->notes());
+    return goes_on(events.notes());
   };
-  return events.value()->follow([](std::string_view) { return true; }, add, tick);
+  return events.follow([](std::string_view) { return true; }, add, tick);
 }
 
 Result<void> follow_run(const RunSource& source, const std::string& run, std::optional<int64_t> since_ms,
                         const std::function<bool(const FoundRun&)>& found) {
-  const auto events = EventSource::open(source);
-  if (!events) return Error{events.error()};
-  OneRun one(*events.value(), run);
+  EventSource events(source);
+  if (auto end = events.find_end(); !end) return Error{end.error()};
+  OneRun one(events, run);
   if (auto read = one.read(since_ms); !read) return read;
   if (!found(one.result(true))) return {};
   size_t shown = one.size(), seen = shown;
   Steady::time_point changed_at = Steady::now();
-  return events.value()->follow(one.wants(), one.adds(), [&] {
+  return events.follow(one.wants(), one.adds(), [&] {
     if (std::exchange(seen, one.size()) == shown) changed_at = Steady::now();
     if (seen == shown || Steady::now() - changed_at < settle_pause) return true;
     shown = seen;

@@ -10,9 +10,8 @@ namespace {
 
 struct SourceRig {
   EventSource& open() {
-    auto opened = EventSource::open(source);
-    REQUIRE(opened);
-    events = std::move(opened.value());
+    events = std::make_unique<EventSource>(source);
+    REQUIRE(events->find_end());
     return *events;
   }
 
