@@ -46,10 +46,13 @@ std::string plain_response(const std::string& user, const std::string& password)
   return std::string(1, '\0') + user + std::string(1, '\0') + password;
 }
 
-}  // namespace
+struct SaslLogin {
+  std::string user, password;
+};
 
-Login login_of(const std::string& mechanism, const std::string& response) {
-  Login login;
+// Of a PLAIN or AMQPLAIN response; empty where there is none.
+SaslLogin login_of(const std::string& mechanism, const std::string& response) {
+  SaslLogin login;
   if (mechanism == "PLAIN") {
     // [authorization] NUL user NUL password
     size_t first = response.find('\0');
@@ -67,6 +70,8 @@ Login login_of(const std::string& mechanism, const std::string& response) {
   }
   return login;
 }
+
+}  // namespace
 
 void Handshake::move_to(Step next) {
   BELLHOP_ASSERT(static_cast<int>(next) == static_cast<int>(step_) + 1,
@@ -168,9 +173,9 @@ void Handshake::on_start_ok(const Frame& frame) {
   }
   StartOk& start_ok = decoded.value();
   state_.meter.set_client(client_name(start_ok.client_properties));
-  Login login = login_of(start_ok.mechanism, start_ok.response);
+  SaslLogin login = login_of(start_ok.mechanism, start_ok.response);
   client_user_ = login.user;
-  if (!check_client(start_ok)) return;
+  if (!check_client(start_ok.mechanism, login.password)) return;
   if (state_.shared.spool != nullptr) {
     client_properties_ = start_ok.client_properties;
     client_takes_blocked_ = has_capability(client_properties_, "connection.blocked");
@@ -217,18 +222,17 @@ void Handshake::log_in(StartOk& start_ok, const std::string& mechanism, const st
 
 // ARCHITECTURE.md, "Who may log in": on TCP the client's credentials are checked against `users`; on a Unix
 // socket the peer check was made at accept.
-bool Handshake::check_client(const StartOk& start_ok) {
+bool Handshake::check_client(const std::string& mechanism, const std::string& password) {
   if (tcp_ == nullptr || tcp_->users.empty()) return true;
-  Login login = login_of(start_ok.mechanism, start_ok.response);
-  auto known = tcp_->users.find(login.user);
+  auto known = tcp_->users.find(client_user_);
   // Compared without an early end, so that time does not tell how much of a guess was right.
-  if (known != tcp_->users.end() && known->second.size() == login.password.size() &&
-      CRYPTO_memcmp(known->second.data(), login.password.data(), login.password.size()) == 0)
+  if (known != tcp_->users.end() && known->second.size() == password.size() &&
+      CRYPTO_memcmp(known->second.data(), password.data(), password.size()) == 0)
     return true;
-  tell_trouble("login refused", login.user, "login refused",
-               state_.who({{"user", login.user}, {"mechanism", start_ok.mechanism}}));
+  tell_trouble("login refused", client_user_, "login refused",
+               state_.who({{"user", client_user_}, {"mechanism", mechanism}}));
   host_.close_connection(
-      403, "ACCESS_REFUSED - Login was refused using authentication mechanism " + start_ok.mechanism +
+      403, "ACCESS_REFUSED - Login was refused using authentication mechanism " + mechanism +
                " by bellhop: user and password are not among this TCP listener's own (listen[].users)");
   return false;
 }
@@ -254,24 +258,16 @@ void Handshake::on_tune(const Tune& offered) {
 void Handshake::on_tune_ok(const Tune& chosen) {
   // The same rule as RabbitMQ's: a value above what was offered, or "no limit" where there is one, is not
   // allowed.
-  if (chosen.channel_max == 0 || chosen.channel_max > offered_.channel_max) {
-    host_.close_connection(530, too_high("channel_max", chosen.channel_max, offered_.channel_max),
-                           method::connection_tune_ok);
-    return;
-  }
-  if (chosen.frame_max_bytes == 0 || chosen.frame_max_bytes > offered_.frame_max_bytes) {
-    host_.close_connection(530, too_high("frame_max", chosen.frame_max_bytes, offered_.frame_max_bytes),
-                           method::connection_tune_ok);
-    return;
-  }
-  if (chosen.frame_max_bytes < frame_min_bytes) {
-    host_.close_connection(530,
-                           "NOT_ALLOWED - negotiated frame_max = " + std::to_string(chosen.frame_max_bytes) +
-                               " is lower than the minimum allowed value (" +
-                               std::to_string(frame_min_bytes) + ")",
-                           method::connection_tune_ok);
-    return;
-  }
+  const auto refuse = [this](const std::string& text) {
+    host_.close_connection(reply::not_allowed, text, method::connection_tune_ok);
+  };
+  if (chosen.channel_max == 0 || chosen.channel_max > offered_.channel_max)
+    return refuse(too_high("channel_max", chosen.channel_max, offered_.channel_max));
+  if (chosen.frame_max_bytes == 0 || chosen.frame_max_bytes > offered_.frame_max_bytes)
+    return refuse(too_high("frame_max", chosen.frame_max_bytes, offered_.frame_max_bytes));
+  if (chosen.frame_max_bytes < frame_min_bytes)
+    return refuse("NOT_ALLOWED - negotiated frame_max = " + std::to_string(chosen.frame_max_bytes) +
+                  " is lower than the minimum allowed value (" + std::to_string(frame_min_bytes) + ")");
   state_.client_channel_max = chosen.channel_max;
   state_.frame_bytes_max = chosen.frame_max_bytes;
   if (state_.frame_bytes_max < state_.broker_frame_bytes_max)

@@ -82,7 +82,7 @@ class Handshake {
   void on_start_ok(const proto::Frame& frame);
   void log_in(proto::StartOk& start_ok, const std::string& mechanism, const std::string& response);
   bool offers(const std::string& mechanism) const;
-  bool check_client(const proto::StartOk& start_ok);
+  bool check_client(const std::string& mechanism, const std::string& password);
   void on_tune(const proto::Tune& offered);
   void on_tune_ok(const proto::Tune& chosen);
   void on_open(const proto::Frame& frame);
@@ -109,11 +109,5 @@ class Handshake {
   Buffer client_properties_;
   bool client_takes_blocked_ = false;
 };
-
-// The user and password of a PLAIN or AMQPLAIN response; empty where there is none.
-struct Login {
-  std::string user, password;
-};
-Login login_of(const std::string& mechanism, const std::string& response);
 
 }  // namespace bellhop
