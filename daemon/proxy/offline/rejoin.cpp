@@ -23,7 +23,7 @@ Rejoin::Status Rejoin::on_connection_method(Bytes payload) {
   if (number == method::connection_close) {
     put_empty_method(to_broker_.tail(), method::connection_close_ok, 0);
     const auto close = decode_close(payload);
-    if (close && close.value().reply_code >= 500)
+    if (close && reply::is_hard_error(close.value().reply_code))
       redeclarer_.on_hard_error(std::to_string(close.value().reply_code) + " " +
                                 std::string(close.value().reply_text));
     return fail(close ? std::string(close.value().reply_text) : broke_protocol);

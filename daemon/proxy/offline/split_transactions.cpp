@@ -42,7 +42,7 @@ bool SplitTransactions::take(StandbyChannel& channel, const Frame& frame) {
     case method::basic_reject:
       put(broker.settles, frame.raw);
       if (broker.settles.size() > settles_bytes_max)
-        channels_.close(channel, 406,
+        channels_.close(channel, reply::precondition_failed,
                         "PRECONDITION_FAILED - more than 4 MiB of acknowledgements in one transaction",
                         number);
       return true;
@@ -67,7 +67,8 @@ bool SplitTransactions::take(StandbyChannel& channel, const Frame& frame) {
       }
       return true;
     case method::confirm_select:
-      channels_.close(channel, 406, "PRECONDITION_FAILED - cannot switch from tx to confirm mode", number);
+      channels_.close(channel, reply::precondition_failed,
+                      "PRECONDITION_FAILED - cannot switch from tx to confirm mode", number);
       return true;
     default:
       return false;
@@ -76,7 +77,7 @@ bool SplitTransactions::take(StandbyChannel& channel, const Frame& frame) {
 
 bool SplitTransactions::begin_publish(StandbyChannel& channel) {
   if (channels_.open_side(channel, is_wanted_)) return true;
-  channels_.close(channel, 406,
+  channels_.close(channel, reply::precondition_failed,
                   "PRECONDITION_FAILED - this transaction needs a second channel, and all are in use",
                   method::basic_publish);
   return false;
@@ -89,7 +90,8 @@ void SplitTransactions::end_publish(StandbyChannel& channel) {
   channels_.end_side(channel);
   const Buffer payload = std::exchange(channel.broker.side_close, {});
   const auto decoded = decode_close(payload);
-  const Close reason = decoded ? decoded.value() : Close{541, "INTERNAL_ERROR - channel closed", 0, 0};
+  const Close reason =
+      decoded ? decoded.value() : Close{reply::internal_error, "INTERNAL_ERROR - channel closed", 0, 0};
   channels_.close(channel, reason.reply_code, std::string(reason.reply_text),
                   uint32_t{reason.class_id} << 16 | reason.method_id);
 }

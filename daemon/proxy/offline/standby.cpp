@@ -119,7 +119,7 @@ bool Standby::run_open(const Command& command) {
     return true;
   }
   if (!state_.has_waited_enough(command)) return false;
-  state_.host.close_connection(506,
+  state_.host.close_connection(reply::resource_error,
                                "RESOURCE_ERROR - bellhop uses channel " + std::to_string(command.channel) +
                                    " for another channel's open transaction: commit that first",
                                method::channel_open);
@@ -194,15 +194,15 @@ bool Standby::run_without_broker(StandbyChannel& channel, const Command& command
     return false;
   }
   if (number == method::tx_select) {
-    channels_.close(channel, 540, "NOT_IMPLEMENTED - " + state_.away_text("the spool has no transactions"),
-                    number);
+    channels_.close(channel, reply::not_implemented,
+                    "NOT_IMPLEMENTED - " + state_.away_text("the spool has no transactions"), number);
   } else if (topology && topology->is_declaration()) {
-    channels_.close(channel, 541,
+    channels_.close(channel, reply::internal_error,
                     "INTERNAL_ERROR - " +
                         state_.away_text("bellhop remembers no such declaration of '" + topology->name + "'"),
                     number);
   } else {
-    channels_.close(channel, 541,
+    channels_.close(channel, reply::internal_error,
                     "INTERNAL_ERROR - " + state_.away_text("only a broker can answer this method"), number);
   }
   return true;
@@ -214,7 +214,8 @@ bool Standby::answer_declaration(StandbyChannel& channel, const TopologyMethod& 
     return false;
   // On the private channel, BrokerExchanges asks whether a pipeline has its exchange. Most have.
   if (state_.is_private(channel) && remembered().was_missing(vhost_, declaration.name)) {
-    channels_.close(channel, 404, "NOT_FOUND - no exchange '" + declaration.name + "'", declaration.number);
+    channels_.close(channel, reply::not_found, "NOT_FOUND - no exchange '" + declaration.name + "'",
+                    declaration.number);
   } else if (!declaration.nowait) {
     put_declaration_ok(state_.to_relay, channel.id, declaration);
   }

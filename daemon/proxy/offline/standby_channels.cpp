@@ -158,7 +158,7 @@ void StandbyChannels::tell_relay(StandbyChannel& channel, Bytes close) {
 }
 
 void StandbyChannels::close_at_broker(uint16_t id) {
-  put_close(state_.to_broker->tail(), method::channel_close, id, {200, "closed", 0, 0});
+  put_close(state_.to_broker->tail(), method::channel_close, id, {reply::success, "closed", 0, 0});
 }
 
 // Only after the broker's close-ok: RabbitMQ ends the channel at this answer, and may then drop its own.

@@ -230,12 +230,14 @@ void StandbyPublishes::refuse(StandbyChannel& channel, uint64_t tag, Published w
   state_.session.events.report(event::PublishRefused{{}, 0, text}, MessageFacts{.channel = channel.id});
   if (state_.session.local != nullptr && !state_.is_private(channel)) {
     state_.session.local->report(channel.id, LocalLink::closing_tag, why);
-    const uint16_t logged_code = why == Published::not_sent ? 320 : why == Published::unknown ? 504 : 541;
+    const uint16_t logged_code = why == Published::not_sent  ? reply::connection_forced
+                                 : why == Published::unknown ? reply::channel_error
+                                                             : reply::internal_error;
     channels_.close(channel, logged_code, text, method::basic_publish);
   } else if (tag != 0) {
     put_nack(state_.to_relay, channel.id, tag, false, false);
   } else {
-    channels_.close(channel, 541, "INTERNAL_ERROR - " + text, method::basic_publish);
+    channels_.close(channel, reply::internal_error, "INTERNAL_ERROR - " + text, method::basic_publish);
   }
 }
 

@@ -81,7 +81,7 @@ void Handshake::move_to(Step next) {
 
 void Handshake::unexpected(const Frame& frame, const char* from) {
   uint32_t number = method_number(frame.payload);
-  host_.close_connection(503,
+  host_.close_connection(reply::command_invalid,
                          std::string("COMMAND_INVALID - method ") + std::to_string(number >> 16) + "." +
                              std::to_string(number & 0xFFFF) + " from " + from +
                              " is out of order in the handshake",
@@ -167,7 +167,7 @@ void Handshake::on_client(const Frame& frame) {
 void Handshake::on_start_ok(const Frame& frame) {
   auto decoded = decode_start_ok(frame.payload);
   if (!decoded) {
-    host_.close_connection(502, "SYNTAX_ERROR - connection.start-ok: " + decoded.error(),
+    host_.close_connection(reply::syntax_error, "SYNTAX_ERROR - connection.start-ok: " + decoded.error(),
                            method::connection_start_ok);
     return;
   }
@@ -210,8 +210,8 @@ void Handshake::log_in(StartOk& start_ok, const std::string& mechanism, const st
     tell_trouble("login", url_.shown, "the broker does not offer the login that bellhop's credentials need",
                  state_.who({{"broker", url_.shown}, {"login", mechanism}, {"offered", mechanisms_}}),
                  spdlog::level::err);
-    host_.close_connection(541, "INTERNAL_ERROR - the broker offers no " + mechanism +
-                                    " login, and bellhop's credentials need it");
+    host_.close_connection(reply::internal_error, "INTERNAL_ERROR - the broker offers no " + mechanism +
+                                                      " login, and bellhop's credentials need it");
     return;
   }
   start_ok.mechanism = mechanism;
@@ -232,8 +232,9 @@ bool Handshake::check_client(const std::string& mechanism, const std::string& pa
   tell_trouble("login refused", client_user_, "login refused",
                state_.who({{"user", client_user_}, {"mechanism", mechanism}}));
   host_.close_connection(
-      403, "ACCESS_REFUSED - Login was refused using authentication mechanism " + mechanism +
-               " by bellhop: user and password are not among this TCP listener's own (listen[].users)");
+      reply::access_refused,
+      "ACCESS_REFUSED - Login was refused using authentication mechanism " + mechanism +
+          " by bellhop: user and password are not among this TCP listener's own (listen[].users)");
   return false;
 }
 
@@ -291,7 +292,8 @@ void Handshake::on_tune_ok(const Tune& chosen) {
 void Handshake::on_open(const Frame& frame) {
   auto asked = decode_open(frame.payload);
   if (!asked) {
-    host_.close_connection(502, "SYNTAX_ERROR - connection.open: " + asked.error(), method::connection_open);
+    host_.close_connection(reply::syntax_error, "SYNTAX_ERROR - connection.open: " + asked.error(),
+                           method::connection_open);
     return;
   }
   const config::Broker& broker = state_.config().broker;
@@ -299,7 +301,8 @@ void Handshake::on_open(const Frame& frame) {
   if (!broker.vhosts.empty() &&
       std::find(broker.vhosts.begin(), broker.vhosts.end(), vhost_) == broker.vhosts.end()) {
     host_.close_connection(
-        530, "NOT_ALLOWED - access to vhost '" + vhost_ + "' refused by bellhop's broker.vhosts",
+        reply::not_allowed,
+        "NOT_ALLOWED - access to vhost '" + vhost_ + "' refused by bellhop's broker.vhosts",
         method::connection_open);
     return;
   }

@@ -165,7 +165,7 @@ void Lifecycle::close(uint16_t code, const std::string& text, uint32_t method) {
 void Lifecycle::cut_client_off(const std::string& reason) {
   set_end(SessionEnd::internal, reason);
   tell_trouble("session closed", subject_of_reason(reason), "session closed by bellhop",
-               about({{"code", 541}, {"reason", reason}}));
+               about({{"code", reply::internal_error}, {"reason", reason}}));
   io_.outbox(Side::client).clear();
   io_.shut_down_client();
   lose_client();
@@ -182,7 +182,7 @@ void Lifecycle::stop(const std::string& why, uint64_t within_ms) {
   shorten_waits();
   if (is_opening()) return abort(SessionEnd::drained, why);
   if (is_open()) log_warn(not_ended_in_time, what_is_unsettled());
-  close(320, "CONNECTION_FORCED - " + why);
+  close(reply::connection_forced, "CONNECTION_FORCED - " + why);
 }
 
 void Lifecycle::abort(SessionEnd kind, std::string reason) {
@@ -279,7 +279,7 @@ void Lifecycle::advance_drain() {
     move_to(State::resting);
     deadlines_.set(Deadline::rest, rest_ms);
   } else if (deadlines_.is_due(Deadline::rest)) {
-    close(320, "CONNECTION_FORCED - bellhop is shutting down");
+    close(reply::connection_forced, "CONNECTION_FORCED - bellhop is shutting down");
     io_.flush(Side::client);
   }
 }

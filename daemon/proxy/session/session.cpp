@@ -236,7 +236,7 @@ void Session::greet() {
   }
   client_->consume(header.size());
   if (!refusal_.empty()) {
-    put_close(client_->outbox().tail(), method::connection_close, 0, {530, refusal_, 0, 0});
+    put_close(client_->outbox().tail(), method::connection_close, 0, {reply::not_allowed, refusal_, 0, 0});
     return lifecycle_.refuse(refusal_);
   }
   lifecycle_.begin_connecting();
@@ -288,7 +288,7 @@ bool Session::run_client() {
       break;
     }
     if (split.status == Split::error) {
-      lifecycle_.close(501, std::string("FRAME_ERROR - ") + split.problem);
+      lifecycle_.close(reply::frame_error, std::string("FRAME_ERROR - ") + split.problem);
       // No frame can be told from the next any more. What still comes is read and dropped, so that the client
       // can finish its write and read why it was closed; a close-ok cannot be awaited.
       lifecycle_.half_close();
@@ -298,7 +298,8 @@ bool Session::run_client() {
     if (split.frame.channel == 0) {
       on_client_connection_frame(split.frame);
     } else if (lifecycle_.is_opening()) {
-      lifecycle_.close(503, "COMMAND_INVALID - a channel's frame before connection.open-ok");
+      lifecycle_.close(reply::command_invalid,
+                       "COMMAND_INVALID - a channel's frame before connection.open-ok");
     } else if (lifecycle_.is_open() && !relay()->on_client_frame(split.frame)) {
       stalled_ = true;
       break;
@@ -316,14 +317,15 @@ void Session::on_client_connection_frame(const Frame& frame) {
   if (number == method::connection_close) return lifecycle_.on_client_close();
   if (frame.type == frame_heartbeat || lifecycle_.is_ending()) return;
   if (frame.type != frame_method) {
-    lifecycle_.close(505, "UNEXPECTED_FRAME - a content frame on channel 0");
+    lifecycle_.close(reply::unexpected_frame, "UNEXPECTED_FRAME - a content frame on channel 0");
   } else if (frame.payload.size() < 4) {
-    lifecycle_.close(501, "FRAME_ERROR - a method frame without a method");
+    lifecycle_.close(reply::frame_error, "FRAME_ERROR - a method frame without a method");
   } else if (lifecycle_.is_opening()) {
     upstream_->handshake().on_client(frame);
   } else if (number != method::connection_update_secret) {
     // RabbitMQ's own answer to what does not belong on channel 0 once the connection is open.
-    lifecycle_.close(504, "CHANNEL_ERROR - unexpected method in connection state running", number);
+    lifecycle_.close(reply::channel_error, "CHANNEL_ERROR - unexpected method in connection state running",
+                     number);
   } else if (upstream_->handshake().passed_login_on()) {
     upstream_->pass_secret_on(frame);
   } else {  // the client's secret is not what bellhop logged in with

@@ -64,7 +64,7 @@ void SpoolingUpstream::prepare_refusal(const std::string& reason) {
 
 void SpoolingUpstream::refuse_vhost() {
   lifecycle_.close(
-      541,
+      reply::internal_error,
       "INTERNAL_ERROR - no broker came within broker.connect_timeout, and the spool serves vhost '" +
           handshake().vhost() + "' only after bellhop has logged in there once",
       method::connection_open);

@@ -229,7 +229,7 @@ void Upstream::on_protocol_error(const std::string& problem, Bytes unread) {
   tell_trouble("broker", broker_name_ + what, what,
                lifecycle_.about({{"broker", broker_name_}, {"reason", problem}}), spdlog::level::err);
   drop();
-  lifecycle_.close(541, "INTERNAL_ERROR - " + what);
+  lifecycle_.close(reply::internal_error, "INTERNAL_ERROR - " + what);
 }
 
 void Upstream::on_lost(const std::string& reason) {
@@ -253,7 +253,7 @@ void Upstream::close(uint64_t wait_ms) {
   if (state_ == State::close_sent) return;
   if (!is_open() || !handshake_->is_done()) return drop();
   // An answered close is the proof that the broker has read all that went before.
-  put_close(io_.outbox(Side::broker).tail(), method::connection_close, 0, {200, "Goodbye", 0, 0});
+  put_close(io_.outbox(Side::broker).tail(), method::connection_close, 0, {reply::success, "Goodbye", 0, 0});
   io_.flush(Side::broker);
   move_to(State::close_sent);
   deadlines().set(Deadline::broker_close, wait_ms);
