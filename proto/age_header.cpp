@@ -92,7 +92,7 @@ class AgeHeaderParser {
       const auto line = next_line();
       if (!line) return false;
       if (line->size() > body_columns || !decode_unpadded_base64(*line, body))
-        return error("is no base64 of at most 64 columns");
+        return error("is not base64 of at most 64 columns");
       is_last = line->size() < body_columns;
     }
     if (type != "X25519") return true;

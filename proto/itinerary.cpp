@@ -23,7 +23,7 @@ void add_unknown(std::string& unknown, const JsonMember& member) {
 }
 
 Result<Stop> read_stop(std::string_view json) {
-  if (!is_json_object(json)) return Error{"a stop that is no object"};
+  if (!is_json_object(json)) return Error{"a stop that is not an object"};
   Stop stop;
   for (const JsonMember& member : json_members(json)) {
     const std::string key = json_text(member.key).value_or(std::string());
@@ -37,14 +37,14 @@ Result<Stop> read_stop(std::string_view json) {
       continue;
     }
     auto text = json_text(member.value);
-    if (!text) return Error{"a stop whose `" + key + "` is no text"};
+    if (!text) return Error{"a stop whose `" + key + "` is not text"};
     *known = std::move(*text);
   }
   return stop;
 }
 
 Result<std::vector<Stop>> read_stops(std::string_view json, const char* key) {
-  if (!is_json_array(json)) return Error{"`" + std::string(key) + "` is no array"};
+  if (!is_json_array(json)) return Error{"`" + std::string(key) + "` is not an array"};
   std::vector<Stop> stops;
   for (const JsonMember& element : json_members(json)) {
     auto stop = read_stop(element.value);
@@ -95,7 +95,7 @@ Result<Itinerary> Itinerary::parse(std::string_view json) {
     return itinerary_error("not JSON, or nested more than " + std::to_string(itinerary_depth_max) + " deep");
   }
   json = trimmed(json);
-  if (!is_json_object(json)) return itinerary_error("its root is no object");
+  if (!is_json_object(json)) return itinerary_error("its root is not an object");
 
   // Of a key that is there twice the last one counts, as it does for a reader that makes a map of them.
   Itinerary itinerary;

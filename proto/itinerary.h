@@ -28,8 +28,8 @@ class Itinerary {
  public:
   // Errors: no stops, more than 64, JSON of more than 32 KiB with every stop done.
   static Result<Itinerary> start_of(std::vector<Stop> stops);
-  // Errors, none of which passes: not JSON, a root that is no object, `steps` that is neither an array nor
-  // null (which means finished), a stop that is no object, too long, too deep.
+  // Errors, none of which passes: not JSON, a root that is not an object, `steps` that is neither an array
+  // nor null (which means finished), a stop that is not an object, too long, too deep.
   static Result<Itinerary> parse(std::string_view json);
 
   const std::vector<Stop>& steps() const { return steps_; }

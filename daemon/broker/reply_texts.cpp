@@ -33,7 +33,7 @@ bool says_too_large(std::string_view text) {
 bool says_is_stream(std::string_view text) {
   return has_words(text, "stream");
 }
-bool says_is_no_stream(std::string_view text) {
+bool says_not_a_stream(std::string_view text) {
   return has_words(text, "invalid arg 'x-stream-offset'");
 }
 bool says_shutdown(std::string_view text) {

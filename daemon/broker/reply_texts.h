@@ -19,7 +19,7 @@ bool says_too_large(std::string_view text);
 // A stream was asked for what only a queue can do.
 bool says_is_stream(std::string_view text);
 // A queue was consumed from an offset.
-bool says_is_no_stream(std::string_view text);
+bool says_not_a_stream(std::string_view text);
 // A node stops, or is drained for an upgrade. An operator's own 320 means the client.
 bool says_shutdown(std::string_view text);
 

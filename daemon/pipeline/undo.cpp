@@ -122,7 +122,8 @@ Result<Buffer> restarted_slip(Bytes header_fields, std::string_view step, std::s
                               const std::vector<std::string>& retired) {
   auto steps = proto::split_route(header_text(header_fields, failed_route_header));
   if (!is_undo(header_fields) || steps.empty())
-    return Error{"it is no failed run: it lacks an undo's slip, bellhop-failed-step or bellhop-failed-route"};
+    return Error{
+        "it is not a failed run: it lacks an undo's slip, bellhop-failed-step or bellhop-failed-route"};
   for (const std::string& each : retired) std::erase(steps, each);
   const auto found = std::ranges::find(steps, step);
   if (found == steps.end())

@@ -21,7 +21,7 @@ Result<uint64_t> offset_of(const Incoming& message) {
   const auto field =
       header ? proto::find_field(header.value().header_fields(), "x-stream-offset") : std::nullopt;
   const int64_t offset = field ? proto::field_integer(*field).value_or(-1) : -1;
-  if (offset < 0) return Error{"queue 'bellhop.runs' is no stream: its messages have no offset"};
+  if (offset < 0) return Error{"queue 'bellhop.runs' is not a stream: its messages have no offset"};
   return static_cast<uint64_t>(offset);
 }
 
@@ -93,8 +93,8 @@ Result<bool> StreamReader::subscribe(StreamStart start, uint16_t prefetch) {
   while (replies_awaited_ != 0) {
     const auto came = next();
     if (!came && says_no_queue(came.error())) return false;
-    if (!came && says_is_no_stream(came.error()))
-      return Error{"queue 'bellhop.runs' is no stream: delete it, and a sidecar declares the stream"};
+    if (!came && says_not_a_stream(came.error()))
+      return Error{"queue 'bellhop.runs' is not a stream: delete it, and a sidecar declares the stream"};
     if (!came) return Error{came.error()};
   }
   return true;

@@ -36,7 +36,7 @@ Result<std::string> declare_stream(BrokerClient& connection, uint64_t keep_ms) {
   if (!kind) return Error{kind.error()};
   // Nothing would ever take the events off a queue.
   if (kind.value().type == QueueType::classic || kind.value().type == QueueType::quorum)
-    return Error{"queue 'bellhop.runs' is no stream: delete it"};
+    return Error{"queue 'bellhop.runs' is not a stream: delete it"};
   return std::string();
 }
 

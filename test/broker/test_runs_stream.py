@@ -3,7 +3,6 @@
 import json
 import os
 import pty
-import re
 import signal
 import subprocess
 import sys
@@ -101,10 +100,10 @@ def test_a_queue_of_that_name_is_neither_filled_nor_emptied(site, bellhop):
     site.put(STREAM, b"somebody's")
     line = Tracked(site, bellhop, "pick")
     line.start()
-    line.daemon.wait_log("is no stream", TIMEOUT_S)
+    line.daemon.wait_log("is not a stream", TIMEOUT_S)
     for command in ("runs", "doctor"):
         done = line.cli(command)
-        assert done.returncode == 1 and re.search("'bellhop.runs' is (no|not a) stream", done.stdout + done.stderr), done
+        assert done.returncode == 1 and "queue 'bellhop.runs' is not a stream" in done.stdout + done.stderr, done
     site.wait_count(STREAM, 1)
 
 

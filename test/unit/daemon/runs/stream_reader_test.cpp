@@ -51,7 +51,7 @@ TEST_CASE("a stream that is missing, forbidden, silent or a queue is not taken f
   }
   SECTION("a queue") {
     rig.stream.has_offsets = false;
-    CHECK(rig.reader.find_end().error().starts_with("queue 'bellhop.runs' is no stream"));
+    CHECK(rig.reader.find_end().error().starts_with("queue 'bellhop.runs' is not a stream"));
   }
 }
 
