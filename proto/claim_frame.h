@@ -4,7 +4,6 @@
 #pragma once
 
 #include "proto/bytes.h"
-#include "proto/result.h"
 
 namespace bellhop::proto {
 

@@ -3,11 +3,9 @@
 #pragma once
 
 #include <array>
-#include <string>
 #include <string_view>
 
 #include "proto/content_header.h"
-#include "proto/result.h"
 
 namespace bellhop::proto {
 

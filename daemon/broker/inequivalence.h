@@ -4,7 +4,6 @@
 // until the broker agrees. Pure; existing.h asks for a thread that may wait.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>

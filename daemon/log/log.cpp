@@ -11,11 +11,11 @@
 #include <utility>
 
 #include "config/spelling.h"
-#include "proto/utf8.h"
 
 #include "daemon/log/log_line.h"
 #include "daemon/log/log_queue.h"
 #include "proto/text.h"
+#include "proto/utf8.h"
 
 namespace bellhop {
 namespace {

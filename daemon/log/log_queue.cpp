@@ -5,7 +5,6 @@
 #include <spdlog/details/log_msg.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <condition_variable>
 #include <mutex>

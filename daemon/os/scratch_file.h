@@ -7,7 +7,6 @@
 
 #include <cstdint>
 #include <memory>
-#include <string>
 
 #include "daemon/base/quota.h"
 #include "daemon/os/file_descriptor.h"
