@@ -56,7 +56,7 @@ std::string missing_scratch_folder(const config::Config& config) {
     return driver_of(each)->traits.needs_scratch;
   });
   if (store == config.stores.end()) return {};
-  const auto tried = ScratchFile::try_folder();
+  const auto tried = open_scratch_descriptor();
   if (tried) return {};
   return "store " + quoted(store->name) + ": " + tried.error() +
          ": large payloads will be refused; make the folder writable for bellhop's user, or let "

@@ -40,11 +40,6 @@ Result<FileDescriptor> open_scratch_descriptor() {
   return file;
 }
 
-Result<void> ScratchFile::try_folder() {
-  if (const auto file = open_scratch_descriptor(); !file) return Error{file.error()};
-  return {};
-}
-
 Result<std::unique_ptr<ScratchFile>> ScratchFile::create(std::shared_ptr<Quota> quota,
                                                          uint64_t size_bytes_max) {
   QuotaShare share(*quota, size_bytes_max);
