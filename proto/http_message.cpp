@@ -202,9 +202,8 @@ Buffer Message::to_content_header(uint64_t body_bytes) {
 }  // namespace
 
 bool is_event_attribute(std::string_view name) {
-  return !name.empty() && std::all_of(name.begin(), name.end(), [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
-  });
+  return !name.empty() &&
+         name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789") == std::string_view::npos;
 }
 
 bool is_content_coding(std::string_view encoding) {

@@ -16,12 +16,7 @@ namespace {
 // text allows: every reader takes them so, and the JavaScript SDK would not decode %20.
 std::string event_encoded(std::string_view text) {
   std::string out;
-  for (const char c : header_encoded(text)) {
-    if (c == '"')
-      out += percent_encoded({&c, 1});
-    else
-      out += c;
-  }
+  for (const char c : header_encoded(text)) out += c == '"' ? "%22" : std::string(1, c);
   return out;
 }
 

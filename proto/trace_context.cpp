@@ -1,7 +1,5 @@
 #include "proto/trace_context.h"
 
-#include <algorithm>
-
 #include "proto/table.h"
 
 namespace bellhop::proto {
@@ -15,8 +13,7 @@ constexpr size_t flags_at = 53, flags_digits = 2;
 constexpr size_t whole = 55;
 
 bool are_hex(std::string_view text) {
-  return std::all_of(text.begin(), text.end(),
-                     [](char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f'); });
+  return text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
 }
 
 bool are_zeros(std::string_view text) {

@@ -226,8 +226,7 @@ void PrivateChannel::on_close(const proto::Frame& frame) {
   move_to(State::closed);
   declaring_ = wants_close_ = false;
   content_ = Content::none;
-  std::list<Flying> pending = std::move(in_flight_);
-  in_flight_.clear();
+  std::list<Flying> pending = std::exchange(in_flight_, {});
   if (pending.size() == 1 && pending.front().item.declares && close &&
       is_about_existing_queue(close.value())) {
     Item& item = pending.front().item;
@@ -245,10 +244,8 @@ void PrivateChannel::on_close(const proto::Frame& frame) {
     pending.front().item.done(outcome);
   } else {
     alone_ = std::max(alone_, pending.size());
-    while (!pending.empty()) {
-      waiting_.push_front(std::move(pending.back().item));
-      pending.pop_back();
-    }
+    const auto before = waiting_.begin();
+    for (Flying& flying : pending) waiting_.insert(before, std::move(flying.item));
   }
   pump();
 }

@@ -17,20 +17,19 @@ namespace {
 
 constexpr size_t space_bytes_min = 1024, space_bytes_max = 1 << 20;  // a large group has many members
 
-// Calls a reentrant lookup with as much space as the answer needs. True: there is an entry, and `use` had it.
-// Else `error` is 0, or why the host cannot say.
-template <typename Entry, typename Lookup, typename Use>
-bool look_up(int& error, Lookup lookup, Use use) {
+// Calls a reentrant lookup with as much space as the answer needs. Returns `field` of the entry. Without one,
+// `error` is 0, or why the host cannot say.
+template <typename Value, typename Entry, typename Field, typename Lookup>
+std::optional<Value> look_up(int& error, Field Entry::*field, Lookup lookup) {
   for (size_t bytes = space_bytes_min; bytes <= space_bytes_max; bytes *= 2) {
     std::vector<char> space(bytes);
     Entry entry{}, *found = nullptr;
     error = lookup(&entry, space.data(), space.size(), &found);
     if (error == ERANGE || error == EINTR) continue;
-    if (error != 0 || found == nullptr) return false;
-    use(*found);
-    return true;
+    if (error != 0 || found == nullptr) break;
+    return found->*field;
   }
-  return false;
+  return std::nullopt;
 }
 
 // All digits. The largest value is no id: to the system it means "leave it as it is".
@@ -43,9 +42,8 @@ std::optional<gid_t> number_of(const std::string& text) {
 
 Result<gid_t> group_id(const std::string& text, GroupByName by_name) {
   int error = 0;
-  gid_t id = 0;
   const auto lookup = [&](auto... rest) { return by_name(text.c_str(), rest...); };
-  if (look_up<group>(error, lookup, [&](const group& entry) { id = entry.gr_gid; })) return id;
+  if (const auto id = look_up<gid_t>(error, &group::gr_gid, lookup)) return *id;
   if (const auto number = number_of(text)) return *number;
   // POSIX leaves to each host which of these say that there is no such name.
   if (error == 0 || error == ENOENT || error == ESRCH || error == EBADF || error == EPERM)
@@ -55,20 +53,14 @@ Result<gid_t> group_id(const std::string& text, GroupByName by_name) {
 
 std::string user_name(uid_t uid) {
   int error = 0;
-  std::string name = "unknown";
-  look_up<passwd>(
-      error, [&](auto... rest) { return getpwuid_r(uid, rest...); },
-      [&](const passwd& entry) { name = entry.pw_name; });
-  return name;
+  const auto lookup = [uid](auto... rest) { return getpwuid_r(uid, rest...); };
+  return look_up<std::string>(error, &passwd::pw_name, lookup).value_or("unknown");
 }
 
 std::string group_name(gid_t gid) {
   int error = 0;
-  std::string name = "unknown";
-  look_up<group>(
-      error, [&](auto... rest) { return getgrgid_r(gid, rest...); },
-      [&](const group& entry) { name = entry.gr_name; });
-  return name;
+  const auto lookup = [gid](auto... rest) { return getgrgid_r(gid, rest...); };
+  return look_up<std::string>(error, &group::gr_name, lookup).value_or("unknown");
 }
 
 }  // namespace bellhop
