@@ -7,7 +7,6 @@
 #include <spdlog/common.h>
 
 #include <concepts>
-#include <cstdint>
 #include <initializer_list>
 #include <string>
 #include <string_view>

@@ -3,8 +3,6 @@
 // Blocking; one thread at a time.
 #pragma once
 
-#include <sys/types.h>
-
 #include <cstdint>
 #include <memory>
 

@@ -8,7 +8,6 @@
 #include <memory>
 #include <mutex>
 #include <string>
-#include <string_view>
 
 #include "daemon/runs/stream_writer.h"
 #include "proto/run_event.h"
