@@ -35,7 +35,7 @@ void Closing::close(Channel& channel, uint16_t code, const std::string& text, ui
 
 void Closing::tell_broker(Channel& channel) {
   channel.end.is_held_ = false;
-  put_close(to_broker_.tail(), method::channel_close, channel.id, {200, "closed", 0, 0});
+  put_close(to_broker_.tail(), method::channel_close, channel.id, {reply::success, "closed", 0, 0});
 }
 
 bool Closing::holds_client_close(Channel& channel) {
@@ -89,7 +89,7 @@ bool Closing::on_client_frame(Channel& channel, const Frame& frame) {
       end.broker_owes_close_ok_ = true;
     } else if (number == method::channel_open && end.is_client_closing()) {
       // Before its close-ok: the broker's answer, which the client must not wait for in vain.
-      host_.close_connection(504, "CHANNEL_ERROR - second 'channel.open' seen", number);
+      host_.close_connection(reply::channel_error, "CHANNEL_ERROR - second 'channel.open' seen", number);
     } else if (number == method::channel_close_ok && end.client_owes_close_ok_) {
       to_broker_.relay(frame.raw);
       end.client_owes_close_ok_ = false;

@@ -125,7 +125,7 @@ struct Hops::Refusal {
 
 void Hops::release(Channel& channel, PublishJob& job) {
   if (!republisher_.is_available()) {
-    return refusals_.refuse(channel, job, 541,
+    return refusals_.refuse(channel, job, proto::reply::internal_error,
                             "INTERNAL_ERROR - the broker allows one channel a connection, and a hop needs a "
                             "second: raise its channel_max");
   }
@@ -133,7 +133,7 @@ void Hops::release(Channel& channel, PublishJob& job) {
   const std::optional<uint64_t> input_tag = input_tag_of(channel.tags, header.header_fields());
   if (!input_tag) {
     return closing_.close(
-        channel, 406,
+        channel, proto::reply::precondition_failed,
         "PRECONDITION_FAILED - bellhop-ack is not the tag of an unacknowledged delivery on this "
         "channel; set it to the input's delivery tag, as an integer",
         proto::method::basic_publish);
@@ -163,19 +163,19 @@ std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next
                    ? parked_stop(publish.routing_key)
                    : next_stop(with_slip(header, taken).header_fields(), publish.routing_key, step, routing,
                                proto::view(state_.uuids.next()), epoch_ms() / 1000);
-  if (!found) return Refusal{406, "PRECONDITION_FAILED - " + found.error()};
+  if (!found) return Refusal{proto::reply::precondition_failed, "PRECONDITION_FAILED - " + found.error()};
   next = std::move(found.value());
   // The tag was not the client's when the hop arrived, so its body was treated as another input's.
   const bool needs_input =
       input != nullptr && input->plan->payload != config::PayloadMode::change && !request.sends_input();
   if ((needs_input && input->copy) || (taken != nullptr && taken->is_last && !next.is_finished)) {
     job.refusal_may_pass = true;
-    return Refusal{406,
+    return Refusal{proto::reply::precondition_failed,
                    "PRECONDITION_FAILED - the hop came while an earlier one held its input: send it again"};
   }
   if (needs_input && header.body_bytes == 0 && !next.is_finished)
     return Refusal{
-        541,
+        proto::reply::internal_error,
         "INTERNAL_ERROR - there was no room for a copy of the input, so an empty result cannot stand for it"};
   if (!request.is_park() && !request.sends_input()) {
     std::string error = input_tag == 0 ? ackless_error(next, header, routing) : "";
@@ -185,7 +185,7 @@ std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next
       if (next.pipeline != nullptr && worked_on == nullptr)
         state_.events.report(event::HopRefused{next.pipeline->name, next.result_of},
                              facts_of(channel.id, job));
-      return Refusal{406, "PRECONDITION_FAILED - " + error};
+      return Refusal{proto::reply::precondition_failed, "PRECONDITION_FAILED - " + error};
     }
   }
   if (input_tag == 0 && !next.result_of.empty())

@@ -59,7 +59,7 @@ void Republisher::renew_channel() {
 void Republisher::check_input(const Handle& transaction, const std::string& queue) {
   transaction->move_to(Transaction::Step::checking_input);
   const PrivateChannel::Outcome refusal{
-      Outcome::Kind::refused, 406,
+      Outcome::Kind::refused, proto::reply::precondition_failed,
       "PRECONDITION_FAILED - the broker has cancelled the input's consumer, as it does at its "
       "consumer timeout: nack the input, it is delivered again"};
   if (queue.empty()) return end(*transaction, refusal);

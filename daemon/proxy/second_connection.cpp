@@ -4,6 +4,7 @@
 
 #include "daemon/broker/own_login.h"
 #include "daemon/log/trouble.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -56,7 +57,8 @@ void SecondConnection::advance(bool session_ends) {
   } else if (!channel_->is_idle()) {
     due_ms_ = now_ms + idle_ms_max;
   } else if (is_due || session_ends) {
-    proto::put_close(to_broker_->tail(), proto::method::connection_close, 0, {200, "Goodbye", 0, 0});
+    proto::put_close(to_broker_->tail(), proto::method::connection_close, 0,
+                     {proto::reply::success, "Goodbye", 0, 0});
     channel_.reset();
     step_ = Step::closing;
     due_ms_ = now_ms + second_close_wait_ms;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/log/trouble.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -83,7 +84,7 @@ void Spill::returned(const std::shared_ptr<Delivery>& delivery, Result<Buffer> f
   if (channel == nullptr) return;
   if (!frames) {
     // The broker still has it.
-    closing_.close(*channel, 541,
+    closing_.close(*channel, proto::reply::internal_error,
                    "INTERNAL_ERROR - cannot read a held delivery from its scratch file: " + frames.error());
     return;
   }

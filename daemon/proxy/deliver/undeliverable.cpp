@@ -9,6 +9,7 @@
 #include "daemon/proxy/read_facts.h"
 #include "daemon/proxy/run_tracking.h"
 #include "proto/claim_frame.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -68,7 +69,8 @@ void Undeliverable::tell_caller(Channel& channel, const Delivery& reply) {
       !channel.publishes.empty() || channel.in.stage != PublishAssembly::Stage::idle ||
       channel.out.stage != DeliveryAssembly::Stage::idle || channel.tags.client_unsettled() != 0;
   if (!waits_for_more)
-    closing_.close(channel, 541, "INTERNAL_ERROR - the reply cannot be restored: " + reply.reason);
+    closing_.close(channel, proto::reply::internal_error,
+                   "INTERNAL_ERROR - the reply cannot be restored: " + reply.reason);
 }
 
 // The client cannot be told with a return that no queue took its publish. Where there are confirms a nack

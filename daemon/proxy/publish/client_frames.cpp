@@ -2,6 +2,8 @@
 
 #include <string>
 
+#include "proto/reply_codes.h"
+
 namespace bellhop {
 
 using namespace proto;
@@ -12,15 +14,16 @@ bool ClientFrames::on_frame(const Frame& frame) {
   uint32_t number = frame.type == frame_method ? method_number(frame.payload) : 0;
   if (number == method::channel_close_ok) return true;
   if (frame.type != frame_method) {
-    host_.close_connection(505, "UNEXPECTED_FRAME - expected method frame, got non method frame instead");
+    host_.close_connection(reply::unexpected_frame,
+                           "UNEXPECTED_FRAME - expected method frame, got non method frame instead");
     return true;
   }
   if (number != method::channel_open) {
-    host_.close_connection(504, "CHANNEL_ERROR - expected 'channel.open'", number);
+    host_.close_connection(reply::channel_error, "CHANNEL_ERROR - expected 'channel.open'", number);
     return true;
   }
   if (frame.channel > state_.client_channel_max) {
-    host_.close_connection(530,
+    host_.close_connection(reply::not_allowed,
                            "NOT_ALLOWED - channel " + std::to_string(frame.channel) +
                                " is above the negotiated channel_max (" +
                                std::to_string(state_.client_channel_max) + ")",
@@ -41,7 +44,8 @@ bool ClientFrames::on_channel_frame(Channel& channel, const Frame& frame) {
   }
   if (frame.type == frame_header || frame.type == frame_body) return on_publish_frame(channel, frame);
   if (frame.type == frame_heartbeat) {
-    host_.close_connection(505, "UNEXPECTED_FRAME - a heartbeat on channel " + std::to_string(channel.id));
+    host_.close_connection(reply::unexpected_frame,
+                           "UNEXPECTED_FRAME - a heartbeat on channel " + std::to_string(channel.id));
     return true;
   }
   if (channel.in.stage != PublishAssembly::Stage::idle) {

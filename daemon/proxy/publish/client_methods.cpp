@@ -4,6 +4,7 @@
 
 #include "proto/method.h"
 #include "proto/questions.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -66,7 +67,7 @@ void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_b
   using namespace proto;
   uint32_t number = method_number(frame.payload);
   if (std::string problem = problem_with(frame.payload, number); !problem.empty()) {
-    host_.close_connection(501, "FRAME_ERROR - " + problem, number);
+    host_.close_connection(proto::reply::frame_error, "FRAME_ERROR - " + problem, number);
     return;
   }
   switch (number) {
@@ -181,7 +182,7 @@ bool ClientMethods::settle(Channel& channel, const proto::Frame& frame, uint32_t
   }
   TagWindow::Covered covered = channel.tags.settle(settle.delivery_tag, settle.multiple, to);
   if (!covered.ok) {
-    closing_.close(channel, 406,
+    closing_.close(channel, proto::reply::precondition_failed,
                    "PRECONDITION_FAILED - unknown delivery tag " + std::to_string(settle.delivery_tag),
                    number);
     return false;
@@ -284,7 +285,7 @@ bool ClientMethods::answer_virtual_exchange(Channel& channel, const proto::Frame
     channel.flows_awaited.push_back(true);
     return true;
   }
-  closing_.close(channel, 403,
+  closing_.close(channel, proto::reply::access_refused,
                  "ACCESS_REFUSED - exchange '" + (first ? names.first : names.second) +
                      "' exists only in bellhop: it takes publishes, and cannot be declared, bound or deleted",
                  number);

@@ -6,6 +6,7 @@
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/proxy/publish/claim_renewal.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -83,7 +84,7 @@ std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) 
   if (!is_park && !borrows_slip) input->is_last = ends_route(*input, fields);
   if (sends_input && !is_park && in.body_bytes != 0) {
     if (mode == config::PayloadMode::none) {
-      refuse_hop(*input, 406, changed_body_error(input->plan->queue, mode));
+      refuse_hop(*input, proto::reply::precondition_failed, changed_body_error(input->plan->queue, mode));
       return input;
     }
     input->hash.emplace();
@@ -99,9 +100,11 @@ void HopInputs::load(const std::shared_ptr<HopInput>& input, const CopyPlace& co
     if (hop == nullptr) return;
     hop->is_loading = false;
     if (!original)
-      return refuse_hop(*hop, 541, "INTERNAL_ERROR - the copy of the input: " + original.error());
+      return refuse_hop(*hop, proto::reply::internal_error,
+                        "INTERNAL_ERROR - the copy of the input: " + original.error());
     if (!proto::decode_content_header(original.value().attempt.header))
-      return refuse_hop(*hop, 406, "PRECONDITION_FAILED - the input's content header is malformed");
+      return refuse_hop(*hop, proto::reply::precondition_failed,
+                        "PRECONDITION_FAILED - the input's content header is malformed");
     hop->original = std::move(original.value());
     if (!hop->sends_input) Buffer().swap(hop->original->body);
     hop->memory = MemoryLease(memory_, hop->is_whole ? MemoryUse::publish : MemoryUse::arriving_hop,
@@ -128,7 +131,8 @@ void HopInputs::prepare(HopInput& input) {
     if (key && input.found != nullptr && !input.found->payload_xxh128.empty())
       payload.xxh128 = input.found->payload_xxh128;
     if (payload.size_bytes != input.body_bytes || payload.xxh128 != input.hash->hex())
-      return refuse_hop(input, 406, changed_body_error(input.plan->queue, input.plan->payload));
+      return refuse_hop(input, proto::reply::precondition_failed,
+                        changed_body_error(input.plan->queue, input.plan->payload));
   }
   if (key && !input.is_last) renew(input, std::move(*key), std::move(known));
 }
@@ -143,7 +147,8 @@ void HopInputs::renew(HopInput& input, std::string key, ClaimHeaders known) {
         if (stored.claim()) {
           input.stored = std::move(stored);
         } else if (failure.kind == FetchFailure::Kind::unavailable) {
-          refuse_hop(input, 541, "INTERNAL_ERROR - the input's claim cannot be sent on: " + failure.reason);
+          refuse_hop(input, proto::reply::internal_error,
+                     "INTERNAL_ERROR - the input's claim cannot be sent on: " + failure.reason);
         } else {
           input.lost = std::move(failure);
         }

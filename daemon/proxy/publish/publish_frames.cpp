@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/pipeline/fill_in.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -48,16 +49,17 @@ void PublishFrames::on_publish(Channel& channel, const proto::Frame& frame) {
 void PublishFrames::out_of_place(const Channel& channel) {
   switch (channel.in.stage) {
     case PublishAssembly::Stage::idle:
-      host_.close_connection(505, "UNEXPECTED_FRAME - expected method frame, got non method frame instead");
+      host_.close_connection(proto::reply::unexpected_frame,
+                             "UNEXPECTED_FRAME - expected method frame, got non method frame instead");
       break;
     case PublishAssembly::Stage::header:
-      host_.close_connection(505,
+      host_.close_connection(proto::reply::unexpected_frame,
                              "UNEXPECTED_FRAME - expected content header for class 60, got non content "
                              "header frame instead",
                              proto::method::basic_publish);
       break;
     default:
-      host_.close_connection(505,
+      host_.close_connection(proto::reply::unexpected_frame,
                              "UNEXPECTED_FRAME - expected content body, got non content body frame instead",
                              proto::method::basic_publish);
   }
@@ -71,12 +73,12 @@ bool PublishFrames::on_header(Channel& channel, const proto::Frame& frame) {
     return true;
   }
   if (frame.payload.size() < 14) {
-    host_.close_connection(
-        501, "FRAME_ERROR - content header of " + std::to_string(frame.payload.size()) + " bytes");
+    host_.close_connection(proto::reply::frame_error, "FRAME_ERROR - content header of " +
+                                                          std::to_string(frame.payload.size()) + " bytes");
     return true;
   }
   if (load_u16(frame.payload.data()) != proto::class_basic) {
-    host_.close_connection(505,
+    host_.close_connection(proto::reply::unexpected_frame,
                            "UNEXPECTED_FRAME - expected content header for class 60, got one for class " +
                                std::to_string(load_u16(frame.payload.data())) + " instead",
                            basic_publish);
@@ -85,11 +87,11 @@ bool PublishFrames::on_header(Channel& channel, const proto::Frame& frame) {
   auto publish = proto::decode_publish(in.method.payload());
   auto header = proto::decode_content_header(frame.payload);
   if (!publish) {
-    host_.close_connection(501, "FRAME_ERROR - " + publish.error(), basic_publish);
+    host_.close_connection(proto::reply::frame_error, "FRAME_ERROR - " + publish.error(), basic_publish);
     return true;
   }
   if (!header) {
-    host_.close_connection(502, "SYNTAX_ERROR - " + header.error(), basic_publish);
+    host_.close_connection(proto::reply::syntax_error, "SYNTAX_ERROR - " + header.error(), basic_publish);
     return true;
   }
   in.header.borrow(frame.raw);
@@ -103,13 +105,13 @@ bool PublishFrames::on_header(Channel& channel, const proto::Frame& frame) {
     std::erase(borrowing_, channel.id);
     UploadJobs::push_verdict(channel);
   } else if (in.body_bytes > limits.message_bytes) {
-    refuse(channel, plan_of(in), 406,
+    refuse(channel, plan_of(in), proto::reply::precondition_failed,
            "PRECONDITION_FAILED - message of " + std::to_string(in.body_bytes) +
                " bytes is larger than limits.message_bytes (" + std::to_string(limits.message_bytes) + ")",
            true);
   } else if (!in.hop && in.content.has(proto::user_id) && state_.has_own_login &&
              in.content.text(proto::user_id) != state_.broker_user) {
-    refuse(channel, plan_of(in), 406,
+    refuse(channel, plan_of(in), proto::reply::precondition_failed,
            "PRECONDITION_FAILED - user_id property set to '" + std::string(in.content.text(proto::user_id)) +
                "' but authenticated user was '" + state_.broker_user + "'",
            true);
@@ -131,7 +133,7 @@ bool PublishFrames::on_body(Channel& channel, const proto::Frame& frame) {
   }
   if (frame.payload.size() > in.body_bytes - in.received_bytes) {
     host_.close_connection(
-        501,
+        proto::reply::frame_error,
         "FRAME_ERROR - a body of " + std::to_string(in.body_bytes) + " bytes was announced, and more came",
         proto::method::basic_publish);
     return true;
@@ -173,7 +175,7 @@ bool PublishFrames::begin(Channel& channel, proto::Framing framing) {
   const PublishAssembly& in = channel.in;
   const config::Plan* const plan = plan_of(in);
   if (plan == nullptr) {
-    refuse(channel, nullptr, 404,
+    refuse(channel, nullptr, proto::reply::not_found,
            "NOT_FOUND - no route '" + std::string(in.publish.routing_key) +
                "' with a destination: to be published to by name, a route needs a slip, or an exchange and a "
                "routing_key without wildcards",
@@ -218,7 +220,7 @@ void PublishFrames::begin_relay(Channel& channel, const config::Plan& plan, bool
 void PublishFrames::begin_job(Channel& channel, const config::Plan& plan, bool offloaded) {
   if (jobs_.begin(channel, plan, offloaded ? state_.snapshot->stores->find(plan.claim_check.store) : nullptr))
     return;
-  refuse(channel, &plan, 406,
+  refuse(channel, &plan, proto::reply::precondition_failed,
          "PRECONDITION_FAILED - a hop of " + std::to_string(channel.in.body_bytes) +
              " bytes is not offloaded, and with the others that are arriving it is more than "
              "limits.inflight_bytes (" +

@@ -4,6 +4,7 @@
 
 #include "daemon/proxy/hop_input.h"
 #include "proto/method.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -78,7 +79,7 @@ void PublishPump::release_job(Channel& channel, PublishJob& job) {
   if (job.is_verdict) return verdicts_.on_publish(channel, job);
   if (job.hop) {
     if (channel.tx) {
-      refusals_.refuse(channel, job, 540,
+      refusals_.refuse(channel, job, proto::reply::not_implemented,
                        "NOT_IMPLEMENTED - bellhop.next cannot be used on a transactional channel", true);
       return;
     }

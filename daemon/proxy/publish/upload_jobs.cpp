@@ -5,6 +5,7 @@
 
 #include "daemon/base/epoch.h"
 #include "daemon/log/trouble.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -132,7 +133,7 @@ void UploadJobs::uploaded(PublishJob& job, Result<Claim> result) {
                    {{"store", job.store->name()}});
     }
   } else {
-    job.refused_code = 541;
+    job.refused_code = proto::reply::internal_error;
     const std::string where = "store '" + job.store->name() + "': ";
     job.refused_text =
         "INTERNAL_ERROR - " + (result.error().starts_with(where) ? result.error() : where + result.error());

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "config/units.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -57,7 +58,7 @@ void HungWorkers::look(Channel& channel, const OldestOfConsumers& before) {
     retries_.take(channel, input, {.reason = "timeout", .cause = RetryReason::timeout});
   });
   if (timed_out == nullptr) return;
-  closing_.close(channel, 406,
+  closing_.close(channel, proto::reply::precondition_failed,
                  "PRECONDITION_FAILED - delivery acknowledgement on channel " + std::to_string(channel.id) +
                      " timed out: bellhop's `timeout` is " + config::show_time(timed_out->timeout_ms) +
                      " for queue '" + timed_out->queue + "'");

@@ -6,6 +6,7 @@
 #include "daemon/pipeline/park.h"
 #include "daemon/proxy/read_facts.h"
 #include "daemon/proxy/run_tracking.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -81,7 +82,7 @@ void Verdicts::on_ack(const Channel& channel, const Input& input) {
 void Verdicts::on_publish(Channel& channel, const PublishJob& job) {
   const std::string exchange(proto::decode_publish(job.method()).value().exchange);
   if (channel.tx) {
-    return refusals_.refuse(channel, job, 540,
+    return refusals_.refuse(channel, job, proto::reply::not_implemented,
                             "NOT_IMPLEMENTED - " + exchange + " cannot be used on a transactional channel",
                             true);
   }
@@ -89,7 +90,7 @@ void Verdicts::on_publish(Channel& channel, const PublishJob& job) {
   const uint64_t tag = input_tag_of(channel.tags, fields).value_or(0);
   if (tag == 0) {
     return refusals_.refuse(
-        channel, job, 406,
+        channel, job, proto::reply::precondition_failed,
         "PRECONDITION_FAILED - " + exchange +
             " needs the header bellhop-ack: set it to the delivery tag of an unacknowledged "
             "delivery of this channel, as an integer",
@@ -98,7 +99,7 @@ void Verdicts::on_publish(Channel& channel, const PublishJob& job) {
   const Input* const input = channel.inputs.find(tag);
   if (input == nullptr || !input->copy || !input->plan->takes_verdicts()) {
     return refusals_.refuse(
-        channel, job, 406,
+        channel, job, proto::reply::precondition_failed,
         "PRECONDITION_FAILED - " + exchange +
             " works only on a queue with a rule under `queues`, or on the step of a pipeline "
             "with `retry`, `payload`, `undo` or `track`");
