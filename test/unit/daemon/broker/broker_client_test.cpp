@@ -61,6 +61,7 @@ struct ScriptedClient {
 
   // Ends the client. The payloads of the frames that it sent with this method.
   std::vector<Buffer> heard(uint32_t method) {
+    client->flush();  // it writes when it waits, and the script has left it nothing to wait for
     client.reset();
     Buffer all(65536);
     const ssize_t got = ::recv(broker.get(), all.data(), all.size(), MSG_WAITALL);
