@@ -12,6 +12,8 @@ from support import amqp
 from support.bellhop import Bellhop, binary
 from support.rabbitmq import TIME_FACTOR, wait_until
 
+SESSIONS = 800
+
 
 class _Deaf:
     """A daemon whose standard error is a full pipe that nobody reads."""
@@ -38,6 +40,11 @@ class _Deaf:
         except OSError:
             return False
 
+    def overflow(self):
+        """Two lines for each session, long ones because of its name: more than a queue of 256 KiB holds."""
+        for _ in range(SESSIONS):
+            amqp.connect(self.socket, client_properties={"connection_name": "n" * 128}).close()
+
     def read(self):
         """All that was said, once somebody reads; until its end."""
         text = b""
@@ -63,8 +70,7 @@ def deaf(rabbit):
 def test_a_log_that_nobody_reads_holds_up_neither_a_session_nor_the_end(deaf, name):
     served = amqp.connect(deaf.socket)
     channel = served.channel()
-    for _ in range(1500):  # two lines each: more than a queue of 256 KiB holds
-        amqp.connect(deaf.socket).close()
+    deaf.overflow()
     channel.declare(name(), exclusive=True)
     deaf.process.send_signal(signal.SIGTERM)
     served.expect_close(320)
@@ -73,14 +79,13 @@ def test_a_log_that_nobody_reads_holds_up_neither_a_session_nor_the_end(deaf, na
 
 
 def test_what_was_dropped_is_told_when_somebody_reads_again(deaf):
-    for _ in range(1500):
-        amqp.connect(deaf.socket).close()
+    deaf.overflow()
     deaf.process.send_signal(signal.SIGTERM)
     text = deaf.read()
     assert deaf.process.wait(20 * TIME_FACTOR) == 0
     dropped = sum(map(int, re.findall(r"warn log lines dropped count=(\d+)", text)))
     opened, closed = text.count("session opened session="), text.count("session closed session=")
-    assert dropped > 0 and dropped + opened + closed >= 3000
+    assert dropped > 0 and dropped + opened + closed >= 2 * SESSIONS
     assert "warn" not in re.sub(r"warn log lines dropped", "", text)
 
 
