@@ -40,6 +40,10 @@ target_include_directories(bellhop_options INTERFACE ${PROJECT_SOURCE_DIR})
 if(BELLHOP_SANITIZE)
   target_compile_options(bellhop_options INTERFACE -fsanitize=${BELLHOP_SANITIZE} -fno-omit-frame-pointer)
   target_link_options(bellhop_options INTERFACE -fsanitize=${BELLHOP_SANITIZE})
+  if(BELLHOP_SANITIZE MATCHES undefined)
+    # Its checks have four million addresses, which a position-independent program would relocate at each start.
+    target_link_options(bellhop_options INTERFACE -no-pie)
+  endif()
 endif()
 
 add_subdirectory(proto)
