@@ -15,11 +15,7 @@ constexpr size_t block_bytes = 256 * 1024;
 FilesystemUpload::FilesystemUpload(std::shared_ptr<FilesystemCore> core,
                                    std::unique_ptr<PayloadEncoder> encoder,
                                    std::shared_ptr<Executor> executor)
-    : BackendUpload(std::move(encoder), std::move(executor)),
-      core_(std::move(core)),
-      ticket_(std::make_unique<CommitGroups::Ticket>(core_->commits, executor_.get(),
-                                                     encoder_->stored_bytes_max())),
-      blocks_(block_bytes) {}
+    : BackendUpload(std::move(encoder), std::move(executor)), core_(std::move(core)), blocks_(block_bytes) {}
 
 void FilesystemUpload::write(Buffer piece, std::function<void(size_t bytes)> written) {
   const size_t size = piece.size();
@@ -132,7 +128,6 @@ void FilesystemUpload::write_blocks(bool is_last) {
 }
 
 void FilesystemUpload::let_go() {
-  ticket_.reset();
   file_.reset();
   under_way_.reset();
   blocks_ = WriteBlocks(block_bytes);
@@ -171,9 +166,8 @@ void FilesystemUpload::commit(Done done) {
     deliver(std::move(claim), std::move(done), [core = core_, key = key_] { remove_object(core, key); });
   };
   UnfinishedObject file = std::move(*file_);
-  auto ticket = std::move(ticket_);
   let_go();
-  core_->commits.commit(std::move(ticket), std::move(file), std::move(committed));
+  core_->commits.commit(executor_.get(), std::move(file), std::move(committed));
 }
 
 }  // namespace bellhop

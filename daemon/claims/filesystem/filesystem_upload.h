@@ -58,7 +58,6 @@ class FilesystemUpload : public BackendUpload {
   bool may_have_file_ = false;  // the strand was started and has not finished
 
   // The strand's own.
-  std::unique_ptr<CommitGroups::Ticket> ticket_;
   std::string key_;
   std::optional<UnfinishedObject> file_;
   KeyUnderWay under_way_;  // from before the file until it is published or gone

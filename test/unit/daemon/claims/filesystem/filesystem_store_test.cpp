@@ -121,7 +121,6 @@ TEST_CASE("a stream of uploads is committed beside one that never ends", "[files
   auto executor = std::make_shared<TestExecutor>();
   const bool is_dropped_midway = GENERATE(false, true);
   const size_t window = GENERATE(size_t{1}, size_t{3}, size_t{40});
-  // It keeps the streak alive, so that later files are held for it.
   auto stalled = store->begin(1000, executor);
   constexpr size_t count = 60;
   std::vector<std::unique_ptr<Upload>> uploads;
