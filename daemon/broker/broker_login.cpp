@@ -6,7 +6,7 @@ namespace bellhop {
 
 BrokerLogin log_in_to_broker(const config::Broker& config, const std::string& vhost) {
   BrokerLogin out;
-  if (!config.has_credentials() && !config.has_certificate_login()) {
+  if (!config.can_log_in()) {
     out.has_no_credentials = true;
     out.problems.emplace_back(
         "cannot be asked: the file has no credentials for it (broker.username and password, in the URL, or "

@@ -27,7 +27,7 @@ Control::Control(std::shared_ptr<const config::Config> config, std::shared_ptr<c
       thread_(round_backoff) {
   const config::Broker& broker = config_->broker;
   for (const std::string& vhost : vhosts) vhosts_[vhost].is_used = true;
-  if (!broker.has_credentials() && !broker.has_certificate_login()) {
+  if (!broker.can_log_in()) {
     if (declarer_.is_empty()) return;
     log_warn(
         "pipelines not declared: the configuration has no credentials for the broker; set broker.username "

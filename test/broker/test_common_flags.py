@@ -106,6 +106,7 @@ def test_declare_takes_a_queue_as_it_is_or_makes_a_durable_one(door, name, reque
     door = door()
     ok("publish", "--queue", door.queue, "--declare", "--socket", door.address, input="")
     assert "--declare" in run_cli("receive", name("new"), "--socket", door.address).stderr
+    assert "--declare" in run_cli("publish", "--queue", name("new"), "--socket", door.address, input="").stderr
     request.addfinalizer(lambda: door.direct.call("queue.delete", queue=name("new")))
     assert run_cli("receive", name("new"), "--declare", "--socket", door.address).returncode == 3
     door.direct.call("queue.declare", queue=name("new"), durable=True)

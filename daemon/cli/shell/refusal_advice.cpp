@@ -2,6 +2,7 @@
 
 #include "config/yaml_string.h"
 #include "daemon/base/printable.h"
+#include "daemon/broker/reply_texts.h"
 
 namespace bellhop {
 
@@ -29,7 +30,8 @@ std::string missing_yaml(const DoorAnswer& answer, const WantedAccess& wanted) {
 }  // namespace
 
 std::string refusal_advice(const DoorAnswer& answer, const WantedAccess& wanted) {
-  if (answer.status == 404 && answer.problem.find("no queue '") != std::string::npos)
+  // The broker says it of a receive, and the door of a publish.
+  if (answer.status == 404 && (says_no_queue(answer.problem) || answer.problem.starts_with("no queue '")))
     return "--declare creates the queue.\n";
   const std::string yaml = missing_yaml(answer, wanted);
   return yaml.empty() ? "" : "Add this to what the configuration has, then run `bellhop reload`:\n\n" + yaml;
