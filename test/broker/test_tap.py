@@ -4,6 +4,7 @@ import http.client
 import json
 import signal
 import subprocess
+import threading
 
 import pytest
 
@@ -27,7 +28,13 @@ class Tap:
         wait_until(lambda: daemon.log.count("tap begins") > before, what="the tap's begin")
 
     def line(self):
-        return self.process.stdout.readline()
+        """Empty if none comes in time."""
+        deadline = threading.Timer(60 * TIME_FACTOR, self.process.kill)
+        deadline.start()
+        try:
+            return self.process.stdout.readline()
+        finally:
+            deadline.cancel()
 
     def lines(self, count):
         return [json.loads(self.line()) for _ in range(count)]
@@ -184,7 +191,8 @@ def test_a_parked_claim_has_a_line(bellhop, broker, name, tap):
     direct = broker.channel()
     queue = direct.declare(name())
     direct.publish("", queue, claim(MISSING), message_id="m1")
-    publisher(daemon).call("basic.consume", queue=queue)
+    consumer = publisher(daemon)  # its connection ends with this name
+    consumer.call("basic.consume", queue=queue)
     parked = has(watched.lines(1)[0], direction="failure", outcome="parked", exchange="", routing_key=queue,
                  queue=queue, key=MISSING, message_id="m1")
     assert "no such object" in parked["reason"]
