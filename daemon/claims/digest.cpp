@@ -58,12 +58,4 @@ Buffer hmac_sha256(Bytes key, std::string_view text) {
   return out;
 }
 
-std::string to_base64(Bytes bytes) {
-  std::string text((bytes.size() + 2) / 3 * 4 + 1, '\0');
-  EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()), bytes.data(),
-                  static_cast<int>(bytes.size()));
-  text.pop_back();  // the zero that OpenSSL puts behind it
-  return text;
-}
-
 }  // namespace bellhop

@@ -34,7 +34,4 @@ Buffer md5_of(Bytes bytes);
 // RFC 2104.
 Buffer hmac_sha256(Bytes key, std::string_view text);
 
-// RFC 4648, with padding.
-std::string to_base64(Bytes bytes);
-
 }  // namespace bellhop

@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "daemon/claims/digest.h"
+#include "proto/base64.h"
 #include "proto/percent.h"
 #include "proto/xml.h"
 
@@ -15,7 +16,7 @@ namespace {
 
 // All ids of a blob must have one length.
 std::string block_id(size_t part) {
-  return to_base64(as_bytes(fmt::format("{:06}", part)));
+  return proto::padded_base64(as_bytes(fmt::format("{:06}", part)));
 }
 
 const char* hint_for(const std::string& code, const std::string& message) {
@@ -65,14 +66,14 @@ std::string AzureDialect::object_url(const std::string& key) const {
 }
 
 RemoteRequest AzureDialect::put(const std::string& key, Bytes md5) const {
-  return {"PUT", object_url(key), {"x-ms-blob-type: BlockBlob", "content-md5: " + to_base64(md5)}};
+  return {"PUT", object_url(key), {"x-ms-blob-type: BlockBlob", "content-md5: " + proto::padded_base64(md5)}};
 }
 
 RemoteRequest AzureDialect::put_part(const std::string& key, const std::string& /*upload_id*/, size_t part,
                                      Bytes md5) const {
   return {"PUT",
           object_url(key) + "?comp=block&blockid=" + proto::percent_encoded(block_id(part)),
-          {"content-md5: " + to_base64(md5)}};
+          {"content-md5: " + proto::padded_base64(md5)}};
 }
 
 // `Latest` also finds blocks that are committed already, so the request may be repeated.
@@ -83,7 +84,7 @@ RemoteRequest AzureDialect::complete_parts(const std::string& key, const std::st
   body += "</BlockList>";
   return {"PUT",
           object_url(key) + "?comp=blocklist",
-          {"content-md5: " + to_base64(md5_of(as_bytes(body)))},
+          {"content-md5: " + proto::padded_base64(md5_of(as_bytes(body)))},
           std::make_shared<TextBody>(body)};
 }
 
@@ -138,7 +139,7 @@ std::string AzureDialect::doubt(Operation operation, const RemoteAnswer& answer)
 
 // Azurite checks a block's MD5, but does not repeat it.
 std::string AzureDialect::doubt_of_checksum(const RemoteAnswer& answer, Bytes md5) const {
-  if (answer.content_md5.empty() || answer.content_md5 == to_base64(md5)) return {};
+  if (answer.content_md5.empty() || answer.content_md5 == proto::padded_base64(md5)) return {};
   return "with the Content-MD5 " + answer.content_md5 + ", which is not that of what was sent";
 }
 

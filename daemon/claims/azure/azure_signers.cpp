@@ -5,6 +5,7 @@
 
 #include "daemon/base/epoch.h"
 #include "daemon/claims/digest.h"
+#include "proto/base64.h"
 #include "proto/percent.h"
 
 namespace bellhop {
@@ -80,7 +81,7 @@ std::shared_ptr<const Signer> azure_key_signer(std::string account, std::string 
   auto shared_key = [account = std::move(account), key = std::move(key)](const auto& request,
                                                                          const auto& headers) {
     const Buffer signature = hmac_sha256(as_bytes(key), azure_string_to_sign(account, request, headers));
-    return "SharedKey " + account + ":" + to_base64(signature);
+    return "SharedKey " + account + ":" + proto::padded_base64(signature);
   };
   return std::make_shared<AzureSigner>(std::move(shared_key), "");
 }

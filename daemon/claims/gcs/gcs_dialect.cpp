@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "daemon/claims/digest.h"
+#include "proto/base64.h"
 #include "proto/json_members.h"
 
 namespace bellhop {
@@ -47,7 +47,7 @@ std::string GcsDialect::doubt_of_checksum(const RemoteAnswer& answer, Bytes md5)
   // "crc32c=..., md5=...". An ETag is the MD5 only under Google's own keys.
   const std::string hashes = answer.extension("x-goog-hash");
   if (hashes.find("md5=") != std::string::npos)
-    return hashes.find("md5=" + to_base64(md5)) != std::string::npos
+    return hashes.find("md5=" + proto::padded_base64(md5)) != std::string::npos
                ? ""
                : "with the x-goog-hash " + hashes + ", which is not the MD5 of what was sent";
   if (!answer.extension("x-goog-encryption-kms-key-name").empty()) return {};

@@ -15,6 +15,7 @@
 #include "daemon/claims/digest.h"
 #include "daemon/claims/remote/json_answer.h"
 #include "daemon/claims/remote/token_file.h"
+#include "proto/base64.h"
 #include "proto/json_members.h"
 
 namespace bellhop {
@@ -27,7 +28,7 @@ constexpr std::time_t assertion_life_s = 3600;  // the most that Google takes
 
 // RFC 7515 section 2.
 std::string to_base64url(Bytes bytes) {
-  std::string out = to_base64(bytes);
+  std::string out = proto::padded_base64(bytes);
   std::erase(out, '=');
   std::replace(out.begin(), out.end(), '+', '-');
   std::replace(out.begin(), out.end(), '/', '_');

@@ -3,6 +3,7 @@
 #include <cstdlib>
 #include "daemon/claims/digest.h"
 #include "daemon/claims/s3/iso_time.h"
+#include "proto/base64.h"
 #include "proto/xml.h"
 
 namespace bellhop {
@@ -28,7 +29,7 @@ std::string xml_escaped(const std::string& text) {
 // because AWS, Ceph RGW, MinIO, R2, GCS and s3rver all compare it. Ceph 16 and s3rver ignore the newer ones,
 // GCS and R2 know only some of them, and trailers need a chunked encoding that not all can read.
 RemoteRequest checked_put(std::string url, Bytes md5) {
-  return {"PUT", std::move(url), {"content-md5: " + to_base64(md5)}};
+  return {"PUT", std::move(url), {"content-md5: " + proto::padded_base64(md5)}};
 }
 
 }  // namespace

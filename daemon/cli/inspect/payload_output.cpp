@@ -9,12 +9,12 @@
 #include <cerrno>
 #include <nlohmann/json.hpp>
 
-#include "daemon/claims/digest.h"
 #include "daemon/cli/inspect/words.h"
 #include "daemon/os/errno_text.h"
 #include "daemon/os/file_descriptor.h"
 #include "daemon/os/read_fully.h"
 #include "daemon/os/write_fully.h"
+#include "proto/base64.h"
 #include "proto/text.h"
 #include "proto/utf8.h"
 
@@ -119,7 +119,7 @@ nlohmann::ordered_json json_of(const PayloadStart& start) {
   if (is_text(as_text(text)))
     out["text"] = as_text(text);
   else
-    out["base64"] = to_base64(start.bytes);
+    out["base64"] = proto::padded_base64(start.bytes);
   return out;
 }
 

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "daemon/base/json_output.h"
-#include "daemon/claims/digest.h"
 #include "daemon/cli/shell/message_environment.h"
 #include "daemon/os/errno_text.h"
 #include "daemon/os/write_fully.h"
+#include "proto/base64.h"
 #include "proto/percent.h"
 
 namespace bellhop {
@@ -66,7 +66,7 @@ Result<void> write_received_json(int to_fd, const DoorAnswer& message, int paylo
     piece.resize(static_cast<size_t>(std::min(piece_bytes, size - at)));
     if (::pread(payload_fd, piece.data(), piece.size(), at) != std::ssize(piece))
       return Error{"its scratch file cannot be read"};
-    if (auto written = write_fully(to_fd, to_base64(piece)); !written) return written;
+    if (auto written = write_fully(to_fd, proto::padded_base64(piece)); !written) return written;
   }
   return write_fully(to_fd, "\"}\n");
 }

@@ -1,6 +1,7 @@
 // Uploads whose stored size is only bounded when they begin.
 #include "daemon/claims/digest.h"
 #include "daemon/claims/remote/remote_store.h"
+#include "proto/base64.h"
 #include "test/unit/daemon/claims/remote/fake_service.h"
 #include "test/unit/daemon/claims/store_fixture.h"
 
@@ -20,7 +21,7 @@ struct FakeBucket {
       answer.status = 400;
     if (request.method == "PUT") {
       const Buffer md5 = md5_of(body);
-      if (request.headers.at(0) != "content-md5: " + to_base64(md5)) answer.status = 400;
+      if (request.headers.at(0) != "content-md5: " + proto::padded_base64(md5)) answer.status = 400;
       answer.etag = bellhop::to_hex(md5);
       put_sizes.push_back(body.size());
       put(object, body);

@@ -8,6 +8,7 @@
 #include "daemon/claims/s3/s3_dialect.h"
 #include "daemon/claims/s3/s3_signature.h"
 #include "daemon/claims/s3/s3_sweep.h"
+#include "proto/base64.h"
 #include "test/unit/daemon/claims/store_fixture.h"
 
 using namespace bellhop;
@@ -178,9 +179,9 @@ TEST_CASE("digests as requests have them", "[s3]") {
   }
   // RFC 1321 and RFC 4648.
   CHECK(bellhop::to_hex(md5_of(as_bytes("abc"))) == "900150983cd24fb0d6963f7d28e17f72");
-  CHECK(to_base64(as_bytes("foobar")) == "Zm9vYmFy");
-  CHECK(to_base64(as_bytes("foob")) == "Zm9vYg==");
-  CHECK(to_base64({}).empty());
+  CHECK(proto::padded_base64(as_bytes("foobar")) == "Zm9vYmFy");
+  CHECK(proto::padded_base64(as_bytes("foob")) == "Zm9vYg==");
+  CHECK(proto::padded_base64({}).empty());
 }
 
 TEST_CASE("a signature of our own, by the example in AWS's documentation", "[s3]") {
