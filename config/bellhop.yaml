@@ -136,6 +136,11 @@ pipelines:
 runs:
   keep: 7d                          # default; how long bellhop.runs keeps events, if bellhop declares it
 
+traces:                             # without this section, no spans are sent
+  endpoint: http://127.0.0.1:4318   # OTLP over HTTP; default: OTEL_EXPORTER_OTLP_ENDPOINT, else localhost's port 4318
+  headers:                          # default: none; write a secret as "${file:/run/secrets/otlp}"
+  sample: 1                         # default; the share of runs without a traceparent that are traced
+
 # The first that matches a publish wins. Each key of `match` is optional, and so is `match` itself: without any, every publish
 # matches. `claim_check` and `stamp` say only what is different from above.
 routes:

@@ -346,6 +346,16 @@ struct Admin {
   bool operator==(const Admin&) const = default;
 };
 
+// Where the spans of tracked runs go, with what the OTEL_ variables add.
+struct Traces {
+  std::string url;                              // of the request; it has no user, password or query
+  std::map<std::string, std::string> headers;   // names in lower case; the values are secret
+  std::map<std::string, std::string> resource;  // always with service.name
+  std::string ca_file;                          // empty: the system's
+  double sample = 1;                            // the share of runs without a traceparent
+  bool operator==(const Traces&) const = default;
+};
+
 enum class LogLevel { trace, debug, info, warn, error };
 
 struct Config {
@@ -357,6 +367,7 @@ struct Config {
   Stamp stamp;
   std::vector<Pipeline> pipelines;
   uint64_t runs_keep_ms = uint64_t{7} * 24 * 3600000;  // whole seconds
+  std::optional<Traces> traces;
   std::vector<Route> routes;
   std::vector<QueueRule> queues;
   KeptQueues kept_queues = KeptQueues::classic;

@@ -23,10 +23,11 @@ constexpr size_t file_bytes_max = 4 << 20;
 void name_sections(Section& root) {
   // In the sample's order, which is how an error lists them.
   for (const char* key :
-       {"service", "listen", "broker", "stores", "claim_check", "stamp", "pipelines", "runs", "routes",
-        "queues", "kept_queues", "slip", "consume", "spool", "http", "limits", "admin", "log"}) {
+       {"service", "listen", "broker", "stores", "claim_check", "stamp", "pipelines", "runs", "traces",
+        "routes", "queues", "kept_queues", "slip", "consume", "spool", "http", "limits", "admin", "log"}) {
     root.known(key);
-    if (key != std::string_view("spool") && key != std::string_view("kept_queues")) root.allow_empty(key);
+    const std::string_view name = key;
+    if (name != "spool" && name != "kept_queues" && name != "traces") root.allow_empty(key);
   }
 }
 
@@ -54,6 +55,7 @@ void load_root(const YamlNode& tree, Config& config, Problems& problems) {
   load_consume(root, config);
   load_pipelines(root, config);
   load_runs(root, config);
+  load_traces(root, config);
   load_queues(root, config);
   load_spool(root, config);
   load_http(root, config);

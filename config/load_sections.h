@@ -21,6 +21,7 @@ void load_claim_check(Section& root, Config& config);  // after stores
 void load_stamp(Section& root, Config& config);
 void load_pipelines(Section& root, Config& config);  // after stores, consume
 void load_runs(Section& root, Config& config);
+void load_traces(Section& root, Config& config);   // after service, pipelines
 void load_queues(Section& root, Config& config);   // after pipelines
 void load_spool(Section& root, Config& config);    // after broker
 void load_http(Section& root, Config& config);     // after broker

@@ -1,5 +1,6 @@
 #include "proto/json_members.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "proto/text.h"
@@ -100,6 +101,15 @@ std::string json_compact(std::string_view value) {
 
 std::string json_quoted(std::string_view text) {
   return json(text).dump(-1, ' ', false, json::error_handler_t::replace);
+}
+
+void put_json_string(std::string& out, std::string_view text) {
+  const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
+  if (std::all_of(text.begin(), text.end(), is_plain)) {
+    out.append(1, '"').append(text).append(1, '"');
+  } else {
+    out += json_quoted(text);
+  }
 }
 
 }  // namespace bellhop::proto

@@ -31,5 +31,7 @@ std::string json_compact(std::string_view value);
 
 // The text as a JSON string, quotes included. Bytes that are not UTF-8 become U+FFFD.
 std::string json_quoted(std::string_view text);
+// Appends the same, and is quick for a text that needs no escape.
+void put_json_string(std::string& out, std::string_view text);
 
 }  // namespace bellhop::proto

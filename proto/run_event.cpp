@@ -26,14 +26,8 @@ void put_name(std::string& out, std::string_view name) {
 void put_text(std::string& out, std::string_view name, std::string_view text,
               size_t bytes_max = name_bytes_max) {
   if (text.empty()) return;
-  text = text.substr(0, bytes_max);
   put_name(out, name);
-  const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\'; };
-  if (std::all_of(text.begin(), text.end(), is_plain)) {
-    out.append(1, '"').append(text).append(1, '"');
-  } else {
-    out += json_quoted(text);
-  }
+  put_json_string(out, text.substr(0, bytes_max));
 }
 
 void put_number(std::string& out, std::string_view name, std::optional<uint64_t> number) {
@@ -111,6 +105,7 @@ class EventParser {
     if (name == "service") return &event_.service;
     if (name == "message_id") return &event_.message_id;
     if (name == "new_run") return &event_.new_run;
+    if (name == "trace_id") return &event_.trace_id;
     return name == "reason" ? &event_.reason : nullptr;
   }
   std::optional<uint64_t>* number_named(std::string_view name) {
@@ -169,6 +164,7 @@ void put_run_event(std::string& out, const RunEvent& event) {
   put_number(out, "delay_ms", event.delay_ms);
   put_number(out, "size", event.size_bytes);
   put_text(out, "message_id", event.message_id);
+  put_text(out, "trace_id", event.trace_id);
   put_text(out, "reason", event.reason, reason_bytes_max);
   if (event.is_undoing) out += R"(,"undoing":true)";
   if (event.is_uncounted) out += R"(,"uncounted":true)";

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "proto/trace_context.h"
+
 namespace bellhop::proto {
 
 inline constexpr std::string_view run_stream = "bellhop.runs";
@@ -30,6 +32,24 @@ enum class RunOutcome : uint8_t {
 };
 const char* name_of(RunOutcome outcome);
 
+// A payload's way into a store, or out of it.
+struct StoreTransfer {
+  std::string store;
+  uint64_t size_bytes = 0;
+  int64_t began_ms = 0, ended_ms = 0;  // since 1970
+  bool operator==(const StoreTransfer&) const = default;
+};
+
+// What an event's spans show beyond its line. The stream does not keep it.
+struct SpanFacts {
+  std::optional<TraceParent> parent;  // the message's
+  std::optional<TraceParent> link;    // of its result, if the worker has begun another trace
+  std::string queue;                  // that the step's input came from
+  std::optional<uint64_t> wait_ms;    // in that queue, until the delivery
+  std::optional<StoreTransfer> fetched, stored;
+  bool operator==(const SpanFacts&) const = default;
+};
+
 // Empty texts are left out of the line.
 struct RunEvent {
   RunOutcome outcome = RunOutcome::hop;
@@ -40,6 +60,7 @@ struct RunEvent {
   std::string queue;  // where a failure, a park or the end of an undo left it
   std::string reason;
   std::string new_run;    // of a restart
+  std::string trace_id;   // 32 hex digits, if the event has spans
   uint32_t position = 0;  // of `step` in the slip
   uint32_t attempt = 1;
   uint32_t replays = 0;  // how often the message had been replayed
@@ -49,6 +70,7 @@ struct RunEvent {
   bool is_undoing = false;           // the slip is an undo's
   bool is_unconfirmed = false;       // a start that the broker has neither confirmed nor refused
   bool is_uncounted = false;         // a retry after a refused hop: the attempt comes again
+  SpanFacts spans;
   bool operator==(const RunEvent&) const = default;
 };
 

@@ -52,10 +52,18 @@ inline bool equals_ignoring_case(std::string_view one, std::string_view other) {
 }
 
 // Lower-case digits, two a byte.
-inline std::string to_hex(Bytes bytes) {
+inline void put_hex(std::string& out, Bytes bytes) {
   constexpr std::string_view digits = "0123456789abcdef";
+  out.resize(out.size() + 2 * bytes.size());
+  char* at = out.data() + out.size() - 2 * bytes.size();
+  for (const uint8_t byte : bytes) {
+    *at++ = digits[byte >> 4];
+    *at++ = digits[byte & 15];
+  }
+}
+inline std::string to_hex(Bytes bytes) {
   std::string text;
-  for (const uint8_t byte : bytes) text += {digits[byte >> 4], digits[byte & 15]};
+  put_hex(text, bytes);
   return text;
 }
 inline std::string hex_of_byte(char byte) {
@@ -66,6 +74,17 @@ inline int hex_value(char c) {
   if (c >= '0' && c <= '9') return c - '0';
   c = lower_letter(c);
   return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
+// False: these are not two digits for each byte of `into`.
+inline bool read_hex(std::string_view digits, std::span<uint8_t> into) {
+  if (digits.size() != 2 * into.size()) return false;
+  for (size_t i = 0; i < into.size(); ++i) {
+    const int high = hex_value(digits[2 * i]), low = hex_value(digits[2 * i + 1]);
+    if (high < 0 || low < 0) return false;
+    into[i] = static_cast<uint8_t>(high * 16 + low);
+  }
+  return true;
 }
 
 // Each item as `show` writes it, with `separator` between them.

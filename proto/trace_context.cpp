@@ -1,6 +1,7 @@
 #include "proto/trace_context.h"
 
 #include "proto/table.h"
+#include "proto/text.h"
 
 namespace bellhop::proto {
 
@@ -40,6 +41,24 @@ std::string_view trace_id_of(std::string_view traceparent) {
 std::string_view trace_id_in(Bytes header_fields) {
   const auto field = find_field(header_fields, traceparent_header);
   return field ? trace_id_of(field_string(*field).value_or("")) : std::string_view{};
+}
+
+std::optional<TraceParent> decode_traceparent(std::string_view traceparent) {
+  TraceParent parent;
+  if (read_hex(trace_id_of(traceparent), parent.trace) &&
+      read_hex(traceparent.substr(parent_at, parent_digits), parent.span) &&
+      read_hex(traceparent.substr(flags_at, flags_digits), {&parent.flags, 1}))
+    return parent;
+  return std::nullopt;
+}
+
+std::optional<TraceParent> traceparent_in(Bytes header_fields) {
+  const auto field = find_field(header_fields, traceparent_header);
+  return field ? decode_traceparent(field_string(*field).value_or("")) : std::nullopt;
+}
+
+std::string encode_traceparent(const TraceParent& parent) {
+  return "00-" + to_hex(parent.trace) + "-" + to_hex(parent.span) + "-" + to_hex({&parent.flags, 1});
 }
 
 }  // namespace bellhop::proto

@@ -1,10 +1,14 @@
-// The W3C's Trace Context, of which bellhop only reads the trace's id: the headers `traceparent` and
-// `tracestate` belong to the application and pass through as they are.
+// The W3C's Trace Context, which bellhop only reads: the headers `traceparent` and `tracestate` belong to the
+// application and pass through as they are.
 //
 //   00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01
 //   version  trace id (32)              parent id (16)   flags
 #pragma once
 
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
 #include <string_view>
 
 #include "proto/bytes.h"
@@ -18,5 +22,21 @@ inline constexpr std::string_view traceparent_header = "traceparent";
 std::string_view trace_id_of(std::string_view traceparent);
 // Of the message with this headers table.
 std::string_view trace_id_in(Bytes header_fields);
+
+using TraceId = std::array<uint8_t, 16>;
+using SpanId = std::array<uint8_t, 8>;
+
+struct TraceParent {
+  TraceId trace{};
+  SpanId span{};
+  uint8_t flags = 0;
+  bool is_sampled() const { return (flags & 1U) != 0; }
+  bool operator==(const TraceParent&) const = default;
+};
+// Nothing: it is not well formed.
+std::optional<TraceParent> decode_traceparent(std::string_view traceparent);
+std::optional<TraceParent> traceparent_in(Bytes header_fields);
+// In version 00.
+std::string encode_traceparent(const TraceParent& parent);
 
 }  // namespace bellhop::proto

@@ -148,6 +148,9 @@ void add_runs(Families& out, const Meter& meter, const MetricNames& names, const
   out.counter("bellhop_run_events_total", "Events of tracked runs, by whether they reached their stream.");
   out.add(meter.written_events(), {{"result", "written"}});
   out.add(meter.dropped_events(), {{"result", "dropped"}});
+  out.counter("bellhop_spans_total", "Spans of traced runs, by whether the collector took them.");
+  out.add(meter.spans().sent.load(), {{"outcome", "sent"}});
+  out.add(meter.spans().dropped.load(), {{"outcome", "dropped"}});
 }
 
 void add_http(Families& out, const HttpMeter& http) {

@@ -181,6 +181,8 @@ std::string status_json(const AdminSources& sources, const nlohmann::ordered_jso
   out["run_events"] = {{"tracked", sources.config()->tracks_runs()},
                        {"written", meter.written_events()},
                        {"dropped", meter.dropped_events()}};
+  if (sources.config()->traces)
+    out["spans"] = {{"sent", meter.spans().sent.load()}, {"dropped", meter.spans().dropped.load()}};
   out["deliveries"] = by_name(totals.deliveries, delivery_path_names);
   out["held"] = totals.held;
   out["parked"] = by_name(totals.parked, park_reason_names);

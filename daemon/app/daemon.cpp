@@ -15,6 +15,7 @@
 #include "daemon/log/trouble.h"
 #include "daemon/os/process_limits.h"
 #include "daemon/runs/event_sender.h"
+#include "daemon/traces/span_sender.h"
 
 namespace bellhop {
 
@@ -80,7 +81,7 @@ int Daemon::run(const std::function<void(const std::vector<std::string>&)>& list
   if (auto opened = open_listeners(); !opened) return cannot_start(opened.error());
   // The files may have changed since the start read them.
   if (config_->admin.watch) reloader_->request_if_changed();
-  spool_.begin_forwarding(shared_.current, shared_.control, *shared_.run_events);
+  spool_.begin_forwarding(shared_.current, shared_.control, *shared_.run_events, *shared_.spans);
   for (const std::string& address : listener_->addresses()) log_info("listening", {{"address", address}});
   if (listening) listening(listener_->addresses());
   enter(State::serving);
@@ -115,6 +116,8 @@ Result<void> Daemon::open_stores_and_spool() {
   shared_.spool = spool_.spool();
   shared_.control.exchange(make_control(*made.value()));
   shared_.run_events = std::make_shared<EventSender>(event_outlet_of(shared_));
+  shared_.spans = std::make_shared<SpanSender>(shared_.meter->spans());
+  shared_.spans->use(config.traces);
   shared_.current.set(std::move(made.value()));  // nothing here keeps it
   return {};
 }
@@ -230,6 +233,7 @@ bool Daemon::apply_config(const Reloader::Next& next) {
   const config::Config& config = *snapshot.config;
   shared_.limit_inflight(config.limits.inflight_bytes);
   spool_.use(config);
+  shared_.spans->use(config.traces);
   listener_->use(config.listen);
   snapshot.stores->use_transforms();
   shared_.current.set(next.snapshot);
@@ -310,9 +314,13 @@ void Daemon::close_stores() {
   const auto close = [this, left_ms] {
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(left_ms);
     spool_.finish(left_ms - std::min(left_ms, last_closes_ms_max));
-    shared_.run_events->finish(
-        std::chrono::duration_cast<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now()) /
-        2);
+    const auto half_the_rest = [deadline] {
+      return std::chrono::duration_cast<std::chrono::milliseconds>(deadline -
+                                                                   std::chrono::steady_clock::now()) /
+             2;
+    };
+    shared_.run_events->finish(half_the_rest());
+    shared_.spans->finish(half_the_rest());
     stores_.close_all();
     shared_.control.exchange(nullptr)->stop();
     // Nobody needs what these do any more: one that stands still is left.

@@ -8,6 +8,7 @@
 #include "daemon/log/log_line.h"
 #include "daemon/pipeline/run_events.h"
 #include "daemon/runs/event_sender.h"
+#include "daemon/traces/span_sender.h"
 
 namespace bellhop {
 
@@ -18,7 +19,7 @@ constexpr uint64_t keep_claims_every_ms = 3'600'000;   // a retention has a day 
 constexpr std::chrono::seconds first_renewal_wait{5};  // a store that hangs must not stop forwarding
 
 // A spooled start counts from when its publisher sent it, and is recorded when the broker has it.
-std::function<void()> start_recorder(const CurrentSnapshot& current, EventSender& events,
+std::function<void()> start_recorder(const CurrentSnapshot& current, EventSender& events, SpanSender& spans,
                                      const std::string& vhost, const WaitingPublish& waiting) {
   const auto snapshot = current.get();
   const SpooledPublish& publish = waiting.publish;
@@ -27,7 +28,11 @@ std::function<void()> start_recorder(const CurrentSnapshot& current, EventSender
   start->time_ms = static_cast<int64_t>(waiting.accepted_ms);
   start->delay_ms = waiting.age_ms;
   start->service = snapshot->config->service;
-  return [&events, vhost, event = std::move(*start)] { events.send(vhost, event); };
+  spans.sample(*start);
+  return [&events, &spans, vhost, event = std::move(*start)] {
+    events.send(vhost, event);
+    spans.add(event);
+  };
 }
 
 }  // namespace
@@ -40,20 +45,22 @@ Result<void> SpoolSide::open(const config::Config& config) {
   return {};
 }
 
-void SpoolSide::begin_forwarding(CurrentSnapshot& current, const CurrentControl& control,
-                                 EventSender& events) {
+void SpoolSide::begin_forwarding(CurrentSnapshot& current, const CurrentControl& control, EventSender& events,
+                                 SpanSender& spans) {
   if (spool_ == nullptr) return;
   // A forwarded message leaves the spool, and then nobody renews its payload.
   const std::shared_future<void> renewed = renew_claims(current.get()->config);
   const auto give_up = std::chrono::steady_clock::now() + first_renewal_wait;
-  forwarders_ = std::make_unique<Forwarders>(*spool_, [&current, &control, &events, renewed, give_up] {
-    if (renewed.valid()) renewed.wait_until(give_up);
-    const auto snapshot = current.get();
-    BrokerAccess access{snapshot->config, snapshot->tls, control};
-    if (snapshot->config->tracks_runs())
-      access.watcher = std::bind_front(start_recorder, std::cref(current), std::ref(events));
-    return access;
-  });
+  forwarders_ =
+      std::make_unique<Forwarders>(*spool_, [&current, &control, &events, &spans, renewed, give_up] {
+        if (renewed.valid()) renewed.wait_until(give_up);
+        const auto snapshot = current.get();
+        BrokerAccess access{snapshot->config, snapshot->tls, control};
+        if (snapshot->config->tracks_runs())
+          access.watcher =
+              std::bind_front(start_recorder, std::cref(current), std::ref(events), std::ref(spans));
+        return access;
+      });
 }
 
 void SpoolSide::use(const config::Config& config) {

@@ -18,6 +18,7 @@
 namespace bellhop {
 
 class EventSender;
+class SpanSender;
 
 class SpoolSide {
  public:
@@ -25,7 +26,8 @@ class SpoolSide {
   // Does nothing when none is configured.
   Result<void> open(const config::Config& config);
   // All outlive this.
-  void begin_forwarding(CurrentSnapshot& current, const CurrentControl& control, EventSender& events);
+  void begin_forwarding(CurrentSnapshot& current, const CurrentControl& control, EventSender& events,
+                        SpanSender& spans);
   void use(const config::Config& config);
   // Main thread, every few seconds. Begins to renew the spooled messages' payloads when that is due.
   void housekeeping(std::shared_ptr<const config::Config> config);

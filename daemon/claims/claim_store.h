@@ -34,6 +34,7 @@ struct Claim {
   std::string xxh128;  // 32 lower-case hex digits, XXH3-128 of the object (canonical, as xxhsum -H2 prints)
   int64_t written_at_ms = 0;        // epoch; 0: not known
   std::string payload_xxh128 = {};  // see FetchResult; never sent
+  int64_t upload_began_ms = 0;      // epoch; 0: this session has not stored it for this message
 };
 
 // Why a fetch gave no object (docs/stores.md, "Errors"). Only unavailable and no_identity are worth a

@@ -1,5 +1,7 @@
 #include "daemon/cli/check.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <type_traits>
 
@@ -312,6 +314,9 @@ void print_slips(const config::Config& config, Report& report) {
     if (pipeline.track)
       report.line("  its runs are tracked in stream 'bellhop.runs', which keeps them for " +
                   config::show_time(config.runs_keep_ms));
+    if (pipeline.track && config.traces)
+      report.line(fmt::format("  their spans go to {}; of runs without a traceparent {:g} % are traced",
+                              config.traces->url, config.traces->sample * 100));
     print_steps(pipeline, config, report);
   }
   report.section("slip");

@@ -88,6 +88,9 @@ std::string tracking(const Json& status) {
   if (const Json events = status.value("run_events", Json::object()); events.value("tracked", false))
     out += fmt::format("run events    {} written, {} dropped\n", count(events.at("written")),
                        count(events.at("dropped")));
+  if (status.contains("spans"))
+    out += fmt::format("spans         {} sent, {} dropped\n", count(status.at("spans").at("sent")),
+                       count(status.at("spans").at("dropped")));
   return out;
 }
 

@@ -13,9 +13,9 @@ constexpr long idle_connections_max = 64;
 constexpr std::chrono::microseconds backlog_turn_max{500};
 }  // namespace
 
-Result<std::unique_ptr<CurlLoop>> CurlLoop::open() {
+Result<std::unique_ptr<CurlLoop>> CurlLoop::open(const char* user) {
   const auto library = CurlLibrary::load();
-  if (!library) return Error{"an object store needs libcurl: " + library.error()};
+  if (!library) return Error{std::string(user) + " needs libcurl: " + library.error()};
   std::unique_ptr<CurlLoop> self(new CurlLoop(*library.value()));
   if (const int error = uv_loop_init(&self->loop_); error != 0)
     return Error{std::string("cannot open a loop: ") + uv_strerror(error)};
@@ -39,7 +39,7 @@ Result<std::unique_ptr<CurlLoop>> CurlLoop::open() {
   self->timer_.close();
   thread_main(self.get());
   self->running_ = false;
-  return Error{"cannot start a thread for the object store"};
+  return Error{std::string("cannot start a thread for ") + user};
 }
 
 void* CurlLoop::thread_main(void* self) {

@@ -1,5 +1,5 @@
 // A thread with a libuv loop that drives libcurl's transfers (curl_multi_socket_action). Each object store
-// has one, so that all of its transfers share its connections.
+// has one, so that all of its transfers share its connections, and so has the sender of spans.
 //
 //   any thread: post ─► mailbox ─► backlog ─► loop ─► curl_multi ─► CurlTransfer::ended
 #pragma once
@@ -28,7 +28,8 @@ class CurlTransfer {
 
 class CurlLoop {
  public:
-  static Result<std::unique_ptr<CurlLoop>> open();
+  // An error names the `user`.
+  static Result<std::unique_ptr<CurlLoop>> open(const char* user = "an object store");
   // Precondition: stopped, or never used.
   ~CurlLoop();
   CurlLoop(const CurlLoop&) = delete;

@@ -20,6 +20,11 @@
 
 namespace bellhop {
 
+// Spans that the collector took, and those that it refused or bellhop gave up.
+struct SpanCounts {
+  std::atomic<uint64_t> sent{0}, dropped{0};
+};
+
 class Meter {
  public:
   explicit Meter(const config::Config& config);
@@ -44,6 +49,8 @@ class Meter {
   void events_dropped(uint64_t count) { dropped_events_.fetch_add(count); }
   uint64_t written_events() const { return written_events_.load(); }
   uint64_t dropped_events() const { return dropped_events_.load(); }
+  SpanCounts& spans() { return spans_; }
+  const SpanCounts& spans() const { return spans_; }
 
   // The dead-letter and parked queues that bellhop has sent to most recently, as virtual host and name.
   // AMQP cannot list queues, so these are the only ones known besides those of the configuration.
@@ -84,6 +91,7 @@ class Meter {
   void ends(SessionMeter& session);
 
   HttpMeter http_;
+  SpanCounts spans_;
   std::atomic<uint64_t> connects_{0}, failed_connects_{0}, unroutable_{0};
   std::atomic<uint64_t> written_events_{0}, dropped_events_{0};
   mutable std::mutex mutex_;

@@ -39,6 +39,8 @@ std::optional<proto::RunEvent> run_event_at(const proto::ContentHeader& header) 
     if (field->name == attempt_header) event.attempt = count_in(*field, 1);
     if (field->name == replay_count_header) event.replays = count_in(*field, 0);
     if (field->name == failed_step_header) event.is_undoing = slip->steps().back() == config::failed_step;
+    if (field->name == proto::traceparent_header)
+      event.spans.parent = proto::decode_traceparent(proto::field_string(*field).value_or(""));
     if (field->name == claim_size_header) claim_bytes = proto::field_integer(*field);
     if (field->name == claim_key_header)
       is_claim =
@@ -77,6 +79,7 @@ std::optional<proto::RunEvent> run_start_of(const config::RoutingTable& routing,
   event->outcome = proto::RunOutcome::start;
   event->pipeline = pipeline->name;
   event->attempt = 1;
+  event->spans.queue = pipeline->queue_of(event->step);
   return event;
 }
 

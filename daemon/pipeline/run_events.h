@@ -10,8 +10,8 @@
 
 namespace bellhop {
 
-// Run, step, position, attempt, replays, message id and payload size of a message with this header.
-// Nothing: it has no declared route with a run id, or is past its last step.
+// Run, step, position, attempt, replays, message id, payload size and trace context of a message with this
+// header. Nothing: it has no declared route with a run id, or is past its last step.
 std::optional<proto::RunEvent> run_event_at(const proto::ContentHeader& header);
 
 // How often the message has been replayed.

@@ -239,6 +239,7 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
   }
   hop.mandatory = request.publish.mandatory;
   if (next.is_finished) return {};
+  if (!hop.is_park) keep_traceparent(next.fields, request.worked_on, request.header);
   hop.stored = std::move(request.sends_input() ? taken->stored : request.job.stored);
   hop.body = std::move(request.job.body);
   if (request.sends_input() && request.header.body_bytes != 0 && !hop.stored.claim())
@@ -261,6 +262,8 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
     if (input != nullptr) hop->parked_from = input->plan->queue;
   } else {
     hop->places = places_of_hop(state_, worked_on, with_slip(header, taken), next);
+    if (const auto& claim = hop->stored.claim(); claim && hop->places.hop)
+      hop->places.hop->spans.stored = upload_of(*claim);
   }
   if (const auto* pipeline = std::exchange(next.pipeline, nullptr)) hop->pipeline = pipeline->name;
   hop->channel = channel.id;

@@ -61,8 +61,9 @@ struct PublishJob {
   Buffer body;                      // a hop below the threshold: the payload
   std::unique_ptr<Upload> upload;   // null: the body is in `body`
   std::shared_ptr<ClaimStore> store;
-  bool is_done = false;       // complete, and the upload (if any) has its outcome
-  uint16_t refused_code = 0;  // done: not 0 when the publish is refused
+  int64_t upload_began_ms = 0;  // epoch
+  bool is_done = false;         // complete, and the upload (if any) has its outcome
+  uint16_t refused_code = 0;    // done: not 0 when the publish is refused
   std::string refused_text;
   bool refusal_closes = false;    // the channel, also where confirms could say it with a nack
   bool refusal_may_pass = false;  // the same publish may succeed later, as after any 541

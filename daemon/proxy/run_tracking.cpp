@@ -20,12 +20,20 @@ using proto::RunEvent;
 constexpr size_t tracked_inputs_max = 65536;  // of a channel: the largest prefetch
 constexpr size_t searched_inputs_max = 256;
 
+proto::SpanFacts* spans_of(const Input* input) {
+  return input != nullptr && input->run != nullptr ? input->run->spans.get() : nullptr;
+}
+
 void add_input_facts(RunEvent& event, const SessionState& state, const Input& input) {
   event.attempt = input.attempt;
   event.work_ms = state.meter.now_ms - input.arrived_ms;
   if (input.run == nullptr) return;
   event.replays = input.run->replays;
   if (event.message_id.empty()) event.message_id = input.run->message_id;
+  if (input.run->spans == nullptr) return;
+  const auto of_result = std::exchange(event.spans, *input.run->spans).parent;
+  if (of_result && (!event.spans.parent || event.spans.parent->trace != of_result->trace))
+    event.spans.link = of_result;
 }
 
 }  // namespace
@@ -41,7 +49,37 @@ std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const 
   if (event->run.size() > UINT8_MAX) event->run = event->run.substr(0, UINT8_MAX);
   const std::string_view route = header_text(header.value().header_fields(), proto::slip_route_header);
   const bool is_last = std::ranges::count(route, ',') <= event->position;
-  return std::make_shared<RunInput>(state.shared.held_runs, std::move(*event), is_last);
+  const auto parent = event->spans.parent;
+  auto run = std::make_shared<RunInput>(state.shared.held_runs, std::move(*event), is_last);
+  if (plan.is_tracked && state.config().traces) {
+    run->spans = std::make_unique<proto::SpanFacts>();
+    run->spans->parent = parent;
+    run->spans->queue = plan.queue;
+  }
+  return run;
+}
+
+void note_wait(const Input& input, std::optional<uint64_t> wait_ms) {
+  if (proto::SpanFacts* const spans = spans_of(&input)) spans->wait_ms = wait_ms;
+}
+
+void note_fetch(const SessionState& state, const Input& input, const std::string& store,
+                uint64_t size_bytes) {
+  proto::SpanFacts* const spans = spans_of(&input);
+  if (spans == nullptr) return;
+  const int64_t now_ms = epoch_ms();
+  spans->fetched = {store, size_bytes, now_ms - (state.meter.now_ms - input.arrived_ms), now_ms};
+}
+
+std::optional<proto::StoreTransfer> upload_of(const Claim& claim) {
+  if (claim.upload_began_ms == 0) return std::nullopt;
+  return {{claim.store, claim.size_bytes, claim.upload_began_ms, claim.written_at_ms}};
+}
+
+void keep_traceparent(Buffer& hop_fields, const Input* input, const proto::ContentHeader& hop_header) {
+  const proto::SpanFacts* const spans = spans_of(input);
+  if (spans != nullptr && spans->parent && !proto::traceparent_in(hop_header.header_fields()))
+    proto::put_field(hop_fields, proto::traceparent_header, proto::encode_traceparent(*spans->parent));
 }
 
 const Input* input_of_hop(Channel& channel, Bytes header_fields) {
@@ -104,6 +142,7 @@ HopPlaces places_of_hop(const SessionState& state, const Input* input, const pro
     start.position = static_cast<uint32_t>(proto::RoutingSlip::from(next.fields, {})->position() - 1);
     start.message_id = header.text(proto::message_id);
     start.replays = replays_of(header.header_fields());
+    start.spans.parent = proto::traceparent_in(header.header_fields());
     start.time_ms = epoch_ms();
     hop = start;
     if (input != nullptr) hop->work_ms = state.meter.now_ms - input->arrived_ms;

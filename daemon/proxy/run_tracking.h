@@ -33,11 +33,20 @@ struct RunInput {
   uint32_t position, replays;
   bool is_undoing, is_last;
   HeldRuns::Hold hold;
+  std::unique_ptr<proto::SpanFacts> spans;  // null without `traces`
 };
 
 // For the delivery that is arriving from a pipeline's queue, tracked or not. Null: it is not at that queue's
 // step of a run, or the channel has too many inputs. A step that the configuration does not know counts too.
 std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const Channel& channel);
+
+// These add to an input's spans, if it has any.
+void note_wait(const Input& input, std::optional<uint64_t> wait_ms);
+void note_fetch(const SessionState& state, const Input& input, const std::string& store, uint64_t size_bytes);
+// Nothing: the payload was stored for an earlier message.
+std::optional<proto::StoreTransfer> upload_of(const Claim& claim);
+// A worker that drops its input's traceparent would cut the run's trace in two, so its hop gets it back.
+void keep_traceparent(Buffer& hop_fields, const Input* input, const proto::ContentHeader& hop_header);
 
 // The input of a hop with these header fields: the one that bellhop-ack names, else one of the client's at
 // the same place of the same run. Null: there is none.

@@ -194,6 +194,9 @@ RunHistory history_of(std::vector<RunEvent> events, bool is_cut) {
   for (const RunEntry& entry : history.entries) {
     const RunEvent& event = entry.event;
     if (run.message_id.empty()) run.message_id = event.message_id;
+    if (!event.trace_id.empty() &&
+        std::count(history.trace_ids.begin(), history.trace_ids.end(), event.trace_id) == 0)
+      history.trace_ids.push_back(event.trace_id);
     run.last_ms = std::max(run.last_ms, event.time_ms);
     if (event.outcome == RunOutcome::restart) run.new_run = event.new_run;
     run.has_gap = run.has_gap || entry.follows_gap;

@@ -68,8 +68,9 @@ struct RunEntry {
 struct RunHistory {
   RunSummary summary;
   std::vector<RunEntry> entries;
-  uint64_t clock_skew_ms = 0;      // the clocks of two of its sidecars differ by at least this
-  bool is_found_in_queue = false;  // its state is not from its events: its message was seen in its queue
+  std::vector<std::string> trace_ids;  // several if a worker has begun a trace of its own
+  uint64_t clock_skew_ms = 0;          // the clocks of two of its sidecars differ by at least this
+  bool is_found_in_queue = false;      // its state is not from its events: its message was seen in its queue
 };
 
 // Precondition: there is an event, and all are of one run. `is_cut`: there were more than these.

@@ -65,6 +65,7 @@ Json to_json(const RunHistory& history, bool with_texts, std::optional<QueueCoun
   json["now"] = advice.now;
   add_if_known(json, "command", advice.command);
   if (history.is_found_in_queue) json["found_in_queue"] = true;
+  if (!history.trace_ids.empty()) json["trace_ids"] = history.trace_ids;
   json["clock_skew_ms"] = history.clock_skew_ms;
   Json& events = json["events"] = Json::array();
   for (const RunEntry& entry : history.entries) events.push_back(entry_json(entry, with_texts));

@@ -6,6 +6,7 @@
 #include "daemon/cli/doctor/try_broker.h"
 #include "daemon/cli/doctor/try_host.h"
 #include "daemon/cli/doctor/try_stores.h"
+#include "daemon/cli/doctor/try_traces.h"
 #include "daemon/os/signals.h"
 
 namespace bellhop {
@@ -23,6 +24,7 @@ int doctor(const config::Source& source, bool as_json, std::ostream& out) {
   ignore_other_signals();
   try_broker(config, findings);
   const bool have_stores_ended = try_stores(config, source.is_generated(), findings);
+  if (config.traces) try_traces(*config.traces, findings);
   try_host(config, source.is_generated(), findings);
   if (!have_stores_ended) ::_exit(1);  // a thread still stands in one
   return findings.has_failed() ? 1 : 0;

@@ -31,6 +31,7 @@
 #include "daemon/pipeline/run_events.h"
 #include "daemon/pipeline/undo.h"
 #include "daemon/runs/event_sender.h"
+#include "daemon/traces/span_sender.h"
 #include "proto/itinerary.h"
 #include "proto/uuid.h"
 
@@ -85,7 +86,9 @@ class ReplayEvents {
         sender_({[config, tls = login.tls] {
                    return EventOutlet::Access{config, tls};
                  },
-                 [](uint64_t) {}, [this](uint64_t events) { dropped_ += events; }}) {}
+                 [](uint64_t) {}, [this](uint64_t events) { dropped_ += events; }}) {
+    spans_.use(config->traces);
+  }
 
   // The broker has confirmed the item at its new place.
   void record(const Item& item, bool is_new_run) {
@@ -98,6 +101,9 @@ class ReplayEvents {
     event->pipeline = pipeline->name;
     event->service = service_;
     event->attempt = 1;
+    event->spans.queue = pipeline->queue_of(event->step);
+    spans_.sample(*event);
+    spans_.add(*event);
     sender_.send(vhost_, *event);
     auto undone = is_new_run ? run_event_at(MessageView(item.message).header()) : std::nullopt;
     if (!undone) return;
@@ -111,6 +117,9 @@ class ReplayEvents {
   }
   void finish(std::ostream& err) {
     sender_.finish(std::chrono::seconds(30));
+    spans_.finish();
+    if (span_counts_.dropped != 0)
+      err << "bellhop: " << counted(span_counts_.dropped, "span") << " not sent to the collector\n";
     if (dropped_ != 0)
       err << "bellhop: " << counted(dropped_, "event")
           << " not written to bellhop.runs: histories may have gaps\n";
@@ -121,6 +130,8 @@ class ReplayEvents {
   const std::string vhost_, service_;
   std::atomic<uint64_t> dropped_{0};
   EventSender sender_;
+  SpanCounts span_counts_;
+  SpanSender spans_{span_counts_};
 };
 
 class Replaying {

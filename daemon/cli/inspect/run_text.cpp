@@ -165,6 +165,7 @@ std::string timeline_text(const RunHistory& history, const RunAdvice& advice) {
   const auto say = [&text](const char* name, const std::string& what) {
     text += fmt::format("{:<6}{}\n", name, printable_line(what));
   };
+  for (const std::string& trace_id : history.trace_ids) say("trace", trace_id);
   if (run.has_gap)
     say("note", "its history has a gap: a sidecar lost events or does not track it, or they have expired");
   if (run.also_went_on) {

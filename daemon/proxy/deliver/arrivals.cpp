@@ -64,19 +64,22 @@ bool is_redelivered(const DeliveryAssembly& out) {
                                           : proto::decode_deliver(out.method.payload()).value().redelivered;
 }
 
-void report_wait(const MessageEvents& events, const Channel& channel, const Attempt& attempt,
-                 bool is_redelivered) {
+// Returns the wait, if it is known and not negative.
+std::optional<uint64_t> report_wait(const MessageEvents& events, const Channel& channel,
+                                    const Attempt& attempt, bool is_redelivered) {
   const DeliveryAssembly& out = channel.out;
   const auto facts = [&channel] { return facts_of_arrival(channel); };
   const int64_t due_at_ms = attempt.wait.due_at_ms;
   if (due_at_ms > 0) events.report(event::RetryReturned{attempt.queue, due_at_ms - epoch_ms()}, facts);
   // A redelivery's wait includes an earlier worker's time.
-  if (is_redelivered || out.plan == nullptr || out.plan->step.empty()) return;
+  if (is_redelivered || out.plan == nullptr || out.plan->step.empty()) return std::nullopt;
   const int64_t since_ms = attempt.has_waited ? due_at_ms : sent_at_ms_of(out.header.payload());
-  if (since_ms <= 0) return;
+  if (since_ms <= 0) return std::nullopt;
   // The sender's clock may be ahead.
-  const int64_t wait_ms = std::max<int64_t>(epoch_ms() - since_ms, 0);
-  events.report(event::Waited{*out.plan, static_cast<uint64_t>(wait_ms)}, facts);
+  const int64_t now_ms = epoch_ms();
+  const auto wait_ms = now_ms >= since_ms ? std::optional<uint64_t>(now_ms - since_ms) : std::nullopt;
+  events.report(event::Waited{*out.plan, wait_ms.value_or(0)}, facts);
+  return wait_ms;
 }
 
 // The first delivery starts the clock of a message's expiration.
@@ -164,7 +167,7 @@ bool Arrivals::on_header(Channel& channel) {
       }
     }
   }
-  report_wait(state_.events, channel, attempt, input.is_redelivered);
+  note_wait(input, report_wait(state_.events, channel, attempt, input.is_redelivered));
   if (!is_input || out.plan == nullptr) return true;
   add_input(channel, std::move(input), attempt);
   if (out.has_copy) begin_copy(channel, attempt);

@@ -14,6 +14,7 @@
 #include "daemon/pipeline/deaths.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/proxy/read_facts.h"
+#include "daemon/proxy/run_tracking.h"
 #include "daemon/proxy/store_order.h"
 #include "proto/claim_frame.h"
 
@@ -182,6 +183,9 @@ void Fetcher::fetched(const std::shared_ptr<Delivery>& delivery, FetchResult res
     event::Restored restored{store, {}, delivery->was_held};
     if (!delivery->is_withheld) restored.size_bytes = result.object->size_bytes();
     state_.events.report(restored, *delivery);
+    if (const Input* input = channels_.of(*delivery)->inputs.find(delivery->tag);
+        input != nullptr && restored.size_bytes)
+      note_fetch(state_, *input, store, *restored.size_bytes);
     const bool headers_say_all =
         delivery->expected.size_bytes && delivery->expected.xxh128 && delivery->named_store == store;
     const bool is_transformed = proto::marks_of(delivery->key).any();

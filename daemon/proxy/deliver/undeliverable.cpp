@@ -97,9 +97,22 @@ void Undeliverable::park(const std::shared_ptr<Delivery>& delivery) {
   const bool is_get = delivery->kind == DeliveryKind::get_ok && !delivery->is_answered;
   if (!is_get) channel->queue_of(delivery->kind).take_out(delivery);
   delivery->park();
+  // The input is gone when the park is confirmed.
+  const std::string queue =
+      parked_queue_of(delivery->queue, state_.exclusive_queues.contains(delivery->queue));
+  const auto header = proto::decode_content_header(delivery->header);
+  const RunPlace place =
+      header ? place_of_park(state_, channel->inputs.find(delivery->tag), header.value(), queue)
+             : std::nullopt;
   parker_.park(
       *channel, *delivery, is_get,
-      [this, delivery](Parker::Outcome outcome, const std::string& why) { parked(delivery, outcome, why); },
+      [this, delivery, queue, place](Parker::Outcome outcome, const std::string& why) {
+        if (outcome == Parker::Outcome::parked)
+          state_.events.report(
+              event::Parked{event::Parked::delivery, delivery->counted_as, delivery->reason, queue},
+              *delivery, place);
+        parked(delivery, outcome, why);
+      },
       [this, delivery] {
         if (Channel* const alive = channels_.of(*delivery)) finish(*alive, *delivery);
       });
@@ -108,16 +121,8 @@ void Undeliverable::park(const std::shared_ptr<Delivery>& delivery) {
 void Undeliverable::parked(const std::shared_ptr<Delivery>& delivery, Parker::Outcome outcome,
                            const std::string& why) {
   Channel* channel = channels_.of(*delivery);
-  if (outcome == Parker::Outcome::parked) {
-    const std::string queue =
-        parked_queue_of(delivery->queue, state_.exclusive_queues.contains(delivery->queue));
-    const auto header = proto::decode_content_header(delivery->header);
-    state_.events.report(
-        event::Parked{event::Parked::delivery, delivery->counted_as, delivery->reason, queue}, *delivery,
-        header ? place_of_park(state_, nullptr, header.value(), queue) : std::nullopt);
-  } else if (channel == nullptr) {
+  if (outcome != Parker::Outcome::parked && channel == nullptr)
     report(*delivery, delivery->no_ack ? event::NotParked::lost : event::NotParked::given_back, why);
-  }
   if (channel == nullptr) return;
   if (outcome != Parker::Outcome::parked) return not_parked(*channel, delivery, outcome, why);
   finish(*channel, *delivery);

@@ -23,6 +23,7 @@ void count_event(const MessageEvent& event);
 void tap_event(const MessageEvent& event);
 void log_event(const MessageEvent& event);
 void send_run_event(const MessageEvent& event);
+void send_spans(const MessageEvent& event);
 
 // Adds what happened to a place in a run, before any listener sees it.
 void add_outcome(proto::RunEvent& run, const AnyEvent& what);

@@ -1,6 +1,7 @@
 #include "daemon/proxy/events/message_events.h"
 
 #include "daemon/proxy/events/listeners.h"
+#include "daemon/traces/span_sender.h"
 
 namespace bellhop {
 
@@ -19,10 +20,11 @@ void MessageEvents::dispatch(const AnyEvent& what, RunPlace& run,
   if (run) {
     run->service = service;
     add_outcome(*run, what);
+    if (outlets.spans != nullptr) outlets.spans->sample(*run);
   }
   const MessageEvent event{*this, what, run, std::move(read_facts)};
   // Whoever has seen a line finds the counters up to date.
-  for (const auto listen : {count_event, send_run_event, tap_event, log_event}) listen(event);
+  for (const auto listen : {count_event, send_run_event, send_spans, tap_event, log_event}) listen(event);
   for (const MessageListener& listen : outlets.listeners) listen(event);
 }
 

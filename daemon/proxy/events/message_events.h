@@ -1,8 +1,8 @@
 // MessageEvents: where a session reports what happens to its messages, one call for each event. Nothing
-// outside this folder writes a message's counters, tap lines, log lines or run events.
+// outside this folder writes a message's counters, tap lines, log lines, run events or spans.
 //
-//   report(event, message) ─► MessageEvent ─► counters, taps, log, run stream (listeners.h), added
-//   listeners
+//   report(event, message) ─► MessageEvent ─► counters, taps, log, run stream, spans (listeners.h),
+//                                             added listeners
 //
 // Publishes and deliveries are too many for that. They are counted inline (SessionMeter::begin_publish,
 // ConfirmWindow, delivered()), and reported only while is_watched(). The session's thread.
@@ -25,6 +25,7 @@ namespace bellhop {
 
 class EventSender;
 class MessageEvents;
+class SpanSender;
 
 // Where a message stands in its run, as that run's event without an outcome. Nothing: it is in no tracked
 // run.
@@ -50,6 +51,7 @@ struct MessageOutlets {
   std::shared_ptr<Meter> meter;
   Taps taps;
   std::shared_ptr<EventSender> run_events;  // null: no events are sent
+  std::shared_ptr<SpanSender> spans;        // null: no spans are sent
   std::vector<MessageListener> listeners;   // beside those of listeners.h
 
   // It gets every event, so all traffic is watched from now on. Precondition: no session is running.

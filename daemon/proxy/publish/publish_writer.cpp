@@ -5,6 +5,7 @@
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/proxy/pending_starts.h"
 #include "daemon/proxy/read_facts.h"
+#include "daemon/proxy/run_tracking.h"
 #include "proto/claim_frame.h"
 #include "proto/routing_slip.h"
 
@@ -47,6 +48,7 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
   if (message.snapshot.config->tracks_runs()) {
     record.tracked = tracked_start_of(message.snapshot, stamped.exchange, stamped.routing_key, sent_header(),
                                       message.header.body_bytes);
+    if (record.tracked != nullptr && claim != nullptr) record.tracked->event.spans.stored = upload_of(*claim);
   }
   if (state_.local != nullptr) {
     state_.local->report_ids(channel.id,

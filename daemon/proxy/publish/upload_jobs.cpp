@@ -61,6 +61,7 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
   if (store == nullptr) {
     job->reserved = std::move(reserved);
   } else {
+    job->upload_began_ms = epoch_ms();
     job->upload = store->begin(in.body_bytes, executor_);
     job->store = std::move(store);
     job->slot = slots_.take(in.body_bytes);
@@ -126,6 +127,7 @@ void UploadJobs::finish(const std::shared_ptr<PublishJob>& job) {
 
 void UploadJobs::uploaded(PublishJob& job, Result<Claim> result) {
   if (result) {
+    result.value().upload_began_ms = job.upload_began_ms;
     result.value().written_at_ms = epoch_ms();
     job.stored.stored(job.store, std::move(result.value()));
     if (has_trouble()) {

@@ -1,0 +1,160 @@
+// traces: where the spans of tracked runs go. What the section leaves out comes from OpenTelemetry's
+// environment variables, which are not read without it. No error shows an address or a header's value.
+
+#include <algorithm>
+#include <charconv>
+#include <cstdlib>
+
+#include "config/load_object_store.h"
+#include "config/load_sections.h"
+#include "proto/text.h"
+
+namespace bellhop::config {
+
+namespace {
+
+constexpr std::string_view traces_path = "/v1/traces";
+constexpr const char* collector_form = "allowed: http://host[:port][/path] or https://host[:port][/path]";
+
+// An empty variable counts as unset.
+struct OtelVariable {
+  std::string name, text;
+  explicit OtelVariable(std::string its_name) : name(std::move(its_name)) {
+    if (const char* const value = std::getenv(name.c_str())) text = trimmed(value);
+  }
+};
+
+// The variable for traces alone wins over the one for all signals.
+OtelVariable exporter_variable(const std::string& setting) {
+  OtelVariable own("OTEL_EXPORTER_OTLP_TRACES_" + setting);
+  return own.text.empty() ? OtelVariable("OTEL_EXPORTER_OTLP_" + setting) : own;
+}
+
+// `is_whole`: it names the path for traces itself.
+Result<std::string> collector_url(std::string url, bool is_whole) {
+  const size_t scheme = url.find("://");
+  if (scheme != std::string::npos) url.replace(0, scheme, lower_case(url.substr(0, scheme)));
+  if (url.find_first_of("@?#") != std::string::npos)
+    return Error{std::string("has a user or a query, ") + collector_form + "; put credentials into headers"};
+  const size_t path = scheme == std::string::npos ? scheme : url.find('/', scheme + 3);
+  if (!check_endpoint(url.substr(0, path)) || !proto::is_plain_header(url) ||
+      url.find(' ') != std::string::npos)
+    return Error{std::string("is not an HTTP address, ") + collector_form};
+  if (is_whole) return url;
+  if (url.ends_with('/')) url.pop_back();
+  return url.ends_with(traces_path) ? url : url + std::string(traces_path);
+}
+
+void read_collector(const Value& whole, const std::optional<Value>& endpoint, Traces& traces) {
+  const OtelVariable variable = exporter_variable("ENDPOINT");
+  const auto text = endpoint                ? endpoint->text()
+                    : variable.text.empty() ? "http://localhost:4318"
+                                            : variable.text;
+  if (!text) return;
+  const Value& place = endpoint ? *endpoint : whole;
+  const std::string subject = endpoint ? "" : variable.name + " ";
+  const auto url = collector_url(*text, !endpoint && variable.name.find("TRACES") != std::string::npos);
+  if (!url) return place.error(subject + url.error());
+  traces.url = url.value();
+  if (traces.url.find(":4317/") != std::string::npos ||
+      (!endpoint && exporter_variable("PROTOCOL").text == "grpc"))
+    place.warning(subject +
+                  "looks like an endpoint for gRPC: bellhop sends OTLP over HTTP, usually to port 4318");
+}
+
+// key=value,key=value with percent-encoded values.
+std::map<std::string, std::string> pairs_of(const OtelVariable& variable, const Value& place) {
+  std::map<std::string, std::string> pairs;
+  for (std::string_view rest = variable.text; !rest.empty();) {
+    const std::string_view pair = rest.substr(0, rest.find(','));
+    rest.remove_prefix(std::min(pair.size() + 1, rest.size()));
+    if (trimmed(pair).empty()) continue;
+    const size_t equals = pair.find('=');
+    const auto key = proto::percent_decoded(trimmed(pair.substr(0, equals)));
+    const auto text = proto::percent_decoded(trimmed(pair.substr(equals + 1)));
+    if (equals == std::string_view::npos || !key || key.value().empty() || !text) {
+      place.error(variable.name + " cannot be read, allowed: key=value,key=value with %2C for a comma and " +
+                  "%25 for a percent sign");
+      return {};
+    }
+    pairs[key.value()] = text.value();
+  }
+  return pairs;
+}
+
+// Null: it was added.
+const char* add_collector_header(Traces& traces, std::string_view written_name, std::string_view text) {
+  const std::string name = lower_case(written_name);
+  text = trimmed(text);
+  if (name.empty() || !std::ranges::all_of(name, is_unreserved))
+    return "has an invalid header name, allowed: letters, digits, '-', '_' and '.'";
+  if (name.starts_with("content-") || name == "transfer-encoding" || name == "expect")
+    return "names a header that bellhop sets itself, allowed: any but content-*, transfer-encoding and "
+           "expect";
+  if (text.empty() || !proto::is_plain_header(text))
+    return "has an invalid header value, allowed: one line of printable ASCII";
+  traces.headers[name] = text;
+  return nullptr;
+}
+
+void read_collector_headers(const Value& whole, const std::optional<Value>& headers, Traces& traces) {
+  const OtelVariable variable = exporter_variable("HEADERS");
+  for (const auto& [name, text] : pairs_of(variable, whole)) {
+    if (const char* const problem = add_collector_header(traces, name, text))
+      whole.error(variable.name + " " + problem);
+  }
+  const auto entries = headers ? headers->named("header names and values") : std::nullopt;
+  if (!entries) return;
+  for (const auto& [name, item] : *entries) {
+    const auto text = item.secret();
+    if (const char* const problem = text ? add_collector_header(traces, name, *text) : nullptr)
+      item.error(problem);
+  }
+}
+
+void read_sample(const Value& value, double& sample) {
+  const auto text = value.text_of("a number from 0 to 1");
+  if (!text) return;
+  const bool is_percent = text->ends_with('%');
+  const std::string_view digits =
+      trimmed(std::string_view(*text).substr(0, text->size() - (is_percent ? 1 : 0)));
+  double share = -1;
+  const bool is_read = std::from_chars(digits.data(), digits.data() + digits.size(), share).ptr ==
+                       digits.data() + digits.size();
+  if (is_percent) share /= 100;
+  if (is_read && share >= 0 && share <= 1)
+    sample = share;
+  else
+    value.error_with_value("is not a share of runs, allowed: a number from 0 to 1, as in 0.1 or 10%");
+}
+
+}  // namespace
+
+void load_traces(Section& root, Config& config) {
+  const auto value = root.find("traces");
+  if (!value) return;
+  Traces traces;
+  std::optional<Value> endpoint, headers;
+  if (value->node().kind != YamlNode::Kind::null) {
+    Section section(*value);
+    if (!section.ok()) return;
+    section.allow_empty("headers");
+    endpoint = section.find("endpoint");
+    headers = section.find("headers");
+    if (const auto sample = section.find("sample")) read_sample(*sample, traces.sample);
+    section.finish();
+  }
+  if (equals_ignoring_case(OtelVariable("OTEL_SDK_DISABLED").text, "true"))
+    return value->warning("is turned off by OTEL_SDK_DISABLED");
+  read_collector(*value, endpoint, traces);
+  read_collector_headers(*value, headers, traces);
+  traces.ca_file = exporter_variable("CERTIFICATE").text;
+  traces.resource = pairs_of(OtelVariable("OTEL_RESOURCE_ATTRIBUTES"), *value);
+  traces.resource.emplace("service.name", config.service);
+  if (const OtelVariable name("OTEL_SERVICE_NAME"); !name.text.empty())
+    traces.resource["service.name"] = name.text;
+  if (!config.tracks_runs()) value->warning("sends nothing, because no pipeline has track: true");
+  config.traces = std::move(traces);
+}
+
+}  // namespace bellhop::config
