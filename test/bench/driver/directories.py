@@ -1,4 +1,4 @@
-"""C1 and C2: claims of four sizes in a directory with fsync, against bare programs and against the broker alone."""
+"""C1 and C6: claims of four sizes in a directory with fsync, against bare programs and against the broker alone."""
 
 import os
 import re
@@ -13,7 +13,7 @@ from .client import fresh_queue
 from .disk import seconds_to_write, ways_to_write
 from .floor import aio_context, seconds_at_floor
 from .report import line, ratio_line, verdict
-from .services import bellhop_with_store
+from .services import BareRestorer, bellhop_with_store
 
 KIB = 1 << 10
 WORKS = {
@@ -24,6 +24,7 @@ WORKS = {
 }
 # About what a claim frame and its headers take.
 CLAIM_BYTES = 256
+PREFETCH = 64
 FLUSHES = ("fsync", "fdatasync", "syncfs", "sync", "msync")
 
 
@@ -37,11 +38,13 @@ def c1(bench):
         shutil.rmtree(store)
 
 
-def c2(bench):
+def c6(bench):
     """Consuming."""
     if bench.bellhop_binary:
         store, bellhop = bellhop_with_store(bench)
-        for_each_work(consume_rates, bench, bellhop, store)
+        floor = BareRestorer(bench, store)
+        for_each_work(consume_rates, bench, bellhop, floor, store)
+        floor.stop()
         bellhop.stop()
         shutil.rmtree(store)
 
@@ -134,17 +137,22 @@ def system_calls(bench, bellhop):
     line("C1", setting, "flushes a 64 KiB claim", f"{flushes:.2f}", verdict(flushes <= 1.2, "<= 1.2"))
 
 
-def consume_rates(bench, bellhop, store, title, queue_type, size, count, window):
-    def consume(endpoint):
+def consume_rates(bench, bellhop, floor, store, title, queue_type, size, count, window):
+    def consume(publisher, consumer):
         def measure():
             messages = {"queue": fresh_queue(), "queue_type": queue_type, "size": size, "count": count}
-            bench.client.publish(endpoint, window=window, keep_queue=True, **messages)
-            rate = bench.client.run("consume", endpoint, prefetch=window, **messages)["messages_per_s"]
+            bench.client.publish(publisher, window=window, keep_queue=True, **messages)
+            rate = bench.client.run("consume", consumer, prefetch=PREFETCH, **messages)["messages_per_s"]
             empty(store)
             return rate
 
         return measure
 
-    rates = bench.interleaved({"direct": consume(bench.broker.endpoint), "bellhop": consume(bellhop.unix)})
-    ratio_line("C2", f"unix, prefetch {window}, {queue_type}", f"consume {title}, bellhop / direct", rates["bellhop"],
-               rates["direct"], "/s", at_least=1.0)
+    ours = consume(bellhop.unix, bellhop.unix)
+    # Pairs of their own, as in C1.
+    for name, theirs, at_least in (("direct", consume(bench.broker.endpoint, bench.broker.endpoint), 1.0),
+                                   ("floor", consume(bellhop.unix, floor.unix), 0.9)):
+        rates = bench.interleaved({"bellhop": ours, name: theirs}, pairs_min=11)
+        if ratio_line("C6", f"unix, prefetch {PREFETCH}, {queue_type}", f"consume {title}, bellhop / {name}",
+                      *rates.values(), "/s", at_least) >= 1:
+            break

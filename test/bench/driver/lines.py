@@ -13,7 +13,7 @@ from .advance import q4
 from .buckets import c3, c3_azure, c4
 from .client import fresh_queue
 from .crowded_out import p12
-from .directories import c1, c2
+from .directories import c1, c6
 from .http_door import p11
 from .instructions import instructions
 from .packing import c5
@@ -23,6 +23,7 @@ from .runs import q3
 from .services import Bellhop, HAProxy, bellhop_with_store
 from .slow_s3 import SlowS3
 from .spool import backlog, p10
+from .traces import q5
 
 QUEUE_TYPES = ("classic", "quorum")
 # Between half a second and a second of publishing each.
@@ -46,13 +47,13 @@ class Bench:
             self._bellhops[stamps] = Bellhop(self.folder, self.broker, self.bellhop_binary, stamps)
         return self._bellhops[stamps]
 
-    def interleaved(self, measures):
+    def interleaved(self, measures, pairs_min=1):
         """Runs each measure once to warm up, then `pairs` times in turn, every other time in reverse, so that none is always the one
         behind a certain other. Returns the results by name."""
         results = {name: [] for name in measures}
         for measure in measures.values():
             measure()
-        for turn in range(self.pairs):
+        for turn in range(max(self.pairs, pairs_min)):
             for name in list(measures) if turn % 2 == 0 else reversed(list(measures)):
                 results[name].append(measures[name]())
         return results
@@ -372,8 +373,8 @@ def idle_mib(bench, proxy):
     return resident
 
 
-LINES = {"C1": c1, "C2": c2, "C3": c3, "C3-azure": c3_azure, "C4": c4, "C5": c5,
+LINES = {"C1": c1, "C3": c3, "C3-azure": c3_azure, "C4": c4, "C5": c5, "C6": c6,
          "P1": p1, "P2": p2, "P3": p3, "P4": p4, "P6": p6, "P7": p7, "P8": p8, "P9": p9, "P12": p12, "churn": churn, "sessions": sessions,
-         "P10": p10, "backlog": backlog, "P11": p11, "Q1": q1, "Q2": q2, "Q3": q3, "Q4": q4,
+         "P10": p10, "backlog": backlog, "P11": p11, "Q1": q1, "Q2": q2, "Q3": q3, "Q4": q4, "Q5": q5,
          "I": lambda bench: instructions(bench, SLIP)}
 DEFAULT = ("P1", "P2", "P3", "P4", "P7")

@@ -7,6 +7,7 @@ import subprocess
 import sys
 import time
 import uuid
+from functools import partial
 
 from .report import ratio_line
 from .services import Bellhop
@@ -91,8 +92,8 @@ def hop_rate(path, pipeline):
     return rate
 
 
-def compare_hops(bench, direct, queue_type):
-    names = {f"{word}-{queue_type}": word == "tracked" for word in ("tracked", "plain")}
+def bellhop_for_hops(bench, direct, queue_type, names, extra=""):
+    """Serves a pipeline for each of the names, with `track` as they say."""
     pipelines = routes = ""
     for name, track in names.items():
         pipelines += f"  {name}: {{ track: {json.dumps(track)}, steps: [one, two] }}\n"
@@ -101,22 +102,24 @@ def compare_hops(bench, direct, queue_type):
         for step in "one", "two":
             direct.declare(f"{name}.{step}", durable=True, arguments={"x-queue-type": queue_type})
             direct.call("queue.bind", queue=f"{name}.{step}", exchange=name, routing_key=step)
-    bellhop = Bellhop(bench.folder, bench.broker, bench.bellhop_binary, "stamp", f"bellhop-runs-{queue_type}",
-                      f"pipelines:\n{pipelines}routes:\n{routes}", logs_in=True)
+    return Bellhop(bench.folder, bench.broker, bench.bellhop_binary, "stamp", "-".join(["bellhop", *names]),
+                   f"pipelines:\n{pipelines}routes:\n{routes}{extra}", logs_in=True)
 
-    def hops(name):
-        def measure():
-            # A quorum queue may miss the last acknowledgements of a connection that ends.
-            direct.call("queue.purge", queue=f"{name}.one")
-            rate = hop_rate(bellhop.unix.removeprefix("unix:"), name)
-            arrived = direct.call("queue.purge", queue=f"{name}.two").message_count
-            if arrived < HOPS:
-                raise RuntimeError(f"{name}.two got {arrived} of {HOPS} hops")
-            return rate
 
-        return measure
+def measure_hops(direct, bellhop, name):
+    # A quorum queue may miss the last acknowledgements of a connection that ends.
+    direct.call("queue.purge", queue=f"{name}.one")
+    rate = hop_rate(bellhop.unix.removeprefix("unix:"), name)
+    arrived = direct.call("queue.purge", queue=f"{name}.two").message_count
+    if arrived < HOPS:
+        raise RuntimeError(f"{name}.two got {arrived} of {HOPS} hops")
+    return rate
 
-    results = bench.interleaved({name: hops(name) for name in names})
+
+def compare_hops(bench, direct, queue_type):
+    names = {f"{word}-{queue_type}": word == "tracked" for word in ("tracked", "plain")}
+    bellhop = bellhop_for_hops(bench, direct, queue_type, names)
+    results = bench.interleaved({name: partial(measure_hops, direct, bellhop, name) for name in names})
     ratio_line("Q3", f"unix, batching, {queue_type}", "hops of 1 KiB, with track / without", *results.values(), "/s",
                at_least=0.85)
     bellhop.stop()

@@ -126,6 +126,16 @@ listen broker
         self.launch(["haproxy", "-db", "-f", path])
 
 
+class BareRestorer(Proxy):
+    """The least that restores the claims of a store's folder: client/restore.cpp."""
+
+    def __init__(self, bench, store):
+        super().__init__(bench.folder, "restorer")
+        command = bench.client.command("restore", [bench.broker.endpoint, self.unix], directory=store, window=4)
+        self.process = processes.start(command, self.log_path)
+        processes.wait_until(lambda: processes.accepts(self.unix), self.name, self.process, self.log_path)
+
+
 BELLHOP_STAMPS = {
     # Every message is relayed as it came.
     "forward": "stamp: { delivery_mode: keep, message_id: keep }\n",
