@@ -23,6 +23,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 from support import amqp, http, metadata_guard, rabbitmq  # noqa: E402
 from support.bellhop import Bellhop  # noqa: E402
+from support.collector import Collector  # noqa: E402
 from support.differential import Differential  # noqa: E402
 from support.gate import Gate  # noqa: E402
 from support.publishing import declare  # noqa: E402
@@ -59,6 +60,12 @@ def own_rabbit():
     node = rabbitmq.Node.start()
     yield node
     node.stop()
+
+
+@pytest.fixture
+def collector():
+    with Collector() as made:
+        yield made
 
 
 @pytest.fixture

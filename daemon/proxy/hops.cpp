@@ -262,8 +262,12 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
     if (input != nullptr) hop->parked_from = input->plan->queue;
   } else {
     hop->places = places_of_hop(state_, worked_on, with_slip(header, taken), next);
-    if (const auto& claim = hop->stored.claim(); claim && hop->places.hop)
-      hop->places.hop->spans.stored = upload_of(*claim);
+  }
+  if (RunPlace& place = hop->places.hop; place && state_.config().traces) {
+    if (const auto& claim = hop->stored.claim()) place->spans.stored = upload_of(*claim);
+    const auto of_result = proto::traceparent_in(header.header_fields());
+    if (of_result && (!place->spans.parent || place->spans.parent->trace != of_result->trace))
+      place->spans.link = of_result;
   }
   if (const auto* pipeline = std::exchange(next.pipeline, nullptr)) hop->pipeline = pipeline->name;
   hop->channel = channel.id;

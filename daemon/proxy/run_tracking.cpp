@@ -30,10 +30,7 @@ void add_input_facts(RunEvent& event, const SessionState& state, const Input& in
   if (input.run == nullptr) return;
   event.replays = input.run->replays;
   if (event.message_id.empty()) event.message_id = input.run->message_id;
-  if (input.run->spans == nullptr) return;
-  const auto of_result = std::exchange(event.spans, *input.run->spans).parent;
-  if (of_result && (!event.spans.parent || event.spans.parent->trace != of_result->trace))
-    event.spans.link = of_result;
+  if (input.run->spans != nullptr) event.spans = *input.run->spans;
 }
 
 }  // namespace

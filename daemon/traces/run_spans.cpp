@@ -30,7 +30,8 @@ proto::TraceId trace_of_run(const std::string& run) {
   std::erase(digits, '-');
   if (run.size() == 36 && read_hex(digits, trace) && trace != proto::TraceId{}) return trace;
   XXH128_canonical_t canonical;
-  XXH128_canonicalFromHash(&canonical, XXH3_128bits(run.data(), run.size()));
+  // An input remembers no more of its run's id.
+  XXH128_canonicalFromHash(&canonical, XXH3_128bits(run.data(), std::min<size_t>(run.size(), UINT8_MAX)));
   return std::to_array(canonical.digest);
 }
 
@@ -42,7 +43,7 @@ bool is_failure(RunOutcome outcome) {
 class SpanWriter {
  public:
   SpanWriter(std::string& request, const RunEvent& event, uint64_t& next_id)
-      : request_(request), event_(event), context_(context_of(event, 1)), next_id_(next_id) {}
+      : request_(request), event_(event), context_(context_of(event, /*sample=*/1)), next_id_(next_id) {}
 
   size_t write() && {
     const proto::SpanFacts& facts = event_.spans;
@@ -64,7 +65,8 @@ class SpanWriter {
       span.parent.reset();
     }
     const char* const outcome = proto::name_of(event_.outcome);
-    if (is_failure(event_.outcome)) span.error = event_.reason;
+    if (is_failure(event_.outcome))
+      span.error = event_.reason.empty() ? "the worker gave no reason" : std::string_view(event_.reason);
     span.link = facts.link;
     put(span, {{"messaging.destination.name", facts.queue},
                {"messaging.message.id", event_.message_id},

@@ -88,7 +88,7 @@ void SpanSender::pump() {
   const std::lock_guard lock(mutex_);
   if (std::exchange(has_overflowed_, false))
     tell_trouble(trouble_spans_dropped, "full", "spans are dropped",
-                 {{"reason", "4 MiB wait for the collector"}});
+                 {{"reason", "4 MiB of spans are waiting for the collector"}});
   if (!traces_) {
     timer_.stop();
     return drop_all();
@@ -130,6 +130,8 @@ void SpanSender::on_receipt(const SpanReceipt& receipt) {
     } else {
       for (const char* kind : {trouble_spans_held, trouble_spans_dropped})
         trouble_over(kind, "", "the collector takes spans again", fields);
+      if (batches_.empty())
+        trouble_over(trouble_spans_dropped, "full", "there is room for spans again", fields);
     }
     counts_.dropped += dropped;
     counts_.sent += body_spans_ - dropped;

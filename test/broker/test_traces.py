@@ -6,20 +6,13 @@ import time
 import pytest
 
 from support.bellhop import run_cli
-from support.collector import Collector
 from support.plain_steps import reply
 from support.proxy import Proxy
-from support.retries import TIMEOUT_S, publish, verdict
+from support.retries import TIMEOUT_S, nack, publish, verdict
 from support.runs import Tracked, run_of
 
 TRACE, PARENT = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
 TRACEPARENT = f"00-{TRACE}-{PARENT}-01"
-
-
-@pytest.fixture
-def collector():
-    with Collector() as made:
-        yield made
 
 
 @pytest.fixture
@@ -68,13 +61,14 @@ def test_each_attempt_and_undo_has_a_span_with_its_reason(traced, collector):
     line = traced({"name": "reserve", "undo": True}, "ship", retry=["10ms"])
     line.start()
     line.hop("reserve")
-    assert verdict(line.channel, "bellhop.retry", line.take("ship"), "busy") == "ack"
+    nack(line.channel, line.take("ship"))
     assert verdict(line.channel, "bellhop.fail", line.take("ship"), "no such street") == "ack"
     line.hop("reserve.undo", b"")
     spans = collector.wait_spans(9)[3:]
     assert named(spans, line) == ["wait ship", "step ship"] * 2 + ["wait reserve.undo", "step reserve.undo"]
     assert [(span.attributes["bellhop.attempt"], span.attributes.get("error.type"), span.error)
-            for span in spans[1::2]] == [(1, "retry", "busy"), (2, "undo", "no such street"), (1, None, None)]
+            for span in spans[1::2]] == [
+        (1, "retry", "the worker gave no reason"), (2, "undo", "no such street"), (1, None, None)]
 
 
 def test_a_park_and_its_replay_stay_in_the_trace(traced, collector, site):
@@ -89,8 +83,8 @@ def test_a_park_and_its_replay_stay_in_the_trace(traced, collector, site):
     command = shlex.split(line.history(parked.attributes["bellhop.run"], 2)["command"])
     assert run_cli(*command[1:], timeout=TIMEOUT_S).returncode == 0
     assert line.send_on(worker.deliver(), channel=worker) == "ack"
-    spans = collector.wait_spans(8)
-    assert named(spans[4:], line) == ["replay pick", "wait pick", "step pick", "fetch claims"]
+    spans = collector.wait_spans(7)
+    assert named(spans[4:], line) == ["replay pick", "step pick", "fetch claims"]
     assert {span.trace for span in spans} == {TRACE}
 
 
@@ -107,6 +101,13 @@ def test_steps_stay_in_the_publishers_trace_whatever_their_workers_copy(traced, 
     assert last.headers["traceparent"] == TRACEPARENT
     assert line.send_on(last) == "ack"
     assert {(span.trace, span.parent) for span in collector.wait_spans(9)} == {(TRACE, PARENT)}
+
+
+def test_a_reply_in_another_trace_is_linked(traced, collector):
+    line = traced({"name": "ask", "advance": "reply"}, "last")
+    line.start()
+    reply(line.channel, line.take("ask"), headers={"traceparent": TRACEPARENT})
+    assert collector.wait_spans(3)[2].links == [(TRACE, PARENT)]
 
 
 def test_the_sampled_flag_wins_and_a_malformed_traceparent_counts_as_none(traced, collector):

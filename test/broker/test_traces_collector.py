@@ -15,12 +15,6 @@ SECRET = "Bearer s3cr3t-t0ken"
 
 
 @pytest.fixture
-def collector():
-    with Collector() as made:
-        yield made
-
-
-@pytest.fixture
 def traced(site, bellhop):
     def make(url, *steps, answer_ms=600_000, **keys):
         config = {"traces": {"endpoint": url, "headers": {"authorization": SECRET}}, "log": {"level": "trace"}}
@@ -130,7 +124,7 @@ def test_a_collector_that_hangs_holds_up_no_run_and_gets_at_most_4_mib(traced, c
         worker.ack(worker.deliver().delivery_tag)
     site.wait_count(line.queue("ship"), runs)
     line.wait_written(2 * runs)
-    line.daemon.wait_log("4 MiB wait for the collector")
+    line.daemon.wait_log("4 MiB of spans are waiting")
     assert len(collector.requests) == 1
     sent, dropped = counts(line)
     assert sent == 0 and dropped > 0
@@ -138,6 +132,7 @@ def test_a_collector_that_hangs_holds_up_no_run_and_gets_at_most_4_mib(traced, c
     collector.hang_up()
     wait_counts(line, 3 * runs - dropped, dropped)
     assert 3.9 < sum(map(len, collector.taken)) / 2**20 <= 4.001
+    line.daemon.wait_log("there is room for spans again")
 
 
 def test_a_collector_that_hangs_does_not_keep_bellhop_from_ending(traced, collector, site):

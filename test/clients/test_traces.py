@@ -15,19 +15,12 @@ from programs import HERE, NODE_MODULES
 
 from support import slips
 from support.admin import Admin
-from support.collector import Collector
 from support.rabbitmq import free_port, wait_until
 from support.retries import TIMEOUT_S, verdict
 from support.runs import STREAM, Tracked, run_of
 
 RUNS, SAMPLE = 1000, 0.5
 FAILURES = ("retry", "failure", "undo", "park")
-
-
-@pytest.fixture
-def collector():
-    with Collector() as made:
-        yield made
 
 
 def node(script, *args, stdin=b"", **env):

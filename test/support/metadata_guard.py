@@ -15,7 +15,7 @@ DISABLED = "AWS_EC2_METADATA_DISABLED"
 OVERRIDES = {"AZURE_AUTHORITY_HOST": "http://", "AZURE_POD_IDENTITY_AUTHORITY_HOST": "http://", "GCE_METADATA_HOST": ""}
 # What the host that runs the tests may have been given by its cloud, or by its user.
 INHERITED = ("AZURE_", "IDENTITY_", "GOOGLE_APPLICATION_CREDENTIALS", "CLOUDSDK_CONFIG", "AWS_CONTAINER_",
-             "AWS_WEB_IDENTITY_")
+             "AWS_WEB_IDENTITY_", "OTEL_")
 NOWHERE = "/nonexistent"
 
 

@@ -22,7 +22,7 @@ void try_traces(const config::Traces& traces, Findings& findings) {
   loop.stop([&request] { request.reset(); });
   if (receipt.kind == SpanReceipt::Kind::taken) return findings.ok("traces", traces.url + " takes spans");
   findings.fail("traces", traces.url + ": " + receipt.problem,
-                "traces.endpoint must be a receiver of OTLP over HTTP; messages pass without it");
+                "give `traces` a receiver of OTLP over HTTP, not gRPC, and the headers that it asks for");
 }
 
 }  // namespace bellhop

@@ -11,6 +11,10 @@ namespace {
 using OtelVariables = std::map<std::string, std::string>;
 
 Loaded with_traces(const std::string& section, const OtelVariables& variables = {}) {
+  for (const char* prefix : {"OTEL_EXPORTER_OTLP_", "OTEL_EXPORTER_OTLP_TRACES_"}) {
+    for (const char* setting : {"ENDPOINT", "HEADERS"}) unsetenv((std::string(prefix) + setting).c_str());
+  }
+  unsetenv("OTEL_SDK_DISABLED");
   for (const auto& [name, text] : variables) setenv(name.c_str(), text.c_str(), 1);
   Loaded out = load_text(
       "broker: { url: amqp://u:p@localhost }\npipelines: { p: { track: true, steps: [a] } }\n" + section,
