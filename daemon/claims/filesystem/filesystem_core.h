@@ -52,7 +52,6 @@ struct FilesystemCore {
   static ThreadShares fewer(ThreadShares shares) {
     shares.threads_max = shares.one_kind_max = shares.one_line_max =
         std::clamp<size_t>(shares.threads_max - 1, 1, 4);
-    shares.niceness = 0;  // the client waits for them, and on a busy host they would hardly run
     return shares;
   }
 };

@@ -23,8 +23,7 @@ using Kind = FetchFailure::Kind;
 using Clock = std::chrono::steady_clock;
 
 constexpr size_t piece_bytes = 256 * 1024;
-// A smaller object is read sooner than another thread wakes up.
-constexpr uint64_t quick_bytes_min = 256 * 1024, quick_bytes_max = 64 * 1024 * 1024;
+constexpr uint64_t quick_bytes_max = 64 * 1024 * 1024;
 constexpr std::chrono::milliseconds part_max{5};
 
 //   start ─► open ─┬─ small: read whole ─────────────────────────────────┬─► done
@@ -44,14 +43,14 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
     std::optional<FetchFailure> failure;
     if (file_ == nullptr) {
       failure = open();
-      if (!failure && !is_kept() && request_.caller_verifies)
-        return request_.answer(
-            {std::make_shared<FileObject>(core_, std::move(file_), request_.key, before_), {}});
-      const bool is_cached = !failure && is_quick();
-      if (is_cached) verifying_ = &core_->verifying_cached;
-      if (is_cached || (!failure && !is_kept()))
-        return verifying_->run(request_.executor.get(), Work::verify,
-                               [self = shared_from_this()] { self->run(); });
+      if (!failure && !is_kept()) {
+        if (request_.caller_verifies)
+          return request_.answer(
+              {std::make_shared<FileObject>(core_, std::move(file_), request_.key, before_), {}});
+        if (is_quick()) verifying_ = &core_->verifying_cached;
+        verifying_->run(request_.executor.get(), Work::verify, [self = shared_from_this()] { self->run(); });
+        return;
+      }
     }
     if (!failure) failure = verify_part();
     const bool has_more = !failure && offset_ < size_bytes_;
@@ -122,9 +121,10 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
       if (waiter == nullptr)
         return FetchFailure{Kind::unavailable,
                             fmt::format("claim {}: nobody waits for it any more", request_.key)};
-      // Piece by piece even into one buffer, so that the hash finds the bytes in the processor's cache.
-      const auto count = static_cast<size_t>(std::min<uint64_t>(piece_bytes, size_bytes_ - offset_));
-      uint8_t* const into = buffer->data() + (is_kept() ? offset_ : 0);
+      const size_t count = is_kept()
+                               ? buffer->size()
+                               : static_cast<size_t>(std::min<uint64_t>(piece_bytes, size_bytes_ - offset_));
+      uint8_t* const into = buffer->data();
       const auto got = read_fully(file_->get(), offset_, into, count);
       if (!got) return failed(Kind::unavailable, "read: " + got.error());
       if (got.value() != count)
@@ -134,7 +134,7 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
       hash_.update({into, count});
       offset_ += count;
       waiter->pieces++;
-      if (!is_kept() && Clock::now() >= until) break;
+      if (Clock::now() >= until) break;
     }
     return {};
   }
@@ -182,7 +182,7 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
   }
 
   bool is_quick() const {
-    return size_bytes_ >= quick_bytes_min && size_bytes_ <= quick_bytes_max && is_local(file_->get()) &&
+    return size_bytes_ <= quick_bytes_max && is_local(file_->get()) &&
            seems_cached(file_->get(), 0, static_cast<size_t>(size_bytes_));
   }
   bool is_kept() const { return size_bytes_ <= in_memory_bytes_max; }

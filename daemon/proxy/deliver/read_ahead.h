@@ -23,7 +23,7 @@ class ReadAhead {
 
  private:
   static constexpr uint64_t enough_bytes = uint64_t{4} << 20;
-  static constexpr uint64_t quick_ms = 3, slow_ms = 20, remembered_ms = 100;
+  static constexpr uint64_t quick_ms = 1, slow_ms = 20, remembered_ms = 100;
 
   uint64_t quick_until_ms_ = 0, slow_until_ms_ = 0;
 };
