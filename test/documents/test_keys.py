@@ -38,7 +38,7 @@ def with_every_section(store):
         "stores": {"NAME": {**STORES[store], **({"encrypt": {"identities": [""]}} if store == "filesystem" else {})}},
         "claim_check": {}, "stamp": {}, "slip": {}, "consume": {}, "limits": {}, "admin": {}, "log": {}, "spool": {}, "http": {},
         "pipelines": {"NAME": {"steps": [{"name": "a"}, "b"], "retry": ["1s"]}},
-        "runs": {},
+        "runs": {}, "traces": {},
         "queues": [{"match": "q", "retry": ["1s"]}],
         "routes": [{"name": "a", "match": {}}, {"name": "b", "to": {"exchange": "e"}},
                    {"name": "c", "slip": {"itinerary": [{"exchange": "e"}]}}],
@@ -107,6 +107,8 @@ def another(key):
     """A value that is not the default, and allowed."""
     if key.default in ("true", "false"):
         return key.default != "true"
+    if key.path == "traces.sample":
+        return 0.5
     if key.choices:
         return next(choice for choice in key.choices if choice != key.default)
     if re.match(r"\d", key.default):
@@ -131,14 +133,14 @@ def test_a_default_is_the_loaders_and_check_shows_it(key, tmp_path):
     def report(**changes):
         config = with_every_section(store)
         # Spool, HTTP and tracking need a login of bellhop's own; a TCP listener then needs more than it has here.
-        if key.path.startswith(("spool", "http", "routes[].durability", "pipelines.NAME.track", "runs")):
+        if key.path.startswith(("spool", "http", "routes[].durability", "pipelines.NAME.track", "runs", "traces")):
             config["broker"].update(username="bellhop", password="secret")
             config["listen"].pop()
         else:
             del config["spool"]
         if key.path != "http.enabled":
             config["http"]["enabled"] = key.path.startswith("http.")
-        if key.path.startswith("runs"):
+        if key.path.startswith(("runs", "traces")):
             config["pipelines"]["NAME"]["track"] = True
         if key.path == "limits.transfers_per_session":  # alone, it also sets the limit for small payloads
             config["limits"]["small_transfers_per_session"] = 64

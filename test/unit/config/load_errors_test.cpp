@@ -40,8 +40,8 @@ claim_check:
 log: { level: loud }
 )") == Lines{"f:1:1: serivce: unknown key (did you mean service?), allowed: service, listen, broker, stores, "
              "claim_check, "
-             "stamp, pipelines, runs, routes, queues, kept_queues, slip, consume, spool, http, limits, "
-             "admin, log",
+             "stamp, pipelines, runs, traces, routes, queues, kept_queues, slip, consume, spool, http, "
+             "limits, admin, log",
              "f:4:14: broker.heartbeat: '30' is ambiguous: write 30s for seconds or 30ms for milliseconds",
              "f:5:21: limits.sessions: '0' is out of range, allowed: 1 to 1000000",
              "f:5:39: limits.drain_timeout: 'soon' is not a valid time, allowed: a number with ms, s, m, h, "

@@ -178,7 +178,7 @@ TEST_CASE("check prints every error and nothing else", "[cli]") {
             ":2:15: log.level: 'loud' is not known, allowed: trace, debug, info, warn, error\n" +
             result.file +
             ":3:1: adnim: unknown key, allowed: service, listen, broker, stores, claim_check, stamp, "
-            "pipelines, runs, routes, queues, kept_queues, "
+            "pipelines, runs, traces, routes, queues, kept_queues, "
             "slip, consume, spool, http, limits, admin, log\n");
 }
 
