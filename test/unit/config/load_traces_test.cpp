@@ -25,7 +25,7 @@ Loaded with_traces(const std::string& section, const OtelVariables& variables = 
 
 Traces traces_of(const std::string& section, const OtelVariables& variables = {}) {
   const Loaded out = with_traces(section, variables);
-  REQUIRE(out.errors == Lines{});
+  REQUIRE(out.errors.empty());
   REQUIRE(out.config.traces);
   return *out.config.traces;
 }
@@ -45,7 +45,7 @@ TEST_CASE("the address of spans comes from the file, then from the variables", "
 TEST_CASE("without the section no OTEL_ variable is read", "[config]") {
   const Loaded out =
       with_traces("", {{"OTEL_EXPORTER_OTLP_ENDPOINT", "?"}, {"OTEL_EXPORTER_OTLP_HEADERS", "?"}});
-  CHECK(out.errors == Lines{});
+  CHECK(out.errors.empty());
   CHECK_FALSE(out.config.traces);
 }
 
