@@ -1,5 +1,5 @@
-// The W3C's Trace Context, which bellhop only reads: the headers `traceparent` and `tracestate` belong to the
-// application and pass through as they are.
+// The W3C's Trace Context. The headers `traceparent` and `tracestate` belong to the application and pass
+// through as they are. bellhop writes a `traceparent` only into a traced hop whose worker dropped it.
 //
 //   00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01
 //   version  trace id (32)              parent id (16)   flags
