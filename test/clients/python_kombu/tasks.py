@@ -2,9 +2,11 @@
 
 import hashlib
 import os
+import signal
 
 import unix_transport  # noqa: F401  (the scheme amqpunix)
-from celery import Celery
+from celery import Celery, signals
+from celery.worker import state
 
 address, prefix = os.environ["CLIENT_ADDRESS"], os.environ["CLIENT_PREFIX"]
 over_unix = address.startswith("/")
@@ -18,6 +20,12 @@ app.conf.update(
     worker_prefetch_multiplier=1,
     result_expires=60,
 )
+
+
+@signals.worker_ready.connect
+def stop_between_events(**_):
+    """Celery 5.2 raises an exception from its SIGTERM handler, wherever the worker is. Within a task, that can hang it."""
+    signal.signal(signal.SIGTERM, lambda *_: setattr(state, "should_stop", 0))
 
 
 @app.task
