@@ -1,83 +1,19 @@
 """In a container of 256 MiB no input from client or broker ends the daemon: what is collected or remembered has a bound."""
 
 import os
-import pathlib
 import subprocess
-import uuid
 
 import pytest
 
 from support import amqp, retries, slips
-from support.bellhop import Bellhop, binary
+from support.bellhop import binary
 from support.claims import CLAIM, Consumer, Marker, Side, claim
 from support.plain_steps import Steps, reply
 from support.publishing import begin_hops
-from support.rabbitmq import TIME_FACTOR, version, wait_until
+from support.rabbitmq import version, wait_until
 from support.scripted_broker import background
 
 MIB = 1 << 20
-LIMIT = 256 * MIB
-V1, V2 = pathlib.Path("/sys/fs/cgroup/memory"), pathlib.Path("/sys/fs/cgroup")
-
-
-class Group:
-    """A control group of the kernel with that much memory, and no swap."""
-
-    def __init__(self):
-        self.is_v2 = (V2 / "cgroup.controllers").exists()
-        self.path = (V2 if self.is_v2 else V1) / f"bellhop-test-{uuid.uuid4().hex[:8]}"
-        try:
-            self.path.mkdir()
-            self._limit("memory.max" if self.is_v2 else "memory.limit_in_bytes", LIMIT)
-        except OSError as error:
-            if self.path.exists():
-                self.path.rmdir()
-            pytest.skip(f"no control group with a limit of memory can be made here: {error}")
-        for name, value in (("memory.swap.max", 0), ("memory.memsw.limit_in_bytes", LIMIT)):
-            if (self.path / name).exists():
-                self._limit(name, value)
-        # Run as: sh -c '... move yourself, become the daemon' sh bellhop ...
-        self.wrapper = ["sh", "-c", f"echo $$ >{self.path}/cgroup.procs && exec \"$@\"", "sh"]
-
-    def _limit(self, name, value):
-        (self.path / name).write_text(str(value))
-
-    def kills(self):
-        text = (self.path / ("memory.events" if self.is_v2 else "memory.oom_control")).read_text()
-        return int(dict(line.split() for line in text.splitlines())["oom_kill"])
-
-    def remove(self):
-        wait_until(lambda: not (self.path / "cgroup.procs").read_text(), 10, "the end of the group's processes")
-        self.path.rmdir()
-
-
-@pytest.fixture
-def small(rabbit):
-    """A factory: daemon = small({...}), which lives in 256 MiB, and is looked at in the end."""
-    if os.geteuid() != 0:
-        pytest.skip("only root makes control groups")
-    if TIME_FACTOR != 1:
-        pytest.skip("a sanitizer's own memory says nothing of the daemon's")
-    group = Group()
-    daemons = []
-
-    def run(config=None, **options):
-        daemons.append(Bellhop({"broker": {"url": rabbit.url}, **(config or {})}, wrapper=group.wrapper, **options))
-        return daemons[-1]
-
-    run.wrapper = group.wrapper  # for a command that is to share that memory
-    try:
-        yield run
-        for daemon in daemons:
-            assert group.kills() == 0 and daemon.process.poll() is None
-            channel = amqp.connect(daemon.socket).channel()
-            channel.call("confirm.select")
-            channel.publish("", "nowhere", b"still there")
-            channel.confirms(1)
-    finally:
-        for daemon in daemons:
-            daemon.stop(check=False)
-        group.remove()
 
 
 def sizes_read_side_by_side(consumers, count):
