@@ -20,15 +20,15 @@ set(BELLHOP_CORE_TESTS
   "broker/same_(consuming|direct_reply|exclusive|methods|publishing|tables|transactions)"
   "broker/(http_(publish|receive)|spool_(sessions|new_clients))"
   "fault/(broker_lost|client_dies|same_consumer_timeout)" "clients/(retries|worker_crashes|plain_workers)"
-  "s3/requests" "releases/.*")
+  "amqp10/(credit|messages|steps)" "s3/requests" "releases/.*")
 
 # The slowest files start first, so that a run does not end with one of them alone.
 set(BELLHOP_SLOW_TESTS "clients/.*" "s3/(store_.*|scratch|faults|credentials)" "fault/(small_memory|log_stuck|broker_.*)"
   "broker/(demo|slip_by_.*|replay|reload|tap|consume_backlog|spool_forwarding|http_polling|upstream_(tls|external)|same_limits)"
-  "deploy/kubernetes.*")
+  "deploy/kubernetes.*" "amqp10/(faults|random_traffic|same_libraries)")
 
 include(python_tests.cmake)
-foreach(kind IN ITEMS unit documents style flow broker s3 contract clients fault deploy releases upgrade platforms lint bench)
+foreach(kind IN ITEMS unit documents style flow broker amqp10 s3 contract clients fault deploy releases upgrade platforms lint bench)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${kind}/CMakeLists.txt)
     add_subdirectory(${kind})
   endif()
