@@ -10,6 +10,8 @@ inline constexpr std::string_view ack_header = "bellhop-ack";
 inline constexpr std::string_view error_header = "x-acemq-error";
 inline constexpr std::string_view attempt_header = "x-acemq-attempt";
 inline constexpr std::string_view retry_header = "bellhop-retry";
+// The same table again: RabbitMQ shows an AMQP 1.0 consumer only those whose names begin with x-.
+inline constexpr std::string_view retry_annotation = "x-bellhop-retry";
 inline constexpr std::string_view reason_header = "bellhop-reason";
 inline constexpr std::string_view payload_size_header = "bellhop-payload-size";
 inline constexpr std::string_view failed_step_header = "bellhop-failed-step";
@@ -26,5 +28,9 @@ inline constexpr std::string_view expiration_header = "bellhop-expiration";
 inline constexpr std::string_view user_id_header = "bellhop-user-id";
 inline constexpr std::string_view cc_header = "bellhop-cc";
 inline constexpr std::string_view bcc_header = "bellhop-bcc";
+
+inline bool is_retry_header(std::string_view name) {
+  return name == retry_header || name == retry_annotation;
+}
 
 }  // namespace bellhop

@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include "daemon/pipeline/deaths.h"
+#include "proto/amqp10/view.h"
 #include "proto/table.h"
 
 namespace bellhop {
@@ -24,7 +25,8 @@ uint64_t identity_of(std::string_view vhost, const Attempt& attempt, const proto
   // A sum, because the broker sorts the table when it adds its count.
   proto::TableCursor cursor(header.header_fields());
   while (const auto field = cursor.next()) {
-    if (!is_delivery_header(field->name)) identity += identity_with(0, field->raw);
+    if (!is_delivery_header(field->name) && field->name != proto::amqp10::original_header)
+      identity += identity_with(0, field->raw);
   }
   return identity;
 }

@@ -151,7 +151,7 @@ Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
 bool is_dropped_by_hop(std::string_view name) {
   return is_death_header(name) || is_delivery_header(name) || is_claim_header(name) ||
          is_slip_companion(name) || name == error_header || name == ack_header || name == attempt_header ||
-         name == retry_header || name == payload_size_header || name == sent_at_header || name == "CC" ||
+         is_retry_header(name) || name == payload_size_header || name == sent_at_header || name == "CC" ||
          name == "BCC";
 }
 

@@ -25,7 +25,7 @@ bool keep_in_replay(const void* context, std::string_view name) {
   return !is_death_header(name) && !is_delivery_header(name) && !is_cc(name) && name != error_header &&
          name != attempt_header && name != expiration_header && name != user_id_header &&
          name != routing_key_header && name != replayed_from_header && name != replayed_at_header &&
-         name != replay_count_header && name != retry_header && name != sent_at_header;
+         name != replay_count_header && !is_retry_header(name) && name != sent_at_header;
 }
 
 bool keep_in_copy(const void*, std::string_view name) {

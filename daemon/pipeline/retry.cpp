@@ -43,6 +43,7 @@ void put_retry_note(Buffer& fields, const RetryNote& note) {
   if (!note.reason.empty()) proto::put_field(table, "reason", note.reason);
   if (!note.set_aside.empty()) proto::put_table_field(table, "headers", note.set_aside);
   proto::put_table_field(fields, retry_header, table);
+  proto::put_table_field(fields, retry_annotation, table);
 }
 
 Buffer fields_named(Bytes fields, bool (*is_wanted)(std::string_view name)) {
@@ -73,7 +74,7 @@ std::optional<Buffer> restored_header(proto::ContentHeader header, const RetryNo
   edits.append = fields;
   edits.keep = [](const void* replaces_reason, std::string_view name) {
     if (name == reason_header) return !*static_cast<const bool*>(replaces_reason);
-    return !is_set_aside(name) && name != retry_header && name != attempt_header;
+    return !is_set_aside(name) && !is_retry_header(name) && name != attempt_header;
   };
   edits.keep_context = &shows_reason;
   return edited_header(header, edits, proto::broker_header_frame_bytes_max);
@@ -88,19 +89,22 @@ std::optional<Buffer> without_old_wait(proto::ContentHeader header, const RetryN
     set_property(header, proto::user_id, user, user_id);
   proto::HeaderEdits edits;
   edits.append = fields;
-  edits.keep = [](const void*, std::string_view name) { return !is_set_aside(name) && name != retry_header; };
+  edits.keep = [](const void*, std::string_view name) {
+    return !is_set_aside(name) && !is_retry_header(name);
+  };
   return edited_header(header, edits, proto::broker_header_frame_bytes_max);
 }
 
 bool keep_in_wait(const void*, std::string_view name) {
-  return !is_set_aside(name) && !is_delivery_header(name) && name != retry_header && name != attempt_header &&
-         name != "CC" && name != "BCC";
+  return !is_set_aside(name) && !is_delivery_header(name) && !is_retry_header(name) &&
+         name != attempt_header && name != "CC" && name != "BCC";
 }
 
 }  // namespace
 
 std::optional<RetryNote> retry_note_in(Bytes fields) {
-  const auto table = proto::find_field(fields, retry_header);
+  auto table = proto::find_field(fields, retry_header);
+  if (!table) table = proto::find_field(fields, retry_annotation);
   if (!table || table->type != 'F') return std::nullopt;
   RetryNote note;
   proto::TableCursor cursor(table->value.subspan(4));
@@ -193,7 +197,7 @@ bool put_dead_letter(Buffer& out, const RepublishOn& on, const Attempt& attempt,
   edits.append = fields;
   edits.keep = [](const void* keeps, std::string_view name) {
     if (name == reason_header) return *static_cast<const bool*>(keeps);
-    return !is_delivery_header(name) && name != retry_header && name != attempt_header;
+    return !is_delivery_header(name) && !is_retry_header(name) && name != attempt_header;
   };
   edits.keep_context = &keeps_reason;
   const auto counted = edited_header(header.value(), edits, proto::broker_header_frame_bytes_max);
