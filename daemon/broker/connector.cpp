@@ -9,6 +9,7 @@
 
 #include "daemon/base/backoff.h"
 #include "daemon/log/trouble.h"
+#include "proto/amqp10/frame.h"
 #include "proto/frame.h"
 
 namespace bellhop {
@@ -61,6 +62,10 @@ void Connector::try_only(const config::BrokerUrl& url, const std::optional<Addre
   round_.assign(1, static_cast<size_t>(&url - broker_.urls.data()));
   resolved_ = address.has_value();
   if (address) addresses_.assign(1, *address);
+}
+
+Bytes Connector::header() const {
+  return is_amqp10_ ? proto::amqp10::sasl_header : proto::protocol_header;
 }
 
 uint64_t Connector::left_ms() const {
@@ -219,7 +224,7 @@ bool Connector::begin_attempt(const Address& address) {
   attempt->fd = std::move(fd);
   if (connected && !wants_tls) {  // first, so that the broker works meanwhile
     attempt->stage = Attempt::Stage::asking;
-    attempt->header.append(proto::protocol_header);
+    attempt->header.append(header());
     attempt->header.flush(attempt->fd.get());  // the next read tells of a failure
   }
   if (const int error = attempt->watch.open(loop_, attempt->fd.get(), [this](int) { try_attempt(); })) {
@@ -248,7 +253,7 @@ void Connector::try_attempt() {
     const int error = connect_outcome(attempt.fd.get());
     if (error != 0) problem = std::strerror(error);
     attempt.stage = attempt.tls != nullptr ? Stage::securing : Stage::asking;
-    if (attempt.tls == nullptr) attempt.header.append(proto::protocol_header);
+    if (attempt.tls == nullptr) attempt.header.append(header());
   }
   if (problem.empty() && attempt.stage == Stage::securing) {
     const TlsStream::Step step = attempt.tls->handshake(attempt.fd.get());
@@ -258,7 +263,7 @@ void Connector::try_attempt() {
     }
     if (step == TlsStream::Step::failed) problem = attempt.tls->error();
     attempt.stage = Stage::asking;
-    attempt.header.append(proto::protocol_header);
+    attempt.header.append(header());
   }
   if (problem.empty() && !receive_answer(problem)) return;
   if (problem.empty()) return succeed();
@@ -285,8 +290,9 @@ bool Connector::receive_answer(std::string& problem) {
                                               : attempt.header.flush(attempt.fd.get())) < 0)
     write_problem = tls_problem("writing failed");
   while (true) {
-    const proto::SplitResult split = proto::split_frame(attempt.answer, answer_bytes_max);
-    if (split.status != proto::Split::need_more) return true;
+    if (is_amqp10_ ? attempt.answer.size() >= header().size()
+                   : proto::split_frame(attempt.answer, answer_bytes_max).status != proto::Split::need_more)
+      return true;
     const size_t had = attempt.answer.size();
     attempt.answer.resize(had + answer_read_bytes);
     const ssize_t received =

@@ -66,6 +66,9 @@ class Connector {
   // One round with this URL of `broker` alone, and only at `address` if there is one. Other sessions do not
   // come to prefer the URL. Before the loop goes on.
   void try_only(const config::BrokerUrl& url, const std::optional<Address>& address);
+  // Sends AMQP 1.0's SASL header instead, and takes any protocol header for the answer. Before the loop goes
+  // on.
+  void speak_amqp10() { is_amqp10_ = true; }
 
  private:
   struct Lookup;
@@ -74,6 +77,7 @@ class Connector {
   static void on_resolved(uv_getaddrinfo_t* request, int status, addrinfo* list);
 
   const config::BrokerUrl& url() const { return broker_.urls[url_index_]; }
+  Bytes header() const;
   uint64_t left_ms() const;
   void go_on();
   bool begin_attempt(const Address& address);
@@ -103,7 +107,7 @@ class Connector {
   uint64_t deadline_ms_;
   uint64_t attempt_ms_max_;
   uint32_t failed_rounds_ = 0;
-  bool has_one_round_ = false, has_one_url_ = false;
+  bool has_one_round_ = false, has_one_url_ = false, is_amqp10_ = false;
   std::minstd_rand random_;
 
   Timer timer_;

@@ -10,8 +10,8 @@
 #include <memory>
 
 #include "daemon/http_api/call.h"
-#include "daemon/http_api/kept_body.h"
 #include "daemon/local_client/publish_channel.h"
+#include "daemon/proxy/kept_body.h"
 
 namespace bellhop {
 

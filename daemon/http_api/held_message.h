@@ -16,10 +16,10 @@
 #include <string>
 #include <utility>
 
-#include "daemon/http_api/kept_body.h"
 #include "daemon/local_client/amqp_pool.h"
 #include "daemon/local_client/publish_channel.h"
 #include "daemon/local_client/queue_keeper.h"
+#include "daemon/proxy/kept_body.h"
 
 namespace bellhop {
 

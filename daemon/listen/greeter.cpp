@@ -7,17 +7,27 @@
 #include <utility>
 
 #include "daemon/log/trouble.h"
+#include "proto/amqp10/frame.h"
 
 namespace bellhop {
 
 namespace {
 
-// The byte stays where it is. Nothing: none has come yet. 0: the peer has gone.
-std::optional<char> first_byte(int fd) {
-  char first = 0;
-  const ssize_t count = ::recv(fd, &first, 1, MSG_PEEK | MSG_DONTWAIT);
+// Nothing: too little has come yet. 0: the peer has gone. The bytes stay where they are, but for the
+// beginning of what may be a header of AMQP 1.0: unread, it would wake the loop again and again.
+std::optional<char> first_byte(Accepted& accepted) {
+  char bytes[sizeof proto::amqp10::amqp_header];
+  const int fd = accepted.fd.get();
+  const ssize_t count = ::recv(fd, bytes, sizeof bytes - accepted.received.size(), MSG_PEEK | MSG_DONTWAIT);
   if (count < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) return std::nullopt;
-  return count == 1 ? first : '\0';
+  if (count <= 0) return '\0';
+  const std::string start = accepted.received + std::string(bytes, static_cast<size_t>(count));
+  accepted.is_amqp10 = as_text(proto::amqp10::amqp_header).starts_with(start) ||
+                       as_text(proto::amqp10::sasl_header).starts_with(start);
+  if (!accepted.is_amqp10 || start.size() == sizeof bytes) return start.front();
+  if (::recv(fd, bytes, static_cast<size_t>(count), MSG_DONTWAIT) != count) return '\0';
+  accepted.received = start;
+  return std::nullopt;
 }
 
 }  // namespace
@@ -29,7 +39,7 @@ void Greeter::take(Accepted accepted, char first) {
 }
 
 void Greeter::greet(Accepted accepted, uint64_t timeout_ms) {
-  if (const auto first = first_byte(accepted.fd.get())) return take(std::move(accepted), *first);
+  if (const auto first = first_byte(accepted)) return take(std::move(accepted), *first);
   if (waiting_.size() >= waiting_max) {
     const Accepted oldest = release(waiting_.begin());
     tell_trouble("connection refused", "silent", "too many connections say nothing: the oldest is closed",
@@ -38,7 +48,7 @@ void Greeter::greet(Accepted accepted, uint64_t timeout_ms) {
   const auto place = waiting_.emplace(waiting_.end());
   place->accepted = std::move(accepted);
   const auto readable = [this, place](int) {
-    if (const auto first = first_byte(place->accepted.fd.get())) take(release(place), *first);
+    if (const auto first = first_byte(place->accepted)) take(release(place), *first);
   };
   if (place->poll.open(loop_, place->accepted.fd.get(), readable) != 0) {
     release(place);

@@ -2,7 +2,7 @@
 // no thread, no session and no place among their limits.
 //
 //   accepted ─► first byte: B to Z, as in GET and POST ─► HTTP
-//                  │        └ anything else ─► AMQP, which says what it speaks
+//                  │        └ anything else ─► AMQP, 1.0 if its protocol header says so
 //                  └ none within handshake_timeout, or too many wait: closed
 #pragma once
 

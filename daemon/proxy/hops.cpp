@@ -435,17 +435,16 @@ void Hops::answer(Channel& channel, Hop& hop, const Republisher::Outcome& outcom
   const Destination& to = outcome.to;
   const bool is_returned = outcome.kind == Republisher::Outcome::Kind::returned;
   if (is_returned && hop.mandatory) hand_back(channel, hop, next_exchange, outcome);
-  if (channel.confirm) {
-    tracker_.settle_local(channel, hop.client_tag, !outcome.is_confirmed());
-  } else if (!outcome.is_confirmed()) {
+  if (!outcome.is_confirmed()) {
     const uint16_t code = is_returned         ? proto::reply::no_route
                           : outcome.code != 0 ? outcome.code
                                               : proto::reply::internal_error;
-    closing_.close(channel, code,
-                   "the hop to exchange '" + to.exchange + "', routing key '" + to.routing_key +
-                       "' failed: " + outcome.text,
-                   proto::method::basic_publish);
+    const std::string text = "the hop to exchange '" + to.exchange + "', routing key '" + to.routing_key +
+                             "' failed: " + outcome.text;
+    if (!channel.confirm) return closing_.close(channel, code, text, proto::method::basic_publish);
+    state_.explain_nack(channel.id, hop.client_tag, code, text);
   }
+  if (channel.confirm) tracker_.settle_local(channel, hop.client_tag, !outcome.is_confirmed());
 }
 
 void Hops::return_unroutable(Channel& channel, PublishJob& job, uint64_t client_tag) {

@@ -22,6 +22,7 @@ void PublishRefusals::refuse(Channel& channel, const PublishJob& job, uint16_t c
   if (channel.confirm && !closes && (state_.local == nullptr || job.hop || job.is_verdict)) {
     const uint64_t tag = tracker_.take_local_tag(channel);
     if (state_.local != nullptr) state_.local->report(channel.id, tag, Published::refused, code, text);
+    state_.explain_nack(channel.id, tag, code, text);
     tracker_.settle_local(channel, tag, true);
     return;
   }

@@ -29,7 +29,8 @@ class PublishTracker {
   void published(Channel& channel, PublishRecord& record) {
     ++channel.published;
     channel.tx_dirty = channel.tx;
-    if (record.terms) state_.standby.terms.put(channel.id, channel.published, std::move(*record.terms));
+    if (record.terms && !state_.is_translated)
+      state_.standby.terms.put(channel.id, channel.published, std::move(*record.terms));
     const bool is_kept = record.sent != nullptr && keep(channel, record);
     if (channel.confirm) {
       if (!is_kept) channel.confirms.count_relayed(record.mark);

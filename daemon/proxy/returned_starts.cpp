@@ -90,6 +90,20 @@ void ReturnedStarts::on_broker_close(const proto::Frame& frame) {
   }
 }
 
+void ReturnedStarts::on_unrouted(uint16_t channel, const proto::Return& to, std::string_view message_id,
+                                 std::string_view run) {
+  if (to.reply_code == proto::reply::not_found) exchanges_.doubt(std::string(to.exchange));
+  doubt_topology(to);
+  Start start;
+  start.channel = channel;
+  start.is_confirmed = true;
+  start.exchange = to.exchange;
+  start.routing_key = to.routing_key;
+  start.message_id = message_id;
+  start.run_id = run;
+  report(start);
+}
+
 // The pipeline is not at the broker as it was taken to be.
 void ReturnedStarts::doubt_topology(const proto::Return& returned) {
   const config::RoutingTable& routing = *state_.snapshot->routing;

@@ -33,6 +33,9 @@ class ReturnedStarts {
   bool take(Channel& channel);
   // The broker's channel.close. It may be over a start whose pipeline has lost its exchange.
   void on_broker_close(const proto::Frame& frame);
+  // A start found no queue, and AMQP 1.0 has said so without a return. Its nack follows.
+  void on_unrouted(uint16_t channel, const proto::Return& to, std::string_view message_id,
+                   std::string_view run);
 
  private:
   struct Start;

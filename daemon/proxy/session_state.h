@@ -40,7 +40,14 @@ struct SessionState {
   const uint64_t session_id;
   std::shared_ptr<LocalLink> local;  // null: the client is another process
   StandbyLink standby;               // unused without a spool
-  mutable SessionMeter meter;        // counting changes nothing for anybody
+  // Both legs speak AMQP 1.0, and daemon/amqp10/ stands between them and the relay. It has no spool, reads
+  // each payload, and tells the client why a publish was refused.
+  bool is_translated = false;
+  mutable ByTag<PublishResult> nack_reasons;  // by confirm tag; only if is_translated
+  void explain_nack(uint16_t channel, uint64_t tag, uint16_t code, const std::string& text) const {
+    if (is_translated) nack_reasons.put(channel, tag, {Published::refused, code, text});
+  }
+  mutable SessionMeter meter;  // counting changes nothing for anybody
   proto::UuidGenerator uuids;
   Quota remembered{uint64_t{8} << 20};  // of shared.remembered
 

@@ -12,6 +12,7 @@
 #include "daemon/pipeline/held_runs.h"
 #include "daemon/proxy/events/message_events.h"
 #include "daemon/proxy/inputs.h"
+#include "daemon/proxy/kept_body.h"
 #include "daemon/proxy/recent_hashes.h"
 #include "daemon/proxy/session_memory.h"
 #include "daemon/proxy/snapshot.h"
@@ -43,6 +44,9 @@ struct Shared : MessageOutlets {
   Quota spoolable_bodies{0};
   CurrentControl control;
   Quota tracked_starts{uint64_t{16} << 20};  // the events of starts that wait for the broker's answer
+  // AMQP 1.0 messages that are not whole yet, or wait for a client's window: in memory, and beyond that.
+  Quota collected{uint64_t{32} << 20};
+  BodyScratch scratch{"the scratch files of AMQP 1.0 messages are full"};
 
   // At the start, and for each configuration that is read again.
   void limit_inflight(uint64_t bytes_max) {

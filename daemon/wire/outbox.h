@@ -46,6 +46,10 @@ class Outbox {
   // it. Preconditions: not empty(); count <= front().size(). front()'s bytes are good until any other call.
   Bytes front();
   void drop_front(size_t count);
+  // The owner of front()'s bytes if they are held, else null. Precondition: front() was called.
+  std::shared_ptr<const void> front_owner() const {
+    return segments_[first_].is_held ? owners_.front() : nullptr;
+  }
   // Copies what is borrowed (not what is held) without sending, when the socket is known to be full.
   void own();
   void clear();

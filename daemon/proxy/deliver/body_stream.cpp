@@ -61,6 +61,7 @@ void BodyStream::begin(const std::shared_ptr<Delivery>& delivery) {
     end();
     return;
   }
+  if (state_.is_translated) delivery->object->never_map();
   stream_->lent_bytes = bytes_to_lend(delivery->object->size_bytes());
   pump();
 }

@@ -47,6 +47,11 @@ bool Verdicts::take_for_retry(Channel& channel, const Input& input, bool may_pre
   return true;
 }
 
+void Verdicts::requeue(Channel& channel, uint64_t tag) {
+  channel.tags.give(tag, TagWindow::Owner::bellhop);
+  proxy_acks_.requeue(channel, tag);
+}
+
 void Verdicts::on_ack(const Channel& channel, const Input& input) {
   acquit(state_.shared, input);
   if (input.run == nullptr || input.plan->step.empty() || input.run->hold.has_hopped() ||
@@ -102,8 +107,7 @@ void Verdicts::on_publish(Channel& channel, const PublishJob& job) {
   if (failure.verdict != Verdict::retry || input->refused_hop == RefusedHop::for_good ||
       topology_.has_retries(*input->plan))
     return retries_.take(channel, *input, std::move(failure));
-  channel.tags.give(tag, TagWindow::Owner::bellhop);
-  proxy_acks_.requeue(channel, tag);
+  requeue(channel, tag);
   if (failure.done) failure.done(channel, FailureOutcome::requeued);
 }
 

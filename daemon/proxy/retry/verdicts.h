@@ -21,6 +21,8 @@ class Verdicts {
 
   // A nack or reject covers this tag of the client's. True: a rule applies, and bellhop has taken the tag.
   bool on_nack(Channel& channel, uint64_t tag, bool requeue, bool is_reject);
+  // Gives a delivery of the client's back to the broker, and counts no attempt.
+  void requeue(Channel& channel, uint64_t tag);
   // An ack that goes to the broker. Without a hop before it, it ends the input's run.
   void on_ack(const Channel& channel, const Input& input);
   void on_cancel(Channel& channel, uint32_t consumer) { lost_workers_.on_cancel(channel, consumer); }

@@ -1,11 +1,10 @@
 #include "daemon/proxy/session/handshake.h"
 
-#include <openssl/crypto.h>
-
 #include <algorithm>
 
 #include "daemon/log/assert.h"
 #include "daemon/log/trouble.h"
+#include "daemon/proxy/session/login.h"
 #include "proto/table.h"
 
 namespace bellhop {
@@ -40,35 +39,6 @@ bool has_capability(Bytes properties, std::string_view name) {
   const auto all = properties.size() < 4 ? std::nullopt : find_field(properties.subspan(4), "capabilities");
   const auto one = all && all->type == 'F' ? find_field(all->value.subspan(4), name) : std::nullopt;
   return one && field_integer(*one).value_or(0) != 0;
-}
-
-std::string plain_response(const std::string& user, const std::string& password) {
-  return std::string(1, '\0') + user + std::string(1, '\0') + password;
-}
-
-struct SaslLogin {
-  std::string user, password;
-};
-
-// Of a PLAIN or AMQPLAIN response; empty where there is none.
-SaslLogin login_of(const std::string& mechanism, const std::string& response) {
-  SaslLogin login;
-  if (mechanism == "PLAIN") {
-    // [authorization] NUL user NUL password
-    size_t first = response.find('\0');
-    size_t second = first == std::string::npos ? first : response.find('\0', first + 1);
-    if (second == std::string::npos) return login;
-    login.user = response.substr(first + 1, second - first - 1);
-    login.password = response.substr(second + 1);
-  } else if (mechanism == "AMQPLAIN") {
-    TableCursor cursor(as_bytes(response));
-    while (auto field = cursor.next()) {
-      auto text = field_string(*field);
-      if (text && field->name == "LOGIN") login.user = *text;
-      if (text && field->name == "PASSWORD") login.password = *text;
-    }
-  }
-  return login;
 }
 
 }  // namespace
@@ -175,7 +145,8 @@ void Handshake::on_start_ok(const Frame& frame) {
   state_.meter.set_client(client_name(start_ok.client_properties));
   SaslLogin login = login_of(start_ok.mechanism, start_ok.response);
   client_user_ = login.user;
-  if (!check_client(start_ok.mechanism, login.password)) return;
+  if (const auto checked = check_login(state_, tcp_, start_ok.mechanism, login); !checked)
+    return host_.close_connection(reply::access_refused, checked.error());
   if (state_.shared.spool != nullptr) {
     client_properties_ = start_ok.client_properties;
     client_takes_blocked_ = has_capability(client_properties_, "connection.blocked");
@@ -218,24 +189,6 @@ void Handshake::log_in(StartOk& start_ok, const std::string& mechanism, const st
   start_ok.response = response;
   put_start_ok(to_broker_.tail(), start_ok);
   move_to(Step::tune);
-}
-
-// ARCHITECTURE.md, "Who may log in": on TCP the client's credentials are checked against `users`; on a Unix
-// socket the peer check was made at accept.
-bool Handshake::check_client(const std::string& mechanism, const std::string& password) {
-  if (tcp_ == nullptr || tcp_->users.empty()) return true;
-  auto known = tcp_->users.find(client_user_);
-  // Compared without an early end, so that time does not tell how much of a guess was right.
-  if (known != tcp_->users.end() && known->second.size() == password.size() &&
-      CRYPTO_memcmp(known->second.data(), password.data(), password.size()) == 0)
-    return true;
-  tell_trouble("login refused", client_user_, "login refused",
-               state_.who({{"user", client_user_}, {"mechanism", mechanism}}));
-  host_.close_connection(
-      reply::access_refused,
-      "ACCESS_REFUSED - Login was refused using authentication mechanism " + mechanism +
-          " by bellhop: user and password are not among this TCP listener's own (listen[].users)");
-  return false;
 }
 
 void Handshake::on_tune(const Tune& offered) {
@@ -296,22 +249,9 @@ void Handshake::on_open(const Frame& frame) {
                            method::connection_open);
     return;
   }
-  const config::Broker& broker = state_.config().broker;
-  vhost_ = asked.value();
-  if (!broker.vhosts.empty() &&
-      std::find(broker.vhosts.begin(), broker.vhosts.end(), vhost_) == broker.vhosts.end()) {
-    host_.close_connection(
-        reply::not_allowed,
-        "NOT_ALLOWED - access to vhost '" + vhost_ + "' refused by bellhop's broker.vhosts",
-        method::connection_open);
-    return;
-  }
-  if (url_.vhost) {
-    vhost_ = *url_.vhost;
-  } else if (auto mapped = broker.vhost_map.find(vhost_); mapped != broker.vhost_map.end()) {
-    vhost_ = mapped->second;
-  }
-  state_.vhost = vhost_;
+  const auto vhost = vhost_at_broker(state_.config().broker, url_, asked.value());
+  if (!vhost) return host_.close_connection(reply::not_allowed, vhost.error(), method::connection_open);
+  state_.vhost = vhost_ = vhost.value();
   // tune-ok has no answer, so it goes with open: one write, and one wake-up of the broker.
   put_tune(to_broker_.tail(), method::connection_tune_ok, tune_ok_);
   put_open(to_broker_.tail(), vhost_);

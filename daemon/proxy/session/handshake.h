@@ -82,7 +82,6 @@ class Handshake {
   void on_start_ok(const proto::Frame& frame);
   void log_in(proto::StartOk& start_ok, const std::string& mechanism, const std::string& response);
   bool offers(const std::string& mechanism) const;
-  bool check_client(const std::string& mechanism, const std::string& password);
   void on_tune(const proto::Tune& offered);
   void on_tune_ok(const proto::Tune& chosen);
   void on_open(const proto::Frame& frame);

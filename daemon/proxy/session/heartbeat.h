@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string>
 
 #include "daemon/wire/link.h"
 #include "proto/frame.h"
@@ -15,7 +16,13 @@ class Heartbeat {
  public:
   // interval_s 0: there are none.
   void start(uint16_t interval_s, uint64_t now_ms) {
-    interval_s_ = interval_s;
+    start(uint64_t{interval_s} * 1000, uint64_t{interval_s} * 1000, proto::heartbeat_frame, now_ms);
+  }
+  // AMQP 1.0 has an interval for each direction, and another `frame`, which must be static.
+  void start(uint64_t own_interval_ms, uint64_t peer_interval_ms, Bytes frame, uint64_t now_ms) {
+    own_interval_ms_ = own_interval_ms;
+    peer_interval_ms_ = peer_interval_ms;
+    frame_ = frame;
     heard_ms_ = now_ms;
   }
   // Reading was resumed: the peer's silence counts from here. While it was not read it could not be heard.
@@ -24,19 +31,23 @@ class Heartbeat {
   // Says one if it is due. `may_say`: nothing waits for the leg, and no content is half out. False: the peer
   // is gone.
   bool beat(Link& link, bool may_say, uint64_t now_ms) const {
-    if (interval_s_ == 0) return true;
-    if (may_say && now_ms - link.last_written_ms() >= interval_ms() / 2)
-      link.outbox().append(proto::heartbeat_frame);
-    return link.is_paused() || now_ms - std::max(link.last_read_ms(), heard_ms_) <= 2 * interval_ms();
+    if (own_interval_ms_ != 0 && may_say && now_ms - link.last_written_ms() >= own_interval_ms_ / 2)
+      link.outbox().append(frame_);
+    return peer_interval_ms_ == 0 || link.is_paused() ||
+           now_ms - std::max(link.last_read_ms(), heard_ms_) <= 2 * peer_interval_ms_;
   }
-  uint16_t interval_s() const { return interval_s_; }
+  // Why the peer counts as gone.
+  std::string missed() const {
+    return "missed heartbeats, timeout: " + std::to_string(peer_interval_ms_ / 1000) + "s";
+  }
   // beat() is to come no later than this.
-  uint64_t next_ms() const { return interval_s_ == 0 ? UINT64_MAX : interval_ms() / 4; }
+  uint64_t next_ms() const { return std::min(quarter_of(own_interval_ms_), quarter_of(peer_interval_ms_)); }
 
  private:
-  uint64_t interval_ms() const { return uint64_t{interval_s_} * 1000; }
+  static uint64_t quarter_of(uint64_t interval_ms) { return interval_ms == 0 ? UINT64_MAX : interval_ms / 4; }
 
-  uint16_t interval_s_ = 0;
+  uint64_t own_interval_ms_ = 0, peer_interval_ms_ = 0;
+  Bytes frame_;
   uint64_t heard_ms_ = 0;
 };
 

@@ -44,6 +44,9 @@ class Relay final : private UpperHalf, private LowerHalf {
     return channel == nullptr || broker_frames_.on_frame(*channel, frame);
   }
   bool on_private_frame(const proto::Frame& frame) { return private_channel_->on_frame(frame); }
+  // What AMQP 1.0 says and no frame of 0-9-1 does. Precondition of requeue(): the tag is the client's.
+  void requeue(Channel& channel, uint64_t tag) { verdicts_.requeue(channel, tag); }
+  ReturnedStarts& returned_starts() { return returned_starts_; }
   // Does what can be done now of what waited. Once a turn, after the frames and before the
   // flush.
   void pump();

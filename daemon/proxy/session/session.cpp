@@ -10,84 +10,15 @@ namespace bellhop {
 
 using namespace proto;
 
-namespace {
-
-constexpr size_t outbox_bytes_high = 256 * 1024;  // more waits for one leg: the other is not read
-constexpr int rounds_max = 8;  // with a full outbox each: then the loop's other sessions have their turns
-constexpr uint64_t tick_ms_max = 5000;
-constexpr uint64_t tick_grid_ms = 250;  // idle sessions of a loop share their wake-ups
-constexpr uint64_t closing_tick_ms = 100;
-
-bool is_backed_up(const std::unique_ptr<Link>& link) {
-  return link != nullptr && link->outbox().pending() >= outbox_bytes_high;
-}
-
-}  // namespace
-
-Session::Session(Shared& shared, std::shared_ptr<LoopThread> loop, Accepted accepted, uint64_t id,
-                 std::string refusal, std::function<void(uint64_t id)> ended)
-    : opened_with_(shared.current.get()->config),
-      is_tcp_(accepted.tcp != nullptr),
-      is_counted_(refusal.empty() && accepted.local == nullptr),
-      refusal_(std::move(refusal)),
-      ended_(std::move(ended)),
-      loop_(std::move(loop)),
-      fd_(std::move(accepted.fd)),
-      mailbox_(Mailbox::behind(loop_->mailbox(), [this] { turn(); })),
-      state_(shared, id,
-             accepted.local != nullptr ? Door::http
-             : is_tcp_                 ? Door::tcp
-                                       : Door::unix_socket,
-             accepted.peer),
-      memory_(*shared.budget, shared.held_for_clients, shared.copies),
-      upstream_(make_upstream({state_, memory_, *this, lifecycle_, mailbox_, accepted.tcp})),
+Session::Session(Start start)
+    : SessionBase(std::move(start)),
+      upstream_(make_upstream({state_, memory_, *this, lifecycle_, mailbox_, tcp_})),
       spooling_(dynamic_cast<SpoolingUpstream*>(upstream_.get())),
-      lifecycle_(state_, *this, *upstream_, std::move(accepted.peer)) {
-  state_.local = std::move(accepted.local);
-  mailbox_->post([this] { begin(); });
-}
-
-void Session::look_at_configuration() {
-  mailbox_->post([] {});
-}
-
-void Session::drain() {
-  mailbox_->post([this] { lifecycle_.drain(); });
-}
-
-void Session::stop(std::string why, uint64_t within_ms) {
-  mailbox_->post([this, why = std::move(why), within_ms] { lifecycle_.stop(why, within_ms); });
+      lifecycle_(state_, *this, *upstream_, peer_) {
+  begin_soon();
 }
 
 // --- sockets ---
-
-void Session::begin() {
-  client_ = std::make_unique<Link>(std::move(fd_), static_cast<LinkOwner&>(*this));
-  client_->allow_wide_reads(state_.shared.wide_reads);
-  // The loop frees a closed timer's callback when no part of the session is at work.
-  const std::shared_ptr<Session> last_act(this, [](Session* session) { session->destroy(); });
-  timer_ = Timer(loop_->loop(), [last_act] { last_act->tick(); });
-  lifecycle_.deadlines().set(Deadline::client, state_.config().limits.handshake_timeout_ms);
-  if (auto started = client_->start(loop_->loop()); !started)
-    return lifecycle_.abort(SessionEnd::closed, started.error());
-  client_->read_now();  // for the turn that follows: the protocol header is usually there already
-}
-
-void Session::connect(const Snapshot& snapshot, bool one_round) {
-  connector_ = std::make_unique<Connector>(loop_->loop(), snapshot.config->broker, snapshot.tls,
-                                           state_.shared.nodes, [this](Result<Connected> result) {
-                                             connector_.reset();
-                                             upstream_->on_connected(std::move(result));
-                                             turn();
-                                           });
-  if (one_round) connector_->stop_after_one_round();
-}
-
-Result<void> Session::attach_broker(Connected& connected) {
-  broker_ = std::make_unique<Link>(std::move(connected.fd), static_cast<LinkOwner&>(*this),
-                                   std::move(connected.tls), connected.answer);
-  return broker_->start(loop_->loop(), std::move(connected.watch));
-}
 
 // An HTTP lease has a session to itself, so its copy holds up nobody else.
 SecondConnection* Session::second_connection(PrivateChannel& first) {
@@ -132,64 +63,32 @@ void Session::close_socket(Side side) {
 }
 
 void Session::release() {
-  connector_.reset();
-  client_->close();
-  if (broker_ != nullptr) broker_->close();
   if (second_ != nullptr) second_->close();
-  mailbox_->close();
-  timer_.close();  // destroy() follows
+  SessionBase::release();
 }
 
-void Session::destroy() {
+void Session::destroy_parts() {
   second_.reset();  // its messages belong to the relay's parts
   lifecycle_.release_relay();
   upstream_.reset();
-  client_.reset();
-  broker_.reset();
-  const auto ended = std::move(ended_);
-  ended(state_.session_id);  // another thread deletes the session now
 }
 
 // --- time ---
 
-void Session::wake_within(uint64_t ms) {
-  // A tick that is due already stays: busy turns must not put it off again and again.
-  if (next_tick_ms_ != 0 && next_tick_ms_ <= now_ms() + ms) return;
-  next_tick_ms_ = now_ms() + ms;
-  timer_.start(ms);
-}
-
-void Session::start_heartbeat(Side side, uint16_t interval_s) {
-  (side == Side::client ? client_heartbeat_ : broker_heartbeat_).start(interval_s, now_ms());
-}
-
 void Session::tick() {
-  uint64_t next_ms = tick_ms_max - now_ms() % tick_grid_ms;
-  next_tick_ms_ = 0;
   if (upstream_->holds_open_ok()) upstream_->poll_pipelines();
   if (upstream_->holds_open_ok()) broker_heartbeat_.beat(*broker_, broker_->outbox().empty(), now_ms());
-  if (lifecycle_.is_open()) {
-    client_->release_idle();
-    if (broker_ != nullptr) broker_->release_idle();
-    if (second_ != nullptr) second_->release_idle();
-    beat();
-    next_ms = std::min({next_ms, client_heartbeat_.next_ms(), broker_heartbeat_.next_ms(),
-                        relay()->tick().value_or(next_ms)});
-    if (state_.deliveries_stopped) next_ms = std::min(next_ms, closing_tick_ms);
-  }
-  wake_within(std::max<uint64_t>(std::min(next_ms, lifecycle_.deadlines().next_in_ms()), 1));
-  turn();
+  if (!lifecycle_.is_open()) return;
+  if (second_ != nullptr) second_->release_idle();
+  beat();
 }
 
 void Session::beat() {
-  const auto missed = [](const Heartbeat& heartbeat) {
-    return "missed heartbeats, timeout: " + std::to_string(heartbeat.interval_s()) + "s";
-  };
   if (lifecycle_.is_client_open() && !state_.client_gone &&
       !client_heartbeat_.beat(*client_, relay()->is_quiet(), now_ms()))
-    lifecycle_.on_client_silent(missed(client_heartbeat_));
+    lifecycle_.on_client_silent(client_heartbeat_.missed());
   if (upstream_->is_open() && !broker_heartbeat_.beat(*broker_, broker_->outbox().empty(), now_ms()))
-    upstream_->on_lost(missed(broker_heartbeat_));
+    upstream_->on_lost(broker_heartbeat_.missed());
 }
 
 // --- a turn ---
@@ -420,28 +319,14 @@ bool Session::has_room_for_client() const {
 }
 
 void Session::decide_reading() {
-  const auto set = [this](Link& link, bool wanted, Heartbeat& heartbeat) {
-    if (!wanted) return link.pause_reading();
-    if (!link.is_paused()) return;
-    link.resume_reading();
-    heartbeat.resumed(now_ms());
-  };
   if (!client_->is_closed()) {
-    set(*client_, !lifecycle_.is_open() || lifecycle_.discards_input() || client_may_advance(),
-        client_heartbeat_);
+    set_reading(*client_, !lifecycle_.is_open() || lifecycle_.discards_input() || client_may_advance(),
+                client_heartbeat_);
     if (lifecycle_.discards_input()) client_->consume(client_->unread().size());
   }
   if (upstream_->is_open() || upstream_->state() == Upstream::State::close_sent)
-    set(*broker_, lifecycle_.is_opening() || broker_may_advance(), broker_heartbeat_);
-  if (relay() == nullptr || !relay()->is_yielding() || std::exchange(yield_posted_, true)) return;
-  // Lets the loop look at the broker's socket once, whether it has anything to say or not: what is posted
-  // from posted work runs after a poll of all sockets.
-  mailbox_->post([this] {
-    mailbox_->post([this] {
-      yield_posted_ = false;
-      relay()->broker_had_its_turn();
-    });
-  });
+    set_reading(*broker_, lifecycle_.is_opening() || broker_may_advance(), broker_heartbeat_);
+  if (relay() != nullptr && relay()->is_yielding()) let_broker_speak();
 }
 
 }  // namespace bellhop

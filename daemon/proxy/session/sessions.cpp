@@ -20,7 +20,7 @@ size_t loops_max() {
 
 }  // namespace
 
-void Sessions::accept(Accepted accepted) {
+void Sessions::accept(Accepted accepted, Make make_session) {
   ends_.connection_came();
   const auto snapshot = shared_.current.get();
   const config::Limits& limits = snapshot->config->limits;
@@ -47,8 +47,8 @@ void Sessions::accept(Accepted accepted) {
                  {{"session", id}, {"peer", accepted.peer}, {"reason", loop.error()}}, spdlog::level::err);
     return;
   }
-  auto session = std::make_unique<Session>(shared_, loop.value(), std::move(accepted), id, std::move(refusal),
-                                           ends_.teller());
+  auto session =
+      make_session({shared_, loop.value(), std::move(accepted), id, std::move(refusal), ends_.teller()});
   if (session->is_counted()) served_++;
   if (session->is_counted() && session->is_tcp()) served_tcp_++;
   sessions_[id] = std::move(session);

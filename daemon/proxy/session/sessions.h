@@ -17,13 +17,20 @@ namespace bellhop {
 
 class Sessions {
  public:
+  // Makes a session of one protocol.
+  using Make = std::unique_ptr<SessionBase> (*)(SessionBase::Start);
+  template <typename Kind>
+  static std::unique_ptr<SessionBase> make(SessionBase::Start start) {
+    return std::make_unique<Kind>(std::move(start));
+  }
+
   // `mailbox` is the main loop's.
   Sessions(uv_loop_t* loop, Shared& shared, std::shared_ptr<Mailbox> mailbox)
       : shared_(shared), ends_(loop, std::move(mailbox), [this](uint64_t id) { ended(id); }) {}
 
   // Takes the descriptor. The HTTP door's own are not limited here (http.connections does that). Past
   // limits.sessions or limits.tcp_sessions the client is told so (530) and not served.
-  void accept(Accepted accepted);
+  void accept(Accepted accepted, Make make_session = make<Session>);
   // Every session ends once nothing of it is unsettled; `done` is called when all have.
   void drain(std::function<void()> done);
   // There is another one: a session that has nothing to do would keep the former.
@@ -47,7 +54,7 @@ class Sessions {
   Shared& shared_;
   EndedSessions ends_;
   std::vector<std::shared_ptr<LoopThread>> loops_;  // each session has its own of them too
-  std::unordered_map<uint64_t, std::unique_ptr<Session>> sessions_;
+  std::unordered_map<uint64_t, std::unique_ptr<SessionBase>> sessions_;
   size_t served_ = 0, served_tcp_ = 0;
   uint64_t ids_ = 0;
   size_t most_ = 0;  // since it shrank

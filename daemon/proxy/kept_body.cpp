@@ -1,4 +1,4 @@
-#include "daemon/http_api/kept_body.h"
+#include "daemon/proxy/kept_body.h"
 
 #include <algorithm>
 #include <vector>
@@ -34,8 +34,8 @@ struct KeptBody::File {
   }
 };
 
-KeptBody::KeptBody(BodyScratch& scratch, size_t piece_bytes)
-    : scratch_(scratch), piece_bytes_(piece_bytes), file_(std::make_shared<File>()) {
+KeptBody::KeptBody(BodyScratch& scratch, size_t piece_bytes, std::shared_ptr<Executor> loop)
+    : scratch_(scratch), piece_bytes_(piece_bytes), loop_(std::move(loop)), file_(std::make_shared<File>()) {
   file_->quota = scratch.quota;
 }
 
@@ -47,15 +47,26 @@ KeptBody::~KeptBody() {
 
 void KeptBody::add(Bytes bytes) {
   if (!problem_.empty()) return;
+  is_set_aside_ = false;
   put(last_, bytes);
   write_if_full();
 }
 
+void KeptBody::set_aside() {
+  is_set_aside_ = true;
+  write_if_full();
+}
+
 void KeptBody::write_if_full() {
-  if (is_busy_ || !is_full()) return;
+  if (is_busy_) return;
+  if (is_set_aside_ && last_.empty()) {
+    Buffer().swap(last_);
+    Buffer().swap(file_->piece);
+  }
+  if (!is_full()) return;
   file_->shares.emplace_back(*file_->quota, last_.size());
   if (!file_->shares.back()) {
-    problem_ = "the scratch files of chunked bodies are full; a body with a Content-Length needs none";
+    problem_ = scratch_.when_full;
     return;
   }
   file_->piece_at = std::exchange(written_bytes_, size_bytes());
@@ -65,6 +76,7 @@ void KeptBody::write_if_full() {
 }
 
 Bytes KeptBody::from(uint64_t offset) {
+  is_set_aside_ = false;
   if (offset >= written_bytes_) return Bytes(last_).subspan(static_cast<size_t>(offset - written_bytes_));
   if (is_busy_) return {};
   if (offset >= file_->piece_at && offset - file_->piece_at < file_->piece.size())
@@ -78,7 +90,7 @@ Bytes KeptBody::from(uint64_t offset) {
 void KeptBody::run(std::function<void(File&)> job) {
   is_busy_ = true;
   scratch_.thread.run(nullptr, Work::write,
-                      [this, file = file_, loop = scratch_.loop, alive = is_alive_, job = std::move(job)] {
+                      [this, file = file_, loop = loop_, alive = is_alive_, job = std::move(job)] {
                         job(*file);
                         loop->post([this, alive] {
                           if (!*alive) return;

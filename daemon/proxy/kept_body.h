@@ -1,9 +1,9 @@
-// KeptBody: a body that the door keeps in order to publish it later. Its last piece is in memory, and what
+// KeptBody: a body that is kept in order to pass it on later. Its last piece is in memory, and what
 // came before that in a scratch file.
 //
 //   add() ... ─► the last piece ─► (full) scratch file ─► from() ..., as often as needed
 //
-// One thread: the door's; the file is the scratch thread's.
+// One thread: its owner's; the file is the scratch thread's.
 #pragma once
 
 #include <functional>
@@ -18,18 +18,22 @@
 
 namespace bellhop {
 
-// Where kept bodies wait. A thread of its own does what blocks; `loop` brings back what it says.
+// Where kept bodies wait. A thread of its own does what blocks.
 struct BodyScratch {
   static constexpr uint64_t bytes_max = uint64_t{8} << 30;
-  std::shared_ptr<Executor> loop;
+  const char* when_full =
+      "the scratch files of chunked bodies are full; a body with a Content-Length needs none";
+  std::shared_ptr<Executor> loop{};  // for bodies that name none
   std::shared_ptr<Quota> quota = std::make_shared<Quota>(bytes_max);
   ThreadPool thread{{.threads_max = 1, .one_kind_max = 1, .one_line_max = 1}};
 };
 
 class KeptBody {
  public:
-  // A body of less than `piece_bytes` needs no file. `scratch` outlives it.
-  KeptBody(BodyScratch& scratch, size_t piece_bytes);
+  // A body of less than `piece_bytes` needs no file. `scratch` outlives it. `loop` runs tasks on the
+  // owner's thread.
+  KeptBody(BodyScratch& scratch, size_t piece_bytes, std::shared_ptr<Executor> loop);
+  KeptBody(BodyScratch& scratch, size_t piece_bytes) : KeptBody(scratch, piece_bytes, scratch.loop) {}
   ~KeptBody();
   KeptBody(const KeptBody&) = delete;
   KeptBody& operator=(const KeptBody&) = delete;
@@ -42,8 +46,10 @@ class KeptBody {
   uint64_t size_bytes() const { return written_bytes_ + last_.size(); }
 
   // Add no more until the next change.
-  bool is_full() const { return problem_.empty() && last_.size() >= piece_bytes_; }
+  bool is_full() const { return problem_.empty() && last_.size() >= (is_set_aside_ ? 1 : piece_bytes_); }
   void add(Bytes bytes);
+  // For a body that may not grow for long: writes its last piece too, and frees its buffers.
+  void set_aside();
   // Some bytes from `offset` on, good until the next call. Empty: ask again after the next change.
   // Preconditions: there is no problem, and `offset` is less than the size.
   Bytes from(uint64_t offset);
@@ -55,13 +61,14 @@ class KeptBody {
 
   BodyScratch& scratch_;
   const size_t piece_bytes_;
+  const std::shared_ptr<Executor> loop_;
   const std::shared_ptr<File> file_;
   const std::shared_ptr<bool> is_alive_ = std::make_shared<bool>(true);
   std::function<void()> changed_;
   Buffer last_;
   uint64_t written_bytes_ = 0;
   std::string problem_;
-  bool is_busy_ = false;
+  bool is_busy_ = false, is_set_aside_ = false;
 };
 
 }  // namespace bellhop

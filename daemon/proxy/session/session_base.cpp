@@ -1,0 +1,141 @@
+#include "daemon/proxy/session/session_base.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace bellhop {
+
+namespace {
+
+constexpr uint64_t tick_ms_max = 5000;
+constexpr uint64_t tick_grid_ms = 250;  // idle sessions of a loop share their wake-ups
+constexpr uint64_t closing_tick_ms = 100;
+
+}  // namespace
+
+SessionBase::SessionBase(Start start)
+    : opened_with_(start.shared.current.get()->config),
+      tcp_(start.accepted.tcp),
+      is_counted_(start.refusal.empty() && start.accepted.local == nullptr),
+      refusal_(std::move(start.refusal)),
+      peer_(std::move(start.accepted.peer)),
+      loop_(std::move(start.loop)),
+      mailbox_(Mailbox::behind(loop_->mailbox(), [this] { turn(); })),
+      state_(start.shared, start.id,
+             start.accepted.local != nullptr ? Door::http
+             : is_tcp()                      ? Door::tcp
+                                             : Door::unix_socket,
+             peer_),
+      memory_(*start.shared.budget, start.shared.held_for_clients, start.shared.copies),
+      ended_(std::move(start.ended)),
+      fd_(std::move(start.accepted.fd)),
+      received_(std::move(start.accepted.received)) {
+  state_.local = std::move(start.accepted.local);
+  state_.is_translated = start.accepted.is_amqp10;
+}
+
+void SessionBase::begin_soon() {
+  mailbox_->post([this] { begin(); });
+}
+
+void SessionBase::look_at_configuration() {
+  mailbox_->post([] {});
+}
+
+void SessionBase::drain() {
+  mailbox_->post([this] { lifecycle().drain(); });
+}
+
+void SessionBase::stop(std::string why, uint64_t within_ms) {
+  mailbox_->post([this, why = std::move(why), within_ms] { lifecycle().stop(why, within_ms); });
+}
+
+// --- sockets ---
+
+void SessionBase::begin() {
+  client_ =
+      std::make_unique<Link>(std::move(fd_), static_cast<LinkOwner&>(*this), nullptr, as_bytes(received_));
+  client_->allow_wide_reads(state_.shared.wide_reads);
+  // The loop frees a closed timer's callback when no part of the session is at work.
+  const std::shared_ptr<SessionBase> last_act(this, [](SessionBase* session) { session->destroy(); });
+  timer_ = Timer(loop_->loop(), [last_act] { last_act->on_timer(); });
+  lifecycle().deadlines().set(Deadline::client, state_.config().limits.handshake_timeout_ms);
+  if (auto started = client_->start(loop_->loop()); !started)
+    return lifecycle().abort(SessionEnd::closed, started.error());
+  client_->read_now();  // for the turn that follows: the protocol header is usually there already
+}
+
+void SessionBase::connect(const Snapshot& snapshot, bool one_round) {
+  connector_ = std::make_unique<Connector>(loop_->loop(), snapshot.config->broker, snapshot.tls,
+                                           state_.shared.nodes, [this](Result<Connected> result) {
+                                             connector_.reset();
+                                             on_connected(std::move(result));
+                                             turn();
+                                           });
+  if (one_round) connector_->stop_after_one_round();
+  if (state_.is_translated) connector_->speak_amqp10();
+}
+
+Result<void> SessionBase::attach_broker(Connected& connected) {
+  broker_ = std::make_unique<Link>(std::move(connected.fd), static_cast<LinkOwner&>(*this),
+                                   std::move(connected.tls), connected.answer);
+  return broker_->start(loop_->loop(), std::move(connected.watch));
+}
+
+// Lets the loop look at the broker's socket once, whether it has anything to say or not: what is posted from
+// posted work runs after a poll of all sockets.
+void SessionBase::let_broker_speak() {
+  if (std::exchange(yield_posted_, true)) return;
+  mailbox_->post([this] {
+    mailbox_->post([this] {
+      yield_posted_ = false;
+      lifecycle().relay()->broker_had_its_turn();
+    });
+  });
+}
+
+void SessionBase::release() {
+  connector_.reset();
+  client_->close();
+  if (broker_ != nullptr) broker_->close();
+  mailbox_->close();
+  timer_.close();  // destroy() follows
+}
+
+void SessionBase::destroy() {
+  destroy_parts();
+  client_.reset();
+  broker_.reset();
+  const auto ended = std::move(ended_);
+  ended(state_.session_id);  // another thread deletes the session now
+}
+
+// --- time ---
+
+void SessionBase::wake_within(uint64_t ms) {
+  // A tick that is due already stays: busy turns must not put it off again and again.
+  if (next_tick_ms_ != 0 && next_tick_ms_ <= now_ms() + ms) return;
+  next_tick_ms_ = now_ms() + ms;
+  timer_.start(ms);
+}
+
+void SessionBase::start_heartbeat(Side side, uint16_t interval_s) {
+  (side == Side::client ? client_heartbeat_ : broker_heartbeat_).start(interval_s, now_ms());
+}
+
+void SessionBase::on_timer() {
+  uint64_t next_ms = tick_ms_max - now_ms() % tick_grid_ms;
+  next_tick_ms_ = 0;
+  tick();
+  if (lifecycle().is_open()) {
+    client_->release_idle();
+    if (broker_ != nullptr) broker_->release_idle();
+    next_ms = std::min({next_ms, client_heartbeat_.next_ms(), broker_heartbeat_.next_ms(),
+                        lifecycle().relay()->tick().value_or(next_ms)});
+    if (state_.deliveries_stopped) next_ms = std::min(next_ms, closing_tick_ms);
+  }
+  wake_within(std::max<uint64_t>(std::min(next_ms, lifecycle().deadlines().next_in_ms()), 1));
+  turn();
+}
+
+}  // namespace bellhop
