@@ -5,6 +5,8 @@
 #include <string_view>
 #include <utility>
 
+#include "daemon/amqp10/connection.h"
+
 namespace bellhop {
 
 namespace {
@@ -27,7 +29,12 @@ Reception::Reception(uv_loop_t* loop, const CurrentSnapshot& current, HttpMeter&
       http_(current, meter, std::move(mailbox),
             [&sessions](Accepted one) { sessions.accept(std::move(one)); }),
       greeter_(
-          loop, [this](Accepted one) { sessions_.accept(renewed(std::move(one))); },
+          loop,
+          [this](Accepted one) {
+            const Sessions::Make make =
+                one.is_amqp10 ? Sessions::make<bellhop::amqp10::Connection> : Sessions::make<Session>;
+            sessions_.accept(renewed(std::move(one)), make);
+          },
           [this](Accepted one) { accept_http(renewed(std::move(one))); }) {}
 
 void Reception::accept(Accepted accepted) {

@@ -148,7 +148,7 @@ def test_http_is_told_that_it_is_not_served(bellhop, request_line):
     assert json.loads(body)["status"] == 501 and b"http.enabled" in body
 
 
-@pytest.mark.parametrize("said", [b"AMQP\x00\x01\x00\x00", b"AMQP\x03\x01\x00\x00", b"AMQP\x01\x01\x08\x00", b"\x16\x03\x01\x02\x00\x01\x00\x01",
+@pytest.mark.parametrize("said", [b"AMQP\x02\x01\x00\x00", b"AMQP\x00\x01\x00\x01", b"AMQP\x01\x01\x08\x00", b"\x16\x03\x01\x02\x00\x01\x00\x01",
                                   b"AMQP\x00\x00\x09\x00" + b"more" * 100])
 def test_another_protocol_is_answered_with_the_one_that_is_spoken(bellhop, said):
     assert talk(bellhop().socket, said) == amqp.PROTOCOL_HEADER

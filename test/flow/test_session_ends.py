@@ -104,7 +104,7 @@ def test_a_clients_protocol_error_closes_both_legs(here):
 
 def test_another_protocol_is_refused(here):
     with amqp.Client(here.daemon.socket) as other:
-        other.send_raw(b"AMQP\x00\x01\x00\x00")
+        other.send_raw(b"AMQP\x01\x01\x08\x00")
         assert other.read_exactly(8) == amqp.PROTOCOL_HEADER
         other.expect_closed()
     assert_ended(here.daemon, "another protocol than AMQP 0-9-1", "refused", session=2)

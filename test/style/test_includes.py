@@ -49,13 +49,15 @@ MAY_INCLUDE = {
     "daemon/proxy/offline": [*PROXY, "daemon/proxy"],
     "daemon/proxy/session": [*PROXY, "daemon/listen", "daemon/proxy", "daemon/proxy/offline", "daemon/proxy/publish",
                              "daemon/proxy/deliver", "daemon/proxy/retry"],
+    # It plays the relay's client and its broker. What a rule does to a message is the relay's alone.
+    "daemon/amqp10": [*COMMON, "daemon/wire", "daemon/proxy", "daemon/proxy/publish", "daemon/proxy/session"],
     # An AMQP client of the sessions: it knows what they say, and neither of their halves.
     "daemon/local_client": [*COMMON, "daemon/wire", "daemon/broker", "daemon/proxy"],
     "daemon/http_api": [*COMMON, "daemon/broker", "daemon/httpio", "daemon/listen", "daemon/local_client",
                         "daemon/pipeline", "daemon/proxy"],
     "daemon/admin": [*COMMON, "daemon/httpio", "daemon/broker", "daemon/depths", "daemon/runs"],
     "daemon/app": [*PROXY, "daemon/runs", "daemon/claims/drivers", "daemon/listen", "daemon/proxy",
-                   "daemon/proxy/session", "daemon/http_api", "daemon/admin", "daemon/traces"],
+                   "daemon/proxy/session", "daemon/http_api", "daemon/admin", "daemon/traces", "daemon/amqp10"],
     "daemon/cli": [*COMMON, "daemon/httpio", "daemon/claims", "daemon/claims/codec", "daemon/claims/drivers",
                    "daemon/broker", "daemon/spool", "daemon/depths", "daemon/app"],
     "daemon/cli/parser": [*COMMON, "daemon/cli"],
@@ -143,7 +145,8 @@ def test_every_include_is_one_that_the_table_allows():
 
 def test_only_the_events_folder_writes_about_messages():
     inside = set(sources("daemon/proxy/events"))
-    assert list(message_writers(path for path in sources("daemon/proxy") if path not in inside)) == []
+    assert list(message_writers(path for path in sources("daemon/proxy", "daemon/amqp10")
+                                if path not in inside)) == []
     assert {what for what, _ in message_writers(inside)} == set(MESSAGE_WRITERS)
 
 

@@ -1,0 +1,41 @@
+// Back: reads the broker's performatives, and plays the relay's broker. Sessions, links and a publisher's
+// credit go on to the client directly; messages and outcomes go through the relay. One thread (the
+// session's).
+#pragma once
+
+#include "daemon/amqp10/endings.h"
+#include "daemon/amqp10/feed.h"
+
+namespace bellhop::amqp10 {
+
+class Back {
+ public:
+  Back(Bridge& bridge, Endings& endings) : bridge_(bridge), endings_(endings) {}
+
+  // Any of a client's session. False: it has to wait, and is to be given again. Error: the broker broke the
+  // protocol. Precondition: !is_feeding().
+  Result<bool> on_frame(const v1::Frame& frame, Composite& performative, Bytes payload);
+  // True: something has moved.
+  bool pump() { return feed_.is_active() && feed(); }
+  bool is_feeding() const { return feed_.is_active(); }
+  // The relay and the client's socket can take more.
+  bool has_room() const;
+
+ private:
+  void on_attach(AmqpLink& link, Composite& attach);
+  bool has_store(const Publisher& publisher) const;
+  void on_flow(AmqpSession& session, AmqpLink* link, Composite& flow, Bytes body);
+  void on_outcomes(AmqpSession& session, const Composite& disposition);
+  void on_revocations(AmqpSession& session, const Composite& disposition);
+  Result<bool> on_transfer(AmqpLink& link, const Composite& transfer, Bytes payload);
+  void deliver(AmqpLink& link, const Arrival& arrival, Bytes payload);
+  void break_off(const std::string& problem);
+  bool feed();
+
+  Bridge& bridge_;
+  Endings& endings_;
+  Feed feed_;
+  Buffer frames_;  // scratch
+};
+
+}  // namespace bellhop::amqp10

@@ -1,0 +1,99 @@
+// Link credit passes through bellhop, so that the broker decides what a publisher may send and a consumer
+// what it gets. But bellhop takes some messages and does not pass them on: hops, refusals and parks. The two
+// legs' delivery-counts then differ by an *offset*, and the receiver's last flow is repeated with the new
+// one. Otherwise each such message would use up a credit for good. Pure.
+#pragma once
+
+#include <cstdint>
+#include <list>
+#include <optional>
+#include <vector>
+
+namespace bellhop::amqp10 {
+
+// The link's part of a flow.
+struct LinkFlow {
+  std::optional<uint32_t> delivery_count;
+  uint32_t credit = 0;
+  bool drain = false;
+  bool operator==(const LinkFlow&) const = default;
+};
+
+// Of a link on which the client sends.
+class PublishCredit {
+ public:
+  explicit PublishCredit(uint32_t initial_count) : initial_count_(initial_count) {}
+
+  // Returns the flow for the client.
+  LinkFlow on_broker_flow(const LinkFlow& flow);
+  uint32_t count_for_broker(uint32_t clients_count) const { return clients_count - offset_; }
+  // A message of the client's will never reach the broker on this link.
+  void on_kept();
+  // The flow that the client is to get again, if any.
+  std::optional<LinkFlow> take_repeat();
+
+ private:
+  const uint32_t initial_count_;
+  std::optional<LinkFlow> last_;
+  uint32_t offset_ = 0;
+  bool is_stale_ = false;
+};
+
+// Of a link on which the client receives. Deliveries are numbered from 1 as they arrive, and each is
+// *resolved* when it was passed on or is known to stay behind.
+//
+// A broker's flow waits until all deliveries before it are resolved. The offset stands still during a drain.
+// If the drain ends with credit that only kept deliveries have used, the broker is asked again.
+class DeliveryCredit {
+ public:
+  // A flow of the broker for the client. `frame` is what the caller gave with it.
+  struct Answer {
+    uint32_t delivery_count = 0;
+    std::vector<uint8_t> frame;
+  };
+
+  void on_attach(uint32_t initial_count);
+  // Returns the flow for the broker.
+  LinkFlow on_client_flow(const LinkFlow& flow);
+  uint32_t count_for_broker(uint32_t clients_count) const { return clients_count + offset_; }
+  // The client's last flow asked for a drain.
+  bool was_drained() const { return last_ && last_->drain; }
+
+  // Returns the delivery's number.
+  uint64_t on_arrival();
+  void on_broker_flow(const LinkFlow& flow, std::vector<uint8_t> frame);
+  // No delivery up to this number that has not been passed on will be.
+  void resolve(uint64_t number);
+  void on_passed(uint64_t number);
+  uint64_t arrived() const { return arrived_; }
+  bool is_resolved() const { return resolved_ == arrived_; }
+  // Nothing is left to do until the next call.
+  bool is_idle() const {
+    return is_resolved() && waiting_.empty() && !is_stale_ && (kept_ == 0 || awaits_drain_);
+  }
+
+  // `may_replace`: the broker may be asked for deliveries in the place of kept ones.
+  std::optional<Answer> take_answer(bool may_replace);
+  // The flow that the broker is to get again, if any.
+  std::optional<LinkFlow> take_repeat(bool may_replace);
+
+ private:
+  struct Waiting {
+    uint64_t behind = 0;   // the number of the last delivery before it
+    uint32_t advance = 0;  // by which a drain has raised the delivery-count
+    LinkFlow flow;
+    std::vector<uint8_t> frame;
+  };
+  bool ends_drain(const LinkFlow& flow) const;
+  void replace_kept();
+
+  std::optional<LinkFlow> last_;  // the client's
+  uint32_t initial_count_ = 0, brokers_count_ = 0, clients_count_ = 0;
+  uint32_t offset_ = 0;
+  uint32_t kept_ = 0;  // not part of the offset yet
+  uint64_t arrived_ = 0, resolved_ = 0;
+  bool awaits_drain_ = false, is_stale_ = false;
+  std::list<Waiting> waiting_;
+};
+
+}  // namespace bellhop::amqp10

@@ -1,0 +1,87 @@
+#include "daemon/amqp10/feed.h"
+
+#include <utility>
+
+#include "proto/content_header.h"
+#include "proto/method.h"
+
+namespace bellhop::amqp10 {
+
+namespace {
+
+constexpr size_t body_frame_bytes_max = 256 * 1024 + proto::frame_overhead_bytes;
+constexpr size_t kept_frames_bytes_max = 256 * 1024;
+
+}  // namespace
+
+Result<const v1::Sections*> Feed::split(Bytes payload, Collected* collected) {
+  splitter_.clear();
+  v1::MessageSplitter& splitter = collected != nullptr ? collected->splitter : splitter_;
+  body_ = {};
+  scattered_body_.clear();
+  for (Bytes rest = collected != nullptr ? Bytes{} : payload; !rest.empty();) {
+    const Bytes part = splitter.take_body(rest);
+    if (part.empty()) continue;
+    // The usual body is one run of the payload's own bytes.
+    if (body_.empty() && part.data() + part.size() == rest.data()) {
+      body_ = part;
+      continue;
+    }
+    if (scattered_body_.empty()) put(scattered_body_, body_);
+    put(scattered_body_, part);
+    body_ = scattered_body_;
+  }
+  if (const auto whole = splitter.finish(); !whole) return Error{whole.error()};
+  return &splitter.sections();
+}
+
+Buffer& Feed::head() {
+  frames_.clear();
+  given_bytes_ = 0;
+  return frames_;
+}
+
+void Feed::put_raw_header(uint16_t channel, uint64_t message_bytes) {
+  uint8_t header[proto::header_fixed_bytes] = {0, proto::class_basic};
+  store_u64(header + 4, message_bytes);
+  proto::put_frame(frames_, proto::frame_header, channel, header);
+}
+
+void Feed::begin(uint16_t channel, Bytes payload, std::unique_ptr<Collected> collected, bool is_raw) {
+  channel_ = channel;
+  is_raw_ = is_raw;
+  collected_ = std::move(collected);
+  if (collected_ != nullptr) return splitter_.clear();
+  put_body(is_raw ? payload : body_);
+}
+
+void Feed::put_body(Bytes bytes) {
+  proto::put_body_frames(frames_, channel_, bytes, body_frame_bytes_max);
+}
+
+void Feed::end() {
+  channel_ = 0;
+  collected_.reset();
+  if (frames_.capacity() > kept_frames_bytes_max) Buffer().swap(frames_);
+}
+
+Result<Bytes> Feed::front() {
+  while (given_bytes_ == frames_.size()) {
+    head();
+    if (collected_ == nullptr || collected_->is_read()) {
+      end();
+      return Bytes{};
+    }
+    Bytes bytes = collected_->read();
+    if (const std::string problem = collected_->problem(); !problem.empty()) return Error{problem};
+    if (bytes.empty()) return Bytes{};
+    while (!bytes.empty()) put_body(is_raw_ ? std::exchange(bytes, {}) : splitter_.take_body(bytes));
+  }
+  return Bytes(frames_).subspan(given_bytes_);
+}
+
+void Feed::drop_front(size_t count) {
+  given_bytes_ += count;
+}
+
+}  // namespace bellhop::amqp10

@@ -1,0 +1,328 @@
+#include "daemon/amqp10/front.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "daemon/log/trouble.h"
+#include "daemon/proxy/publish/replies.h"
+#include "proto/amqp10/management.h"
+#include "proto/amqp10/view.h"
+#include "proto/table.h"
+
+namespace bellhop::amqp10 {
+
+namespace {
+
+constexpr size_t up_bytes_high = 256 * 1024;
+constexpr std::string_view stream_offset_filter = "rabbitmq:stream-offset-spec";
+
+// Messages for this address may have to go elsewhere, or the broker does not know it.
+bool may_be_redirected(const config::Config& config, const v1::Address& address) {
+  if (is_virtual_exchange(address.exchange) || ticket_of({address.exchange, address.routing_key}, config))
+    return true;
+  return std::ranges::any_of(config.routes, [&address](const config::Route& route) {
+    const bool redirects = route.to_exchange || route.to_routing_key || !route.slip_pipeline.empty() ||
+                           !route.slip_itinerary.empty();
+    return redirects && route.match_exchange.value_or(address.exchange) == address.exchange &&
+           (!route.match_routing_key || address.key_is_subject ||
+            config::topic_matches(config::topic_words(*route.match_routing_key), address.routing_key));
+  });
+}
+
+}  // namespace
+
+void consume(Bridge& bridge, AmqpLink& link, std::string_view address) {
+  Receiver& receiver = *link.receiver;
+  if (link.is_management || !bridge.is_open(link) || std::exchange(receiver.is_consuming, true)) return;
+  const auto source = v1::parse_address(address);
+  Buffer arguments, frame;
+  if (receiver.reads_stream) proto::put_field(arguments, "x-stream-offset", "next");
+  proto::put_consume(frame, link.channel,
+                     {.queue = source && source->is_queue() ? source->routing_key : "amq.unknown",
+                      .consumer_tag = std::string(viewed_consumer),
+                      .no_ack = receiver.is_presettled},
+                     arguments);
+  bridge.say_as_client(frame);
+}
+
+bool Front::has_room() const {
+  return bridge_.up.pending() < up_bytes_high && !bridge_.broker.is_backed_up() && !memory_.over_budget();
+}
+
+bool Front::is_idle() const {
+  return !feed_.is_active() && std::ranges::all_of(bridge_.links.sessions(), [](const auto& each) {
+    return each.second.order.empty();
+  });
+}
+
+void Front::violate(const std::string& text) {
+  bridge_.host.close_connection(proto::reply::command_invalid, "COMMAND_INVALID - " + text);
+}
+
+bool Front::on_frame(const v1::Frame& frame, Composite& performative, Bytes payload) {
+  const Descriptor kind = performative.descriptor;
+  if (kind == Descriptor::begin) return on_begin(frame.channel, performative);
+  AmqpSession* const session = bridge_.links.session(frame.channel);
+  if (session == nullptr || session->end.client_said) {
+    violate(std::string(v1::name_of(kind)) + " on channel " + std::to_string(frame.channel) +
+            ", which has no session");
+    return true;
+  }
+  if (kind == Descriptor::end) endings_.on_client_end(*session, frame.raw);
+  // The window still counts for deliveries that stand before the session's end.
+  if (kind == Descriptor::flow) session->client.on_flow(performative);
+  if (session->is_ending()) return true;
+  if (kind == Descriptor::attach) return on_attach(*session, performative);
+  if (kind == Descriptor::disposition) {
+    outcomes_.on_disposition(*session, performative);
+    return true;
+  }
+  const auto handle =
+      optional_u32(performative, kind == Descriptor::flow ? size_t{Flow::handle} : size_t{Transfer::handle});
+  AmqpLink* const link = handle ? Links::find(*session, *handle) : nullptr;
+  if (handle &&
+      (link == nullptr || link->end.client_said || (kind == Descriptor::transfer && !link->publisher))) {
+    endings_.fail(*session, condition::unattached_handle,
+                  std::string(v1::name_of(kind)) + " for handle " + std::to_string(*handle) +
+                      ", which names no such link");
+  } else if (kind == Descriptor::flow) {
+    on_flow(*session, link, performative);
+  } else if (kind == Descriptor::detach) {
+    endings_.on_client_detach(*link, frame.raw);
+  } else {
+    return on_transfer(*link, performative, payload);
+  }
+  return true;
+}
+
+// A client may use a channel or a handle again as soon as it has said its own end.
+bool Front::on_begin(uint16_t channel, const Composite& begin) {
+  const AmqpSession* const former = bridge_.links.session(channel);
+  if (former != nullptr && former->end.client_said) return false;
+  if (former != nullptr || begin.has(Begin::remote_channel)) {
+    violate("begin on channel " + std::to_string(channel) +
+            ", which has a session, or names a remote channel");
+  } else if (channel > channel_max_) {
+    bridge_.host.close_connection(proto::reply::frame_error,
+                                  "FRAME_ERROR - channel " + std::to_string(channel) +
+                                      " is above channel-max (" + std::to_string(channel_max_) + ")");
+  } else {
+    AmqpSession& session = bridge_.links.begin(channel);
+    session.client.on_begin(begin);
+    bridge_.flow_to_broker(session, begin);
+  }
+  return true;
+}
+
+bool Front::on_attach(AmqpSession& session, Composite& attach) {
+  const uint32_t handle = attach.u32(Attach::handle);
+  if (const AmqpLink* const former = Links::find(session, handle)) {
+    if (former->end.client_said) return false;
+    endings_.fail(session, condition::handle_in_use, "handle " + std::to_string(handle) + " is in use");
+    return true;
+  }
+  const bool client_sends = attach.flag(Attach::role) == v1::role_sender;
+  const Composite terminus = v1::composite_of(attach[client_sends ? Attach::target : Attach::source]);
+  const std::string_view address = terminus.text(v1::Source::address);
+  const size_t links_max = bridge_.state.config().limits.channels_per_session;
+  AmqpLink* const link = bridge_.links.size() < links_max
+                             ? bridge_.links.attach(session, handle, address == v1::management_address)
+                             : nullptr;
+  if (link == nullptr) {
+    endings_.fail(session, condition::resource_limit_exceeded,
+                  "the connection has as many links as bellhop's limits.channels_per_session allows (" +
+                      std::to_string(links_max) + ")");
+    return true;
+  }
+  Buffer frames, storage;
+  proto::put_empty_method(frames, proto::method::channel_open, link->channel, 1);
+  if (client_sends) proto::put_empty_method(frames, proto::method::confirm_select, link->channel, 1);
+  bridge_.state.nack_reasons.forget(link->channel);
+  bridge_.say_as_client(frames);
+  if (client_sends) {
+    attach_publisher(*link, attach, storage);
+  } else {
+    Receiver& receiver = link->receiver.emplace();
+    receiver.is_presettled =
+        link->is_management ||
+        attach.u32(Attach::snd_settle_mode, v1::settle_mode_mixed) == v1::settle_mode_settled;
+    receiver.client_bytes_max = attach.u64(Attach::max_message_size);
+    receiver.reads_stream =
+        as_text(terminus[v1::Source::filter].content).find(stream_offset_filter) != std::string_view::npos;
+    // Before any credit: the relay may refuse this consumer.
+    if (!address.empty()) consume(bridge_, *link, address);
+  }
+  bridge_.broker.put(session.channel, attach);
+  return true;
+}
+
+// May change `attach`, which then borrows from `storage`.
+void Front::attach_publisher(AmqpLink& link, Composite& attach, Buffer& storage) {
+  Publisher& publisher = link.publisher.emplace(attach.u32(Attach::initial_delivery_count));
+  Composite target = v1::composite_of(attach[Attach::target]);
+  if (link.is_management || target.descriptor != Descriptor::target) return;
+  if (!target.has(v1::Target::address)) {
+    publisher.is_anonymous = !target.flag(v1::Target::dynamic);
+    return;
+  }
+  publisher.target = v1::parse_address(target.text(v1::Target::address));
+  if (!publisher.target || !may_be_redirected(bridge_.state.config(), *publisher.target)) return;
+  publisher.is_anonymous = true;
+  v1::put_value(publisher.client_target, attach[Attach::target]);
+  target[v1::Target::address] = {};
+  attach[Attach::target] = v1::composite_value(storage, target);
+}
+
+void Front::on_flow(AmqpSession& session, AmqpLink* link, Composite& flow) {
+  if (session.client.room() != 0) session.blocked_since_ms.reset();
+  if (link == nullptr) {
+    if (flow.flag(Flow::echo)) bridge_.flow_to_broker(session, flow);
+    return;
+  }
+  if (!bridge_.is_open(*link) || link->end.is_asked) return;
+  if (link->receiver && flow.has(Flow::link_credit)) {
+    set_link_flow(flow, link->handle, link->receiver->credit.on_client_flow(link_flow_of(flow)));
+    bridge_.watch(*link);
+  } else if (const auto count = optional_u32(flow, Flow::delivery_count)) {
+    flow[Flow::delivery_count] =
+        uint_value(link->receiver ? link->receiver->credit.count_for_broker(*count)
+                                  : link->publisher->credit.count_for_broker(*count));
+  }
+  bridge_.flow_to_broker(session, flow);
+}
+
+bool Front::on_transfer(AmqpLink& link, const Composite& transfer, Bytes payload) {
+  AmqpSession& session = link.session;
+  const bool is_last = !transfer.flag(Transfer::more);
+  if (link.partial != nullptr && !link.partial->may_add(is_last)) return false;
+  session.client.on_transfer();
+  if (link.end.is_asked || !bridge_.is_open(link)) {
+    link.partial.reset();
+    return true;
+  }
+  const uint64_t bytes_max = bridge_.state.config().limits.message_bytes;
+  const uint64_t size_bytes = (link.partial != nullptr ? link.partial->size_bytes() : 0) + payload.size();
+  if (link.partial == nullptr && !transfer.has(Transfer::delivery_id)) {
+    endings_.fail(link, condition::invalid_field, "the first transfer of a message has no delivery-id");
+  } else if (transfer.flag(Transfer::aborted)) {
+    link.partial.reset();
+    bridge_.refuse(link, {.is_settled = true}, {});
+  } else if (size_bytes > bytes_max) {
+    endings_.fail(
+        session, condition::message_size_exceeded,
+        "a message is larger than bellhop's limits.message_bytes (" + std::to_string(bytes_max) + ")");
+  } else if (link.partial == nullptr && is_last) {
+    publish(link, arrival_of(transfer), payload);
+  } else if (link.partial == nullptr &&
+             (link.partial = bridge_.from_client.begin(arrival_of(transfer))) == nullptr) {
+    endings_.fail(
+        session, condition::resource_limit_exceeded,
+        "the connection has more than " + std::to_string(Collector::messages_max) + " unfinished messages");
+  } else {
+    if (transfer.flag(Transfer::settled)) link.partial->arrival.is_settled = true;
+    link.partial->add(payload, is_last);
+    if (is_last) publish(link, Arrival(link.partial->arrival), {});
+  }
+  return true;
+}
+
+// The message is `payload`, or the link's partial one.
+void Front::publish(AmqpLink& link, const Arrival& arrival, Bytes payload) {
+  if (const std::string problem = link.partial != nullptr ? link.partial->problem() : ""; !problem.empty()) {
+    const std::string text = "INTERNAL_ERROR - the message could not be kept: " + problem;
+    link.partial.reset();
+    if (arrival.is_settled) return endings_.fail(link, condition::internal_error, text);
+    tell_trouble(trouble_publish_refused, "scratch files", "publish refused",
+                 bridge_.state.who({{"reason", text}}));
+    return bridge_.refuse(link, arrival, rejection(condition::internal_error, text));
+  }
+  if (link.is_management) return request(link, payload);
+  if (arrival.message_format != 0)
+    return endings_.fail(
+        link, condition::not_implemented,
+        "message-format " + std::to_string(arrival.message_format) + " is not supported, only 0 is");
+  Publisher& publisher = *link.publisher;
+  const auto sections = feed_.split(payload, link.partial.get());
+  header_.clear();
+  const auto facts = sections ? v1::to_view(header_, link.channel, *sections.value(), publisher.last_tag + 1)
+                              : Error{sections.error()};
+  if (!facts)
+    return endings_.fail(link, condition::decode_error, "the message cannot be read: " + facts.error());
+
+  // The broker judges an address that bellhop cannot read.
+  const auto named = !publisher.target && publisher.is_anonymous && facts.value().to
+                         ? v1::parse_address(*facts.value().to)
+                         : std::nullopt;
+  proto::Publish to;
+  if (const auto& address = publisher.target ? publisher.target : named)
+    to = {address->exchange, address->key_is_subject ? facts.value().subject.substr(0, UINT8_MAX)
+                                                     : std::string_view(address->routing_key)};
+  const uint64_t tag = ++publisher.last_tag;
+  publisher.publishes.add(
+      tag, {arrival.delivery_id, arrival.is_settled, false, destination_of(to.exchange, to.routing_key)});
+  link.session.held_publishes++;
+  const AmqpSession::Step step{
+      to.exchange == next_exchange ? AmqpSession::Step::Kind::hop : AmqpSession::Step::Kind::publish,
+      {link.channel, tag}};
+  Buffer& head = feed_.head();
+  proto::put_publish(head, link.channel, to);
+  put(head, header_);
+  feed_.begin(link.channel, payload, std::move(link.partial), false);
+  feed();
+  if (outcomes_.holds(step)) link.session.order.push_back(step);
+}
+
+// The relay must know which queues end with the connection.
+void Front::request(AmqpLink& link, Bytes payload) {
+  if (const auto message = v1::decode_management_message(payload)) {
+    const v1::ManagementMessage& asked = message.value();
+    const auto queue = asked.path.starts_with("/queues/") ? v1::parse_address(asked.path) : std::nullopt;
+    if (queue && asked.subject == "PUT" && v1::find_in_map(asked.body, "exclusive").is_true())
+      bridge_.state.note_exclusive(queue->routing_key);
+    if (queue && asked.subject == "DELETE" && !asked.path.ends_with("/messages"))
+      bridge_.state.exclusive_queues.erase(queue->routing_key);
+  }
+  feed_.head();
+  feed_.put_raw_header(link.channel, link.partial != nullptr ? link.partial->size_bytes() : payload.size());
+  feed_.begin(link.channel, payload, std::move(link.partial), true);
+  feed();
+}
+
+// True: the relay took a frame, or the feed has ended.
+bool Front::feed() {
+  bool has_moved = false;
+  while (feed_.is_active()) {
+    const AmqpLink* const link = bridge_.links.at(feed_.channel());
+    if (link == nullptr || !bridge_.is_open(*link) || bridge_.state.ending) {
+      feed_.end();
+      break;
+    }
+    const auto frames = feed_.front();
+    if (!frames) {
+      bridge_.host.close_connection(proto::reply::internal_error,
+                                    "INTERNAL_ERROR - a message broke off: " + frames.error());
+      continue;
+    }
+    if (!feed_.is_active()) break;
+    if (frames.value().empty() || !has_room()) return has_moved;
+    Bytes left = frames.value();
+    if (feed_.is_raw()) bridge_.up.outbox().append(std::exchange(left, {}));
+    for (Bytes next = left; !next.empty() && bridge_.relay.on_client_frame(take_frame(next));) left = next;
+    bridge_.end_client_borrows();
+    feed_.drop_front(frames.value().size() - left.size());
+    if (left.size() != frames.value().size()) has_moved = true;
+    if (!left.empty()) return has_moved;
+  }
+  return true;
+}
+
+bool Front::pump() {
+  bool has_moved = feed_.is_active() && feed();
+  if (feed_.is_active()) return has_moved;
+  for (auto& [channel, session] : bridge_.links.sessions()) {
+    if (!session.order.empty() && outcomes_.pump(session)) has_moved = true;
+  }
+  return has_moved;
+}
+
+}  // namespace bellhop::amqp10

@@ -1,0 +1,52 @@
+// Front: reads the client's performatives, and plays the relay's client. Sessions, links and credit go on to
+// the broker directly; messages and outcomes go through the relay. One thread (the session's).
+#pragma once
+
+#include "daemon/amqp10/feed.h"
+#include "daemon/amqp10/outcomes.h"
+
+namespace bellhop::amqp10 {
+
+class Front {
+ public:
+  // `channel_max`: what the client was offered.
+  Front(Bridge& bridge, Endings& endings, SessionMemory& memory, uint16_t channel_max)
+      : bridge_(bridge),
+        endings_(endings),
+        outcomes_(bridge, endings),
+        memory_(memory),
+        channel_max_(channel_max) {}
+
+  // Any but open and close. False: it has to wait, and is to be given again. Precondition: may_read().
+  bool on_frame(const v1::Frame& frame, Composite& performative, Bytes payload);
+  // True: something has moved.
+  bool pump();
+  bool may_read() const { return !feed_.is_active() && has_room(); }
+  // Nothing that the client has sent whole waits here.
+  bool is_idle() const;
+
+ private:
+  bool has_room() const;
+  void violate(const std::string& text);
+  bool on_begin(uint16_t channel, const Composite& begin);
+  bool on_attach(AmqpSession& session, Composite& attach);
+  void attach_publisher(AmqpLink& link, Composite& attach, Buffer& storage);
+  void on_flow(AmqpSession& session, AmqpLink* link, Composite& flow);
+  bool on_transfer(AmqpLink& link, const Composite& transfer, Bytes payload);
+  void publish(AmqpLink& link, const Arrival& arrival, Bytes payload);
+  void request(AmqpLink& link, Bytes payload);
+  bool feed();
+
+  Bridge& bridge_;
+  Endings& endings_;
+  Outcomes outcomes_;
+  SessionMemory& memory_;
+  const uint16_t channel_max_;
+  Feed feed_;
+  Buffer header_;  // scratch
+};
+
+// Tells the relay of a receiver's queue, once its address is known.
+void consume(Bridge& bridge, AmqpLink& link, std::string_view address);
+
+}  // namespace bellhop::amqp10

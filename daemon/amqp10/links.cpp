@@ -1,0 +1,56 @@
+#include "daemon/amqp10/links.h"
+
+#include <algorithm>
+#include <functional>
+
+namespace bellhop::amqp10 {
+
+size_t destination_of(std::string_view exchange, std::string_view routing_key) {
+  const std::hash<std::string_view> hash;
+  return hash(exchange) * 31 + hash(routing_key);
+}
+
+AmqpLink* Links::attach(AmqpSession& session, uint32_t handle, bool is_management) {
+  size_t channel = std::max<size_t>(links_.size(), 1);
+  if (!retired_.empty() && retired_.front().up_bytes <= up_.read_bytes() &&
+      retired_.front().down_bytes <= down_.read_bytes()) {
+    channel = retired_.front().channel;
+    retired_.pop_front();
+  }
+  if (channel >= private_channel_id) return nullptr;
+  if (channel >= links_.size()) links_.resize(channel + 1);
+  // NOLINTNEXTLINE(modernize-make-unique): clang 14 cannot initialize an aggregate with parentheses
+  links_[channel].reset(new AmqpLink{session, handle, static_cast<uint16_t>(channel), is_management});
+  size_++;
+  return session.links[handle] = links_[channel].get();
+}
+
+void Links::remove(AmqpLink& link) {
+  AmqpSession& session = link.session;
+  const uint16_t channel = link.channel;
+  if (link.publisher) {
+    link.publisher->publishes.sweep(0, UINT64_MAX, [&session](uint64_t, const Publishing& each) {
+      if (!each.is_passed) session.held_publishes--;
+      return true;
+    });
+    session.sent.sweep(0, UINT64_MAX,
+                       [channel](uint64_t, const auto& each) { return each.place.channel == channel; });
+  } else {
+    if (link.receiver->backlog != nullptr) session.backlogs--;
+    session.handed.sweep(0, UINT64_MAX,
+                         [channel](uint64_t, const auto& each) { return each.channel == channel; });
+  }
+  std::erase_if(session.order, [channel](const auto& step) { return step.place.channel == channel; });
+  session.links.erase(link.handle);
+  links_[channel].reset();
+  retired_.push_back({channel, up_.written_bytes(), down_.written_bytes()});
+  size_--;
+}
+
+void Links::remove(AmqpSession& session) {
+  while (!session.links.empty()) remove(*session.links.begin()->second);
+  const uint16_t channel = session.channel;
+  sessions_.erase(channel);
+}
+
+}  // namespace bellhop::amqp10

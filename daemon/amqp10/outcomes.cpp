@@ -1,0 +1,134 @@
+#include "daemon/amqp10/outcomes.h"
+
+#include "proto/table.h"
+
+namespace bellhop::amqp10 {
+
+namespace {
+
+constexpr std::string_view reason_annotation = "x-bellhop-reason";
+constexpr size_t reason_bytes_max = 4096;  // the relay cuts it further
+
+Wish wish_of(const Composite& state, const Receiver& receiver) {
+  if (state.descriptor == Descriptor::accepted) return Wish::accept;
+  if (state.descriptor == Descriptor::rejected) return Wish::discard;
+  if (state.descriptor == Descriptor::modified)
+    return state.flag(v1::Modified::undeliverable_here) ? Wish::discard : Wish::retry;
+  // A client that stops gives back what it has not begun with. The broker judges any other state.
+  return state.descriptor == Descriptor::released && !receiver.credit.was_drained() ? Wish::retry
+                                                                                    : Wish::requeue;
+}
+
+void put_settle(Buffer& out, uint16_t channel, uint64_t tag, Wish wish) {
+  if (wish == Wish::accept) return proto::put_ack(out, channel, tag, false);
+  proto::put_nack(out, channel, tag, false, wish != Wish::discard);
+}
+
+}  // namespace
+
+void Outcomes::on_disposition(AmqpSession& session, const Composite& disposition) {
+  const bool is_settled = disposition.flag(Disposition::settled);
+  const Composite state = v1::composite_of(disposition[Disposition::state]);
+  const auto ids = session.client.ids_of(disposition);
+  const bool is_outcome = disposition.has(Disposition::state) && state.descriptor != Descriptor::received;
+  if (disposition.flag(Disposition::role) != v1::role_receiver || !ids || (!is_settled && !is_outcome))
+    return;
+  Buffer encoded;
+  if (is_outcome && state.descriptor != Descriptor::accepted)
+    v1::put_value(encoded, disposition[Disposition::state]);
+  if (!is_outcome) put(encoded, released_state);  // RabbitMQ's default outcome
+  places_.clear();
+  session.handed.sweep(ids->first, ids->second, [&](uint64_t id, const AmqpSession::Place& place) {
+    Receiver& receiver = *bridge_.links.at(place.channel)->receiver;
+    Delivering* const delivery = receiver.deliveries.find(place.tag);
+    if (delivery != nullptr) {
+      delivery->wish = wish_of(state, receiver);
+      delivery->outcome = encoded;
+      delivery->awaits_settle = !is_settled;
+      if (!delivery->is_handed) return true;  // it is applied after its last frame
+    } else if (!is_settled) {
+      bridge_.client.settle(session.channel, v1::role_sender, static_cast<uint32_t>(id),
+                            encoded.empty() ? Bytes(accepted_state) : Bytes(encoded));
+    }
+    places_.push_back(place);
+    return true;
+  });
+  for (const AmqpSession::Place& place : places_) {
+    if (session.order.empty()) {
+      apply(*bridge_.links.at(place.channel), place.tag);
+    } else {
+      session.order.push_back({AmqpSession::Step::Kind::outcome, place});
+    }
+  }
+  give_frames();
+}
+
+void Outcomes::give_frames() {
+  bridge_.say_as_client(frames_);
+  frames_.clear();
+}
+
+void Outcomes::apply(AmqpLink& link, uint64_t tag) {
+  if (!bridge_.is_open(link)) return;
+  Channel* const channel = bridge_.channel_of(link);
+  const Delivering* const delivery = link.receiver->deliveries.find(tag);
+  if (delivery != nullptr && (delivery->is_raw || delivery->revoked)) {
+    give_frames();
+    return put_settle(bridge_.up.outbox().tail(), link.channel, tag, delivery->wish);
+  }
+  if (channel == nullptr) return;
+  if (delivery == nullptr || channel->tags.owner(tag) != TagWindow::Owner::client) {
+    // A reply has taken it.
+    if (!channel->replied.empty()) channel->replied.settle(tag, false);
+  } else if (delivery->wish == Wish::requeue) {
+    give_frames();
+    bridge_.relay.requeue(*channel, tag);
+  } else if (delivery->wish == Wish::accept || !put_verdict(*channel, tag, *delivery)) {
+    put_settle(frames_, link.channel, tag, delivery->wish);
+  }
+}
+
+// False: the outcome has no reason, or the relay would refuse it on this queue.
+bool Outcomes::put_verdict(Channel& channel, uint64_t tag, const Delivering& delivery) {
+  const Composite state = v1::composite_of(v1::encoded_value(delivery.outcome));
+  if (state.descriptor != Descriptor::modified) return false;
+  const auto reason = v1::find_in_map(state[v1::Modified::message_annotations], reason_annotation).as_text();
+  const Input* const input = channel.inputs.find(tag);
+  if (!reason || input == nullptr || !input->copy || !input->plan->takes_verdicts()) return false;
+  proto::put_publish(frames_, channel.id,
+                     {delivery.wish == Wish::retry ? retry_exchange : fail_exchange, ""});
+  Buffer fields;
+  proto::put_field(fields, ack_header, static_cast<int64_t>(tag));
+  proto::put_field(fields, reason_header, reason->substr(0, reason_bytes_max));
+  proto::HeaderEdits edits;
+  edits.append = fields;
+  return proto::put_content_header(frames_, channel.id, {}, edits, bridge_.state.frame_bytes_max);
+}
+
+bool Outcomes::holds(const AmqpSession::Step& step) const {
+  using Kind = AmqpSession::Step::Kind;
+  if (step.kind != Kind::publish && step.kind != Kind::hop) return false;
+  AmqpLink& link = *bridge_.links.at(step.place.channel);
+  const Channel* const channel = bridge_.channel_of(link);
+  if (channel == nullptr || !channel->end.is_open()) return false;
+  // A hop travels on the private session, which the client's outcome could overtake.
+  if (step.kind == Kind::hop) return link.publisher->publishes.find(step.place.tag) != nullptr;
+  return channel->confirms.last_client_tag() < step.place.tag;
+}
+
+bool Outcomes::pump(AmqpSession& session) {
+  using Kind = AmqpSession::Step::Kind;
+  bool has_moved = false;
+  for (; !session.order.empty() && !holds(session.order.front()); has_moved = true) {
+    const AmqpSession::Step step = session.order.front();
+    session.order.pop_front();
+    if (step.kind == Kind::outcome) apply(*bridge_.links.at(step.place.channel), step.place.tag);
+    if (step.kind == Kind::detach || step.kind == Kind::end) give_frames();
+    if (step.kind == Kind::detach) endings_.close(*bridge_.links.at(step.place.channel));
+    if (step.kind == Kind::end) endings_.close(session);
+  }
+  give_frames();
+  return has_moved;
+}
+
+}  // namespace bellhop::amqp10

@@ -1,0 +1,37 @@
+// Outcomes: turns a consumer's outcomes into the relay's acks and nacks, and runs what waits behind an AMQP
+// session's publishes. One thread (the session's).
+//
+//   accepted                                   ack
+//   released; modified                         nack with requeue, so a retry
+//   rejected; modified, undeliverable-here     nack without requeue
+//   released after a drain                     a requeue that counts no attempt
+//   modified with x-bellhop-reason             a publish to bellhop.retry or bellhop.fail
+#pragma once
+
+#include "daemon/amqp10/endings.h"
+
+namespace bellhop::amqp10 {
+
+class Outcomes {
+ public:
+  Outcomes(Bridge& bridge, Endings& endings) : bridge_(bridge), endings_(endings) {}
+
+  void on_disposition(AmqpSession& session, const Composite& disposition);
+  // Runs the steps that no publish stands before. True: there was
+  // one. Precondition: no publish is being given to the relay.
+  bool pump(AmqpSession& session);
+  // The step is a publish that the relay has not let go yet.
+  bool holds(const AmqpSession::Step& step) const;
+
+ private:
+  void apply(AmqpLink& link, uint64_t tag);
+  bool put_verdict(Channel& channel, uint64_t tag, const Delivering& delivery);
+  void give_frames();
+
+  Bridge& bridge_;
+  Endings& endings_;
+  Buffer frames_;  // for the relay
+  std::vector<AmqpSession::Place> places_;
+};
+
+}  // namespace bellhop::amqp10
