@@ -121,6 +121,7 @@ Composite composite_of(const Value& value);
 
 // Leaves out trailing nulls.
 void put_composite(Buffer& out, const Composite& composite);
+size_t encoded_bytes(const Composite& composite);
 // For use as a field of another composite. The result borrows from `storage`, whose content it replaces.
 Value composite_value(Buffer& storage, const Composite& composite);
 

@@ -7,8 +7,8 @@
 namespace bellhop::proto::amqp10 {
 
 // Appends a field. A symbol becomes a string, a uuid its URN, and a timestamp loses its milliseconds. Nothing
-// is appended for a name of more than 255 bytes, a char, a decimal or a described value; within a list or a
-// map such a value becomes void. Precondition: the value is well-formed.
+// is appended for a name of more than 255 bytes, a char, a decimal, a described value or an array of items
+// without bytes; within a list such a value becomes void. Precondition: the value is well-formed.
 void put_as_field(Buffer& out, std::string_view name, const Value& value);
 // Appends a value: a table as a map with symbols for keys, and text that is not UTF-8 as binary.
 void put_as_value(Buffer& out, const Field& field);

@@ -59,7 +59,8 @@ class MessageSplitter {
 
  private:
   Bytes take_section_start(Bytes& in);
-  bool start_section(Descriptor descriptor, const Extent& extent, Bytes start);
+  bool start_section(const Extent& extent, Bytes start);
+  void start_body_section(Bytes start);
   bool fail(std::string problem);
 
   Sections sections_;
@@ -67,6 +68,7 @@ class MessageSplitter {
   Buffer lent_;   // such a start that was returned as part of the body
   Descriptor last_ = Descriptor::unknown;
   uint64_t left_bytes_ = 0;  // of the present section
+  bool is_in_body_ = false;
   size_t data_count_ = 0;
   std::string problem_;
 };

@@ -97,13 +97,21 @@ struct Described {
 // Both are null if the value is not described.
 Described described_of(const Value& value);
 
+struct Pair {
+  Value key;
+  Value value;
+};
+
 // Walks a list, an array, or a map's keys and values in turn; any other value has no items. When next()
 // returned nothing, ok() says whether count and size agreed. An array's items come without its descriptor.
 class Items {
  public:
   explicit Items(const Value& compound);
   std::optional<Value> next();
+  std::optional<Pair> next_pair();  // of a map
   bool ok() const { return ok_; }
+  // An array of values that are all code, such as nulls. At most 65,535 of them are accepted.
+  bool has_empty_items() const;
 
  private:
   Bytes rest_;
@@ -125,12 +133,8 @@ size_t begin_compound(Buffer& out);
 void end_list(Buffer& out, size_t begin, size_t item_count);
 void end_map(Buffer& out, size_t begin, size_t pair_count);
 
-struct Pair {
-  Value key;
-  Value value;
-};
 void put_map(Buffer& out, std::initializer_list<Pair> pairs);
-// An array of strings, symbols, lists or maps, all of `type`.
-void put_array(Buffer& out, Type type, std::span<const Value> items);
+// An array of strings, of symbols or of maps.
+void put_array(Buffer& out, Type item_type, std::span<const Value> items);
 
 }  // namespace bellhop::proto::amqp10

@@ -21,6 +21,7 @@ inline constexpr size_t view_frame_bytes_max = size_t{1024} * 1024;
 // What 0-9-1 says in a method. Borrows from the sections.
 struct ViewFacts {
   std::optional<std::string_view> to;
+  std::optional<std::string_view> former_to;  // x-bellhop-to
   std::string_view subject;
   std::string_view exchange, routing_key;  // of a delivery: x-exchange and x-routing-key, cut to 255 bytes
   bool redelivered = false;                // of a delivery: the opposite of first-acquirer
@@ -64,8 +65,8 @@ class ViewReader {
   Result<void> from_view(Sections& out, const ContentHeader& view, const ToClient& way);
 
  private:
-  Result<void> splice(Sections& out, const ContentHeader& view, const ToBroker* to_broker,
-                      const ToClient* to_client);
+  template <typename Way>
+  Result<void> splice(Sections& out, const ContentHeader& view, const Way& way);
 
   Sections original_;
   Buffer unchanged_view_;

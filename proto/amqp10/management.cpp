@@ -1,0 +1,37 @@
+#include "proto/amqp10/management.h"
+
+#include "proto/amqp10/composite.h"
+
+namespace bellhop::proto::amqp10 {
+
+void put_management_request(Buffer& out, uint64_t id, std::string_view method, std::string_view path,
+                            const Value& body) {
+  Composite properties{Descriptor::properties};
+  properties[Properties::message_id] = ulong_value(id);
+  properties[Properties::to] = string_value(path);
+  properties[Properties::subject] = string_value(method);
+  properties[Properties::reply_to] = string_value("$me");
+  put_composite(out, properties);
+  put_descriptor(out, Descriptor::value);
+  put_value(out, body);
+}
+
+Result<ManagementMessage> decode_management_message(Bytes payload) {
+  ManagementMessage message;
+  while (!payload.empty()) {
+    Value section;
+    if (!take_value(payload, section) || !is_well_formed(section))
+      return Error{"a management message has a malformed section"};
+    if (descriptor_of(section) == Descriptor::value) message.body = described_of(section).value;
+    if (descriptor_of(section) != Descriptor::properties) continue;
+    const Composite properties = composite_of(section);
+    message.path = properties.text(Properties::to);
+    message.subject = properties.text(Properties::subject);
+    message.id = properties[properties.has(Properties::correlation_id) ? Properties::correlation_id
+                                                                       : Properties::message_id];
+  }
+  if (message.subject.empty()) return Error{"a management message has no subject"};
+  return message;
+}
+
+}  // namespace bellhop::proto::amqp10
