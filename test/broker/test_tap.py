@@ -10,7 +10,7 @@ from support import amqp, slips
 from support.admin import Admin, Changes, open_socket
 from support.bellhop import run_cli
 from support.claims import MISSING, body_of, claim
-from support.rabbitmq import TIME_FACTOR, wait_until
+from support.rabbitmq import wait_until
 
 TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
 SECRET = "the-payload-of-a-customer"
