@@ -24,11 +24,11 @@ sys.path[:0] = [str(ROOT / "test"), str(ROOT / "deploy")]
 
 import pika  # noqa: E402
 import pika_unix  # noqa: E402
-from support.rabbitmq import Node, wait_until  # noqa: E402
+from support.rabbitmq import Node, free_port, wait_until  # noqa: E402
 
 CONFIG = """\
 listen:
-  - unix: {dir}/bellhop.sock
+  - unix: {dir}/bellhop.sock{tcp}
 broker:
   url: {broker}
   username: guest
@@ -269,11 +269,61 @@ def http_journey(node, bellhop, daemon_socket, store, folder):
     check("all queues are empty", wait_until(lambda: not any(node.queues().values()), 120, "empty queues"))
 
 
+def amqp10_journey(node, port, store):
+    from proton import Message
+    from proton.utils import BlockingConnection
+
+    def connect():
+        return BlockingConnection(f"amqp://app:secret@127.0.0.1:{port}", timeout=120, allowed_mechs="PLAIN")
+
+    stage(3, "The shop sends two orders in AMQP 1.0 (Qpid Proton, unchanged)")
+    orders = {1: SMALL, 2: LARGE * 10}  # more than RabbitMQ 4 takes
+    shop = connect()
+    sender = shop.create_sender("/exchanges/orders/order.new")
+    for number, body in orders.items():
+        sent = sender.send(Message(body, inferred=True, durable=True, subject="new order", properties={"order": number}))
+        check(f"order {number}, {show(body)}, to /exchanges/orders/order.new: accepted", sent.remote_state == sent.ACCEPTED)
+    shop.close()
+
+    stage(4, "What RabbitMQ and the store hold")
+    (_, _, small), (_, properties, claim) = peek(node, "fulfilment.validate", 2)
+    line("order 2 in RabbitMQ", f"{len(claim)} bytes: {claim!r}")
+    for name, value in sorted(properties.headers.items()):
+        line(f"  {name}", value)
+    check("the small order travels as it is", small == SMALL)
+    check("the large one is a claim, and the store has its payload", store.objects() == {claim[3:].decode(): orders[2]})
+
+    stage(5, "An ordinary receiver takes /queues/fulfilment.validate. It accepts order 1, and releases order 2")
+    worker = connect()
+    receiver = worker.create_receiver("/queues/fulfilment.validate", credit=10)
+    check("it got order 1", receiver.receive().body == SMALL)
+    receiver.accept()
+    check(f"and order 2: {show(orders[2])}", receiver.receive().body == orders[2])
+    released_at = time.monotonic()
+    receiver.release(delivered=False)
+    again = receiver.receive()
+    waited = time.monotonic() - released_at
+    check(f"order 2 came back {waited:.1f} s later, as attempt 2",
+          waited > 0.9 and again.annotations["x-acemq-attempt"] == 2 and again.body == orders[2])
+    receiver.accept()
+
+    stage(6, "With `advance: ack`, each accept sent its order on to /queues/fulfilment.dispatch")
+    receiver = worker.create_receiver("/queues/fulfilment.dispatch", credit=10)
+    for number, body in orders.items():
+        got = receiver.receive()
+        check(f"order {number} stands at step 1, with its bytes and its subject",
+              (got.properties["order"], got.annotations["x-acemq-route-position"], got.body, got.subject) == (number, 1, body, "new order"))
+        receiver.accept()
+    worker.close()
+    check("the scan was stored once: the store still has that one object", len(store.objects()) == 1)
+    check("all queues are empty", wait_until(lambda: not any(node.queues().values()), 120, "empty queues"))
+
+
 def usage(node, socket_path, store, config):
     print(f"""
 {bold('Everything is still running.')} Ctrl-C or SIGTERM ends it and removes it.
 
-   the socket      {socket_path}   (AMQP 0-9-1; any user and password)
+   the socket      {socket_path}   (AMQP; any user and password)
    RabbitMQ        {node.url}   (guest, guest)
    the store       {store.shown}
    configuration   {config}
@@ -292,7 +342,9 @@ def main():
     parser.add_argument("--bellhop", required=True, help=argparse.SUPPRESS)
     parser.add_argument("--keep", action="store_true", help="leave everything running, and say how to use it")
     parser.add_argument("--s3", action="store_true", help="the store is a bucket of an S3 server on this host, not a folder")
-    parser.add_argument("--http", action="store_true", help="publisher and workers speak HTTP")
+    protocol = parser.add_mutually_exclusive_group()
+    protocol.add_argument("--http", action="store_true", help="publisher and workers speak HTTP")
+    protocol.add_argument("--amqp10", action="store_true", help="they speak AMQP 1.0, and the broker is RabbitMQ 4")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
 
@@ -301,7 +353,7 @@ def main():
     node = daemon = store = None
     try:
         stage(1, "A private RabbitMQ")
-        node = Node.start(folder / "rabbitmq")
+        node = Node.start(None if options.amqp10 else folder / "rabbitmq")  # RabbitMQ 4 sees only its own root
         line("listening at", node.address)
         store = BucketStore(folder) if options.s3 else FolderStore(folder)
         if options.s3:
@@ -310,7 +362,9 @@ def main():
         stage(2, "bellhop, with this configuration")
         config = folder / "bellhop.yaml"
         later_steps = "shout, dispatch" if options.http else "dispatch"
-        config.write_text(CONFIG.format(dir=folder, broker=node.url, store=store.config, later_steps=later_steps) +
+        port = free_port()  # Proton opens no Unix sockets
+        tcp = f"\n  - {{ tcp: {port}, users: {{ app: secret }} }}" if options.amqp10 else ""
+        config.write_text(CONFIG.format(dir=folder, tcp=tcp, broker=node.url, store=store.config, later_steps=later_steps) +
                           (HTTP if options.http else ""))
         print("\n".join("   | " + text for text in config.read_text().splitlines()))
         with open(log_path, "wb") as log:
@@ -324,6 +378,8 @@ def main():
 
         if options.http:
             http_journey(node, options.bellhop, str(socket_path), store, folder)
+        elif options.amqp10:
+            amqp10_journey(node, port, store)
         else:
             journey(node, str(socket_path), store)
         print(f"\n{bold('All of it is as it should be.')}", flush=True)
