@@ -131,21 +131,6 @@ Type type_of(uint8_t code) {
   return type_by_code[code];
 }
 
-std::optional<uint64_t> Value::as_unsigned() const {
-  return type() >= Type::uint8 && type() <= Type::uint64 ? std::optional(bits) : std::nullopt;
-}
-
-std::optional<int64_t> Value::as_signed() const {
-  if ((type() < Type::int8 || type() > Type::int64) && type() != Type::timestamp) return std::nullopt;
-  const size_t unused_bits = 64 - 8 * width_of(code);
-  return static_cast<int64_t>(bits << unused_bits) >> unused_bits;
-}
-
-std::optional<std::string_view> Value::as_text() const {
-  if (type() < Type::binary || type() > Type::symbol) return std::nullopt;
-  return bellhop::as_text(content);
-}
-
 Value boolean_value(bool value) {
   return {value ? uint8_t{0x41} : uint8_t{0x42}, 0, {}};
 }

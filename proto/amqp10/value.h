@@ -54,9 +54,21 @@ struct Value {
   Type type() const { return type_of(code); }
   bool is_null() const { return code == 0x40; }
   bool is_true() const { return code == 0x41 || (code == 0x56 && bits != 0); }
-  std::optional<uint64_t> as_unsigned() const;      // of a ubyte, ushort, uint or ulong
-  std::optional<int64_t> as_signed() const;         // of a byte, short, int, long or timestamp
-  std::optional<std::string_view> as_text() const;  // of a string, symbol or binary
+  // Of a ubyte, ushort, uint or ulong.
+  std::optional<uint64_t> as_unsigned() const {
+    return type() >= Type::uint8 && type() <= Type::uint64 ? std::optional(bits) : std::nullopt;
+  }
+  // Of a byte, short, int, long or timestamp.
+  std::optional<int64_t> as_signed() const {
+    if ((type() < Type::int8 || type() > Type::int64) && type() != Type::timestamp) return std::nullopt;
+    const int unused_bits = 64 - (8 << ((code >> 4) - 5));  // codes 5x to 8x have 1 to 8 bytes
+    return static_cast<int64_t>(bits << unused_bits) >> unused_bits;
+  }
+  // Of a string, symbol or binary.
+  std::optional<std::string_view> as_text() const {
+    if (type() < Type::binary || type() > Type::symbol) return std::nullopt;
+    return bellhop::as_text(content);
+  }
   std::string_view text() const { return as_text().value_or(std::string_view{}); }
 };
 
