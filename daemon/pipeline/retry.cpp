@@ -31,7 +31,7 @@ bool is_set_aside(std::string_view name) {
   return is_death_header(name) || is_stand_in(name);
 }
 
-void put_retry_note(Buffer& fields, const RetryNote& note) {
+void put_retry_note(Buffer& fields, const RetryNote& note, bool with_annotation) {
   Buffer table;
   proto::put_field(table, "queue", note.queue);
   proto::put_field(table, "attempt", note.attempt);
@@ -43,7 +43,7 @@ void put_retry_note(Buffer& fields, const RetryNote& note) {
   if (!note.reason.empty()) proto::put_field(table, "reason", note.reason);
   if (!note.set_aside.empty()) proto::put_table_field(table, "headers", note.set_aside);
   proto::put_table_field(fields, retry_header, table);
-  proto::put_table_field(fields, retry_annotation, table);
+  if (with_annotation) proto::put_table_field(fields, retry_annotation, table);
 }
 
 Buffer fields_named(Bytes fields, bool (*is_wanted)(std::string_view name)) {
@@ -173,12 +173,14 @@ bool put_retry(Buffer& out, const RepublishOn& on, const Attempt& attempt, uint3
   const size_t before = out.size();
   const std::string wait = config::wait_queue_of(attempt.queue, delay_ms);
   proto::put_publish(out, on.channel, {wait, attempt.routing_key, true, false});
-  for (const bool is_whole : {true, false}) {
+  for (const auto& [is_whole, with_annotation] : {std::pair{true, true}, {false, true}, {false, false}}) {
     const Buffer set_aside =
         fields_named(header.value().header_fields(), is_whole ? is_set_aside : is_stand_in);
     Buffer fields = renamed;
-    put_retry_note(fields, {attempt.queue, attempt.exchange, attempt.routing_key,
-                            is_whole ? last_reason : std::string_view{}, next_number, set_aside, facts});
+    put_retry_note(fields,
+                   {attempt.queue, attempt.exchange, attempt.routing_key,
+                    is_whole ? last_reason : std::string_view{}, next_number, set_aside, facts},
+                   with_annotation);
     edits.append = fields;
     if (proto::put_content_header(out, on.channel, header.value(), edits, on.frame_bytes_max)) return true;
   }

@@ -51,7 +51,8 @@ TEST_CASE("a waiting copy has nothing that would end, spread or refuse it", "[re
                                       {"bellhop-claim-key", "k"},
                                       {"bellhop-expiration", "500"},
                                       {"bellhop-user-id", "bob"},
-                                      {"bellhop-retry", "(table)"}});
+                                      {"bellhop-retry", "(table)"},
+                                      {"x-bellhop-retry", "(table)"}});
   CHECK(property_in(copy.header, proto::expiration).empty());
   CHECK(property_in(copy.header, proto::user_id).empty());
   CHECK(texts_in(proto::find_field(fields_in(copy.header), "bellhop-retry")->value.subspan(4)) ==
@@ -153,6 +154,14 @@ TEST_CASE("a waiting copy goes without old deaths rather than not at all", "[ret
   Buffer frames;
   CHECK_FALSE(put_retry(frames, as_guest, first_attempt({{"a", std::string(4050, 'a')}}), 1000, 2, ""));
   CHECK(frames.empty());
+}
+
+TEST_CASE("a retry's note is also read under the name that AMQP 1.0 shows", "[retry]") {
+  Buffer fields;
+  proto::put_table_field(fields, "x-bellhop-retry", encoded_fields({{"queue", "q"}, {"attempt", "2"}}));
+  const Attempt attempt = attempt_of("q", "bellhop.return.q", "k", header_having(fields));
+  CHECK(attempt.number == 2);
+  CHECK(texts_in(fields_in(attempt.header)) == HeaderTexts{{"x-acemq-attempt", "2"}});
 }
 
 TEST_CASE("a replay starts the attempts again", "[retry]") {
