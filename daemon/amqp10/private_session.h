@@ -56,7 +56,7 @@ class PrivateSession {
   };
   // All that ends with the AMQP session.
   struct Live {
-    Window window{true};
+    Window window{false};
     OwnLink links[handle_count];
     IdMap<Request> sent;  // publishes, by delivery id
   };
