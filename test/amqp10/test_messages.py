@@ -155,7 +155,7 @@ def test_a_delivery_waits_for_its_store(site, begin, bellhop):
     marker.remove()
     stored.rename(daemon.folder / "away")
     receiver = session.receiver(at(queue), credit=2)
-    daemon.wait_log("deliveries wait")
+    daemon.wait_log("delivery held")
     (daemon.folder / "away").rename(stored)
     marker.restore()
     assert [receiver.receive().body for _ in range(2)] == [LARGE, b"behind it"]

@@ -95,7 +95,9 @@ def test_a_pipeline_whose_steps_speak_all_three(site, sidecar):
     clients = sidecar(pipelines={line.name: {"steps": steps}},
                       routes=[{"name": "orders", "match": {"exchange": "orders"}, "slip": {"pipeline": line.name}}])
     session, channel = clients.session, clients.channel
-    sent = Message(message(LARGE, **{**RICH, "message_id": "m1"}))
+    # RabbitMQ 4.3 closes the connection of a 0-9-1 consumer at an application property that is a UUID.
+    application = {name: value for name, value in RICH["application"].items() if name != "z"}
+    sent = Message(message(LARGE, **{**RICH, "message_id": "m1", "application": application}))
     send(session, "/exchanges/orders/new", sent.raw)
 
     checked = take(session, line.queue("check"))

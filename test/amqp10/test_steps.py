@@ -142,7 +142,8 @@ def test_a_hop_to_a_missing_queue_is_held(shop, site):
 
 def test_a_start_without_a_queue_is_not_accepted_and_repairs_its_pipeline(site, begin, bellhop):
     name = site.name("line")
-    session = begin(bellhop({"pipelines": {name: {"declare": True, "steps": ["a"]}},
+    session = begin(bellhop({"broker": {"username": "guest", "password": "guest"},
+                             "pipelines": {name: {"declare": True, "steps": ["a"]}},
                              "routes": [{"name": "all", "slip": {"pipeline": name}}]}))
     send(session, START, message(b"declared for a client of AMQP 1.0"))
     assert site.direct.call("queue.delete", queue=f"{name}.a").message_count == 1
