@@ -35,8 +35,6 @@ def begin(connect):
 @pytest.fixture
 def library(site):
     def start(name, daemon=None):
-        if name == "go-amqp" and not (rabbitmq.ROOT / "usr/share/gocode/src/github.com/Azure/go-amqp").exists():
-            pytest.skip(f"{rabbitmq.ROOT} was made without go-amqp: delete it")
         site.clients.append(Library(name, daemon.tcp if daemon else site.node.address, site.vhost))
         return site.clients[-1]
     return start

@@ -304,9 +304,9 @@ def test_a_worker_without_permission_to_hop_keeps_its_connection_and_its_input(s
     assert site.count(line.queue("b")) == 0
 
 
-def test_a_run_is_tracked(site, begin, bellhop):
+def test_a_run_is_tracked_and_traced(site, begin, bellhop, collector):
     line = Tracked(site, bellhop, {"name": "pick", "advance": "ack"}, "pack", {"name": "ship", "advance": "ack"},
-                   retry=["50ms"])
+                   retry=["50ms"], config={"traces": {"endpoint": collector.url}})
     session = begin(line.daemon)
     send(session, START, message(LARGE))
     pick, pack, ship = (session.receiver(at(line.queue(step)), credit=2) for step in ("pick", "pack", "ship"))
@@ -319,3 +319,7 @@ def test_a_run_is_tracked(site, begin, bellhop):
     history = line.history(delivery.annotations[slips.RUN], events=5)
     assert path_of(history) == [("start", "pick", 1), ("retry", "pick", 1), ("hop", "pick", 2), ("hop", "pack", 1),
                                 ("end", "ship", 1)]
+    spans = [span for span in collector.wait_spans(14) if span.name.split()[0] in ("wait", "step")]
+    assert [span.name.replace(f"{line.name}.", "") for span in spans] == [
+        f"{kind} {step}" for step in ("pick", "pick", "pack", "ship") for kind in ("wait", "step")]
+    assert {span.trace for span in spans} == set(history["trace_ids"])

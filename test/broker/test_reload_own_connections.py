@@ -1,53 +1,20 @@
 """Open sessions, leases and the spool's forwarder follow a reload: to a renewed OAuth 2 token, or to another broker."""
 
-import base64
-import hmac
-import json
-import time
-
 import pytest
 
 from support import amqp, http, rabbitmq, slips
 from support.backlog import bodies, config_for, message, wait_for, write_spool
-from support.bellhop import run_cli
+from support.oauth import oauth_node, reload_with, token
 from support.proxy import Proxy
 from support.publishing import KIB, declare, publisher
 
-KEY = b"k" * 33
 REFUSED = "broker does not take a spooled message"
-
-
-def reload_with(daemon, **broker):
-    config = json.loads(daemon.config_path.read_text())
-    config["broker"].update(broker)
-    daemon.config_path.write_text(json.dumps(config))
-    assert run_cli("reload", "--socket", daemon.admin_socket).returncode == 0
-
-
-def encoded(raw):
-    return base64.urlsafe_b64encode(raw).rstrip(b"=").decode()
-
-
-def token(*permissions):
-    claims = {"sub": "app", "aud": ["rabbitmq"], "exp": int(time.time()) + 86400,
-              "scope": [f"rabbitmq.{each}:*/*" for each in permissions]}
-    signed = ".".join(encoded(json.dumps(part).encode()) for part in ({"alg": "HS256", "kid": "k"}, claims))
-    return f"{signed}.{encoded(hmac.digest(KEY, signed.encode(), 'sha256'))}"
 
 
 @pytest.fixture
 def oauth_rabbit():
-    node = rabbitmq.Node.start(plugins=["rabbitmq_auth_backend_oauth2"], config="""
-auth_backends.1 = rabbit_auth_backend_internal
-auth_backends.2 = rabbit_auth_backend_oauth2
-auth_oauth2.resource_server_id = rabbitmq""")
-    try:
-        key = f'#{{<<"alg">> => <<"HS256">>, <<"kty">> => <<"oct">>, <<"k">> => <<"{encoded(KEY)}">>}}'
-        node.eval("application:set_env(rabbitmq_auth_backend_oauth2, key_config, "
-                  f'[{{signing_keys, #{{<<"k">> => {{map, {key}}}}}}}]).')
+    with oauth_node() as node:
         yield node
-    finally:
-        node.stop()
 
 
 def test_every_open_connection_gets_a_renewed_token(oauth_rabbit, bellhop, tmp_path):

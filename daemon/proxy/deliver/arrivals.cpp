@@ -167,7 +167,9 @@ bool Arrivals::on_header(Channel& channel) {
       }
     }
   }
-  note_wait(input, report_wait(state_.events, channel, attempt, input.is_redelivered));
+  // In AMQP 1.0 every message that has waited looks redelivered.
+  const bool is_repeated = input.is_redelivered && !(state_.is_translated && attempt.has_waited);
+  note_wait(input, report_wait(state_.events, channel, attempt, is_repeated));
   if (!is_input || out.plan == nullptr) return true;
   add_input(channel, std::move(input), attempt);
   if (out.has_copy) begin_copy(channel, attempt);
