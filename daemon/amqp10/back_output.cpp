@@ -14,7 +14,7 @@ Bytes state_of(const Delivering& delivery, const proto::Settle& settle, bool is_
   if (is_ack) return accepted_state;
   const bool agrees = settle.requeue ? delivery.wish == Wish::retry || delivery.wish == Wish::requeue
                                      : delivery.wish == Wish::discard;
-  if (agrees) return delivery.outcome;
+  if (agrees) return outcome_of(delivery);
   return settle.requeue ? released_state : rejected_state;
 }
 
@@ -87,8 +87,7 @@ void BackOutput::on_settle(AmqpLink& link, const proto::Settle& settle, bool is_
     if (std::exchange(delivery.drops_requeue, false)) return delivery.is_revoked_settled;
     bridge_.broker.settle(channel, v1::role_receiver, delivery.broker_id, state_of(delivery, settle, is_ack));
     if (delivery.awaits_settle)
-      bridge_.client.settle(channel, v1::role_sender, delivery.client_id,
-                            delivery.outcome.empty() ? Bytes(accepted_state) : Bytes(delivery.outcome));
+      bridge_.client.settle(channel, v1::role_sender, delivery.client_id, outcome_of(delivery));
     if (!delivery.is_handed) receiver.unhanded--;
     return true;
   });
@@ -134,7 +133,7 @@ void BackOutput::begin_publish(AmqpLink& link, Bytes header_payload) {
                       " bytes is not offloaded, and is larger than the broker's max_message_size (" +
                       std::to_string(publisher.broker_bytes_max) + ")");
   publish->is_passed = true;
-  link.session.held_publishes--;
+  link.session.let_go(*publish);
   link.outgoing.begin(link.handle, publish->is_settled);
   link.outgoing_tag = publish->is_settled ? 0 : tag;
   // Only bellhop makes a publish mandatory.

@@ -10,7 +10,8 @@ namespace {
 // The client gets what is left of the broker's window. So when an alarm closes that, the publishes that
 // bellhop has taken still fit, and no outcome has to wait behind them.
 uint32_t frames_for_client(const AmqpSession& session) {
-  return session.broker.room() - std::min(session.broker.room(), session.held_publishes);
+  const uint32_t room = std::min(session.broker.room(), client_window_frames_max);
+  return room - std::min(room, session.held_frames);
 }
 
 }  // namespace

@@ -19,6 +19,11 @@ inline constexpr uint8_t accepted_state[] = {0, 0x53, 0x24, 0x45};
 inline constexpr uint8_t rejected_state[] = {0, 0x53, 0x25, 0x45};
 inline constexpr uint8_t released_state[] = {0, 0x53, 0x26, 0x45};
 Buffer rejection(std::string_view condition, std::string_view description);
+inline Bytes outcome_of(const Delivering& delivery) {
+  return delivery.outcome != nullptr ? Bytes(*delivery.outcome) : Bytes(accepted_state);
+}
+
+inline constexpr uint32_t client_window_frames_max = 2048;
 
 struct Bridge {
   SessionState& state;

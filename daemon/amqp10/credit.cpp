@@ -41,12 +41,14 @@ uint64_t DeliveryCredit::on_arrival() {
 void DeliveryCredit::on_broker_flow(const LinkFlow& flow, std::vector<uint8_t> frame) {
   const uint32_t count = flow.delivery_count.value_or(brokers_count_);
   // Only a drain raises the count without a delivery.
-  const uint32_t advance = flow.drain ? count - brokers_count_ : 0;
+  uint32_t advance = flow.drain ? count - brokers_count_ : 0;
   brokers_count_ += advance;
   // Of two flows with nothing between them the later says it all, so a client cannot pile them up.
-  const bool replaces =
-      !waiting_.empty() && waiting_.back().behind == arrived_ && !waiting_.back().flow.drain;
-  if (replaces) waiting_.pop_back();
+  while (!waiting_.empty() && waiting_.back().behind == arrived_ &&
+         (flow.drain || !waiting_.back().flow.drain)) {
+    advance += waiting_.back().advance;
+    waiting_.pop_back();
+  }
   waiting_.push_back({arrived_, advance, {count, flow.credit, flow.drain}, std::move(frame)});
 }
 

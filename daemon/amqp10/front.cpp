@@ -14,6 +14,8 @@ namespace bellhop::amqp10 {
 namespace {
 
 constexpr size_t up_bytes_high = 256 * 1024;
+constexpr size_t unread_bytes_max = size_t{8} << 20;  // only answers pile up so far, never deliveries
+constexpr uint32_t held_publishes_max = 2 * client_window_frames_max;
 constexpr std::string_view stream_offset_filter = "rabbitmq:stream-offset-spec";
 
 // Messages for this address may have to go elsewhere, or the broker does not know it.
@@ -46,7 +48,8 @@ void consume(Bridge& bridge, AmqpLink& link, std::string_view address) {
 }
 
 bool Front::has_room() const {
-  return bridge_.up.pending() < up_bytes_high && !bridge_.broker.is_backed_up() && !memory_.over_budget();
+  return bridge_.up.pending() < up_bytes_high && !bridge_.broker.is_backed_up() && !memory_.over_budget() &&
+         bridge_.client.pending() < unread_bytes_max;
 }
 
 bool Front::is_idle() const {
@@ -204,6 +207,8 @@ bool Front::on_transfer(AmqpLink& link, const Composite& transfer, Bytes payload
   const uint64_t size_bytes = (link.partial != nullptr ? link.partial->size_bytes() : 0) + payload.size();
   if (link.partial == nullptr && !transfer.has(Transfer::delivery_id)) {
     endings_.fail(link, condition::invalid_field, "the first transfer of a message has no delivery-id");
+  } else if (session.held_publishes >= held_publishes_max) {
+    endings_.fail(session, condition::window_violation, "the client has sent far beyond its session window");
   } else if (transfer.flag(Transfer::aborted)) {
     link.partial.reset();
     bridge_.refuse(link, {.is_settled = true}, {});
@@ -224,6 +229,19 @@ bool Front::on_transfer(AmqpLink& link, const Composite& transfer, Bytes payload
     if (is_last) publish(link, Arrival(link.partial->arrival), {});
   }
   return true;
+}
+
+// What a publish may take of the broker's window. Precondition: header_ is its view.
+uint32_t Front::frames_of(const v1::Sections& sections, const proto::Publish& to) const {
+  constexpr uint32_t overhead_bytes = 64;  // of a transfer frame
+  const uint64_t frames = sections.message_bytes() / (bridge_.broker.frame_bytes_max() - overhead_bytes) + 1;
+  if (frames == 1) return 1;
+  const Bytes fields =
+      proto::decode_content_header(proto::whole_frame(header_).payload).value().header_fields();
+  const config::ClaimCheck& check =
+      bridge_.state.snapshot->routing->find(to.exchange, to.routing_key, fields).claim_check;
+  if (check.offloads() && sections.body_bytes >= check.threshold_bytes) return 1;
+  return static_cast<uint32_t>(std::min<uint64_t>(frames, client_window_frames_max));
 }
 
 // The message is `payload`, or the link's partial one.
@@ -258,9 +276,9 @@ void Front::publish(AmqpLink& link, const Arrival& arrival, Bytes payload) {
     to = {address->exchange, address->key_is_subject ? facts.value().subject.substr(0, UINT8_MAX)
                                                      : std::string_view(address->routing_key)};
   const uint64_t tag = ++publisher.last_tag;
-  publisher.publishes.add(
-      tag, {arrival.delivery_id, arrival.is_settled, false, destination_of(to.exchange, to.routing_key)});
-  link.session.held_publishes++;
+  link.session.hold(publisher.publishes.add(
+      tag, {arrival.delivery_id, arrival.is_settled, false, frames_of(*sections.value(), to),
+            destination_of(to.exchange, to.routing_key)}));
   const AmqpSession::Step step{
       to.exchange == next_exchange ? AmqpSession::Step::Kind::hop : AmqpSession::Step::Kind::publish,
       {link.channel, tag}};

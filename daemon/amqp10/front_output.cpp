@@ -115,7 +115,7 @@ void FrontOutput::on_confirm(AmqpLink& link, const proto::Settle& confirm, bool 
     }
     const Bytes outcome = is_nack ? Bytes(publish.outcome) : Bytes(accepted_state);
     if (!publish.is_passed) {
-      link.session.held_publishes--;
+      link.session.let_go(publish);
       bridge_.refuse(link, {publish.delivery_id, 0, publish.is_settled}, outcome);
     } else if (!publish.is_settled) {
       bridge_.client.settle(link.session.channel, v1::role_receiver, publish.delivery_id, outcome);

@@ -30,9 +30,6 @@ class IdMap {
     const size_t at = position_of(id);
     return at < slots_.size() && slots_[at].id == id && slots_[at].entry ? &*slots_[at].entry : nullptr;
   }
-  void erase(uint64_t id) {
-    sweep(id, id, [](uint64_t, const Entry&) { return true; });
-  }
   // Calls `visit(id, entry)` for those from `first` to `last`, and removes each for which it returns true.
   // `visit` must not add or remove any.
   template <typename Visit>

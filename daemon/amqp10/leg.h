@@ -66,6 +66,7 @@ class Leg {
   void end_range();
   bool is_backed_up() const { return outbox_.pending() >= pending_bytes_high; }
   size_t pending() const { return outbox_.pending(); }
+  uint32_t frame_bytes_max() const { return frame_bytes_max_; }
   // Nothing more is written: the peer has had its close, or is gone.
   void mute();
   bool is_muted() const { return is_muted_; }

@@ -30,7 +30,7 @@ void Links::remove(AmqpLink& link) {
   const uint16_t channel = link.channel;
   if (link.publisher) {
     link.publisher->publishes.sweep(0, UINT64_MAX, [&session](uint64_t, const Publishing& each) {
-      if (!each.is_passed) session.held_publishes--;
+      if (!each.is_passed) session.let_go(each);
       return true;
     });
     session.sent.sweep(0, UINT64_MAX,

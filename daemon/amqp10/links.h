@@ -23,7 +23,7 @@ struct AmqpSession;
 struct Ending {
   bool client_said = false, broker_said = false, client_told = false, broker_told = false;
   bool is_asked = false;              // by the client or by bellhop; it may wait behind publishes
-  bool is_closing = false;            // and no longer does
+  bool is_closing = false;            // those publishes have gone
   Buffer client_frame, broker_frame;  // what they said
   Buffer error;                       // bellhop's own, encoded
 
@@ -35,11 +35,12 @@ struct Publishing {
   uint32_t delivery_id = 0;
   bool is_settled = false;
   bool is_passed = false;  // to the broker
+  uint32_t frames = 1;     // of the broker's window, at most
   size_t destination = 0;  // a hash of the exchange and key that the client named
   Buffer outcome = {};     // encoded; empty for `accepted`
 };
 
-// For the report if it finds no queue.
+// What is logged if the start of a slip finds no queue.
 struct SlipStart {
   std::string exchange, routing_key, message_id, run;
 };
@@ -69,7 +70,8 @@ struct Delivering {
   bool is_handed = false;      // the client has all of it
   bool awaits_settle = false;  // the client's outcome came unsettled
   Wish wish = Wish::none;
-  Buffer outcome = {};  // the client's, encoded; empty for `accepted`
+  std::shared_ptr<const Buffer> outcome =
+      {};  // the client's, encoded, for a whole range; null for `accepted`
   // The broker has taken it back, with this state. The relay's requeue is then not passed on.
   std::optional<Buffer> revoked = {};
   bool is_revoked_settled = false, drops_requeue = false;
@@ -134,6 +136,15 @@ struct AmqpSession {
   explicit AmqpSession(uint16_t its_channel) : channel(its_channel) {}
   // The client's transfers and dispositions are dropped.
   bool is_ending() const { return end.is_asked || end.broker_said; }
+  // A publish is held from its last transfer until it is passed on or answered.
+  void hold(const Publishing& publish) {
+    held_publishes++;
+    held_frames += publish.frames;
+  }
+  void let_go(const Publishing& publish) {
+    held_publishes--;
+    held_frames -= publish.frames;
+  }
 
   const uint16_t channel;  // of AMQP 1.0
   Window client{false}, broker{true};
@@ -141,7 +152,7 @@ struct AmqpSession {
   IdMap<Sent> sent;                     // by the broker leg's delivery id
   IdMap<Place> handed;                  // by the client leg's
   std::list<Step> order;
-  uint32_t held_publishes = 0;  // taken from the client, and neither passed on nor answered
+  uint32_t held_publishes = 0, held_frames = 0;
   size_t backlogs = 0;
   std::optional<uint64_t> blocked_since_ms;  // the client's window holds a delivery up
   Ending end;

@@ -52,8 +52,6 @@ class Opening {
   void run();
   // The client has the broker's `open`.
   bool is_done() const { return step_ == Step::done; }
-  // The broker's `open` waits for the pipelines' declarations.
-  bool awaits_pipelines() const { return step_ == Step::pipelines; }
   const Terms& terms() const { return terms_; }
   const std::string& client_user() const { return client_user_; }
 
@@ -96,8 +94,8 @@ class Opening {
   const Parts parts_;
   Step step_ = Step::client_header;
   const config::BrokerUrl* url_ = nullptr;
-  bool has_sasl_ = false;                                // the client's leg has
-  bool offers_plain_ = false, offers_external_ = false;  // the broker does
+  bool has_sasl_ = false;                                // the client began with SASL
+  bool offers_plain_ = false, offers_external_ = false;  // the broker's mechanisms
   std::string client_user_;
   std::string_view refusal_condition_;  // not empty: bellhop plays the broker
   std::string refusal_text_;

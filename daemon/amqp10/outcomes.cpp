@@ -33,10 +33,10 @@ void Outcomes::on_disposition(AmqpSession& session, const Composite& disposition
   const bool is_outcome = disposition.has(Disposition::state) && state.descriptor != Descriptor::received;
   if (disposition.flag(Disposition::role) != v1::role_receiver || !ids || (!is_settled && !is_outcome))
     return;
-  Buffer encoded;
-  if (is_outcome && state.descriptor != Descriptor::accepted)
-    v1::put_value(encoded, disposition[Disposition::state]);
-  if (!is_outcome) put(encoded, released_state);  // RabbitMQ's default outcome
+  const auto encoded = state.descriptor == Descriptor::accepted ? nullptr : std::make_shared<Buffer>();
+  // RabbitMQ's default outcome is `released`.
+  if (encoded != nullptr)
+    is_outcome ? v1::put_value(*encoded, disposition[Disposition::state]) : put(*encoded, released_state);
   places_.clear();
   session.handed.sweep(ids->first, ids->second, [&](uint64_t id, const AmqpSession::Place& place) {
     Receiver& receiver = *bridge_.links.at(place.channel)->receiver;
@@ -48,7 +48,7 @@ void Outcomes::on_disposition(AmqpSession& session, const Composite& disposition
       if (!delivery->is_handed) return true;  // it is applied after its last frame
     } else if (!is_settled) {
       bridge_.client.settle(session.channel, v1::role_sender, static_cast<uint32_t>(id),
-                            encoded.empty() ? Bytes(accepted_state) : Bytes(encoded));
+                            encoded == nullptr ? Bytes(accepted_state) : Bytes(*encoded));
     }
     places_.push_back(place);
     return true;
@@ -90,7 +90,7 @@ void Outcomes::apply(AmqpLink& link, uint64_t tag) {
 
 // False: the outcome has no reason, or the relay would refuse it on this queue.
 bool Outcomes::put_verdict(Channel& channel, uint64_t tag, const Delivering& delivery) {
-  const Composite state = v1::composite_of(v1::encoded_value(delivery.outcome));
+  const Composite state = v1::composite_of(v1::encoded_value(outcome_of(delivery)));
   if (state.descriptor != Descriptor::modified) return false;
   const auto reason = v1::find_in_map(state[v1::Modified::message_annotations], reason_annotation).as_text();
   const Input* const input = channel.inputs.find(tag);

@@ -17,8 +17,8 @@ class Outcomes {
   Outcomes(Bridge& bridge, Endings& endings) : bridge_(bridge), endings_(endings) {}
 
   void on_disposition(AmqpSession& session, const Composite& disposition);
-  // Runs the steps that no publish stands before. True: there was
-  // one. Precondition: no publish is being given to the relay.
+  // Runs the steps that no publish stands before. True: there was one.
+  // Precondition: no publish is being given to the relay.
   bool pump(AmqpSession& session);
   // The step is a publish that the relay has not let go yet.
   bool holds(const AmqpSession::Step& step) const;

@@ -79,7 +79,7 @@ void PrivateSession::renew_secret(std::string_view password) {
   Request request{Request::Kind::secret};
   v1::put_management_request(request.body, ++last_request_id_, "PUT", "/auth/tokens",
                              v1::binary_value(as_bytes(password)));
-  // Before all that waits: an alarm may hold that up for longer than the token lasts.
+  // Before all that waits, which may need the new token.
   waiting_.insert(outgoing_.is_active() ? std::next(waiting_.begin()) : waiting_.begin(), std::move(request));
 }
 
@@ -193,8 +193,9 @@ void PrivateSession::refuse(const Value& error) {
   const std::optional<Request> asked = std::exchange(asked_, std::nullopt);
   const Refusal refusal =
       refusal_of(reply_code_of(error), v1::composite_of(error).text(v1::ErrorField::description));
-  const bool is_secret = asked ? asked->kind == Request::Kind::secret
-                               : !waiting_.empty() && waiting_.front().kind == Request::Kind::secret;
+  const bool is_secret =
+      asked ? asked->kind == Request::Kind::secret
+            : live_->sent.empty() && !waiting_.empty() && waiting_.front().kind == Request::Kind::secret;
   if (!is_secret) return refuse(refusal, asked ? asked->method : proto::method::basic_publish);
   tell_trouble("login", "token", "the broker does not take the new password",
                bridge_.state.who({{"reason", refusal.text}}));

@@ -55,8 +55,6 @@ class Window {
   }
 
   // --- receiving ---
-  // The frames that the peer may still send.
-  uint32_t offered() const { return offered_; }
   // The peer is to be told if it may have `frames` from now on: 0 at once, more when it has only half as
   // many.
   bool is_due(uint32_t frames, bool closes) const {

@@ -76,8 +76,8 @@ class LocalObject {
                     std::function<void(Result<Piece>)> done) = 0;
   // Before the first read, by a caller that looks at the bytes: no piece will be a mapped file's.
   virtual void never_map() {}
-  // read(), for a caller on a store's thread that looks at the bytes. Nothing: it would have to wait for a
-  // disk or a network, so call read().
+  // read(), for a caller that looks at the bytes. Nothing: it would have to wait for a disk or a network, so
+  // call read().
   virtual std::optional<Result<Piece>> read_cached(uint64_t /*offset*/, size_t /*count*/) { return {}; }
 };
 

@@ -173,7 +173,7 @@ bool put_retry(Buffer& out, const RepublishOn& on, const Attempt& attempt, uint3
   const size_t before = out.size();
   const std::string wait = config::wait_queue_of(attempt.queue, delay_ms);
   proto::put_publish(out, on.channel, {wait, attempt.routing_key, true, false});
-  for (const auto& [is_whole, with_annotation] : {std::pair{true, true}, {false, true}, {false, false}}) {
+  for (const auto& [is_whole, with_annotation] : {std::pair{true, true}, {true, false}, {false, false}}) {
     const Buffer set_aside =
         fields_named(header.value().header_fields(), is_whole ? is_set_aside : is_stand_in);
     Buffer fields = renamed;

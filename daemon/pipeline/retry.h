@@ -74,8 +74,8 @@ struct RepublishOn {
 // them, are the caller's to append. False, and nothing appended: the header is malformed or does not fit.
 
 // To the exchange config::wait_queue_of(queue, delay_ms). It comes back as attempt `next_number`. `reason`
-// may be empty. Where the header is too large it goes without the message's earlier deaths and the reason,
-// and then without x-bellhop-retry.
+// may be empty. Where the header is too large it goes without x-bellhop-retry, and then without the message's
+// earlier deaths and the reason.
 bool put_retry(Buffer& out, const RepublishOn& on, const Attempt& attempt, uint32_t delay_ms,
                int64_t next_number, std::string_view reason, const WaitFacts& facts = {});
 // To the queue config::dead_letter_queue_of(queue), as a park with `error` in x-acemq-error.

@@ -209,7 +209,9 @@ Stamped Stamper::write(Buffer& out, uint16_t channel, const StampInput& input, s
     if (!proto::find_field(table, fixed.name)) put(fields_, fixed.encoded);
   }
 
-  stamped.message_id = fill_in(edits, plan, header, uuids_, message_id_);
+  stamped.message_id = fills_few_ids_ && !is_start && !facts.has_slip && !plan.stamp.envelope
+                           ? header.text(proto::message_id)
+                           : fill_in(edits, plan, header, uuids_, message_id_);
   if (plan.stamp.envelope) {
     proto::put_envelope(fields_, header,
                         {stamped.message_id, input.publish.routing_key, epoch_ms(), input.origin});

@@ -64,7 +64,9 @@ bool had_no_table(Bytes fields);
 // One owner, one thread (the session's); hot path.
 class Stamper {
  public:
-  explicit Stamper(proto::UuidGenerator& uuids) : uuids_(uuids) {}
+  // `fills_few_ids`, for AMQP 1.0: only a message with a slip or an envelope gets a message id.
+  explicit Stamper(proto::UuidGenerator& uuids, bool fills_few_ids = false)
+      : uuids_(uuids), fills_few_ids_(fills_few_ids) {}
   // Appends both frames to `out`, or says that the client's own serve, or refuses (406 an unreadable slip or
   // one that leads nowhere, 311 a header that does not fit frame_bytes_max with what the route adds: its
   // slip, headers and envelope). A filled-in message id, the claim's headers and a filled-in delivery mode
@@ -77,6 +79,7 @@ class Stamper {
   Stamped replace_slip(Buffer& out, uint16_t channel, const StampInput& input, size_t frame_bytes_max);
 
   proto::UuidGenerator& uuids_;
+  const bool fills_few_ids_;
   Buffer fields_;        // scratch: header fields to append
   Buffer without_slip_;  // the content header of a publish whose slip was copied
   std::string exchange_, routing_key_;

@@ -29,8 +29,7 @@ std::optional<std::string> decoded_name(std::string_view text, bool is_deprecate
 std::optional<Address> decoded_address(std::string_view exchange, std::string_view key, bool is_deprecated) {
   auto exchange_name = decoded_name(exchange, is_deprecated), routing_key = decoded_name(key, is_deprecated);
   if (!exchange_name || !routing_key || (exchange.empty() && key.empty())) return std::nullopt;
-  return Address{std::move(*exchange_name), std::move(*routing_key), is_deprecated,
-                 is_deprecated && key.empty()};
+  return Address{std::move(*exchange_name), std::move(*routing_key), is_deprecated && key.empty()};
 }
 
 // `path`: X or X/K.

@@ -18,7 +18,6 @@ inline constexpr std::string_view management_address = "/management";
 struct Address {
   std::string exchange;
   std::string routing_key;
-  bool is_deprecated = false;   // RabbitMQ 4.3 refuses these by default; earlier ones may declare the queue
   bool key_is_subject = false;  // /exchange/X: each message's subject is its routing key
 
   bool is_queue() const { return exchange.empty(); }

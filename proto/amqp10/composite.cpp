@@ -231,11 +231,6 @@ Value composite_value(Buffer& storage, const Composite& composite) {
   return encoded_value(storage);
 }
 
-Value outcome_value(Descriptor outcome) {
-  static constexpr uint8_t accepted[] = {0x53, 0x24, 0x45}, released[] = {0x53, 0x26, 0x45};
-  return {0x00, 0, outcome == Descriptor::accepted ? accepted : released};
-}
-
 Value error_value(Buffer& storage, std::string_view condition, std::string_view description) {
   return composite_value(
       storage, {Descriptor::error, {symbol_value(condition), string_value(valid_description(description))}});

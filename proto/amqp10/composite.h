@@ -94,7 +94,7 @@ struct Properties { enum : uint8_t { message_id, user_id, to, subject, reply_to,
 
 inline constexpr bool role_sender = false, role_receiver = true;
 inline constexpr uint8_t settle_mode_unsettled = 0, settle_mode_settled = 1, settle_mode_mixed = 2;
-inline constexpr uint8_t sasl_ok = 0, sasl_auth = 1, sasl_sys = 2;
+inline constexpr uint8_t sasl_ok = 0, sasl_auth = 1;
 
 // Borrows what its values borrow. To make one: Composite{Descriptor::detach, {uint_value(handle)}}.
 struct Composite {
@@ -125,8 +125,6 @@ size_t encoded_bytes(const Composite& composite);
 // For use as a field of another composite. The result borrows from `storage`, whose content it replaces.
 Value composite_value(Buffer& storage, const Composite& composite);
 
-// Accepted or released, which have no fields. The result borrows nothing.
-Value outcome_value(Descriptor outcome);
 // These borrow from `storage` in the same way. A description is cut to 400 bytes, so that it fits the
 // smallest frame, and made valid UTF-8.
 Value error_value(Buffer& storage, std::string_view condition, std::string_view description);
@@ -151,7 +149,6 @@ inline constexpr std::string_view window_violation = "amqp:session:window-violat
 inline constexpr std::string_view handle_in_use = "amqp:session:handle-in-use";
 inline constexpr std::string_view unattached_handle = "amqp:session:unattached-handle";
 inline constexpr std::string_view detach_forced = "amqp:link:detach-forced";
-inline constexpr std::string_view transfer_limit_exceeded = "amqp:link:transfer-limit-exceeded";
 inline constexpr std::string_view message_size_exceeded = "amqp:link:message-size-exceeded";
 }  // namespace condition
 

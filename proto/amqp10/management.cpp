@@ -27,8 +27,6 @@ Result<ManagementMessage> decode_management_message(Bytes payload) {
     const Composite properties = composite_of(section);
     message.path = properties.text(Properties::to);
     message.subject = properties.text(Properties::subject);
-    message.id = properties[properties.has(Properties::correlation_id) ? Properties::correlation_id
-                                                                       : Properties::message_id];
   }
   if (message.subject.empty()) return Error{"a management message has no subject"};
   return message;

@@ -9,7 +9,6 @@ namespace bellhop::proto::amqp10 {
 
 // Borrows from the message.
 struct ManagementMessage {
-  Value id;                  // a request's message-id, a response's correlation-id
   std::string_view subject;  // a request's method, a response's status code
   std::string_view path;     // of a request
   Value body;                // mostly a map; an error's text

@@ -73,23 +73,13 @@ class MessageSplitter {
   std::string problem_;
 };
 
-// Gives out a message in order, while its body arrives in pieces. `emit` is called with Bytes, never empty,
-// that point into the sections or the piece. Borrows the sections.
-//
-//   MessageJoiner joiner(sections);
-//   joiner.add({}, emit);      // the head; the whole message if it has no body
-//   joiner.add(piece, emit);   // for each piece; the last one is followed by the footer
+// Gives out a message in order, while its body arrives in pieces. Borrows the sections.
 class MessageJoiner {
  public:
   explicit MessageJoiner(const Sections& sections) : sections_(&sections) {}
 
-  // Precondition: all pieces together have at most sections.body_bytes.
-  template <typename Emit>
-  void add(Bytes piece, Emit&& emit) {
-    for (Bytes part = next(piece); !part.empty(); part = next(piece)) emit(part);
-  }
-  // The same, one part at a time: takes what it returns of the body off `piece`. Empty: it needs the next
-  // piece, or is done.
+  // The next part, which points into the sections or is taken off `piece`. Empty: it needs the next piece, or
+  // is done. Precondition: all pieces together have at most sections.body_bytes.
   Bytes next(Bytes& piece);
 
  private:

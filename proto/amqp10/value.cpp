@@ -55,7 +55,7 @@ bool has_bits(uint8_t code) {
   return code >= 0x40 && code < 0x90;
 }
 
-uint64_t load_bits(const uint8_t* at, size_t width) {
+inline uint64_t load_bits(const uint8_t* at, size_t width) {
   if (width == 1) return *at;
   if (width == 4) return load_u32(at);
   if (width == 8) return load_u64(at);
@@ -68,7 +68,7 @@ uint8_t* store_bits(uint8_t* at, uint64_t bits, size_t width) {
 }
 
 // Takes what follows a code. Precondition: the code is known, and is not that of a described value.
-bool take_encoded(Bytes& in, uint8_t code, Value& value) {
+inline bool take_encoded(Bytes& in, uint8_t code, Value& value) {
   const size_t width = width_of(code);
   if (in.size() < width) return false;
   if (has_bits(code)) {

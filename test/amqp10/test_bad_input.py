@@ -138,6 +138,29 @@ def test_unfinished_messages_are_limited_and_kept_on_disk(site, begin, daemon):
     assert session.wait_ended().condition == "amqp:resource-limit-exceeded"
 
 
+def test_a_large_outcome_for_many_deliveries_is_kept_once(site, begin, daemon):
+    queue, session, count = site.queue(), begin(daemon), 3000
+    send(session, at(queue), *[message(b"x")] * count)
+    receiver = session.receiver(at(queue), credit=count)
+    deliveries = [receiver.receive() for _ in range(count)]
+    session.settle(deliveries[0], deliveries[-1], "rejected",
+                   error=Composite("error", condition="app:long", description="x" * 120 * KIB))
+    session.connection.close()
+    assert site.count(queue) == 0
+
+
+def test_a_client_that_ignores_its_window_and_does_not_read_loses_its_session(site, begin, daemon):
+    session = begin(daemon)
+    sender = session.sender("/exchanges/bellhop.next")  # which refuses each message, so the broker holds nothing up
+    sender.wait(lambda: sender.credit_left, "credit")
+    transfers = (frame(0, Composite("transfer", handle=sender.handle, delivery_id=number, delivery_tag=b"%d" % number,
+                                    message_format=0), message(b"x")) for number in range(200_000))
+    session.connection.sock.settimeout(90)
+    while "window-violation" not in daemon.log:
+        session.connection.sock.sendall(b"".join(next(transfers) for _ in range(1000)))
+    session.connection.abort()
+
+
 def test_too_many_links_end_their_session(site, begin, small):
     address, session = at(site.queue()), begin(small({"limits": {"channels_per_session": 10}}))
     for _ in range(10):

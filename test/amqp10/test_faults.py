@@ -9,7 +9,7 @@ import zlib
 
 import pytest
 
-from common import DURABLE, FULL_SIZE, LARGE, MIB, QUIET_S, at, chosen_seed, take, with_tcp
+from common import DURABLE, FULL_SIZE, KIB, LARGE, MIB, QUIET_S, at, chosen_seed, take, with_tcp
 from libraries import able_to
 from support import amqp10, slips
 from support.amqp10 import Ended, data_head, message
@@ -82,6 +82,32 @@ def test_an_alarm_closes_the_window_and_parks_and_retries_wait_for_its_end(site,
     later = [receiver.receive() for _ in range(2)]
     assert {each.body: each.annotations.get(ATTEMPT, 1) for each in later} == {b"fails": 2, LARGE: 1}
     site.wait_count(f"{queue}.parked", 1)
+
+
+@pytest.fixture
+def narrow_window(site):
+    site.node.eval("application:set_env(rabbit, max_incoming_window, 12).")
+    yield
+    site.node.eval("application:set_env(rabbit, max_incoming_window, 400).")
+
+
+def test_publishes_that_bellhop_holds_at_an_alarm_hold_up_no_accept(site, connect, bellhop, gate, narrow_window):
+    """They have more frames than the broker's window, and wait behind an upload."""
+    inputs, results, stored = site.queue(), site.queue(word="results"), body_of(512 * KIB)
+    site.put(inputs, b"job")
+    connection = connect(bellhop({"claim_check": {"threshold": "512KiB"}}, env=gate.env))
+    publishing, delivery = connection.session(), connection.session().receiver(at(inputs), credit=1).receive()
+    sender = publishing.sender(at(results))
+    gate.close(len(stored))
+    transfers = [sender.send(message(body)) for body in [stored] + [bytes(300 * KIB)] * 6]
+    connection.listen(2 * QUIET_S)
+    with alarm(site.node):
+        gate.open()
+        assert transfers[1].outcome() == "accepted"
+        connection.listen(2 * QUIET_S)
+        delivery.accept()
+        wait_until(lambda: queue_count(site.node, inputs) == 0, PATIENCE_S, "the accept at the broker")
+    assert {each.outcome() for each in transfers} == {"accepted"}
 
 
 def test_a_consumer_timeout_reaches_the_worker_and_costs_no_attempt(site, begin, bellhop):
@@ -206,7 +232,8 @@ def test_nothing_accepted_is_lost(site, bellhop, tmp_path):
     dice, store, away = random.Random(chosen_seed()), tmp_path / "claims", tmp_path / "away"
     store.mkdir()
     line = slips.Line(site.direct, site.name("line"), "check", "ship", queues=False)
-    config = {"stores": {"claims": {"type": "filesystem", "path": str(store)}},
+    config = {"broker": {"username": "guest", "password": "guest"},
+              "stores": {"claims": {"type": "filesystem", "path": str(store)}},
               "pipelines": {line.name: {"declare": True, "advance": "ack", "retry": ["100ms"] * 30,
                                         "steps": line.steps}},
               "routes": [{"name": "orders", "match": {"exchange": "orders"}, "slip": {"pipeline": line.name}}]}

@@ -4,7 +4,7 @@ import pytest
 
 from common import LARGE, at, send, take, with_tcp
 from support import amqp10
-from support.amqp10 import Ended, message
+from support.amqp10 import Composite, Ended, Symbol, message
 from support.proxy import Proxy
 from support.publishing import open_payloads
 from support.rabbitmq import wait_until
@@ -115,6 +115,14 @@ def test_a_deleted_queue_detaches_its_consumer_as_at_the_broker(site, begin, bel
     receivers = [begin(where).receiver(at(queue), credit=1) for where in (None, bellhop())]
     site.direct.call("queue.delete", queue=queue)
     assert [each.wait_ended().condition for each in receivers] == ["amqp:resource-deleted"] * 2
+
+
+def test_a_dynamic_source_takes_replies_of_any_size(site, begin, bellhop):
+    session = begin(bellhop())
+    receiver = session.receiver(None, credit=2, source=Composite(
+        "source", dynamic=True, expiry_policy=Symbol("link-detach"), capabilities=Symbol("temporary-queue")))
+    send(session, receiver.remote.source.address, message(b"small"), message(LARGE))
+    assert [receiver.receive().body for _ in range(2)] == [b"small", LARGE]
 
 
 def test_management_passes(site, begin, bellhop):

@@ -319,7 +319,7 @@ def test_a_run_is_tracked_and_traced(site, begin, bellhop, collector):
     history = line.history(delivery.annotations[slips.RUN], events=5)
     assert path_of(history) == [("start", "pick", 1), ("retry", "pick", 1), ("hop", "pick", 2), ("hop", "pack", 1),
                                 ("end", "ship", 1)]
-    spans = [span for span in collector.wait_spans(14) if span.name.split()[0] in ("wait", "step")]
+    spans = [span for span in collector.wait_spans(13) if span.name.split()[0] in ("wait", "step")]
     assert [span.name.replace(f"{line.name}.", "") for span in spans] == [
         f"{kind} {step}" for step in ("pick", "pick", "pack", "ship") for kind in ("wait", "step")]
     assert {span.trace for span in spans} == set(history["trace_ids"])

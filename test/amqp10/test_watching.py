@@ -43,4 +43,5 @@ def test_tap_shows_each_message_and_no_content(site, begin, bellhop, tap):
     assert [(line["direction"], line["routing_key"], line["size"], line.get("key"), line.get("trace_id"))
             for line in lines] == [(direction, queue, *facts) for direction in ("publish", "delivery")
                                    for facts in ((len(SECRET), None, TRACE), (len(LARGE), key, None))]
+    assert not any(line.get("message_id") for line in lines)
     assert lines[2]["queue"] == queue and SECRET not in json.dumps(lines) + daemon.log

@@ -30,7 +30,8 @@ Buffer message_from(const Buffer& view_frame, Bytes body, const Way& way) {
   const auto view = decode_content_header(whole_frame(view_frame).payload);
   check(ViewReader().from_view(sections, view.value(), way).ok());
   Buffer out;
-  MessageJoiner(sections).add(body, [&out](Bytes part) { put(out, part); });
+  MessageJoiner joiner(sections);
+  for (Bytes part = joiner.next(body); !part.empty(); part = joiner.next(body)) put(out, part);
   check(out.size() == sections.message_bytes());
   return out;
 }

@@ -104,21 +104,26 @@ void BodyStream::pump() {
   // may change until then (LocalObject::read).
   const uint64_t frame_payload_bytes = state_.frame_bytes_max - proto::frame_overhead_bytes;
   const uint64_t last_bytes = last_frame_bytes(size, frame_payload_bytes);
-  const uint64_t piece_bytes = std::max<uint64_t>(read_bytes / frame_payload_bytes, 1) * frame_payload_bytes;
+  const uint64_t piece_bytes =
+      state_.is_translated ? read_bytes
+                           : std::max<uint64_t>(read_bytes / frame_payload_bytes, 1) * frame_payload_bytes;
   const uint64_t left = size - stream_->offset;
   stream_->is_at_last = left <= last_bytes;
   if (stream_->is_at_last && !client_outbox_.empty()) return;
   const auto count =
       static_cast<size_t>(stream_->is_at_last ? left : std::min(piece_bytes, left - last_bytes));
   stream_->reading = true;
-  stream_->delivery->object->read(stream_->offset, count, executor_,
-                                  [this, weak = std::weak_ptr(stream_->delivery)](Result<Piece> piece) {
-                                    auto alive = weak.lock();
-                                    if (alive == nullptr || !stream_ || stream_->delivery != alive) return;
-                                    stream_->reading = false;
-                                    if (!piece) return break_off(piece.error());
-                                    write(std::move(piece.value()));
-                                  });
+  auto done = [this, weak = std::weak_ptr(stream_->delivery)](Result<Piece> piece) {
+    auto alive = weak.lock();
+    if (alive == nullptr || !stream_ || stream_->delivery != alive) return;
+    stream_->reading = false;
+    if (!piece) return break_off(piece.error());
+    write(std::move(piece.value()));
+  };
+  LocalObject& object = *stream_->delivery->object;
+  if (auto cached = state_.is_translated ? object.read_cached(stream_->offset, count) : std::nullopt)
+    return executor_->post([done, piece = std::move(*cached)] { done(piece); });
+  object.read(stream_->offset, count, executor_, std::move(done));
 }
 
 bool BodyStream::may_read_last() const {

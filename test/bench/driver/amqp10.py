@@ -89,6 +89,7 @@ def a1(bench):
             show("A1", queue_type, "1 KiB", results, "HAProxy", "direct", 0)
             if bench.bellhop_binary:
                 show("A1", queue_type, "1 KiB", results, "bellhop", "direct", 0, at_least=0.9)
+                show("A1", queue_type, "1 KiB", results, "bellhop", "HAProxy", 0)
                 show("A1", queue_type, "1 KiB, CPU", results, "bellhop", "HAProxy", 1, at_most=4)
         for proxy in proxies.values():
             proxy.stop()

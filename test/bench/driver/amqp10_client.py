@@ -28,7 +28,6 @@ def open_session(endpoint):
 
 def frames_of(sock):
     """For each read, the bodies of its whole frames. They are valid until the next read."""
-    sock.settimeout(60)
     buffer, filled = memoryview(bytearray(2 << 20)), 0
     while got := sock.recv_into(buffer[filled:]):
         filled, at, bodies = filled + got, 0, []
@@ -56,6 +55,7 @@ def publish(endpoint, queue, size, count, window):
     encoded = amqp10.message(os.urandom(size), header={"durable": True})
     pieces = [encoded[at:at + PAYLOAD_BYTES] for at in range(0, len(encoded), PAYLOAD_BYTES)]
     sock, each = session.connection.sock, len(pieces)
+    sock.settimeout(60)
     reads, credit_end, window_end = frames_of(sock), sender.limit, session.remote_window
     sent_frames = accepted = 0
     began = time.monotonic()
@@ -88,6 +88,7 @@ def consume(endpoint, queue, size, count, credit):
     session = open_session(endpoint)
     receiver = session.receiver(f"/queues/{queue}")
     sock = session.connection.sock
+    sock.settimeout(60)
     frames = received = granted = received_bytes = 0
     reads, answer, current_id = frames_of(sock), b"", None
     began = time.monotonic()

@@ -62,10 +62,10 @@ TEST_CASE("an offer is renewed at half, is never lowered, and closes at once") {
   window.on_transfer();
   CHECK(window.is_due(4, false));
   window.offer(1, false);
-  CHECK(window.offered() == 2);
+  CHECK(!window.is_due(2, false));
   CHECK(window.is_due(4, true));
   window.offer(4, true);
-  CHECK(window.offered() == 0);
+  CHECK(window.is_due(1, false));
   CHECK(!window.is_due(4, true));
 }
 

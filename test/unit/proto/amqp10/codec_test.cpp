@@ -190,23 +190,22 @@ TEST_CASE("an error fits the smallest frame, whatever its description", "[amqp10
   const Value last = uint_value(UINT32_MAX);
   CHECK(frame_bytes({Descriptor::disposition,
                      {boolean_value(true), last, last, boolean_value(true), state}}) <= frame_min_bytes);
-  CHECK(descriptor_of(outcome_value(Descriptor::released)) == Descriptor::released);
 }
 
 TEST_CASE("an address is an exchange and a routing key", "[amqp10]") {
   const auto shown = [](std::string_view text) {
     const auto address = parse_address(text);
-    return !address ? "none"
-                    : address->exchange + "|" + address->routing_key + (address->is_deprecated ? " v1" : "") +
-                          (address->key_is_subject ? " subject" : "");
+    return !address
+               ? "none"
+               : address->exchange + "|" + address->routing_key + (address->key_is_subject ? " subject" : "");
   };
   CHECK(shown("/queues/a%2Fb+") == "|a/b+");
   CHECK(shown("/exchanges/x") == "x|");
   CHECK(shown("/exchanges/x/k%20") == "x|k ");
-  CHECK(shown("orders") == "|orders v1");
-  CHECK(shown("/amq/queue/a%2Fb%20") == "|a/b%20 v1");
-  CHECK(shown("/topic/a.b") == "amq.topic|a.b v1");
-  CHECK(shown("/exchange/x") == "x| v1 subject");
+  CHECK(shown("orders") == "|orders");
+  CHECK(shown("/amq/queue/a%2Fb%20") == "|a/b%20");
+  CHECK(shown("/topic/a.b") == "amq.topic|a.b");
+  CHECK(shown("/exchange/x") == "x| subject");
   for (const char* wrong : {"", "/queues/", "/queues/%", "/exchanges//k", "/exchanges/amq.default/k",
                             "/exchanges/x/a/b", "/management"})
     CHECK(shown(wrong) == "none");
@@ -221,7 +220,6 @@ TEST_CASE("a management request is read back", "[amqp10]") {
   put_map(body, {{string_value("durable"), boolean_value(true)}});
   put_management_request(request, 7, "PUT", "/queues/q", encoded_value(body));
   const ManagementMessage read = decode_management_message(request).value();
-  CHECK(read.id.as_unsigned() == 7U);
   CHECK(read.subject == "PUT");
   CHECK(read.path == "/queues/q");
   CHECK(find_in_map(read.body, "durable").is_true());

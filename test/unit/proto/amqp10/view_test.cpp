@@ -56,9 +56,11 @@ Buffer split_in_pieces(MessageSplitter& splitter, Bytes message, size_t piece_by
 Buffer joined_with(const Sections& sections, Bytes body) {
   Buffer out;
   MessageJoiner joiner(sections);
-  const auto emit = [&out](Bytes part) { put(out, part); };
-  joiner.add({}, emit);
-  for (size_t i = 0; i < body.size(); ++i) joiner.add(body.subspan(i, 1), emit);
+  const auto add = [&](Bytes piece) {
+    for (Bytes part = joiner.next(piece); !part.empty(); part = joiner.next(piece)) put(out, part);
+  };
+  add({});
+  for (size_t i = 0; i < body.size(); ++i) add(body.subspan(i, 1));
   REQUIRE(out.size() == sections.message_bytes());
   return out;
 }
