@@ -8,10 +8,18 @@ namespace bellhop::amqp10 {
 namespace {
 
 // The client gets what is left of the broker's window. So when an alarm closes that, the publishes that
-// bellhop has taken still fit, and no outcome has to wait behind them.
-uint32_t frames_for_client(const AmqpSession& session) {
+// bellhop has taken still fit, and no outcome has to wait behind them. Unfinished messages count only behind
+// whole ones, or one that is larger than the window could never be finished.
+uint32_t frames_for_client(const Bridge& bridge, const AmqpSession& session) {
+  uint64_t taken = session.held_frames;
+  if (taken != 0 && bridge.from_client.size() != 0) {
+    for (const auto& [handle, link] : session.links) {
+      if (link->publisher && link->partial != nullptr)
+        taken += bridge.broker.frames_for(link->partial->size_bytes());
+    }
+  }
   const uint32_t room = std::min(session.broker.room(), client_window_frames_max);
-  return room - std::min(room, session.held_frames);
+  return room - static_cast<uint32_t>(std::min<uint64_t>(room, taken));
 }
 
 }  // namespace
@@ -74,7 +82,7 @@ void Bridge::end_broker_borrows() {
 }
 
 void Bridge::begin_to_client(AmqpSession& session, const Composite& begin) {
-  session.client.offer(frames_for_client(session), session.broker.is_closed_by_peer());
+  session.client.offer(frames_for_client(*this, session), session.broker.is_closed_by_peer());
   client.put_with(session.channel, begin, session.client);
 }
 
@@ -94,7 +102,7 @@ void Bridge::update_windows() {
     if (!session.broker.has_begun() || session.end.broker_said) continue;
     const bool is_closed = session.broker.is_closed_by_peer();
     is_blocked = is_blocked || is_closed;
-    if (session.client.is_due(frames_for_client(session), is_closed)) flow_to_client(session);
+    if (session.client.is_due(frames_for_client(*this, session), is_closed)) flow_to_client(session);
     if (session.broker.is_due(Window::wide_frames, session.backlogs != 0)) flow_to_broker(session);
   }
   if (state.is_blocked != is_blocked) state.meter.blocked = state.is_blocked = is_blocked;

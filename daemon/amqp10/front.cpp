@@ -233,8 +233,7 @@ bool Front::on_transfer(AmqpLink& link, const Composite& transfer, Bytes payload
 
 // What a publish may take of the broker's window. Precondition: header_ is its view.
 uint32_t Front::frames_of(const v1::Sections& sections, const proto::Publish& to) const {
-  constexpr uint32_t overhead_bytes = 64;  // of a transfer frame
-  const uint64_t frames = sections.message_bytes() / (bridge_.broker.frame_bytes_max() - overhead_bytes) + 1;
+  const uint64_t frames = bridge_.broker.frames_for(sections.message_bytes());
   if (frames == 1) return 1;
   const Bytes fields =
       proto::decode_content_header(proto::whole_frame(header_).payload).value().header_fields();

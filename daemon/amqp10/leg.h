@@ -66,13 +66,17 @@ class Leg {
   void end_range();
   bool is_backed_up() const { return outbox_.pending() >= pending_bytes_high; }
   size_t pending() const { return outbox_.pending(); }
-  uint32_t frame_bytes_max() const { return frame_bytes_max_; }
+  // The transfers that a message takes, at most.
+  uint64_t frames_for(uint64_t message_bytes) const {
+    return message_bytes / (frame_bytes_max_ - transfer_bytes_max) + 1;
+  }
   // Nothing more is written: the peer has had its close, or is gone.
   void mute();
   bool is_muted() const { return is_muted_; }
 
  private:
   static constexpr size_t pending_bytes_high = 256 * 1024;
+  static constexpr uint32_t transfer_bytes_max = 64;  // without its payload
   struct Range {
     uint16_t channel = 0;
     bool role = false;

@@ -170,10 +170,14 @@ void Hops::release_own(Channel& channel, PublishJob& job, const Input& input, Re
 std::optional<Hops::Refusal> Hops::start(const Request& request) {
   const auto hop = std::make_shared<Hop>();
   std::optional<Republisher::Message> message;
-  std::optional<Refusal> refusal = decide(request, hop->next);
-  if (!refusal) refusal = write(request, *hop, message);
-  if (!refusal) send(request, hop, std::move(message));
-  return refusal;
+  if (auto refusal = decide(request, hop->next)) return refusal;
+  const Input* tracked = request.worked_on;
+  if (const config::Pipeline* pipeline = hop->next.pipeline;
+      tracked == nullptr && pipeline != nullptr && pipeline->track)
+    tracked = input_on_any(channels_, request.header.header_fields());
+  if (auto refusal = write(request, tracked, *hop, message)) return refusal;
+  send(request, tracked, hop, std::move(message));
+  return {};
 }
 
 // Finds the next stop, and whether the hop may go there.
@@ -218,7 +222,7 @@ std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next
 }
 
 // Writes the message for the broker: the result, or a park. A slip that ends here has none.
-std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
+std::optional<Hops::Refusal> Hops::write(const Request& request, const Input* tracked, Hop& hop,
                                          std::optional<Republisher::Message>& message) {
   NextStop& next = hop.next;
   HopInput* const taken = request.taken;
@@ -239,7 +243,7 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
   }
   hop.mandatory = request.publish.mandatory;
   if (next.is_finished) return {};
-  if (!hop.is_park) keep_traceparent(next.fields, request.worked_on, request.header);
+  if (!hop.is_park) keep_traceparent(next.fields, tracked, request.header);
   hop.stored = std::move(request.sends_input() ? taken->stored : request.job.stored);
   hop.body = std::move(request.job.body);
   if (request.sends_input() && request.header.body_bytes != 0 && !hop.stored.claim())
@@ -252,7 +256,7 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
 }
 
 // Keeps what the report and the answer will need, and hands the message to the republisher.
-void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
+void Hops::send(const Request& request, const Input* tracked, const std::shared_ptr<Hop>& hop,
                 std::optional<Republisher::Message> message) {
   const auto& [channel, job, publish, header, input_tag, input, worked_on, taken, done] = request;
   NextStop& next = hop->next;
@@ -261,14 +265,10 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
         place_of_park(state_, input, taken->sends_input ? taken->header() : header, message->to.routing_key);
     if (input != nullptr) hop->parked_from = input->plan->queue;
   } else {
-    hop->places = places_of_hop(state_, worked_on, with_slip(header, taken), next);
+    hop->places = places_of_hop(state_, tracked, with_slip(header, taken), next);
   }
-  if (RunPlace& place = hop->places.hop; place && state_.config().traces) {
-    if (const auto& claim = hop->stored.claim()) place->spans.stored = upload_of(*claim);
-    const auto of_result = proto::traceparent_in(header.header_fields());
-    if (of_result && (!place->spans.parent || place->spans.parent->trace != of_result->trace))
-      place->spans.link = of_result;
-  }
+  if (RunPlace& place = hop->places.hop; place && state_.config().traces)
+    note_result(place->spans, header, hop->stored.claim());
   if (const auto* pipeline = std::exchange(next.pipeline, nullptr)) hop->pipeline = pipeline->name;
   hop->channel = channel.id;
   hop->size_bytes = header.body_bytes;

@@ -7,6 +7,7 @@
 // One thread (the session's).
 #pragma once
 
+#include "daemon/proxy/channels.h"
 #include "daemon/proxy/publish_refusals.h"
 #include "daemon/proxy/republisher.h"
 
@@ -14,9 +15,11 @@ namespace bellhop {
 
 class Hops {
  public:
-  Hops(SessionState& state, SessionMemory& memory, Republisher& republisher, const BrokerExchanges& exchanges,
-       PublishTracker& tracker, Closing& closing, PublishRefusals& refusals, LowerHalf& lower)
+  Hops(SessionState& state, const Channels& channels, SessionMemory& memory, Republisher& republisher,
+       const BrokerExchanges& exchanges, PublishTracker& tracker, Closing& closing, PublishRefusals& refusals,
+       LowerHalf& lower)
       : state_(state),
+        channels_(channels),
         memory_(memory),
         republisher_(republisher),
         exchanges_(exchanges),
@@ -41,18 +44,19 @@ class Hops {
   std::optional<Refusal> decide(const Request& request, NextStop& next);
   std::string ackless_error(const NextStop& next, const proto::ContentHeader& header,
                             const config::RoutingTable& routing) const;
-  std::optional<Refusal> write(const Request& request, Hop& hop,
+  std::optional<Refusal> write(const Request& request, const Input* tracked, Hop& hop,
                                std::optional<Republisher::Message>& message);
   Result<Republisher::Message> park_of_input(const HopInput& input, std::string queue,
                                              std::string_view reason) const;
   bool put_hop(Republisher::Message& message, const Hop& hop, const Request& request);
-  void send(const Request& request, const std::shared_ptr<Hop>& hop,
+  void send(const Request& request, const Input* tracked, const std::shared_ptr<Hop>& hop,
             std::optional<Republisher::Message> message);
   void report(Hop& hop, const Republisher::Outcome& outcome) const;
   void answer(Channel& channel, Hop& hop, const Republisher::Outcome& outcome);
   void hand_back(Channel& channel, Hop& hop, std::string_view exchange, const Republisher::Outcome& outcome);
 
   SessionState& state_;
+  const Channels& channels_;
   SessionMemory& memory_;
   Republisher& republisher_;
   const BrokerExchanges& exchanges_;

@@ -33,6 +33,13 @@ void add_input_facts(RunEvent& event, const SessionState& state, const Input& in
   if (input.run->spans != nullptr) event.spans = *input.run->spans;
 }
 
+const Input* input_at(const Channel& channel, const proto::RoutingSlip& slip) {
+  return channel.inputs.find_oldest(searched_inputs_max, [&](const Input& each) {
+    return each.run != nullptr && each.run->id == slip.run_id() && each.run->position == slip.position() &&
+           channel.tags.owner(each.tag) == TagWindow::Owner::client;
+  });
+}
+
 }  // namespace
 
 std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const Channel& channel) {
@@ -73,6 +80,13 @@ std::optional<proto::StoreTransfer> upload_of(const Claim& claim) {
   return {{claim.store, claim.size_bytes, claim.upload_began_ms, claim.written_at_ms}};
 }
 
+void note_result(proto::SpanFacts& spans, const proto::ContentHeader& hop_header,
+                 const std::optional<Claim>& claim) {
+  if (claim) spans.stored = upload_of(*claim);
+  const auto of_result = proto::traceparent_in(hop_header.header_fields());
+  if (of_result && (!spans.parent || spans.parent->trace != of_result->trace)) spans.link = of_result;
+}
+
 void keep_traceparent(Buffer& hop_fields, const Input* input, const proto::ContentHeader& hop_header) {
   const proto::SpanFacts* const spans = spans_of(input);
   if (spans != nullptr && spans->parent && !proto::traceparent_in(hop_header.header_fields()))
@@ -84,11 +98,16 @@ const Input* input_of_hop(Channel& channel, Bytes header_fields) {
   const auto tag = input_tag_of(channel.tags, header_fields);
   if (tag != 0) return channel.inputs.find(tag.value_or(0));
   const auto slip = proto::RoutingSlip::from(header_fields, {});
+  return slip ? input_at(channel, *slip) : nullptr;
+}
+
+const Input* input_on_any(const Channels& channels, Bytes header_fields) {
+  const auto slip = proto::RoutingSlip::from(header_fields, {});
   if (!slip) return nullptr;
-  return channel.inputs.find_oldest(searched_inputs_max, [&](const Input& each) {
-    return each.run != nullptr && each.run->id == slip->run_id() && each.run->position == slip->position() &&
-           channel.tags.owner(each.tag) == TagWindow::Owner::client;
-  });
+  for (const auto& channel : channels.all()) {
+    if (const Input* const input = channel != nullptr ? input_at(*channel, *slip) : nullptr) return input;
+  }
+  return nullptr;
 }
 
 RunPlace place_in_run(const SessionState& state, const std::string& pipeline,

@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "daemon/pipeline/next_stop.h"
-#include "daemon/proxy/channel.h"
+#include "daemon/proxy/channels.h"
 #include "daemon/proxy/session_state.h"
 #include "proto/run_event.h"
 
@@ -45,12 +45,17 @@ void note_wait(const Input& input, std::optional<uint64_t> wait_ms);
 void note_fetch(const SessionState& state, const Input& input, const std::string& store, uint64_t size_bytes);
 // Nothing: the payload was stored for an earlier message.
 std::optional<proto::StoreTransfer> upload_of(const Claim& claim);
+// A hop's upload, and a link to its trace if that is not the run's.
+void note_result(proto::SpanFacts& spans, const proto::ContentHeader& hop_header,
+                 const std::optional<Claim>& claim);
 // A worker that drops its input's traceparent would cut the run's trace in two, so its hop gets it back.
 void keep_traceparent(Buffer& hop_fields, const Input* input, const proto::ContentHeader& hop_header);
 
 // The input of a hop with these header fields: the one that bellhop-ack names, else one of the client's at
 // the same place of the same run. Null: there is none.
 const Input* input_of_hop(Channel& channel, Bytes header_fields);
+// The same for a worker that publishes on another channel, as all do in AMQP 1.0.
+const Input* input_on_any(const Channels& channels, Bytes header_fields);
 
 // Of the message with this content header, at this moment. `input` may be null. Precondition: the pipeline is
 // tracked.

@@ -154,7 +154,8 @@ def test_a_client_that_ignores_its_window_and_does_not_read_loses_its_session(si
     sender = session.sender("/exchanges/bellhop.next")  # which refuses each message, so the broker holds nothing up
     sender.wait(lambda: sender.credit_left, "credit")
     transfers = (frame(0, Composite("transfer", handle=sender.handle, delivery_id=number, delivery_tag=b"%d" % number,
-                                    message_format=0), message(b"x")) for number in range(200_000))
+                                    message_format=0), message(b"x"))
+                 for number in range(0, 100_000, 2))  # with gaps, so that the refusals form no range
     session.connection.sock.settimeout(90)
     while "window-violation" not in daemon.log:
         session.connection.sock.sendall(b"".join(next(transfers) for _ in range(1000)))

@@ -120,7 +120,8 @@ def test_a_deleted_queue_detaches_its_consumer_as_at_the_broker(site, begin, bel
 def test_a_dynamic_source_takes_replies_of_any_size(site, begin, bellhop):
     session = begin(bellhop())
     receiver = session.receiver(None, credit=2, source=Composite(
-        "source", dynamic=True, expiry_policy=Symbol("link-detach"), capabilities=Symbol("temporary-queue")))
+        "source", dynamic=True, expiry_policy=Symbol("link-detach"),
+        capabilities=[Symbol("temporary-queue"), Symbol("rabbitmq:temporary-queue")]))
     send(session, receiver.remote.source.address, message(b"small"), message(LARGE))
     assert [receiver.receive().body for _ in range(2)] == [b"small", LARGE]
 

@@ -41,7 +41,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       exchanges_(state, private_channel_.get()),
       republisher_(state, host, channels_, private_channel_.get(), exchanges_, proxy_acks_),
       copies_(state, host, memory, executor),
-      hops_(state, memory, republisher_, exchanges_, tracker_, closing_, refusals_, *this),
+      hops_(state, channels_, memory, republisher_, exchanges_, tracker_, closing_, refusals_, *this),
       returned_starts_(state, channels_, to_client_, tracker_, exchanges_, closing_),
       topology_(state, host, private_channel_.get(), exchanges_),
       retries_(state, host, memory, channels_, copies_, topology_, exchanges_, republisher_, proxy_acks_,
