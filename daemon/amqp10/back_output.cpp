@@ -12,9 +12,8 @@ namespace {
 // The client's own outcome, unless the relay has decided otherwise.
 Bytes state_of(const Delivering& delivery, const proto::Settle& settle, bool is_ack) {
   if (is_ack) return accepted_state;
-  const bool agrees = settle.requeue ? delivery.wish == Wish::retry || delivery.wish == Wish::requeue
-                                     : delivery.wish == Wish::discard;
-  if (agrees) return outcome_of(delivery);
+  const bool is_failure = delivery.wish != Wish::none && delivery.wish != Wish::accept;
+  if (is_failure && settle.requeue == (delivery.wish != Wish::discard)) return outcome_of(delivery);
   return settle.requeue ? released_state : rejected_state;
 }
 

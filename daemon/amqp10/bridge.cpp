@@ -40,6 +40,13 @@ void Bridge::watch(AmqpLink& link) {
   if (!std::exchange(link.is_watched, true)) watched.push_back(link.channel);
 }
 
+void Bridge::cancel(const AmqpLink& link) {
+  if (!link.receiver || !link.receiver->is_consuming || !is_open(link)) return;
+  Buffer frame;
+  proto::put_cancel(frame, link.channel, viewed_consumer);
+  say_as_client(frame);
+}
+
 void Bridge::say_as_client(Bytes frames) {
   if (frames.empty()) return;
   while (!frames.empty() && !state.ending) {

@@ -44,6 +44,9 @@ struct Bridge {
   bool is_open(const AmqpLink& link) const;
   void watch(AmqpLink& link);
 
+  // The client leaves. What it has just released was its prefetch, and costs no attempt.
+  void cancel(const AmqpLink& link);
+
   // Give the relay whole frames that cannot wait. Those of a management link go straight to the other side.
   // Nothing stays borrowed. A part that was peeked at becomes invalid.
   void say_as_client(Bytes frames);

@@ -394,6 +394,11 @@ bool Connection::on_client_close(const v1::Frame& frame) {
   }
   if (lifecycle_.is_open() && !parts_->front.is_idle() && may_close_wait()) return false;
   client_close_.assign(frame.raw.begin(), frame.raw.end());
+  if (lifecycle_.is_open()) {
+    for (const auto& [channel, session] : parts_->bridge.links.sessions()) {
+      for (const auto& [handle, link] : session.links) parts_->bridge.cancel(*link);
+    }
+  }
   lifecycle_.on_client_close();
   return true;
 }

@@ -90,6 +90,7 @@ void Endings::fail(AmqpSession& session, std::string_view condition, const std::
 }
 
 void Endings::close(AmqpLink& link) {
+  if (link.end.client_said || link.session.end.client_said) bridge_.cancel(link);
   const bool was_open = bridge_.is_open(link);
   link.end.is_closing = true;
   links_.insert(link.channel);

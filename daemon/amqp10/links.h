@@ -59,8 +59,8 @@ struct Publisher {
   std::unique_ptr<SlipStart> start;            // of the outgoing message
 };
 
-// What a consumer's outcome asks for.
-enum class Wish : uint8_t { none, accept, retry, discard, requeue };
+// What a consumer's outcome asks for (outcomes.h).
+enum class Wish : uint8_t { none, accept, retry, release, discard, requeue };
 
 // A broker's delivery until it is settled there, by its number on the link, which is the relay's delivery
 // tag.

@@ -2,7 +2,8 @@
 // session's publishes. One thread (the session's).
 //
 //   accepted                                   ack
-//   released; modified                         nack with requeue, so a retry
+//   modified                                   nack with requeue, so a retry
+//   released                                   reject with requeue: a retry, unless the link ends at once
 //   rejected; modified, undeliverable-here     nack without requeue
 //   released after a drain                     a requeue that counts no attempt
 //   modified with x-bellhop-reason             a publish to bellhop.retry or bellhop.fail

@@ -249,6 +249,25 @@ def test_the_habits_of_qpid_jms(site, begin, bellhop):
         assert (again.value, again.annotations.get(ATTEMPT, 1)) == (delivery.value, 1)
 
 
+@pytest.mark.parametrize("ending", ["detach", "end", "close"])
+def test_a_prefetch_that_is_released_at_a_stop_costs_no_attempt(site, begin, bellhop, ending):
+    """As Proton does, without a drain. One write has all the frames, so no pause can come between them."""
+    queue = site.queue("quorum")
+    daemon = bellhop(rule(queue, LONG))
+    site.put(queue, *[b"job"] * 5)
+    for left in (4, 3, 2):
+        session = begin(daemon)
+        worker = session.receiver(at(queue), credit=10)
+        done, *prefetched = (worker.receive() for _ in range(left + 1))
+        with session.connection.corked():
+            done.accept()
+            for delivery in prefetched:
+                delivery.settle("released")
+            getattr({"detach": worker, "end": session}.get(ending, session.connection), ending)()
+        site.wait_count(queue, left)
+    assert "message retried" not in daemon.log
+
+
 def test_the_second_lost_worker_costs_an_attempt(site, begin, bellhop):
     queue = site.queue()
     daemon = bellhop(rule(queue, "50ms"))

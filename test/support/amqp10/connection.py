@@ -1,5 +1,6 @@
 """A connection: its socket, its opening and its frames."""
 
+import contextlib
 import select
 import struct
 import time
@@ -26,7 +27,7 @@ class Connection:
         self.ended = None
         self.protocol_headers, self.sasl_frames, self.heartbeats = [], [], 0
         self.sessions, self._by_remote_channel = {}, {}
-        self._received = bytearray()
+        self._received, self._corked = bytearray(), None
         self._has_closed = self._is_at_end = False
         self._sent_at = time.monotonic()
 
@@ -68,6 +69,7 @@ class Connection:
 
     def wait(self, condition, what, ended=lambda: None):
         """Handles frames until the condition is true, and returns its value."""
+        self._uncork()
         deadline = time.monotonic() + self.timeout * TIME_FACTOR
         while not (value := condition()):
             if reason := ended() or self.ended:
@@ -96,8 +98,21 @@ class Connection:
         while (left := deadline - time.monotonic()) > 0 and not self.ended:
             self.pump(left)
 
+    @contextlib.contextmanager
+    def corked(self):
+        """Frames go out with one write, at the next wait."""
+        self._corked = []
+        yield
+        self._uncork()
+
+    def _uncork(self):
+        frames, self._corked = self._corked, None
+        if frames:
+            self.send_raw(b"".join(frames))
+
     def send(self, channel, performative, payload=b""):
-        self.send_raw(frame(channel, performative, payload))
+        send = self.send_raw if self._corked is None else self._corked.append
+        send(frame(channel, performative, payload))
 
     def send_raw(self, data):
         """Reads meanwhile, since the peer may not read before it has written. A lost peer shows at the next wait."""

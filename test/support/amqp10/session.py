@@ -77,7 +77,8 @@ class Session:
         return self.wait(lambda: self.ended, "the session's end")
 
     def wait_sent(self):
-        self.wait(lambda: not self.backlog, "window and credit")
+        if self.backlog:
+            self.wait(lambda: not self.backlog, "window and credit")
 
     def wait(self, condition, what, ended=lambda: None):
         return self.connection.wait(condition, what, lambda: ended() or self.ended)
