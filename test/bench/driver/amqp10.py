@@ -14,7 +14,8 @@ from functools import partial
 from . import processes
 from .amqp10_client import consume, open_session, publish
 from .client import fresh_queue
-from .directories import empty
+from .directories import CLAIM_BYTES, empty
+from .floor import aio_context, seconds_at_floor
 from .report import ratio_line
 from .services import Bellhop, HAProxy
 
@@ -71,10 +72,11 @@ def round_trip(broker, proxy, queue_type, size, count, window):
 
 
 def show(identity, queue_type, title, results, ours, theirs, figure, **target):
-    for way in ("publish", "consume"):
-        ratio_line(identity, f"tcp, batching, {queue_type}", f"{way} {title}, {ours} / {theirs}",
-                   *([each[way][figure] for each in results[name]] for name in (ours, theirs)),
-                   ("/s", "us")[figure], **target)
+    """Returns the median ratio of each way."""
+    return {way: ratio_line(identity, f"tcp, batching, {queue_type}", f"{way} {title}, {ours} / {theirs}",
+                            *([each[way][figure] for each in results[name]] for name in (ours, theirs)),
+                            ("/s", "us")[figure], **target)
+            for way in results[theirs][0]}
 
 
 def a1(bench):
@@ -89,7 +91,7 @@ def a1(bench):
             show("A1", queue_type, "1 KiB", results, "HAProxy", "direct", 0)
             if bench.bellhop_binary:
                 show("A1", queue_type, "1 KiB", results, "bellhop", "direct", 0, at_least=0.9)
-                show("A1", queue_type, "1 KiB", results, "bellhop", "HAProxy", 0)
+                show("A1", queue_type, "1 KiB", results, "bellhop", "HAProxy", 0, at_least=0.9)
                 show("A1", queue_type, "1 KiB, CPU", results, "bellhop", "HAProxy", 1, at_most=4)
         for proxy in proxies.values():
             proxy.stop()
@@ -109,10 +111,20 @@ def a2(bench):
             empty(store)
             return round_trip(broker, proxy, queue_type, **work)
 
+        def floor(queue_type, work):
+            empty(store)
+            seconds = seconds_at_floor(broker, queue_type, bytes(CLAIM_BYTES), store, **work)
+            return {"publish": (work["count"] / seconds,)}
+
         for title, work in LARGE.items():
             for queue_type in QUEUE_TYPES:
-                results = bench.interleaved({name: partial(measure, proxy, queue_type, work)
-                                             for name, proxy in (("direct", None), ("bellhop", bellhop))})
-                show("A2", queue_type, title, results, "bellhop", "direct", 0, at_least=1)
+                measures = {name: partial(measure, proxy, queue_type, work)
+                            for name, proxy in (("direct", None), ("bellhop", bellhop))}
+                if aio_context(0):
+                    measures["floor"] = partial(floor, queue_type, work)
+                results = bench.interleaved(measures)
+                ratios = show("A2", queue_type, title, results, "bellhop", "direct", 0, at_least=1)
+                if ratios["publish"] < 1 and "floor" in results:
+                    show("A2", queue_type, title, results, "bellhop", "floor", 0, at_least=0.9)
         bellhop.stop()
     shutil.rmtree(store)
