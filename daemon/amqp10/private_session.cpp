@@ -304,7 +304,7 @@ bool PrivateSession::pump() {
   while (!waiting_.empty() && waiting_.front().is_whole() && !asked_ &&
          (!refusal_ || outgoing_.is_active()) && !bridge_.broker.is_backed_up()) {
     if (!live_) {
-      live_.emplace();
+      live_.emplace(Live{});
       live_->window.offer(Window::wide_frames, false);
       bridge_.broker.put_with(channel_, {Descriptor::begin}, live_->window);
     }

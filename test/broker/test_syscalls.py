@@ -107,8 +107,8 @@ def test_a_tls_handshake_touches_no_file_and_never_waits_but_in_the_loop(bellhop
     daemon = bellhop({"broker": {"url": f"amqps://{tls_rabbit.tls_address}", "tls": {"ca": shared_authority().ca}}})
     before = set(os.listdir(f"/proc/{daemon.pid}/task"))
     client = amqp.Client(daemon.socket)
-    client.send_raw(b"A")  # a session begins with the first byte, and connects after the eighth
-    client.send_header = lambda: client.send_raw(b"MQP\x00\x00\x09\x01")
+    client.send_raw(b"AMQP\x00\x00")  # a session begins once its protocol is known, and connects after the eighth byte
+    client.send_header = lambda: client.send_raw(b"\x09\x01")
     strace = Strace(session_thread(daemon, before), tmp_path)
     try:
         client.handshake()

@@ -51,7 +51,8 @@ def find(wanted):
     """{(label, entry): selection}. A whole name goes before a file's name, that before a part of a name, and that
     before a part of a file's name."""
     tests = [*python_tests(), *catch_tests()]
-    if variant := re.fullmatch(r"(newer|long|long/amqp10|broker/tls|broker/standby)/(\w+)", wanted):  # as CTest names them
+    # As CTest names them.
+    if variant := re.fullmatch(r"(newer|long|long/amqp10|broker/tls|broker/standby)/(\w+)", wanted):
         names = [test.name for test in tests if is_in_file(test, f"test_{variant[2]}")]
         if names:
             return {(wanted.partition("/")[0], wanted): ",".join(names)}
