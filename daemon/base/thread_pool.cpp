@@ -1,6 +1,7 @@
 // A sized pool with threads that come and go. What it promises is in the header.
 #include "daemon/base/thread_pool.h"
 
+#include <sched.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -80,6 +81,8 @@ void* ThreadPool::thread_main(void* pool) {
   // Linux: of this thread alone. May be refused; then it is as the others are.
   if (self->shares_.niceness != 0)
     (void)setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), self->shares_.niceness);
+  if (const sched_param none{}; self->shares_.is_batch)
+    pthread_setschedparam(pthread_self(), SCHED_BATCH, &none);
   self->do_jobs();
   return nullptr;
 }

@@ -12,6 +12,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 static int fails(const char* call) {
@@ -69,16 +70,29 @@ int linkat(int from, const char* old_name, int to, const char* new_name, int fla
   return fails("linkat") ? -1 : real(from, old_name, to, new_name, flags);
 }
 
+static int read_fails(int fd) {
+  struct stat status;
+  return fstat(fd, &status) == 0 && S_ISREG(status.st_mode) && fails(status.st_nlink == 0 ? "pread-unnamed" : "pread");
+}
+
 ssize_t pread(int fd, void* into, size_t count, off_t offset) {
   static ssize_t (*real)(int, void*, size_t, off_t);
   if (real == NULL) real = (ssize_t(*)(int, void*, size_t, off_t))dlsym(RTLD_NEXT, "pread");
-  struct stat status;
-  int is_file = fstat(fd, &status) == 0 && S_ISREG(status.st_mode);
-  return is_file && fails(status.st_nlink == 0 ? "pread-unnamed" : "pread") ? -1 : real(fd, into, count, offset);
+  return read_fails(fd) ? -1 : real(fd, into, count, offset);
 }
 
 ssize_t pread64(int fd, void* into, size_t count, off_t offset) {
   return pread(fd, into, count, offset);
+}
+
+ssize_t preadv2(int fd, const struct iovec* parts, int count, off_t offset, int flags) {
+  static ssize_t (*real)(int, const struct iovec*, int, off_t, int);
+  if (real == NULL) real = (ssize_t(*)(int, const struct iovec*, int, off_t, int))dlsym(RTLD_NEXT, "preadv2");
+  return read_fails(fd) ? -1 : real(fd, parts, count, offset, flags);
+}
+
+ssize_t preadv64v2(int fd, const struct iovec* parts, int count, off_t offset, int flags) {
+  return preadv2(fd, parts, count, offset, flags);
 }
 
 /* Only that of a file without a name. */

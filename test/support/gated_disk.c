@@ -2,6 +2,7 @@
    the call, fsync or pread, waits on a regular file of at least as many bytes. "BYTES CALL MILLISECONDS": it takes so much longer. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <errno.h>
 #include <linux/aio_abi.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -9,6 +10,7 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 static long long held_from_bytes(const char* gate, const char* call, int* delay_ms) {
@@ -74,4 +76,21 @@ ssize_t pread(int fd, void* into, size_t count, off_t offset) {
 
 ssize_t pread64(int fd, void* into, size_t count, off_t offset) {
   return pread(fd, into, count, offset);
+}
+
+/* A file whose reads are held up is not in the page cache, so a read that must not wait is refused. */
+ssize_t preadv2(int fd, const struct iovec* parts, int count, off_t offset, int flags) {
+  static ssize_t (*real)(int, const struct iovec*, int, off_t, int);
+  if (real == NULL) real = (ssize_t(*)(int, const struct iovec*, int, off_t, int))dlsym(RTLD_NEXT, "preadv2");
+  const char* gate = getenv("BELLHOP_TEST_GATE");
+  int delay_ms = 0;
+  const long long from = gate == NULL ? -1 : held_from_bytes(gate, "pread", &delay_ms);
+  struct stat status;
+  if (from < 0 || fstat(fd, &status) != 0 || status.st_size < from) return real(fd, parts, count, offset, flags);
+  errno = EAGAIN;
+  return -1;
+}
+
+ssize_t preadv64v2(int fd, const struct iovec* parts, int count, off_t offset, int flags) {
+  return preadv2(fd, parts, count, offset, flags);
 }

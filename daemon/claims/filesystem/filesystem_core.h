@@ -3,6 +3,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <memory>
 #include <string>
@@ -25,9 +26,10 @@ struct FilesystemCore {
   FilesystemCore(StorePlace store_place, ThreadShares threads, ThreadShares verifying_threads)
       : place(std::move(store_place)),
         wait("store '" + place.name + "'"),
-        pool(threads, std::chrono::seconds(10), [this] { buffers.drop_spares(); }),
+        pool(threads, idle_max, [this] { buffers.drop_spares(); }),
         verifying(verifying_threads),
-        verifying_cached(fewer(verifying_threads)) {}
+        verifying_cached(for_cached(verifying_threads, verifying_threads.niceness)),
+        reading_cached(for_cached(verifying_threads, 0), idle_max, [this] { buffers.drop_spares(); }) {}
 
   // Any thread. The place can be used: told if it was missing at the start.
   void is_there() {
@@ -44,15 +46,23 @@ struct FilesystemCore {
   BufferPool buffers{size_t{16} << 20};  // what fetches read into
   Quota gathering{uint64_t{8} << 20};    // unfinished blocks of uploads, beside the sessions' budget
   ThreadPool pool;
-  ThreadPool verifying;  // large objects: work for the processors, and in nobody's way
-  // Cached objects of up to 64 MiB. One processor stays free to hand over what is verified.
-  ThreadPool verifying_cached;
+  ThreadPool verifying;                    // large objects: work for the processors, and in nobody's way
+  ThreadPool verifying_cached;             // cached objects of up to 64 MiB
+  ThreadPool reading_cached;               // small objects, while `is_cache_warm`
+  std::atomic<bool> is_cache_warm{false};  // the last small object was in this host's page cache
 
  private:
-  static ThreadShares fewer(ThreadShares shares) {
-    shares.threads_max = shares.one_kind_max = shares.one_line_max =
-        std::clamp<size_t>(shares.threads_max - 1, 1, 4);
-    return shares;
+  static constexpr std::chrono::seconds idle_max{10};
+
+  // No thread of these waits for a disk, so few are enough. One processor stays free to hand over what is
+  // verified, and the session that wakes one goes on running.
+  static ThreadShares for_cached(const ThreadShares& all, int niceness) {
+    const size_t count = std::clamp<size_t>(all.threads_max - 1, 1, 4);
+    return {.threads_max = count,
+            .one_kind_max = count,
+            .one_line_max = count,
+            .niceness = niceness,
+            .is_batch = true};
   }
 };
 

@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <chrono>
 #include <optional>
+#include <span>
 
 #include "daemon/claims/filesystem/file_identity.h"
 #include "daemon/claims/filesystem/filesystem_object.h"
@@ -34,10 +35,16 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
       : core_(std::move(core)), request_(std::move(request)) {}
 
   void start() {
-    core_->pool.run(request_.executor.get(), Work::fetch, [self = shared_from_this()] { self->run(); });
+    const std::optional<uint64_t>& size_bytes = request_.expected.size_bytes;
+    expects_cached_ = size_bytes && *size_bytes <= in_memory_bytes_max && core_->is_cache_warm;
+    run_on(expects_cached_ ? core_->reading_cached : core_->pool, Work::fetch);
   }
 
  private:
+  void run_on(ThreadPool& pool, Work work) {
+    pool.run(request_.executor.get(), work, [self = shared_from_this()] { self->run(); });
+  }
+
   // A pool thread, one at a time.
   void run() {
     std::optional<FetchFailure> failure;
@@ -48,8 +55,13 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
           return request_.answer(
               {std::make_shared<FileObject>(core_, std::move(file_), request_.key, before_), {}});
         if (is_quick()) verifying_ = &core_->verifying_cached;
-        verifying_->run(request_.executor.get(), Work::verify, [self = shared_from_this()] { self->run(); });
-        return;
+        return run_on(*verifying_, Work::verify);
+      }
+      if (!failure) {
+        // In this order: asking a network filesystem for its type costs a round trip.
+        const bool is_cached = read_cached() && (expects_cached_ || is_local(file_->get()));
+        core_->is_cache_warm = is_cached;
+        if (expects_cached_ && !is_cached) return run_on(core_->pool, Work::fetch);
       }
     }
     if (!failure) failure = verify_part();
@@ -111,6 +123,18 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
     return {};
   }
 
+  // Reads a small object as far as that needs no disk. Each piece is hashed while the processor's cache has
+  // it.
+  bool read_cached() {
+    while (offset_ < size_bytes_) {
+      const std::span<uint8_t> piece(kept_->data() + offset_, next_piece_bytes());
+      if (!read_if_cached(file_->get(), offset_, piece)) return false;
+      hash_.update(piece);
+      offset_ += piece.size();
+    }
+    return true;
+  }
+
   // All of it is read even when there is no checksum to compare: a body whose object cannot be read must not
   // be begun.
   std::optional<FetchFailure> verify_part() {
@@ -121,10 +145,8 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
       if (waiter == nullptr)
         return FetchFailure{Kind::unavailable,
                             fmt::format("claim {}: nobody waits for it any more", request_.key)};
-      const size_t count = is_kept()
-                               ? buffer->size()
-                               : static_cast<size_t>(std::min<uint64_t>(piece_bytes, size_bytes_ - offset_));
-      uint8_t* const into = buffer->data();
+      const size_t count = is_kept() ? static_cast<size_t>(size_bytes_ - offset_) : next_piece_bytes();
+      uint8_t* const into = buffer->data() + (is_kept() ? offset_ : 0);
       const auto got = read_fully(file_->get(), offset_, into, count);
       if (!got) return failed(Kind::unavailable, "read: " + got.error());
       if (got.value() != count)
@@ -186,10 +208,14 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
            seems_cached(file_->get(), 0, static_cast<size_t>(size_bytes_));
   }
   bool is_kept() const { return size_bytes_ <= in_memory_bytes_max; }
+  size_t next_piece_bytes() const {
+    return static_cast<size_t>(std::min<uint64_t>(piece_bytes, size_bytes_ - offset_));
+  }
 
   const std::shared_ptr<FilesystemCore> core_;
   FetchRequest request_;
   ThreadPool* verifying_ = &core_->verifying;
+  bool expects_cached_ = false;
 
   std::shared_ptr<FileDescriptor> file_;
   struct stat before_ {};  // before its first byte was read

@@ -169,6 +169,7 @@ FilesystemStore::FilesystemStore(StorePlace place, proto::KeyRule keys, std::opt
       retention_ms_(retention_ms) {}
 
 FilesystemStore::~FilesystemStore() {
+  core_->reading_cached.stop();
   core_->verifying.stop();
   core_->verifying_cached.stop();
   core_->pool.stop();
@@ -176,6 +177,7 @@ FilesystemStore::~FilesystemStore() {
 
 void FilesystemStore::close() {
   retention_.reset();
+  core_->reading_cached.stop();
   core_->pool.stop();
 }
 

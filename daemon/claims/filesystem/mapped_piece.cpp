@@ -20,7 +20,7 @@ constexpr int populate_read = 22;
 constexpr uint32_t local[] = {EXT4_SUPER_MAGIC, XFS_SUPER_MAGIC,       BTRFS_SUPER_MAGIC,
                               F2FS_SUPER_MAGIC, OVERLAYFS_SUPER_MAGIC, TMPFS_MAGIC};
 
-constexpr size_t probe_every_bytes = 256 * 1024;
+constexpr size_t probe_every_bytes = 1024 * 1024;
 
 struct Mapping {
   Mapping(std::shared_ptr<FileDescriptor> of, void* start, size_t bytes)
