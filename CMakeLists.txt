@@ -45,6 +45,11 @@ if(BELLHOP_SANITIZE)
     target_link_options(bellhop_options INTERFACE -no-pie)
   endif()
 endif()
+# With a warm compiler cache, linking is most of a build for tests.
+find_program(BELLHOP_MOLD ld.mold)
+if(BELLHOP_MOLD AND CMAKE_BUILD_TYPE STREQUAL Debug AND NOT CMAKE_CROSSCOMPILING)
+  add_link_options(-fuse-ld=mold)
+endif()
 
 add_subdirectory(proto)
 add_subdirectory(config)
