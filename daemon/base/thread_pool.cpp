@@ -81,8 +81,9 @@ void* ThreadPool::thread_main(void* pool) {
   // Linux: of this thread alone. May be refused; then it is as the others are.
   if (self->shares_.niceness != 0)
     (void)setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), self->shares_.niceness);
-  if (const sched_param none{}; self->shares_.is_batch)
-    pthread_setschedparam(pthread_self(), SCHED_BATCH, &none);
+  // A thread inherits the policy of another pool's that starts it. One that the operator chose stays.
+  if (const sched_param none{}; sched_getscheduler(getpid()) == SCHED_OTHER)
+    (void)sched_setscheduler(0, self->shares_.is_batch ? SCHED_BATCH : SCHED_OTHER, &none);
   self->do_jobs();
   return nullptr;
 }

@@ -11,7 +11,6 @@ namespace bellhop {
 namespace {
 
 constexpr size_t copy_bytes_max = 2048;          // of a borrow
-constexpr size_t lent_bytes_min = 32 * 1024;     // less is cheaper to copy than to send by a call of its own
 constexpr size_t pieces_max = 256;               // of one sendmsg
 constexpr size_t kept_bytes_max = 512 * 1024;    // more capacity than this is given back when nothing waits
 constexpr size_t compact_bytes_min = 64 * 1024;  // a smaller sent prefix is not worth moving the rest for

@@ -22,6 +22,8 @@ namespace bellhop {
 
 class Outbox {
  public:
+  static constexpr size_t lent_bytes_min = 32 * 1024;  // less is cheaper to copy than to send by its own call
+
   // Copies.
   void append(Bytes bytes) { put(owned_, bytes); }
   // A codec appends here directly; what it pushes to the end waits like appended bytes. Only push to the end.

@@ -54,7 +54,7 @@ struct FilesystemCore {
  private:
   static constexpr std::chrono::seconds idle_max{10};
 
-  // No thread of these waits for a disk, so few are enough. One processor stays free to hand over what is
+  // Cached objects need no disk, so few threads are enough. One processor stays free to hand over what is
   // verified, and the session that wakes one goes on running.
   static ThreadShares for_cached(const ThreadShares& all, int niceness) {
     const size_t count = std::clamp<size_t>(all.threads_max - 1, 1, 4);

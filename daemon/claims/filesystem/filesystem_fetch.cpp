@@ -23,21 +23,25 @@ namespace {
 using Kind = FetchFailure::Kind;
 using Clock = std::chrono::steady_clock;
 
+// O_NONBLOCK: opening a fifo must not wait for its writer.
+constexpr int open_flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
 constexpr size_t piece_bytes = 256 * 1024;
 constexpr uint64_t quick_bytes_max = 64 * 1024 * 1024;
 constexpr std::chrono::milliseconds part_max{5};
 
 //   start ─► open ─┬─ small: read whole ─────────────────────────────────┬─► done
 //                  └─ large: verify a part ─► ... ─► verify a part ─► ───┘
+//
+// While the cache is warm, a small object starts on `reading_cached`. It moves to `pool` as soon as opening
+// or reading it would wait for a disk.
 class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
  public:
   FilesystemFetch(std::shared_ptr<FilesystemCore> core, FetchRequest request)
       : core_(std::move(core)), request_(std::move(request)) {}
 
   void start() {
-    const std::optional<uint64_t>& size_bytes = request_.expected.size_bytes;
-    expects_cached_ = size_bytes && *size_bytes <= in_memory_bytes_max && core_->is_cache_warm;
-    run_on(expects_cached_ ? core_->reading_cached : core_->pool, Work::fetch);
+    may_wait_ = !is_said_to_be_small() || !core_->is_cache_warm;
+    run_on(may_wait_ ? core_->pool : core_->reading_cached, Work::fetch);
   }
 
  private:
@@ -45,11 +49,20 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
     pool.run(request_.executor.get(), work, [self = shared_from_this()] { self->run(); });
   }
 
+  void move_to_pool() {
+    core_->is_cache_warm = false;
+    may_wait_ = true;
+    run_on(core_->pool, Work::fetch);
+  }
+
   // A pool thread, one at a time.
   void run() {
     std::optional<FetchFailure> failure;
     if (file_ == nullptr) {
-      failure = open();
+      FileDescriptor cached = is_said_to_be_small() ? open_if_cached(path(), open_flags) : FileDescriptor();
+      const bool is_name_cached = cached.is_open();
+      if (!is_name_cached && !may_wait_) return move_to_pool();
+      failure = open(std::move(cached));
       if (!failure && !is_kept()) {
         if (request_.caller_verifies)
           return request_.answer(
@@ -57,11 +70,11 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
         if (is_quick()) verifying_ = &core_->verifying_cached;
         return run_on(*verifying_, Work::verify);
       }
-      if (!failure) {
+      if (!failure && is_name_cached && request_.is_wanted()) {
+        const bool is_cached = read_cached();
+        if (!is_cached && !may_wait_) return move_to_pool();
         // In this order: asking a network filesystem for its type costs a round trip.
-        const bool is_cached = read_cached() && (expects_cached_ || is_local(file_->get()));
-        core_->is_cache_warm = is_cached;
-        if (expects_cached_ && !is_cached) return run_on(core_->pool, Work::fetch);
+        if (may_wait_) core_->is_cache_warm = is_cached && is_local(file_->get());
       }
     }
     if (!failure) failure = verify_part();
@@ -85,11 +98,9 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
   }
 
   // Opens the object O_NOFOLLOW, demands a regular file with one name, of the size that the message says.
-  std::optional<FetchFailure> open() {
-    // O_NONBLOCK: opening a fifo must not wait for its writer.
-    constexpr int flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
-    const std::string path = core_->place.path + "/" + request_.key;
-    file_ = std::make_shared<FileDescriptor>(::open(path.c_str(), flags));
+  std::optional<FetchFailure> open(FileDescriptor cached) {
+    file_ = std::make_shared<FileDescriptor>(
+        cached.is_open() ? std::move(cached) : FileDescriptor(::open(path().c_str(), open_flags)));
     if (!file_->is_open()) {
       // Again, in one opening of the directory: only its marker can tell that the object is missing.
       const auto directory = StoreDirectory::open(core_->place);
@@ -97,7 +108,7 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
         return FetchFailure{Kind::unavailable, fmt::format("claim {}: {}", request_.key, directory.error())};
       // The marker comes first, because a directory that is being restored may get both in between.
       const Result<void> marker = directory.value().check_marker(core_->place);
-      *file_ = FileDescriptor(openat(directory.value().fd(), request_.key.c_str(), flags));
+      *file_ = FileDescriptor(openat(directory.value().fd(), request_.key.c_str(), open_flags));
       if (!file_->is_open()) return cannot_open(directory.value(), marker, errno);
     }
     core_->is_there();
@@ -207,6 +218,10 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
     return size_bytes_ <= quick_bytes_max && is_local(file_->get()) &&
            seems_cached(file_->get(), 0, static_cast<size_t>(size_bytes_));
   }
+  std::string path() const { return core_->place.path + "/" + request_.key; }
+  bool is_said_to_be_small() const {
+    return request_.expected.size_bytes && *request_.expected.size_bytes <= in_memory_bytes_max;
+  }
   bool is_kept() const { return size_bytes_ <= in_memory_bytes_max; }
   size_t next_piece_bytes() const {
     return static_cast<size_t>(std::min<uint64_t>(piece_bytes, size_bytes_ - offset_));
@@ -215,7 +230,7 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
   const std::shared_ptr<FilesystemCore> core_;
   FetchRequest request_;
   ThreadPool* verifying_ = &core_->verifying;
-  bool expects_cached_ = false;
+  bool may_wait_ = true;  // false on `reading_cached`
 
   std::shared_ptr<FileDescriptor> file_;
   struct stat before_ {};  // before its first byte was read

@@ -1,8 +1,11 @@
 #include "daemon/claims/filesystem/mapped_piece.h"
 
+#include <fcntl.h>
 #include <linux/magic.h>
+#include <linux/openat2.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -40,6 +43,11 @@ bool is_local(int fd) {
   struct statfs status {};
   return fstatfs(fd, &status) == 0 && std::find(std::begin(local), std::end(local),
                                                 static_cast<uint32_t>(status.f_type)) != std::end(local);
+}
+
+FileDescriptor open_if_cached(const std::string& path, int flags) {
+  const open_how how{.flags = static_cast<uint64_t>(flags), .mode = 0, .resolve = RESOLVE_CACHED};
+  return FileDescriptor(static_cast<int>(syscall(SYS_openat2, AT_FDCWD, path.c_str(), &how, sizeof how)));
 }
 
 #ifdef RWF_NOWAIT

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string>
 
 #include "daemon/base/piece.h"
 #include "daemon/os/file_descriptor.h"
@@ -16,6 +17,9 @@ namespace bellhop {
 // moment, from a network mount that hangs for ever.
 bool is_local(int fd);
 
+// Waits for no disk. Opens a file if the kernel has its whole path cached. Not open also after any error, and
+// before Linux 5.12.
+FileDescriptor open_if_cached(const std::string& path, int flags);
 // Waits for no disk. Fills `into` from a local file, if all of that part is in the page cache. False also
 // where the filesystem does not tell.
 bool read_if_cached(int fd, uint64_t offset, std::span<uint8_t> into);

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <fmt/format.h>
 
+#include "config/host_port.h"
 #include "daemon/claims/remote/json_answer.h"
 #include "daemon/claims/remote/token_file.h"
 #include "daemon/claims/s3/s3_credentials_json.h"
@@ -26,15 +27,12 @@ bool is_near(std::string_view authority) {
   const bool has_port = colon != std::string_view::npos && !authority.ends_with(']');
   std::string host(authority.substr(0, has_port ? colon : authority.size()));
   if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  if (host == "localhost") return true;
-  in_addr v4{};
+  if (config::is_loopback(host) || host == "169.254.170.2" || host == "169.254.170.23") return true;
   in6_addr v6{};
-  if (inet_pton(AF_INET, host.c_str(), &v4) == 1)
-    return ntohl(v4.s_addr) >> 24 == 127 || host == "169.254.170.2" || host == "169.254.170.23";
   if (inet_pton(AF_INET6, host.c_str(), &v6) != 1) return false;
   in6_addr eks{};
   inet_pton(AF_INET6, "fd00:ec2::23", &eks);
-  return IN6_IS_ADDR_LOOPBACK(&v6) || IN6_ARE_ADDR_EQUAL(&v6, &eks);
+  return IN6_ARE_ADDR_EQUAL(&v6, &eks);
 }
 
 }  // namespace

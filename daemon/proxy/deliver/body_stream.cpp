@@ -78,8 +78,8 @@ std::optional<size_t> BodyStream::client_unread_bytes_max() {
 // it than the socket can hold. Then the client has read all lent pages before the last look at the file.
 uint64_t BodyStream::bytes_to_lend(uint64_t size_bytes) {
   const std::optional<size_t> unread_bytes_max = client_unread_bytes_max();
-  if (!unread_bytes_max) return 0;
   const uint64_t frame_payload_bytes = state_.frame_bytes_max - proto::frame_overhead_bytes;
+  if (!unread_bytes_max || frame_payload_bytes < Outbox::lent_bytes_min) return 0;
   const uint64_t copied_bytes = *unread_bytes_max + last_frame_bytes(size_bytes, frame_payload_bytes);
   return (size_bytes - std::min(size_bytes, copied_bytes)) / frame_payload_bytes * frame_payload_bytes;
 }
