@@ -30,7 +30,7 @@ from support.publishing import declare  # noqa: E402
 from support.retries import Site
 from support.spool import Spooling  # noqa: E402
 
-pytest_plugins = ["support.selection", "support.skips", "support.small_memory", "support.tap"]
+pytest_plugins = ["support.memory", "support.selection", "support.skips", "support.small_memory", "support.tap"]
 metadata_guard.install()
 
 

@@ -5,8 +5,8 @@ import re
 from support.documents import ROOT, anchor, blocks, documents, files, headings, joined, shown, text_of, without_code
 
 # docs/wire-format.md, "Claim frame"   or with more than one heading:   docs/wire-format.md, "Claim frame" and "Claim headers"
-REFERENCE = re.compile(r'`?([\w./-]+\.md)`?, ("[^"\n]+"(?:(?:,| and) "[^"\n]+")*)')
-FILE = re.compile(r"[\w./-]*\w\.md\b")
+REFERENCE = re.compile(r'`?(?<![\w./-])([\w./-]+\.md)`?, ("[^"\n]+"(?:(?:,| and) "[^"\n]+")*)')
+FILE = re.compile(r"(?<![\w./-])[\w./-]*\w\.md\b")
 LINK = re.compile(r"\]\(([^)\s]+)\)")
 
 

@@ -22,6 +22,7 @@ import subprocess
 import urllib.parse
 
 from .bellhop import ROOT
+from .s3 import NODE
 
 ACCOUNT = "bellhoptests"
 KEY = base64.b64encode(bytes(range(64, 128))).decode()
@@ -55,7 +56,7 @@ class Azurite:
                        "AZURITE_ACCOUNTS": f"{ACCOUNT}:{KEY}"}
         log_path = self.folder / "azurite.log"
         with open(log_path, "ab") as log:
-            self.process = subprocess.Popen(["node", str(ROOT / "test/support/azurite/serve.js"), json.dumps(options)],
+            self.process = subprocess.Popen([*NODE, str(ROOT / "test/support/azurite/serve.js"), json.dumps(options)],
                                             env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
         line = self.process.stdout.readline()
         assert line, f"Azurite did not start: {log_path.read_text()[-2000:]}"

@@ -10,7 +10,6 @@ test. The daemon is the file that BELLHOP_BIN names, else build/dev/daemon/bellh
 
 import contextlib
 import copy
-import ctypes
 import json
 import os
 import pathlib
@@ -21,20 +20,12 @@ import subprocess
 import tempfile
 import threading
 
-from .certificates import shared_authority
 from .rabbitmq import CHROOT, ROOT as RABBITMQ_ROOT, TIME_FACTOR, TLS, wait_until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SANITIZER = re.compile(r"(ERROR|WARNING): (Address|Thread|Leak|Memory)Sanitizer|runtime error:|UndefinedBehaviorSanitizer")
-
-
-_PR_SET_PDEATHSIG = 1
-_libc = ctypes.CDLL(None)
-
-
-def _die_with_parent():
-    """Runs in the new process: a test that is killed takes its daemon with it."""
-    _libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+# A test that is killed takes its daemon with it. A preexec_fn would make Python copy its whole process at each start.
+_DIE_WITH_PARENT = [shutil.which("setpriv"), "--pdeathsig=KILL"]
 
 
 def binary():
@@ -122,6 +113,7 @@ class Bellhop:
         urls = broker.get("url", [])
         urls = [re.sub("^amqp://", "amqps://", url) for url in ([urls] if isinstance(urls, str) else urls)]
         if urls and "tls" not in broker:
+            from .certificates import shared_authority  # slow to import, and few tests need it
             broker["url"] = urls
             broker["tls"] = {"ca": shared_authority().ca}
 
@@ -136,12 +128,12 @@ class Bellhop:
         env.setdefault("TSAN_OPTIONS", f"halt_on_error=0:second_deadlock_stack=1:history_size=7:suppressions={ROOT}/test/support/tsan.supp")
         env.update(self.env)
         begin = len(self.log)
-        self.process = subprocess.Popen([*self.wrapper, *loader(), self.program or binary(), "run", "--config", str(self.config_path)], env=env,
+        # The signal is tied to the thread that starts the process.
+        tie = _DIE_WITH_PARENT if threading.current_thread() is threading.main_thread() else []
+        command = [*tie, *self.wrapper, *loader(), self.program or binary(), "run", "--config", str(self.config_path)]
+        self.process = subprocess.Popen(command, env=env,
                                         stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE,
-                                        pass_fds=self.pass_fds, text=True, errors="replace",
-                                        # The signal is tied to the thread that starts the process.
-                                        preexec_fn=_die_with_parent if threading.current_thread() is threading.main_thread()
-                                        else None)
+                                        pass_fds=self.pass_fds, text=True, errors="replace")
         self._reader = threading.Thread(target=self._read_log, args=(self.process.stderr,), daemon=True)
         self._reader.start()
         if wait:

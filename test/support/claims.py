@@ -9,10 +9,10 @@
 
 import os
 import pathlib
-import struct
 import uuid
 
 from . import amqp
+from .publishing import pattern
 from .rabbitmq import wait_until
 
 CLAIM = b"\xac\x01\x01"
@@ -26,8 +26,7 @@ def claim(key):
 
 def body_of(size, seed=0):
     """Bytes that show what was lost or moved: no two neighbouring blocks are alike."""
-    block = struct.pack(">4096I", *[(i * 2654435761 + seed) & 0xFFFFFFFF for i in range(4096)])
-    return (block * (size // len(block) + 1))[:size]
+    return pattern(size, seed, period_words=4096)
 
 
 def put_object(store, payload, key=None):

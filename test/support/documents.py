@@ -37,6 +37,7 @@ def without_code(text):
     return re.sub(r"^```.*?^```$", "", text, flags=re.M | re.S)
 
 
+@functools.cache
 def headings(path):
     return re.findall(r"^#+ (.+?)\s*$", without_code(text_of(path)), flags=re.M)
 

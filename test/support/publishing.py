@@ -1,5 +1,6 @@
 """What the tests of publishing share: a client with a confirming channel, and a look at what the broker then holds."""
 
+import functools
 import pathlib
 import re
 import struct
@@ -16,11 +17,18 @@ CLAIM_HEADERS = ["bellhop-claim-key", "bellhop-claim-store", "bellhop-claim-size
                  "bellhop-claim-time"]
 
 
-def pattern(size, seed=0):
+@functools.lru_cache(maxsize=64)
+def _words(count, seed):
+    step, seed = 2654435761, seed & 0xFFFFFFFF
+    wide = struct.pack(f">{count}Q", *range(seed, seed + count * step, step))
+    return memoryview(wide).cast("I")[1::2].tobytes()  # the low 32 bits of each
+
+
+def pattern(size, seed=0, period_words=16385):
     """A body of that size, in which a shifted or repeated piece would show."""
-    numbers = [i * 2654435761 + seed & 0xFFFFFFFF for i in range(min(size, 65536) // 4 + 1)]
-    words = struct.pack(f">{len(numbers)}I", *numbers)
-    return (words * (size // len(words) + 1))[:size]
+    words = _words(min(size // 4 + 1, period_words), seed)
+    whole, rest = divmod(size, len(words))
+    return b"".join([words] * whole + [words[:rest]])
 
 
 def key_of(message):

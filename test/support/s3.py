@@ -27,6 +27,8 @@ from .rabbitmq import free_port
 
 MODULES = pathlib.Path(os.environ.get("BELLHOP_TEST_S3RVER_MODULES", ROOT / "build" / "s3rver" / "node_modules"))
 REGION = "us-east-1"
+# A server that lives for seconds gains nothing from V8's optimiser, or from collecting garbage on several threads.
+NODE = ["node", "--no-opt", "--single-threaded-gc", "--min-semi-space-size=16", "--initial-old-space-size=256"]
 
 
 def signing_key(secret, date, region):
@@ -175,7 +177,7 @@ class S3rver(S3Server):
         if self.tls:
             options |= {"cert": str(self.tls[0]), "key": str(self.tls[1])}
         self.log = open(self.folder / "s3rver.log", "ab")
-        self.process = subprocess.Popen(["node", str(ROOT / "test/support/s3rver/serve.js"), json.dumps(options)],
+        self.process = subprocess.Popen([*NODE, str(ROOT / "test/support/s3rver/serve.js"), json.dumps(options)],
                                         env={**os.environ, "NODE_PATH": str(MODULES)}, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         stderr=self.log)
         line = self.process.stdout.readline()

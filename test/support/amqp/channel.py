@@ -10,6 +10,8 @@ class Channel:
 
     def __init__(self, client, number):
         self.client, self.number = client, number
+        self._settled = {}
+        self._first_open = 1  # every tag below it is settled
 
     def send(self, name, **arguments):
         self.client.send(self.number, name, **arguments)
@@ -77,15 +79,17 @@ class Channel:
     def confirms(self, count, timeout=None):
         """Waits until `count` publishes (tags 1 to count, or those not settled by an earlier call) have an outcome.
         Returns {tag: "ack" or "nack"}."""
-        settled = self.__dict__.setdefault("_settled", {})
+        settled = self._settled
         deadline = self.client._deadline(timeout)
         while len(settled) < count:
             left = max(0.0, deadline - time.monotonic()) / TIME_FACTOR
             event = self.wait_for(("basic.ack", "basic.nack"), timeout=left)
-            first = 1 if event.multiple else event.delivery_tag
+            first = self._first_open if event.multiple else event.delivery_tag
             for tag in range(first, event.delivery_tag + 1):
                 assert event.multiple or tag not in settled, f"tag {tag} was settled twice"
                 settled.setdefault(tag, event.name[len("basic."):])
+            while self._first_open in settled:
+                self._first_open += 1
         return dict(settled)
 
     def close(self):

@@ -6,15 +6,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <condition_variable>
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 #include <deque>
 #include <filesystem>
 #include <fstream>
 #include <functional>
-#include <iterator>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -110,14 +111,20 @@ class TestExecutor : public Executor {
 inline Buffer random_bytes(size_t count, uint64_t seed = 1) {
   std::mt19937_64 random(seed);
   Buffer bytes(count);
-  for (auto& byte : bytes) byte = static_cast<uint8_t>(random());
+  for (size_t at = 0; at < count; at += sizeof(uint64_t)) {
+    const uint64_t word = random();
+    std::memcpy(&bytes[at], &word, std::min(sizeof word, count - at));
+  }
   return bytes;
 }
 
 inline Buffer file_bytes(const std::string& path) {
   std::ifstream file(path, std::ios::binary);
   REQUIRE(file.good());
-  return {std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>()};
+  Buffer bytes(std::filesystem::file_size(path));
+  file.read(reinterpret_cast<char*>(bytes.data()), static_cast<std::streamsize>(bytes.size()));
+  REQUIRE(file.good());
+  return bytes;
 }
 
 inline void write_file(const std::string& path, const Buffer& bytes) {
