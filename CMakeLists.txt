@@ -41,8 +41,11 @@ if(BELLHOP_SANITIZE)
   target_compile_options(bellhop_options INTERFACE -fsanitize=${BELLHOP_SANITIZE} -fno-omit-frame-pointer)
   target_link_options(bellhop_options INTERFACE -fsanitize=${BELLHOP_SANITIZE})
   if(BELLHOP_SANITIZE MATCHES undefined)
-    # Its checks have four million addresses, which a position-independent program would relocate at each start.
-    target_link_options(bellhop_options INTERFACE -no-pie)
+    # Each check has writable data, which a position-independent program would relocate at each start, and the leak check
+    # reads at each exit. Most of it belongs to copies of inline functions that the linker drops. (gcc keeps it even
+    # then, and registers each piece with the address sanitizer. So the preset asan uses clang.)
+    target_compile_options(bellhop_options INTERFACE -fdata-sections)
+    target_link_options(bellhop_options INTERFACE -no-pie -Wl,--gc-sections)
   endif()
 endif()
 # With a warm compiler cache, linking is most of a build for tests.

@@ -12,7 +12,7 @@
 
 // Counts allocations, but leaves them to the sanitizers where there are some. None is inlined: gcc would warn
 // of a free() for what it takes for its own operator new.
-#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
+#ifndef BELLHOP_SANITIZED
 #define COUNTS_ALLOCATIONS 1
 namespace {
 thread_local size_t allocations = 0;
