@@ -25,7 +25,8 @@ set(BELLHOP_CORE_TESTS
 # The slowest files start first, so that a run does not end with one of them alone.
 set(BELLHOP_SLOW_TESTS "clients/.*" "s3/(store_.*|scratch|faults|credentials)" "fault/(small_memory|log_stuck|broker_.*)"
   "broker/(demo|slip_by_.*|replay|reload|tap|consume_backlog|spool_forwarding|http_polling|upstream_(tls|external)|same_limits)"
-  "deploy/kubernetes.*" "amqp10/(faults|random_traffic|same_libraries)")
+  "deploy/(kubernetes.*|notify|prometheus)" "amqp10/(faults|random_traffic|same_libraries|steps)" "newer/.*" "releases/.*"
+  "s3/(answers|azure|ranges|requests)" "broker/(same_logins|spool_sessions|traces_collector)")
 
 include(python_tests.cmake)
 foreach(kind IN ITEMS unit documents style flow broker amqp10 s3 contract clients fault deploy releases upgrade platforms lint bench)
