@@ -41,9 +41,9 @@ if(BELLHOP_SANITIZE)
   target_compile_options(bellhop_options INTERFACE -fsanitize=${BELLHOP_SANITIZE} -fno-omit-frame-pointer)
   target_link_options(bellhop_options INTERFACE -fsanitize=${BELLHOP_SANITIZE})
   if(BELLHOP_SANITIZE MATCHES undefined)
-    # Each check has writable data, which a position-independent program would relocate at each start, and the leak check
-    # reads at each exit. Most of it belongs to copies of inline functions that the linker drops. (gcc keeps it even
-    # then, and registers each piece with the address sanitizer. So the preset asan uses clang.)
+    # Each check has writable data. A position-independent program would relocate it at each start, and the leak check
+    # scans it at each exit. Most of it belongs to repeated inline functions, and with clang the linker can drop that.
+    # gcc registers every piece with the address sanitizer, which is why the preset asan uses clang.
     target_compile_options(bellhop_options INTERFACE -fdata-sections)
     target_link_options(bellhop_options INTERFACE -no-pie -Wl,--gc-sections)
   endif()

@@ -10,7 +10,7 @@ from support.rabbitmq import wait_until
 
 
 # Without a descriptor the sanitizer cannot check a virtual call, and takes the object for a wrong one.
-@pytest.mark.skipif("libubsan" in subprocess.run(["ldd", binary()], stdout=subprocess.PIPE, text=True).stdout,
+@pytest.mark.skipif("__ubsan_handle" in subprocess.run(["nm", "-D", binary()], stdout=subprocess.PIPE, text=True).stdout,
                     reason="the sanitizer needs descriptors itself")
 def test_a_daemon_without_descriptors_turns_clients_away_and_lives(bellhop):
     daemon = bellhop(wrapper=["prlimit", "--nofile=64:64"])

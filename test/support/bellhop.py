@@ -25,7 +25,7 @@ from .rabbitmq import CHROOT, ROOT as RABBITMQ_ROOT, TIME_FACTOR, TLS, wait_unti
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SANITIZER = re.compile(r"(ERROR|WARNING): (Address|Thread|Leak|Memory)Sanitizer|runtime error:|UndefinedBehaviorSanitizer")
 # A test that is killed takes its daemon with it. A preexec_fn would make Python copy its whole process at each start.
-_DIE_WITH_PARENT = [shutil.which("setpriv"), "--pdeathsig=KILL"]
+_DIE_WITH_PARENT = ["setpriv", "--pdeathsig=KILL"]
 
 
 def binary():
