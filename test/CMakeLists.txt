@@ -39,12 +39,12 @@ if(BELLHOP_FUZZ)
   add_subdirectory(fuzz)
 else()
   # The fuzz targets need clang: they have builds of their own, which this script makes. So has the one with the other Catch2.
-  # What only computes is nice, and uses the processor while the other tests wait.
-  add_test(NAME corpus COMMAND nice -n 19 ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/run 0)
-  add_test(NAME fuzz COMMAND nice -n 19 ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/run 10)
+  # What only computes gives way to the other tests. At nice 19 it would hardly run at all on a busy machine.
+  add_test(NAME corpus COMMAND nice -n 5 ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/run 0)
+  add_test(NAME fuzz COMMAND nice -n 5 ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/run 10)
   add_test(NAME catch3 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/catch3/run)
-  add_test(NAME tidy COMMAND nice -n 19 ${CMAKE_CURRENT_SOURCE_DIR}/tidy/run)
-  add_test(NAME lint COMMAND nice -n 19 ${CMAKE_CURRENT_SOURCE_DIR}/lint/run --build ${PROJECT_BINARY_DIR})
+  add_test(NAME tidy COMMAND nice -n 5 ${CMAKE_CURRENT_SOURCE_DIR}/tidy/run)
+  add_test(NAME lint COMMAND nice -n 5 ${CMAKE_CURRENT_SOURCE_DIR}/lint/run --build ${PROJECT_BINARY_DIR})
   foreach(check IN ITEMS corpus fuzz catch3 tidy lint)
     set_tests_properties(${check} PROPERTIES LABELS ${check} TIMEOUT 5400)
   endforeach()
