@@ -243,7 +243,7 @@ int64_t lookup_cpu_ns(const RoutingTable& routing, size_t routes) {
 
 TEST_CASE("of many routes, too, the first one that matches wins", "[config]") {
   const auto* const exchange = GENERATE("orders", "other");
-  std::minstd_rand random(GENERATE(1, 2, 3));
+  std::minstd_rand random(GENERATE(1U, 2U, 3U));
   const auto one_of = [&](const std::vector<std::optional<std::string>>& choices) {
     return choices[random() % choices.size()];
   };

@@ -141,7 +141,9 @@ TEST_CASE("others read while a session counts", "[ops][meter]") {
 
 TEST_CASE("durations fall into the bucket whose bound they do not pass", "[ops][meter]") {
   DurationCounters counters;
-  for (const uint64_t ms : {0, 1, 2, 3, 5, 63, 64, 1000, 1001, 30000, 30001, 10000000}) counters.add(ms);
+  for (const uint64_t ms :
+       std::initializer_list<uint64_t>{0, 1, 2, 3, 5, 63, 64, 1000, 1001, 30000, 30001, 10000000})
+    counters.add(ms);
   Durations sum;
   counters.add_to(sum);
   //                                 1  2  5 10 20 50 100 200 500 1 s 2 s 5 s 10 s 30 s more

@@ -40,8 +40,8 @@ TEST_CASE("a set of numbers keeps ranges", "[spool]") {
   CHECK(set.insert(9));
   CHECK(set.size() == 5);
   CHECK(set.ranges() == 2);
-  for (const uint64_t there : {4, 5, 6, 7, 9}) CHECK(set.contains(there));
-  for (const uint64_t absent : {3, 8, 10}) CHECK_FALSE(set.contains(absent));
+  for (const uint64_t there : std::initializer_list<uint64_t>{4, 5, 6, 7, 9}) CHECK(set.contains(there));
+  for (const uint64_t absent : std::initializer_list<uint64_t>{3, 8, 10}) CHECK_FALSE(set.contains(absent));
 }
 
 TEST_CASE("several files are one spool, and an older one goes when it is empty", "[spool]") {

@@ -94,7 +94,7 @@ TEST_CASE("what a small buffer leaves behind is announced and comes later", "[tl
   const std::string text = text_of(50'000);
   rig.peer->says(text);
   rig.give(rig.peer->output());
-  const size_t piece = GENERATE(1, 100, 16'384, 20'000);
+  const size_t piece = GENERATE(as<size_t>{}, 1, 100, 16'384, 20'000);
   Buffer buffer(piece);
   std::string got;
   do {
@@ -163,7 +163,7 @@ TEST_CASE("close_notify is an end, told after what stood before it", "[tls]") {
 }
 
 TEST_CASE("a socket that ends without close_notify is an end too, wherever it cuts a record", "[tls]") {
-  const size_t cut = GENERATE(0, 1, 4, 5, 6, 20);
+  const size_t cut = GENERATE(as<size_t>{}, 0, 1, 4, 5, 6, 20);
   TlsRig rig;
   REQUIRE(rig.shake_hands() == Step::done);
   rig.peer->says("whole");

@@ -161,7 +161,7 @@ TEST_CASE("an object has the configured mode and group from its first moment", "
 TEST_CASE("a payload that is not as long as announced is not kept", "[filesystem_store]") {
   TemporaryDirectory directory;
   const auto store = open_store(directory.path());
-  const uint64_t announced = GENERATE(0, 99, 101);
+  const uint64_t announced = GENERATE(as<uint64_t>{}, 0, 99, 101);
   const auto claim = put_payload(*store, random_bytes(100), 30, announced);
   REQUIRE_FALSE(claim.ok());
   CHECK_THAT(claim.error(), ContainsSubstring(std::to_string(announced) + " bytes was announced"));
