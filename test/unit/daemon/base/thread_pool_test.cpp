@@ -22,7 +22,7 @@ ThreadShares all_for_one(size_t threads) {
   return {.threads_max = threads, .one_kind_max = threads, .one_line_max = threads};
 }
 
-// Jobs that last until the test lets them go.
+// Jobs that last until the test lets them go. They must have ended before it is destroyed.
 class Held {
  public:
   ~Held() { release(); }
@@ -82,11 +82,12 @@ TEST_CASE("no more threads than it was given work at once", "[thread_pool]") {
   all.wait();
   CHECK(most <= 3);
   CHECK(pool.thread_count() <= 3);
+  pool.stop();
 }
 
 TEST_CASE("jobs that wait for each other find a thread each", "[thread_pool]") {
+  std::latch met(4);  // outlives the pool, whose threads may still be waking from it
   ThreadPool pool(all_for_one(4));
-  std::latch met(4);
   for (int i = 0; i < 4; ++i) pool.run(nullptr, Work::read, [&met] { met.arrive_and_wait(); });
   met.wait();
 }
@@ -137,6 +138,7 @@ TEST_CASE("however much one owner has waiting, another finds a thread at once", 
                Work::read);  // what is on its way out does not wait for what is still to be fetched
   CHECK(held.running() == 2);
   held.release();
+  pool.stop();
 }
 
 TEST_CASE("however many owners have one kind of work, another kind finds a thread at once", "[thread_pool]") {
@@ -151,6 +153,7 @@ TEST_CASE("however many owners have one kind of work, another kind finds a threa
   run_and_wait(pool, nullptr, Work::upkeep);
   CHECK(held.running() == 3);
   held.release();
+  pool.stop();
 }
 
 TEST_CASE("threads that give way do so, and no others", "[thread_pool]") {
