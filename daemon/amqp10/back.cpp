@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "daemon/amqp10/front.h"
-#include "daemon/log/trouble.h"
 #include "proto/amqp10/view.h"
 
 namespace bellhop::amqp10 {
@@ -212,10 +211,7 @@ void Back::deliver(AmqpLink& link, const Arrival& arrival, Bytes payload) {
     put(head, frames_);
   } else {
     if (!link.is_management)
-      tell_trouble(
-          "delivery not read", subject_of_reason(facts.error()),
-          "a delivery cannot be read, so it is passed on as it is: no claim is restored and no rule applies",
-          bridge_.state.who({{"channel", link.channel}, {"reason", facts.error()}}));
+      bridge_.state.events.report(event::Unreadable{facts.error()}, MessageFacts{.channel = link.channel});
     put_deliver(head, link.channel, {raw_consumer, tag, false, {}, {}});
     feed_.put_raw_header(link.channel, collected != nullptr ? collected->size_bytes() : payload.size());
   }

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "daemon/proxy/read_facts.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
 
@@ -92,12 +93,6 @@ void BackOutput::on_settle(AmqpLink& link, const proto::Settle& settle, bool is_
   });
 }
 
-void BackOutput::refuse(AmqpLink& link, Publishing& publish, std::string_view condition,
-                        const std::string& text) {
-  publish.outcome = rejection(condition, text);
-  proto::put_nack(answers_, link.channel, link.publisher->last_broker_tag, false, false);
-}
-
 // Leaves the link's outgoing message inactive if it is refused.
 void BackOutput::begin_publish(AmqpLink& link, Bytes header_payload) {
   const proto::ContentHeader header = proto::decode_content_header(header_payload).value();
@@ -113,21 +108,29 @@ void BackOutput::begin_publish(AmqpLink& link, Bytes header_payload) {
   if (publish == nullptr)
     return bridge_.host.close_connection(proto::reply::internal_error,
                                          "INTERNAL_ERROR - a publish has lost its sections");
+  // The relay counts the nack, so the event has no mark.
+  const auto refuse = [&](std::string_view condition, const std::string& text) {
+    MessageFacts message = read_facts(link.channel, header_payload);
+    message.address = {std::string(method.exchange), std::string(method.routing_key)};
+    bridge_.state.events.report(event::PublishRefused{{}, 0, text}, message);
+    publish->outcome = rejection(condition, text);
+    proto::put_nack(answers_, link.channel, publisher.last_broker_tag, false, false);
+  };
   const bool is_redirected = publish->destination != destination_of(method.exchange, method.routing_key);
   if (is_redirected && !publisher.is_anonymous) {
     const std::string text = "a route now sends this link's messages elsewhere: attach it again";
     endings_.fail(link, condition::detach_forced, text);
-    return refuse(link, *publish, condition::precondition_failed, text);
+    return refuse(condition::precondition_failed, text);
   }
   v1::ToBroker way;
   std::string to;
   if (is_redirected || !publisher.client_target.empty())
     way.to = to = v1::address_of(method.exchange, method.routing_key);
   if (const auto made = views_.from_view(link.outgoing.sections(), header, way); !made)
-    return refuse(link, *publish, condition::internal_error, "INTERNAL_ERROR - " + made.error());
+    return refuse(condition::internal_error, "INTERNAL_ERROR - " + made.error());
   const uint64_t size_bytes = link.outgoing.sections().message_bytes();
   if (publisher.broker_bytes_max != 0 && size_bytes > publisher.broker_bytes_max)
-    return refuse(link, *publish, condition::message_size_exceeded,
+    return refuse(condition::message_size_exceeded,
                   "a message of " + std::to_string(size_bytes) +
                       " bytes is not offloaded, and is larger than the broker's max_message_size (" +
                       std::to_string(publisher.broker_bytes_max) + ")");

@@ -22,7 +22,6 @@ class BackOutput {
   void on_method(AmqpLink& link, Bytes payload);
   void on_settle(AmqpLink& link, const proto::Settle& settle, bool is_ack);
   void begin_publish(AmqpLink& link, Bytes header_payload);
-  void refuse(AmqpLink& link, Publishing& publish, std::string_view condition, const std::string& text);
   bool write(AmqpLink& link, Bytes& body);
 
   Bridge& bridge_;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/log/trouble.h"
 #include "daemon/proxy/publish/replies.h"
 #include "proto/amqp10/management.h"
 #include "proto/amqp10/view.h"
@@ -249,8 +248,7 @@ void Front::publish(AmqpLink& link, const Arrival& arrival, Bytes payload) {
     const std::string text = "INTERNAL_ERROR - the message could not be kept: " + problem;
     link.partial.reset();
     if (arrival.is_settled) return endings_.fail(link, condition::internal_error, text);
-    tell_trouble(trouble_publish_refused, "scratch files", "publish refused",
-                 bridge_.state.who({{"reason", text}}));
+    bridge_.state.events.report(event::PublishRefused{{}, 0, text}, MessageFacts{.channel = link.channel});
     return bridge_.refuse(link, arrival, rejection(condition::internal_error, text));
   }
   if (link.is_management) return request(link, payload);

@@ -111,6 +111,7 @@ def test_a_delivery_with_too_many_properties_passes_in_order(site, begin, daemon
     receiver = begin(daemon).receiver(at(queue), credit=4)
     deliveries = [receiver.receive() for _ in range(4)]
     assert [each.bare for each in deliveries] == [message(LARGE), *sent]
+    daemon.wait_log("a delivery cannot be read.* channel=.* reason=")
     receiver.session.settle(deliveries[0], deliveries[-1], "accepted")
     receiver.session.connection.close()
     assert site.count(queue) == 0

@@ -2,7 +2,7 @@
 
 import json
 
-from common import LARGE, at, send
+from common import LARGE, MIB, at, send
 from support.admin import Admin, Changes
 from support.amqp10 import message
 from support.claims import MISSING, claim
@@ -45,3 +45,15 @@ def test_tap_shows_each_message_and_no_content(site, begin, bellhop, tap):
                                    for facts in ((len(SECRET), None, TRACE), (len(LARGE), key, None))]
     assert not any(line.get("message_id") for line in lines)
     assert lines[2]["queue"] == queue and SECRET not in json.dumps(lines) + daemon.log
+
+
+def test_a_publish_too_large_for_the_broker_is_logged_and_counted_once(site, begin, bellhop):
+    queue = site.queue()
+    daemon = bellhop({"routes": [{"name": "whole", "match": {"routing_key": queue},
+                                  "claim_check": {"enabled": False}}]})
+    changes = Changes(Admin(daemon.admin_socket))
+    # Only a link without a target may take more than the broker does, though this route stores nothing.
+    transfer = begin(daemon).sender(None).send(message(bytes(17 * MIB), to=at(queue), message_id="huge"))
+    assert transfer.outcome() == "rejected"
+    daemon.wait_log(f"publish refused.* routing_key={queue} message_id=huge .*max_message_size")
+    assert sum(changes("bellhop_publishes_total").values()) == 1

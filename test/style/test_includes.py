@@ -50,7 +50,8 @@ MAY_INCLUDE = {
     "daemon/proxy/session": [*PROXY, "daemon/listen", "daemon/proxy", "daemon/proxy/offline", "daemon/proxy/publish",
                              "daemon/proxy/deliver", "daemon/proxy/retry"],
     # It plays the relay's client and its broker. What a rule does to a message is the relay's alone.
-    "daemon/amqp10": [*COMMON, "daemon/wire", "daemon/proxy", "daemon/proxy/publish", "daemon/proxy/session"],
+    "daemon/amqp10": [*COMMON, "daemon/wire", "daemon/broker", "daemon/proxy", "daemon/proxy/publish",
+                      "daemon/proxy/session"],
     # An AMQP client of the sessions: it knows what they say, and neither of their halves.
     "daemon/local_client": [*COMMON, "daemon/wire", "daemon/broker", "daemon/proxy"],
     "daemon/http_api": [*COMMON, "daemon/broker", "daemon/httpio", "daemon/listen", "daemon/local_client",
@@ -79,6 +80,7 @@ MESSAGE_WRITERS = {
     "a counter": r"meter_?(\.|->)(delivered|parked|hopped|failures|times|dropped_unroutable)\(",
     "a tap line": r"\btaps\b[.]\w|metrics/taps\.h",
     "a log line": r'[{(]"(message_id|run|trace_id|key)",',
+    "a log line's text": r'"(delivery|publish|hop|message)( \w+){1,2}",',
     "a run event": r"\brun_events\b(?!\.h)|\bRunOutcome\b",
     "a listener's call": r"events/listeners\.h",
 }

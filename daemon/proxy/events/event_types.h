@@ -67,6 +67,10 @@ struct RetryReturned {
   int64_t early_ms;  // negative: late
 };
 struct ClaimTooLong {};  // it is relayed as it came
+// Its AMQP 1.0 sections cannot be decoded, so it is relayed as it came.
+struct Unreadable {
+  std::string_view reason;
+};
 // No store can be asked.
 struct Held {
   std::string_view reason;
@@ -160,8 +164,8 @@ struct ReplyUnroutable {
 using AnyEvent =
     std::variant<event::Published, event::PublishRefused, event::Unroutable, event::Started,
                  event::StartReturned, event::StartForgotten, event::Delivered, event::Waited,
-                 event::RetryReturned, event::ClaimTooLong, event::Held, event::Restored, event::Unrestorable,
-                 event::ReturnGivenUp, event::Parked, event::NotParked, event::Answered,
+                 event::RetryReturned, event::ClaimTooLong, event::Unreadable, event::Held, event::Restored,
+                 event::Unrestorable, event::ReturnGivenUp, event::Parked, event::NotParked, event::Answered,
                  event::AckedWithoutHop, event::Rejected, event::Hopped, event::HopFailed, event::HopRefused,
                  event::Failed, event::FailureHeld, event::FailureRequeued, event::ReplyUnroutable>;
 

@@ -119,6 +119,13 @@ void write_log(const MessageEvent& event, const event::ClaimTooLong&) {
                about_channel(event).add({"bytes", event.message().size_bytes.value_or(0)}));
 }
 
+void write_log(const MessageEvent& event, const event::Unreadable& unreadable) {
+  tell_trouble(
+      "delivery not read", subject_of(unreadable.reason),
+      "a delivery cannot be read, so it is passed on as it is: no claim is restored and no rule applies",
+      about_channel(event).add({"reason", unreadable.reason}));
+}
+
 // Held deliveries of one queue are logged as one trouble.
 void write_log(const MessageEvent& event, const event::Held& held) {
   tell_trouble(trouble_delivery_held, "queue " + event.message().queue, "delivery held",

@@ -1,5 +1,5 @@
-// MessageEvents: where a session reports what happens to its messages, one call for each event. Nothing
-// outside this folder writes a message's counters, tap lines, log lines, run events or spans.
+// MessageEvents: where a session reports what happens to its messages, one call for each event. No other
+// part of a session writes a message's counters, tap lines, log lines, run events or spans.
 //
 //   report(event, message) ─► MessageEvent ─► counters, taps, log, run stream, spans (listeners.h),
 //                                             added listeners

@@ -10,11 +10,11 @@ using namespace bellhop::test;
 namespace {
 
 constexpr std::array event_names{
-    "Published",       "PublishRefused", "Unroutable",    "Started",      "StartReturned", "StartForgotten",
-    "Delivered",       "Waited",         "RetryReturned", "ClaimTooLong", "Held",          "Restored",
-    "Unrestorable",    "ReturnGivenUp",  "Parked",        "NotParked",    "Answered",      "AckedWithoutHop",
-    "Rejected",        "Hopped",         "HopFailed",     "HopRefused",   "Failed",        "FailureHeld",
-    "FailureRequeued", "ReplyUnroutable"};
+    "Published",       "PublishRefused",  "Unroutable",     "Started",      "StartReturned", "StartForgotten",
+    "Delivered",       "Waited",          "RetryReturned",  "ClaimTooLong", "Unreadable",    "Held",
+    "Restored",        "Unrestorable",    "ReturnGivenUp",  "Parked",       "NotParked",     "Answered",
+    "AckedWithoutHop", "Rejected",        "Hopped",         "HopFailed",    "HopRefused",    "Failed",
+    "FailureHeld",     "FailureRequeued", "ReplyUnroutable"};
 static_assert(event_names.size() == std::variant_size_v<AnyEvent>);
 
 // A listener of the test's own.
@@ -245,6 +245,15 @@ TEST_CASE("a listener sees each answer of a worker, with its run's event", "[eve
     CHECK(seen.starts_with("Answered, FailureHeld"));
     CHECK(seen.ends_with("FailureHeld, FailureRequeued"));
   }
+}
+
+TEST_CASE("a listener sees a reply that has no input", "[events]") {
+  WorkerRig rig("retry: [1s]", "advance: reply");
+  Witness witness(rig);
+  rig.start_worker();
+  rig.say(publish(1, "", "bellhop.reply.stale", "result", false, "late"));
+  CHECK(witness.seen() == "ReplyUnroutable");
+  CHECK(witness.message.message_id == "late");
 }
 
 TEST_CASE("a hop is tapped when it is counted: at the broker's outcome", "[events]") {
