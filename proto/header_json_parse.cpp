@@ -52,14 +52,9 @@ Result<std::string> bytes_of_hex(const Json& value) {
   const Error wrong{shown(value) + " is not text of two hex digits a byte"};
   if (!value.is_string()) return wrong;
   const auto& digits = value.get_ref<const std::string&>();
-  if (digits.size() % 2 != 0) return wrong;
-  std::string out;
-  for (size_t at = 0; at < digits.size(); at += 2) {
-    const int high = hex_value(digits[at]), low = hex_value(digits[at + 1]);
-    if (high < 0 || low < 0) return wrong;
-    out += static_cast<char>(high * 16 + low);
-  }
-  return out;
+  Buffer bytes(digits.size() / 2);
+  if (!read_hex(digits, bytes)) return wrong;
+  return std::string(bytes.begin(), bytes.end());
 }
 
 template <typename Integer>

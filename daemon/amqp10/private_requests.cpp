@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "daemon/broker/reply_texts.h"
 #include "proto/amqp10/field_values.h"
 #include "proto/method.h"
 #include "proto/percent.h"
@@ -62,15 +63,12 @@ std::optional<Refusal> refusal_in(const v1::ManagementMessage& response,
                                   const proto::TopologyMethod& method) {
   using namespace proto::reply;
   const std::string_view status = response.subject, text = response.body.text();
-  const auto says = [text](std::string_view words) { return text.find(words) != std::string_view::npos; };
   if (status.starts_with('2')) return std::nullopt;
   if (status == "404") return refusal_of(not_found, "no queue '" + method.name + "'");
   if (status == "403") return refusal_of(access_refused, text);
   if (status.starts_with('5')) return refusal_of(internal_error, text);
-  if (status == "400" && says("exclusive access")) return refusal_of(resource_locked, text);
-  const bool is_missing =
-      text.starts_with("no queue") || text.starts_with("no exchange") || says("is down or inaccessible");
-  return refusal_of(status == "400" && is_missing ? not_found : precondition_failed, text);
+  if (status == "400" && says_exclusive(text)) return refusal_of(resource_locked, text);
+  return refusal_of(status == "400" && says_missing_or_down(text) ? not_found : precondition_failed, text);
 }
 
 void put_success(Buffer& out, uint16_t channel, const v1::ManagementMessage& response,

@@ -39,6 +39,13 @@ bool says_not_a_stream(std::string_view text) {
 bool says_shutdown(std::string_view text) {
   return text.ends_with("with reason 'shutdown'") || text.ends_with("put into maintenance mode");
 }
+bool says_exclusive(std::string_view text) {
+  return has_words(text, "exclusive access");
+}
+bool says_missing_or_down(std::string_view text) {
+  return text.starts_with("no queue") || text.starts_with("no exchange") ||
+         has_words(text, "is down or inaccessible");
+}
 
 std::optional<Difference> parse_difference(std::string_view reply_text) {
   const size_t begin = reply_text.find(before_name);

@@ -22,6 +22,10 @@ bool says_is_stream(std::string_view text);
 bool says_not_a_stream(std::string_view text);
 // A node stops, or is drained for an upgrade. An operator's own 320 means the client.
 bool says_shutdown(std::string_view text);
+// For AMQP 1.0's /management, which answers both with 400: a queue is another connection's; a queue or an
+// exchange is out of reach.
+bool says_exclusive(std::string_view text);
+bool says_missing_or_down(std::string_view text);
 
 // RabbitMQ refuses a declaration that differs from what is there with a 406 that names one difference:
 //

@@ -84,8 +84,6 @@ struct Target { enum : uint8_t { address, durable, expiry_policy, timeout, dynam
   capabilities }; };
 struct SaslMechanisms { enum : uint8_t { mechanisms }; };
 struct SaslInit { enum : uint8_t { mechanism, initial_response, hostname }; };
-struct SaslChallenge { enum : uint8_t { challenge }; };
-struct SaslResponse { enum : uint8_t { response }; };
 struct SaslOutcome { enum : uint8_t { code, additional_data }; };
 struct Header { enum : uint8_t { durable, priority, ttl, first_acquirer, delivery_count }; };
 struct Properties { enum : uint8_t { message_id, user_id, to, subject, reply_to, correlation_id, content_type,

@@ -26,9 +26,9 @@ constexpr std::string_view name_characters = "abcdefghijklmnopqrstuvwxyz01234567
 
 Result<proto::HttpHeader> split_line(const std::string& line) {
   const size_t colon = line.find(':');
-  const size_t first = line.find_first_not_of(" \t", colon + 1), last = line.find_last_not_of(" \t");
-  if (colon == std::string::npos || first == std::string::npos) return Error{"write 'name: value'"};
-  proto::HttpHeader header{line.substr(0, colon), line.substr(first, last + 1 - first)};
+  const std::string_view value = trimmed(std::string_view(line).substr(colon + 1), " \t");
+  if (colon == std::string::npos || value.empty()) return Error{"write 'name: value'"};
+  proto::HttpHeader header{line.substr(0, colon), std::string(value)};
   if (colon == 0 || colon > UINT8_MAX ||
       lower_case(header.name).find_first_not_of(name_characters) != std::string::npos)
     return Error{"a name has 1 to 255 letters, digits, '-', '_' or '.'"};
