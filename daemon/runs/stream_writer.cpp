@@ -5,6 +5,7 @@
 #include "daemon/broker/blocking_connect.h"
 #include "daemon/broker/existing.h"
 #include "daemon/broker/private_channel.h"
+#include "daemon/broker/reply_texts.h"
 #include "proto/reply_codes.h"
 #include "proto/run_event.h"
 
@@ -31,7 +32,14 @@ Result<std::string> declare_stream(BrokerClient& connection, uint64_t keep_ms) {
   const Answer answer = connection.declare(stream);
   if (answer.kind == Answer::Kind::lost) return Error{answer.text};
   if (answer.kind == Answer::Kind::done) return std::string();
-  if (answer.code != proto::reply::precondition_failed) return answer.text;
+  if (answer.code != proto::reply::precondition_failed) {
+    const Answer found = connection.declare_passive(stream);
+    if (found.kind == Answer::Kind::done) return std::string();
+    // A stream that is down, as just after a restart, returns batches as a missing one does. They must wait.
+    const bool is_down = found.code == proto::reply::not_found && !says_no_queue(found.text);
+    if (is_down || found.kind == Answer::Kind::lost) return Error{found.text};
+    return answer.text;
+  }
   const auto kind = kind_of_queue(connection, stream.name);
   if (!kind) return Error{kind.error()};
   // Nothing would ever take the events off a queue.

@@ -12,7 +12,7 @@ import pytest
 
 from support.bellhop import binary
 from support.proxy import Proxy
-from support.rabbitmq import TIME_FACTOR, wait_until
+from support.rabbitmq import TIME_FACTOR, version, wait_until
 from support.retries import TIMEOUT_S, publish
 from support.runs import STREAM, Tracked, event_line, fresh_site, path_of
 
@@ -72,6 +72,24 @@ def test_a_forbidden_stream_stops_no_hop_and_its_readers_hear_of_the_drops(site,
     done = line.cli("runs", run, "--json")
     assert "have dropped 2 events" in done.stderr and "histories may have gaps" in done.stderr
     assert [json.loads(done.stdout)[key] for key in ("state", "dropped")] == ["incomplete", 2]
+
+
+@pytest.mark.skipif(version() >= (4, 0), reason="the test edits a table of Mnesia")
+@pytest.mark.parametrize("may_declare", [True, False])
+def test_events_wait_for_a_stream_that_is_down(site, bellhop, user, may_declare):
+    """Just after a restart, a broker has a stream's durable record but not yet its live one."""
+    declare_stream(site, **{"x-max-age": "1D"})
+    line = Tracked(site, bellhop, "pick", config={} if may_declare else {"broker": user})
+    resource = f'rabbit_misc:r(<<"{site.vhost}">>, queue, <<"{STREAM}">>)'
+    site.node.eval(f"[Q] = mnesia:dirty_read(rabbit_queue, {resource}), persistent_term:put({resource}, Q), "
+                   f"mnesia:dirty_delete(rabbit_queue, {resource}).")
+    try:
+        line.start()
+        line.daemon.wait_log("run events (wait|are dropped).*is down", TIMEOUT_S)
+    finally:
+        site.node.eval(f"mnesia:dirty_write(rabbit_queue, persistent_term:get({resource})).")
+    assert line.counted("dropped") == 0
+    line.wait_written(1)
 
 
 def test_a_stream_that_stands_still_stops_no_hop_and_bounds_what_waits(site, bellhop):
