@@ -219,6 +219,25 @@ def test_a_place_that_the_user_may_not_write_to(rabbit, replay, side, name):
         rabbit.delete_user(user)
 
 
+def test_a_channel_close_stops_it_and_nothing_is_sent_again(replay, side):
+    side.send(b"first", b"second", queue=side.parked)
+    side.send(b"refused", queue=side.parked, headers={"bellhop-expiration": "9" * 20})
+    rest = [b"%d" % i for i in range(20)]
+    side.send(*rest, queue=side.parked)
+    done = replay.run(side.parked, "--json")
+    said = json.loads(done.stdout)
+    assert done.returncode == 1 and "stopped, since the broker closed the channel" in done.stderr
+    assert said["stay"] and all("may be at its place already" in each["reason"] for each in said["stay"])
+    arrived = [each.body for each in taken(side)]
+    assert arrived in ([b"first"], [b"first", b"second"])
+
+    side.wait_count(23 - said["replayed"], side.parked)
+    [refused] = replay(side.parked, "--rate", "10/s", code=1)["stay"]
+    assert "the broker refused it" in refused["reason"]
+    assert {*arrived, *(each.body for each in taken(side))} == {b"first", b"second", *rest}
+    assert [each.body for each in taken(side, side.parked)] == [b"refused"]
+
+
 def test_nothing_says_where_it_came_from(replay, side, name):
     queue = slips.short_lived(side.channel, name("some-queue"))
     side.send(b"x", queue=queue)

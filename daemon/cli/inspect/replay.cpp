@@ -182,6 +182,8 @@ class Replaying {
     }
     return {};
   }
+  // The broker closed the channel on a batch, so the fate of its messages is unknown.
+  bool has_stopped() const { return stop_; }
 
  private:
   Result<void> batch(std::vector<Incoming> messages) {
@@ -485,6 +487,11 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
     report.print(out);
   if (!done)
     return fail(options, done.error() + "; what was not replayed is in the queue again, run it again", err);
+  if (replaying.has_stopped())
+    return fail(options,
+                "stopped, since the broker closed the channel; the rest is in the queue. With --rate 10/s, "
+                "messages go one at a time, and only those that the broker refuses stay",
+                err);
   if (is_interrupted != 0) return fail(options, "stopped; the rest is in the queue", err);
   return report.staying() == 0 ? 0 : 1;
 }
