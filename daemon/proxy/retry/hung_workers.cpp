@@ -18,9 +18,12 @@ constexpr uint64_t looks_per_timeout = 10;
 void HungWorkers::pump() {
   if (state_.ending || (memory_.copy_index_bytes() == 0 && oldest_.empty())) return;
   const uint64_t now_ms = host_.now_ms();
+  if (now_ms >= due_ms_ || memory_.copy_index_bytes() == 0) {
+    for (Counter* const age : shown_) age->set(0);
+    shown_.clear();
+  }
   if (now_ms >= due_ms_) {
     due_ms_ = now_ms + look_ms_max;
-    for (Counter* const age : std::exchange(shown_, {})) age->set(0);
     const OldestOfConsumers before = std::exchange(oldest_, {});
     for (const auto& channel : channels_.all()) {
       if (channel != nullptr && channel->end.is_open() && !channel->have_consumers_ended)

@@ -127,6 +127,16 @@ TEST_CASE("a result that waits for its store is no timeout", "[retry]") {
   CHECK(rig.dead_letters.empty());
 }
 
+TEST_CASE("an idle worker has no oldest delivery", "[retry]") {
+  WorkerRig rig("retry: [1s]");
+  rig.put_message("m");
+  rig.start_worker();
+  const Counter& age_ms = rig.state->meter.oldest_unsettled_ms("p", "one");
+  REQUIRE(age_ms.value() > 0);
+  rig.hop(1, "result");
+  CHECK(age_ms.value() == 0);
+}
+
 TEST_CASE("a timeout counts from when a delivery becomes the oldest", "[retry]") {
   const bool has_delays = GENERATE(false, true);
   WorkerRig rig(has_delays ? "timeout: 10s, retry: [1s]" : "timeout: 10s");
