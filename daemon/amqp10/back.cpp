@@ -105,7 +105,7 @@ void Back::on_attach(AmqpLink& link, Composite& attach) {
 void Back::on_flow(AmqpSession& session, AmqpLink* link, Composite& flow, Bytes body) {
   session.broker.on_flow(flow);
   if (!flow.has(Flow::handle)) return bridge_.flow_to_client(session, flow);
-  if (link == nullptr || link->end.client_told) return;
+  if (link == nullptr || link->end.sent_to_client) return;
   if (link->receiver) {
     link->receiver->credit.on_broker_flow(link_flow_of(flow), {body.begin(), body.end()});
     return bridge_.watch(*link);

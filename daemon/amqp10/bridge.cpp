@@ -94,11 +94,11 @@ void Bridge::begin_to_client(AmqpSession& session, const Composite& begin) {
 }
 
 void Bridge::flow_to_client(AmqpSession& session, Composite flow) {
-  if (!session.end.client_told) begin_to_client(session, flow);
+  if (!session.end.sent_to_client) begin_to_client(session, flow);
 }
 
 void Bridge::flow_to_broker(AmqpSession& session, Composite flow) {
-  if (session.end.broker_told || session.end.broker_said) return;
+  if (session.end.sent_to_broker || session.end.broker_said) return;
   session.broker.offer(Window::wide_frames, session.backlogs != 0);
   broker.put_with(session.channel, flow, session.broker);
 }

@@ -79,7 +79,7 @@ void DeliveryCredit::replace_kept() {
   is_stale_ = true;
 }
 
-std::optional<DeliveryCredit::Answer> DeliveryCredit::take_answer(bool may_replace) {
+std::optional<DeliveryCredit::BrokerFlow> DeliveryCredit::take_broker_flow(bool may_replace) {
   while (!waiting_.empty() && waiting_.front().behind <= resolved_) {
     Waiting first = std::move(waiting_.front());
     waiting_.pop_front();
@@ -93,7 +93,7 @@ std::optional<DeliveryCredit::Answer> DeliveryCredit::take_answer(bool may_repla
       awaits_drain_ = false;
     }
     clients_count_ += first.advance;
-    return Answer{clients_count_, std::move(first.frame)};
+    return BrokerFlow{clients_count_, std::move(first.frame)};
   }
   return std::nullopt;
 }

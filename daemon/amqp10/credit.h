@@ -47,7 +47,7 @@ class PublishCredit {
 class DeliveryCredit {
  public:
   // A flow of the broker for the client. `frame` is what the caller gave with it.
-  struct Answer {
+  struct BrokerFlow {
     uint32_t delivery_count = 0;
     std::vector<uint8_t> frame;
   };
@@ -73,7 +73,7 @@ class DeliveryCredit {
   }
 
   // `may_replace`: the broker may be asked for deliveries in the place of kept ones.
-  std::optional<Answer> take_answer(bool may_replace);
+  std::optional<BrokerFlow> take_broker_flow(bool may_replace);
   // The flow that the broker is to get again, if any.
   std::optional<LinkFlow> take_repeat(bool may_replace);
 

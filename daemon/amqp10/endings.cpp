@@ -154,14 +154,14 @@ void Endings::on_closed_down(AmqpLink& link, const std::optional<proto::Close>& 
   if (!reason) return;
   proto::put_empty_method(as_client_, proto::method::channel_close_ok, link.channel);
   // The broker only answered, so the close is the relay's own.
-  if (link.end.broker_told && link.is_closed_up && link.end.error.empty() && link.end.client_frame.empty())
+  if (link.end.sent_to_broker && link.is_closed_up && link.end.error.empty() && link.end.client_frame.empty())
     link.end.error = encoded_error(condition_of(reason->reply_code), reason->reply_text);
 }
 
 // --- steps ---
 
 // bellhop's own error goes before what the other side said.
-void Endings::tell(Leg& leg, uint16_t channel, Composite own, Bytes error, Bytes frame) {
+void Endings::send_end(Leg& leg, uint16_t channel, Composite own, Bytes error, Bytes frame) {
   if (error.empty() && !frame.empty()) return leg.put_raw(frame);
   own[own.descriptor == Descriptor::detach ? size_t{Detach::error} : size_t{v1::End::error}] =
       v1::encoded_value(error);
@@ -173,14 +173,15 @@ bool Endings::advance(AmqpLink& link) {
   const AmqpSession& session = link.session;
   const Composite own{Descriptor::detach, {uint_value(link.handle), boolean_value(true)}};
   const bool is_due_up = end.broker_said ? end.client_said : link.is_closed_up && !link.ends_with_session;
-  if (!end.broker_told && is_due_up && !session.end.broker_told && !session.end.broker_said) {
-    end.broker_told = true;
-    tell(bridge_.broker, session.channel, own, {}, end.client_frame);
+  if (!end.sent_to_broker && is_due_up && !session.end.sent_to_broker && !session.end.broker_said) {
+    end.sent_to_broker = true;
+    send_end(bridge_.broker, session.channel, own, {}, end.client_frame);
     return true;
   }
-  if (!end.client_told && link.is_closed_down && !end.broker_frame.empty() && !session.end.client_told) {
-    end.client_told = true;
-    tell(bridge_.client, session.channel, own, end.error, end.broker_frame);
+  if (!end.sent_to_client && link.is_closed_down && !end.broker_frame.empty() &&
+      !session.end.sent_to_client) {
+    end.sent_to_client = true;
+    send_end(bridge_.client, session.channel, own, end.error, end.broker_frame);
     return true;
   }
   if (!end.is_over() || bridge_.channel_of(link) != nullptr) return false;
@@ -194,15 +195,15 @@ bool Endings::advance(AmqpSession& session) {
     return std::ranges::all_of(session.links, [&](const auto& each) { return is_so(*each.second); });
   };
   const auto is_over_up = [](const AmqpLink& link) { return link.is_closed_up || link.end.broker_said; };
-  if (!end.broker_told && (end.broker_said ? end.client_said : end.is_closing && all_links(is_over_up))) {
-    end.broker_told = true;
-    tell(bridge_.broker, session.channel, {Descriptor::end}, {}, end.client_frame);
+  if (!end.sent_to_broker && (end.broker_said ? end.client_said : end.is_closing && all_links(is_over_up))) {
+    end.sent_to_broker = true;
+    send_end(bridge_.broker, session.channel, {Descriptor::end}, {}, end.client_frame);
     return true;
   }
-  if (!end.client_told && end.broker_said &&
+  if (!end.sent_to_client && end.broker_said &&
       all_links([](const AmqpLink& link) { return link.is_closed_down; })) {
-    end.client_told = true;
-    tell(bridge_.client, session.channel, {Descriptor::end}, end.error, end.broker_frame);
+    end.sent_to_client = true;
+    send_end(bridge_.client, session.channel, {Descriptor::end}, end.error, end.broker_frame);
     return true;
   }
   if (!end.is_over() ||

@@ -45,7 +45,7 @@ class Endings {
   void lose_at_broker(AmqpLink& link, const Value& error);
   bool advance(AmqpLink& link);
   bool advance(AmqpSession& session);
-  void tell(Leg& leg, uint16_t channel, Composite own, Bytes error, Bytes frame);
+  void send_end(Leg& leg, uint16_t channel, Composite own, Bytes error, Bytes frame);
 
   Bridge& bridge_;
   std::set<uint16_t> links_, sessions_;  // that are ending, by their channels

@@ -247,10 +247,10 @@ bool FrontOutput::may_replace(const AmqpLink& link) const {
 }
 
 void FrontOutput::send_answers(AmqpLink& link) {
-  while (const auto answer = link.receiver->credit.take_answer(may_replace(link))) {
+  while (const auto answer = link.receiver->credit.take_broker_flow(may_replace(link))) {
     Composite flow;
     Bytes body = answer->frame;
-    if (!v1::take_composite(body, flow) || link.end.client_told) continue;
+    if (!v1::take_composite(body, flow) || link.end.sent_to_client) continue;
     flow[Flow::delivery_count] = uint_value(answer->delivery_count);
     bridge_.flow_to_client(link.session, flow);
   }

@@ -21,13 +21,13 @@ struct AmqpSession;
 
 // How far the detach of a link or the end of an AMQP session has come. Endings (endings.h) alone changes it.
 struct Ending {
-  bool client_said = false, broker_said = false, client_told = false, broker_told = false;
+  bool client_said = false, broker_said = false, sent_to_client = false, sent_to_broker = false;
   bool is_asked = false;              // by the client or by bellhop; it may wait behind publishes
   bool is_closing = false;            // those publishes have gone
   Buffer client_frame, broker_frame;  // what they said
   Buffer error;                       // bellhop's own, encoded
 
-  bool is_over() const { return client_said && broker_said && client_told && broker_told; }
+  bool is_over() const { return client_said && broker_said && sent_to_client && sent_to_broker; }
 };
 
 // A client's message until its outcome, by the relay's confirm tag.

@@ -36,8 +36,8 @@ void warn_of(const Existing& existing, const Declaration& item, const std::strin
 }
 
 // The queue of a step with the key `queue` is its owner's to declare.
-void tell_refusal(const Declaration& item, const std::string& reason, const std::string& vhost,
-                  const config::BrokerUrl& url) {
+void log_refusal(const Declaration& item, const std::string& reason, const std::string& vhost,
+                 const config::BrokerUrl& url) {
   if (item.kind == Declaration::Kind::binding && says_no_queue(reason))
     return log_warn("queue is missing, bellhop binds it when it gets a consumer",
                     {{"queue", item.name}, {"exchange", item.exchange}, {"vhost", vhost}});
@@ -74,7 +74,7 @@ Result<void> Declarer::declare(BrokerClient& connection, const config::BrokerUrl
       ++different;
       is_lost = existing.is_lost;
     } else {
-      if (is_news) tell_refusal(item, answer.text, vhost, url);
+      if (is_news) log_refusal(item, answer.text, vhost, url);
       ++refused;
     }
     if (is_lost) {

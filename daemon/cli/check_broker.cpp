@@ -31,7 +31,7 @@ class Comparison {
       if (!compare(item, "when it starts")) return false;
     }
     for (const config::Pipeline& pipeline : config_.pipelines) {
-      if (!look_for_existing_queues(pipeline)) return false;
+      if (!check_existing_queues(pipeline)) return false;
       if (!pipeline.declare && (!look_for(pipeline) || !compare_undo(pipeline))) return false;
     }
     for (const config::QueuePlan& plan : config::plans_of_named_queues(config_)) {
@@ -122,7 +122,7 @@ class Comparison {
     return true;
   }
 
-  bool look_for_existing_queues(const config::Pipeline& pipeline) {
+  bool check_existing_queues(const config::Pipeline& pipeline) {
     if (pipeline.existing_queues.empty()) return true;
     const bool needs_bindings =
         !pipeline.declare && connection_.declare_passive(exchange_named(pipeline.name)).kind == Kind::done;

@@ -70,7 +70,7 @@ class HeldMessage final : public AmqpChannelUser {
   const std::string& routing_key() const { return routing_key_; }
   const std::string& queue() const { return queue_; }
   // Nothing: its queue had no rule when it was delivered.
-  void tell_session(LeaseEvent event) { connection_.session().set_lease_event(id_, event); }
+  void report_lease_event(LeaseEvent event) { connection_.session().set_lease_event(id_, event); }
   const std::optional<GetRule>& rule() const { return rule_; }
   // What completes its step; `publish` also if it is at none.
   config::Advance advance() const { return rule_ ? rule_->advance : config::Advance::publish; }

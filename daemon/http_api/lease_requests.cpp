@@ -49,7 +49,8 @@ void LeaseRequests::handle(Call& call, const std::string& id, const std::string&
                            const Limits& limits) {
   Leases::Lease* const lease = leases_.find(id);
   if (call.body_bytes.value_or(0) > limits.body_bytes_max) {
-    if (lease != nullptr && action == "next") lease->message().tell_session(LeaseEvent::result_too_large);
+    if (lease != nullptr && action == "next")
+      lease->message().report_lease_event(LeaseEvent::result_too_large);
     return call.answer(answer_of_size(*call.body_bytes, limits.body_bytes_max));
   }
   if (lease == nullptr) return call.answer(answer_of_lost_lease());
@@ -98,7 +99,7 @@ void LeaseRequests::next(Call& call, Leases::Lease& lease, std::string pipeline,
   if (!reach) return call.answer(problem(403, reach.error()));
   BodyPublish publish =
       begin_hop(call, lease, {std::string(next_exchange), std::move(pipeline)}, std::move(header), limits);
-  publish.too_large = [&lease] { lease.message().tell_session(LeaseEvent::result_too_large); };
+  publish.too_large = [&lease] { lease.message().report_lease_event(LeaseEvent::result_too_large); };
   publish_body(call, scratch_, limits.body_bytes_max, std::move(publish));
 }
 

@@ -23,7 +23,7 @@ Leases::Lease::Lease(Leases& leases, std::string id, std::unique_ptr<HeldMessage
 }
 
 void Leases::Lease::expire() {
-  if (!is_given_back_) message_->tell_session(LeaseEvent::expired);
+  if (!is_given_back_) message_->report_lease_event(LeaseEvent::expired);
   leases_.end(std::string(id_));
 }
 

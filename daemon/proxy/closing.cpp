@@ -30,10 +30,10 @@ void Closing::close(Channel& channel, uint16_t code, const std::string& text, ui
   channel.end.untold_ = {code, text, method, channel.publishes.ends_with_close()};
   untold_.push_back(channel.id);
   upper_.abandon_publishes(channel);
-  if (!channel.end.is_held_) tell_broker(channel);
+  if (!channel.end.is_held_) close_at_broker(channel);
 }
 
-void Closing::tell_broker(Channel& channel) {
+void Closing::close_at_broker(Channel& channel) {
   channel.end.is_held_ = false;
   put_close(to_broker_.tail(), method::channel_close, channel.id, {reply::success, "closed", 0, 0});
 }
@@ -135,7 +135,7 @@ void Closing::on_broker_close(Channel& channel, const Frame& frame) {
   if (end.untold_) {
     // The closes crossed: the broker sent its own before it read bellhop's. bellhop answers last,
     // because RabbitMQ ends the channel at that answer, and may then drop its own.
-    if (end.is_held_) tell_broker(channel);
+    if (end.is_held_) close_at_broker(channel);
     end.owes_close_ok_ = true;
     if (close)
       end.untold_ = {close.value().reply_code, std::string(close.value().reply_text),
@@ -186,7 +186,7 @@ bool Closing::tell_untold() {
     Channel* found = channels_.find(id);
     if (found == nullptr || !found->end.untold_) return true;
     if (found->end.is_held_) upper_.end_consumers(*found, false);
-    if (found->end.is_held_ && !waits_for_republishes(*found)) tell_broker(*found);
+    if (found->end.is_held_ && !waits_for_republishes(*found)) close_at_broker(*found);
     // A return comes before the close that it may be the reason of.
     if (!found->end.broker_close_ok_ || !found->returns.empty()) return false;
     lower_.park_unhanded(*found);

@@ -71,7 +71,7 @@ class Closing {
 
  private:
   bool waits_for_republishes(Channel& channel);
-  void tell_broker(Channel& channel);
+  void close_at_broker(Channel& channel);
   bool tell_untold();
   bool end_relayed(Channel& channel);
   void abandon(Channel& channel);

@@ -33,7 +33,7 @@ struct Reply : ReplyEnd {
 
   explicit Reply(Ends all_ends) : ends(std::move(all_ends)) {}
   ~Reply() {
-    if (doubtful_hops == 0) stored.undo();
+    if (hops_maybe_queued == 0) stored.undo();
     ends->push_back(*this);
   }
   Reply(const Reply&) = delete;
@@ -49,7 +49,7 @@ struct Reply : ReplyEnd {
   Buffer header_frame, body;
   StoredClaim stored;
   MemoryLease memory;
-  uint32_t doubtful_hops = 0;  // that a queue has, or may have
+  uint32_t hops_maybe_queued = 0;  // that a queue has, or may have
 };
 
 }  // namespace bellhop

@@ -163,7 +163,7 @@ void SecondConnection::drop() {
 }
 
 void SecondConnection::give_up(const std::string& reason) {
-  if (!std::exchange(is_told_, true)) {
+  if (!std::exchange(is_logged_, true)) {
     tell_trouble("no second connection", subject_of_reason(reason),
                  "no second connection for retries and parks: they use the client's, which a broker alarm "
                  "then blocks",

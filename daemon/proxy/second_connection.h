@@ -87,7 +87,7 @@ class SecondConnection {
   std::optional<std::string> new_secret_;    // that came during the login
   uint64_t due_ms_ = 0;                      // the step's deadline
   uint64_t paused_until_ms_ = 0, reopens_from_ms_ = 0;
-  bool has_last_copy_ = false, is_blocked_ = false, is_told_ = false;
+  bool has_last_copy_ = false, is_blocked_ = false, is_logged_ = false;
 };
 
 }  // namespace bellhop

@@ -230,17 +230,17 @@ Verdict Worker::settle(Verdict verdict, const DoorAnswer& message, KeptLease& le
   const bool retries = verdict.kind == Kind::retry && message.has_retries();
   if (retries || (verdict.kind == Kind::fail && message.header("bellhop-on-fail") == "undo")) {
     const std::string action = retries ? "retry" : "fail";
-    const DoorAnswer told =
+    const DoorAnswer answer =
         lease.ask({.target = "/" + action + "?reason=" + proto::percent_encoded(verdict.why),
                    .goes_on = until_stops(2)});
     const std::string what = retries ? " failed attempt " + message.header("bellhop-attempt") + " of " +
                                            message.header("bellhop-attempts-max")
                                      : " failed";
-    if (told.problem.empty())
-      return {told.header("bellhop-outcome") == "requeued" ? Kind::put_back : verdict.kind,
-              name_of(message) + what + " (" + gist_of(verdict.why) + "): " + shown_outcome(told),
-              told.header("bellhop-outcome")};
-    verdict = {Kind::put_back, "cannot " + action + " it: " + told.problem};
+    if (answer.problem.empty())
+      return {answer.header("bellhop-outcome") == "requeued" ? Kind::put_back : verdict.kind,
+              name_of(message) + what + " (" + gist_of(verdict.why) + "): " + shown_outcome(answer),
+              answer.header("bellhop-outcome")};
+    verdict = {Kind::put_back, "cannot " + action + " it: " + answer.problem};
   } else if (verdict.kind == Kind::retry) {
     verdict = {Kind::put_back, gist_of(verdict.why)};
   } else if (verdict.kind == Kind::fail || verdict.kind == Kind::park) {

@@ -46,9 +46,9 @@ void OwnHops::send(Waiting hop) {
     proto::put_frame(job.header_frame, proto::frame_header, channel->id, *header);
     job.body = reply->body;
     if (reply->stored.claim()) job.stored.borrowed(reply->stored.store(), *reply->stored.claim());
-    reply->doubtful_hops++;
+    reply->hops_maybe_queued++;
     hop.done = [reply, done = std::move(hop.done)](Channel* alive, const Republisher::Outcome& outcome) {
-      if (outcome.no_queue_has_it) reply->doubtful_hops--;
+      if (outcome.no_queue_has_it) reply->hops_maybe_queued--;
       reply->is_confirmed = outcome.is_confirmed();
       done(alive, outcome);
     };

@@ -114,7 +114,7 @@ void Replies::release(Channel& channel, PublishJob& job) {
   reply->header_frame = std::move(job.header_frame);
   reply->body = std::move(job.body);
   reply->stored = std::move(job.stored);
-  reply->stored.sent();  // Reply::doubtful_hops decides whether it stays
+  reply->stored.sent();  // Reply::hops_maybe_queued decides whether it stays
   reply->pending.end();
   retries_.take_hop(*issuer, *input, reply);
 }
@@ -137,7 +137,7 @@ void Replies::await(Channel& channel, const Input& input) {
   const uint64_t due_ms = host_.now_ms() + (timeout_ms != 0 ? timeout_ms : state_.config().hold_max_ms);
   awaited_[{channel.generation, input.tag}] = {
       channel.id, due_ms, {memory_, MemoryUse::copy_index, awaited_entry_bytes}};
-  look_at_ms_ = std::min(look_at_ms_, due_ms);
+  next_check_ms_ = std::min(next_check_ms_, due_ms);
 }
 
 Replies::AwaitedByTag::iterator Replies::give_up(AwaitedByTag::iterator awaited) {
@@ -166,18 +166,18 @@ void Replies::pump() {
   }
   if (awaited_.empty()) return;
   const uint64_t now_ms = host_.now_ms();
-  if (has_client_ended_ || now_ms >= look_at_ms_) {
-    look_at_ms_ = UINT64_MAX;
+  if (has_client_ended_ || now_ms >= next_check_ms_) {
+    next_check_ms_ = UINT64_MAX;
     // The reply may be among frames that are not read just now.
     const bool is_held_up = state_.is_blocked || memory_.over_budget();
     for (auto each = awaited_.begin(); each != awaited_.end();) {
       const bool is_due = has_client_ended_ || (now_ms >= each->second.due_ms && !is_held_up);
       if (!is_due)
-        look_at_ms_ = std::min(look_at_ms_, std::max(each->second.due_ms, now_ms + awaited_pause_ms));
+        next_check_ms_ = std::min(next_check_ms_, std::max(each->second.due_ms, now_ms + awaited_pause_ms));
       each = is_due ? give_up(each) : std::next(each);
     }
   }
-  if (!awaited_.empty()) host_.wake_within(look_at_ms_ - now_ms);
+  if (!awaited_.empty()) host_.wake_within(next_check_ms_ - now_ms);
 }
 
 }  // namespace bellhop

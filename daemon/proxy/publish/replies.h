@@ -71,7 +71,7 @@ class Replies {
   Retries& retries_;
   Reply::Ends ends_;  // null before the first reply
   AwaitedByTag awaited_;
-  uint64_t look_at_ms_ = UINT64_MAX;  // at `awaited_`
+  uint64_t next_check_ms_ = UINT64_MAX;  // at `awaited_`
   bool has_client_ended_ = false;
 };
 

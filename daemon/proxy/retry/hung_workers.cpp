@@ -9,9 +9,9 @@ namespace bellhop {
 
 namespace {
 
-constexpr uint64_t look_ms_max = 1000, look_ms_min = 20, first_look_ms = 100;
+constexpr uint64_t check_ms_max = 1000, check_ms_min = 20, first_check_ms = 100;
 // A delivery is seen as the oldest up to a tenth of its timeout late.
-constexpr uint64_t looks_per_timeout = 10;
+constexpr uint64_t checks_per_timeout = 10;
 
 }  // namespace
 
@@ -23,18 +23,18 @@ void HungWorkers::pump() {
     shown_.clear();
   }
   if (now_ms >= due_ms_) {
-    due_ms_ = now_ms + look_ms_max;
+    due_ms_ = now_ms + check_ms_max;
     const OldestOfConsumers before = std::exchange(oldest_, {});
     for (const auto& channel : channels_.all()) {
       if (channel != nullptr && channel->end.is_open() && !channel->have_consumers_ended)
-        look(*channel, before);
+        check_channel(*channel, before);
     }
-    if (oldest_.empty()) due_ms_ = now_ms + first_look_ms;
+    if (oldest_.empty()) due_ms_ = now_ms + first_check_ms;
   }
   host_.wake_within(due_ms_ - now_ms);
 }
 
-void HungWorkers::look(Channel& channel, const OldestOfConsumers& before) {
+void HungWorkers::check_channel(Channel& channel, const OldestOfConsumers& before) {
   const uint64_t now_ms = host_.now_ms();
   // The worker's answer may be waiting for a store or the broker, and then the clock starts anew.
   const bool is_held_up = state_.is_blocked || memory_.over_budget() ||
@@ -54,7 +54,7 @@ void HungWorkers::look(Channel& channel, const OldestOfConsumers& before) {
     if (timeout_ms == 0 || channel.tx) return;
     if (now_ms < since_ms + timeout_ms) {
       due_ms_ = std::min(
-          {due_ms_, since_ms + timeout_ms, now_ms + std::max(timeout_ms / looks_per_timeout, look_ms_min)});
+          {due_ms_, since_ms + timeout_ms, now_ms + std::max(timeout_ms / checks_per_timeout, check_ms_min)});
       return;
     }
     timed_out = input.plan;

@@ -35,7 +35,7 @@ class HungWorkers {
   };
   using OldestOfConsumers = std::map<std::pair<uint64_t, uint32_t>, Oldest>;  // by generation and serial
 
-  void look(Channel& channel, const OldestOfConsumers& before);
+  void check_channel(Channel& channel, const OldestOfConsumers& before);
   void show_age(const Input& input);
 
   const SessionState& state_;

@@ -45,9 +45,9 @@ TEST_CASE("a drain's answer waits behind the deliveries before it") {
   DeliveryCredit link = credit_after(5, true, 2);
   link.on_broker_flow({first_count + 5, 0, true}, {42});
   link.on_passed(1);
-  CHECK(!link.take_answer(true));
+  CHECK(!link.take_broker_flow(true));
   link.on_passed(2);
-  const auto answer = link.take_answer(true);
+  const auto answer = link.take_broker_flow(true);
   REQUIRE(answer);
   CHECK(answer->delivery_count == first_count + 5);
   CHECK(answer->frame == std::vector<uint8_t>{42});
@@ -59,10 +59,10 @@ TEST_CASE("a drain is repeated if a kept delivery has used its credit") {
   link.resolve(1);
   CHECK(!link.take_repeat(true));
   link.on_broker_flow({first_count + 1, 0, true}, {});
-  CHECK(!link.take_answer(true));
+  CHECK(!link.take_broker_flow(true));
   CHECK((link.take_repeat(true) == LinkFlow{first_count + 1, 1, true}));
   link.on_broker_flow({first_count + 2, 0, true}, {});
-  const auto answer = link.take_answer(true);
+  const auto answer = link.take_broker_flow(true);
   REQUIRE(answer);
   CHECK(answer->delivery_count == first_count + 1);
   CHECK((link.on_client_flow({first_count + 1, 3}) == LinkFlow{first_count + 2, 3}));
@@ -73,7 +73,7 @@ TEST_CASE("a drain ends in spite of kept deliveries if the queue is empty, or no
     DeliveryCredit link = credit_after(credit, true, 1);
     link.resolve(1);
     link.on_broker_flow({first_count + credit, 0, true}, {});
-    const auto answer = link.take_answer(credit != 1);
+    const auto answer = link.take_broker_flow(credit != 1);
     REQUIRE(answer);
     CHECK(answer->delivery_count == first_count + credit);
     CHECK(!link.take_repeat(true));
@@ -86,7 +86,7 @@ TEST_CASE("a drain that the client has replaced leaves it all its new credit") {
   link.on_broker_flow({first_count + 3, 0, true}, {});
   link.on_client_flow({first_count, 10});
   link.resolve(1);
-  const auto answer = link.take_answer(true);
+  const auto answer = link.take_broker_flow(true);
   REQUIRE(answer);
   // Both sides have 8 left.
   CHECK(answer->delivery_count == first_count + 2);
