@@ -75,8 +75,8 @@ TcpListen read_tcp(Section& section, const Value& address, const Broker& broker)
   } else if (broker.can_log_in() && !users && !out.anonymous) {
     // Otherwise everybody who reaches the port would be the broker's user.
     address.error(
-        "lets everybody in as the broker's user, because the configuration has the broker's credentials, "
-        "allowed: `users` or `anonymous: true` with it");
+        "lets everybody in as the broker's user, because the configuration has the broker's credentials: "
+        "add `users` or `anonymous: true`");
   }
   return out;
 }

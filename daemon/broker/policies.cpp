@@ -34,8 +34,8 @@ std::optional<Policy> dead_letter_strategy(const config::Pipeline& pipeline,
   return Policy{"bellhop-steps " + pipeline.name, "^" + as_pattern(pipeline.name) + "\\.(" + steps + ")$",
                 R"({"dead-letter-strategy":"at-least-once","overflow":"reject-publish"})",
                 keeping_priority - 1,
-                "what the broker itself dead-letters at a step of '" + pipeline.name +
-                    "', as at a delivery limit, is lost while the .dlq's node is away. This policy prevents "
+                "the broker loses its own dead letters from steps of '" + pipeline.name +
+                    "' (as at a delivery limit) while the .dlq's node is down. This policy prevents "
                     "that. It replaces any other on these queues, so copy the keys that you still need"};
 }
 

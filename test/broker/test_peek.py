@@ -167,7 +167,7 @@ def test_an_empty_queue_and_one_that_is_not_there(peek, broker, name, kind):
     done = peek(side.queue)
     assert done.stdout.splitlines()[0].startswith(f"{kind} queue '{side.queue}' at amqp") and "0 messages, 0 consumers" in done.stdout
     assert done.stderr == ""
-    assert "is not there, in virtual host '/'" in peek(side.queue + "x", code=1).stderr
+    assert "is not in virtual host '/'" in peek(side.queue + "x", code=1).stderr
     assert not side.exists(side.queue + "x")
 
 
@@ -200,7 +200,7 @@ def come_back(side, times):
 def test_a_quorum_queue_says_before_what_a_look_costs(peek, limited):
     limited.send(b"a", b"b")
     done = peek(limited.queue)
-    assert f"quorum queue '{limited.queue}': to look at a message counts as a delivery of it (after 8 of them the broker drops" in done.stderr
+    assert f"quorum queue '{limited.queue}': inspecting a message counts as a delivery (after 8 of them the broker drops" in done.stderr
     assert limited.channel.get_wait(limited.queue).headers["x-delivery-count"] == 1
 
 
@@ -277,7 +277,7 @@ def test_a_user_who_may_only_read_can_look(rabbit, peek, broker, name):
         peek.config.write_text(json.dumps(config))
         done = peek(side.queue, "--body")
         assert "    seen\n" in done.stdout
-        assert ("what kind of queue it is cannot be asked" in done.stderr) == COUNTS_RETURNS
+        assert ("cannot determine the queue's type" in done.stderr) == COUNTS_RETURNS
     finally:
         rabbit.delete_user(user)
 
@@ -321,7 +321,7 @@ def test_another_virtual_host(rabbit, peek, name):
         client = amqp.connect(rabbit.address, vhost=vhost)
         side = Side(client, name())
         side.send(b"over there")
-        assert "is not there, in virtual host '/'" in peek(side.queue, code=1).stderr
+        assert "is not in virtual host '/'" in peek(side.queue, code=1).stderr
         assert "    over there\n" in peek(side.queue, "--vhost", vhost, "--body").stdout
         client.abort()
     finally:

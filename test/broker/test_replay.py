@@ -258,7 +258,7 @@ def test_wrong_usage_is_named(replay, side, arguments, words):
 
 
 def test_a_queue_that_is_not_there_and_a_stream(replay, side, name):
-    assert "is not there, in virtual host '/'" in replay.run(name("none")).stderr
+    assert "is not in virtual host '/'" in replay.run(name("none")).stderr
     stream = name("stream")
     side.channel.call("queue.declare", queue=stream, durable=True, arguments={"x-queue-type": "stream"})
     done = replay.run(stream)

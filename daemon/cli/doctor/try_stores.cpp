@@ -128,7 +128,7 @@ void report_store(const config::Store& store, const StoreFaults& faults, bool is
   if (faults.is_empty_directory && !is_running)
     return findings.ok(
         "store", name + "was written, read and cleaned up; " + directory +
-                     " is empty, and the next start marks it as the store (a mount point: mount it first)");
+                     " is empty, and the next start marks it as the store. If it is a mount, mount it first");
   if (!faults.look.empty())
     return findings.warn("store", name + "was written and read, but then: " + faults.look,
                          directory.empty() ? fix("list") : "if this is the right place, start bellhop once");

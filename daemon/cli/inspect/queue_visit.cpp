@@ -31,7 +31,7 @@ class Visit {
     const auto counts = await_counts_of_queue(connection_, options_.queue);
     if (!counts) return say(counts.error());
     if (!counts.value())
-      return say(fmt::format("is not there, in virtual host '{}' (--vhost looks into another)",
+      return say(fmt::format("is not in virtual host '{}' (--vhost selects another)",
                              printable(connection_.vhost())));
     found.counts = *counts.value();
     const auto kind = kind_of_queue(connection_, options_.queue);
@@ -48,7 +48,7 @@ class Visit {
   bool warn(const VisitedQueue& found) {
     if (found.counts.messages == 0 && found.kind.type == QueueType::unknown)
       err_ << fmt::format(
-          "bellhop: what kind of queue it is cannot be asked ({}); if it is a stream, --offset first reads "
+          "bellhop: cannot determine the queue's type ({}); if it is a stream, --offset first reads "
           "it\n",
           printable(found.kind.problem));
     if (!warn_of_delay(found)) return false;
@@ -57,12 +57,11 @@ class Visit {
         cost_.limit ? fmt::format("after {} of them the broker drops or dead-letters it", *cost_.limit)
                     : "a policy may set a limit, beyond which the broker drops or dead-letters it";
     err_ << fmt::format(
-        "bellhop: {} '{}': to look at a message counts as a delivery of it ({}), and marks it as "
-        "redelivered\n",
+        "bellhop: {} '{}': inspecting a message counts as a delivery ({}) and marks it as redelivered\n",
         found.kind.type == QueueType::quorum ? "quorum queue" : "what may be a quorum queue",
         printable(options_.queue), limit);
     if (!found.kind.problem.empty())
-      err_ << "bellhop: what kind of queue it is cannot be asked: " << printable(found.kind.problem) << '\n';
+      err_ << "bellhop: cannot determine the queue's type: " << printable(found.kind.problem) << '\n';
     if (options_.force || !is_always_close(cost_)) return true;
     err_ << "bellhop: its delivery limit is so low that nothing is looked at without --force\n";
     return false;

@@ -450,8 +450,7 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
   const auto counts = await_counts_of_queue(connection, options.queue);
   if (!counts) return fail(options, counts.error(), err);
   if (!counts.value())
-    return fail(options,
-                "is not there, in virtual host '" + connection.vhost() + "' (--vhost looks into another)",
+    return fail(options, "is not in virtual host '" + connection.vhost() + "' (--vhost selects another)",
                 err);
   const auto kind = kind_of_queue(connection, options.queue);
   if (!kind) return fail(options, kind.error(), err);
@@ -459,7 +458,7 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
     return fail(options, "is a stream: nothing can be taken off it", err);
   const ReturnCost cost = cost_of_return(kind.value(), connection.broker_version());
   if (cost.wears() && counts.value()->messages > 0)
-    err << fmt::format("bellhop: {} '{}': for what stays this counts as one more delivery\n",
+    err << fmt::format("bellhop: {} '{}': each message that stays counts one more delivery\n",
                        kind.value().type == QueueType::quorum ? "quorum queue" : "what may be a quorum queue",
                        printable(options.queue));
   if (cost.delays && counts.value()->messages > 0)

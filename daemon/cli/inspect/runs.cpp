@@ -128,7 +128,7 @@ class RunsCommand {
   std::string no_stream(const StreamNotes& notes) const {
     return fmt::format("virtual host '{}' has no stream bellhop.runs: {}", notes.vhost,
                        config_.tracks_runs()
-                           ? "a sidecar declares it with its first event (--vhost looks into another)"
+                           ? "a sidecar declares it with its first event (--vhost selects another)"
                            : "set `track: true` on a pipeline, in each of its sidecars");
   }
 

@@ -111,7 +111,7 @@ TEST_CASE("listen: TCP does not lend out the broker's credentials unasked", "[co
   CHECK(errors_of(broker + "listen: [{ tcp: \"localhost:1\" }]") ==
         Lines{"f:2:17: listen[0].tcp: lets everybody in as the broker's user, because the configuration has "
               "the broker's "
-              "credentials, allowed: `users` or `anonymous: true` with it"});
+              "credentials: add `users` or `anonymous: true`"});
   CHECK(errors_of(broker + "listen: [{ tcp: \"localhost:1\", anonymous: true }]").empty());
   CHECK(errors_of(broker + "listen: [{ tcp: \"localhost:1\", users: { a: b } }]").empty());
 }
