@@ -108,10 +108,11 @@ void BackOutput::begin_publish(AmqpLink& link, Bytes header_payload) {
   if (publish == nullptr)
     return bridge_.host.close_connection(proto::reply::internal_error,
                                          "INTERNAL_ERROR - a publish has lost its sections");
-  // The relay counts the nack, so the event has no mark.
+  // The relay counts the nack, so the event has no mark. Only the address after routing is known here.
   const auto refuse = [&](std::string_view condition, const std::string& text) {
     MessageFacts message = read_facts(link.channel, header_payload);
-    message.address = {std::string(method.exchange), std::string(method.routing_key)};
+    message.address = message.sent_to =
+        MessageAddress{std::string(method.exchange), std::string(method.routing_key)};
     bridge_.state.events.report(event::PublishRefused{{}, 0, text}, message);
     publish->outcome = rejection(condition, text);
     proto::put_nack(answers_, link.channel, publisher.last_broker_tag, false, false);
