@@ -1,5 +1,7 @@
 #include "proto/amqp10/address.h"
 
+#include <cstdint>
+
 #include "proto/percent.h"
 
 namespace bellhop::proto::amqp10 {

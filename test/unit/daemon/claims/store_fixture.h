@@ -31,15 +31,6 @@
 
 namespace bellhop {
 
-// Catch2's matcher for a part of a text, by its name in version 3.
-#if __has_include(<catch2/catch_all.hpp>)
-using Catch::Matchers::ContainsSubstring;
-#else
-inline auto ContainsSubstring(const std::string& part) {
-  return Catch::Contains(part);
-}
-#endif
-
 class TemporaryDirectory {
  public:
   TemporaryDirectory() {
