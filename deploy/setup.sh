@@ -15,14 +15,21 @@ needs_localhost() {
   return 1
 }
 
-# The packages of test/packages for the given uses that are not installed, unless a command stands for them.
-missing_packages() {
+# The packages of test/packages for the given uses, each with the command that may stand for it.
+listed_packages() {
   local use package command
   while read -r use package command; do
-    case " $* " in *" $use "*) ;; *) continue ;; esac
+    case " $* " in *" $use "*) echo "$package $command" ;; esac
+  done <"$ROOT/test/packages"
+}
+
+# The packages of test/packages for the given uses that are not installed, unless a command stands for them.
+missing_packages() {
+  local package command
+  while read -r package command; do
     if [ -n "$command" ] && command -v "$command" >/dev/null; then continue; fi
     [ "$(dpkg-query -W -f='${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || echo "$package"
-  done < <(grep -v '^#' "$ROOT/test/packages")
+  done < <(listed_packages "$@")
 }
 
 # install_packages USE...: RabbitMQ's package would start a system-wide broker, which nobody here needs; policy-rc.d, for the time
@@ -80,6 +87,17 @@ npm_packages() {
   ) 9>"$kept.lock"
 }
 
+# log_excerpt FILE: the end of a failed build's log. Notes and parallel jobs often push the first error out of it, so that comes first.
+log_excerpt() {
+  local first
+  first=$(grep -anEm1 ': (fatal |internal compiler )?error: |undefined reference|CMake Error' "$1" | cut -d: -f1) || true
+  if [ -n "$first" ] && [ "$first" -le $(($(grep -ac "" "$1") - 60)) ]; then
+    sed -n "$((first > 5 ? first - 5 : 1)),$((first + 15))p" "$1"
+    echo '[...]'
+  fi
+  tail -60 "$1"
+}
+
 # use_ccache: where it is installed, every build uses it, and builds of the same sources in two folders share what was compiled.
 use_ccache() {
   command -v ccache >/dev/null || return 0
@@ -91,7 +109,7 @@ use_ccache() {
 
 configure_preset() {
   use_ccache
-  (cd "$ROOT" && cmake --preset "$1") >"$ROOT/build/configure-$1.log" 2>&1 || { tail -40 "$ROOT/build/configure-$1.log" >&2; return 1; }
+  (cd "$ROOT" && cmake --preset "$1") >"$ROOT/build/configure-$1.log" 2>&1 || { log_excerpt "$ROOT/build/configure-$1.log" >&2; return 1; }
   # When the compiler has changed, CMake starts afresh and forgets the preset's other settings, such as the sanitizers.
   if grep -q 'require your cache to be deleted' "$ROOT/build/configure-$1.log"; then configure_preset "$1"; fi
 }

@@ -24,6 +24,7 @@ import tempfile
 import threading
 import traceback
 
+from .build_log import excerpt
 from .rabbitmq import wait_until
 
 STORAGE = """[storage]
@@ -80,7 +81,7 @@ class Engine:
 
     def run(self, command, check=True, timeout=120):
         done = subprocess.run([*self.inside, *map(str, command)], env=self.env, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=timeout)
-        assert not check or done.returncode == 0, f"{command}: {done.returncode}\n{done.stdout[-8000:]}\n{done.stderr[-8000:]}"
+        assert not check or done.returncode == 0, f"{command}: {done.returncode}\n{excerpt(done.stdout)}\n{excerpt(done.stderr)}"
         return done
 
     def podman(self, *arguments, **options):

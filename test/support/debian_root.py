@@ -6,7 +6,7 @@
         with debian.boot() as host:
             host.run("systemctl", "start", "x")
 
-debootstrap makes it once, in build/debian-12 or build/debian-13; each root is a copy. What runs in it has a /proc of its own and the host's network.
+debootstrap makes it once, in ~/.cache/bellhop; each root is a copy. What runs in it has a /proc of its own and the host's network.
 With boot() systemd is its first process.
 """
 
@@ -14,51 +14,75 @@ import fcntl
 import hashlib
 import os
 import pathlib
+import shlex
 import shutil
 import stat
 import subprocess
 import tempfile
 
-from .documents import ROOT
+from .build_log import excerpt
 from .rabbitmq import wait_until
 
 ENVIRONMENT = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "LC_ALL": "C.UTF-8",
-               "DEBIAN_FRONTEND": "noninteractive"}
+               "DEBIAN_FRONTEND": "noninteractive", "AWS_EC2_METADATA_DISABLED": "true"}
 # Mounts go with the process that sees them.
-ENTER = ["unshare", "--mount", "--propagation", "private", "sh", "-c", 'mount -t proc proc "$0/proc" && exec chroot "$0" "$@"']
+ENTER = ["unshare", "--mount", "--propagation", "private", "sh", "-c"]
+CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "bellhop"
 
 
-def base(release="bookworm"):
-    """The folder that debootstrap made; nobody changes it."""
-    folder = ROOT / "build" / {"bookworm": "debian-12", "trixie": "debian-13"}[release]
+def base(release="bookworm", packages=()):
+    """The folder that debootstrap made, or a copy of it with these packages; nobody changes it."""
+    name = {"bookworm": "debian-12", "trixie": "debian-13"}[release]
+    if packages:
+        name += "-" + hashlib.sha256(" ".join(sorted(packages)).encode()).hexdigest()[:8]
+    folder = CACHE / name
+    CACHE.mkdir(parents=True, exist_ok=True)
     with open(folder.with_suffix(".lock"), "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not folder.is_dir():
             partial = folder.with_suffix(".partial")
             shutil.rmtree(partial, ignore_errors=True)
-            subprocess.run(["debootstrap", "--variant=minbase", release, partial], check=True, stdout=subprocess.DEVNULL)
+            if packages:
+                with DebianRoot(release) as debian:
+                    debian.apt(*packages)
+                    debian.run("apt-get", "clean")
+                    subprocess.run(["cp", "-a", "--reflink=auto", debian.folder, partial], check=True)
+            else:
+                # In a mount namespace of its own, so that an interrupted run leaves nothing mounted.
+                subprocess.run(["unshare", "--mount", "debootstrap", "--variant=minbase", release, partial], check=True,
+                               stdout=subprocess.DEVNULL)
             partial.rename(folder)
     return folder
 
 
 class DebianRoot:
-    def __init__(self, release="bookworm"):
+    def __init__(self, release="bookworm", packages=()):
+        """With `packages`, the root has them from the cache and does not ask the network for anything."""
+        original = base(release, packages)
         # A Unix socket's path has little room.
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="bellhop-root-", dir="/tmp"))
         self.folder.chmod(0o755)
-        subprocess.run(["cp", "-a", "--reflink=auto", f"{base(release)}/.", self.folder], check=True)
+        self.mounts = ['mount -t proc proc "$0/proc"']
+        subprocess.run(["cp", "-a", "--reflink=auto", f"{original}/.", self.folder], check=True)
         for name in ("resolv.conf", "hosts"):
             shutil.copy(f"/etc/{name}", self.folder / "etc" / name)
-        self.run("apt-get", "update", "-q")
+        self.path("/etc/dpkg/dpkg.cfg.d/no-sync").write_text("force-unsafe-io\n")
+        if not packages:
+            self.run("apt-get", "update", "-q")
+
+    def share(self, folder, name, options="rbind"):
+        """From now on, commands in the root see the host's `folder` at the path `name`."""
+        self.path(name).mkdir(parents=True, exist_ok=True)
+        self.mounts.append(shlex.join(["mount", "-o", options, str(folder), str(self.path(name))]))
 
     def command(self, *words):
-        return [*ENTER, str(self.folder), *map(str, words)]
+        return [*ENTER, " && ".join([*self.mounts, 'exec chroot "$0" "$@"']), str(self.folder), *map(str, words)]
 
     def run(self, *words, check=True, timeout=600, **env):
         """Runs a command to its end; nobody answers its questions. A CompletedProcess whose stdout has stderr as well."""
         done = subprocess.run(self.command(*words), env={**ENVIRONMENT, **env}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True, timeout=timeout)
-        assert not check or done.returncode == 0, f"{words}: {done.returncode}\n{done.stdout[-4000:]}"
+        assert not check or done.returncode == 0, f"{words}: {done.returncode}\n{excerpt(done.stdout)}"
         return done
 
     def apt(self, *words, check=True):
@@ -98,7 +122,10 @@ class DebianRoot:
         return self
 
     def __exit__(self, *_):
-        shutil.rmtree(self.folder)
+        if os.environ.get("BELLHOP_TEST_KEEP_ROOTS"):
+            self.path("/enter").write_text(shlex.join(["exec", "env", "-i", *map("=".join, ENVIRONMENT.items()), *self.command("bash")]) + ' "$@"\n')
+        else:
+            shutil.rmtree(self.folder)
 
 
 # $0 is the root, which becomes / in namespaces of its own: all of it is gone with its first process.
