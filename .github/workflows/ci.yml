@@ -37,6 +37,7 @@ jobs:
           path: |
             ${{ env.CCACHE_DIR }}
             /var/cache/bellhop/tidy
+            /var/cache/bellhop/ccache-trixie
           key: ccache-${{ github.sha }}
           restore-keys: ccache-
       - run: .ci/run

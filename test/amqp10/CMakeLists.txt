@@ -27,3 +27,9 @@ bellhop_python_tests(amqp10 BELLHOP_TEST_CLIENTS_DIR=${CMAKE_CURRENT_BINARY_DIR}
 bellhop_python_tests(long BELLHOP_TEST_FULL_SIZE=1 BELLHOP_TEST_RABBITMQ_ROOT=${PROJECT_SOURCE_DIR}/build/rabbitmq-4.3
   BELLHOP_TEST_SELECTION=test_a_huge_message_needs_little_memory,test_nothing_accepted_is_lost
   VARIANT amqp10 ONLY faults)
+# The main paths, for plain test/run. Where the host's broker is too old, they start a RabbitMQ 4.0 of their own.
+file(GLOB host_broker_4 /usr/lib/rabbitmq/lib/rabbitmq_server-4.*)
+if(NOT host_broker_4)
+  set(own_broker BELLHOP_TEST_AMQP= BELLHOP_TEST_RABBITMQ_ROOT=${PROJECT_SOURCE_DIR}/build/rabbitmq-4.0)
+endif()
+bellhop_python_tests(quick ${own_broker} VARIANT amqp10 ONLY amqp10_demo messages)

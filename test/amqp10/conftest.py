@@ -15,7 +15,7 @@ from support import amqp10, rabbitmq
 
 @pytest.fixture(autouse=True, scope="session")
 def needs_rabbitmq_4():
-    if os.geteuid() != 0 or rabbitmq.version() < (4, 0):
+    if (rabbitmq.CHROOT and os.geteuid() != 0) or rabbitmq.version() < (4, 0):
         pytest.skip("needs root, and the RabbitMQ 4 that test/run amqp10 then installs")
 
 

@@ -1,4 +1,5 @@
-# They compile all of bellhop in fresh Debian roots, so test/run runs them only when it is asked for their labels.
-bellhop_python_tests(debian13 ONLY debian13)
-bellhop_python_tests(arm64 ONLY arm64)
-set_tests_properties(debian13/debian13 arm64/arm64 PROPERTIES TIMEOUT 7200)
+# They compile all of bellhop in Debian roots, so test/run runs them only when it is asked for their labels.
+foreach(label IN ITEMS syntax13 debian12 debian13 arm64)
+  bellhop_python_tests(${label} ONLY ${label})
+  set_tests_properties(${label}/${label} PROPERTIES TIMEOUT 10800 RUN_SERIAL ON)
+endforeach()

@@ -1,4 +1,4 @@
-"""A fresh Debian 13: the README's install commands, deploy/demo and deploy/package, and the main job with each.
+"""A fresh Debian 13: the README's install commands and deploy/package with the main job, deploy/demo and test/run.
 
 The broker (RabbitMQ 4.3, unless test/run is told another) and the S3 server run outside that root.
 """
@@ -7,6 +7,7 @@ import re
 
 import pytest
 
+from machine import DEMO_PASSED, TESTS_PASSED
 from support import amqp, slips
 from support.bellhop import Bellhop
 from support.claims import body_of
@@ -20,7 +21,8 @@ STEPS = ["validate", "dispatch"]
 @pytest.fixture(scope="module")
 def from_source(debian):
     [commands] = [block for block in blocks(ROOT / "README.md", "sh") if "cmake --preset release" in block]
-    said = debian.in_checkout(commands)
+    debian.apt("ccache")  # the demo then finds this build as it would make it
+    said = debian.with_ccache(commands)
     assert not re.findall(r"^.*: warning: .*$", said, re.M)
     return "/usr/local/bin/bellhop"
 
@@ -71,4 +73,8 @@ def test_a_large_message_goes_through_a_store_and_a_pipeline_and_back(installed,
 
 @pytest.mark.parametrize("option", ["", "--http", "--s3"])
 def test_the_demo(debian, option):
-    assert "All of it is as it should be." in debian.in_checkout(f"deploy/demo {option}")
+    assert DEMO_PASSED in debian.in_checkout(f"deploy/demo {option}")
+
+
+def test_the_test_command_of_the_readme(debian):
+    assert TESTS_PASSED in debian.in_checkout("test/run")

@@ -59,9 +59,10 @@ def test_the_users_own_gcloud_folder_is_hidden():
 
 
 SKIPS = """
-import pathlib, pytest
+import os, pathlib, pytest
 from support import rabbitmq, skips
 rabbitmq.version = lambda: (4, 3)
+os.geteuid = lambda: USER
 skips.EXPECTED = pathlib.Path("expected")
 
 @pytest.mark.parametrize("reason", ["known", "another"])
@@ -73,11 +74,19 @@ def test_other():
 """
 
 
-def test_with_rabbitmq_4_only_a_listed_skip_is_no_failure(tmp_path):
-    (tmp_path / "test_x.py").write_text(SKIPS)
+def run_skipping_tests(tmp_path, user):
+    (tmp_path / "test_x.py").write_text(SKIPS.replace("USER", str(user)))
     (tmp_path / "expected").write_text("4.3  test_x.py::test_listed  known\n4.0  test_x.py::test_other  known\n")
     env = {**os.environ, "PYTHONPATH": str(ROOT / "test"), "BELLHOP_TEST_SKIPS": str(tmp_path / "skips")}
     done = subprocess.run([sys.executable, "-B", "-m", "pytest", "-p", "support.skips"], cwd=tmp_path, env=env,
                           capture_output=True, text=True)
-    assert "2 failed, 1 skipped" in done.stdout
+    return done.stdout
+
+
+def test_another_user_than_root_may_skip_any_test(tmp_path):
+    assert "3 skipped" in run_skipping_tests(tmp_path, user=1000)
+
+
+def test_with_rabbitmq_4_only_a_listed_skip_is_no_failure(tmp_path):
+    assert "2 failed, 1 skipped" in run_skipping_tests(tmp_path, user=0)
     assert (tmp_path / "skips").read_text() == "test_x.py::test_listed[known]: known\n"

@@ -15,7 +15,8 @@ TESTS = pathlib.Path(__file__).resolve().parents[1]
 LABELS = {"documents": "unit", "style": "unit", "contract": "s3",
           "test_spool_rounds.py": "long", "test_debian13.py": "debian13",
           "test_slip_retry_waits.py": "long", "test_pipeline_runs.py": "long", "test_cluster.py": "long",
-          "test_arm64.py": "arm64", "test_libraries.py": "newer"}
+          "test_arm64.py": "arm64", "test_libraries.py": "newer", "test_files.py": "lint",
+          "test_debian12.py": "debian12", "test_syntax13.py": "syntax13"}
 
 
 class Test(NamedTuple):
@@ -52,7 +53,7 @@ def find(wanted):
     before a part of a file's name."""
     tests = [*python_tests(), *catch_tests()]
     # As CTest names them.
-    if variant := re.fullmatch(r"(newer|long|long/amqp10|broker/tls|broker/standby)/(\w+)", wanted):
+    if variant := re.fullmatch(r"(newer|long|long/amqp10|quick/amqp10|broker/tls|broker/standby)/(\w+)", wanted):
         names = [test.name for test in tests if is_in_file(test, f"test_{variant[2]}")]
         if names:
             return {(wanted.partition("/")[0], wanted): ",".join(names)}

@@ -1,7 +1,8 @@
 """A pytest plugin that keeps skips in sight.
 
 Each skip is noted in the file that BELLHOP_TEST_SKIPS names, from which test/run counts them. With RabbitMQ 4 a skip
-is a failure unless test/expected_skips lists it: otherwise a broker that breaks a test would make it vanish.
+is a failure unless test/expected_skips lists it: otherwise a broker that breaks a test would make it vanish. That holds
+for root only, because other users have to skip more.
 """
 
 import os
@@ -33,7 +34,7 @@ def pytest_runtest_makereport():
         return
     reason = report.longrepr[2].removeprefix("Skipped: ")
     version = "{}.{}".format(*rabbitmq.version())
-    if rabbitmq.version() >= (4, 0) and not is_expected(report.nodeid, reason, version):
+    if os.geteuid() == 0 and rabbitmq.version() >= (4, 0) and not is_expected(report.nodeid, reason, version):
         report.outcome = "failed"
         report.longrepr = f"skipped with RabbitMQ {version}, but not listed in test/expected_skips: {reason}"
     elif "BELLHOP_TEST_SKIPS" in os.environ:

@@ -12,7 +12,7 @@ foreach(part IN ITEMS proto config daemon)
     add_test(NAME unit_${part} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/each_file ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:unit_${part}>
       WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
     # Some tests fork a process without rights, which then starts threads.
-    set_tests_properties(unit_${part} PROPERTIES LABELS unit TIMEOUT 3600 COST 900
+    set_tests_properties(unit_${part} PROPERTIES LABELS "unit;quick" TIMEOUT 3600 COST 900
       ENVIRONMENT "AWS_EC2_METADATA_DISABLED=true;TSAN_OPTIONS=die_after_fork=0:suppressions=${PROJECT_SOURCE_DIR}/test/support/tsan.supp")
   endif()
 endforeach()

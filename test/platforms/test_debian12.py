@@ -1,0 +1,64 @@
+"""A fresh Debian 12: the README's two commands from nothing, and whether each label installs what it needs."""
+
+import resource
+
+import pytest
+
+from machine import DEMO_PASSED, TESTS_PASSED, Machine
+from support.labels import known_labels
+
+BUDGET_CPU_MINUTES = 20
+BUDGET_DEMOS = 2.5  # for a slow machine
+
+
+def cpu_minutes():
+    used = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return (used.ru_utime + used.ru_stime) / 60
+
+
+def from_nothing(machine, command, passed):
+    """The CPU-minutes of a command, with the installation of its packages and without the compiler cache."""
+    before = cpu_minutes()
+    assert passed in machine.in_checkout(f"time {command}", CCACHE_RECACHE="1")
+    return cpu_minutes() - before
+
+
+@pytest.fixture(scope="module")
+def debian():
+    with Machine("debian12", "bookworm") as machine:
+        machine.clone()
+        # What a label needs of these, it has to install itself.
+        machine.run("apt-get", "purge", "--autoremove", "git", "sudo")
+        machine.own_packages = machine.run("apt-mark", "showmanual").stdout.split()
+        yield machine
+
+
+def test_both_commands_of_the_readme_pass_and_the_tests_keep_their_budget(debian):
+    tests = from_nothing(debian, "test/run", TESTS_PASSED)
+    with Machine("debian12-demo", "bookworm") as another:
+        another.clone()
+        demo = from_nothing(another, "deploy/demo", DEMO_PASSED)
+    assert tests <= max(BUDGET_CPU_MINUTES, BUDGET_DEMOS * demo)
+
+
+def remove_what_others_installed(debian, label):
+    """That is far quicker than a fresh root for each label."""
+    keep = {*debian.own_packages, *debian.in_checkout(f"test/run --packages {label}").split()}
+    installed = set(debian.run("dpkg-query", "--show", "--showformat=${Package} ").stdout.split())
+    debian.run("apt-mark", "auto", *installed)
+    debian.run("apt-mark", "manual", *installed & keep)
+    debian.run("apt-get", "autopurge", "-o", "APT::AutoRemove::RecommendsImportant=false",
+               "-o", "APT::AutoRemove::SuggestsImportant=false")
+    debian.in_checkout("rm -rf build/{node,s3rver,azurite,kubernetes,rabbitmq-*,dev/CMakeCache.txt}")
+
+
+# Labels with similar packages are neighbours, so that few are installed twice. Any other label comes last.
+ORDER = ("quick s3 newer debian13 amqp10 core long clients deploy roots broker flow fault releases upgrade "
+         "syntax13 debian12 arm64 unit catch3 lint tidy corpus fuzz").split()
+
+
+@pytest.mark.parametrize("label", dict.fromkeys([*ORDER, *known_labels()]))
+def test_a_label_installs_what_it_needs(debian, label):
+    remove_what_others_installed(debian, label)
+    said = debian.in_checkout(f"test/run --set-up {label} && test/platforms/check_needs {label}")
+    assert f"{label} has what it needs" in said

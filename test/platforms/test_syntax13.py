@@ -1,0 +1,13 @@
+"""The working tree against Debian 13's GCC, libraries and Catch2, without generating code."""
+
+import re
+
+from machine import CHECKOUT, Machine, packages_for
+from support.documents import ROOT
+
+
+def test_the_product_and_the_unit_tests_compile():
+    with Machine("syntax13", "trixie", packages_for("build", "interpreter")) as debian:
+        debian.share(ROOT, CHECKOUT, "bind,ro")
+        said = debian.with_ccache("cmake --preset dev -B /build && test/support/check_syntax /build")
+    assert int(re.search(r"No error in (\d+) translation units", said)[1]) > 50

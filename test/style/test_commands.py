@@ -1,0 +1,70 @@
+"""The commands that run the tests: together they cover every label, and a failed build shows its cause."""
+
+import shutil
+import subprocess
+
+import pytest
+
+from support.build_log import excerpt
+from support.documents import ROOT
+from support.labels import known_labels
+
+
+def run(*arguments):
+    return subprocess.run([ROOT / "test" / "run", *arguments], capture_output=True, text=True)
+
+
+@pytest.fixture
+def ci(tmp_path):
+    """Runs a script of .ci/ with a test/run that only notes its arguments. Returns the process, with `calls`."""
+    shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
+    (tmp_path / "test").mkdir()
+
+    def script(name, failing="nothing"):
+        (tmp_path / "test" / "run").write_text(f'#!/bin/sh\necho call "$@"\n[ "$*" != {failing} ]\n')
+        (tmp_path / "test" / "run").chmod(0o755)
+        done = subprocess.run([tmp_path / ".ci" / name], capture_output=True, text=True)
+        done.calls = [line.split()[1:] for line in done.stdout.splitlines() if line.startswith("call")]
+        return done
+    return script
+
+
+def test_ci_begins_with_the_command_of_the_readme_and_does_not_repeat_it(ci):
+    calls = ci("run").calls
+    assert calls[0] == []
+    assert [call for call in calls if {"full", "quick"} & set(call)] == [["full", "--except", "quick"]]
+
+
+def test_the_weekly_run_has_exactly_the_labels_that_ci_leaves_out(ci):
+    full = (ROOT / "test" / "run").read_text().partition("\nfull=(")[2].partition(")")[0].split()
+    left_out = set(known_labels()).difference(full, *ci("run").calls)
+    assert sorted(ci("weekly").calls) == [[label] for label in sorted(left_out)]
+
+
+def test_the_weekly_run_goes_on_after_a_failure_and_names_it(ci):
+    passed, failed = ci("weekly"), ci("weekly", failing="arm64")
+    assert (passed.returncode, failed.returncode, failed.stderr) == (0, 1, "Failed: arm64\n")
+    assert failed.calls == passed.calls
+
+
+def test_only_the_full_set_installs_the_linters_of_debian_12():
+    plain, full = (set(run("--packages", *labels).stdout.split()) for labels in ([], ["full"]))
+    assert "rabbitmq-server" in plain and plain < full
+    assert {"clang-format-14", "clang-tidy-14"} <= full - plain
+
+
+@pytest.mark.parametrize("arguments, says", [
+    (["--except"], "takes a label"), (["--except", "quik"], "unknown label quik"), (["ful"], "allowed: full all quick"),
+    (["-k", "journey", "--except", "quick"], "-k takes no labels")])
+def test_wrong_arguments_are_refused(arguments, says):
+    done = run(*arguments)
+    assert done.returncode == 2 and says in done.stderr
+
+
+@pytest.mark.parametrize("notes", [0, 58, 59, 5000])
+@pytest.mark.parametrize("error", ["a.cpp:3:1: error: no uint8_t", "a.cpp:1:9: fatal error: b.h: No such file",
+                                   "a.cpp:7: undefined reference to `f()'", "CMake Error at CMakeLists.txt:15"])
+def test_a_failed_build_shows_its_first_error_and_its_end(error, notes):
+    log = ["c++ -Werror -c error.cpp"] * 500 + [error] + ["b.h:1:1: note: candidate"] * notes + ["c.cpp:1:1: error: x"]
+    shown = excerpt("\n".join(log)).splitlines()
+    assert shown.count(error) == 1 and shown[-1] == log[-1] and len(shown) < 100
