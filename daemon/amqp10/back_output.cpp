@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "daemon/proxy/read_facts.h"
+#include "daemon/proxy/channel/read_facts.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
 

@@ -8,7 +8,7 @@
 #include <memory>
 
 #include "daemon/amqp10/names.h"
-#include "daemon/proxy/shared.h"
+#include "daemon/proxy/context/shared.h"
 #include "proto/amqp10/sections.h"
 
 namespace bellhop::amqp10 {

@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "daemon/amqp10/collector.h"
-#include "daemon/proxy/borrowed_frame.h"
+#include "daemon/proxy/channel/borrowed_frame.h"
 
 namespace bellhop::amqp10 {
 

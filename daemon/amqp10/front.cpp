@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/proxy/publish/replies.h"
+#include "daemon/proxy/settle/replies.h"
 #include "proto/amqp10/management.h"
 #include "proto/amqp10/view.h"
 #include "proto/table.h"

@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "daemon/metrics/meter.h"
-#include "daemon/proxy/snapshot.h"
+#include "daemon/proxy/context/snapshot.h"
 #include "proto/result.h"
 
 namespace bellhop {

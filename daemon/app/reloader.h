@@ -21,7 +21,7 @@
 #include "daemon/metrics/meter.h"
 #include "daemon/metrics/reload_state.h"
 #include "daemon/os/mailbox.h"
-#include "daemon/proxy/snapshot.h"
+#include "daemon/proxy/context/snapshot.h"
 
 namespace bellhop {
 

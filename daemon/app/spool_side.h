@@ -10,7 +10,7 @@
 #include "daemon/admin/sources.h"
 #include "daemon/base/thread_pool.h"
 #include "daemon/claims/renew_payloads.h"
-#include "daemon/proxy/snapshot.h"
+#include "daemon/proxy/context/snapshot.h"
 #include "daemon/spool/disk_spool.h"
 #include "daemon/spool/forwarders.h"
 #include "proto/result.h"

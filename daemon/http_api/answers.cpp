@@ -8,7 +8,7 @@
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/slip_view.h"
 #include "daemon/pipeline/undo.h"
-#include "daemon/proxy/publish.h"
+#include "daemon/proxy/channel/publish_state.h"
 #include "proto/content_header.h"
 #include "proto/http_message_names.h"
 #include "proto/percent.h"

@@ -11,7 +11,7 @@
 
 #include "daemon/http_api/call.h"
 #include "daemon/local_client/publish_channel.h"
-#include "daemon/proxy/kept_body.h"
+#include "daemon/proxy/context/kept_body.h"
 
 namespace bellhop {
 

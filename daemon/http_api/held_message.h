@@ -19,7 +19,7 @@
 #include "daemon/local_client/amqp_pool.h"
 #include "daemon/local_client/publish_channel.h"
 #include "daemon/local_client/queue_keeper.h"
-#include "daemon/proxy/kept_body.h"
+#include "daemon/proxy/context/kept_body.h"
 
 namespace bellhop {
 

@@ -14,7 +14,7 @@
 #include "daemon/listen/accepted.h"
 #include "daemon/metrics/http_meter.h"
 #include "daemon/os/mailbox.h"
-#include "daemon/proxy/snapshot.h"
+#include "daemon/proxy/context/snapshot.h"
 
 namespace bellhop {
 

@@ -13,7 +13,7 @@
 #include "daemon/http_api/reach.h"
 #include "daemon/listen/http_off.h"
 #include "daemon/listen/paths_json.h"
-#include "daemon/proxy/publish.h"
+#include "daemon/proxy/channel/publish_state.h"
 #include "proto/text.h"
 #include "proto/utf8.h"
 

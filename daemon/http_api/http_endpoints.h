@@ -9,7 +9,7 @@
 #include "daemon/http_api/publisher.h"
 #include "daemon/http_api/receiver.h"
 #include "daemon/http_api/target.h"
-#include "daemon/proxy/snapshot.h"
+#include "daemon/proxy/context/snapshot.h"
 
 namespace bellhop {
 

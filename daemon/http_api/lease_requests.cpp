@@ -7,7 +7,7 @@
 #include "daemon/http_api/result_header.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/retry.h"
-#include "daemon/proxy/publish.h"
+#include "daemon/proxy/channel/publish_state.h"
 
 namespace bellhop {
 

@@ -5,7 +5,7 @@
 #include "config/topic.h"
 #include "config/yaml_string.h"
 #include "daemon/pipeline/copied_slip.h"
-#include "daemon/proxy/publish.h"
+#include "daemon/proxy/channel/publish_state.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
 

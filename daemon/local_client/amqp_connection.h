@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "daemon/broker/client_login.h"
-#include "daemon/proxy/local_link.h"
+#include "daemon/proxy/context/local_link.h"
 #include "daemon/wire/link.h"
 #include "proto/frame.h"
 

@@ -18,7 +18,7 @@
 
 #include "daemon/local_client/alarms.h"
 #include "daemon/local_client/amqp_connection.h"
-#include "daemon/proxy/snapshot.h"
+#include "daemon/proxy/context/snapshot.h"
 
 namespace bellhop {
 

@@ -7,7 +7,7 @@
 #include "daemon/broker/reply_texts.h"
 #include "daemon/claims/stored_claim.h"
 #include "daemon/log/trouble.h"
-#include "daemon/proxy/session_state.h"
+#include "daemon/proxy/context/session_state.h"
 #include "daemon/spool/broker_memory.h"
 #include "proto/method.h"
 #include "proto/questions.h"

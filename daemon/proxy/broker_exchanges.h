@@ -17,7 +17,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/proxy/session_state.h"
+#include "daemon/proxy/context/session_state.h"
 
 namespace bellhop {
 

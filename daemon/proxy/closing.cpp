@@ -4,7 +4,7 @@
 
 #include "daemon/log/log_line.h"
 #include "daemon/log/trouble.h"
-#include "daemon/proxy/pending_starts.h"
+#include "daemon/proxy/channel/pending_starts.h"
 #include "proto/method.h"
 #include "proto/reply_codes.h"
 

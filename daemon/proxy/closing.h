@@ -16,12 +16,12 @@
 #include <string>
 #include <vector>
 
-#include "daemon/proxy/broker_writer.h"
-#include "daemon/proxy/channels.h"
-#include "daemon/proxy/client_writer.h"
+#include "daemon/proxy/channel/broker_writer.h"
+#include "daemon/proxy/channel/channels.h"
+#include "daemon/proxy/channel/client_writer.h"
+#include "daemon/proxy/context/session_host.h"
+#include "daemon/proxy/context/session_state.h"
 #include "daemon/proxy/halves.h"
-#include "daemon/proxy/session_host.h"
-#include "daemon/proxy/session_state.h"
 
 namespace bellhop {
 

@@ -14,9 +14,9 @@
 
 #include "daemon/base/executor.h"
 #include "daemon/pipeline/retry.h"
-#include "daemon/proxy/delivery_assembly.h"
-#include "daemon/proxy/session_host.h"
-#include "daemon/proxy/session_state.h"
+#include "daemon/proxy/channel/delivery_assembly.h"
+#include "daemon/proxy/context/session_host.h"
+#include "daemon/proxy/context/session_state.h"
 
 namespace bellhop {
 

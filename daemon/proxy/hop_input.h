@@ -1,4 +1,4 @@
-// HopInput: what a hop takes from its input, and what becomes of its own body. publish/hop_inputs.h fills it
+// HopInput: what a hop takes from its input, and what becomes of its own body. settle/hop_inputs.h fills it
 // in while the hop arrives, and hops.h sends it. An ordinary small hop has none. Plain state.
 #pragma once
 

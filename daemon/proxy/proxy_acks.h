@@ -7,7 +7,7 @@
 // One thread (the session's).
 #pragma once
 
-#include "daemon/proxy/broker_writer.h"
+#include "daemon/proxy/channel/broker_writer.h"
 
 namespace bellhop {
 

@@ -1,8 +1,8 @@
 #include "daemon/proxy/publish_refusals.h"
 
+#include "daemon/proxy/channel/read_facts.h"
+#include "daemon/proxy/channel/run_tracking.h"
 #include "daemon/proxy/hop_input.h"
-#include "daemon/proxy/read_facts.h"
-#include "daemon/proxy/run_tracking.h"
 
 namespace bellhop {
 

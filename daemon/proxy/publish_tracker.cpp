@@ -7,7 +7,7 @@
 #include "daemon/log/trouble.h"
 #include "daemon/pipeline/claim_headers.h"
 #include "daemon/pipeline/header_edits.h"
-#include "daemon/proxy/pending_starts.h"
+#include "daemon/proxy/channel/pending_starts.h"
 #include "proto/itinerary.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"

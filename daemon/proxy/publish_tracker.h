@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "daemon/pipeline/stamp.h"
-#include "daemon/proxy/client_writer.h"
-#include "daemon/proxy/session_state.h"
+#include "daemon/proxy/channel/client_writer.h"
+#include "daemon/proxy/context/session_state.h"
 
 namespace bellhop {
 

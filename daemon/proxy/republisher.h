@@ -17,9 +17,9 @@
 #include "daemon/broker/private_channel.h"
 #include "daemon/pipeline/next_stop.h"
 #include "daemon/proxy/broker_exchanges.h"
-#include "daemon/proxy/channels.h"
+#include "daemon/proxy/channel/channels.h"
+#include "daemon/proxy/context/session_host.h"
 #include "daemon/proxy/proxy_acks.h"
-#include "daemon/proxy/session_host.h"
 
 namespace bellhop {
 

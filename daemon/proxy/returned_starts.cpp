@@ -9,7 +9,7 @@
 #include "daemon/pipeline/claim_headers.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/start_key.h"
-#include "daemon/proxy/pending_starts.h"
+#include "daemon/proxy/channel/pending_starts.h"
 #include "proto/reply_codes.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"

@@ -19,8 +19,8 @@
 
 #include "daemon/broker/client_login.h"
 #include "daemon/broker/private_channel.h"
-#include "daemon/proxy/session_host.h"
-#include "daemon/proxy/session_state.h"
+#include "daemon/proxy/context/session_host.h"
+#include "daemon/proxy/context/session_state.h"
 #include "daemon/wire/outbox.h"
 
 namespace bellhop {

@@ -11,6 +11,11 @@ from tree import ROOT, sources
 COMMON = ["proto", "config", "daemon/base", "daemon/log", "daemon/os", "daemon/metrics"]
 PROXY = [*COMMON, "daemon/wire", "daemon/claims", "daemon/broker", "daemon/pipeline", "daemon/spool",
          "daemon/proxy/events"]
+# Each layer of a session may include those to its left:
+# events, context, channel, the root, settle, publish and deliver, session.
+CONTEXT = [*PROXY, "daemon/proxy/context"]
+CHANNEL = [*CONTEXT, "daemon/proxy/channel"]
+SETTLE = [*CHANNEL, "daemon/proxy", "daemon/proxy/settle"]
 DRIVERS = ["daemon/claims/filesystem", "daemon/claims/memory", "daemon/claims/s3", "daemon/claims/gcs",
            "daemon/claims/azure"]
 # The two halves of a session do not know each other; what they share does not know them.
@@ -42,22 +47,24 @@ MAY_INCLUDE = {
     "daemon/depths": [*COMMON, "daemon/broker", "daemon/pipeline"],
     # It knows no session and no frame, so it serves any protocol.
     "daemon/proxy/events": [*COMMON, "daemon/runs", "daemon/traces"],
-    "daemon/proxy": PROXY,
-    "daemon/proxy/retry": [*PROXY, "daemon/proxy"],
-    "daemon/proxy/publish": [*PROXY, "daemon/proxy", "daemon/proxy/retry"],
-    "daemon/proxy/deliver": [*PROXY, "daemon/proxy", "daemon/proxy/retry"],
-    "daemon/proxy/offline": [*PROXY, "daemon/proxy"],
-    "daemon/proxy/session": [*PROXY, "daemon/listen", "daemon/proxy", "daemon/proxy/offline", "daemon/proxy/publish",
-                             "daemon/proxy/deliver", "daemon/proxy/retry"],
+    "daemon/proxy/context": PROXY,
+    "daemon/proxy/channel": CONTEXT,
+    "daemon/proxy": CHANNEL,
+    "daemon/proxy/settle": [*CHANNEL, "daemon/proxy"],
+    "daemon/proxy/publish": SETTLE,
+    "daemon/proxy/deliver": SETTLE,
+    "daemon/proxy/offline": CHANNEL,
+    "daemon/proxy/session": [*SETTLE, "daemon/listen", "daemon/proxy/offline", "daemon/proxy/publish",
+                             "daemon/proxy/deliver"],
     # It plays the relay's client and its broker. What a rule does to a message is the relay's alone.
-    "daemon/amqp10": [*COMMON, "daemon/wire", "daemon/broker", "daemon/proxy", "daemon/proxy/publish",
-                      "daemon/proxy/session"],
+    "daemon/amqp10": [*COMMON, "daemon/wire", "daemon/broker", "daemon/proxy/context", "daemon/proxy/channel",
+                      "daemon/proxy/settle", "daemon/proxy/session"],
     # An AMQP client of the sessions: it knows what they say, and neither of their halves.
-    "daemon/local_client": [*COMMON, "daemon/wire", "daemon/broker", "daemon/proxy"],
+    "daemon/local_client": [*COMMON, "daemon/wire", "daemon/broker", "daemon/proxy/context"],
     "daemon/http_api": [*COMMON, "daemon/broker", "daemon/httpio", "daemon/listen", "daemon/local_client",
-                        "daemon/pipeline", "daemon/proxy"],
+                        "daemon/pipeline", "daemon/proxy/context", "daemon/proxy/channel"],
     "daemon/admin": [*COMMON, "daemon/httpio", "daemon/broker", "daemon/depths", "daemon/runs"],
-    "daemon/app": [*PROXY, "daemon/runs", "daemon/claims/drivers", "daemon/listen", "daemon/proxy",
+    "daemon/app": [*PROXY, "daemon/runs", "daemon/claims/drivers", "daemon/listen", "daemon/proxy/context",
                    "daemon/proxy/session", "daemon/http_api", "daemon/admin", "daemon/traces", "daemon/amqp10"],
     "daemon/cli": [*COMMON, "daemon/httpio", "daemon/claims", "daemon/claims/codec", "daemon/claims/drivers",
                    "daemon/broker", "daemon/spool", "daemon/depths", "daemon/app"],

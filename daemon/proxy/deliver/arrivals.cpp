@@ -9,9 +9,9 @@
 #include "daemon/pipeline/reply.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/undo.h"
-#include "daemon/proxy/local_link.h"
-#include "daemon/proxy/read_facts.h"
-#include "daemon/proxy/run_tracking.h"
+#include "daemon/proxy/channel/read_facts.h"
+#include "daemon/proxy/channel/run_tracking.h"
+#include "daemon/proxy/context/local_link.h"
 #include "proto/routing_slip.h"
 
 namespace bellhop {

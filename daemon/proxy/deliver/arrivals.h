@@ -11,11 +11,11 @@
 
 #include <list>
 
-#include "daemon/proxy/channels.h"
-#include "daemon/proxy/client_writer.h"
+#include "daemon/proxy/channel/channels.h"
+#include "daemon/proxy/channel/client_writer.h"
 #include "daemon/proxy/copies.h"
 #include "daemon/proxy/proxy_acks.h"
-#include "daemon/proxy/retry/retry_topology.h"
+#include "daemon/proxy/settle/retry_topology.h"
 
 namespace bellhop {
 

@@ -5,7 +5,7 @@
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/pipeline/stamp.h"
-#include "daemon/proxy/read_facts.h"
+#include "daemon/proxy/channel/read_facts.h"
 
 namespace bellhop {
 

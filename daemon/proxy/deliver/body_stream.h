@@ -10,9 +10,9 @@
 #include <utility>
 
 #include "daemon/base/executor.h"
-#include "daemon/proxy/client_writer.h"
-#include "daemon/proxy/session_host.h"
-#include "daemon/proxy/session_state.h"
+#include "daemon/proxy/channel/client_writer.h"
+#include "daemon/proxy/context/session_host.h"
+#include "daemon/proxy/context/session_state.h"
 
 namespace bellhop {
 

@@ -7,7 +7,7 @@
 #include "config/queue_names.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
-#include "daemon/proxy/read_facts.h"
+#include "daemon/proxy/channel/read_facts.h"
 #include "proto/claim_frame.h"
 
 namespace bellhop {

@@ -13,9 +13,9 @@
 #include "daemon/pipeline/claim_headers.h"
 #include "daemon/pipeline/deaths.h"
 #include "daemon/pipeline/park.h"
-#include "daemon/proxy/read_facts.h"
-#include "daemon/proxy/run_tracking.h"
-#include "daemon/proxy/store_order.h"
+#include "daemon/proxy/channel/read_facts.h"
+#include "daemon/proxy/channel/run_tracking.h"
+#include "daemon/proxy/context/store_order.h"
 #include "proto/claim_frame.h"
 
 namespace bellhop {

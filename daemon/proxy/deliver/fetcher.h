@@ -26,11 +26,11 @@
 #include <vector>
 
 #include "daemon/base/executor.h"
-#include "daemon/proxy/channels.h"
+#include "daemon/proxy/channel/channels.h"
+#include "daemon/proxy/context/session_host.h"
+#include "daemon/proxy/context/session_state.h"
 #include "daemon/proxy/deliver/read_ahead.h"
 #include "daemon/proxy/deliver/unpack_queue.h"
-#include "daemon/proxy/session_host.h"
-#include "daemon/proxy/session_state.h"
 
 namespace bellhop {
 

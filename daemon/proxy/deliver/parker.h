@@ -6,8 +6,8 @@
 #include <map>
 #include <string>
 
+#include "daemon/proxy/context/session_host.h"
 #include "daemon/proxy/republisher.h"
-#include "daemon/proxy/session_host.h"
 
 namespace bellhop {
 

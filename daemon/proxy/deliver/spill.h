@@ -15,7 +15,7 @@
 
 #include "daemon/base/executor.h"
 #include "daemon/proxy/closing.h"
-#include "daemon/proxy/spill_file.h"
+#include "daemon/proxy/context/spill_file.h"
 
 namespace bellhop {
 

@@ -6,8 +6,8 @@
 
 #include "daemon/base/backoff.h"
 #include "daemon/pipeline/park.h"
-#include "daemon/proxy/read_facts.h"
-#include "daemon/proxy/run_tracking.h"
+#include "daemon/proxy/channel/read_facts.h"
+#include "daemon/proxy/channel/run_tracking.h"
 #include "proto/claim_frame.h"
 #include "proto/reply_codes.h"
 

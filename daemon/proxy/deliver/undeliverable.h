@@ -21,8 +21,8 @@
 #include <string>
 #include <vector>
 
-#include "daemon/proxy/channels.h"
-#include "daemon/proxy/client_writer.h"
+#include "daemon/proxy/channel/channels.h"
+#include "daemon/proxy/channel/client_writer.h"
 #include "daemon/proxy/closing.h"
 #include "daemon/proxy/deliver/body_stream.h"
 #include "daemon/proxy/deliver/parker.h"

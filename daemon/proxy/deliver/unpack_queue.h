@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "daemon/base/arena.h"
-#include "daemon/proxy/channels.h"
+#include "daemon/proxy/channel/channels.h"
 
 namespace bellhop {
 

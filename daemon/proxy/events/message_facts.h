@@ -1,6 +1,6 @@
 // MessageFacts: what is known of one message, whichever protocol it came by. Never its payload, nor a header
-// that is not named here. proxy/read_facts.h reads them from AMQP 0-9-1's frames. Plain values: what is not
-// known is empty.
+// that is not named here. proxy/channel/read_facts.h reads them from AMQP 0-9-1's frames. Plain values: what
+// is not known is empty.
 #pragma once
 
 #include <cstdint>

@@ -3,7 +3,7 @@
 
 #include "daemon/base/quota.h"
 #include "daemon/claims/stored_claim.h"
-#include "daemon/proxy/session_memory.h"
+#include "daemon/proxy/context/session_memory.h"
 #include "daemon/spool/spool.h"
 
 namespace bellhop {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/proxy/publish.h"
+#include "daemon/proxy/channel/publish_state.h"
 
 namespace bellhop {
 

@@ -11,8 +11,8 @@
 #include <map>
 #include <vector>
 
+#include "daemon/proxy/context/session_state.h"
 #include "daemon/proxy/offline/command.h"
-#include "daemon/proxy/session_state.h"
 #include "daemon/wire/outbox.h"
 
 namespace bellhop {

@@ -7,7 +7,7 @@
 #include <span>
 #include <string>
 
-#include "daemon/proxy/session_memory.h"
+#include "daemon/proxy/context/session_memory.h"
 #include "proto/frame.h"
 
 namespace bellhop {

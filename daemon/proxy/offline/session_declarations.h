@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "daemon/proxy/session_state.h"
+#include "daemon/proxy/context/session_state.h"
 #include "daemon/spool/broker_memory.h"
 
 namespace bellhop {

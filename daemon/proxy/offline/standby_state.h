@@ -10,9 +10,9 @@
 #include <optional>
 #include <string>
 
+#include "daemon/proxy/context/session_host.h"
 #include "daemon/proxy/offline/command_reader.h"
 #include "daemon/proxy/offline/promised_consumers.h"
-#include "daemon/proxy/session_host.h"
 #include "proto/topology.h"
 
 namespace bellhop {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "daemon/proxy/run_tracking.h"
+#include "daemon/proxy/channel/run_tracking.h"
 #include "proto/method.h"
 #include "proto/questions.h"
 #include "proto/reply_codes.h"

@@ -6,8 +6,8 @@
 
 #include "daemon/proxy/closing.h"
 #include "daemon/proxy/proxy_acks.h"
-#include "daemon/proxy/publish/replies.h"
-#include "daemon/proxy/retry/verdicts.h"
+#include "daemon/proxy/settle/replies.h"
+#include "daemon/proxy/settle/verdicts.h"
 
 namespace bellhop {
 

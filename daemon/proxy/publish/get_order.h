@@ -12,10 +12,10 @@
 // One thread (the session's).
 #pragma once
 
-#include "daemon/proxy/channel.h"
+#include "daemon/proxy/channel/channel.h"
+#include "daemon/proxy/context/session_host.h"
+#include "daemon/proxy/context/session_state.h"
 #include "daemon/proxy/halves.h"
-#include "daemon/proxy/session_host.h"
-#include "daemon/proxy/session_state.h"
 
 namespace bellhop {
 

@@ -11,10 +11,10 @@
 
 #include <vector>
 
+#include "daemon/proxy/context/session_host.h"
 #include "daemon/proxy/publish/publish_writer.h"
-#include "daemon/proxy/publish/replies.h"
 #include "daemon/proxy/publish/upload_jobs.h"
-#include "daemon/proxy/session_host.h"
+#include "daemon/proxy/settle/replies.h"
 #include "proto/claim_frame.h"
 
 namespace bellhop {

@@ -4,10 +4,10 @@
 // One thread (the session's).
 #pragma once
 
-#include "daemon/proxy/hops.h"
 #include "daemon/proxy/publish/client_methods.h"
 #include "daemon/proxy/publish/get_order.h"
 #include "daemon/proxy/publish/publish_writer.h"
+#include "daemon/proxy/settle/hops.h"
 
 namespace bellhop {
 

@@ -3,9 +3,9 @@
 #include <tuple>
 
 #include "daemon/pipeline/header_edits.h"
-#include "daemon/proxy/pending_starts.h"
-#include "daemon/proxy/read_facts.h"
-#include "daemon/proxy/run_tracking.h"
+#include "daemon/proxy/channel/pending_starts.h"
+#include "daemon/proxy/channel/read_facts.h"
+#include "daemon/proxy/channel/run_tracking.h"
 #include "proto/claim_frame.h"
 #include "proto/routing_slip.h"
 

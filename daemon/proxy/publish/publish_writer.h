@@ -6,7 +6,7 @@
 
 #include "daemon/pipeline/stamp.h"
 #include "daemon/proxy/broker_exchanges.h"
-#include "daemon/proxy/broker_writer.h"
+#include "daemon/proxy/channel/broker_writer.h"
 #include "daemon/proxy/publish_tracker.h"
 
 namespace bellhop {

@@ -8,9 +8,9 @@
 #include <string>
 
 #include "daemon/base/executor.h"
-#include "daemon/proxy/channels.h"
-#include "daemon/proxy/publish/hop_inputs.h"
-#include "daemon/proxy/session_state.h"
+#include "daemon/proxy/channel/channels.h"
+#include "daemon/proxy/context/session_state.h"
+#include "daemon/proxy/settle/hop_inputs.h"
 
 namespace bellhop {
 

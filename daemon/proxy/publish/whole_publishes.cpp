@@ -1,7 +1,7 @@
 #include "daemon/proxy/publish/whole_publishes.h"
 
-#include "daemon/proxy/publish/replies.h"
-#include "daemon/proxy/read_facts.h"
+#include "daemon/proxy/channel/read_facts.h"
+#include "daemon/proxy/settle/replies.h"
 #include "proto/claim_frame.h"
 
 namespace bellhop {

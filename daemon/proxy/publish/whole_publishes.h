@@ -11,7 +11,7 @@
 #pragma once
 
 #include "daemon/pipeline/repeated_stamp.h"
-#include "daemon/proxy/channels.h"
+#include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/publish/publish_writer.h"
 #include "proto/whole_publish.h"
 

@@ -5,7 +5,7 @@
 #include <array>
 #include <cstdint>
 
-#include "daemon/proxy/session_host.h"
+#include "daemon/proxy/context/session_host.h"
 
 namespace bellhop {
 

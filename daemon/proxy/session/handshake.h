@@ -18,9 +18,9 @@
 
 #include <string>
 
+#include "daemon/proxy/context/session_host.h"
+#include "daemon/proxy/context/session_state.h"
 #include "daemon/proxy/offline/rejoin.h"
-#include "daemon/proxy/session_host.h"
-#include "daemon/proxy/session_state.h"
 #include "daemon/wire/outbox.h"
 #include "proto/method.h"
 

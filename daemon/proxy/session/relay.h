@@ -17,11 +17,11 @@
 #include "daemon/broker/private_channel.h"
 #include "daemon/proxy/closing.h"
 #include "daemon/proxy/deliver/broker_frames.h"
-#include "daemon/proxy/hops.h"
 #include "daemon/proxy/publish/client_frames.h"
-#include "daemon/proxy/publish/own_hops.h"
 #include "daemon/proxy/publish/whole_publishes.h"
-#include "daemon/proxy/retry/hung_workers.h"
+#include "daemon/proxy/settle/hops.h"
+#include "daemon/proxy/settle/hung_workers.h"
+#include "daemon/proxy/settle/own_hops.h"
 
 namespace bellhop {
 

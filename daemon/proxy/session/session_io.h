@@ -3,8 +3,8 @@
 #pragma once
 
 #include "daemon/broker/connector.h"
-#include "daemon/proxy/session_host.h"
-#include "daemon/proxy/snapshot.h"
+#include "daemon/proxy/context/session_host.h"
+#include "daemon/proxy/context/snapshot.h"
 #include "daemon/wire/outbox.h"
 
 namespace bellhop {

@@ -1,7 +1,7 @@
 // Tickets, and the book of tags that a reply has taken.
 #include "daemon/pipeline/reply.h"
 
-#include "daemon/proxy/replied_tags.h"
+#include "daemon/proxy/channel/replied_tags.h"
 #include "test/support/catch.h"
 
 namespace bellhop {

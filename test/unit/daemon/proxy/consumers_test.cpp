@@ -1,4 +1,4 @@
-#include "daemon/proxy/consumers.h"
+#include "daemon/proxy/channel/consumers.h"
 
 #include "test/support/catch.h"
 

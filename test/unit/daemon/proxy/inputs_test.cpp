@@ -1,5 +1,5 @@
 // What a channel remembers of its unsettled deliveries, and which of them a `multiple` covers.
-#include "daemon/proxy/inputs.h"
+#include "daemon/proxy/channel/inputs.h"
 
 #include "test/support/catch.h"
 

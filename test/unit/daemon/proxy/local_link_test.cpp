@@ -1,4 +1,4 @@
-#include "daemon/proxy/local_link.h"
+#include "daemon/proxy/context/local_link.h"
 
 #include "test/unit/daemon/proxy/rig.h"
 

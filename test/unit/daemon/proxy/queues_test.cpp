@@ -1,6 +1,6 @@
 // The two orders of a channel, as containers.
-#include "daemon/proxy/delivery_queue.h"
-#include "daemon/proxy/publish_queue.h"
+#include "daemon/proxy/channel/delivery_queue.h"
+#include "daemon/proxy/channel/publish_queue.h"
 #include "test/support/catch.h"
 #include "test/unit/daemon/proxy/frames.h"
 

@@ -1,6 +1,6 @@
 #include "daemon/proxy/deliver/read_ahead.h"
 
-#include "daemon/proxy/transfer_slots.h"
+#include "daemon/proxy/context/transfer_slots.h"
 #include "test/unit/daemon/proxy/claims.h"
 
 namespace bellhop {

@@ -1,6 +1,6 @@
-#include "daemon/proxy/session_memory.h"
+#include "daemon/proxy/context/session_memory.h"
 
-#include "daemon/proxy/transfer_slots.h"
+#include "daemon/proxy/context/transfer_slots.h"
 #include "test/support/catch.h"
 
 using namespace bellhop;

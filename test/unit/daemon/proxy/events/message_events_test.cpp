@@ -2,7 +2,7 @@
 #include <nlohmann/json.hpp>
 
 #include "test/unit/daemon/proxy/claims.h"
-#include "test/unit/daemon/proxy/retry/worker_rig.h"
+#include "test/unit/daemon/proxy/settle/worker_rig.h"
 
 using namespace bellhop;
 using namespace bellhop::test;

@@ -1,0 +1,116 @@
+// Channel: what a session knows of one client channel. It owns the channel's two orders, its books and the
+// contents that are arriving. The parts of publish/ and deliver/ work on it. Its queues are lists, because
+// most stay empty and an empty std::deque allocates 600 bytes. One thread (the session's).
+#pragma once
+
+#include <cstdint>
+#include <list>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "config/routing_table.h"
+#include "daemon/broker/confirm_window.h"
+#include "daemon/broker/tag_window.h"
+#include "daemon/proxy/channel/channel_close.h"
+#include "daemon/proxy/channel/consumers.h"
+#include "daemon/proxy/channel/delivery_assembly.h"
+#include "daemon/proxy/channel/delivery_queue.h"
+#include "daemon/proxy/channel/inputs.h"
+#include "daemon/proxy/channel/one_at_a_time.h"
+#include "daemon/proxy/channel/pending.h"
+#include "daemon/proxy/channel/publish_queue.h"
+#include "daemon/proxy/channel/publish_state.h"
+#include "daemon/proxy/channel/replied_tags.h"
+#include "daemon/proxy/channel/revoked_tags.h"
+#include "daemon/proxy/channel/start_book.h"
+#include "proto/method.h"
+
+namespace bellhop {
+
+class PendingStarts;
+
+struct Channel {
+  Channel(uint16_t channel_id, uint64_t channel_generation, SessionMemory& memory, SessionMeter& meter)
+      : id(channel_id),
+        generation(channel_generation),
+        counted(meter.channels),
+        publishes(memory),
+        confirms(&meter),
+        deliveries(memory),
+        returns(memory) {}
+
+  const uint16_t id;
+  const uint64_t generation;  // tells apart two lives of one id
+  ChannelClose end;
+  const CountLease counted;
+
+  bool confirm = false, tx = false;
+  bool tx_dirty = false;  // tx: something since the last commit or rollback
+
+  // --- towards the broker ---
+  PublishAssembly in;
+  LastPublish last_publish;
+  PublishQueue publishes;
+  Buffer after_publish;  // frames for the broker that wait for the end of the publish being relayed
+  // Hops and parks that are under way on the private channel: the channel's end waits for them.
+  const Pending::Count pending = std::make_shared<size_t>(0);
+  // Deliveries that bellhop is about to republish: the channel's end and a recover wait for them.
+  const Pending::Count failures = std::make_shared<size_t>(0);
+  bool awaits_republishes() const { return *pending != 0 || *failures != 0; }
+  ConfirmWindow confirms;
+  std::list<Sent> sent;
+  StartBook starts;
+  std::shared_ptr<PendingStarts> tracked_starts;  // null until it has had one
+  uint64_t published = 0;                         // how many publishes have gone to the broker
+  uint32_t next_token = 1;
+  // Of the publish whose frames are arriving the broker has the first ones.
+  bool is_half_sent() const { return in.stage == PublishAssembly::Stage::relaying && publishes.empty(); }
+
+  // --- towards the client ---
+  DeliveryAssembly out;
+  DeliveryQueue deliveries, returns;
+  DeliveryQueue& queue_of(DeliveryKind kind) { return kind == DeliveryKind::returned ? returns : deliveries; }
+  bool has_queued_deliveries() const { return !deliveries.empty() || !returns.empty(); }
+  // The client closed it while no_ack deliveries were held. Those that the broker sent behind them are parked
+  // too.
+  bool parks_late_deliveries = false;
+  TagWindow tags;
+  RevokedTags revoked;
+  // tx: what bellhop settled itself since the last commit. A rollback takes it back, so that it is said
+  // again.
+  struct ProxyAck {
+    uint64_t tag;
+    enum class Kind : uint8_t { ack, reject, nack } kind;
+    bool requeue;
+  };
+  std::vector<ProxyAck> proxy_acks;
+  std::vector<ProxyAck> after_commit;  // not sent yet: they wait for the answer to the client's commit
+  Consumers consumers;
+  Inputs inputs;
+  std::string ticket_stem;  // pipeline/reply.h; empty before its first ticket
+  RepliedTags replied;
+  // Of settle/lost_workers.h.
+  OneAtATime one_at_a_time;
+  std::vector<uint32_t> ended_consumers;  // the latest that have had their suspect
+  bool have_consumers_ended = false;
+
+  // --- what was asked of the broker, its answers awaited ---
+  // The client's commits and rollbacks, and bellhop's own commits of proxy_acks.
+  struct TxEnd {
+    enum class Kind { commit, rollback, own_commit } kind;
+    uint32_t number;
+  };
+  std::list<TxEnd> tx_ends_awaited;
+  uint32_t tx_number = 0;               // of the transaction that is open
+  size_t recovers_awaited = 0;          // basic.recover sent: what is delivered before its answer is requeued
+  uint64_t recover_waits_until_ms = 0;  // for `failures`; 0: none waits
+  std::list<proto::Get> gets_awaited;
+  uint64_t get_asked_at_ms = 0;        // of the latest get
+  std::weak_ptr<Delivery> queued_get;  // the latest get-ok that could not be relayed at once
+  std::list<bool> declares_awaited;    // queue.declare: exclusive
+  std::string last_queue;              // what an empty queue name stands for
+  std::list<bool> flows_awaited;  // channel.flow: it stands for a passive declaration of a virtual exchange
+};
+
+}  // namespace bellhop

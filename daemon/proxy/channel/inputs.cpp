@@ -1,0 +1,112 @@
+#include "daemon/proxy/channel/inputs.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/header_names.h"
+#include "daemon/pipeline/park.h"
+#include "daemon/proxy/channel/read_facts.h"
+#include "daemon/proxy/context/shared.h"
+#include "proto/table.h"
+
+namespace bellhop {
+
+void Inputs::add(Input input) {
+  if (!entries_) entries_.emplace();
+  if (!entries_->empty() && input.tag <= entries_->back().tag) return;
+  entries_->push_back(std::move(input));
+  count_++;
+}
+
+Input* Inputs::find(uint64_t tag) {
+  if (empty()) return nullptr;
+  std::deque<Input>& all = *entries_;
+  const uint64_t distance = tag - all.front().tag;
+  const auto found =
+      distance < all.size() && all[distance].tag == tag
+          ? all.begin() + static_cast<ptrdiff_t>(distance)
+          : std::lower_bound(all.begin(), all.end(), tag,
+                             [](const Input& each, uint64_t wanted) { return each.tag < wanted; });
+  return found != all.end() && found->tag == tag && found->plan != nullptr ? &*found : nullptr;
+}
+
+void Inputs::note_refused_hop(uint64_t tag, RefusedHop how, std::string_view text) {
+  constexpr size_t refusals_max = 1024;
+  constexpr std::string_view code_name = "PRECONDITION_FAILED - ";
+  Input* const input = find(tag);
+  if (input == nullptr) return;
+  input->refused_hop = how;
+  if (text.starts_with(code_name)) text.remove_prefix(code_name.size());
+  if (how == RefusedHop::for_good && refusals_.size() < refusals_max)
+    refusals_[tag] = cut_text(text, error_reason_bytes_max);
+}
+
+std::string Inputs::refusal_of(uint64_t tag) const {
+  const auto found = refusals_.find(tag);
+  return found == refusals_.end() ? "hop refused" : "hop refused: " + found->second;
+}
+
+void Inputs::end_work(uint64_t tag, const MessageEvents& events) {
+  Input* const input = find(tag);
+  if (input == nullptr || input->is_answered) return;
+  input->is_answered = true;
+  if (!input->plan->step.empty())
+    events.report(event::Answered{*input->plan, events.meter.now_ms - input->arrived_ms}, *input);
+}
+
+void Inputs::remove(uint64_t tag) {
+  Input* const input = find(tag);
+  if (input == nullptr) return;
+  *input = {};
+  input->tag = tag;
+  count_--;
+  refusals_.erase(tag);
+  compact();
+}
+
+void Inputs::remove_settled(const TagWindow& tags) {
+  if (empty()) return;
+  std::erase_if(*entries_, [&tags](const Input& each) {
+    return each.plan == nullptr || tags.owner(each.tag) == TagWindow::Owner::settled;
+  });
+  count_ = entries_->size();
+  std::erase_if(refusals_, [this](const auto& each) { return find(each.first) == nullptr; });
+}
+
+void Inputs::clear() {
+  entries_.reset();
+  count_ = 0;
+  refusals_.clear();
+}
+
+// One old delivery that stays unsettled must not keep the entries behind it.
+void Inputs::compact() {
+  constexpr size_t removed_min = 64;
+  std::deque<Input>& all = *entries_;
+  while (!all.empty() && all.front().plan == nullptr) all.pop_front();
+  if (all.size() > 2 * count_ + removed_min)
+    std::erase_if(all, [](const Input& each) { return each.plan == nullptr; });
+}
+
+void clear_suspicion(Shared& shared, const Input& input) {
+  if (!input.is_redelivered) return;
+  shared.suspects.remove(input.identity);
+  shared.witnesses.remove(input.identity);
+}
+
+std::optional<uint64_t> input_tag_of(const TagWindow& tags, Bytes header_fields) {
+  bool has_ack = false;
+  std::optional<uint64_t> input_tag;
+  proto::TableCursor cursor(header_fields);
+  while (auto field = cursor.next()) {
+    if (field->name != ack_header) continue;
+    has_ack = true;
+    const auto tag = proto::field_integer(*field);
+    if (tag && *tag > 0 && tags.owner(static_cast<uint64_t>(*tag)) == TagWindow::Owner::client)
+      input_tag = static_cast<uint64_t>(*tag);
+  }
+  return has_ack ? input_tag : 0;
+}
+
+}  // namespace bellhop

@@ -1,0 +1,106 @@
+// Inputs: what a channel remembers of each unsettled delivery from a queue with a plan. A hop, a retry or a
+// nack names its input by tag only. A consumer without prefetch may have a million, so an entry is small.
+// One thread (the session's).
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "config/queue_plan.h"
+#include "daemon/broker/tag_window.h"
+#include "proto/bytes.h"
+
+namespace bellhop {
+
+struct Claim;
+struct CopyBlock;
+class MessageEvents;
+struct RunInput;
+struct Shared;
+
+// Where the copy of a delivery is (copies.h). The copy lives as long as a place names it.
+struct CopyPlace {
+  std::shared_ptr<CopyBlock> block;
+  uint32_t offset = 0, size_bytes = 0;
+  explicit operator bool() const { return block != nullptr; }
+};
+
+// for_now: a store, a queue or the broker may take the same hop later. for_good: nothing would.
+enum class RefusedHop : uint8_t { no, for_now, for_good };
+
+struct Input {
+  static constexpr uint32_t never_expires = UINT32_MAX;
+
+  uint64_t tag = 0;
+  std::shared_ptr<const config::QueuePlan> plan;  // that it arrived under
+  CopyPlace copy;                                 // if one is kept, once the delivery is whole
+  uint32_t consumer = 0;                          // Consumer::serial; 0: it came by basic.get
+  uint16_t attempt = 1;
+  RefusedHop refused_hop = RefusedHop::no;
+  bool is_answered : 1 = false;              // its work is counted
+  bool is_redelivered : 1 = false;           // by the broker, within this attempt
+  bool follows_loss : 1 = false;             // its previous attempt lost its worker
+  std::shared_ptr<const Claim> found = {};   // what a store said of a claim to send on, beyond its headers
+  uint32_t arrived_ms = 0;                   // SessionMeter::now_ms
+  uint32_t expires_in_ms = never_expires;    // from its arrival on
+  uint64_t identity = 0;                     // the same for each delivery of this attempt, if crashes count
+  std::shared_ptr<const RunInput> run = {};  // run_tracking.h; null: it is at no run's step
+};
+
+class Inputs {
+ public:
+  bool empty() const { return count_ == 0; }
+  size_t size() const { return count_; }
+  // Tags come in rising order. Precondition: it has a plan.
+  void add(Input input);
+  // Null if there is none. Good until the next add or removal.
+  Input* find(uint64_t tag);
+  // The oldest that `is_it` accepts, among the oldest `count_max`.
+  template <typename Predicate>
+  const Input* find_oldest(size_t count_max, Predicate is_it) const {
+    for (size_t i = 0; !empty() && i < entries_->size() && i < count_max; ++i) {
+      const Input& each = (*entries_)[i];
+      if (each.plan != nullptr && is_it(each)) return &each;
+    }
+    return nullptr;
+  }
+  // Oldest first. `visit` neither adds nor removes one.
+  template <typename Visit>
+  void for_each(Visit visit) const {
+    find_oldest(SIZE_MAX, [&visit](const Input& each) {
+      visit(each);
+      return false;
+    });
+  }
+  // `text` is the refusal's, as a reply text.
+  void note_refused_hop(uint64_t tag, RefusedHop how, std::string_view text);
+  bool has_refusals() const { return !refusals_.empty(); }  // for good
+  // The reason of its failure. Precondition: its hop was refused for good.
+  std::string refusal_of(uint64_t tag) const;
+  // The worker has answered. Its first answer ends the time that counts as the step's work.
+  void end_work(uint64_t tag, const MessageEvents& events);
+
+  void remove(uint64_t tag);
+  void remove_settled(const TagWindow& tags);
+  void clear();
+
+ private:
+  void compact();
+
+  // By tag. A removed entry has no plan. Optional, because an empty deque allocates.
+  std::optional<std::deque<Input>> entries_;
+  size_t count_ = 0;
+  std::map<uint64_t, std::string> refusals_;
+};
+
+// The worker has answered this delivery, so it has not died of it (settle/lost_workers.h).
+void clear_suspicion(Shared& shared, const Input& input);
+
+// The tag that bellhop-ack names, 0 without that header. Nothing: the client has no such delivery.
+std::optional<uint64_t> input_tag_of(const TagWindow& tags, Bytes header_fields);
+
+}  // namespace bellhop

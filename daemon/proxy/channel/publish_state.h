@@ -1,0 +1,143 @@
+// A publish of the client in its three forms: while its frames arrive, as a job when it cannot be relayed as
+// they come, and as what is remembered of it until the broker has said what became of it. And what a channel
+// keeps of its latest one. Plain state.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "daemon/base/quota.h"
+#include "daemon/claims/stored_claim.h"
+#include "daemon/metrics/session_meter.h"
+#include "daemon/pipeline/retry.h"
+#include "daemon/proxy/channel/borrowed_frame.h"
+#include "daemon/proxy/channel/reply.h"
+#include "daemon/proxy/context/session_memory.h"
+#include "daemon/proxy/context/snapshot.h"
+#include "daemon/proxy/context/standby_link.h"
+#include "daemon/proxy/context/transfer_slots.h"
+#include "daemon/proxy/events/message_facts.h"
+#include "proto/content_header.h"
+#include "proto/method.h"
+#include "proto/reply_codes.h"
+
+namespace bellhop {
+
+// Exchanges that exist only in bellhop.
+inline constexpr std::string_view next_exchange = "bellhop.next";
+inline constexpr std::string_view route_exchange = "bellhop.route";
+// A publish to these is a worker's *verdict* on its input.
+inline bool is_verdict_exchange(std::string_view name) {
+  return name == retry_exchange || name == fail_exchange;
+}
+inline bool is_virtual_exchange(std::string_view name) {
+  return name == next_exchange || name == route_exchange || is_verdict_exchange(name);
+}
+
+// What a caller consumes to get direct replies.
+inline constexpr std::string_view direct_reply_queue = "amq.rabbitmq.reply-to";
+// To a client that waits for it (direct reply-to).
+inline bool is_direct_reply(const proto::Publish& publish) {
+  return publish.exchange.empty() && publish.routing_key.starts_with("amq.rabbitmq.reply-to.");
+}
+
+struct HopInput;
+struct TrackedStart;
+
+// A publish that cannot be relayed as its frames come: its body goes to a store, or it is a hop.
+struct PublishJob {
+  Buffer method_frame, header_frame;  // the client's
+  Bytes method() const { return proto::whole_frame(method_frame).payload; }
+  Bytes header() const { return proto::whole_frame(header_frame).payload; }
+  std::shared_ptr<const Snapshot> snapshot;  // that it follows; null: it was refused before that was clear
+  const config::Plan* plan = nullptr;        // the snapshot's
+  PublishMark mark;                          // how it is counted; a hop is not, as a publish
+  bool hop = false;
+  std::shared_ptr<HopInput> input;  // of a hop; may be null
+  std::shared_ptr<Reply> reply;     // of a hop that is a publish to a ticket
+  bool is_verdict = false;          // it has neither plan nor body, and is not counted
+  Buffer body;                      // a hop below the threshold: the payload
+  std::unique_ptr<Upload> upload;   // null: the body is in `body`
+  std::shared_ptr<ClaimStore> store;
+  int64_t upload_began_ms = 0;  // epoch
+  bool is_done = false;         // complete, and the upload (if any) has its outcome
+  uint16_t refused_code = 0;    // done: not 0 when the publish is refused
+  std::string refused_text;
+  bool refusal_closes = false;    // the channel, also where confirms could say it with a nack
+  bool refusal_may_pass = false;  // the same publish may succeed later, as after any 541
+  bool may_pass(uint16_t code) const { return code == proto::reply::internal_error || refusal_may_pass; }
+  StoredClaim stored;
+
+  TransferSlot slot;    // of its upload
+  QuotaShare reserved;  // of what hops may collect, until `body` is whole
+  MemoryLease memory;   // pieces that the store has not taken yet, or `body`
+
+  // Gives back what it holds but its stored payload. Aborts an upload that is under way. Again is harmless.
+  void end_transfer() {
+    upload.reset();
+    slot.end();
+    reserved = {};
+    memory.end();
+  }
+};
+
+// What is remembered of a publish until it is settled: a return has to be handed back as the client sent it.
+struct Sent {
+  uint32_t token = 0;
+  uint64_t client_tag = 0;  // 0 without confirms
+  bool mandatory = false;
+  bool framed = false;  // bellhop put AC 01 00 before the body
+  uint32_t tx_number = 0;
+  std::string exchange, routing_key;            // the client's
+  std::string sent_exchange, sent_routing_key;  // bellhop's
+  std::string message_id;                       // as sent
+  uint64_t sent_body_bytes = 0;
+  size_t sent_header_hash = 0;
+  Buffer header;  // the client's content header payload
+  StoredClaim stored;
+  QuotaShare of_session, of_process;  // of what may be remembered
+  size_t bytes() const {
+    return sizeof(Sent) + exchange.size() + routing_key.size() + sent_exchange.size() +
+           sent_routing_key.size() + message_id.size() + header.size();
+  }
+};
+
+// What enters a channel's books when a publish leaves for the broker.
+struct PublishRecord {
+  PublishMark mark = {};                  // how it is counted
+  uint64_t start_key = 0;                 // Stamped::start_key
+  std::optional<PublishTerms> terms;      // for the standby
+  std::unique_ptr<Sent> sent;             // null: nothing to remember
+  std::unique_ptr<MessageFacts> facts;    // null: it is not reported
+  std::shared_ptr<TrackedStart> tracked;  // null: it starts no tracked run
+};
+
+// The publish whose frames are arriving.
+struct PublishAssembly {
+  enum class Stage : uint8_t { idle, header, start, relaying, job, dropping };
+  Stage stage = Stage::idle;
+  BorrowedFrame method, header;
+  // Both frames decoded, while their bytes are still borrowed.
+  bool is_decoded = false;
+  proto::Publish publish;
+  proto::ContentHeader content;
+  bool hop = false;
+  std::shared_ptr<Reply> reply;  // until its job has it
+  uint64_t body_bytes = 0, received_bytes = 0;
+  Buffer start;  // raw body frames that came before the third body byte
+  std::shared_ptr<PublishJob> job;
+};
+
+// What the latest whole publish of a channel led to. Most publishers say the same method again: then nothing
+// of it is decoded or looked up.
+struct LastPublish {
+  Buffer method;           // the raw frame
+  proto::Publish publish;  // views into it
+  const config::Plan* plan = nullptr;
+  uint64_t generation = 0;      // of the snapshot that the plan belongs to; 0: there is none
+  config::Shortcuts shortcuts;  // the plan's, as far as this method may take them
+};
+
+}  // namespace bellhop

@@ -1,0 +1,55 @@
+// Reply: a publish to a ticket, from its content header until its hop has ended. settle/replies.h makes it,
+// and it passes from its job to its lane in settle/retries.h. However it ends, it leaves a ReplyEnd, so that
+// its input and its confirm are never forgotten. One thread (the session's).
+#pragma once
+
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "daemon/claims/stored_claim.h"
+#include "daemon/proxy/channel/pending.h"
+#include "daemon/proxy/context/session_memory.h"
+#include "proto/bytes.h"
+
+namespace bellhop {
+
+// A delivery tag or a publish's tag, in one life of a channel.
+struct ChannelTag {
+  uint16_t channel = 0;
+  uint64_t generation = 0, tag = 0;
+};
+
+struct ReplyEnd {
+  ChannelTag input;    // tag 0: it has none, or has passed it on
+  ChannelTag confirm;  // tag 0: none is owed
+  bool is_confirmed = false;
+};
+
+struct Reply : ReplyEnd {
+  using Ends = std::shared_ptr<std::vector<ReplyEnd>>;
+
+  explicit Reply(Ends all_ends) : ends(std::move(all_ends)) {}
+  ~Reply() {
+    if (hops_maybe_queued == 0) stored.undo();
+    ends->push_back(*this);
+  }
+  Reply(const Reply&) = delete;
+  Reply& operator=(const Reply&) = delete;
+
+  const Ends ends;
+  std::string_view unroutable;  // why it has no input; a literal
+  std::string pipeline;         // of its input
+  bool drops_body = false;      // nothing will be sent or returned
+  Pending pending;              // the end of its input's channel waits for it
+
+  // Once it is whole.
+  Buffer header_frame, body;
+  StoredClaim stored;
+  MemoryLease memory;
+  uint32_t hops_maybe_queued = 0;  // that a queue has, or may have
+};
+
+}  // namespace bellhop

@@ -1,0 +1,182 @@
+#include "daemon/proxy/channel/run_tracking.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "config/queue_names.h"
+#include "daemon/base/epoch.h"
+#include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/return_address.h"
+#include "daemon/pipeline/run_events.h"
+#include "daemon/proxy/channel/read_facts.h"
+#include "proto/routing_slip.h"
+
+namespace bellhop {
+
+namespace {
+
+using proto::RunEvent;
+
+constexpr size_t tracked_inputs_max = 65536;  // of a channel: the largest prefetch
+constexpr size_t searched_inputs_max = 256;
+
+proto::SpanFacts* spans_of(const Input* input) {
+  return input != nullptr && input->run != nullptr ? input->run->spans.get() : nullptr;
+}
+
+void add_input_facts(RunEvent& event, const SessionState& state, const Input& input) {
+  event.attempt = input.attempt;
+  event.work_ms = state.meter.now_ms - input.arrived_ms;
+  if (input.run == nullptr) return;
+  event.replays = input.run->replays;
+  if (event.message_id.empty()) event.message_id = input.run->message_id;
+  if (input.run->spans != nullptr) event.spans = *input.run->spans;
+}
+
+const Input* input_at(const Channel& channel, const proto::RoutingSlip& slip) {
+  return channel.inputs.find_oldest(searched_inputs_max, [&](const Input& each) {
+    return each.run != nullptr && each.run->id == slip.run_id() && each.run->position == slip.position() &&
+           channel.tags.owner(each.tag) == TagWindow::Owner::client;
+  });
+}
+
+}  // namespace
+
+std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const Channel& channel) {
+  const config::QueuePlan& plan = *channel.out.plan;
+  if (plan.pipeline.empty() || channel.inputs.size() >= tracked_inputs_max) return nullptr;
+  const auto header = proto::decode_content_header(channel.out.header.payload());
+  auto event = header ? run_event_at(header.value()) : std::nullopt;
+  if (!event ||
+      (plan.step.empty() ? plan.queue != plan.pipeline + "." + event->step : plan.step != event->step))
+    return nullptr;
+  if (event->run.size() > UINT8_MAX) event->run = event->run.substr(0, UINT8_MAX);
+  const std::string_view route = header_text(header.value().header_fields(), proto::slip_route_header);
+  const bool is_last = std::ranges::count(route, ',') <= event->position;
+  const auto parent = event->spans.parent;
+  auto run = std::make_shared<RunInput>(state.shared.held_runs, std::move(*event), is_last);
+  if (plan.is_tracked && state.config().traces) {
+    run->spans = std::make_unique<proto::SpanFacts>();
+    run->spans->parent = parent;
+    run->spans->queue = plan.queue;
+  }
+  return run;
+}
+
+void note_wait(const Input& input, std::optional<uint64_t> wait_ms) {
+  if (proto::SpanFacts* const spans = spans_of(&input)) spans->wait_ms = wait_ms;
+}
+
+void note_fetch(const SessionState& state, const Input& input, const std::string& store,
+                uint64_t size_bytes) {
+  proto::SpanFacts* const spans = spans_of(&input);
+  if (spans == nullptr) return;
+  const int64_t now_ms = epoch_ms();
+  spans->fetched = {store, size_bytes, now_ms - (state.meter.now_ms - input.arrived_ms), now_ms};
+}
+
+std::optional<proto::StoreTransfer> upload_of(const Claim& claim) {
+  if (claim.upload_began_ms == 0) return std::nullopt;
+  return {{claim.store, claim.size_bytes, claim.upload_began_ms, claim.written_at_ms}};
+}
+
+void note_result(proto::SpanFacts& spans, const proto::ContentHeader& hop_header,
+                 const std::optional<Claim>& claim) {
+  if (claim) spans.stored = upload_of(*claim);
+  const auto of_result = proto::traceparent_in(hop_header.header_fields());
+  if (of_result && (!spans.parent || spans.parent->trace != of_result->trace)) spans.link = of_result;
+}
+
+void keep_traceparent(Buffer& hop_fields, const Input* input, const proto::ContentHeader& hop_header) {
+  const proto::SpanFacts* const spans = spans_of(input);
+  if (spans != nullptr && spans->parent && !proto::traceparent_in(hop_header.header_fields()))
+    proto::put_field(hop_fields, proto::traceparent_header, proto::encode_traceparent(*spans->parent));
+}
+
+const Input* input_of_hop(Channel& channel, Bytes header_fields) {
+  if (channel.inputs.empty()) return nullptr;
+  const auto tag = input_tag_of(channel.tags, header_fields);
+  if (tag != 0) return channel.inputs.find(tag.value_or(0));
+  const auto slip = proto::RoutingSlip::from(header_fields, {});
+  return slip ? input_at(channel, *slip) : nullptr;
+}
+
+const Input* input_on_any(const Channels& channels, Bytes header_fields) {
+  const auto slip = proto::RoutingSlip::from(header_fields, {});
+  if (!slip) return nullptr;
+  for (const auto& channel : channels.all()) {
+    if (const Input* const input = channel != nullptr ? input_at(*channel, *slip) : nullptr) return input;
+  }
+  return nullptr;
+}
+
+RunPlace place_in_run(const SessionState& state, const std::string& pipeline,
+                      const proto::ContentHeader& header, const Input* input) {
+  RunPlace place = run_event_at(header);
+  // An undo has ended when it reaches its last stop, whatever that queue's consumer does.
+  if (!place || (place->is_undoing && place->step == config::failed_step)) return std::nullopt;
+  place->pipeline = pipeline;
+  place->time_ms = epoch_ms();
+  if (input != nullptr) add_input_facts(*place, state, *input);
+  return place;
+}
+
+RunPlace place_in_run(const SessionState& state, const Input& input) {
+  if (input.run == nullptr || !input.plan->is_tracked) return std::nullopt;
+  RunEvent place;
+  place.time_ms = epoch_ms();
+  place.run = input.run->id;
+  place.pipeline = input.plan->pipeline;
+  place.step = input.plan->step;
+  place.position = input.run->position;
+  place.is_undoing = input.run->is_undoing;
+  place.size_bytes = input.run->size_bytes;
+  add_input_facts(place, state, input);
+  return place;
+}
+
+RunPlace place_of_park(const SessionState& state, const Input* input, const proto::ContentHeader& header,
+                       const std::string& parked_queue) {
+  const config::Pipeline* const pipeline =
+      state.snapshot->routing->step_of_queue(queue_beside(parked_queue)).pipeline;
+  if (pipeline == nullptr || !pipeline->track) return std::nullopt;
+  return place_in_run(state, pipeline->name, header, input);
+}
+
+HopPlaces places_of_hop(const SessionState& state, const Input* input, const proto::ContentHeader& header,
+                        const NextStop& next) {
+  if (next.was_finished || next.pipeline == nullptr || !next.pipeline->track) return {};
+  HopPlaces places{{}, place_in_run(state, next.pipeline->name, header, input)};
+  RunPlace& hop = places.hop;
+  if (!hop) {
+    if (header_text(header.header_fields(), proto::slip_id_header) == next.run_id) return {};
+    // The run gets its id here.
+    RunEvent& start = places.start.emplace();
+    start.run = next.run_id;
+    start.pipeline = next.pipeline->name;
+    start.step = next.result_of;
+    start.position = static_cast<uint32_t>(proto::RoutingSlip::from(next.fields, {})->position() - 1);
+    start.message_id = header.text(proto::message_id);
+    start.replays = replays_of(header.header_fields());
+    start.spans.parent = proto::traceparent_in(header.header_fields());
+    start.time_ms = epoch_ms();
+    hop = start;
+    if (input != nullptr) hop->work_ms = state.meter.now_ms - input->arrived_ms;
+    start.time_ms -= static_cast<int64_t>(hop->work_ms.value_or(0));
+  }
+  hop->size_bytes = header.body_bytes;
+  if (input != nullptr && input->run != nullptr && input->plan->payload != config::PayloadMode::change)
+    hop->size_bytes = input->run->size_bytes;
+  return places;
+}
+
+void report_reject(const SessionState& state, const Input& input, std::string_view reason,
+                   bool may_reach_dlq) {
+  event::Rejected rejected{reason.empty() ? "rejected by its worker" : reason, {}};
+  // Only of a queue that it declares does bellhop know where the broker puts a rejected message.
+  if (may_reach_dlq && input.plan->is_declared_with_dead_letters)
+    rejected.dead_letter_queue = config::dead_letter_queue_of(input.plan->queue);
+  state.events.report(rejected, input, place_in_run(state, input));
+}
+
+}  // namespace bellhop

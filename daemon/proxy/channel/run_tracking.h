@@ -1,0 +1,82 @@
+// Finds where a message stands in its run, for pipelines with `track`. That place is taken when the worker
+// answers, and goes with the report (events/) once the broker has confirmed what happened.
+// One thread (the session's).
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "daemon/pipeline/next_stop.h"
+#include "daemon/proxy/channel/channels.h"
+#include "daemon/proxy/context/session_state.h"
+#include "proto/run_event.h"
+
+namespace bellhop {
+
+// What a delivery's headers said. A reject names only its tag, and a worker may drop headers.
+struct RunInput {
+  RunInput(HeldRuns& held, proto::RunEvent&& at, bool is_last_step)
+      : id(std::move(at.run)),
+        message_id(std::move(at.message_id)),
+        size_bytes(at.size_bytes.value_or(0)),
+        position(at.position),
+        replays(at.replays),
+        is_undoing(at.is_undoing),
+        is_last(is_last_step),
+        hold(held, {id, position}, message_id) {}
+
+  std::string id, message_id;
+  uint64_t size_bytes;
+  uint32_t position, replays;
+  bool is_undoing, is_last;
+  HeldRuns::Hold hold;
+  std::unique_ptr<proto::SpanFacts> spans;  // null without `traces`
+};
+
+// For the delivery that is arriving from a pipeline's queue, tracked or not. Null: it is not at that queue's
+// step of a run, or the channel has too many inputs. A step that the configuration does not know counts too.
+std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const Channel& channel);
+
+// These add to an input's spans, if it has any.
+void note_wait(const Input& input, std::optional<uint64_t> wait_ms);
+void note_fetch(const SessionState& state, const Input& input, const std::string& store, uint64_t size_bytes);
+// Nothing: the payload was stored for an earlier message.
+std::optional<proto::StoreTransfer> upload_of(const Claim& claim);
+// A hop's upload, and a link to its trace if that is not the run's.
+void note_result(proto::SpanFacts& spans, const proto::ContentHeader& hop_header,
+                 const std::optional<Claim>& claim);
+// A worker that drops its input's traceparent would cut the run's trace in two, so its hop gets it back.
+void keep_traceparent(Buffer& hop_fields, const Input* input, const proto::ContentHeader& hop_header);
+
+// The input of a hop with these header fields: the one that bellhop-ack names, else one of the client's at
+// the same place of the same run. Null: there is none.
+const Input* input_of_hop(Channel& channel, Bytes header_fields);
+// The same for a worker that publishes on another channel, as all do in AMQP 1.0.
+const Input* input_on_any(const Channels& channels, Bytes header_fields);
+
+// Of the message with this content header, at this moment. `input` may be null. Precondition: the pipeline is
+// tracked.
+RunPlace place_in_run(const SessionState& state, const std::string& pipeline,
+                      const proto::ContentHeader& header, const Input* input);
+// For an answer that names only its tag.
+RunPlace place_in_run(const SessionState& state, const Input& input);
+RunPlace place_of_park(const SessionState& state, const Input* input, const proto::ContentHeader& header,
+                       const std::string& parked_queue);
+
+struct HopPlaces {
+  RunPlace start;  // if the hop gives the message its slip
+  RunPlace hop;
+};
+// `header` is the one that `next` was made of.
+HopPlaces places_of_hop(const SessionState& state, const Input* input, const proto::ContentHeader& header,
+                        const NextStop& next);
+
+// The input goes to the broker as rejected without requeue. Without a reason, its worker did that.
+// `may_reach_dlq`: false if its queue is known to lack bellhop's dead-letter arguments.
+void report_reject(const SessionState& state, const Input& input, std::string_view reason,
+                   bool may_reach_dlq = true);
+
+}  // namespace bellhop

@@ -1,0 +1,120 @@
+// LocalLink: what a session and a client inside this process (daemon/local_client/) tell each other that AMQP
+// cannot express. The frames on their socket pair are plain AMQP. Each side adds an entry before it writes
+// the frame that the entry is about, so the reader of that frame finds it.
+//
+//   client ── PublishIntent, with a basic.publish ────────────────► session
+//          ── LeaseEvent, before its settling or channel.close ──►
+//          ◄─ PublishResult, with a confirm or a channel.close ────
+//          ◄─ PublishIds, before a publish's confirm ──────────────
+//          ◄─ GetProgress, while a basic.get has no answer ────────
+//          ◄─ GetRule, with a basic.get-ok ────────────────────────
+//
+// Publishes are keyed by channel and confirm tag. The two sides run on different threads.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "config/config.h"
+#include "daemon/base/executor.h"
+#include "daemon/proxy/context/by_tag.h"
+
+namespace bellhop {
+
+enum class PublishIntent : uint8_t {
+  publish,
+  park,    // to bellhop.next: park the input. The routing key is the queue that it came from
+  reject,  // to bellhop.fail: a basic.reject without requeue, whose outcome is confirmed
+};
+
+enum class Published : uint8_t {
+  confirmed,
+  spooled,     // on this host's disk
+  unroutable,  // it came back
+  nacked,
+  refused,   // `code` and `text` say why
+  not_sent,  // no broker has seen it; `code` and `text` of the close, 0 without one
+  unknown    // no confirm came
+};
+
+// As the broker gets them. Empty: the message has none.
+struct PublishIds {
+  std::string message{}, run{};
+};
+
+struct PublishResult {
+  Published what = Published::unknown;
+  uint16_t code = 0;  // an AMQP reply code
+  std::string text{};
+  PublishIds ids{};
+};
+
+// A get passes through them in this order. restoring: the broker gave a claim, whose payload is being read.
+// store_away: that may take until consume.hold_max. park_blocked: no message will come, and
+// the empty answer waits for the end of a broker alarm.
+enum class GetProgress : uint8_t { asked, restoring, store_away, park_blocked };
+
+// What only the door knows of the message that a channel holds.
+enum class LeaseEvent : uint8_t { expired, result_too_large };
+
+// What applies to a get's message, if its queue has a rule. The session then keeps a copy of the message.
+struct GetRule {
+  config::PayloadMode payload = config::PayloadMode::change;
+  int64_t attempt = 1, attempts_max = 1;
+  std::string last_reason{};  // of an earlier attempt
+  bool starts_undo = false;   // if it fails for good
+  bool is_undo_step = false;
+  config::Advance advance = config::Advance::publish;
+
+  bool has_retries() const { return attempts_max > 1; }
+};
+
+class LocalLink : public std::enable_shared_from_this<LocalLink> {
+ public:
+  // In place of a tag: the result is that of the publish for which the channel is closed.
+  static constexpr uint64_t closing_tag = 0;
+
+  // `client_thread` runs the listener.
+  explicit LocalLink(std::shared_ptr<Executor> client_thread) : client_thread_(std::move(client_thread)) {}
+
+  // --- the client's thread ---
+  // Is called some time after report_progress(), with its channel. Empty: nobody listens.
+  void listen(std::function<void(uint16_t)> listener) { listener_ = std::move(listener); }
+  // Before channel.open.
+  void reset_channel(uint16_t channel);
+  void set_intent(uint16_t channel, uint64_t tag, PublishIntent intent);
+  void set_lease_event(uint16_t channel, LeaseEvent event);
+  // Nothing: the frame says it all.
+  std::optional<PublishResult> take_result(uint16_t channel, uint64_t tag);
+  // Of the channel's latest publish.
+  PublishIds take_ids(uint16_t channel);
+  // Since the last call. Call it at a get's answer too: the listener may be late.
+  std::optional<GetProgress> take_progress(uint16_t channel);
+  // At each answer to a get.
+  std::optional<GetRule> take_rule(uint16_t channel);
+
+  // --- the session's thread ---
+  PublishIntent take_intent(uint16_t channel, uint64_t tag);
+  bool take_lease_event(uint16_t channel, LeaseEvent event);
+  void report(uint16_t channel, uint64_t tag, Published what, uint16_t code = 0, std::string_view text = {});
+  void report_ids(uint16_t channel, PublishIds ids);
+  void report_progress(uint16_t channel, GetProgress progress);
+  void report_rule(uint16_t channel, GetRule rule);
+
+ private:
+  const std::shared_ptr<Executor> client_thread_;
+  std::function<void(uint16_t)> listener_;
+  std::mutex mutex_;  // guards what follows
+  ByTag<PublishIntent> intents_;
+  ByTag<PublishResult> results_;
+  ByTag<GetProgress> progress_;  // under tag 0: a channel has one get at a time
+  ByTag<GetRule> rules_;         // likewise
+  ByTag<PublishIds> ids_;        // under tag 0: a channel has one publish at a time
+  ByTag<bool> lease_events_;     // under the event's number
+};
+
+}  // namespace bellhop

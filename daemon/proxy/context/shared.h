@@ -1,0 +1,58 @@
+// Shared: what all sessions of the process share. Outlives every session.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+
+#include "daemon/base/arena.h"
+#include "daemon/base/quota.h"
+#include "daemon/broker/broker_nodes.h"
+#include "daemon/broker/current_control.h"
+#include "daemon/pipeline/held_runs.h"
+#include "daemon/proxy/context/kept_body.h"
+#include "daemon/proxy/context/recent_hashes.h"
+#include "daemon/proxy/context/session_memory.h"
+#include "daemon/proxy/context/snapshot.h"
+#include "daemon/proxy/context/spill_file.h"
+#include "daemon/proxy/events/message_events.h"
+#include "daemon/spool/spool.h"
+
+namespace bellhop {
+
+struct Shared : MessageOutlets {
+  CurrentSnapshot current;
+  // limits.inflight_bytes: of all bodies on their way. A session that finds it exceeded stops reading its own
+  // socket until its own transfers give memory back, so no session has to wake another.
+  std::unique_ptr<Quota> budget;
+  SpillSpace spill;
+  CopyTotals copies;
+  RecentHashes suspects, witnesses;  // by Input::identity; see settle/lost_workers.h
+  RecentHashes acknowledged_steps;   // the queues of which the log has said that an ack ended a run
+  HeldRuns held_runs;
+  BrokerNodes nodes;
+  std::shared_ptr<Spool> spool;               // null: none is configured
+  std::atomic<uint64_t> held_for_clients{0};  // bytes in all sessions' delivery queues
+  Quota parks{uint64_t{64} << 20};       // what all sessions keep in memory of messages that are being parked
+  Quota remembered{uint64_t{32} << 20};  // what all sessions remember of publishes that may come back
+  Quota wide_reads{uint64_t{2} << 20};   // the read buffers of clients that send large batches
+  Arena unpacked{size_t{32} << 20};      // payloads that were decrypted or inflated, until they are sent
+  // limits.inflight_bytes: of hops that are collected, until they are whole.
+  std::unique_ptr<Quota> hop_bodies;
+  // limits.inflight_bytes: of large spoolable publishes, until the broker or the disk has them.
+  Quota spoolable_bodies{0};
+  CurrentControl control;
+  Quota tracked_starts{uint64_t{16} << 20};  // the events of starts that wait for the broker's answer
+  // AMQP 1.0 messages that are not whole yet, or wait for a client's window: in memory, and beyond that.
+  Quota collected{uint64_t{32} << 20};
+  BodyScratch scratch{"the scratch files of AMQP 1.0 messages are full"};
+
+  // At the start, and for each configuration that is read again.
+  void limit_inflight(uint64_t bytes_max) {
+    budget->set_bytes_max(bytes_max);
+    hop_bodies->set_bytes_max(bytes_max);
+    spoolable_bodies.set_bytes_max(bytes_max);
+  }
+};
+
+}  // namespace bellhop

@@ -1,0 +1,55 @@
+// ClaimRenewal: makes an input's claim fit to be sent on (docs/stores.md, "Sending a claim on"). Retention
+// counts from an object's first write, so an old one is copied to a new key.
+//
+//   the claim says its time and size ─┬─ young ─► sent on as it is
+//   it does not: stat ────────────────┴─ old ───► copy ─► the new claim
+//
+// The stores are asked in a fetch's order. One thread (the session's).
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "daemon/claims/stored_claim.h"
+#include "daemon/pipeline/claim_headers.h"
+#include "daemon/proxy/context/snapshot.h"
+
+namespace bellhop {
+
+class ClaimRenewal {
+ public:
+  // `stored` has no claim on failure. Only `unavailable` is worth another try.
+  using Done = std::function<void(StoredClaim stored, FetchFailure failure)>;
+
+  ClaimRenewal(std::shared_ptr<const Snapshot> snapshot, std::string key, ClaimHeaders known,
+               std::shared_ptr<Executor> executor, Done done);
+  bool needs_store() const { return known_.store.empty() || how(known_.store) != SendOn::as_it_is; }
+  // Calls `done` once, at once if no store is needed, and never after this is destroyed. `done` may destroy
+  // it.
+  void start();
+
+ private:
+  void ask();
+  void on_stat(const ObjectLook& look);
+  void on_copied(CopyResult result);
+  void try_next_store(FetchFailure failure);
+  void send_on(const std::shared_ptr<ClaimStore>& store);
+  SendOn how(const std::string& store) const;
+  Claim claim() const;
+  void end(StoredClaim stored, FetchFailure failure = {});
+
+  const std::shared_ptr<const Snapshot> snapshot_;
+  const std::string key_;
+  ClaimHeaders known_;
+  const std::shared_ptr<Executor> executor_;
+  Done done_;
+  std::vector<std::shared_ptr<ClaimStore>> stores_;
+  size_t next_store_ = 0;
+  FetchFailure failure_{FetchFailure::Kind::missing, {}};  // the most telling so far
+  std::unique_ptr<Copy> copy_;
+  const std::shared_ptr<int> alive_ = std::make_shared<int>(0);  // for a late stat
+};
+
+}  // namespace bellhop

@@ -1,0 +1,106 @@
+#include "daemon/proxy/settle/disposal.h"
+
+#include <utility>
+
+#include "config/queue_names.h"
+#include "daemon/base/epoch.h"
+#include "daemon/broker/declarations.h"
+#include "daemon/pipeline/sent_time.h"
+#include "daemon/pipeline/undo.h"
+#include "daemon/proxy/channel/read_facts.h"
+
+namespace bellhop {
+
+namespace {
+
+Disposal failed_for_good(const Attempt& attempt, const Failure& failure) {
+  Disposal disposal;
+  if (failure.verdict == Verdict::retry) {
+    disposal.reason = exhausted_error(attempt, failure.reason);
+  } else if (failure.verdict == Verdict::fail) {
+    disposal.failure = FailureReason::failed;
+    disposal.reason = failure.reason.empty() ? "failed by its worker" : failure.reason;
+  } else if (failure.verdict == Verdict::expire) {
+    disposal.failure = FailureReason::expired;
+    disposal.reason = failure.reason.empty() ? "expired" : "expired: " + failure.reason;
+  } else {
+    disposal.failure = FailureReason::rejected;
+    disposal.reason = "rejected by its worker";
+  }
+  return disposal;
+}
+
+}  // namespace
+
+std::optional<uint32_t> delay_of(const Input& input, const Failure& failure) {
+  if (failure.verdict != Verdict::retry) return {};
+  const config::QueuePlan& plan = *input.plan;
+  const auto delay_ms = plan.delay_after(failure.cause == RetryReason::hop_refused ? 1 : input.attempt);
+  // The suspect may be innocent, so one loss is never the end.
+  const bool is_first_loss = failure.cause == RetryReason::worker_lost && !input.follows_loss;
+  return delay_ms || !is_first_loss ? delay_ms : plan.delay_after(std::ssize(plan.retry_ms));
+}
+
+std::optional<int64_t> life_left_ms(const SessionState& state, const Input& input) {
+  if (input.expires_in_ms == Input::never_expires) return {};
+  return int64_t{input.expires_in_ms} - (state.meter.now_ms - input.arrived_ms);
+}
+
+Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input, const Original& original,
+                         const Failure& failure, const std::vector<std::string>& missing,
+                         bool has_own_dead_letters) {
+  const Attempt& attempt = original.attempt;
+  const RepublishOn on{state.private_channel_id, state.broker_user, state.broker_frame_bytes_max};
+  Disposal disposal;
+  bool is_written = false;
+  if (const auto delay_ms = delay_of(input, failure)) {
+    disposal.outcome = FailureOutcome::retried;
+    disposal.to = {config::wait_queue_of(attempt.queue, *delay_ms), attempt.routing_key};
+    disposal.reason = failure.reason;
+    disposal.delay_ms = *delay_ms;
+    disposal.retry = failure.cause;
+    const auto left_ms = life_left_ms(state, input);
+    is_written =
+        put_retry(frames, on, attempt, *delay_ms,
+                  attempt.number + (failure.cause == RetryReason::hop_refused ? 0 : 1), failure.reason,
+                  {epoch_ms() + *delay_ms, left_ms ? epoch_ms() + *left_ms : 0,
+                   failure.cause == RetryReason::worker_lost});
+  } else {
+    disposal = failed_for_good(attempt, failure);
+    const auto run_id = state.uuids.next();
+    Result<std::optional<Undo>> undo = std::optional<Undo>{};
+    if (failure.verdict != Verdict::dead_letter)
+      undo = undo_of(table_of(attempt.header), *input.plan, *state.snapshot->routing, disposal.reason,
+                     proto::view(run_id));
+    if (undo && undo.value()) {
+      Undo& started = *undo.value();
+      disposal.outcome = FailureOutcome::undone;
+      disposal.to = started.to = with_exchange(std::move(started.to), missing);
+      for (const std::string& step : started.steps)
+        disposal.undo_route += (disposal.undo_route.empty() ? "" : ",") + step;
+      proto::put_field(started.fields, sent_at_header, epoch_ms());
+      is_written = put_undo(frames, on, attempt, started);
+    } else if (undo && is_rejection(failure.verdict) && !input.plan->is_undo_step) {
+      const Destination to{dead_letters_exchange, config::dead_letter_queue_of(attempt.queue)};
+      // The broker's own limit on headers is wider.
+      is_written = has_own_dead_letters && put_rejected(frames, on, attempt, to.exchange, epoch_ms() / 1000,
+                                                        state.broker_version >= std::pair(3, 13));
+      if (!is_written) return disposal;
+      disposal.outcome = FailureOutcome::dead_lettered;
+      disposal.to = to;
+    } else {
+      if (!undo) disposal.reason = undo.error();
+      disposal.outcome = FailureOutcome::dead_lettered;
+      disposal.to = {"", config::dead_letter_queue_of(attempt.queue)};
+      is_written = put_dead_letter(frames, on, attempt, disposal.reason);
+    }
+  }
+  if (!is_written) {
+    return Error{"its headers are malformed, or do not fit the broker's frame_max (" +
+                 std::to_string(on.frame_bytes_max) + " bytes)"};
+  }
+  proto::put_body_frames(frames, on.channel, original.body, on.frame_bytes_max);
+  return disposal;
+}
+
+}  // namespace bellhop

@@ -1,0 +1,24 @@
+// Decides where the copy of a failed delivery goes, and writes it: to a wait queue, on an undo's slip, or to
+// the dead-letter queue. The session's thread.
+#pragma once
+
+#include <optional>
+
+#include "daemon/proxy/copies.h"
+#include "daemon/proxy/settle/failure.h"
+
+namespace bellhop {
+
+// Nothing: the step has failed for good.
+std::optional<uint32_t> delay_of(const Input& input, const Failure& failure);
+// What is left of its expiration; nothing if it has none.
+std::optional<int64_t> life_left_ms(const SessionState& state, const Input& input);
+
+// Appends the publish to `frames`, for the private channel; nothing if the outcome is `rejected`. `missing`:
+// the pipelines without an exchange. `has_own_dead_letters`: the broker would send a rejected message to
+// Q.dlq. An error: the header cannot be written.
+Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input, const Original& original,
+                         const Failure& failure, const std::vector<std::string>& missing,
+                         bool has_own_dead_letters);
+
+}  // namespace bellhop

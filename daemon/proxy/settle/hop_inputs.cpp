@@ -1,0 +1,206 @@
+#include "daemon/proxy/settle/hop_inputs.h"
+
+#include <utility>
+
+#include "daemon/pipeline/next_stop.h"
+#include "daemon/pipeline/payload_modes.h"
+#include "daemon/pipeline/reply.h"
+#include "daemon/pipeline/stamp.h"
+#include "daemon/proxy/channel/run_tracking.h"
+#include "daemon/proxy/settle/claim_renewal.h"
+#include "proto/reply_codes.h"
+
+namespace bellhop {
+
+namespace {
+
+// Below this a body that is not offloaded costs less than a second look at the slip.
+constexpr uint64_t large_hop_bytes = 65536;
+
+bool ends_route(const HopInput& input, Bytes slip_fields) {
+  const config::RoutingTable& routing = *input.snapshot->routing;
+  const config::PipelineStep step =
+      input.plan != nullptr ? routing.step_of(*input.plan) : config::PipelineStep{};
+  const auto next = next_stop(slip_fields, input.routing_key, step, routing, "any run", 0);
+  return next && next.value().is_finished;
+}
+
+// It was removed, perhaps with a `payload: read` or `none` that its worker still follows.
+bool is_unknown_step(const Input& input, const config::RoutingTable& routing) {
+  return input.run != nullptr && routing.step_of(*input.plan).step == nullptr;
+}
+
+void refuse_hop(HopInput& input, uint16_t code, std::string text) {
+  input.refused_code = code;
+  input.refused_text = std::move(text);
+}
+
+Expected size_and_hash_of(Bytes payload) {
+  PayloadHash hash;
+  hash.update(payload);
+  return {payload.size(), hash.hex()};
+}
+
+// What the input's headers say of its claim, and what its delivery found out.
+ClaimHeaders known_claim(const HopInput& input, const std::string& key) {
+  ClaimHeaders known = claim_headers_of(input.header().header_fields(), key);
+  if (const Claim* const found = input.found.get()) {
+    known.store = found->store;
+    known.expected.size_bytes = found->size_bytes;
+    if (!found->xxh128.empty()) known.expected.xxh128 = found->xxh128;
+    if (known.written_at_ms == 0) known.written_at_ms = found->written_at_ms;
+  }
+  return known;
+}
+
+}  // namespace
+
+std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) {
+  const PublishAssembly& in = channel.in;
+  if (in.reply != nullptr) {
+    auto input = in.reply->drops_body ? std::make_shared<HopInput>() : nullptr;
+    if (input != nullptr) input->is_last = true;
+    return input;
+  }
+  const Bytes fields = in.content.header_fields();
+  // The HTTP door has one publish at a time on a channel, so the next tag is this one's.
+  const bool is_park = tracker_.take_intent(channel) == PublishIntent::park;
+  const bool is_large = is_offloaded || in.body_bytes >= large_hop_bytes;
+  const Input* const delivery =
+      channel.inputs.empty() ? nullptr : channel.inputs.find(input_tag_of(channel.tags, fields).value_or(0));
+  const bool has_copy = delivery != nullptr && delivery->copy;
+  const config::PayloadMode mode = has_copy ? delivery->plan->payload : config::PayloadMode::change;
+  const bool sends_input =
+      has_copy && (is_park || mode != config::PayloadMode::change ||
+                   (in.body_bytes == 0 && is_unknown_step(*delivery, *state_.snapshot->routing)));
+  const bool borrows_slip =
+      has_copy && (delivery->plan->has_rule || sends_input) && !is_park && !carries_slip(fields);
+  // A hop that has copied a ticket gets its input's own reply_to.
+  const Input* const ticketed =
+      parse_ticket(in.content.text(proto::reply_to)) ? input_of_hop(channel, fields) : nullptr;
+  const bool has_ticket = ticketed != nullptr && ticketed->copy;
+  if (!is_park && !is_large && !sends_input && !borrows_slip && !has_ticket) return nullptr;
+
+  auto input = std::make_shared<HopInput>();
+  input->snapshot = state_.snapshot;
+  input->routing_key = in.publish.routing_key;
+  if (delivery != nullptr) {
+    input->plan = delivery->plan;
+    input->found = delivery->found;
+  }
+  input->is_park = is_park;
+  input->sends_input = sends_input;
+  input->borrows_slip = borrows_slip;
+  input->body_bytes = in.body_bytes;
+  if (!is_park && !borrows_slip) input->is_last = ends_route(*input, fields);
+  if (sends_input && !is_park && in.body_bytes != 0) {
+    if (mode == config::PayloadMode::none) {
+      refuse_hop(*input, proto::reply::precondition_failed, changed_body_error(input->plan->queue, mode));
+      return input;
+    }
+    input->hash.emplace();
+  }
+  if (borrows_slip || input->hash || (sends_input && !input->is_last)) {
+    load(input, delivery->copy);
+  } else if (has_ticket) {
+    load(input, ticketed->copy);
+  }
+  return input;
+}
+
+std::shared_ptr<HopInput> HopInputs::of_own_hop(const Input& delivery, Original original, bool sends_input) {
+  auto input = std::make_shared<HopInput>();
+  input->snapshot = state_.snapshot;
+  input->found = delivery.found;
+  input->is_last = delivery.run != nullptr && delivery.run->is_last;
+  input->sends_input = sends_input;
+  input->is_whole = true;
+  keep(*input, std::move(original));
+  return input;
+}
+
+void HopInputs::load(const std::shared_ptr<HopInput>& input, const CopyPlace& copy) {
+  input->is_loading = true;
+  copies_.load(copy, [this, weak = std::weak_ptr(input)](Result<Original> original) {
+    const auto hop = weak.lock();
+    if (hop == nullptr) return;
+    hop->is_loading = false;
+    if (!original)
+      return refuse_hop(*hop, proto::reply::internal_error,
+                        "INTERNAL_ERROR - the copy of the input: " + original.error());
+    keep(*hop, std::move(original.value()));
+  });
+}
+
+void HopInputs::keep(HopInput& input, Original original) {
+  if (!proto::decode_content_header(original.attempt.header))
+    return refuse_hop(input, proto::reply::precondition_failed,
+                      "PRECONDITION_FAILED - the input's content header is malformed");
+  input.original = std::move(original);
+  if (!input.sends_input) Buffer().swap(input.original->body);
+  input.memory = MemoryLease(memory_, input.is_whole ? MemoryUse::publish : MemoryUse::arriving_hop,
+                             input.original->attempt.header.size() + input.original->body.size());
+  if (input.borrows_slip) input.is_last = ends_route(input, input.header().header_fields());
+  if (input.is_whole) prepare(input);
+}
+
+void HopInputs::finish(const std::shared_ptr<HopInput>& input) {
+  input->is_whole = true;
+  if (!input->original) return;
+  input->memory.become(MemoryUse::publish);
+  prepare(*input);
+}
+
+// The hop is whole, and the input's copy is loaded.
+void HopInputs::prepare(HopInput& input) {
+  if (!input.sends_input || input.is_park) return;
+  std::optional<std::string> key = claim_key_of(input.original->body);
+  ClaimHeaders known = key ? known_claim(input, *key) : ClaimHeaders{};
+  if (input.hash) {
+    Expected payload = key ? known.expected : size_and_hash_of(inline_payload_of(input.original->body));
+    if (key && input.found != nullptr && !input.found->payload_xxh128.empty())
+      payload.xxh128 = input.found->payload_xxh128;
+    if (payload.size_bytes != input.body_bytes || payload.xxh128 != input.hash->hex())
+      return refuse_hop(input, proto::reply::precondition_failed,
+                        changed_body_error(input.plan->queue, input.plan->payload));
+  }
+  if (key && !input.is_last) renew(input, std::move(*key), std::move(known));
+}
+
+void HopInputs::renew(HopInput& input, std::string key, ClaimHeaders known) {
+  input.is_amqp10_claim = known.has_amqp10_type;
+  // The input owns its renewal, which calls nothing once it is destroyed.
+  const auto renewal = std::make_shared<ClaimRenewal>(
+      input.snapshot, std::move(key), std::move(known), executor_,
+      [&input](StoredClaim stored, FetchFailure failure) {
+        input.renewal.reset();
+        if (stored.claim()) {
+          input.stored = std::move(stored);
+        } else if (failure.kind == FetchFailure::Kind::unavailable) {
+          refuse_hop(input, proto::reply::internal_error,
+                     "INTERNAL_ERROR - the input's claim cannot be sent on: " + failure.reason);
+        } else {
+          input.lost = std::move(failure);
+        }
+      });
+  input.renewal = renewal;
+  if (renewal->needs_store()) return waiting_.push_back(renewal);
+  renewal->start();
+}
+
+bool HopInputs::pump() {
+  if (waiting_.empty()) return false;
+  std::erase_if(running_, [](const auto& each) { return each.expired(); });
+  bool has_started = false;
+  while (!waiting_.empty() && running_.size() < state_.config().limits.transfers_per_session) {
+    const auto renewal = waiting_.front().lock();
+    waiting_.pop_front();
+    if (renewal == nullptr) continue;
+    running_.push_back(renewal);
+    renewal->start();
+    has_started = true;
+  }
+  return has_started;
+}
+
+}  // namespace bellhop

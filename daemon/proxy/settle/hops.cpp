@@ -1,0 +1,489 @@
+#include "daemon/proxy/settle/hops.h"
+
+#include <tuple>
+
+#include "daemon/base/epoch.h"
+#include "daemon/pipeline/fill_in.h"
+#include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/next_stop.h"
+#include "daemon/pipeline/park.h"
+#include "daemon/pipeline/payload_modes.h"
+#include "daemon/pipeline/reply.h"
+#include "daemon/pipeline/sent_time.h"
+#include "daemon/pipeline/stamp.h"
+#include "daemon/proxy/channel/read_facts.h"
+#include "daemon/proxy/channel/run_tracking.h"
+#include "daemon/proxy/hop_input.h"
+#include "proto/claim_frame.h"
+#include "proto/reply_codes.h"
+#include "proto/routing_slip.h"
+#include "proto/table.h"
+
+namespace bellhop {
+
+namespace {
+
+constexpr const char* one_channel_error =
+    "INTERNAL_ERROR - the broker allows one channel a connection, and a hop needs a second: raise its "
+    "channel_max";
+
+// `context`: the fields of the slip as it is now, which replace those that were read.
+bool keep_in_hop(const void* context, std::string_view name) {
+  return !is_dropped_by_hop(name) && !proto::find_field(*static_cast<const Buffer*>(context), name);
+}
+
+// The frames of a park that the HTTP door asks for, up to its body. The header has the reason already.
+bool put_asked_park(Buffer& frames, uint16_t channel, std::string_view parked_queue,
+                    const proto::ContentHeader& header, const std::optional<Claim>& claim,
+                    uint64_t body_bytes, const SessionState& state) {
+  Buffer fields, message;
+  proto::HeaderEdits edits;
+  if (claim) {
+    put_claim_headers(fields, *claim, true);
+    move_payload_type(fields, edits, header);
+  }
+  edits.append = fields;
+  edits.keep = [](const void*, std::string_view name) {
+    return name != ack_header && !is_claim_header(name);
+  };
+  return proto::put_content_header(message, channel, header, edits, proto::broker_header_frame_bytes_max) &&
+         put_park(frames, channel, parked_queue, proto::whole_frame(message).payload, body_bytes, {},
+                  state.broker_user, state.broker_frame_bytes_max);
+}
+
+NextStop parked_stop(std::string_view queue) {
+  NextStop stop;
+  // Only a parked queue's name tells `replay` where its messages belong.
+  stop.to.routing_key = is_parked_queue(queue) ? std::string(queue) : parked_queue_of(queue, false);
+  return stop;
+}
+
+ParkReason park_reason_of(const FetchFailure& failure) {
+  if (failure.kind == FetchFailure::Kind::corrupt) return ParkReason::corrupt;
+  return failure.kind == FetchFailure::Kind::missing ? ParkReason::missing : ParkReason::bad_key;
+}
+
+// The hop's header with the slip that counts, which may be its input's.
+proto::ContentHeader with_slip(const proto::ContentHeader& header, const HopInput* taken) {
+  if (taken == nullptr || !taken->borrows_slip) return header;
+  proto::ContentHeader borrowed = taken->header();
+  borrowed.body_bytes = header.body_bytes;
+  return borrowed;
+}
+
+// The step may have had `payload: read` or `none`, and then its worker sends no payload. Empty: the hop is
+// right.
+std::string unknown_step_error(const NextStop& next, const Input* input) {
+  if (next.is_finished || next.pipeline == nullptr || next.pipeline->has_stop(next.result_of) ||
+      (input != nullptr && input->run != nullptr && input->run->size_bytes == 0))
+    return {};
+  return "the result is empty, and pipeline '" + next.pipeline->name + "' has no step '" + next.result_of +
+         "': set bellhop-ack to send the payload on, or keep the step with retired: true";
+}
+
+// The broker answers 406 to a message that it never takes, such as one above its max_message_size.
+RefusedHop refusal_of(const Republisher::Outcome& outcome, bool is_park) {
+  const bool is_for_good = outcome.kind == Republisher::Outcome::Kind::refused &&
+                           outcome.code == proto::reply::precondition_failed && !is_park;
+  return is_for_good ? RefusedHop::for_good : RefusedHop::for_now;
+}
+
+}  // namespace
+
+// A hop as the client sent it, while it is released.
+struct Hops::Request {
+  Channel& channel;
+  PublishJob& job;
+  proto::Publish publish;
+  proto::ContentHeader header;
+  uint64_t input_tag;                 // that bellhop-ack names; 0 without that header
+  const Input* input;                 // of that tag; may be null
+  const Input* worked_on;             // the same, or without a tag the one that the slip leads to
+  HopInput* taken;                    // job.input
+  Republisher::Done* done = nullptr;  // null: the hop is the client's
+
+  bool is_park() const { return taken != nullptr && taken->is_park; }
+  bool sends_input() const { return taken != nullptr && taken->sends_input; }
+};
+
+// What is kept of it until the broker's outcome.
+struct Hops::Hop {
+  uint16_t channel = 0;
+  NextStop next;            // but its `pipeline`, which a reload may end
+  std::string pipeline;     // the name of that one
+  uint64_t client_tag = 0;  // 0 without confirms
+  bool mandatory = false;
+  bool is_park = false;
+  std::optional<FetchFailure> lost;  // why bellhop parks the input of its own accord
+  std::string routing_key, route, message_id;
+  std::string parked_from;    // the queue of a park's input
+  uint64_t size_bytes = 0;    // of the client's body
+  Buffer header_frame, body;  // the client's, for a return
+  StoredClaim stored;
+  MemoryLease memory;
+  HopPlaces places;
+  Republisher::Done done;  // of one that is bellhop's own
+};
+
+struct Hops::Refusal {
+  uint16_t code;
+  std::string text;
+};
+
+void Hops::release(Channel& channel, PublishJob& job) {
+  if (!republisher_.is_available())
+    return refusals_.refuse(channel, job, proto::reply::internal_error, one_channel_error);
+  const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
+  const std::optional<uint64_t> input_tag = input_tag_of(channel.tags, header.header_fields());
+  if (!input_tag) {
+    return closing_.close(
+        channel, proto::reply::precondition_failed,
+        "PRECONDITION_FAILED - bellhop-ack is not the tag of an unacknowledged delivery on this "
+        "channel; set it to the input's delivery tag, as an integer",
+        proto::method::basic_publish);
+  }
+  const Input* const input = channel.inputs.find(*input_tag);
+  const Input* const worked_on = *input_tag != 0 ? input : input_of_hop(channel, header.header_fields());
+  channel.inputs.end_work(*input_tag, state_.events);
+  if (input != nullptr) clear_suspicion(state_.shared, *input);
+
+  const proto::Publish publish = proto::decode_publish(job.method()).value();
+  if (const auto refusal =
+          start({channel, job, publish, header, *input_tag, input, worked_on, job.input.get()}))
+    refusals_.refuse(channel, job, refusal->code, refusal->text);
+}
+
+void Hops::release_own(Channel& channel, PublishJob& job, const Input& input, Republisher::Done done) {
+  const std::shared_ptr<const config::QueuePlan> plan = input.plan;
+  const proto::Publish publish{next_exchange, plan->pipeline};
+  const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
+  job.plan = &job.snapshot->routing->find(publish.exchange, publish.routing_key, header.header_fields());
+  const auto refusal =
+      republisher_.is_available()
+          ? start({channel, job, publish, header, input.tag, &input, &input, job.input.get(), &done})
+          : Refusal{proto::reply::internal_error, one_channel_error};
+  if (!refusal) return;
+  state_.events.report(event::HopRefused{plan->pipeline, plan->step}, input);
+  done(&channel, {{Republisher::Outcome::Kind::refused, refusal->code, refusal->text}, {}, true});
+}
+
+std::optional<Hops::Refusal> Hops::start(const Request& request) {
+  const auto hop = std::make_shared<Hop>();
+  std::optional<Republisher::Message> message;
+  if (auto refusal = decide(request, hop->next)) return refusal;
+  const Input* tracked = request.worked_on;
+  if (const config::Pipeline* pipeline = hop->next.pipeline;
+      tracked == nullptr && pipeline != nullptr && pipeline->track)
+    tracked = input_on_any(channels_, request.header.header_fields());
+  if (auto refusal = write(request, tracked, *hop, message)) return refusal;
+  send(request, tracked, hop, std::move(message));
+  return {};
+}
+
+// Finds the next stop, and whether the hop may go there.
+std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next) {
+  const auto& [channel, job, publish, header, input_tag, input, worked_on, taken, done] = request;
+  if (taken != nullptr && taken->refused_code != 0) return Refusal{taken->refused_code, taken->refused_text};
+  const config::RoutingTable& routing = *job.snapshot->routing;
+  const config::PipelineStep step = input == nullptr ? config::PipelineStep{} : routing.step_of(*input->plan);
+  auto found = request.is_park()
+                   ? parked_stop(publish.routing_key)
+                   : next_stop(with_slip(header, taken).header_fields(), publish.routing_key, step, routing,
+                               proto::view(state_.uuids.next()), epoch_ms() / 1000);
+  if (!found) return Refusal{proto::reply::precondition_failed, "PRECONDITION_FAILED - " + found.error()};
+  next = std::move(found.value());
+  // The tag was not the client's when the hop arrived, so its body was treated as another input's.
+  const bool needs_input =
+      input != nullptr && input->plan->payload != config::PayloadMode::change && !request.sends_input();
+  if ((needs_input && input->copy) || (taken != nullptr && taken->is_last && !next.is_finished)) {
+    job.refusal_may_pass = true;
+    return Refusal{proto::reply::precondition_failed,
+                   "PRECONDITION_FAILED - the hop came while an earlier one held its input: send it again"};
+  }
+  if (needs_input && header.body_bytes == 0 && !next.is_finished)
+    return Refusal{
+        proto::reply::internal_error,
+        "INTERNAL_ERROR - there was no room for a copy of the input, so an empty result cannot stand for it"};
+  if (!request.is_park() && !request.sends_input()) {
+    std::string error = input_tag == 0 ? ackless_error(next, header, routing) : "";
+    if (error.empty() && header.body_bytes == 0) error = unknown_step_error(next, worked_on);
+    if (!error.empty()) {
+      // PublishRefusals knows the step only by the input.
+      if (next.pipeline != nullptr && worked_on == nullptr)
+        state_.events.report(event::HopRefused{next.pipeline->name, next.result_of},
+                             facts_of(channel.id, job));
+      return Refusal{proto::reply::precondition_failed, "PRECONDITION_FAILED - " + error};
+    }
+  }
+  if (input_tag == 0 && !next.result_of.empty())
+    state_.shared.held_runs.note_hop(
+        {next.run_id, proto::RoutingSlip::from(next.fields, {})->position() - 1});
+  return {};
+}
+
+// Writes the message for the broker: the result, or a park. A slip that ends here has none.
+std::optional<Hops::Refusal> Hops::write(const Request& request, const Input* tracked, Hop& hop,
+                                         std::optional<Republisher::Message>& message) {
+  NextStop& next = hop.next;
+  HopInput* const taken = request.taken;
+  hop.is_park = request.is_park();
+  if (measures_waits(next.pipeline)) proto::put_field(next.fields, sent_at_header, epoch_ms());
+  if (request.sends_input() && (hop.is_park || taken->lost)) {
+    const std::string& queue = taken->original->attempt.queue;
+    auto park = hop.is_park
+                    ? park_of_input(*taken, next.to.routing_key,
+                                    header_text(request.header.header_fields(), error_header))
+                    : park_of_input(*taken, parked_queue_of(queue, state_.exclusive_queues.contains(queue)),
+                                    taken->lost->reason);
+    if (!park) return Refusal{proto::reply::content_too_large, park.error()};
+    message = std::move(park.value());
+    hop.is_park = true;
+    hop.lost = taken->lost;
+    return {};
+  }
+  hop.mandatory = request.publish.mandatory;
+  if (next.is_finished) return {};
+  if (!hop.is_park) keep_traceparent(next.fields, tracked, request.header);
+  hop.stored = std::move(request.sends_input() ? taken->stored : request.job.stored);
+  hop.body = std::move(request.job.body);
+  if (request.sends_input() && request.header.body_bytes != 0 && !hop.stored.claim())
+    put(hop.body, inline_payload_of(taken->original->body));
+  message = {with_exchange(std::move(next.to), exchanges_.missing()), {}, {}, hop.is_park};
+  if (put_hop(*message, hop, request)) return {};
+  return Refusal{
+      proto::reply::content_too_large,
+      "the hop's content header is larger than the broker's frame_max, or its headers table is malformed"};
+}
+
+// Keeps what the report and the answer will need, and hands the message to the republisher.
+void Hops::send(const Request& request, const Input* tracked, const std::shared_ptr<Hop>& hop,
+                std::optional<Republisher::Message> message) {
+  const auto& [channel, job, publish, header, input_tag, input, worked_on, taken, done] = request;
+  NextStop& next = hop->next;
+  if (hop->is_park) {
+    hop->places.hop =
+        place_of_park(state_, input, taken->sends_input ? taken->header() : header, message->to.routing_key);
+    if (input != nullptr) hop->parked_from = input->plan->queue;
+  } else {
+    hop->places = places_of_hop(state_, tracked, with_slip(header, taken), next);
+  }
+  if (RunPlace& place = hop->places.hop; place && state_.config().traces)
+    note_result(place->spans, header, hop->stored.claim());
+  if (const auto* pipeline = std::exchange(next.pipeline, nullptr)) hop->pipeline = pipeline->name;
+  hop->channel = channel.id;
+  hop->size_bytes = header.body_bytes;
+  hop->routing_key = publish.routing_key;
+  hop->route = job.plan->name;
+  hop->message_id = message ? std::string_view(message->message_id) : header.text(proto::message_id);
+  hop->header_frame = std::move(job.header_frame);
+  if (message) {
+    hop->stored.sent();
+    hop->memory = MemoryLease(memory_, MemoryUse::publish, message->frames.size() + hop->body.size());
+  }
+  if (done != nullptr) {
+    if (message) message->is_own = true;
+    hop->done = std::move(*done);
+  }
+  if (channel.confirm && done == nullptr) hop->client_tag = tracker_.take_local_tag(channel);
+  republisher_.begin(channel, input_tag, std::move(message),
+                     [this, hop, tag = worked_on != nullptr ? worked_on->tag : 0](
+                         Channel* alive, const Republisher::Outcome& outcome) {
+                       hop->memory.end();
+                       report(*hop, outcome);
+                       if (hop->done) {
+                         hop->done(alive, outcome);
+                       } else if (alive != nullptr) {
+                         if (!outcome.is_confirmed())
+                           alive->inputs.note_refused_hop(tag, refusal_of(outcome, hop->is_park),
+                                                          outcome.text);
+                         answer(*alive, *hop, outcome);
+                       }
+                       if (outcome.no_queue_has_it) hop->stored.undo();
+                     });
+}
+
+// Under `payload: read` and `none` only bellhop-ack finds the payload. Empty: this hop does not need it.
+std::string Hops::ackless_error(const NextStop& next, const proto::ContentHeader& header,
+                                const config::RoutingTable& routing) const {
+  const auto error = [](const char* mode) {
+    return std::string("with payload: ") + mode +
+           " the hop needs the header bellhop-ack: set it to the input's delivery tag";
+  };
+  if (header.body_bytes == 0 && proto::find_field(header.header_fields(), payload_size_header))
+    return error("none");
+  if (next.pipeline == nullptr || (next.pipeline->step_options.empty() && state_.config().queues.empty()))
+    return {};
+  const auto plan = routing.plan_for_queue(next.pipeline->queue_of(next.result_of));
+  if (plan == nullptr || plan->step.empty() || plan->payload == config::PayloadMode::change) return {};
+  // A no_ack consumer has no tag to name. It was given the payload, and must send it.
+  if (header.body_bytes != 0 && state_.queues_read_without_ack.contains(plan->queue)) return {};
+  return error(config::show_payload_mode(plan->payload));
+}
+
+Result<Republisher::Message> Hops::park_of_input(const HopInput& input, std::string queue,
+                                                 std::string_view reason) const {
+  const auto& [attempt, body] = *input.original;
+  std::optional<std::string_view> routing_key;
+  if (!is_parked_queue(attempt.queue)) routing_key = attempt.routing_key;
+  Buffer frames;
+  if (!put_park(frames, state_.private_channel_id, queue, attempt.header, body.size(), reason,
+                state_.broker_user, state_.broker_frame_bytes_max, routing_key))
+    return Error{
+        "the input cannot be parked: its headers are malformed, or larger than the broker's frame_max"};
+  proto::put_body_frames(frames, state_.private_channel_id, body, state_.broker_frame_bytes_max);
+  return Republisher::Message{
+      {"", std::move(queue)}, std::string(input.header().text(proto::message_id)), std::move(frames), true};
+}
+
+void Hops::report(Hop& hop, const Republisher::Outcome& outcome) const {
+  const Bytes header = proto::whole_frame(hop.header_frame).payload;
+  const auto facts = [&] {
+    MessageFacts read = read_facts(hop.channel, header, hop.next.fields);
+    read.address = {std::string(next_exchange), hop.routing_key};
+    if (hop.is_park || !hop.next.is_finished) read.sent_to = {outcome.to.exchange, outcome.to.routing_key};
+    read.route = hop.route;
+    read.queue = hop.parked_from;
+    read.message_id = hop.message_id;
+    read.pipeline = hop.pipeline;
+    read.next_step = hop.next.step;
+    if (const auto& claim = hop.stored.claim())
+      std::tie(read.store, read.key) = std::tie(claim->store, claim->key);
+    return read;
+  };
+  const MessageEvents& events = state_.events;
+  const NextStop& next = hop.next;
+  if (!outcome.is_confirmed()) {
+    const bool is_returned = outcome.kind == Republisher::Outcome::Kind::returned;
+    events.report(event::HopFailed{hop.pipeline, next.result_of,
+                                   is_returned ? HopOutcome::returned : HopOutcome::refused, hop.is_park,
+                                   outcome.code, outcome.text},
+                  facts);
+  } else if (hop.is_park) {
+    const std::string& queue = outcome.to.routing_key;
+    events.report(hop.lost ? event::Parked{event::Parked::lost_input, park_reason_of(*hop.lost),
+                                           hop.lost->reason, queue}
+                           : event::Parked{event::Parked::asked, ParkReason::other,
+                                           header_text(table_of(header), error_header), queue},
+                  facts, std::move(hop.places.hop));
+  } else {
+    if (hop.places.start) events.report(event::Started{}, facts, std::move(hop.places.start));
+    events.report(
+        event::Hopped{hop.pipeline, next.result_of, next.step,
+                      next.is_finished ? HopOutcome::finished : HopOutcome::forwarded, next.was_finished},
+        facts, std::move(hop.places.hop));
+  }
+}
+
+// Writes the message's frames and id. False: its header does not fit, or is malformed.
+bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request& request) {
+  const config::Plan& plan = *request.job.plan;
+  const HopInput* const sent_on = request.sends_input() ? request.taken : nullptr;
+  proto::ContentHeader header = request.header;
+  if (sent_on != nullptr) keep_payload_properties(header, sent_on->header(), sent_on->is_amqp10_claim);
+  if (parse_ticket(header.text(proto::reply_to))) {
+    const HopInput* const taken = request.taken;
+    restore_reply_address(header,
+                          taken != nullptr && taken->original ? taken->header() : proto::ContentHeader{});
+  }
+  Buffer fields = hop.next.fields;
+  proto::HeaderEdits edits;
+  edits.drop_user_id = put_renamed_fields(fields, header, state_.broker_user);
+  if (proto::find_field(header.header_fields(), attempt_header))
+    proto::put_field(fields, attempt_header, int64_t{1});
+  const std::optional<Claim>& claim = hop.stored.claim();
+  proto::UuidGenerator::Text fresh_id{};
+  message.message_id = fill_in(edits, plan, header, state_.uuids, fresh_id);
+  const bool frame_it =
+      sent_on == nullptr &&
+      needs_inline_prefix(plan.claim_check, proto::framing_of(hop.body), has_amqp10_body(header));
+  Buffer body;
+  if (claim) {
+    put_claim_headers(fields, *claim, true);  // the slip was in it
+    move_payload_type(fields, edits, header);
+    put(body, proto::claim_check_prefix);
+    put(body, as_bytes(claim->key));
+  } else if (frame_it) {
+    put(body, proto::claim_inline_prefix);
+    put(body, hop.body);
+  }
+  Bytes sent_body =
+      claim || frame_it ? Bytes(body) : Bytes(sent_on != nullptr ? sent_on->original->body : hop.body);
+  edits.body_bytes = sent_body.size();
+  edits.append = fields;
+  edits.keep = keep_in_hop;
+  edits.keep_context = &hop.next.fields;
+  const uint16_t id = state_.private_channel_id;
+  Buffer& frames = message.frames;
+  constexpr size_t spare_bytes = 128;  // for the method, and the frames' heads
+  frames.reserve(request.job.header_frame.size() + fields.size() + sent_body.size() + spare_bytes);
+  if (hop.is_park) {
+    message.message_id = header.text(proto::message_id);  // a park gets no new one
+    if (!put_asked_park(frames, id, message.to.routing_key, header, claim, sent_body.size(), state_))
+      return false;
+  } else {
+    proto::put_publish(frames, id,
+                       {message.to.exchange, message.to.routing_key, true, request.publish.immediate});
+    if (!proto::put_content_header(frames, id, header, edits, state_.broker_frame_bytes_max)) return false;
+  }
+  proto::put_body_frames(frames, id, sent_body, state_.broker_frame_bytes_max);
+  return true;
+}
+
+// Tells the client the outcome: by a confirm, else a failure by the channel's close.
+void Hops::answer(Channel& channel, Hop& hop, const Republisher::Outcome& outcome) {
+  if (channel.end.is_local() || channel.end.is_broker_closing()) return;
+  const Destination& to = outcome.to;
+  const bool is_returned = outcome.kind == Republisher::Outcome::Kind::returned;
+  if (is_returned && hop.mandatory) hand_back(channel, hop, next_exchange, outcome);
+  if (!outcome.is_confirmed()) {
+    const uint16_t code = is_returned         ? proto::reply::no_route
+                          : outcome.code != 0 ? outcome.code
+                                              : proto::reply::internal_error;
+    const std::string text = "the hop to exchange '" + to.exchange + "', routing key '" + to.routing_key +
+                             "' failed: " + outcome.text;
+    if (!channel.confirm) return closing_.close(channel, code, text, proto::method::basic_publish);
+    state_.explain_nack(channel.id, hop.client_tag, code, text);
+  }
+  if (channel.confirm) tracker_.settle_local(channel, hop.client_tag, !outcome.is_confirmed());
+}
+
+void Hops::return_unroutable(Channel& channel, PublishJob& job, uint64_t client_tag) {
+  Hop hop;
+  hop.client_tag = client_tag;
+  hop.routing_key = proto::decode_publish(job.method()).value().routing_key;
+  hop.size_bytes = proto::decode_content_header(job.header()).value().body_bytes;
+  hop.header_frame = std::move(job.header_frame);
+  hop.body = std::move(job.body);
+  hop.stored = std::move(job.stored);
+  hop.stored.sent();
+  hand_back(channel, hop, "",
+            {{Republisher::Outcome::Kind::returned, proto::reply::no_route, "NO_ROUTE"}, {}, true});
+}
+
+// basic.return with the client's own publish: its exchange, key, headers and body.
+void Hops::hand_back(Channel& channel, Hop& hop, std::string_view exchange,
+                     const Republisher::Outcome& outcome) {
+  auto delivery = std::make_shared<Delivery>();
+  delivery->channel = channel.id;
+  delivery->generation = channel.generation;
+  delivery->kind = DeliveryKind::returned;
+  delivery->no_ack = true;
+  delivery->client_tag = hop.client_tag;
+  if (hop.client_tag != 0) channel.confirms.await_return(hop.client_tag);
+  Buffer method;
+  proto::put_return(method, channel.id, {outcome.code, outcome.text, exchange, hop.routing_key});
+  // A hop without a body may have sent its input's claim on.
+  if (const auto& claim = hop.stored.claim(); claim && hop.size_bytes != 0) {
+    delivery->method.assign(method.begin() + proto::frame_head_bytes, method.end() - 1);
+    put(delivery->header, proto::whole_frame(hop.header_frame).payload);
+    delivery->key = claim->key;
+    delivery->take_returned(std::move(hop.stored), outcome.no_queue_has_it);
+  } else {
+    delivery->frames = std::move(method);
+    put(delivery->frames, hop.header_frame);
+    proto::put_body_frames(delivery->frames, channel.id, hop.body, state_.frame_bytes_max);
+  }
+  lower_.hand_back(channel, std::move(delivery));
+}
+
+}  // namespace bellhop

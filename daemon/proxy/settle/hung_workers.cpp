@@ -1,0 +1,77 @@
+#include "daemon/proxy/settle/hung_workers.h"
+
+#include <algorithm>
+
+#include "config/units.h"
+#include "proto/reply_codes.h"
+
+namespace bellhop {
+
+namespace {
+
+constexpr uint64_t check_ms_max = 1000, check_ms_min = 20, first_check_ms = 100;
+// A delivery is seen as the oldest up to a tenth of its timeout late.
+constexpr uint64_t checks_per_timeout = 10;
+
+}  // namespace
+
+void HungWorkers::pump() {
+  if (state_.ending || (memory_.copy_index_bytes() == 0 && oldest_.empty())) return;
+  const uint64_t now_ms = host_.now_ms();
+  if (now_ms >= due_ms_ || memory_.copy_index_bytes() == 0) {
+    for (Counter* const age : shown_) age->set(0);
+    shown_.clear();
+  }
+  if (now_ms >= due_ms_) {
+    due_ms_ = now_ms + check_ms_max;
+    const OldestOfConsumers before = std::exchange(oldest_, {});
+    for (const auto& channel : channels_.all()) {
+      if (channel != nullptr && channel->end.is_open() && !channel->have_consumers_ended)
+        check_channel(*channel, before);
+    }
+    if (oldest_.empty()) due_ms_ = now_ms + first_check_ms;
+  }
+  host_.wake_within(due_ms_ - now_ms);
+}
+
+void HungWorkers::check_channel(Channel& channel, const OldestOfConsumers& before) {
+  const uint64_t now_ms = host_.now_ms();
+  // The worker's answer may be waiting for a store or the broker, and then the clock starts anew.
+  const bool is_held_up = state_.is_blocked || memory_.over_budget() ||
+                          (!channel.publishes.empty() && channel.in.stage == PublishAssembly::Stage::idle);
+  std::shared_ptr<const config::QueuePlan> timed_out;
+  channel.inputs.for_each([&](const Input& input) {
+    const std::pair key{channel.generation, input.consumer};
+    if (oldest_.contains(key) || !input.copy || channel.tags.owner(input.tag) != TagWindow::Owner::client)
+      return;
+    const auto known = before.find(key);
+    const uint64_t since_ms = !is_held_up && known != before.end() && known->second.tag == input.tag
+                                  ? known->second.since_ms
+                                  : now_ms;
+    oldest_[key] = {input.tag, since_ms};
+    show_age(input);
+    const uint64_t timeout_ms = input.plan->timeout_ms;
+    if (timeout_ms == 0 || channel.tx) return;
+    if (now_ms < since_ms + timeout_ms) {
+      due_ms_ = std::min(
+          {due_ms_, since_ms + timeout_ms, now_ms + std::max(timeout_ms / checks_per_timeout, check_ms_min)});
+      return;
+    }
+    timed_out = input.plan;
+    retries_.take(channel, input, {.reason = "timeout", .cause = RetryReason::timeout});
+  });
+  if (timed_out == nullptr) return;
+  closing_.close(channel, proto::reply::precondition_failed,
+                 "PRECONDITION_FAILED - delivery acknowledgement on channel " + std::to_string(channel.id) +
+                     " timed out: bellhop's `timeout` is " + config::show_time(timed_out->timeout_ms) +
+                     " for queue '" + timed_out->queue + "'");
+}
+
+void HungWorkers::show_age(const Input& input) {
+  if (input.plan->step.empty()) return;
+  Counter& age = state_.meter.oldest_unsettled_ms(input.plan->pipeline, input.plan->step);
+  age.set(std::max<uint64_t>({age.value(), state_.meter.now_ms - input.arrived_ms, 1}));
+  shown_.push_back(&age);
+}
+
+}  // namespace bellhop

@@ -1,0 +1,52 @@
+// HungWorkers: looks at each consumer's oldest unsettled delivery, at least once a second. It shows the age
+// of a step's oldest in the meter, and fails one that has been the oldest for its queue's `timeout`. Looking,
+// instead of a timer for each delivery, keeps acknowledgements cheap. A channel's gets count as one consumer.
+// The turns that it asks for also end the waits of OneAtATime.
+//
+// One thread (the session's).
+#pragma once
+
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "daemon/proxy/closing.h"
+#include "daemon/proxy/settle/retries.h"
+
+namespace bellhop {
+
+class HungWorkers {
+ public:
+  HungWorkers(const SessionState& state, SessionHost& host, const SessionMemory& memory, Channels& channels,
+              Retries& retries, Closing& closing)
+      : state_(state),
+        host_(host),
+        memory_(memory),
+        channels_(channels),
+        retries_(retries),
+        closing_(closing) {}
+
+  // Once a turn.
+  void pump();
+
+ private:
+  struct Oldest {
+    uint64_t tag = 0, since_ms = 0;
+  };
+  using OldestOfConsumers = std::map<std::pair<uint64_t, uint32_t>, Oldest>;  // by generation and serial
+
+  void check_channel(Channel& channel, const OldestOfConsumers& before);
+  void show_age(const Input& input);
+
+  const SessionState& state_;
+  SessionHost& host_;
+  const SessionMemory& memory_;
+  Channels& channels_;
+  Retries& retries_;
+  Closing& closing_;
+  OldestOfConsumers oldest_;
+  std::vector<Counter*> shown_;  // the ages that are not 0
+  uint64_t due_ms_ = 0;
+};
+
+}  // namespace bellhop

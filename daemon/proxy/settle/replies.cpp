@@ -1,0 +1,183 @@
+#include "daemon/proxy/settle/replies.h"
+
+#include <algorithm>
+
+#include "daemon/proxy/channel/read_facts.h"
+#include "daemon/proxy/channel/run_tracking.h"
+#include "proto/reply_codes.h"
+
+namespace bellhop {
+
+namespace {
+
+constexpr uint64_t awaited_pause_ms = 50;  // between two looks, since each goes through all
+constexpr uint64_t awaited_entry_bytes = 96;
+
+// The worker has answered the delivery otherwise, and that still waits for its turn.
+bool has_queued_answer(const Channel& channel, uint64_t tag) {
+  return channel.publishes.has_answer([&](const PublishQueue::Entry& entry) {
+    if (entry.job != nullptr) return input_tag_of(channel.tags, table_of(entry.job->header())) == tag;
+    const auto nack = proto::decode_settle(proto::whole_frame(entry.frames).payload);
+    if (!nack) return false;
+    const uint64_t last = nack.value().delivery_tag;
+    return last == tag || (nack.value().multiple && (last == 0 || last > tag));
+  });
+}
+
+}  // namespace
+
+std::optional<Ticket> ticket_of(const proto::Publish& publish, const config::Config& config) {
+  if (!publish.exchange.empty() || !publish.routing_key.starts_with(ticket_prefix)) return {};
+  if (const auto ticket = parse_ticket(publish.routing_key)) return ticket;
+  // A damaged ticket, unless no step has any: then it may be the name of a queue.
+  for (const config::Pipeline& pipeline : config.pipelines) {
+    for (const config::QueueOptions& step : pipeline.step_options) {
+      if (step.advance == config::Advance::reply) return Ticket{};
+    }
+  }
+  return {};
+}
+
+// Nulls if the broker has the delivery back.
+std::pair<Channel*, Input*> Replies::find(const ChannelTag& input) const {
+  Channel* const channel = channels_.find(input.channel, input.generation);
+  if (channel == nullptr || !channel->end.is_open_at_broker()) return {};
+  return {channel, channel->inputs.find(input.tag)};
+}
+
+std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& ticket) {
+  if (ends_ == nullptr) ends_ = std::make_shared<std::vector<ReplyEnd>>();
+  auto reply = std::make_shared<Reply>(ends_);
+  reply->drops_body = !channel.in.publish.mandatory;
+  Channel* const issuer = channels_.find(ticket.channel);
+  if (issuer == nullptr || issuer->ticket_stem != ticket.stem) {
+    reply->unroutable =
+        "its ticket is unknown: the input came by another connection, or its channel has closed";
+    return reply;
+  }
+  const ChannelTag place{issuer->id, issuer->generation, ticket.tag};
+  const Input* const input = find(place).second;
+  const bool is_with_worker = issuer->tags.owner(ticket.tag) == TagWindow::Owner::client;
+  const auto awaited = awaited_.find({place.generation, place.tag});
+  if (input == nullptr || !input->copy || input->plan->advance != config::Advance::reply ||
+      (is_with_worker ? has_queued_answer(*issuer, ticket.tag) : awaited == awaited_.end())) {
+    reply->unroutable = "it is a second reply, or its input has failed or was requeued meanwhile";
+    return reply;
+  }
+  reply->drops_body = channel.tx || (input->run != nullptr && input->run->is_last);
+  if (channel.tx) return reply;
+  if (is_with_worker) {
+    issuer->tags.give(ticket.tag, TagWindow::Owner::bellhop);
+    issuer->replied.add(ticket.tag);
+  } else {
+    awaited_.erase(awaited);
+  }
+  reply->input = place;
+  reply->pipeline = input->plan->pipeline;
+  reply->pending = Pending(issuer->failures);
+  return reply;
+}
+
+void Replies::release(Channel& channel, PublishJob& job) {
+  const std::shared_ptr<Reply> reply = std::move(job.reply);
+  if (channel.tx && reply->unroutable.empty()) {
+    return closing_.close(channel, proto::reply::not_implemented,
+                          "NOT_IMPLEMENTED - with advance: reply, the reply cannot be part of a transaction",
+                          proto::method::basic_publish);
+  }
+  if (channel.confirm) reply->confirm = {channel.id, channel.generation, tracker_.take_local_tag(channel)};
+  const auto facts = [&] { return facts_of(channel.id, job); };
+  const auto [issuer, input] = find(std::exchange(reply->input, {}));
+  // The worker cannot mend a refusal, so it closes no channel.
+  if (job.refused_code != 0) {
+    state_.events.report(
+        event::PublishRefused{job.mark, job.refused_code, job.refused_text, job.store != nullptr}, facts);
+    if (input == nullptr) return;
+    state_.events.report(event::HopRefused{input->plan->pipeline, input->plan->step}, facts);
+    issuer->inputs.note_refused_hop(
+        input->tag, job.may_pass(job.refused_code) ? RefusedHop::for_now : RefusedHop::for_good,
+        job.refused_text);
+    return retries_.take(*issuer, *input, {});
+  }
+  if (input == nullptr) {
+    const bool is_returned = !reply->drops_body && proto::decode_publish(job.method()).value().mandatory;
+    state_.events.report(
+        event::ReplyUnroutable{
+            reply->unroutable.empty() ? "its input was requeued meanwhile" : reply->unroutable, is_returned},
+        facts);
+    if (is_returned) hops_.return_unroutable(channel, job, reply->confirm.tag);
+    reply->is_confirmed = true;
+    return;
+  }
+  reply->memory =
+      MemoryLease(memory_, MemoryUse::publish, sizeof(Reply) + job.header_frame.size() + job.body.size());
+  reply->header_frame = std::move(job.header_frame);
+  reply->body = std::move(job.body);
+  reply->stored = std::move(job.stored);
+  reply->stored.sent();  // Reply::hops_maybe_queued decides whether it stays
+  reply->pending.end();
+  retries_.take_hop(*issuer, *input, reply);
+}
+
+void Replies::on_end(const ReplyEnd& end) {
+  Channel* const channel = channels_.find(end.confirm.channel, end.confirm.generation);
+  if (channel != nullptr && !channel->end.is_local() && !channel->end.is_broker_closing())
+    tracker_.settle_local(*channel, end.confirm.tag, !end.is_confirmed);
+  const auto [issuer, input] = find(end.input);
+  if (input == nullptr) return;
+  // The reply was cut off. A worker that dies over it is judged like any other that dies.
+  if (has_client_ended_) return issuer->tags.give(input->tag, TagWindow::Owner::client);
+  input->refused_hop = RefusedHop::for_now;
+  retries_.take(*issuer, *input, {});
+}
+
+void Replies::await(Channel& channel, const Input& input) {
+  channel.tags.give(input.tag, TagWindow::Owner::bellhop);
+  const uint64_t timeout_ms = input.plan->timeout_ms;
+  const uint64_t due_ms = host_.now_ms() + (timeout_ms != 0 ? timeout_ms : state_.config().hold_max_ms);
+  awaited_[{channel.generation, input.tag}] = {
+      channel.id, due_ms, {memory_, MemoryUse::copy_index, awaited_entry_bytes}};
+  next_check_ms_ = std::min(next_check_ms_, due_ms);
+}
+
+Replies::AwaitedByTag::iterator Replies::give_up(AwaitedByTag::iterator awaited) {
+  const auto [issuer, input] = find({awaited->second.channel, awaited->first.first, awaited->first.second});
+  // bellhop's own shutdown costs no attempt: the broker requeues the input.
+  if (input != nullptr && !state_.is_draining) {
+    retries_.take(*issuer, *input, {.reason = "acknowledged without a reply"});
+    host_.wake_within(0);
+  }
+  return awaited_.erase(awaited);
+}
+
+void Replies::on_channel_end(const Channel& channel) {
+  auto each = awaited_.lower_bound({channel.generation, 0});
+  while (each != awaited_.end() && each->first.first == channel.generation) each = give_up(each);
+}
+
+void Replies::on_client_end() {
+  has_client_ended_ = true;
+  pump();
+}
+
+void Replies::pump() {
+  if (ends_ != nullptr) {
+    for (const ReplyEnd& end : std::exchange(*ends_, {})) on_end(end);
+  }
+  if (awaited_.empty()) return;
+  const uint64_t now_ms = host_.now_ms();
+  if (has_client_ended_ || now_ms >= next_check_ms_) {
+    next_check_ms_ = UINT64_MAX;
+    // The reply may be among frames that are not read just now.
+    const bool is_held_up = state_.is_blocked || memory_.over_budget();
+    for (auto each = awaited_.begin(); each != awaited_.end();) {
+      const bool is_due = has_client_ended_ || (now_ms >= each->second.due_ms && !is_held_up);
+      if (!is_due)
+        next_check_ms_ = std::min(next_check_ms_, std::max(each->second.due_ms, now_ms + awaited_pause_ms));
+      each = is_due ? give_up(each) : std::next(each);
+    }
+  }
+  if (!awaited_.empty()) host_.wake_within(next_check_ms_ - now_ms);
+}
+
+}  // namespace bellhop

@@ -1,0 +1,78 @@
+// Replies: `advance: reply`. Finds the input of a publish to a ticket, and owns that input until the reply is
+// whole (ARCHITECTURE.md, "bellhop hops for a worker that does not know it").
+//
+//   with its worker ─ack─► awaited ─no reply in time─► failed
+//          │ reply            │ reply
+//          └───► arriving ◄───┘ ─whole─► its hop (settle/retries.h)
+//                    └─not stored, or cut off─► retried without counting
+//
+// One thread (the session's).
+#pragma once
+
+#include <map>
+#include <utility>
+
+#include "daemon/pipeline/reply.h"
+#include "daemon/proxy/channel/reply.h"
+#include "daemon/proxy/settle/hops.h"
+#include "daemon/proxy/settle/retries.h"
+
+namespace bellhop {
+
+// Nothing: the publish is no reply.
+std::optional<Ticket> ticket_of(const proto::Publish& publish, const config::Config& config);
+
+class Replies {
+ public:
+  Replies(const SessionState& state, SessionHost& host, SessionMemory& memory, Channels& channels,
+          PublishTracker& tracker, Closing& closing, Hops& hops, Retries& retries)
+      : state_(state),
+        host_(host),
+        memory_(memory),
+        channels_(channels),
+        tracker_(tracker),
+        closing_(closing),
+        hops_(hops),
+        retries_(retries) {}
+
+  // The content header of a publish to `ticket` has come on the channel.
+  std::shared_ptr<Reply> begin(const Channel& channel, const Ticket& ticket);
+  // The reply's turn in its channel's order. Takes what it needs out of the job.
+  void release(Channel& channel, PublishJob& job);
+  // The worker has acknowledged the input before it replied. Takes the tag.
+  void await(Channel& channel, const Input& input);
+  // The channel is about to close: no reply will come for what is awaited.
+  void on_channel_end(const Channel& channel);
+  // Nothing more comes from the client, and replies that were cut off have been dropped.
+  void on_client_end();
+  void pump();
+  bool has_ends() const { return ends_ != nullptr && !ends_->empty(); }  // that pump() has yet to see
+  bool is_idle() const { return awaited_.empty(); }
+
+ private:
+  struct Awaited {
+    uint16_t channel;
+    uint64_t due_ms;
+    MemoryLease memory;
+  };
+  using AwaitedByTag = std::map<std::pair<uint64_t, uint64_t>, Awaited>;  // by generation and tag
+
+  std::pair<Channel*, Input*> find(const ChannelTag& input) const;
+  void on_end(const ReplyEnd& end);
+  AwaitedByTag::iterator give_up(AwaitedByTag::iterator awaited);
+
+  const SessionState& state_;
+  SessionHost& host_;
+  SessionMemory& memory_;
+  Channels& channels_;
+  PublishTracker& tracker_;
+  Closing& closing_;
+  Hops& hops_;
+  Retries& retries_;
+  Reply::Ends ends_;  // null before the first reply
+  AwaitedByTag awaited_;
+  uint64_t next_check_ms_ = UINT64_MAX;  // at `awaited_`
+  bool has_client_ended_ = false;
+};
+
+}  // namespace bellhop

@@ -1,0 +1,421 @@
+#include "daemon/proxy/settle/retries.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "daemon/base/backoff.h"
+#include "daemon/log/trouble.h"
+#include "daemon/proxy/channel/read_facts.h"
+#include "daemon/proxy/channel/run_tracking.h"
+#include "proto/reply_codes.h"
+
+namespace bellhop {
+
+namespace {
+
+constexpr Backoff backoff{200, 10000};
+constexpr size_t lane_sending_max = 256;
+constexpr uint64_t sending_bytes_max = uint64_t{4} << 20;
+constexpr uint64_t batch_ms = 100, requeue_pause_ms = 1000;
+constexpr uint64_t queue_start_ms = 2000, queue_start_pause_ms = 50;
+
+std::string place_of(const Destination& to) {
+  return to.exchange.empty() || to.exchange == dead_letters_exchange ? "queue '" + to.routing_key + "'"
+                                                                     : "exchange '" + to.exchange + "'";
+}
+
+}  // namespace
+
+// One copy on its way.
+struct Retries::Sending {
+  Lane* lane = nullptr;  // stays while it has any on their way
+  uint64_t round = 0;
+  Entry entry{};
+  Input input;
+  QuotaShare memory;
+  Attempt attempt;
+  Disposal disposal;
+};
+
+Retries::Lane& Retries::lane_of(const std::string& queue, Target target, uint32_t delay_ms) {
+  Lane& lane = lanes_[{queue, target, delay_ms}];
+  lane.queue = queue;
+  return lane;
+}
+
+// Adds what bellhop knows of the input to what the worker said.
+void Retries::complete(const Channel& channel, const Input& input, Failure& failure) {
+  if (failure.verdict != Verdict::retry) return;
+  if (input.refused_hop == RefusedHop::for_good && failure.reason.empty())
+    failure.reason = channel.inputs.refusal_of(input.tag);
+  if (input.refused_hop == RefusedHop::for_now && failure.cause == RetryReason::attempt_failed)
+    failure.cause = RetryReason::hop_refused;
+  const auto delay_ms = delay_of(input, failure);
+  const auto left_ms = life_left_ms(state_, input);
+  if (!failure.reason.empty() && !topology_.has_retries(*input.plan)) {
+    failure.verdict = Verdict::fail;
+  } else if (delay_ms && left_ms && *delay_ms > *left_ms && failure.cause != RetryReason::hop_refused) {
+    failure.verdict = Verdict::expire;
+  }
+}
+
+void Retries::take(Channel& channel, const Input& input, Failure failure) {
+  complete(channel, input, failure);
+  const auto delay_ms = delay_of(input, failure);
+  const Target target = delay_ms                        ? Target::wait
+                        : is_rejection(failure.verdict) ? Target::rejected
+                                                        : Target::end;
+  add(channel, input, lane_of(input.plan->queue, target, delay_ms.value_or(0)),
+      {.failure = std::move(failure)});
+}
+
+void Retries::take_hop(Channel& channel, const Input& input, std::shared_ptr<Reply> reply) {
+  add(channel, input, lane_of(input.plan->queue, Target::hop, 0),
+      {.is_hop = true, .reply = std::move(reply)});
+}
+
+void Retries::add(Channel& channel, const Input& input, Lane& lane, Batch task) {
+  BELLHOP_ASSERT(input.copy && channel.tags.owner(input.tag) != TagWindow::Owner::settled,
+                 "a delivery that is republished is unsettled and has a copy");
+  channel.tags.give(input.tag, TagWindow::Owner::bellhop);
+  channel.inputs.end_work(input.tag, state_.events);
+  clear_suspicion(state_.shared, input);
+  const auto is_bare = [](const Batch& each) {
+    return each.failure.reason.empty() && !each.failure.done && each.reply == nullptr;
+  };
+  std::shared_ptr<Batch> batch = lane.entries.empty() ? nullptr : lane.entries.back().batch;
+  if (batch == nullptr || batch->generation != channel.generation || !is_bare(task) || !is_bare(*batch) ||
+      batch->failure.verdict != task.failure.verdict || batch->failure.cause != task.failure.cause ||
+      host_.now_ms() >= batch->began_ms + batch_ms) {
+    batch = std::make_shared<Batch>(std::move(task));
+    batch->channel = channel.id;
+    batch->generation = channel.generation;
+    batch->began_ms = host_.now_ms();
+    batch->memory = MemoryLease(memory_, MemoryUse::publish, sizeof(Batch) + batch->failure.reason.size());
+  }
+  if (!lane.is_held()) batch->pending = Pending(channel.failures);
+  lane.entries.push_back({input.tag, std::move(batch)});
+}
+
+bool Retries::is_settled() const {
+  return !is_publishing() && std::all_of(lanes_.begin(), lanes_.end(), [](const auto& each) {
+    return each.second.entries.empty() || each.second.is_held();
+  });
+}
+
+void Retries::pump() {
+  if (state_.ending) return;
+  for (auto each = lanes_.begin(); each != lanes_.end();) {
+    Lane& lane = each->second;
+    pump(lane);
+    const bool is_over = lane.entries.empty() && lane.sending == 0 && host_.now_ms() >= lane.again_at_ms;
+    each = is_over ? lanes_.erase(each) : std::next(each);
+  }
+}
+
+void Retries::pump(Lane& lane) {
+  if (lane.is_held() && state_.deliveries_stopped && !lane.entries.empty()) hold(lane);
+  while (!lane.entries.empty() && lane.sending < (lane.refusals == 0 ? lane_sending_max : 1) &&
+         sending_bytes_ < sending_bytes_max) {
+    if (host_.now_ms() < lane.again_at_ms) return host_.wake_within(lane.again_at_ms - host_.now_ms());
+    const Input* const input = input_of(lane.entries.front());
+    const Failure& failure = lane.entries.front().batch->failure;
+    const bool is_hop = lane.entries.front().batch->is_hop;
+    // The second connection would not wait for what the first has asked about the pipeline's exchange.
+    if (input != nullptr && !(is_hop ? exchanges_.know(input->plan->pipeline) : prepare(*input, failure)))
+      return;
+    if (input == nullptr ||
+        (!is_hop && failure.verdict == Verdict::retry && !topology_.has_retries(*input->plan))) {
+      // A requeue comes back at once, and the step would run again without a pause while a store is away.
+      const uint64_t due_ms = lane.entries.front().batch->began_ms + requeue_pause_ms;
+      if (input != nullptr && failure.cause == RetryReason::hop_refused && host_.now_ms() < due_ms &&
+          !state_.deliveries_stopped)
+        return host_.wake_within(due_ms - host_.now_ms());
+      pass_on(lane.entries.front(), FailureOutcome::requeued);
+      lane.entries.pop_front();
+      continue;
+    }
+    // On RabbitMQ 4 the renewal takes the first copy out for a moment, in which others could pass it.
+    if (const auto delay_ms = delay_of(*input, failure);
+        !is_hop && delay_ms && lane.sending != 0 && topology_.keeper().is_renewal_due(lane.queue, *delay_ms))
+      return;
+    // The copy, its frames, and these once more in the outbox. A session may always send one.
+    QuotaShare memory(state_.shared.parks, 3 * uint64_t{input->copy.size_bytes});
+    if (!memory && is_publishing()) return;
+    const auto sending = std::make_shared<Sending>();
+    sending->lane = &lane;
+    sending->round = lane.round;
+    sending->entry = std::move(lane.entries.front());
+    sending->input = *input;
+    sending->memory = std::move(memory);
+    lane.entries.pop_front();
+    lane.sending++;
+    sending_bytes_ += input->copy.size_bytes;
+    copies_.load(sending->input.copy,
+                 [this, sending](Result<Original> original) { on_loaded(sending, std::move(original)); });
+  }
+}
+
+// Null if the broker has the delivery back: after a close, a recover, or when it has cancelled the consumer.
+// For a hop the republisher looks into that cancel, since the input may have gone with its queue.
+const Input* Retries::input_of(const Entry& entry) {
+  Channel* const channel = channels_.find(entry.batch->channel, entry.batch->generation);
+  if (channel == nullptr || !channel->end.is_open_at_broker() ||
+      (!entry.batch->is_hop && channel->revoked.queue_of(entry.tag) != nullptr))
+    return nullptr;
+  return channel->inputs.find(entry.tag);
+}
+
+bool Retries::prepare(const Input& input, const Failure& failure) {
+  const config::QueuePlan& plan = *input.plan;
+  topology_.on_failure(plan.queue);
+  if (failure.verdict == Verdict::retry) {
+    if (!topology_.prepare_return(plan, input.consumer == 0)) return false;
+    if (!topology_.has_retries(plan)) return true;
+  }
+  if (const auto delay_ms = delay_of(input, failure)) return topology_.prepare_wait(plan.queue, *delay_ms);
+  if (is_rejection(failure.verdict) && plan.is_declared_with_dead_letters) {
+    if (!topology_.prepare_rejects(plan.queue)) return false;
+    if (!plan.may_start_undo && !plan.is_undo_step) return true;
+  }
+  return topology_.prepare_dead_letters(plan.queue) && (!plan.may_start_undo || topology_.prepare_undo(plan));
+}
+
+void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original> original) {
+  const Entry& entry = sending->entry;
+  if (input_of(entry) == nullptr || state_.ending) {
+    end(*sending);
+    if (!state_.ending) pass_on(entry, FailureOutcome::requeued);
+    return;
+  }
+  if (!original) return set_aside(*sending, original.error());
+  if (entry.batch->is_hop) {
+    return upper_.hop(*channels_.find(entry.batch->channel), sending->input, std::move(original.value()),
+                      entry.batch->reply.get(),
+                      [this, sending](Channel* channel, const Republisher::Outcome& outcome) {
+                        on_hop_answer(*sending, channel, outcome);
+                      });
+  }
+  Buffer frames;
+  auto disposal =
+      dispose(frames, state_, sending->input, original.value(), entry.batch->failure, exchanges_.missing(),
+              republisher_.is_available() && topology_.has_own_dead_letters(*sending->input.plan));
+  sending->attempt = std::move(original.value().attempt);
+  if (!disposal) return set_aside(*sending, disposal.error());
+  if (disposal.value().outcome == FailureOutcome::rejected) {
+    end(*sending);
+    return pass_on(entry, FailureOutcome::rejected);
+  }
+  if (!republisher_.is_available()) {
+    return set_aside(
+        *sending,
+        "the broker allows one channel a connection, and the copy needs a second: raise its channel_max");
+  }
+  sending->disposal = std::move(disposal.value());
+  const auto header = proto::decode_content_header(sending->attempt.header);
+  Republisher::Message message{sending->disposal.to, std::string(header.value().text(proto::message_id)),
+                               std::move(frames)};
+  message.is_copy = true;
+  if (sending->disposal.outcome == FailureOutcome::retried) {
+    topology_.keeper().before_copy(sending->lane->queue, sending->disposal.delay_ms);
+    message.secure = [this, sending](Republisher::Secured secured) {
+      // After a short delay the retry is back before the renewal's answer.
+      if (!std::exchange(sending->entry.is_reported, true)) report_confirmed(*sending);
+      topology_.keeper().after_copy(sending->lane->queue, sending->disposal.delay_ms, std::move(secured));
+    };
+  }
+  republisher_.begin(*channels_.find(entry.batch->channel), entry.tag, std::move(message),
+                     [this, sending](Channel* channel, const Republisher::Outcome& outcome) {
+                       on_answer(*sending, channel, outcome);
+                     });
+}
+
+void Retries::end(Sending& sending) {
+  BELLHOP_ASSERT(sending.lane->sending != 0 && sending_bytes_ >= sending.input.copy.size_bytes,
+                 "a copy that was sent ends once");
+  sending.lane->sending--;
+  sending_bytes_ -= sending.input.copy.size_bytes;
+  sending.memory = {};
+}
+
+void Retries::on_answer(Sending& sending, Channel* channel, const Republisher::Outcome& outcome) {
+  using Kind = Republisher::Outcome::Kind;
+  Lane& lane = *sending.lane;
+  const bool is_of_this_round = sending.round == lane.round;
+  if (outcome.is_confirmed()) {
+    on_confirmed(sending);
+    if (sending.disposal.outcome != FailureOutcome::retried) report_confirmed(sending);
+    const Batch& batch = *sending.entry.batch;
+    if (channel != nullptr && batch.failure.done) batch.failure.done(*channel, sending.disposal.outcome);
+    return;
+  }
+  const std::string place = place_of(outcome.to);
+  if (outcome.kind == Kind::nacked) {
+    if (wait_for_queue_start(sending)) return;
+    if (lane.is_held()) republisher_.renew_channel();
+    return on_refused(sending,
+                      "the broker nacked the copy for " + place + ": a queue is full, perhaps by a policy");
+  }
+  const std::string refusal = topology_.refusal(lane.queue);
+  const bool is_missing = outcome.kind == Kind::returned || outcome.code == proto::reply::not_found;
+  if (is_missing && is_of_this_round) {
+    if (lane.refusals == 0 && refusal.empty()) {
+      if (sending.disposal.outcome == FailureOutcome::retried) {
+        tell_wait_queue_gone(state_, lane.queue, place);
+      } else {
+        tell_trouble("destination gone", place,
+                     "the queue for a failed message is gone, bellhop declares it again",
+                     state_.who({{"queue", lane.queue}, {"destination", place}}));
+      }
+    }
+    topology_.doubt(lane.queue);
+  }
+  on_refused(sending, place + " did not take the copy: " + outcome.text +
+                          (refusal.empty() ? "" : "; bellhop cannot declare what is missing: " + refusal));
+}
+
+void Retries::on_confirmed(Sending& sending) {
+  end(sending);
+  Lane& lane = *sending.lane;
+  lane.first_nack_ms.reset();
+  if (sending.round != lane.round || std::exchange(lane.refusals, 0) <= 1) return;
+  const bool is_hop = sending.entry.batch->is_hop;
+  trouble_over(event::FailureHeld::trouble(is_hop), lane.queue,
+               is_hop ? "the broker takes hops again" : "the broker takes copies again",
+               {{"queue", lane.queue}});
+}
+
+void Retries::on_hop_answer(Sending& sending, Channel* channel, const Republisher::Outcome& outcome) {
+  using Kind = Republisher::Outcome::Kind;
+  if (outcome.is_confirmed()) return on_confirmed(sending);
+  const Input* const input = input_of(sending.entry);
+  if (input == nullptr || (outcome.code == proto::reply::precondition_failed &&
+                           channel->revoked.queue_of(input->tag) != nullptr)) {
+    end(sending);
+    return pass_on(sending.entry, FailureOutcome::requeued);
+  }
+  // No broker would ever take it, so the attempt has failed.
+  if (outcome.kind == Kind::refused && (outcome.code == proto::reply::precondition_failed ||
+                                        outcome.code == proto::reply::content_too_large)) {
+    end(sending);
+    channel->inputs.note_refused_hop(input->tag, RefusedHop::for_good, outcome.text);
+    host_.wake_within(0);
+    return take(*channel, *input, {});
+  }
+  if (sending.round == sending.lane->round) topology_.on_refused_hop(input->plan);
+  if (outcome.kind == Kind::nacked && sending.lane->is_held()) republisher_.renew_channel();
+  std::string why = outcome.text;
+  if (outcome.kind != Kind::refused) {
+    why = place_of(outcome.to) + ", routing key '" + outcome.to.routing_key + "': " +
+          (outcome.kind == Kind::nacked ? "the broker nacked it, the next queue is full"
+                                        : outcome.text + ", the next queue is missing or not bound");
+  }
+  on_refused(sending, why);
+}
+
+void Retries::report_confirmed(const Sending& sending) {
+  const Batch& batch = *sending.entry.batch;
+  const config::QueuePlan& plan = *sending.input.plan;
+  RunPlace place;
+  if (plan.is_tracked)
+    place = place_in_run(state_, plan.pipeline, proto::decode_content_header(sending.attempt.header).value(),
+                         &sending.input);
+  if (place) {
+    // The event has the time of the worker's verdict, not of the broker's confirm.
+    const uint64_t ago_ms = std::min(host_.now_ms() - batch.began_ms, *place->work_ms);
+    place->time_ms -= static_cast<int64_t>(ago_ms);
+    *place->work_ms -= ago_ms;
+  }
+  state_.events.report(
+      event::Failed{plan, sending.disposal, sending.disposal.to.routing_key},
+      [&] { return facts_of(batch.channel, sending.attempt); }, std::move(place));
+}
+
+// A quorum queue nacks while another connection is still creating it. True: the nack does not count as a
+// refusal, and the copy is sent again shortly.
+bool Retries::wait_for_queue_start(Sending& sending) {
+  Lane& lane = *sending.lane;
+  const Disposal& disposal = sending.disposal;
+  const bool may_be_starting = disposal.outcome == FailureOutcome::undone ||
+                               (disposal.outcome == FailureOutcome::retried &&
+                                topology_.keeper().is_renewal_due(lane.queue, disposal.delay_ms));
+  if (!may_be_starting || lane.is_held()) return false;
+  const uint64_t now_ms = host_.now_ms();
+  if (!lane.first_nack_ms) lane.first_nack_ms = now_ms;
+  if (now_ms >= *lane.first_nack_ms + queue_start_ms) return false;
+  end(sending);
+  lane.entries.push_front(sending.entry);
+  lane.again_at_ms = now_ms + queue_start_pause_ms;
+  host_.wake_within(queue_start_pause_ms);
+  return true;
+}
+
+void Retries::set_aside(Sending& sending, const std::string& why) {
+  Lane& unwritable = lane_of(sending.lane->queue, Target::unwritable, 0);
+  std::exchange(sending.lane, &unwritable)->sending--;
+  unwritable.sending++;
+  unwritable.refusals = std::max(unwritable.refusals, 1U);
+  sending.round = unwritable.round;
+  on_refused(sending, why);
+}
+
+// It goes to the end of its lane, so that a message which is refused for its own sake lets the others pass.
+void Retries::on_refused(Sending& sending, const std::string& why) {
+  end(sending);
+  Lane& lane = *sending.lane;
+  lane.entries.push_back(sending.entry);
+  if (sending.round != lane.round) return;
+  lane.round++;
+  lane.refusals++;
+  if (!lane.is_held()) return;
+  const Batch& batch = *sending.entry.batch;
+  MessageFacts facts = batch.is_hop ? facts_of(sending.input) : facts_of(batch.channel, sending.attempt);
+  facts.channel = batch.channel;
+  facts.queue = lane.queue;  // the copy may not have been read
+  state_.events.report(event::FailureHeld{why, batch.is_hop}, facts);
+  lane.again_at_ms = host_.now_ms() + backoff.wait_ms(lane.refusals - 1, jitter_);
+  hold(lane);
+  host_.wake_within(lane.again_at_ms - host_.now_ms());
+}
+
+// Requeues what has waited long enough, and lets closes pass the rest.
+void Retries::hold(Lane& lane) {
+  const uint64_t now_ms = host_.now_ms();
+  std::erase_if(lane.entries, [&](const Entry& entry) {
+    entry.batch->pending.end();
+    const uint64_t give_up_at_ms = entry.batch->began_ms + state_.config().hold_max_ms;
+    if (now_ms < give_up_at_ms && !state_.deliveries_stopped && input_of(entry) != nullptr) {
+      lane.again_at_ms = std::min(lane.again_at_ms, give_up_at_ms);
+      return false;
+    }
+    give_up(entry);
+    return true;
+  });
+}
+
+void Retries::give_up(const Entry& entry) {
+  if (const Input* const input = input_of(entry)) {
+    MessageFacts facts = facts_of(*input);
+    facts.channel = entry.batch->channel;
+    state_.events.report(event::FailureRequeued{*input->plan, entry.batch->is_hop}, facts);
+  }
+  pass_on(entry, FailureOutcome::requeued);
+}
+
+void Retries::pass_on(const Entry& entry, FailureOutcome outcome) {
+  const Batch& batch = *entry.batch;
+  Channel* const channel = channels_.find(batch.channel, batch.generation);
+  if (channel == nullptr) return;
+  if (channel->tags.owner(entry.tag) == TagWindow::Owner::bellhop) {
+    if (outcome == FailureOutcome::rejected) {
+      if (const Input* const input = input_of(entry))
+        report_reject(state_, *input, batch.failure.reason, false);
+      proxy_acks_.reject(*channel, entry.tag, false);
+    } else {
+      proxy_acks_.requeue(*channel, entry.tag);
+    }
+  }
+  if (batch.failure.done) batch.failure.done(*channel, outcome);
+}
+
+}  // namespace bellhop
