@@ -4,12 +4,10 @@
 
 #include <memory>
 
-#include "daemon/proxy/republisher.h"
-
 namespace bellhop {
 
+struct Channel;
 class Delivery;
-struct Original;
 
 class UpperHalf {
  public:
@@ -18,10 +16,6 @@ class UpperHalf {
   virtual void abandon_publishes(Channel& channel) = 0;
   // The channel is about to close: deliveries that have failed with their consumer begin to be republished.
   virtual void end_consumers(Channel& channel, bool is_clients_doing) = 0;
-  // Tries the hop of an input that is bellhop's: with its reply, or if that is null with the input itself.
-  // `done` is called as by the republisher, also with bellhop's own refusals, and must keep `reply` alive.
-  virtual void hop(Channel& channel, const Input& input, Original original, Reply* reply,
-                   Republisher::Done done) = 0;
 
  protected:
   ~UpperHalf() = default;

@@ -9,6 +9,12 @@
 
 namespace bellhop {
 
+// An input, and the channel that it was delivered on. Good until that channel's inputs change.
+struct FoundInput {
+  Channel* channel = nullptr;
+  Input* input = nullptr;  // null: there is none
+};
+
 class Channels {
  public:
   // What is given outlives it.
@@ -22,6 +28,12 @@ class Channels {
     return found != nullptr && found->generation == generation ? found : nullptr;
   }
   Channel* of(const Delivery& delivery) const { return find(delivery.channel, delivery.generation); }
+  // None if the broker has the delivery back.
+  FoundInput find_input(const ChannelTag& place) const {
+    Channel* const channel = find(place.channel, place.generation);
+    return {channel, channel != nullptr && channel->end.is_open_at_broker() ? channel->inputs.find(place.tag)
+                                                                            : nullptr};
+  }
 
   // Precondition: the id is free.
   Channel& open(uint16_t id) {

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "daemon/proxy/channel/run_tracking.h"
 #include "proto/method.h"
 #include "proto/questions.h"
 #include "proto/reply_codes.h"
@@ -57,27 +56,6 @@ bool is_unfit(const config::QueuePlan* plan, bool no_ack, bool is_transactional)
   return plan != nullptr && plan->advance != config::Advance::publish && (no_ack || is_transactional);
 }
 
-// Offers `take` each of the client's tags that `settle` covers. Returns what is left for the broker.
-std::optional<proto::Settle> take_tags(const TagWindow& tags, proto::Settle settle, const auto& take) {
-  if (!settle.multiple) {
-    if (tags.owner(settle.delivery_tag) == TagWindow::Owner::client && take(settle.delivery_tag)) return {};
-    return settle;
-  }
-  bool has_taken = false;
-  uint64_t last_left = 0;
-  for (const uint64_t tag : tags.covered_by_multiple(settle.delivery_tag)) {
-    if (take(tag)) {
-      has_taken = true;
-    } else {
-      last_left = tag;
-    }
-  }
-  if (!has_taken) return settle;
-  if (last_left == 0) return {};
-  settle.delivery_tag = last_left;
-  return settle;
-}
-
 }  // namespace
 
 // A recover takes the unacknowledged deliveries along, as a close does. A nack before it must have its
@@ -101,7 +79,7 @@ void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_b
     case method::basic_ack:
     case method::basic_nack:
     case method::basic_reject:
-      if (!settle(channel, frame, number)) return;
+      if (!settler_.on_settle(channel, frame, number)) return;
       break;
     case method::basic_get:
       if (!get(channel, frame)) return;
@@ -180,80 +158,6 @@ void ClientMethods::end_transaction(Channel& channel, bool committed) {
   channel.tx_ends_awaited.push_back({committed ? Kind::commit : Kind::rollback, channel.tx_number++});
 }
 
-// True: relay the client's frame as it is.
-bool ClientMethods::settle(Channel& channel, const proto::Frame& frame, uint32_t number) {
-  using namespace proto;
-  auto decoded = decode_settle(frame.payload);
-  if (!decoded) return true;  // the broker says what is wrong with it
-  Settle settle = decoded.value();
-  // Inside a transaction an ack counts at its commit, and a rollback takes it back.
-  TagWindow::Owner to = channel.tx ? TagWindow::Owner::in_tx : TagWindow::Owner::settled;
-  channel.tx_dirty = channel.tx;
-  const bool is_replied = !channel.replied.empty() &&
-                          channel.replied.settle(settle.delivery_tag, settle.multiple) &&
-                          channel.tags.owner(settle.delivery_tag) != TagWindow::Owner::client;
-  if (is_replied) {
-    if (!settle.multiple) return false;
-    const std::vector<uint64_t> others = channel.tags.of_client_up_to(settle.delivery_tag);
-    if (others.empty()) return false;
-    settle.delivery_tag = others.back();
-  }
-  if (!channel.inputs.empty() && !channel.tx) {
-    const auto left = take_tags(channel.tags, settle, [&](uint64_t tag) {
-      return number == method::basic_ack
-                 ? advance(channel, tag)
-                 : verdicts_.on_nack(channel, tag, settle.requeue, number == method::basic_reject);
-    });
-    if (!left) return false;
-    settle = *left;
-    remove_inputs(channel, settle, number == method::basic_ack);
-  }
-  // A standby may hold it back until the commit, when "all" would cover later deliveries too.
-  if (channel.tx && state_.shared.spool != nullptr && settle.multiple && settle.delivery_tag == 0) {
-    for (const uint64_t tag : channel.tags.unsettled()) {
-      if (channel.tags.owner(tag) == TagWindow::Owner::client) settle.delivery_tag = tag;
-    }
-    if (settle.delivery_tag == 0) return false;
-  } else if (channel.tags.is_plain() && !is_replied) {
-    // A plain window means that bellhop took none of these tags.
-    channel.tags.settle_plain(settle.delivery_tag, settle.multiple, to);
-    return true;
-  }
-  TagWindow::Covered covered = channel.tags.settle(settle.delivery_tag, settle.multiple, to);
-  if (!covered.ok) {
-    closing_.close(channel, proto::reply::precondition_failed,
-                   "PRECONDITION_FAILED - unknown delivery tag " + std::to_string(settle.delivery_tag),
-                   number);
-    return false;
-  }
-  Buffer& out = to_broker_.own(channel);
-  for (const TagWindow::Piece& piece : covered.pieces) {
-    if (number == method::basic_ack) {
-      put_ack(out, channel.id, piece.tag, piece.multiple);
-    } else if (number == method::basic_nack) {
-      put_nack(out, channel.id, piece.tag, piece.multiple, settle.requeue);
-    } else {
-      put_reject(out, channel.id, piece.tag, settle.requeue);
-    }
-  }
-  return false;
-}
-
-// The worker acknowledges. True: that completes its step, or a reply will, and bellhop has taken the tag.
-bool ClientMethods::advance(Channel& channel, uint64_t tag) {
-  const Input* const input = channel.inputs.find(tag);
-  if (input == nullptr || input->plan->advance == config::Advance::publish || !input->copy) return false;
-  if (input->plan->advance == config::Advance::ack) {
-    retries_.take_hop(channel, *input, nullptr);
-    return true;
-  }
-  // A hop without bellhop-ack has taken the reply's place.
-  if (input->run != nullptr && input->run->hold.has_hopped() && input->refused_hop == RefusedHop::no)
-    return false;
-  replies_.await(channel, *input);
-  return true;
-}
-
 bool ClientMethods::refuse_if_unfit(Channel& channel, const config::QueuePlan* plan, bool no_ack,
                                     bool is_transactional, uint32_t method) {
   if (!is_unfit(plan, no_ack, is_transactional)) return false;
@@ -277,21 +181,6 @@ bool ClientMethods::refuse_unfit_consumers(Channel& channel, bool is_transaction
   return input != nullptr && refuse_if_unfit(channel, input->plan.get(), false, true, method);
 }
 
-void ClientMethods::remove_inputs(Channel& channel, const proto::Settle& settle, bool is_ack) {
-  const auto remove = [&](uint64_t tag) {
-    const Input* const input = channel.inputs.find(tag);
-    if (input == nullptr) return;
-    if (is_ack) verdicts_.on_ack(channel, *input);
-    channel.inputs.end_work(tag, state_.events);
-    channel.inputs.remove(tag);
-  };
-  if (settle.multiple) {
-    for (const uint64_t tag : channel.tags.covered_by_multiple(settle.delivery_tag)) remove(tag);
-  } else if (channel.tags.owner(settle.delivery_tag) == TagWindow::Owner::client) {
-    remove(settle.delivery_tag);
-  }
-}
-
 // The consumer is known until the broker has answered: deliveries of it may be on their way. A client that
 // wants no answer is not handed it.
 void ClientMethods::cancel(Channel& channel, const proto::Frame& frame) {
@@ -304,7 +193,7 @@ void ClientMethods::cancel(Channel& channel, const proto::Frame& frame) {
   channel.consumers.cancel(tag.value(), (bits & 1) == 0);
   bits = static_cast<uint8_t>(bits & ~1U);
   if (const Consumer* const consumer = channel.consumers.find(tag.value()))
-    verdicts_.on_cancel(channel, consumer->serial);
+    settler_.on_cancel(channel, consumer->serial);
 }
 
 // True: relay the client's frame.

@@ -6,25 +6,21 @@
 
 #include "daemon/proxy/closing.h"
 #include "daemon/proxy/proxy_acks.h"
-#include "daemon/proxy/settle/replies.h"
-#include "daemon/proxy/settle/verdicts.h"
+#include "daemon/proxy/settle/settler.h"
 
 namespace bellhop {
 
 class ClientMethods {
  public:
   ClientMethods(SessionState& state, SessionHost& host, BrokerWriter& to_broker, ProxyAcks& proxy_acks,
-                Closing& closing, RetryTopology& topology, Verdicts& verdicts, Retries& retries,
-                Replies& replies, LowerHalf& lower)
+                Closing& closing, RetryTopology& topology, Settler& settler, LowerHalf& lower)
       : state_(state),
         host_(host),
         to_broker_(to_broker),
         proxy_acks_(proxy_acks),
         closing_(closing),
         topology_(topology),
-        verdicts_(verdicts),
-        retries_(retries),
-        replies_(replies),
+        settler_(settler),
         lower_(lower) {}
 
   // The method is next in the channel's order. True: it has to wait for hops or failed deliveries.
@@ -39,10 +35,7 @@ class ClientMethods {
  private:
   bool refuse_if_unfit(Channel& channel, const config::QueuePlan* plan, bool no_ack, bool is_transactional,
                        uint32_t method);
-  bool advance(Channel& channel, uint64_t tag);
   void end_transaction(Channel& channel, bool committed);
-  bool settle(Channel& channel, const proto::Frame& frame, uint32_t number);
-  void remove_inputs(Channel& channel, const proto::Settle& settle, bool is_ack);
   bool answer_virtual_exchange(Channel& channel, const proto::Frame& frame, uint32_t number);
   void cancel(Channel& channel, const proto::Frame& frame);
   bool consume(Channel& channel, const proto::Frame& frame);
@@ -55,9 +48,7 @@ class ClientMethods {
   ProxyAcks& proxy_acks_;
   Closing& closing_;
   RetryTopology& topology_;
-  Verdicts& verdicts_;
-  Retries& retries_;
-  Replies& replies_;
+  Settler& settler_;
   LowerHalf& lower_;
 };
 

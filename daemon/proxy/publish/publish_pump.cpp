@@ -79,7 +79,7 @@ void PublishPump::release_job(Channel& channel, PublishJob& job) {
     refusals_.refuse(channel, job, job.refused_code, job.refused_text, job.refusal_closes);
     return;
   }
-  if (job.is_verdict) return verdicts_.on_publish(channel, job);
+  if (job.is_verdict) return settler_.on_verdict(channel, job);
   if (job.hop) {
     if (channel.tx) {
       refusals_.refuse(channel, job, proto::reply::not_implemented,

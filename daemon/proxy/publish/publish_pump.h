@@ -14,7 +14,7 @@ namespace bellhop {
 class PublishPump {
  public:
   PublishPump(const SessionState& state, Channels& channels, SessionMemory& memory, BrokerWriter& to_broker,
-              PublishWriter& writer, PublishRefusals& refusals, Hops& hops, Verdicts& verdicts,
+              PublishWriter& writer, PublishRefusals& refusals, Hops& hops, Settler& settler,
               Replies& replies, ClientMethods& methods, GetOrder& gets)
       : state_(state),
         channels_(channels),
@@ -23,7 +23,7 @@ class PublishPump {
         writer_(writer),
         refusals_(refusals),
         hops_(hops),
-        verdicts_(verdicts),
+        settler_(settler),
         replies_(replies),
         methods_(methods),
         gets_(gets) {}
@@ -50,7 +50,7 @@ class PublishPump {
   PublishWriter& writer_;
   PublishRefusals& refusals_;
   Hops& hops_;
-  Verdicts& verdicts_;
+  Settler& settler_;
   Replies& replies_;
   ClientMethods& methods_;
   GetOrder& gets_;

@@ -4,9 +4,9 @@
 //
 //            client frames                              broker frames
 //  publish/  client_frames ─► publish_frames ─► jobs    broker_frames ─► contents ─► fetcher   deliver/
-//            publish_pump ─► methods, hops              delivery_pump ─► body_stream, undeliverable
-//            whole_publishes, publish_writer, replies, own_hops
-//    retry/  verdicts, lost_workers, hung_workers ─► retries ─► retry_topology, disposal
+//            publish_pump ─► methods                    delivery_pump ─► body_stream, undeliverable
+//            whole_publishes, publish_writer
+//   settle/  settler ─► replies, lost_workers; these and hung_workers ─► retries ─► own_hops ─► hops
 //    beside  copies, closing, republisher, tracker, proxy_acks, private_channel, the two writers
 //
 // One thread (the session's).
@@ -45,7 +45,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   }
   bool on_private_frame(const proto::Frame& frame) { return private_channel_->on_frame(frame); }
   // What AMQP 1.0 says and no frame of 0-9-1 does. Precondition of requeue(): the tag is the client's.
-  void requeue(Channel& channel, uint64_t tag) { verdicts_.requeue(channel, tag); }
+  void requeue(Channel& channel, uint64_t tag) { settler_.requeue(channel, tag); }
   ReturnedStarts& returned_starts() { return returned_starts_; }
   // Does what can be done now of what waited. Once a turn, after the frames and before the
   // flush.
@@ -113,10 +113,6 @@ class Relay final : private UpperHalf, private LowerHalf {
     replies_.on_channel_end(channel);
     lost_workers_.on_channel_end(channel, is_clients_doing);
   }
-  void hop(Channel& channel, const Input& input, Original original, Reply* reply,
-           Republisher::Done done) override {
-    own_hops_.begin(channel, input, std::move(original), reply, std::move(done));
-  }
   void park_unhanded(Channel& channel) override { undeliverable_.park_all_unhanded(channel); }
   void abandon_deliveries(Channel& channel) override;
   void recover(Channel& channel) override { delivery_pump_.recover(channel); }
@@ -138,13 +134,17 @@ class Relay final : private UpperHalf, private LowerHalf {
   BrokerExchanges exchanges_;
   Republisher republisher_;
   Copies copies_;
-  Hops hops_;
   ReturnedStarts returned_starts_;
+
+  Hops hops_;
+  HopInputs hop_inputs_;
+  OwnHops own_hops_;
   RetryTopology topology_;
   Retries retries_;
+  Replies replies_;
   LostWorkers lost_workers_;
   HungWorkers hung_workers_;
-  Verdicts verdicts_;
+  Settler settler_;
 
   Handover handover_;
   Arrivals arrivals_;
@@ -157,9 +157,6 @@ class Relay final : private UpperHalf, private LowerHalf {
   DeliveryFrames delivery_frames_;
   BrokerFrames broker_frames_;
 
-  HopInputs hop_inputs_;
-  OwnHops own_hops_;
-  Replies replies_;
   UploadJobs jobs_;
   PublishWriter publish_writer_;
   WholePublishes whole_publishes_;

@@ -63,7 +63,7 @@ bool LostWorkers::on_requeue_after_cancel(Channel& channel, const Input& input) 
   if (accuse_if_oldest(channel, input)) return true;
   if (state_.broker_version.first != 3 || !input.plan->counts_crashes()) return false;
   channel.tags.give(input.tag, TagWindow::Owner::bellhop);
-  requeues_.push_back({channel.id, channel.generation, input.tag, host_.now_ms() + close_wait_ms});
+  requeues_.push_back({{channel.id, channel.generation, input.tag}, host_.now_ms() + close_wait_ms});
   host_.wake_within(close_wait_ms);
   return true;
 }
@@ -71,10 +71,10 @@ bool LostWorkers::on_requeue_after_cancel(Channel& channel, const Input& input) 
 void LostWorkers::send_due_requeues() {
   for (; !requeues_.empty(); requeues_.pop_front()) {
     const Requeue& first = requeues_.front();
-    Channel* const channel = channels_.find(first.channel, first.generation);
-    if (channel == nullptr || !channel->end.is_open() || channel->inputs.find(first.tag) == nullptr) continue;
+    const auto [channel, input] = channels_.find_input(first.input);
+    if (input == nullptr || !channel->end.is_open()) continue;
     if (host_.now_ms() < first.due_ms) return host_.wake_within(first.due_ms - host_.now_ms());
-    proxy_acks_.requeue(*channel, first.tag);
+    proxy_acks_.requeue(*channel, input->tag);
   }
 }
 

@@ -63,8 +63,8 @@ class LostWorkers {
 
   // A cancelled consumer's requeue that waits for a close.
   struct Requeue {
-    uint16_t channel = 0;
-    uint64_t generation = 0, tag = 0, due_ms = 0;
+    ChannelTag input;
+    uint64_t due_ms = 0;
   };
 
   bool accuse_if_oldest(Channel& channel, const Input& input);

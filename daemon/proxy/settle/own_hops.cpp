@@ -28,12 +28,10 @@ bool OwnHops::pump() {
 }
 
 void OwnHops::send(Waiting hop) {
-  Channel* const channel = channels_.find(hop.input.channel, hop.input.generation);
-  const auto refuse = [&](uint16_t code, const std::string& text) {
-    hop.done(channel, {{Republisher::Outcome::Kind::refused, code, text}});
+  const auto [channel, input] = channels_.find_input(hop.input);
+  const auto refuse = [&hop, alive = channel](uint16_t code, const std::string& text) {
+    hop.done(alive, {{Republisher::Outcome::Kind::refused, code, text}});
   };
-  const Input* const input =
-      channel != nullptr && channel->end.is_open_at_broker() ? channel->inputs.find(hop.input.tag) : nullptr;
   if (input == nullptr) return refuse(proto::reply::internal_error, "the broker has the input back");
   if (hop.taken->refused_code != 0) return refuse(hop.taken->refused_code, hop.taken->refused_text);
 

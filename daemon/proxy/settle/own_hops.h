@@ -15,7 +15,8 @@ class OwnHops {
   OwnHops(const SessionState& state, Channels& channels, HopInputs& hop_inputs, Hops& hops)
       : state_(state), channels_(channels), hop_inputs_(hop_inputs), hops_(hops) {}
 
-  // As UpperHalf::hop.
+  // Tries the hop of an input that is bellhop's: with its reply, or if that is null with the input itself.
+  // `done` is called as by the republisher, also with bellhop's own refusals, and must keep `reply` alive.
   void begin(Channel& channel, const Input& input, Original original, Reply* reply, Republisher::Done done);
   // Sends those whose claims are ready. True: there was one.
   bool pump();

@@ -38,13 +38,6 @@ std::optional<Ticket> ticket_of(const proto::Publish& publish, const config::Con
   return {};
 }
 
-// Nulls if the broker has the delivery back.
-std::pair<Channel*, Input*> Replies::find(const ChannelTag& input) const {
-  Channel* const channel = channels_.find(input.channel, input.generation);
-  if (channel == nullptr || !channel->end.is_open_at_broker()) return {};
-  return {channel, channel->inputs.find(input.tag)};
-}
-
 std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& ticket) {
   if (ends_ == nullptr) ends_ = std::make_shared<std::vector<ReplyEnd>>();
   auto reply = std::make_shared<Reply>(ends_);
@@ -56,7 +49,7 @@ std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& tick
     return reply;
   }
   const ChannelTag place{issuer->id, issuer->generation, ticket.tag};
-  const Input* const input = find(place).second;
+  const Input* const input = channels_.find_input(place).input;
   const bool is_with_worker = issuer->tags.owner(ticket.tag) == TagWindow::Owner::client;
   const auto awaited = awaited_.find({place.generation, place.tag});
   if (input == nullptr || !input->copy || input->plan->advance != config::Advance::reply ||
@@ -87,7 +80,7 @@ void Replies::release(Channel& channel, PublishJob& job) {
   }
   if (channel.confirm) reply->confirm = {channel.id, channel.generation, tracker_.take_local_tag(channel)};
   const auto facts = [&] { return facts_of(channel.id, job); };
-  const auto [issuer, input] = find(std::exchange(reply->input, {}));
+  const auto [issuer, input] = channels_.find_input(std::exchange(reply->input, {}));
   // The worker cannot mend a refusal, so it closes no channel.
   if (job.refused_code != 0) {
     state_.events.report(
@@ -123,7 +116,7 @@ void Replies::on_end(const ReplyEnd& end) {
   Channel* const channel = channels_.find(end.confirm.channel, end.confirm.generation);
   if (channel != nullptr && !channel->end.is_local() && !channel->end.is_broker_closing())
     tracker_.settle_local(*channel, end.confirm.tag, !end.is_confirmed);
-  const auto [issuer, input] = find(end.input);
+  const auto [issuer, input] = channels_.find_input(end.input);
   if (input == nullptr) return;
   // The reply was cut off. A worker that dies over it is judged like any other that dies.
   if (has_client_ended_) return issuer->tags.give(input->tag, TagWindow::Owner::client);
@@ -141,7 +134,8 @@ void Replies::await(Channel& channel, const Input& input) {
 }
 
 Replies::AwaitedByTag::iterator Replies::give_up(AwaitedByTag::iterator awaited) {
-  const auto [issuer, input] = find({awaited->second.channel, awaited->first.first, awaited->first.second});
+  const auto [issuer, input] =
+      channels_.find_input({awaited->second.channel, awaited->first.first, awaited->first.second});
   // bellhop's own shutdown costs no attempt: the broker requeues the input.
   if (input != nullptr && !state_.is_draining) {
     retries_.take(*issuer, *input, {.reason = "acknowledged without a reply"});

@@ -57,7 +57,6 @@ class Replies {
   };
   using AwaitedByTag = std::map<std::pair<uint64_t, uint64_t>, Awaited>;  // by generation and tag
 
-  std::pair<Channel*, Input*> find(const ChannelTag& input) const;
   void on_end(const ReplyEnd& end);
   AwaitedByTag::iterator give_up(AwaitedByTag::iterator awaited);
 

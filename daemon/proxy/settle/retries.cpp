@@ -159,11 +159,11 @@ void Retries::pump(Lane& lane) {
 // Null if the broker has the delivery back: after a close, a recover, or when it has cancelled the consumer.
 // For a hop the republisher looks into that cancel, since the input may have gone with its queue.
 const Input* Retries::input_of(const Entry& entry) {
-  Channel* const channel = channels_.find(entry.batch->channel, entry.batch->generation);
-  if (channel == nullptr || !channel->end.is_open_at_broker() ||
-      (!entry.batch->is_hop && channel->revoked.queue_of(entry.tag) != nullptr))
-    return nullptr;
-  return channel->inputs.find(entry.tag);
+  const auto [channel, input] =
+      channels_.find_input({entry.batch->channel, entry.batch->generation, entry.tag});
+  return input != nullptr && (entry.batch->is_hop || channel->revoked.queue_of(entry.tag) == nullptr)
+             ? input
+             : nullptr;
 }
 
 bool Retries::prepare(const Input& input, const Failure& failure) {
@@ -190,11 +190,11 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
   }
   if (!original) return set_aside(*sending, original.error());
   if (entry.batch->is_hop) {
-    return upper_.hop(*channels_.find(entry.batch->channel), sending->input, std::move(original.value()),
-                      entry.batch->reply.get(),
-                      [this, sending](Channel* channel, const Republisher::Outcome& outcome) {
-                        on_hop_answer(*sending, channel, outcome);
-                      });
+    return own_hops_.begin(*channels_.find(entry.batch->channel), sending->input, std::move(original.value()),
+                           entry.batch->reply.get(),
+                           [this, sending](Channel* channel, const Republisher::Outcome& outcome) {
+                             on_hop_answer(*sending, channel, outcome);
+                           });
   }
   Buffer frames;
   auto disposal =

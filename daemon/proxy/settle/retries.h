@@ -24,9 +24,9 @@
 #include <string>
 #include <tuple>
 
-#include "daemon/proxy/halves.h"
 #include "daemon/proxy/republisher.h"
 #include "daemon/proxy/settle/disposal.h"
+#include "daemon/proxy/settle/own_hops.h"
 #include "daemon/proxy/settle/retry_topology.h"
 
 namespace bellhop {
@@ -35,7 +35,7 @@ class Retries {
  public:
   Retries(SessionState& state, SessionHost& host, SessionMemory& memory, Channels& channels, Copies& copies,
           RetryTopology& topology, BrokerExchanges& exchanges, Republisher& republisher,
-          ProxyAcks& proxy_acks, UpperHalf& upper)
+          ProxyAcks& proxy_acks, OwnHops& own_hops)
       : state_(state),
         host_(host),
         memory_(memory),
@@ -45,7 +45,7 @@ class Retries {
         exchanges_(exchanges),
         republisher_(republisher),
         proxy_acks_(proxy_acks),
-        upper_(upper),
+        own_hops_(own_hops),
         jitter_(static_cast<uint32_t>(state.session_id * 2654435761U + 3)) {}
 
   // Takes the input's tag from the client. Nothing else happens before pump(). Precondition: it has a copy.
@@ -117,7 +117,7 @@ class Retries {
   BrokerExchanges& exchanges_;
   Republisher& republisher_;
   ProxyAcks& proxy_acks_;
-  UpperHalf& upper_;
+  OwnHops& own_hops_;
   std::minstd_rand jitter_;
   std::map<std::tuple<std::string, Target, uint32_t>, Lane> lanes_;
   uint64_t sending_bytes_ = 0;
