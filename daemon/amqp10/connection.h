@@ -1,5 +1,5 @@
-// Connection: a session whose two legs speak AMQP 1.0 (ARCHITECTURE.md, "AMQP 1.0 passes through the same
-// relay"). The relay has no sockets, so this session plays both its client and its broker:
+// Connection: a session whose two legs speak AMQP 1.0 (docs/internals/decisions.md, "AMQP 1.0 passes through
+// the same relay"). The relay has no sockets, so this session plays both its client and its broker:
 //
 //   client ──► Front ───────► relay ──► BackOutput ──► broker
 //   client ◄── FrontOutput ◄─ relay ◄── Back ◄──────── broker

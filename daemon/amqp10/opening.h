@@ -1,5 +1,5 @@
 // Opening: the interleaved opening of both legs, from the client's protocol header to the broker's `open`.
-// The rules of ARCHITECTURE.md, "Who may log in", hold.
+// The rules of docs/internals/decisions.md, "Who may log in", hold.
 //
 //   client                bellhop                 broker
 //     SASL header ─────────────────────────────► SASL header

@@ -1,6 +1,7 @@
-// PrivateChannel: the session's own channel of its broker connection, for hops and parks (ARCHITECTURE.md,
-// "Hops and parks have a channel of their own"). It is in confirm mode and always mandatory: the client's
-// channel may be transactional or without confirms, and a bad destination would close it.
+// PrivateChannel: the session's own channel of its broker connection, for hops and parks
+// (docs/internals/decisions.md, "Hops and parks have a channel of their own"). It is in confirm mode and
+// always mandatory: the client's channel may be transactional or without confirms, and a bad destination
+// would close it.
 //
 //   closed ──post──► opening ──open-ok──► selecting ──select-ok──► ready
 //     ▲                                                              │ channel.close

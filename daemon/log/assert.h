@@ -2,7 +2,7 @@
 // own books and must not go on with messages: the log gets the place and the text, and the process aborts.
 //
 // Only for what bellhop itself must have kept. What a client, a broker, a store or a file says is never
-// asserted: it is answered with an error (ARCHITECTURE.md, "What bellhop asserts").
+// asserted: it is answered with an error (docs/internals/decisions.md, "What bellhop asserts").
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// Closing: how a channel ends (ARCHITECTURE.md, "A channel that bellhop closes"). The one place that changes
-// a ChannelClose.
+// Closing: how a channel ends (docs/internals/decisions.md, "A channel that bellhop closes"). The one place
+// that changes a ChannelClose.
 //
 //   the client closes ─► relayed ─► the broker's close-ok goes down, behind the returns ─► forgotten
 //   the broker closes ─► relayed ─► the client's close-ok goes up ──────────────────────► forgotten

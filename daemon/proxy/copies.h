@@ -1,5 +1,6 @@
 // Copies: keeps each unsettled delivery from a queue with a rule as the broker sent it, so that bellhop can
-// publish it again (ARCHITECTURE.md, "A retry sends bellhop's copy"). A claim is only its headers and key.
+// publish it again (docs/internals/decisions.md, "A retry sends bellhop's copy"). A claim is only its headers
+// and key.
 //
 // A copy stays in memory while there is little. Beyond that, new ones are packed into blocks that go to
 // scratch files; the oldest stay, because the client settles those first. If the disk fails, blocks stay in

@@ -53,8 +53,8 @@ struct SessionState {
 
   // Set by the handshake.
   uint32_t frame_bytes_max = proto::frame_min_bytes;  // the client's choice: to it and from it
-  // The broker's own limit, never less: what bellhop itself sends may need it (ARCHITECTURE.md, "The broker's
-  // leg has the broker's frame_max").
+  // The broker's own limit, never less: what bellhop itself sends may need it (docs/internals/decisions.md,
+  // "The broker's leg has the broker's frame_max").
   uint32_t broker_frame_bytes_max = proto::frame_min_bytes;
   // A larger body may come in frames that the client does not take. With equal limits there is none.
   uint64_t relayed_body_bytes_max = ~uint64_t{0};

@@ -1,5 +1,5 @@
 // Standby: stands between a session's relay and its broker when a spool is configured. To the relay it is a
-// broker that does not go away (ARCHITECTURE.md, "A standby answers for a broker that is away").
+// broker that does not go away (docs/internals/decisions.md, "A standby answers for a broker that is away").
 //
 //   relay ─► from_relay() ─► a queue for each channel ─┬─► the broker, with a copy of what may be spooled
 //     ▲                                                ├─► the spool

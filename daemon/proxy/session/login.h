@@ -1,5 +1,5 @@
-// Who may log in, and to which virtual host (ARCHITECTURE.md, "Who may log in"). The rules are the same for
-// every protocol. An error is the text for the client.
+// Who may log in, and to which virtual host (docs/internals/decisions.md, "Who may log in"). The rules are
+// the same for every protocol. An error is the text for the client.
 #pragma once
 
 #include <string>

@@ -1,6 +1,7 @@
-// Session: one client connection and its broker connection, on the loop that it is given (ARCHITECTURE.md, "A
-// session stays on one loop"). It speaks AMQP 0-9-1: it splits frames, and applies back-pressure.
-// Lifecycle decides how the session ends, Upstream talks to the broker, and Relay works on the channels.
+// Session: one client connection and its broker connection, on the loop that it is given
+// (docs/internals/decisions.md, "A session stays on one loop"). It speaks AMQP 0-9-1: it splits frames, and
+// applies back-pressure. Lifecycle decides how the session ends, Upstream talks to the broker, and Relay
+// works on the channels.
 //
 // Every event of the loop (bytes read, posted work, time) is followed by one turn: all whole frames are
 // handled, each leg is flushed once, and what may be read next is decided. Everything a session owns is

@@ -1,5 +1,5 @@
 // HopInputs: decides at a hop's first bytes whether its body is needed, and prepares what is sent in its
-// place (ARCHITECTURE.md, "A payload is stored once").
+// place (docs/internals/decisions.md, "A payload is stored once").
 //
 //   the hop                     its body              what is sent
 //   ends its route              dropped               nothing

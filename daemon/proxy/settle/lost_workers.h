@@ -1,5 +1,5 @@
-// LostWorkers: what becomes of a consumer's unsettled deliveries when it stops or dies (ARCHITECTURE.md, "A
-// crash counts the second time").
+// LostWorkers: what becomes of a consumer's unsettled deliveries when it stops or dies
+// (docs/internals/decisions.md, "A crash counts the second time").
 //
 // 1. A consumer ends when its client closes the channel or the connection, is gone, or makes bellhop close
 //    the channel. Its oldest unsettled delivery is the suspect. The first time that is only remembered; the

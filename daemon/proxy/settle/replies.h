@@ -1,5 +1,5 @@
 // Replies: `advance: reply`. Finds the input of a publish to a ticket, and owns that input until the reply is
-// whole (ARCHITECTURE.md, "bellhop hops for a worker that does not know it").
+// whole (docs/internals/decisions.md, "bellhop hops for a worker that does not know it").
 //
 //   with its worker ─ack─► awaited ─no reply in time─► failed
 //          │ reply            │ reply
