@@ -82,8 +82,8 @@ void Outcomes::apply(AmqpLink& link, uint64_t tag) {
     // A reply has taken it.
     if (!channel->replied.empty()) channel->replied.settle(tag, false);
   } else if (delivery->wish == Wish::requeue) {
-    give_frames();
-    bridge_.relay.requeue(*channel, tag);
+    give_frames();  // they may close the channel, which takes some tags
+    if (channel->tags.owner(tag) == TagWindow::Owner::client) bridge_.relay.requeue(*channel, tag);
   } else if (delivery->wish == Wish::accept || !put_verdict(*channel, tag, *delivery)) {
     put_settle(frames_, link.channel, tag, delivery->wish);
   }

@@ -1,6 +1,8 @@
 // The bookkeeping of delivery tags; what it promises is in the header.
 #include "daemon/broker/tag_window.h"
 
+#include "daemon/log/assert.h"
+
 namespace bellhop {
 
 namespace {
@@ -78,7 +80,10 @@ void TagWindow::advance() {
 
 void TagWindow::give(uint64_t tag, Owner owner) {
   const uint64_t position = find(tag);
-  if (position == nowhere || owner_of(at(position)) == Owner::settled) return;
+  const Owner from = position == nowhere ? Owner::settled : owner_of(at(position));
+  BELLHOP_ASSERT((from == Owner::client && owner == Owner::bellhop) ||
+                     (from == Owner::bellhop && owner == Owner::client),
+                 "a tag passes between the client and bellhop");
   mark(at(position), owner);
   if (owner == Owner::client && position < client_from_) client_from_ = position;
   if (owner == Owner::bellhop && position < own_from_) own_from_ = position;

@@ -40,8 +40,8 @@ void Republisher::begin(Channel& channel, uint64_t input_tag, std::optional<Mess
   transaction->message = std::move(message);
   transaction->pending = Pending(channel.pending);
   transaction->done = std::move(done);
+  if (transaction->input_was_clients) channel.tags.give(input_tag, TagWindow::Owner::bellhop);
   if (transaction->input_was_clients || (transaction->message && transaction->message->is_own)) {
-    channel.tags.give(input_tag, TagWindow::Owner::bellhop);
     if (const std::string* queue = channel.revoked.queue_of(input_tag))
       return check_input(transaction, *queue);
   }

@@ -85,7 +85,8 @@ bool DeliveryFrames::begin(Channel& channel, DeliveryKind kind, const Frame& fra
   } else {
     out.no_ack = true;
   }
-  return true;
+  // A tag that is still in use would get two owners.
+  return out.no_ack || channel.tags.owner(out.tag) == TagWindow::Owner::settled;
 }
 
 bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {

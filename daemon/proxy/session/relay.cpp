@@ -157,7 +157,9 @@ void Relay::end_of_client_frames() {
   // A payload may be too much for a worker before it has the last byte.
   if (state_.client_gone && body_stream_.is_streaming()) {
     const Delivery& streamed = *body_stream_.delivery();
-    if (Channel* const channel = channels_.of(streamed); channel != nullptr && !streamed.no_ack)
+    if (Channel* const channel = channels_.of(streamed);
+        channel != nullptr && !streamed.no_ack &&
+        channel->tags.owner(streamed.tag) != TagWindow::Owner::settled)
       channel->tags.give(streamed.tag, TagWindow::Owner::client);
   }
   replies_.on_client_end();

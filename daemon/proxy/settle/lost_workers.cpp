@@ -22,7 +22,7 @@ bool is_with_worker(const Channel& channel, const Input& input) {
 }  // namespace
 
 void LostWorkers::on_reject(Channel& channel, const Input& input) {
-  BELLHOP_ASSERT(input.consumer != 0 && is_with_worker(channel, input), "a consumer rejects what it holds");
+  BELLHOP_ASSERT(input.consumer != 0, "only a consumer's reject waits for a cancel");
   channel.tags.give(input.tag, TagWindow::Owner::bellhop);
   const uint64_t now_ms = host_.now_ms();
   const auto [found, is_new] = rejects_.try_emplace(channel.generation);

@@ -75,9 +75,9 @@ void Retries::take_hop(Channel& channel, const Input& input, std::shared_ptr<Rep
 }
 
 void Retries::add(Channel& channel, const Input& input, Lane& lane, Batch task) {
-  BELLHOP_ASSERT(input.copy && channel.tags.owner(input.tag) != TagWindow::Owner::settled,
-                 "a delivery that is republished is unsettled and has a copy");
-  channel.tags.give(input.tag, TagWindow::Owner::bellhop);
+  BELLHOP_ASSERT(input.copy, "a delivery that is republished has a copy");
+  if (channel.tags.owner(input.tag) != TagWindow::Owner::bellhop)
+    channel.tags.give(input.tag, TagWindow::Owner::bellhop);
   channel.inputs.end_work(input.tag, state_.events);
   clear_suspicion(state_.shared, input);
   const auto is_bare = [](const Batch& each) {

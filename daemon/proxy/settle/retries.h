@@ -48,8 +48,9 @@ class Retries {
         own_hops_(own_hops),
         jitter_(static_cast<uint32_t>(state.session_id * 2654435761U + 3)) {}
 
-  // Takes the input's tag from the client. Nothing else happens before pump(). Precondition: it has a copy.
-  // On a queue without retries, a retry with a reason fails for good, and one without is requeued.
+  // Takes the input's tag, unless bellhop has it already. Nothing else happens before pump(). Precondition:
+  // it has a copy. On a queue without retries, a retry with a reason fails for good, and one without is
+  // requeued.
   void take(Channel& channel, const Input& input, Failure failure);
   // The same for an input whose step is done: it is sent on, or `reply` is if there is one.
   void take_hop(Channel& channel, const Input& input, std::shared_ptr<Reply> reply);

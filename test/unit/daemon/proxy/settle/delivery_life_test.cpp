@@ -23,22 +23,27 @@ enum class Act : uint8_t {
   reload,
   refusal,
   pause,
-  slow_broker
+  slow_broker,
+  reply,
+  half_reply,
+  long_pause
 };
-constexpr std::array act_names{"ack",   "nack", "reject", "drop",    "hop",   "bad hop",    "cancel",
-                               "close", "loss", "reload", "refusal", "pause", "slow broker"};
+constexpr std::array act_names{"ack",         "nack",  "reject",       "drop",      "hop",     "bad hop",
+                               "cancel",      "close", "loss",         "reload",    "refusal", "pause",
+                               "slow broker", "reply", "half a reply", "long pause"};
 
-void reload(WorkerRig& rig, bool is_odd) {
-  config::Loaded loaded = config::load_text(
-      "broker: { url: 'amqp://user:secret@localhost' }\n" +
-          WorkerRig::yaml(is_odd ? "retry: [2s]" : "retry: [1s, 3s], declare: true", "payload: read"),
-      "test");
+void reload(WorkerRig& rig, const std::string& step, bool is_odd) {
+  config::Loaded loaded =
+      config::load_text("broker: { url: 'amqp://user:secret@localhost' }\n" +
+                            WorkerRig::yaml(is_odd ? "retry: [2s]" : "retry: [1s, 3s], declare: true", step),
+                        "test");
   rig.use(rig.snapshot_of(std::make_shared<const config::Config>(std::move(loaded.config)), {}));
 }
 
 // A new worker gets the message, does these things as far as its channel lives, and is gone.
-void play(WorkerRig& rig, const std::vector<Act>& acts, bool is_odd) {
+void play(WorkerRig& rig, const std::string& step, const std::vector<Act>& acts, bool is_odd) {
   rig.start_worker();
+  const bool replies = step == "advance: reply";
   bool has_closed = false;
   for (const Act act : acts) {
     if (has_closed || !rig.is_channel_open || act == Act::loss) break;
@@ -47,14 +52,18 @@ void play(WorkerRig& rig, const std::vector<Act>& acts, bool is_odd) {
     if (act == Act::ack && has_tag) rig.acknowledge(1);
     if (act == Act::nack && has_tag) rig.nack(1);
     if ((act == Act::reject || act == Act::drop) && has_tag) rig.reject(1, act == Act::reject);
-    if (act == Act::hop || act == Act::bad_hop) rig.hop(1, act == Act::hop ? "" : "changed");
+    if (act == Act::hop) rig.hop(1, replies ? "result" : "");
+    if (act == Act::bad_hop) rig.hop(1, "result");
+    if (act == Act::reply && replies) rig.reply("result");
+    if (act == Act::half_reply && replies) rig.reply(std::nullopt);
+    if (act == Act::long_pause && !rig.holds_confirms) rig.pass_ms(rig.state->config().hold_max_ms);
     if (act == Act::cancel && rig.is_consuming) rig.cancel_consumer();
     if (act == Act::close) rig.close_channel();
-    if (act == Act::reload) reload(rig, is_odd);
+    if (act == Act::reload) reload(rig, step, is_odd);
     if (act == Act::refusal) rig.publishes_to_nack = 3;
     if (act == Act::pause) rig.pass_ms(100);
     if (act == Act::slow_broker) rig.holds_confirms = true;
-    has_closed = act == Act::close;
+    has_closed = act == Act::close || act == Act::half_reply;
   }
   rig.release_confirms();
   rig.vanish();
@@ -67,6 +76,8 @@ TEST_CASE("a delivery is settled once, is never lost, and no order repeats for e
   const char* const given = std::getenv("BELLHOP_TEST_SEED");
   const auto seed = given != nullptr ? std::strtoul(given, nullptr, 10) : std::random_device{}();
   INFO("BELLHOP_TEST_SEED=" << seed);
+  const std::string step = GENERATE(as<std::string>{}, "payload: read", "advance: ack", "advance: reply");
+  INFO(step);
   std::mt19937_64 random(seed);
   for (int story = 0; story < 1000; ++story) {
     std::vector<Act> acts(random() % 7);
@@ -76,17 +87,21 @@ TEST_CASE("a delivery is settled once, is never lost, and no order repeats for e
       told.append(act_names.at(static_cast<size_t>(act))).append("; ");
     }
     INFO(told);
-    WorkerRig rig("retry: [1s, 3s], declare: true", "payload: read");
+    WorkerRig rig("retry: [1s, 3s], declare: true", step);
     rig.put_message(story % 2 == 0 ? "m" : "");
     // Three attempts and one more after a first loss, each of up to two deliveries.
     for (int deliveries = 0; deliveries < 8 && !rig.ready.empty(); ++deliveries) {
-      play(rig, acts, deliveries % 2 != 0);
+      play(rig, step, acts, deliveries % 2 != 0);
       rig.end_waits();
       REQUIRE(rig.ready.size() + rig.dead_letters.size() + rig.results.size() + rig.done + rig.dropped == 1);
     }
-    for (const auto* place : {&rig.ready, &rig.dead_letters, &rig.results}) {
+    for (const auto* place : {&rig.ready, &rig.dead_letters}) {
       for (const ModelMessage& message : *place) REQUIRE(message.body == "job");
     }
+    for (const ModelMessage& message : rig.results)
+      REQUIRE(message.body == (step == "advance: reply" ? "result" : "job"));
+    // Only a worker that makes its own hops can end a run by an acknowledgement.
+    if (step != "payload: read") REQUIRE(rig.done == 0);
     const auto has = [&acts](Act act) { return std::ranges::find(acts, act) != acts.end(); };
     // Only the configuration without `declare` leaves a reject to the broker.
     if (!has(Act::reload)) REQUIRE(rig.dropped == 0);

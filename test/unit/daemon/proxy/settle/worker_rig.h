@@ -98,6 +98,13 @@ class WorkerRig : public Rig {
     proto::put_field(fields, ack_header, static_cast<int64_t>(tag));
     say(publish(1, "bellhop.next", "", body, false, "result", fields));
   }
+  // To the latest delivery. Without a body, the worker stops after the content header.
+  void reply(std::optional<std::string_view> body) {
+    const auto header = proto::decode_content_header(handed.back().header).value();
+    Buffer frames = publish(1, "", header.text(proto::reply_to), body.value_or("?"));
+    if (!body) frames.resize(frames.size() - 1 - proto::frame_overhead_bytes);
+    say(frames);
+  }
   void cancel_consumer() { say(cancel(1, "c")); }
   void close_channel() { say(close(1, 200, "bye")); }
   // Its socket ends. The session lingers until it is settled, and a new one takes its place.
