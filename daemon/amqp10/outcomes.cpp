@@ -55,11 +55,15 @@ void Outcomes::on_disposition(AmqpSession& session, const Composite& disposition
     return true;
   });
   for (const AmqpSession::Place& place : places_) {
+    AmqpLink& link = *bridge_.links.at(place.channel);
     if (session.order.empty()) {
-      apply(*bridge_.links.at(place.channel), place.tag);
-    } else {
-      session.order.push_back({AmqpSession::Step::Kind::outcome, place});
+      apply(link, place.tag);
+      continue;
     }
+    session.order.push_back({AmqpSession::Step::Kind::outcome, place});
+    Channel* const channel = bridge_.channel_of(link);
+    if (Input* const input = channel != nullptr ? channel->inputs.find(place.tag) : nullptr)
+      input->has_queued_outcome = true;
   }
   give_frames();
 }

@@ -16,6 +16,25 @@ uint64_t key_of_place(const HeldRuns::Place& place) {
 
 }  // namespace
 
+HeldRuns::Hop::Hop(HeldRuns& runs, const Place& place) : runs_(runs), key_(key_of_place(place)) {
+  set(HopState::under_way);
+}
+
+HeldRuns::Hop::~Hop() {
+  if (state_ == HopState::under_way) set(HopState::none);
+}
+
+void HeldRuns::Hop::refuse_for_now() {
+  set(HopState::refused_for_now);
+}
+
+void HeldRuns::Hop::set(HopState state) {
+  state_ = state;
+  const std::lock_guard lock(runs_.mutex_);
+  const auto [begin, end] = runs_.holds_.equal_range(key_);
+  for (auto each = begin; each != end; ++each) each->second->hop_state_ = state;
+}
+
 HeldRuns::Hold::Hold(HeldRuns& runs, const Place& place, std::string_view message_id)
     : runs_(runs), key_(key_of_place(place)), message_hash_(std::hash<std::string_view>{}(message_id)) {
   const std::lock_guard lock(runs_.mutex_);

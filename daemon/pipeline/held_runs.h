@@ -1,6 +1,7 @@
 // HeldRuns: the runs of which this sidecar holds an unsettled delivery. They tell a slip that a worker copied
 // onto another message from one that resumes, and an acknowledgement that follows a hop from one that ends
-// its run. Only hashes are kept. Any thread.
+// its run. They also tell an input of a hop that came on another connection. Only hashes are kept. Any
+// thread.
 #pragma once
 
 #include <atomic>
@@ -19,6 +20,27 @@ class HeldRuns {
     uint64_t position = 0;
   };
 
+  enum class HopState : uint8_t { none, under_way, refused_for_now };
+
+  // A hop that does not name its input is under way from a place while this lives. The HeldRuns outlives it.
+  class Hop {
+   public:
+    Hop(HeldRuns& runs, const Place& place);
+    ~Hop();
+    Hop(const Hop&) = delete;
+    Hop& operator=(const Hop&) = delete;
+
+    // The deliveries that are held there remember it, until the next hop.
+    void refuse_for_now();
+
+   private:
+    void set(HopState state);
+
+    HeldRuns& runs_;
+    const uint64_t key_;
+    HopState state_ = HopState::none;
+  };
+
   // One delivery is held while this lives. The HeldRuns outlives it.
   class Hold {
    public:
@@ -28,12 +50,14 @@ class HeldRuns {
     Hold& operator=(const Hold&) = delete;
 
     bool has_hopped() const { return has_hopped_; }
+    HopState hop_state() const { return hop_state_; }
 
    private:
     friend class HeldRuns;
     HeldRuns& runs_;
     const uint64_t key_, message_hash_;
     std::atomic<bool> has_hopped_{false};
+    std::atomic<HopState> hop_state_{HopState::none};
   };
 
   // A delivery is held there, and none with this message id.

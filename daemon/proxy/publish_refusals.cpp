@@ -9,11 +9,13 @@ namespace bellhop {
 void PublishRefusals::refuse(Channel& channel, const PublishJob& job, uint16_t code, const std::string& text,
                              bool closes) {
   const auto facts = [&] { return facts_of(channel.id, job); };
-  const Input* const input = job.hop ? input_of_hop(channel, table_of(job.header())) : nullptr;
+  const bool is_park = job.input != nullptr && job.input->is_park;
+  const bool may_pass = job.may_pass(code) || is_park;
+  if (may_pass && job.ackless != nullptr) job.ackless->refuse_for_now();
+  const auto [holder, input] =
+      job.hop ? input_of_hop(channels_, channel, table_of(job.header())) : FoundInput{};
   if (input != nullptr) {
-    const bool is_park = job.input != nullptr && job.input->is_park;
-    const bool may_pass = job.may_pass(code) || is_park;
-    channel.inputs.note_refused_hop(input->tag, may_pass ? RefusedHop::for_now : RefusedHop::for_good, text);
+    holder->inputs.note_refused_hop(input->tag, may_pass ? RefusedHop::for_now : RefusedHop::for_good, text);
     if (!input->plan->step.empty() && !is_park)
       state_.events.report(event::HopRefused{input->plan->pipeline, input->plan->step}, facts);
   }

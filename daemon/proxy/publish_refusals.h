@@ -12,8 +12,9 @@ namespace bellhop {
 
 class PublishRefusals {
  public:
-  PublishRefusals(const SessionState& state, PublishTracker& tracker, Closing& closing)
-      : state_(state), tracker_(tracker), closing_(closing) {}
+  PublishRefusals(const SessionState& state, const Channels& channels, PublishTracker& tracker,
+                  Closing& closing)
+      : state_(state), channels_(channels), tracker_(tracker), closing_(closing) {}
 
   // `closes`: the channel, also where confirms could say it with a nack.
   void refuse(Channel& channel, const PublishJob& job, uint16_t code, const std::string& text,
@@ -21,6 +22,7 @@ class PublishRefusals {
 
  private:
   const SessionState& state_;
+  const Channels& channels_;
   PublishTracker& tracker_;
   Closing& closing_;
 };

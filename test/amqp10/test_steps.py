@@ -5,6 +5,7 @@ import pytest
 from common import LARGE, QUIET_S, RICH, assert_same_properties, at, bodies_of, send, take
 from support import slips
 from support.amqp10 import Message, message, section
+from support.gate import Gate
 from support.retries import ATTEMPT, ERROR, LONG, REASON, rule, wait_queue
 from support.runs import Tracked, path_of
 
@@ -125,6 +126,41 @@ def test_a_refused_hop_is_rejected_with_its_reason(shop):
     presettled = session.sender(NEXT, settled=True)
     presettled.send(broken)
     assert presettled.wait_ended().condition == "amqp:precondition-failed"
+
+
+def test_a_hop_that_is_refused_for_now_costs_no_attempt(shop, site):
+    line = shop({}, {}, retry=["50ms"])
+    site.direct.call("queue.delete", queue=line.queue("b"))
+    line.start(message(b"order"))
+    worker, hops = line.worker("a"), line.session.sender(NEXT)
+    for _ in range(3):
+        delivery = worker.receive()
+        assert delivery.annotations[ATTEMPT] == 1
+        assert hops.send(hop_of(delivery, b"result")).outcome() != "accepted"
+        delivery.settle("modified", delivery_failed=True)
+
+
+@pytest.mark.parametrize("waits", ["its hop", "its outcome"])
+def test_the_timeout_waits_while_a_store_delays_the_answer(site, begin, bellhop, tmp_path, waits):
+    gate = Gate(tmp_path)
+    line = Shop(site, begin, lambda config: bellhop(config, env=gate.env), {"timeout": "3s"}, {}, {"timeout": "4s"})
+    sender = line.session.sender(NEXT if waits == "its hop" else at(line.queue("b")))
+    line.start(message(b"order"))
+    gate.close(len(LARGE))
+    delivery = line.worker("a").receive()
+    transfer = sender.send(hop_of(delivery, LARGE))
+    if waits == "its outcome":
+        delivery.accept()
+    site.put(line.queue("c"), b"hangs")
+    hung = line.worker("c")
+    hung.receive()
+    hung.wait_ended()
+    gate.open()
+    assert transfer.outcome() == "accepted"
+    if waits == "its hop":
+        delivery.accept()
+    line.assert_empty("a")
+    assert not site.count(line.queue("a.dlq"))
 
 
 def test_a_hop_to_a_missing_queue_is_held(shop, site):

@@ -12,7 +12,10 @@ namespace bellhop {
 // An input, and the channel that it was delivered on. Good until that channel's inputs change.
 struct FoundInput {
   Channel* channel = nullptr;
-  Input* input = nullptr;  // null: there is none
+  const Input* input = nullptr;  // null: there is none
+  ChannelTag place() const {
+    return input != nullptr ? ChannelTag{channel->id, channel->generation, input->tag} : ChannelTag{};
+  }
 };
 
 class Channels {

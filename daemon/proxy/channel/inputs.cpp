@@ -7,10 +7,19 @@
 #include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/proxy/channel/read_facts.h"
-#include "daemon/proxy/context/shared.h"
+#include "daemon/proxy/channel/run_tracking.h"
 #include "proto/table.h"
 
 namespace bellhop {
+
+RefusedHop Input::refused_hop() const {
+  const bool is_for_now = run != nullptr && run->hold.hop_state() == HeldRuns::HopState::refused_for_now;
+  return noted_refusal == RefusedHop::no && is_for_now ? RefusedHop::for_now : noted_refusal;
+}
+
+bool Input::is_answer_under_way() const {
+  return has_queued_outcome || (run != nullptr && run->hold.hop_state() == HeldRuns::HopState::under_way);
+}
 
 void Inputs::add(Input input) {
   if (!entries_) entries_.emplace();
@@ -36,7 +45,8 @@ void Inputs::note_refused_hop(uint64_t tag, RefusedHop how, std::string_view tex
   constexpr std::string_view code_name = "PRECONDITION_FAILED - ";
   Input* const input = find(tag);
   if (input == nullptr) return;
-  input->refused_hop = how;
+  input->noted_refusal = how;
+  refusals_.erase(tag);
   if (text.starts_with(code_name)) text.remove_prefix(code_name.size());
   if (how == RefusedHop::for_good && refusals_.size() < refusals_max)
     refusals_[tag] = cut_text(text, error_reason_bytes_max);

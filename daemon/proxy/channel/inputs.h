@@ -40,15 +40,20 @@ struct Input {
   CopyPlace copy;                                 // if one is kept, once the delivery is whole
   uint32_t consumer = 0;                          // Consumer::serial; 0: it came by basic.get
   uint16_t attempt = 1;
-  RefusedHop refused_hop = RefusedHop::no;
-  bool is_answered : 1 = false;              // its work is counted
-  bool is_redelivered : 1 = false;           // by the broker, within this attempt
-  bool follows_loss : 1 = false;             // its previous attempt lost its worker
-  std::shared_ptr<const Claim> found = {};   // what a store said of a claim to send on, beyond its headers
-  uint32_t arrived_ms = 0;                   // SessionMeter::now_ms
-  uint32_t expires_in_ms = never_expires;    // from its arrival on
-  uint64_t identity = 0;                     // the same for each delivery of this attempt, if crashes count
-  std::shared_ptr<const RunInput> run = {};  // run_tracking.h; null: it is at no run's step
+  RefusedHop noted_refusal = RefusedHop::no;  // by this session
+  bool is_answered : 1 = false;               // its work is counted
+  bool has_queued_outcome : 1 = false;        // AMQP 1.0: it waits behind a publish of another link
+  bool is_redelivered : 1 = false;            // by the broker, within this attempt
+  bool follows_loss : 1 = false;              // its previous attempt lost its worker
+  std::shared_ptr<const Claim> found = {};    // what a store said of a claim to send on, beyond its headers
+  uint32_t arrived_ms = 0;                    // SessionMeter::now_ms
+  uint32_t expires_in_ms = never_expires;     // from its arrival on
+  uint64_t identity = 0;                      // the same for each delivery of this attempt, if crashes count
+  std::shared_ptr<const RunInput> run = {};   // run_tracking.h; null: it is at no run's step
+
+  // Both also know of a hop on another connection.
+  RefusedHop refused_hop() const;
+  bool is_answer_under_way() const;
 };
 
 class Inputs {

@@ -11,6 +11,7 @@
 #include "daemon/base/quota.h"
 #include "daemon/claims/stored_claim.h"
 #include "daemon/metrics/session_meter.h"
+#include "daemon/pipeline/held_runs.h"
 #include "daemon/pipeline/retry.h"
 #include "daemon/proxy/channel/borrowed_frame.h"
 #include "daemon/proxy/channel/reply.h"
@@ -69,6 +70,7 @@ struct PublishJob {
   bool refusal_may_pass = false;  // the same publish may succeed later, as after any 541
   bool may_pass(uint16_t code) const { return code == proto::reply::internal_error || refusal_may_pass; }
   StoredClaim stored;
+  std::unique_ptr<HeldRuns::Hop> ackless;  // of a whole hop with a slip and without bellhop-ack
 
   TransferSlot slot;    // of its upload
   QuotaShare reserved;  // of what hops may collect, until `body` is whole

@@ -6,6 +6,7 @@
 #include "config/queue_names.h"
 #include "daemon/base/epoch.h"
 #include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/return_address.h"
 #include "daemon/pipeline/run_events.h"
 #include "daemon/proxy/channel/read_facts.h"
@@ -93,21 +94,27 @@ void keep_traceparent(Buffer& hop_fields, const Input* input, const proto::Conte
     proto::put_field(hop_fields, proto::traceparent_header, proto::encode_traceparent(*spans->parent));
 }
 
-const Input* input_of_hop(Channel& channel, Bytes header_fields) {
-  if (channel.inputs.empty()) return nullptr;
-  const auto tag = input_tag_of(channel.tags, header_fields);
-  if (tag != 0) return channel.inputs.find(tag.value_or(0));
+FoundInput input_of_hop(const Channels& channels, Channel& channel, Bytes header_fields) {
+  if (const auto tag = input_tag_of(channel.tags, header_fields); tag != 0)
+    return {&channel, channel.inputs.find(tag.value_or(0))};
   const auto slip = proto::RoutingSlip::from(header_fields, {});
-  return slip ? input_at(channel, *slip) : nullptr;
+  if (!slip) return {};
+  if (const Input* const input = input_at(channel, *slip)) return {&channel, input};
+  for (const auto& other : channels.all()) {
+    if (other == nullptr || other.get() == &channel) continue;
+    if (const Input* const input = input_at(*other, *slip)) return {other.get(), input};
+  }
+  return {};
 }
 
-const Input* input_on_any(const Channels& channels, Bytes header_fields) {
-  const auto slip = proto::RoutingSlip::from(header_fields, {});
+std::unique_ptr<HeldRuns::Hop> begin_ackless_hop(const SessionState& state, const PublishJob& job) {
+  if (!job.hop || job.reply != nullptr) return nullptr;
+  const Bytes fields = table_of(job.header());
+  const auto slip =
+      proto::find_field(fields, ack_header) ? std::nullopt : proto::RoutingSlip::from(fields, {});
   if (!slip) return nullptr;
-  for (const auto& channel : channels.all()) {
-    if (const Input* const input = channel != nullptr ? input_at(*channel, *slip) : nullptr) return input;
-  }
-  return nullptr;
+  return std::make_unique<HeldRuns::Hop>(state.shared.held_runs,
+                                         HeldRuns::Place{slip->run_id(), slip->position()});
 }
 
 RunPlace place_in_run(const SessionState& state, const std::string& pipeline,

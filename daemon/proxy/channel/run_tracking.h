@@ -51,11 +51,11 @@ void note_result(proto::SpanFacts& spans, const proto::ContentHeader& hop_header
 // A worker that drops its input's traceparent would cut the run's trace in two, so its hop gets it back.
 void keep_traceparent(Buffer& hop_fields, const Input* input, const proto::ContentHeader& hop_header);
 
-// The input of a hop with these header fields: the one that bellhop-ack names, else one of the client's at
-// the same place of the same run. Null: there is none.
-const Input* input_of_hop(Channel& channel, Bytes header_fields);
-// The same for a worker that publishes on another channel, as all do in AMQP 1.0.
-const Input* input_on_any(const Channels& channels, Bytes header_fields);
+// The input of a hop with these header fields: the one that bellhop-ack names on the hop's channel, else one
+// of the client's at the same place of the same run, on any channel.
+FoundInput input_of_hop(const Channels& channels, Channel& channel, Bytes header_fields);
+// PublishJob::ackless, or null.
+std::unique_ptr<HeldRuns::Hop> begin_ackless_hop(const SessionState& state, const PublishJob& job);
 
 // Of the message with this content header, at this moment. `input` may be null. Precondition: the pipeline is
 // tracked.

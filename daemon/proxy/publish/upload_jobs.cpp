@@ -5,6 +5,7 @@
 
 #include "daemon/base/epoch.h"
 #include "daemon/log/trouble.h"
+#include "daemon/proxy/channel/run_tracking.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -83,7 +84,8 @@ void UploadJobs::refuse(Channel& channel, const config::Plan* plan, uint16_t cod
   job->refused_code = code;
   job->refused_text = std::move(text);
   job->refusal_closes = closes;
-  push(channel, std::move(job));
+  push(channel, job);
+  job->ackless = begin_ackless_hop(state_, *job);
 }
 
 void UploadJobs::push_verdict(Channel& channel) {
@@ -112,6 +114,7 @@ void UploadJobs::add(const std::shared_ptr<PublishJob>& job, Bytes payload) {
 }
 
 void UploadJobs::finish(const std::shared_ptr<PublishJob>& job) {
+  job->ackless = begin_ackless_hop(state_, *job);
   if (job->input != nullptr) hop_inputs_.finish(job->input);
   if (job->upload == nullptr) {
     job->reserved = {};

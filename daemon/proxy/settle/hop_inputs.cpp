@@ -76,8 +76,9 @@ std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) 
   const bool borrows_slip =
       has_copy && (delivery->plan->has_rule || sends_input) && !is_park && !carries_slip(fields);
   // A hop that has copied a ticket gets its input's own reply_to.
-  const Input* const ticketed =
-      parse_ticket(in.content.text(proto::reply_to)) ? input_of_hop(channel, fields) : nullptr;
+  const Input* const ticketed = parse_ticket(in.content.text(proto::reply_to))
+                                    ? input_of_hop(channels_, channel, fields).input
+                                    : nullptr;
   const bool has_ticket = ticketed != nullptr && ticketed->copy;
   if (!is_park && !is_large && !sends_input && !borrows_slip && !has_ticket) return nullptr;
 

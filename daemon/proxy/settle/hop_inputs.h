@@ -16,6 +16,7 @@
 #include <memory>
 
 #include "daemon/pipeline/claim_headers.h"
+#include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/hop_input.h"
 #include "daemon/proxy/publish_tracker.h"
 
@@ -24,9 +25,14 @@ namespace bellhop {
 class HopInputs {
  public:
   // `executor` runs what the stores answer on the session's thread.
-  HopInputs(const SessionState& state, SessionMemory& memory, PublishTracker& tracker, Copies& copies,
-            std::shared_ptr<Executor> executor)
-      : state_(state), memory_(memory), tracker_(tracker), copies_(copies), executor_(std::move(executor)) {}
+  HopInputs(const SessionState& state, const Channels& channels, SessionMemory& memory,
+            PublishTracker& tracker, Copies& copies, std::shared_ptr<Executor> executor)
+      : state_(state),
+        channels_(channels),
+        memory_(memory),
+        tracker_(tracker),
+        copies_(copies),
+        executor_(std::move(executor)) {}
 
   // Once for the hop that is arriving on the channel. Null: its body is kept, and it needs nothing of its
   // input.
@@ -45,6 +51,7 @@ class HopInputs {
   void renew(HopInput& input, std::string key, ClaimHeaders known);
 
   const SessionState& state_;
+  const Channels& channels_;
   SessionMemory& memory_;
   PublishTracker& tracker_;
   Copies& copies_;

@@ -83,6 +83,7 @@ std::string unknown_step_error(const NextStop& next, const Input* input) {
 
 // The broker answers 406 to a message that it never takes, such as one above its max_message_size.
 RefusedHop refusal_of(const Republisher::Outcome& outcome, bool is_park) {
+  if (outcome.is_confirmed()) return RefusedHop::no;
   const bool is_for_good = outcome.kind == Republisher::Outcome::Kind::refused &&
                            outcome.code == proto::reply::precondition_failed && !is_park;
   return is_for_good ? RefusedHop::for_good : RefusedHop::for_now;
@@ -98,7 +99,7 @@ struct Hops::Request {
   proto::ContentHeader header;
   uint64_t input_tag;                 // that bellhop-ack names; 0 without that header
   const Input* input;                 // of that tag; may be null
-  const Input* worked_on;             // the same, or without a tag the one that the slip leads to
+  FoundInput worked_on;               // the same, or without a tag the one that the slip leads to
   HopInput* taken;                    // job.input
   Republisher::Done* done = nullptr;  // null: the hop is the client's
 
@@ -122,6 +123,8 @@ struct Hops::Hop {
   StoredClaim stored;
   MemoryLease memory;
   HopPlaces places;
+  ChannelTag input;
+  std::unique_ptr<HeldRuns::Hop> ackless;
   Republisher::Done done;  // of one that is bellhop's own
 };
 
@@ -143,7 +146,8 @@ void Hops::release(Channel& channel, PublishJob& job) {
         proto::method::basic_publish);
   }
   const Input* const input = channel.inputs.find(*input_tag);
-  const Input* const worked_on = *input_tag != 0 ? input : input_of_hop(channel, header.header_fields());
+  const FoundInput worked_on = input != nullptr ? FoundInput{&channel, input}
+                                                : input_of_hop(channels_, channel, header.header_fields());
   channel.inputs.end_work(*input_tag, state_.events);
   if (input != nullptr) clear_suspicion(state_.shared, *input);
 
@@ -158,10 +162,16 @@ void Hops::release_own(Channel& channel, PublishJob& job, const Input& input, Re
   const proto::Publish publish{next_exchange, plan->pipeline};
   const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
   job.plan = &job.snapshot->routing->find(publish.exchange, publish.routing_key, header.header_fields());
-  const auto refusal =
-      republisher_.is_available()
-          ? start({channel, job, publish, header, input.tag, &input, &input, job.input.get(), &done})
-          : Refusal{proto::reply::internal_error, one_channel_error};
+  const auto refusal = republisher_.is_available() ? start({channel,
+                                                            job,
+                                                            publish,
+                                                            header,
+                                                            input.tag,
+                                                            &input,
+                                                            {&channel, &input},
+                                                            job.input.get(),
+                                                            &done})
+                                                   : Refusal{proto::reply::internal_error, one_channel_error};
   if (!refusal) return;
   state_.events.report(event::HopRefused{plan->pipeline, plan->step}, input);
   done(&channel, {{Republisher::Outcome::Kind::refused, refusal->code, refusal->text}, {}, true});
@@ -171,12 +181,8 @@ std::optional<Hops::Refusal> Hops::start(const Request& request) {
   const auto hop = std::make_shared<Hop>();
   std::optional<Republisher::Message> message;
   if (auto refusal = decide(request, hop->next)) return refusal;
-  const Input* tracked = request.worked_on;
-  if (const config::Pipeline* pipeline = hop->next.pipeline;
-      tracked == nullptr && pipeline != nullptr && pipeline->track)
-    tracked = input_on_any(channels_, request.header.header_fields());
-  if (auto refusal = write(request, tracked, *hop, message)) return refusal;
-  send(request, tracked, hop, std::move(message));
+  if (auto refusal = write(request, *hop, message)) return refusal;
+  send(request, hop, std::move(message));
   return {};
 }
 
@@ -206,10 +212,10 @@ std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next
         "INTERNAL_ERROR - there was no room for a copy of the input, so an empty result cannot stand for it"};
   if (!request.is_park() && !request.sends_input()) {
     std::string error = input_tag == 0 ? ackless_error(next, header, routing) : "";
-    if (error.empty() && header.body_bytes == 0) error = unknown_step_error(next, worked_on);
+    if (error.empty() && header.body_bytes == 0) error = unknown_step_error(next, worked_on.input);
     if (!error.empty()) {
       // PublishRefusals knows the step only by the input.
-      if (next.pipeline != nullptr && worked_on == nullptr)
+      if (next.pipeline != nullptr && worked_on.input == nullptr)
         state_.events.report(event::HopRefused{next.pipeline->name, next.result_of},
                              facts_of(channel.id, job));
       return Refusal{proto::reply::precondition_failed, "PRECONDITION_FAILED - " + error};
@@ -222,7 +228,7 @@ std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next
 }
 
 // Writes the message for the broker: the result, or a park. A slip that ends here has none.
-std::optional<Hops::Refusal> Hops::write(const Request& request, const Input* tracked, Hop& hop,
+std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
                                          std::optional<Republisher::Message>& message) {
   NextStop& next = hop.next;
   HopInput* const taken = request.taken;
@@ -243,7 +249,7 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, const Input* tr
   }
   hop.mandatory = request.publish.mandatory;
   if (next.is_finished) return {};
-  if (!hop.is_park) keep_traceparent(next.fields, tracked, request.header);
+  if (!hop.is_park) keep_traceparent(next.fields, request.worked_on.input, request.header);
   hop.stored = std::move(request.sends_input() ? taken->stored : request.job.stored);
   hop.body = std::move(request.job.body);
   if (request.sends_input() && request.header.body_bytes != 0 && !hop.stored.claim())
@@ -256,7 +262,7 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, const Input* tr
 }
 
 // Keeps what the report and the answer will need, and hands the message to the republisher.
-void Hops::send(const Request& request, const Input* tracked, const std::shared_ptr<Hop>& hop,
+void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
                 std::optional<Republisher::Message> message) {
   const auto& [channel, job, publish, header, input_tag, input, worked_on, taken, done] = request;
   NextStop& next = hop->next;
@@ -265,12 +271,14 @@ void Hops::send(const Request& request, const Input* tracked, const std::shared_
         place_of_park(state_, input, taken->sends_input ? taken->header() : header, message->to.routing_key);
     if (input != nullptr) hop->parked_from = input->plan->queue;
   } else {
-    hop->places = places_of_hop(state_, tracked, with_slip(header, taken), next);
+    hop->places = places_of_hop(state_, worked_on.input, with_slip(header, taken), next);
   }
   if (RunPlace& place = hop->places.hop; place && state_.config().traces)
     note_result(place->spans, header, hop->stored.claim());
   if (const auto* pipeline = std::exchange(next.pipeline, nullptr)) hop->pipeline = pipeline->name;
   hop->channel = channel.id;
+  hop->input = worked_on.place();
+  hop->ackless = std::move(job.ackless);
   hop->size_bytes = header.body_bytes;
   hop->routing_key = publish.routing_key;
   hop->route = job.plan->name;
@@ -286,20 +294,26 @@ void Hops::send(const Request& request, const Input* tracked, const std::shared_
   }
   if (channel.confirm && done == nullptr) hop->client_tag = tracker_.take_local_tag(channel);
   republisher_.begin(channel, input_tag, std::move(message),
-                     [this, hop, tag = worked_on != nullptr ? worked_on->tag : 0](
-                         Channel* alive, const Republisher::Outcome& outcome) {
+                     [this, hop](Channel* alive, const Republisher::Outcome& outcome) {
                        hop->memory.end();
                        report(*hop, outcome);
                        if (hop->done) {
                          hop->done(alive, outcome);
-                       } else if (alive != nullptr) {
-                         if (!outcome.is_confirmed())
-                           alive->inputs.note_refused_hop(tag, refusal_of(outcome, hop->is_park),
-                                                          outcome.text);
-                         answer(*alive, *hop, outcome);
+                       } else {
+                         note_outcome(*hop, outcome);
+                         if (alive != nullptr) answer(*alive, *hop, outcome);
                        }
                        if (outcome.no_queue_has_it) hop->stored.undo();
                      });
+}
+
+// The worker's settlement of the input is judged by its latest hop.
+void Hops::note_outcome(Hop& hop, const Republisher::Outcome& outcome) const {
+  const RefusedHop refusal = refusal_of(outcome, hop.is_park);
+  if (const auto [holder, input] = channels_.find_input(hop.input); input != nullptr)
+    holder->inputs.note_refused_hop(input->tag, refusal, outcome.text);
+  if (hop.ackless != nullptr && refusal == RefusedHop::for_now) hop.ackless->refuse_for_now();
+  hop.ackless.reset();
 }
 
 // Under `payload: read` and `none` only bellhop-ack finds the payload. Empty: this hop does not need it.

@@ -44,13 +44,14 @@ class Hops {
   std::optional<Refusal> decide(const Request& request, NextStop& next);
   std::string ackless_error(const NextStop& next, const proto::ContentHeader& header,
                             const config::RoutingTable& routing) const;
-  std::optional<Refusal> write(const Request& request, const Input* tracked, Hop& hop,
+  std::optional<Refusal> write(const Request& request, Hop& hop,
                                std::optional<Republisher::Message>& message);
   Result<Republisher::Message> park_of_input(const HopInput& input, std::string queue,
                                              std::string_view reason) const;
   bool put_hop(Republisher::Message& message, const Hop& hop, const Request& request);
-  void send(const Request& request, const Input* tracked, const std::shared_ptr<Hop>& hop,
+  void send(const Request& request, const std::shared_ptr<Hop>& hop,
             std::optional<Republisher::Message> message);
+  void note_outcome(Hop& hop, const Republisher::Outcome& outcome) const;
   void report(Hop& hop, const Republisher::Outcome& outcome) const;
   void answer(Channel& channel, Hop& hop, const Republisher::Outcome& outcome);
   void hand_back(Channel& channel, Hop& hop, std::string_view exchange, const Republisher::Outcome& outcome);

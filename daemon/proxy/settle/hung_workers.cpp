@@ -45,9 +45,10 @@ void HungWorkers::check_channel(Channel& channel, const OldestOfConsumers& befor
     if (oldest_.contains(key) || !input.copy || channel.tags.owner(input.tag) != TagWindow::Owner::client)
       return;
     const auto known = before.find(key);
-    const uint64_t since_ms = !is_held_up && known != before.end() && known->second.tag == input.tag
-                                  ? known->second.since_ms
-                                  : now_ms;
+    const uint64_t since_ms =
+        !is_held_up && !input.is_answer_under_way() && known != before.end() && known->second.tag == input.tag
+            ? known->second.since_ms
+            : now_ms;
     oldest_[key] = {input.tag, since_ms};
     show_age(input);
     const uint64_t timeout_ms = input.plan->timeout_ms;
@@ -58,6 +59,8 @@ void HungWorkers::check_channel(Channel& channel, const OldestOfConsumers& befor
       return;
     }
     timed_out = input.plan;
+    // The step is done, and its worker waits to try the hop again.
+    if (input.refused_hop() == RefusedHop::for_now) return retries_.take(channel, input, {});
     retries_.take(channel, input, {.reason = "timeout", .cause = RetryReason::timeout});
   });
   if (timed_out == nullptr) return;

@@ -121,7 +121,7 @@ void LostWorkers::on_channel_end(Channel& channel, bool is_clients_doing) {
   channel.inputs.for_each([&](const Input& input) {
     if (!is_with_worker(channel, input)) return;
     const bool is_oldest = seen.insert(input.consumer).second;
-    if (input.copy && input.refused_hop == RefusedHop::for_good) return fail(channel, input, {});
+    if (input.copy && input.refused_hop() == RefusedHop::for_good) return fail(channel, input, {});
     if (is_first_call && is_oldest && is_clients_doing &&
         (input.consumer == 0 ? has_lease_expired : is_first_end_of(channel, input.consumer)))
       accuse(channel, input);
@@ -137,7 +137,7 @@ void LostWorkers::on_client_end() {
 // fault.
 bool LostWorkers::accuse(Channel& channel, const Input& suspect) {
   const config::QueuePlan& plan = *suspect.plan;
-  if (!suspect.copy || !plan.counts_crashes() || suspect.refused_hop != RefusedHop::no ||
+  if (!suspect.copy || !plan.counts_crashes() || suspect.refused_hop() != RefusedHop::no ||
       state_.is_draining || channel.revoked.queue_of(suspect.tag) != nullptr || !topology_.has_retries(plan))
     return false;
   Shared& shared = state_.shared;

@@ -120,7 +120,7 @@ void Replies::on_end(const ReplyEnd& end) {
   if (input == nullptr) return;
   // The reply was cut off. A worker that dies over it is judged like any other that dies.
   if (has_client_ended_) return issuer->tags.give(input->tag, TagWindow::Owner::client);
-  input->refused_hop = RefusedHop::for_now;
+  issuer->inputs.note_refused_hop(input->tag, RefusedHop::for_now, {});
   retries_.take(*issuer, *input, {});
 }
 

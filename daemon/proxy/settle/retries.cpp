@@ -46,9 +46,9 @@ Retries::Lane& Retries::lane_of(const std::string& queue, Target target, uint32_
 // Adds what bellhop knows of the input to what the worker said.
 void Retries::complete(const Channel& channel, const Input& input, Failure& failure) {
   if (failure.verdict != Verdict::retry) return;
-  if (input.refused_hop == RefusedHop::for_good && failure.reason.empty())
+  if (input.refused_hop() == RefusedHop::for_good && failure.reason.empty())
     failure.reason = channel.inputs.refusal_of(input.tag);
-  if (input.refused_hop == RefusedHop::for_now && failure.cause == RetryReason::attempt_failed)
+  if (input.refused_hop() == RefusedHop::for_now && failure.cause == RetryReason::attempt_failed)
     failure.cause = RetryReason::hop_refused;
   const auto delay_ms = delay_of(input, failure);
   const auto left_ms = life_left_ms(state_, input);

@@ -102,7 +102,7 @@ bool Settler::take_acked(Channel& channel, uint64_t tag) {
     return true;
   }
   // A hop without bellhop-ack has taken the reply's place.
-  if (input->run != nullptr && input->run->hold.has_hopped() && input->refused_hop == RefusedHop::no)
+  if (input->run != nullptr && input->run->hold.has_hopped() && input->refused_hop() == RefusedHop::no)
     return false;
   replies_.await(channel, *input);
   return true;
@@ -129,7 +129,7 @@ bool Settler::take_nacked(Channel& channel, uint64_t tag, bool requeue, bool is_
   if (input == nullptr) return false;
   lost_workers_.read_doors_refusal(channel);
   const config::QueuePlan& plan = *input->plan;
-  const bool has_hopped = input->refused_hop != RefusedHop::no;
+  const bool has_hopped = input->refused_hop() != RefusedHop::no;
   if (input->copy) {
     if (has_hopped) topology_.on_refused_hop(input->plan);
     // After a refused hop the step's work is done, however the worker's library words its nack. An HTTP
@@ -147,7 +147,7 @@ bool Settler::take_nacked(Channel& channel, uint64_t tag, bool requeue, bool is_
 }
 
 bool Settler::take_for_retry(Channel& channel, const Input& input, bool may_precede_cancel) {
-  if (input.refused_hop != RefusedHop::for_good) {
+  if (input.refused_hop() != RefusedHop::for_good) {
     // The HTTP door retries by bellhop.retry, and requeues only what is to cost no attempt.
     if (state_.local != nullptr || !topology_.has_retries(*input.plan)) return false;
     if (input.consumer != 0 && !channel.consumers.is_consuming(input.consumer))
@@ -204,7 +204,7 @@ void Settler::on_verdict(Channel& channel, const PublishJob& job) {
             "with `retry`, `payload`, `undo` or `track`");
   }
   lost_workers_.read_doors_refusal(channel);
-  if (input->refused_hop != RefusedHop::no) topology_.on_refused_hop(input->plan);
+  if (input->refused_hop() != RefusedHop::no) topology_.on_refused_hop(input->plan);
   const bool is_reject = tracker_.take_intent(channel) == PublishIntent::reject;
   const uint64_t client_tag = channel.confirm ? tracker_.take_local_tag(channel) : 0;
   Failure failure{exchange == retry_exchange ? Verdict::retry
@@ -219,7 +219,7 @@ void Settler::on_verdict(Channel& channel, const PublishJob& job) {
       tracker_.settle_local(alive, client_tag, false);
     };
   }
-  if (failure.verdict != Verdict::retry || input->refused_hop == RefusedHop::for_good ||
+  if (failure.verdict != Verdict::retry || input->refused_hop() == RefusedHop::for_good ||
       topology_.has_retries(*input->plan))
     return retries_.take(channel, *input, std::move(failure));
   requeue(channel, tag);
