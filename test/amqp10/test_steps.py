@@ -1,11 +1,14 @@
 """Slips, the three kinds of `advance`, retries, lost workers and undo for workers that speak AMQP 1.0."""
 
+import time
+
 import pytest
 
 from common import LARGE, QUIET_S, RICH, assert_same_properties, at, bodies_of, send, take
 from support import slips
 from support.amqp10 import Message, message, section
 from support.gate import Gate
+from support.rabbitmq import wait_until
 from support.retries import ATTEMPT, ERROR, LONG, REASON, rule, wait_queue
 from support.runs import Tracked, path_of
 
@@ -211,6 +214,21 @@ def test_a_failed_message_is_retried_and_then_a_dead_letter(site, begin, bellhop
     dead = take(session, f"{queue}.dlq")
     assert (dead.body, dead.annotations[ERROR]) == (body, "exhausted 3 attempts")
     assert_same_properties(dead, sent)
+
+
+def test_a_retry_that_expires_in_its_queue_fails_and_costs_no_credit(site, begin, bellhop):
+    queue = site.queue()
+    session = begin(bellhop(rule(queue, "200ms")))
+    worker = session.receiver(at(queue), credit=1)
+    site.put(queue, b"job", expiration="4000")
+    worker.receive().settle("modified", delivery_failed=True)
+    end = time.monotonic() + 4.2
+    site.wait_count(queue, 1)
+    site.put(queue, b"fresh")
+    wait_until(lambda: time.monotonic() > end, what="the end of the expiration")
+    assert take(session, queue).body == b"fresh"
+    site.wait_count(f"{queue}.dlq", 1)
+    assert take(session, f"{queue}.dlq").headers[ERROR] == "expired"
 
 
 def test_workers_of_both_protocols_share_the_attempts(site, begin, bellhop):

@@ -42,6 +42,7 @@ struct DeliveryAssembly : Settlement {
   config::PayloadMode payload = config::PayloadMode::change;  // as this client gets it
   CopyDraft copy;
   bool has_copy = false;                // also once it is whole
+  bool is_expired = false;              // with a copy: it fails once that is whole
   bool digests_body = false;            // it has no message id, so its body is part of Input::identity
   std::unique_ptr<MessageFacts> facts;  // relaying; null: nobody watched
   std::unique_ptr<Sent> match;          // a return: the publish it belongs to

@@ -91,6 +91,14 @@ uint32_t expires_in_ms(const proto::ContentHeader& header, const Attempt& attemp
       std::clamp<int64_t>(life_ms.value_or(Input::never_expires), 0, Input::never_expires));
 }
 
+// The waiting copy has no expiration that the broker could see. Earlier releases wrote `expires-at` after a
+// refused hop too: such a wait is for the first attempt, or ends after that time.
+bool has_expired(const Attempt& attempt) {
+  const WaitFacts& wait = attempt.wait;
+  return wait.expires_at_ms != 0 && attempt.number > 1 && wait.due_at_ms <= wait.expires_at_ms &&
+         wait.expires_at_ms <= epoch_ms();
+}
+
 GetRule rule_of_get(const DeliveryAssembly& out, const Attempt& attempt,
                     const config::RoutingTable& routing) {
   const config::QueuePlan& plan = *out.plan;
@@ -172,7 +180,10 @@ bool Arrivals::on_header(Channel& channel) {
   note_wait(input, report_wait(state_.events, channel, attempt, is_repeated));
   if (!is_input || out.plan == nullptr) return true;
   add_input(channel, std::move(input), attempt);
+  out.is_expired = out.has_copy && has_expired(attempt);
+  if (out.is_expired) keep_from_client(channel);
   if (out.has_copy) begin_copy(channel, attempt);
+  if (out.is_expired) return false;
   // An HTTP client has no connection to reply on.
   if (out.plan->advance == config::Advance::reply && state_.local == nullptr) add_ticket(channel);
   return true;
@@ -197,7 +208,7 @@ void Arrivals::add_input(Channel& channel, Input input, const Attempt& attempt) 
 
 void Arrivals::begin_copy(Channel& channel, const Attempt& attempt) {
   DeliveryAssembly& out = channel.out;
-  if (state_.local != nullptr && out.plan->takes_verdicts())
+  if (state_.local != nullptr && !out.is_expired && out.plan->takes_verdicts())
     state_.local->report_rule(channel.id, rule_of_get(out, attempt, *state_.snapshot->routing));
   Copies::begin(out.copy, attempt, out.header.payload(), out.body_bytes);
   if (out.body_bytes == 0) on_body(channel, {}, true);
@@ -226,13 +237,16 @@ void Arrivals::on_body(Channel& channel, Bytes payload, bool is_last) {
   if (out.digests_body) input->identity = identity_with(input->identity, payload);
   if (!is_last) return;
   input->copy = std::move(place);
+  if (out.is_expired && channel.tags.owner(out.tag) == TagWindow::Owner::bellhop) {
+    input->is_answered = true;  // no worker has spent time on it
+    return retries_.take(channel, *input, {Verdict::expire});
+  }
   if (input->is_redelivered && input->consumer != 0 && state_.shared.witnesses.has(input->identity))
     channel.one_at_a_time.add(out.tag, state_.meter.now_ms);
 }
 
 void Arrivals::defer(Channel& channel) {
   const DeliveryAssembly& out = channel.out;
-  channel.tags.add(out.tag, TagWindow::Owner::bellhop);
   if (deferred_.empty()) {
     tell_trouble("deliveries deferred", out.plan->queue,
                  "no room for copies of unsettled deliveries, further ones are requeued when there is: give "
@@ -244,7 +258,12 @@ void Arrivals::defer(Channel& channel) {
     deferred_.push_back({channel.id, channel.generation, out.tag, 0, 0});
   deferred_.back().count++;
   deferred_.back().bytes += out.header.view().size() + out.body_bytes;
-  if (out.kind != DeliveryKind::get_ok) return;
+  keep_from_client(channel);
+}
+
+void Arrivals::keep_from_client(Channel& channel) {
+  channel.tags.add(channel.out.tag, TagWindow::Owner::bellhop);
+  if (channel.out.kind != DeliveryKind::get_ok) return;
   if (!channel.gets_awaited.empty()) channel.gets_awaited.pop_front();
   Buffer empty;
   proto::put_empty_method(empty, proto::method::basic_get_empty, channel.id, 1);

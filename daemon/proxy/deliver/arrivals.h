@@ -1,5 +1,6 @@
 // Arrivals: the first look at a delivery from a queue with a plan, or one that comes back from its wait. It
-// restores what the wait changed, notes the input, makes the copy, and adds the ticket for a reply.
+// restores what the wait changed, notes the input, makes the copy, and adds the ticket for a reply. A retry
+// that has expired meanwhile fails here, and no worker sees it.
 //
 // Without room for copies the broker is not read. That cannot last: the confirm that would make room may
 // stand behind further deliveries, and RabbitMQ resets a connection that it cannot write to for half a
@@ -15,23 +16,25 @@
 #include "daemon/proxy/channel/client_writer.h"
 #include "daemon/proxy/copies.h"
 #include "daemon/proxy/proxy_acks.h"
-#include "daemon/proxy/settle/retry_topology.h"
+#include "daemon/proxy/settle/retries.h"
 
 namespace bellhop {
 
 class Arrivals {
  public:
   Arrivals(SessionState& state, SessionHost& host, Channels& channels, ClientWriter& to_client,
-           ProxyAcks& proxy_acks, Copies& copies, RetryTopology& topology)
+           ProxyAcks& proxy_acks, Copies& copies, RetryTopology& topology, Retries& retries)
       : state_(state),
         host_(host),
         channels_(channels),
         to_client_(to_client),
         proxy_acks_(proxy_acks),
         copies_(copies),
-        topology_(topology) {}
+        topology_(topology),
+        retries_(retries) {}
 
-  // `channel.out` has its method and header. False: it is deferred, and its frames are to be dropped.
+  // `channel.out` has its method and header. False: it is deferred or has expired, and its frames are to be
+  // dropped.
   bool on_header(Channel& channel);
   // Precondition: channel.out.copy.is_active.
   void on_body(Channel& channel, Bytes payload, bool is_last);
@@ -53,6 +56,7 @@ class Arrivals {
   void begin_copy(Channel& channel, const Attempt& attempt);
   void add_ticket(Channel& channel);
   void defer(Channel& channel);
+  void keep_from_client(Channel& channel);
   void requeue_batch();
 
   SessionState& state_;
@@ -62,6 +66,7 @@ class Arrivals {
   ProxyAcks& proxy_acks_;
   Copies& copies_;
   RetryTopology& topology_;
+  Retries& retries_;
   std::optional<uint64_t> full_since_ms_;
   bool reads_on_ = false;
   std::list<Deferred> deferred_;

@@ -54,7 +54,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       settler_(state, to_broker_, proxy_acks_, tracker_, closing_, refusals_, topology_, retries_, replies_,
                lost_workers_),
       handover_(tracker_, proxy_acks_, state.events),
-      arrivals_(state, host, channels_, to_client_, proxy_acks_, copies_, topology_),
+      arrivals_(state, host, channels_, to_client_, proxy_acks_, copies_, topology_, retries_),
       fetcher_(state, host, channels_, memory, slots_, executor),
       spill_(state, host, channels_, memory, closing_, executor),
       body_stream_(state, host, to_client_, client_outbox, executor),

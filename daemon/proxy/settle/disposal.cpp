@@ -1,5 +1,6 @@
 #include "daemon/proxy/settle/disposal.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "config/queue_names.h"
@@ -22,7 +23,8 @@ Disposal failed_for_good(const Attempt& attempt, const Failure& failure) {
     disposal.reason = failure.reason.empty() ? "failed by its worker" : failure.reason;
   } else if (failure.verdict == Verdict::expire) {
     disposal.failure = FailureReason::expired;
-    disposal.reason = failure.reason.empty() ? "expired" : "expired: " + failure.reason;
+    const std::string& last = failure.reason.empty() ? attempt.last_reason : failure.reason;
+    disposal.reason = last.empty() ? "expired" : "expired: " + last;
   } else {
     disposal.failure = FailureReason::rejected;
     disposal.reason = "rejected by its worker";
@@ -59,12 +61,13 @@ Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input
     disposal.reason = failure.reason;
     disposal.delay_ms = *delay_ms;
     disposal.retry = failure.cause;
-    const auto left_ms = life_left_ms(state, input);
-    is_written =
-        put_retry(frames, on, attempt, *delay_ms,
-                  attempt.number + (failure.cause == RetryReason::hop_refused ? 0 : 1), failure.reason,
-                  {epoch_ms() + *delay_ms, left_ms ? epoch_ms() + *left_ms : 0,
-                   failure.cause == RetryReason::worker_lost});
+    // After a refused hop the step was done in time, so the expiration starts anew with the next delivery.
+    const bool counts = failure.cause != RetryReason::hop_refused;
+    const auto left_ms = counts ? life_left_ms(state, input) : std::nullopt;
+    const int64_t now_ms = epoch_ms();
+    is_written = put_retry(frames, on, attempt, *delay_ms, attempt.number + (counts ? 1 : 0), failure.reason,
+                           {now_ms + *delay_ms, left_ms ? now_ms + std::max<int64_t>(*left_ms, *delay_ms) : 0,
+                            failure.cause == RetryReason::worker_lost});
   } else {
     disposal = failed_for_good(attempt, failure);
     const auto run_id = state.uuids.next();

@@ -18,7 +18,7 @@ enum class Verdict : uint8_t {
   fail,         // bellhop.fail
   reject,       // a nack or reject without requeue
   dead_letter,  // the same after a refused hop: the step is done, so no undo starts
-  expire,       // a retry whose delay would outlast the message's expiration
+  expire,       // a retry that would come, or has come, after the message's expiration
 };
 
 struct Failure {
