@@ -133,6 +133,8 @@ struct FetchRequest {
 class Copy {
  public:
   virtual ~Copy() = default;
+  // Grows with each piece that is read or written, so that a slow store can be told from one that hangs.
+  virtual uint64_t progress() const = 0;
 };
 
 struct CopyResult {

@@ -22,6 +22,7 @@ class ObjectCopy : public Copy {
   // Begins, with ClaimStore::copy's contract.
   ObjectCopy(StoreBackend& store, const std::string& key, Expected expected,
              std::shared_ptr<Executor> executor, std::function<void(CopyResult)> done);
+  uint64_t progress() const override { return alive_->pieces + offset_; }
 
  private:
   void on_server_copy(const std::string& key);

@@ -5,9 +5,13 @@
 #include <string>
 #include <vector>
 
+#include "daemon/base/fixed_wait.h"
 #include "daemon/proxy/context/snapshot.h"
 
 namespace bellhop {
+
+// A store that says nothing for so long is told of, and nothing that can go on without it waits for it.
+inline const uint64_t stalled_after_ms = fixed_wait_ms("silent_store", 10000);
 
 // Whether consume.stores allows it.
 bool may_ask_store(const config::Config& config, const std::string& store);

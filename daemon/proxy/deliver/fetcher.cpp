@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "daemon/base/backoff.h"
-#include "daemon/base/fixed_wait.h"
 #include "daemon/claims/memory_object.h"
 #include "daemon/claims/payload_codec.h"
 #include "daemon/pipeline/claim_headers.h"
@@ -24,8 +23,6 @@ namespace {
 
 constexpr Backoff backoff{200, 10000};
 constexpr uint64_t look_every_ms = 1000;
-// A store that says nothing for so long is told of, and nothing that can go on without it waits for it.
-const uint64_t stalled_after_ms = fixed_wait_ms("silent_store", 10000);
 constexpr int64_t worn_from = 2;  // quorum queues: so many deliveries before this one
 
 void read_claim_headers(Delivery& delivery) {

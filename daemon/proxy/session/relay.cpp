@@ -43,7 +43,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       copies_(state, host, memory, executor),
       returned_starts_(state, channels_, to_client_, tracker_, exchanges_, closing_),
       hops_(state, channels_, memory, republisher_, exchanges_, tracker_, closing_, refusals_, *this),
-      hop_inputs_(state, channels_, memory, tracker_, copies_, executor),
+      hop_inputs_(state, host, channels_, memory, tracker_, copies_, executor),
       own_hops_(state, channels_, hop_inputs_, hops_),
       topology_(state, host, private_channel_.get(), exchanges_),
       retries_(state, host, memory, channels_, copies_, topology_, exchanges_, republisher_, proxy_acks_,

@@ -10,12 +10,13 @@
 namespace bellhop {
 
 ClaimRenewal::ClaimRenewal(std::shared_ptr<const Snapshot> snapshot, std::string key, ClaimHeaders known,
-                           std::shared_ptr<Executor> executor, Done done)
+                           std::shared_ptr<Executor> executor, uint64_t now_ms, Done done)
     : snapshot_(std::move(snapshot)),
       key_(std::move(key)),
       known_(std::move(known)),
       executor_(std::move(executor)),
-      done_(std::move(done)) {}
+      done_(std::move(done)),
+      progress_at_ms_(now_ms) {}
 
 void ClaimRenewal::start() {
   const std::shared_ptr<ClaimStore> named = snapshot_->stores->find(known_.store);
@@ -28,6 +29,16 @@ void ClaimRenewal::start() {
     failure_ = {FetchFailure::Kind::unavailable,
                 "claim " + key_ + ": store '" + known_.store + "' is not configured"};
   ask();
+}
+
+uint64_t ClaimRenewal::silent_ms(uint64_t now_ms) {
+  const uint64_t progress = stores_.size() + next_store_ + (copy_ != nullptr ? 1 + copy_->progress() : 0);
+  if (std::exchange(progress_, progress) != progress) progress_at_ms_ = now_ms;
+  return now_ms - progress_at_ms_;
+}
+
+void ClaimRenewal::give_up() {
+  end({}, {FetchFailure::Kind::unavailable, "claim " + key_ + ": its store did not answer"});
 }
 
 // The writer may have another name for one of the stores here. Then the shortest retention counts.

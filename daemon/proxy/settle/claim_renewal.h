@@ -24,11 +24,17 @@ class ClaimRenewal {
   using Done = std::function<void(StoredClaim stored, FetchFailure failure)>;
 
   ClaimRenewal(std::shared_ptr<const Snapshot> snapshot, std::string key, ClaimHeaders known,
-               std::shared_ptr<Executor> executor, Done done);
+               std::shared_ptr<Executor> executor, uint64_t now_ms, Done done);
   bool needs_store() const { return known_.store.empty() || how(known_.store) != SendOn::as_it_is; }
   // Calls `done` once, at once if no store is needed, and never after this is destroyed. `done` may destroy
   // it.
   void start();
+  // For how long no store has answered or moved a piece, as far as calls of this have seen.
+  uint64_t silent_ms(uint64_t now_ms);
+  // Ends it as unavailable. The caller must destroy it before a store can answer.
+  void give_up();
+
+  bool is_stalled = false;  // its store has been silent for so long that other hops may overtake
 
  private:
   void ask();
@@ -49,6 +55,7 @@ class ClaimRenewal {
   size_t next_store_ = 0;
   FetchFailure failure_{FetchFailure::Kind::missing, {}};  // the most telling so far
   std::unique_ptr<Copy> copy_;
+  uint64_t progress_ = 0, progress_at_ms_;
   const std::shared_ptr<int> alive_ = std::make_shared<int>(0);  // for a late stat
 };
 

@@ -25,9 +25,10 @@ namespace bellhop {
 class HopInputs {
  public:
   // `executor` runs what the stores answer on the session's thread.
-  HopInputs(const SessionState& state, const Channels& channels, SessionMemory& memory,
+  HopInputs(const SessionState& state, SessionHost& host, const Channels& channels, SessionMemory& memory,
             PublishTracker& tracker, Copies& copies, std::shared_ptr<Executor> executor)
       : state_(state),
+        host_(host),
         channels_(channels),
         memory_(memory),
         tracker_(tracker),
@@ -41,7 +42,8 @@ class HopInputs {
   std::shared_ptr<HopInput> of_own_hop(const Input& delivery, Original original, bool sends_input);
   // Its last byte came.
   void finish(const std::shared_ptr<HopInput>& input);
-  // Starts the renewals that waited for others to end. Once a turn. True: it started one.
+  // Starts the renewals that waited for others to end, and gives up those whose store hangs. Once a turn.
+  // True: it did either.
   bool pump();
 
  private:
@@ -49,8 +51,10 @@ class HopInputs {
   void keep(HopInput& input, Original original);
   void prepare(HopInput& input);
   void renew(HopInput& input, std::string key, ClaimHeaders known);
+  bool check_silence();
 
   const SessionState& state_;
+  SessionHost& host_;
   const Channels& channels_;
   SessionMemory& memory_;
   PublishTracker& tracker_;
@@ -58,6 +62,7 @@ class HopInputs {
   const std::shared_ptr<Executor> executor_;
   // Those that need a store: each running one may hold files and a piece of a payload.
   std::list<std::weak_ptr<ClaimRenewal>> running_, waiting_;
+  uint64_t next_check_ms_ = 0;
 };
 
 }  // namespace bellhop

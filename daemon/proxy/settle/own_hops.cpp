@@ -1,8 +1,10 @@
 #include "daemon/proxy/settle/own_hops.h"
 
+#include <set>
 #include <utility>
 
 #include "daemon/pipeline/reply.h"
+#include "daemon/proxy/settle/claim_renewal.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -18,11 +20,20 @@ void OwnHops::begin(Channel& channel, const Input& input, Original original, Rep
 }
 
 bool OwnHops::pump() {
+  if (waiting_.empty()) return false;
   bool has_sent = false;
-  for (; !waiting_.empty() && !waiting_.front().taken->is_pending() && !state_.ending; has_sent = true) {
-    Waiting hop = std::move(waiting_.front());
-    waiting_.pop_front();
+  std::set<uint16_t> held_channels;
+  for (auto each = waiting_.begin(); each != waiting_.end() && !state_.ending;) {
+    const auto& renewal = each->taken->renewal;
+    if (renewal != nullptr && !renewal->is_stalled) held_channels.insert(each->input.channel);
+    if (renewal != nullptr || held_channels.contains(each->input.channel)) {
+      ++each;
+      continue;
+    }
+    Waiting hop = std::move(*each);
+    each = waiting_.erase(each);
     send(std::move(hop));
+    has_sent = true;
   }
   return has_sent;
 }

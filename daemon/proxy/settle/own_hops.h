@@ -1,6 +1,6 @@
 // OwnHops: the hops that bellhop makes for a worker, after its acknowledgement or its reply. Each is put
-// into the form of a client's hop, and hops.h sends it. They keep their order while a claim is renewed.
-// settle/retries.h decides when to try one. One thread (the session's).
+// into the form of a client's hop, and hops.h sends it. A channel's hops keep their order while a claim is
+// renewed, unless its store hangs. settle/retries.h decides when to try one. One thread (the session's).
 #pragma once
 
 #include <list>

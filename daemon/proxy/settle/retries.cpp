@@ -302,6 +302,12 @@ void Retries::on_hop_answer(Sending& sending, Channel* channel, const Republishe
     host_.wake_within(0);
     return take(*channel, *input, {});
   }
+  // One try has used up its time, as when a store hangs. A second one would hold up the lane as long again.
+  if (outcome.code == proto::reply::internal_error && !sending.lane->is_held() &&
+      host_.now_ms() >= sending.entry.batch->began_ms + state_.config().hold_max_ms) {
+    end(sending);
+    return give_up(sending.entry);
+  }
   if (sending.round == sending.lane->round) topology_.on_refused_hop(input->plan);
   if (outcome.kind == Kind::nacked && sending.lane->is_held()) republisher_.renew_channel();
   std::string why = outcome.text;
