@@ -59,9 +59,12 @@ void HungWorkers::check_channel(Channel& channel, const OldestOfConsumers& befor
       return;
     }
     timed_out = input.plan;
-    // The step is done, and its worker waits to try the hop again.
-    if (input.refused_hop() == RefusedHop::for_now) return retries_.take(channel, input, {});
-    retries_.take(channel, input, {.reason = "timeout", .cause = RetryReason::timeout});
+    // After a refusal for now the step is done, so no attempt counts. Without retries the close requeues it.
+    if (input.refused_hop() != RefusedHop::for_now) {
+      retries_.take(channel, input, {.reason = "timeout", .cause = RetryReason::timeout});
+    } else if (!input.plan->retry_ms.empty()) {
+      retries_.take(channel, input, {});
+    }
   });
   if (timed_out == nullptr) return;
   closing_.close(channel, proto::reply::precondition_failed,
