@@ -2,7 +2,9 @@
 
 import json
 import pathlib
+import re
 import subprocess
+import time
 
 import pytest
 import scenario
@@ -63,6 +65,12 @@ def assert_goes_on(site, then, state, *path):
     assert site.history(then["run"]) == expected
 
 
+def unexpired(message):
+    """A waiting retry whose expiration ends in an hour, however old its recording is."""
+    field, end_ms = b"\x0aexpires-atl".hex(), int(time.time() * 1000) + 3_600_000
+    return {**message, "header": re.sub(field + ".{16}", f"{field}{end_ms:016x}", message["header"])}
+
+
 def test_the_first_release_with_rules_is_there():
     assert HERE / "82f575b" in RELEASES
 
@@ -78,7 +86,7 @@ def test_encrypted_and_compressed_objects_are_restored(site, recorded):
 
 def test_waiting_retries_come_back_and_keep_their_count(site, recorded):
     for name in ("mail", "retrying"):
-        site.put_back(recorded["messages"][name])
+        site.put_back(unexpired(recorded["messages"][name]))
     channel = site.channel()
     for attempt in (2, 3):
         mail = channel.get_wait("mail", no_ack=False)

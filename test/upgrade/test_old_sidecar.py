@@ -1,7 +1,7 @@
-"""A pipeline in the middle of an upgrade: some of its steps still have a sidecar of release 6cf83ea or 82f575b.
+"""A pipeline in the middle of an upgrade: some of its steps still have a sidecar of an earlier release.
 
-These are built from git's history (build_release), unless BELLHOP_TEST_OLD_BIN and BELLHOP_TEST_82F575B_BIN name their
-programs.
+6cf83ea, 82f575b and 9ca5491 are built from git's history (build_release), unless BELLHOP_TEST_OLD_BIN,
+BELLHOP_TEST_82F575B_BIN and BELLHOP_TEST_9CA5491_BIN name their programs.
 """
 
 import os
@@ -13,7 +13,9 @@ import pytest
 from support import amqp, packing, slips
 from support.bellhop import run_cli
 from support.claims import Consumer, Side, body_of
-from support.plain_steps import reply
+from support.plain_steps import finish, reply
+from support.retries import nack
+from support.runs import Tracked, path_of
 
 RELEASE = "6cf83ea"
 STEPS = ["validate", "reserve", "charge", "dispatch"]
@@ -37,6 +39,11 @@ def old_program():
 @pytest.fixture(scope="module")
 def program_without_advance():
     return program_of("82f575b", "BELLHOP_TEST_82F575B_BIN")
+
+
+@pytest.fixture(scope="module")
+def program_with_advance():
+    return program_of("9ca5491", "BELLHOP_TEST_9CA5491_BIN")
 
 
 class Sidecar:
@@ -224,3 +231,25 @@ def test_82f575b_serves_a_publish_step_between_steps_without_code(
     for sidecar in (new, old):
         sidecar.channel.client.close()
     assert [broker.channel().get(f"{pipeline}.{step}") for step in STEPS] == [None] * len(STEPS)
+
+
+@PAYLOADS
+@pytest.mark.parametrize("old_attempt", [1, 2])
+def test_9ca5491_shares_the_attempts_of_steps_without_code(program_with_advance, site, bellhop, payload, old_attempt):
+    """At each step one sidecar fails the first attempt, and the other serves the second."""
+    ways = {"validate": "ack", "charge": "reply", "dispatch": "ack"}
+    line = Tracked(site, bellhop, *({"name": step, "advance": way} for step, way in ways.items()), retry=["100ms"])
+    stores = {"claims": {"type": "filesystem", "path": str(line.daemon.store_path)}}
+    old = bellhop({**line.config, "stores": stores}, program=program_with_advance)
+    daemons = (old, line.daemon) if old_attempt == 1 else (line.daemon, old)
+    failing, serving = (site.channel(daemon.socket).client.channel() for daemon in daemons)
+
+    line.start(payload)
+    for step in ways:
+        nack(failing, line.take(step, failing))
+        delivery = line.take(step, serving)
+        assert (delivery.body, delivery.headers["x-acemq-attempt"]) == (payload, 2)
+        finish(serving, delivery)
+    history = line.history(delivery.headers[slips.RUN], 7)
+    assert history["state"] == "finished"
+    assert [event[1:] for event in path_of(history)[1:]] == [(step, attempt) for step in ways for attempt in (1, 2)]
