@@ -51,7 +51,7 @@ std::string handshake(TlsStream& tls, int fd, int stop_fd, Clock::time_point dea
 
 }  // namespace
 
-Result<Connected> connect_blocking(const config::BrokerUrl& url, std::shared_ptr<const TlsContext> tls,
+Result<Connected> connect_blocking(const config::BrokerUrl& url, const std::shared_ptr<const TlsContext>& tls,
                                    int stop_fd, uint32_t timeout_ms) {
   const auto addresses = addresses_of(url);
   if (!addresses) return Error{addresses.error()};
@@ -69,7 +69,7 @@ Result<Connected> connect_blocking(const config::BrokerUrl& url, std::shared_ptr
     if (error == 0 && !connected) error = connect_outcome(fd);
     std::string problem = error == 0 ? "" : std::strerror(error);
     if (problem.empty() && url.transport == config::Transport::tls) {
-      out.tls = std::make_unique<TlsStream>(std::move(tls), url);
+      out.tls = std::make_unique<TlsStream>(tls, url);
       problem = handshake(*out.tls, fd, stop_fd, deadline);
     }
     if (problem.empty()) return out;

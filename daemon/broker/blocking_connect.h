@@ -22,7 +22,7 @@ inline uint64_t poll_ms_until(std::chrono::steady_clock::time_point deadline) {
 // Blocking. Tries each address of `url` in turn, each for at most `timeout_ms`. Gives up at once when
 // `stop_fd` becomes readable; only a name lookup under way is waited for. `stop_fd` -1: nothing stops it.
 // `tls` is null when `url` is no amqps:// URL. Error: why the last address failed.
-Result<Connected> connect_blocking(const config::BrokerUrl& url, std::shared_ptr<const TlsContext> tls,
+Result<Connected> connect_blocking(const config::BrokerUrl& url, const std::shared_ptr<const TlsContext>& tls,
                                    int stop_fd, uint32_t timeout_ms);
 
 }  // namespace bellhop
