@@ -1,14 +1,27 @@
 """Small payloads that are in the page cache share very few threads. None of those may wait for a disk."""
 
 import contextlib
+import errno
 import os
-import re
+import sys
 
 import pytest
 
-from support.claims import Consumer, Side, body_of, claim, put_object
+from support.claims import MISSING, Consumer, Side, body_of, claim, put_object
 
 KIB = 1 << 10
+# Arguments: an errno, and a command. A seccomp filter answers the command's openat2 with that error.
+WITHOUT_OPENAT2 = """
+import ctypes, os, struct, sys
+LOAD, IF_EQUAL, RETURN, OPENAT2, ERRNO, ALLOW = 0x20, 0x15, 6, 437, 0x50000, 0x7fff0000
+NO_NEW_PRIVS, SECCOMP, FILTER = 38, 22, 2
+steps = [(LOAD, 0, 0, 0), (IF_EQUAL, 0, 1, OPENAT2), (RETURN, 0, 0, ERRNO | int(sys.argv[1])), (RETURN, 0, 0, ALLOW)]
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
+prctl = ctypes.CDLL(None).prctl
+assert prctl(NO_NEW_PRIVS, 1, 0, 0, 0) == 0
+assert prctl(SECCOMP, FILTER, struct.pack("HP", len(steps), ctypes.addressof(code))) == 0
+os.execv(sys.argv[2], sys.argv[2:])
+"""
 
 
 def send(side, key, payload):
@@ -33,14 +46,23 @@ def warm_up(daemon, side, consumer):
             os.preadv(file.fileno(), [bytearray(1)], 0, os.RWF_NOWAIT)
         except OSError:
             pytest.skip("this filesystem does not say what it has cached")
-    if tuple(map(int, re.findall(r"\d+", os.uname().release)[:2])) < (5, 12):
-        pytest.skip("this kernel cannot open only what it has cached")
     assert cached_readers(daemon) >= 1
 
 
 def assert_delivered(daemon, side, consumer, payload):
     send(side, put_object(daemon, payload), payload)
     assert consumer.deliver().body == payload
+
+
+@pytest.mark.parametrize("error", [errno.ENOSYS, errno.EPERM, errno.EINVAL],
+                         ids=["RestrictSUIDSGID", "an older sandbox", "Linux 5.10"])
+def test_cached_payloads_go_the_quick_way_without_openat2(bellhop, broker, name, error):
+    daemon, side = bellhop(wrapper=[sys.executable, "-c", WITHOUT_OPENAT2, str(error)]), Side(broker, name())
+    consumer = Consumer(daemon, side.queue, no_ack=True)
+    warm_up(daemon, side, consumer)
+    send(side, MISSING, b"gone")
+    side.wait_parked(1)
+    assert_delivered(daemon, side, consumer, body_of(100 * KIB))
 
 
 def test_payloads_that_wait_for_the_disk_hold_up_no_cached_one(bellhop, broker, name, gate):

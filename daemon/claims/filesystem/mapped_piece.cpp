@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <iterator>
 
 namespace bellhop {
@@ -47,7 +48,9 @@ bool is_local(int fd) {
 
 FileDescriptor open_if_cached(const std::string& path, int flags) {
   const open_how how{.flags = static_cast<uint64_t>(flags), .mode = 0, .resolve = RESOLVE_CACHED};
-  return FileDescriptor(static_cast<int>(syscall(SYS_openat2, AT_FDCWD, path.c_str(), &how, sizeof how)));
+  const auto fd = static_cast<int>(syscall(SYS_openat2, AT_FDCWD, path.c_str(), &how, sizeof how));
+  const bool is_unsupported = fd < 0 && (errno == ENOSYS || errno == EPERM || errno == EINVAL);
+  return FileDescriptor(is_unsupported ? ::open(path.c_str(), flags) : fd);
 }
 
 #ifdef RWF_NOWAIT
