@@ -38,6 +38,7 @@ bool EventBatches::add(std::string_view line) {
   const bool was_idle = waiting_.empty();
   if (was_idle || waiting_.back().lines.size() + line.size() > batch_bytes) {
     QuotaShare room(unwritten_, batch_bytes);
+    if (!room) room = QuotaShare(reserve_, batch_bytes);
     if (!room) {
       lock.unlock();
       drop(1, "the broker does not take them fast enough");

@@ -39,7 +39,7 @@ struct EventOutlet {
 
 class EventBatches {
  public:
-  static constexpr size_t batch_bytes = size_t{64} * 1024, sent_max = 16;
+  static constexpr size_t batch_bytes = size_t{64} * 1024, sent_max = 16, reserved_batches = 4;
 
   // What a batch needs to know of the connection that it goes by.
   struct Way {
@@ -86,6 +86,7 @@ class EventBatches {
   const std::string vhost_;
   const EventOutlet& outlet_;
   Quota& unwritten_;
+  Quota reserve_{reserved_batches * batch_bytes};  // for when a stuck virtual host has filled `unwritten_`
 
   mutable std::mutex mutex_;
   // Both under the lock.

@@ -10,6 +10,7 @@ import time
 
 import pytest
 
+from support import slips
 from support.bellhop import binary
 from support.proxy import Proxy
 from support.rabbitmq import TIME_FACTOR, version, wait_until
@@ -40,6 +41,16 @@ def user(site, name):
 
 def declare_stream(site, **arguments):
     site.direct.declare(STREAM, durable=True, arguments={"x-queue-type": "stream", **arguments})
+
+
+def overfill_backlog(channel):
+    """Starts runs whose events JSON's escapes make 1.7 KB each, and returns how many."""
+    count = 6000
+    frames = b"".join(channel.publish_frames("orders", "new", b"", message_id="\x01" * 255, delivery_mode=1))
+    channel.client.send_raw(frames * count)
+    while channel.wait_for("basic.ack").delivery_tag < count:
+        pass
+    return count
 
 
 def test_the_stream_gets_its_age_and_comes_back_when_it_is_deleted(site, bellhop):
@@ -97,11 +108,7 @@ def test_a_stream_that_stands_still_stops_no_hop_and_bounds_what_waits(site, bel
     with Proxy(site.node.upstream) as proxy:
         line = Tracked(site, bellhop, "pick", config={"broker": {"url": f"{proxy.url}/{site.vhost}"}})
         proxy.stall_new()
-        count = 6000  # of events that JSON's escapes make 1.7 KB each
-        frames = b"".join(line.channel.publish_frames("orders", "new", b"", message_id="\x01" * 255, delivery_mode=1))
-        line.channel.client.send_raw(frames * count)
-        while line.channel.wait_for("basic.ack").delivery_tag < count:
-            pass
+        count = overfill_backlog(line.channel)
         line.hop("pick")
         dropped = line.counted("dropped")
         assert 0 < dropped < count and line.counted("written") == 0
@@ -110,6 +117,20 @@ def test_a_stream_that_stands_still_stops_no_hop_and_bounds_what_waits(site, bel
         listing = line.listing("--limit", "1")
         assert listing["dropped"] == line.counted("dropped") and listing["events"] >= line.counted("written")
         site.clients.pop().abort()
+        line.daemon.stop()
+
+
+def test_a_stuck_virtual_host_leaves_room_for_the_events_of_another(site, bellhop, name):
+    site.direct.declare(STREAM, durable=True)  # no stream, so its events wait
+    line = Tracked(site, bellhop, "pick", config={"broker": {"url": site.node.url}})
+    overfill_backlog(line.channel)
+    wait_until(lambda: line.counted("dropped"), TIMEOUT_S, "a full backlog")
+    with fresh_site(site.node, name) as other:
+        slips.Line(other.direct, line.name, "pick")
+        assert publish(other.channel(line.daemon.socket), "orders", "new") == "ack"
+        wait_until(lambda: line.counted("written") or f"dropped vhost={other.vhost}" in line.daemon.log, TIMEOUT_S,
+                   "the other's event")
+        assert line.counted("written") == 1
         line.daemon.stop()
 
 

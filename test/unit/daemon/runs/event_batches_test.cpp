@@ -132,13 +132,13 @@ TEST_CASE("what a lost connection left unanswered is sent again, in its order", 
 
 TEST_CASE("events without room are dropped, and the notice of that outlasts a lost connection", "[runs]") {
   BatchesRig rig(1);
-  for (const char letter : {'a', 'b', 'c'}) rig.batches.add(full_batch(letter));
+  for (size_t i = 0; i < EventBatches::reserved_batches + 3; ++i) rig.batches.add(full_batch('a'));
   CHECK(rig.dropped == 2);
   CHECK(rig.post().front() == "dropped 2");
   rig.connect();
   rig.batches.drop_waiting("the login is refused");
-  CHECK(rig.dropped == 3);
-  CHECK(rig.post() == BatchesRig::Bodies{"dropped 3"});
+  CHECK(rig.dropped == 7);
+  CHECK(rig.post() == BatchesRig::Bodies{"dropped 7"});
   rig.ack(1);
   CHECK(!rig.batches.has_more());
   CHECK(rig.written == 0);
