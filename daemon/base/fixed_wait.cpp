@@ -8,8 +8,9 @@
 namespace bellhop {
 
 Result<TestWaits> parse_test_waits(std::string_view text) {
-  static constexpr std::array<std::string_view, 8> names{
-      "broker_watch", "close", "collector", "depths", "housekeeping", "linger", "silent_store", "unclaimed"};
+  static constexpr std::array<std::string_view, 9> names{"broker_watch",  "close",        "collector",
+                                                         "depths",        "housekeeping", "linger",
+                                                         "silent_broker", "silent_store", "unclaimed"};
   TestWaits waits;
   while (!text.empty()) {
     const std::string_view item = text.substr(0, text.find(','));

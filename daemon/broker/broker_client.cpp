@@ -4,6 +4,7 @@
 
 #include "daemon/broker/blocking_connect.h"
 #include "daemon/broker/own_login.h"
+#include "daemon/broker/reply_texts.h"
 #include "proto/questions.h"
 #include "proto/table.h"
 
@@ -13,12 +14,11 @@ namespace {
 constexpr uint16_t control_channel = 1;
 
 // The name is what RabbitMQ's management page shows.
-Buffer own_properties(bool hears_blocked) {
+Buffer own_properties() {
   Buffer fields;
   proto::put_field(fields, "product", "bellhop");
-  std::vector<std::string_view> capabilities{"authentication_failure_close", "exchange_exchange_bindings"};
-  if (hears_blocked) capabilities.emplace_back("connection.blocked");
-  return client_properties(fields, capabilities);
+  return client_properties(
+      fields, {"authentication_failure_close", "exchange_exchange_bindings", "connection.blocked"});
 }
 
 // A limit of 0 is none.
@@ -42,8 +42,9 @@ std::string default_vhost(const config::Broker& broker, const config::BrokerUrl&
 
 Result<std::unique_ptr<BrokerClient>> BrokerClient::open(const config::Broker& broker,
                                                          const config::BrokerUrl& url,
-                                                         std::shared_ptr<const TlsContext> tls, int stop_fd) {
-  Result<Connected> made = connect_blocking(url, std::move(tls), stop_fd, broker.connect_timeout_ms);
+                                                         const std::shared_ptr<const TlsContext>& tls,
+                                                         int stop_fd) {
+  Result<Connected> made = connect_blocking(url, tls, stop_fd, broker.connect_timeout_ms);
   if (!made) return Error{made.error()};
   return std::unique_ptr<BrokerClient>(
       new BrokerClient(broker, url, std::move(made.value().fd), std::move(made.value().tls), stop_fd));
@@ -60,6 +61,10 @@ Result<void> BrokerClient::log_in(std::string vhost, uint16_t heartbeat_s, uint3
   return Error{"cannot log in " + whom + " to vhost '" + vhost_ + "': " + shaken.error()};
 }
 
+bool BrokerClient::was_refused_for_now() const {
+  return was_refused() && says_full_or_down(loss().cause);
+}
+
 // With EXTERNAL RabbitMQ takes the certificate's name, so there is nothing to say.
 Result<void> BrokerClient::shake_hands(proto::Tune wanted) {
   using namespace proto;
@@ -74,7 +79,7 @@ Result<void> BrokerClient::shake_hands(proto::Tune wanted) {
   if (lacks_mechanism_) return Error{"unsupported sasl method requested"};
   const std::string response =
       broker_.has_credentials() ? '\0' + user() + '\0' + broker_.password_for(url_) : "";
-  put_start_ok(out().tail(), {own_properties(wanted.heartbeat_s != 0), mechanism, response, "en_US"});
+  put_start_ok(out().tail(), {own_properties(), mechanism, response, "en_US"});
 
   const auto tune = await_method(0, method::connection_tune, deadline);
   if (!tune) return Error{tune.error()};
@@ -101,7 +106,7 @@ std::string BrokerClient::user() const {
 Result<Incoming> BrokerClient::await_method(uint16_t channel, uint32_t method, Clock::time_point deadline) {
   while (true) {
     auto came = read_incoming(*this, deadline);
-    if (came && !came.value()) came = lose("request timed out", "request timed out");
+    if (came && !came.value()) came = give_up("request timed out");
     if (!came) return Error{loss().cause.empty() ? came.error() : loss().cause};
     Incoming& next = *came.value();
     if (next.channel != channel) {
@@ -131,7 +136,7 @@ Result<std::optional<Incoming>> BrokerClient::next_incoming(uint32_t timeout_ms)
     return first;
   }
   auto came = read_incoming(*this, Clock::now() + std::chrono::milliseconds(timeout_ms));
-  if (came || loss().code != 0 || loss().cause.empty()) return came;
+  if (came || loss().code != 0 || loss().cause.empty() || is_blocked()) return came;
   return Error{"the connection to the broker is lost: " + loss().cause};
 }
 

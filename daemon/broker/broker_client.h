@@ -33,7 +33,8 @@ class BrokerClient : public FrameConnection {
   // Connects to one URL. `broker` and `url` outlive it. `tls` and `stop_fd` are as in connect_blocking.
   static Result<std::unique_ptr<BrokerClient>> open(const config::Broker& broker,
                                                     const config::BrokerUrl& url,
-                                                    std::shared_ptr<const TlsContext> tls, int stop_fd = -1);
+                                                    const std::shared_ptr<const TlsContext>& tls,
+                                                    int stop_fd = -1);
 
   // Call it before anything below. Heartbeats are sent only during a call. The broker's frame_max still
   // holds. Errors: the broker refuses, or the configuration has no credentials for this URL.
@@ -44,6 +45,8 @@ class BrokerClient : public FrameConnection {
   bool was_refused() const { return lacks_mechanism_ || refusal_code_ != 0; }
   bool lacks_mechanism() const { return lacks_mechanism_; }
   bool refuses_vhost() const { return refusal_code_ == proto::reply::not_allowed; }
+  // The refusal may end by itself: a connection limit is reached, or the virtual host is down.
+  bool was_refused_for_now() const;
   const config::BrokerUrl& url() const { return url_; }
   const std::string& vhost() const { return vhost_; }
   // Whom the broker takes it for; empty when that was the certificate's to say.

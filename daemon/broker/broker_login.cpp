@@ -1,5 +1,6 @@
 #include "daemon/broker/broker_login.h"
 
+#include "daemon/base/problem_lines.h"
 #include "daemon/os/signals.h"
 
 namespace bellhop {
@@ -34,6 +35,14 @@ BrokerLogin log_in_to_broker(const config::Broker& config, const std::string& vh
     out.problems.push_back(url.shown + " " + logged_in.error());
   }
   return out;
+}
+
+void announce_alarm(BrokerClient& connection, std::ostream& err, std::function<bool()> is_stopped) {
+  connection.while_blocked([&err, is_stopped = std::move(is_stopped), is_announced = false]() mutable {
+    if (!std::exchange(is_announced, true))
+      print_problem(err, "the broker takes no publishes for now (a memory or disk alarm)");
+    return !is_stopped || !is_stopped();
+  });
 }
 
 }  // namespace bellhop

@@ -2,6 +2,8 @@
 // list that lets it in.
 #pragma once
 
+#include <functional>
+#include <iosfwd>
 #include <memory>
 #include <string>
 #include <vector>
@@ -20,5 +22,9 @@ struct BrokerLogin {
 
 // `config` must outlive it. `vhost` is empty for the one that the configuration leads to. Waits.
 BrokerLogin log_in_to_broker(const config::Broker& config, const std::string& vhost);
+
+// Says on `err`, which must outlive the connection, when an alarm first blocks it. `is_stopped` ends that
+// wait.
+void announce_alarm(BrokerClient& connection, std::ostream& err, std::function<bool()> is_stopped = {});
 
 }  // namespace bellhop

@@ -11,7 +11,6 @@ namespace {
 using Fate = Outcome::Fate;
 
 constexpr uint16_t publishing_channel = 3;
-constexpr uint32_t silence_max_ms = 60000;
 
 std::string_view message_id_of(Bytes header) {
   const auto decoded = proto::decode_content_header(header);
@@ -79,13 +78,10 @@ Result<std::vector<Outcome>> ConfirmedPublisher::publish(const std::vector<Outgo
     }
   };
   while (left > 0) {
-    const auto came = connection_->next_incoming(silence_max_ms);
+    const auto came = connection_->next_incoming(static_cast<uint32_t>(BrokerClient::silence_max().count()));
     if (!came) return Error{came.error()};
-    if (!came.value())
-      return Error{is_blocked_ ? "the broker takes no publishes now: it has a memory or disk alarm"
-                               : "the broker has confirmed nothing for 60 s"};
+    if (!came.value()) return connection_->give_up("the broker has confirmed nothing for 60 s");
     const Incoming& answer = *came.value();
-    if (!std::exchange(is_blocked_, connection_->is_blocked()) && is_blocked_) on_blocked_();
     if (answer.channel != publishing_channel) continue;
     if (answer.kind == Incoming::Kind::acked) settle(answer.tag, answer.multiple, Fate::confirmed);
     if (answer.kind == Incoming::Kind::nacked) settle(answer.tag, answer.multiple, Fate::nacked);

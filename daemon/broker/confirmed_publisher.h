@@ -2,7 +2,6 @@
 // For a thread that may wait.
 #pragma once
 
-#include <functional>
 #include <string>
 #include <vector>
 
@@ -27,10 +26,8 @@ struct Outcome {
 
 class ConfirmedPublisher {
  public:
-  // `connection` must outlive it. `on_blocked` is told once when the broker takes no publishes for now (a
-  // memory or disk alarm).
-  ConfirmedPublisher(BrokerClient& connection, std::function<void()> on_blocked)
-      : connection_(&connection), on_blocked_(std::move(on_blocked)) {}
+  // `connection` must outlive it.
+  explicit ConfirmedPublisher(BrokerClient& connection) : connection_(&connection) {}
 
   // An outcome for each, in their order. A channel that the broker closes for one message is opened again; of
   // several that were under way then none is known for sure, so what may be refused goes alone. An error: the
@@ -42,8 +39,7 @@ class ConfirmedPublisher {
   Result<void> send(const Outgoing& message);
 
   BrokerClient* connection_;
-  std::function<void()> on_blocked_;
-  bool is_open_ = false, is_blocked_ = false;
+  bool is_open_ = false;
   uint64_t published_ = 0;  // on this channel: the sequence number of the last one
 };
 

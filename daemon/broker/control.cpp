@@ -228,7 +228,7 @@ Control::Login Control::log_in(const config::BrokerUrl& url, const std::string& 
     }
     login.problem = outcome.error();
     login.was_answered = connection->was_refused();
-    login.is_vhost_refused = connection->refuses_vhost();
+    login.is_vhost_refused = connection->refuses_vhost() && !connection->was_refused_for_now();
   }
   if (thread_.is_stopped()) return login;
   if (login.was_answered) was_answered_ = true;
@@ -257,8 +257,11 @@ void Control::say_not_let_in(const config::BrokerUrl& url, const BrokerClient* r
   } else {
     saw(BrokerSeen::refuses);
     if (is_news)
-      log_error("broker refuses bellhop's login: check the credentials under broker in the configuration",
-                {{"broker", url.shown}, {"vhost", refused->vhost()}, {"reason", reason}});
+      log_error(
+          refused->was_refused_for_now()
+              ? "broker refuses bellhop's login for now"
+              : "broker refuses bellhop's login: check the credentials under broker in the configuration",
+          {{"broker", url.shown}, {"vhost", refused->vhost()}, {"reason", reason}});
   }
 }
 

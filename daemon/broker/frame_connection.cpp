@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "daemon/base/fixed_wait.h"
 #include "daemon/broker/blocking_connect.h"
 #include "daemon/os/errno_text.h"
 
@@ -14,12 +15,17 @@ namespace bellhop {
 namespace {
 
 constexpr size_t read_bytes = 64 * 1024;
+constexpr uint64_t blocked_poll_ms_max = 1000;
 constexpr const char* socket_failure = "a socket error occurred";
 
 }  // namespace
 
 FrameConnection::~FrameConnection() {
   if (tls_ != nullptr) tls_->end(fd_.get());
+}
+
+std::chrono::milliseconds FrameConnection::silence_max() {
+  return std::chrono::milliseconds(fixed_wait_ms("silent_broker", 60'000));
 }
 
 void FrameConnection::set_limits(const proto::Tune& agreed) {
@@ -32,14 +38,44 @@ Error FrameConnection::lose(std::string cause, const std::string& detail) {
   return {loss_.text};
 }
 
+Error FrameConnection::give_up(const std::string& cause) {
+  const std::string reason = is_blocked_ ? "the broker has a memory or disk alarm" : cause;
+  loss_ = {reason, reason};
+  return {reason};
+}
+
 Result<void> FrameConnection::wait(int wake_fd, uint64_t timeout_ms) {
   const Result<void> sent = send();
   return sent ? poll(wake_fd, timeout_ms) : sent;
 }
 
 void FrameConnection::flush() {
-  while (send() && has_unsent() && poll(-1, UINT64_MAX)) {
+  const Clock::time_point began = Clock::now();
+  while (send() && has_unsent()) {
+    // The frames that came meanwhile stay unread, but one may say why the broker takes nothing.
+    size_t offset = in_begin_;
+    for (auto split = split_at(offset); split.status == proto::Split::frame; split = split_at(offset)) {
+      note_alarm(split.frame);
+      offset += split.frame.raw.size();
+    }
+    const uint64_t left_ms = poll_ms_until(std::max(began, last_sent_) + silence_max());
+    if (left_ms == 0)
+      (void)give_up("the broker has stopped reading");
+    else if (!poll(-1, left_ms))
+      return;
   }
+}
+
+proto::SplitResult FrameConnection::split_at(size_t offset) const {
+  return proto::split_frame(Bytes(in_).subspan(offset), frame_bytes_max_,
+                            proto::broker_header_frame_bytes_max);
+}
+
+void FrameConnection::note_alarm(const proto::Frame& frame) {
+  if (frame.channel != 0 || frame.type != proto::frame_method) return;
+  const uint32_t number = proto::method_number(frame.payload);
+  if (number == proto::method::connection_blocked) is_blocked_ = true;
+  if (number == proto::method::connection_unblocked) is_blocked_ = false;
 }
 
 Result<void> FrameConnection::send() {
@@ -55,6 +91,10 @@ Result<void> FrameConnection::send() {
 
 // A broker that is silent for two heartbeats is gone, also when it takes no publishes.
 Result<void> FrameConnection::poll(int wake_fd, uint64_t timeout_ms) {
+  if (is_blocked_ && keeps_waiting_) {
+    if (!keeps_waiting_()) return give_up("stopped");
+    timeout_ms = std::min(timeout_ms, blocked_poll_ms_max);
+  }
   const bool has_unread = tls_ != nullptr && tls_->has_unread();
   const int64_t ms_max = has_unread ? 0 : heartbeat_.count() != 0 ? heartbeat_.count() / 4 : poll_ms_max;
   pollfd waits[] = {{fd_.get(), static_cast<short>(has_unsent() ? POLLIN | POLLOUT : POLLIN), 0},
@@ -87,12 +127,10 @@ Result<void> FrameConnection::receive() {
 
 Result<std::optional<proto::Frame>> FrameConnection::next_frame(Clock::time_point deadline) {
   while (true) {
-    const Bytes unread = Bytes(in_).subspan(in_begin_);
-    const proto::SplitResult split =
-        proto::split_frame(unread, frame_bytes_max_, proto::broker_header_frame_bytes_max);
+    const proto::SplitResult split = split_at(in_begin_);
     if (split.status != proto::Split::frame) {
       // What is shorter than any frame, such as a TLS port's alert, is reported as the end that follows it.
-      if (split.status == proto::Split::error && unread.size() >= proto::frame_overhead_bytes)
+      if (split.status == proto::Split::error && in_.size() - in_begin_ >= proto::frame_overhead_bytes)
         return lose(invalid_data, split.problem);
       if (Clock::now() >= deadline) return std::optional<proto::Frame>{};
       if (auto waited = wait(-1, poll_ms_until(deadline)); !waited) return Error{waited.error()};
@@ -104,8 +142,7 @@ Result<std::optional<proto::Frame>> FrameConnection::next_frame(Clock::time_poin
     const uint32_t number = frame.channel == 0 ? proto::method_number(frame.payload) : 0;
     if (number == proto::method::connection_close) return on_close(frame.payload);
     if (number == proto::method::connection_close_ok) return lose("closed", "closed");
-    if (number == proto::method::connection_blocked) is_blocked_ = true;
-    if (number == proto::method::connection_unblocked) is_blocked_ = false;
+    note_alarm(frame);
     return std::optional(frame);
   }
 }

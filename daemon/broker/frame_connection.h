@@ -11,6 +11,7 @@
 
 #include "daemon/os/file_descriptor.h"
 #include "daemon/wire/tls_stream.h"
+#include "proto/frame.h"
 #include "proto/method.h"
 
 namespace bellhop {
@@ -34,11 +35,16 @@ class FrameConnection {
       : fd_(std::move(fd)), tls_(std::move(tls)), stop_fd_(stop_fd) {}
   ~FrameConnection();
 
+  // How long the broker may take no bytes, or confirm no publish.
+  static std::chrono::milliseconds silence_max();
+
   Outbox& out() { return out_; }
   // The largest frame that both sides take.
   size_t frame_bytes_max() const { return frame_bytes_max_; }
   // The broker takes no publishes for now (a memory or disk alarm).
   bool is_blocked() const { return is_blocked_; }
+  // `keeps_waiting` is asked at least once a second during any wait while it is blocked. False gives up.
+  void while_blocked(std::function<bool()> keeps_waiting) { keeps_waiting_ = std::move(keeps_waiting); }
   const Loss& loss() const { return loss_; }
   bool has_hard_error() const { return proto::reply::is_hard_error(loss_.code); }
 
@@ -49,22 +55,26 @@ class FrameConnection {
   Result<void> hand_over(const std::function<bool(const proto::Frame&)>& take);
   // Waits for the next frame that is no heartbeat; it is good until the next call. Nothing: none in time.
   Result<std::optional<proto::Frame>> next_frame(Clock::time_point deadline);
-  // Waits until the socket has taken the outbox. The next read reports a loss.
+  // Waits until the socket has taken the outbox, or nothing for silence_max(). The next read reports a loss.
   void flush();
   // Ends it in order, if the broker still answers.
   void close(std::chrono::milliseconds timeout = answer_timeout);
+  // Ends a wait in vain, and with it the connection. An alarm takes the place of `cause`.
+  Error give_up(const std::string& cause);
   // For a last close().
   void ignore_stop() { stop_fd_ = -1; }
 
  protected:
   void set_limits(const proto::Tune& agreed);
-  Error lose(std::string cause, const std::string& detail);
 
  private:
+  Error lose(std::string cause, const std::string& detail);
   bool has_unsent() const { return !out_.empty() || (tls_ != nullptr && tls_->has_unsent()); }
   Result<void> send();
   Result<void> poll(int wake_fd, uint64_t timeout_ms);
   Result<void> receive();
+  proto::SplitResult split_at(size_t offset) const;
+  void note_alarm(const proto::Frame& frame);
   Error on_close(Bytes payload);
 
   const FileDescriptor fd_;
@@ -76,6 +86,7 @@ class FrameConnection {
   Buffer in_;
   size_t in_begin_ = 0;
   bool is_blocked_ = false;
+  std::function<bool()> keeps_waiting_;
   Loss loss_;
   Clock::time_point last_sent_ = Clock::now(), last_received_ = Clock::now();
 };

@@ -25,7 +25,7 @@ Buffer offset_field(const std::string& text) {
 Result<Incoming> next_answer(BrokerClient& connection) {
   auto came = connection.next_incoming(answer_timeout_ms);
   if (!came) return Error{came.error()};
-  if (!came.value()) return Error{"the broker does not answer"};
+  if (!came.value()) return connection.give_up("the broker does not answer");
   if (came.value()->kind == Incoming::Kind::channel_closed) return Error{came.value()->reason()};
   return std::move(*came.value());
 }

@@ -39,6 +39,9 @@ bool says_not_a_stream(std::string_view text) {
 bool says_shutdown(std::string_view text) {
   return text.ends_with("with reason 'shutdown'") || text.ends_with("put into maintenance mode");
 }
+bool says_full_or_down(std::string_view text) {
+  return has_words(text, "connection limit (") || text.ends_with("' is down");
+}
 bool says_exclusive(std::string_view text) {
   return has_words(text, "exclusive access");
 }

@@ -22,6 +22,8 @@ bool says_is_stream(std::string_view text);
 bool says_not_a_stream(std::string_view text);
 // A node stops, or is drained for an upgrade. An operator's own 320 means the client.
 bool says_shutdown(std::string_view text);
+// Of a refused login: a node, virtual host or user is at its connection limit, or the virtual host is down.
+bool says_full_or_down(std::string_view text);
 // For AMQP 1.0's /management, which answers both with 400: a queue is another connection's; a queue or an
 // exchange is out of reach.
 bool says_exclusive(std::string_view text);

@@ -89,15 +89,17 @@ void StreamWriter::run() {
 
 Result<void> StreamWriter::write() {
   const EventOutlet::Access access = outlet_.access();
-  bool is_refused = false;
-  const auto connection =
-      thread_.connect(access.config->broker, access.tls, [this, &access, &is_refused](BrokerClient& client) {
+  bool is_forbidden = false;
+  const auto connection = thread_.connect(
+      access.config->broker, access.tls, [this, &access, &is_forbidden](BrokerClient& client) {
         Result<void> logged_in = log_in(client, access.config->runs_keep_ms);
-        is_refused = is_refused || client.was_refused();
+        // Events outwait other refusals, such as that of a token which a reload will replace.
+        if (client.lacks_mechanism() || (client.refuses_vhost() && !client.was_refused_for_now()))
+          is_forbidden = true;
         return logged_in;
       });
   if (connection) return serve(*connection.value(), access.config->broker);
-  if (is_refused) batches_.drop_waiting(connection.error());
+  if (is_forbidden) batches_.drop_waiting(connection.error());
   return Error{connection.error()};
 }
 

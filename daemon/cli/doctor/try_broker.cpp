@@ -29,6 +29,10 @@ std::string login_fix(const BrokerClient& connection, const config::BrokerUrl& u
   const std::string user = connection.user().empty() ? "USER" : shell_word(connection.user());
   if (connection.lacks_mechanism())
     return "give a user and password, or enable the plugin rabbitmq_auth_mechanism_ssl and EXTERNAL";
+  if (connection.was_refused_for_now())
+    return "raise the connection limit or close connections; if the virtual host is down, `rabbitmqctl "
+           "restart_vhost -p " +
+           shell_word(connection.vhost()) + "`";
   if (connection.refuses_vhost())
     return fmt::format(
         "name a virtual host that exists, or `rabbitmqctl add_vhost {0}`; let the user in with `rabbitmqctl "

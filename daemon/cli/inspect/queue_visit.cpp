@@ -150,7 +150,7 @@ class Visit {
   // To give it back would be its end, so a copy takes its place.
   void keep(QueueReader& reader, const Incoming& message, uint64_t number) {
     const std::string name = MessageView(message).name(number);
-    ConfirmedPublisher publisher(connection_, [] {});
+    ConfirmedPublisher publisher(connection_);
     const auto kept = put_to_the_end(connection_, publisher, reader, options_.queue, message);
     if (kept)
       err_ << fmt::format(
@@ -193,6 +193,7 @@ int visit_queue(const config::Config& config, const VisitOptions& options, std::
   const BrokerLogin login = log_in_to_broker(config.broker, options.vhost);
   for (const std::string& problem : login.problems) print_problem(err, "broker " + problem);
   if (login.connection == nullptr) return login.has_no_credentials ? 2 : 1;
+  announce_alarm(*login.connection, err);
   Visit visit(*login.connection, options, err);
   VisitedQueue found{login.connection->url().shown, login.connection->vhost(), {}, {}};
   if (!visit.find(found)) return 1;

@@ -150,9 +150,7 @@ class Replaying {
         err_(err),
         destinations_(connection),
         ways_(connection, destinations_, routing, options, err),
-        publisher_(connection, [&err] {
-          err << "bellhop: the broker takes no publishes for now (a memory or disk alarm)\n";
-        }) {}
+        publisher_(connection) {}
 
   // An error: the connection is gone. What was not acknowledged is in its queue again.
   Result<void> run(uint64_t at_start) {
@@ -468,6 +466,7 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
   auto reader = QueueReader::open(connection, options.queue);
   if (!reader) return fail(options, reader.error(), err);
   for (const int each : {SIGINT, SIGTERM}) std::signal(each, interrupt);
+  announce_alarm(connection, err, [] { return is_interrupted != 0; });
   const config::RoutingTable routing(config);
   ReplayReport report(options.queue, counts.value()->messages, options.dry_run, progress);
   ReplayEvents events(config, routing, login);
@@ -484,6 +483,10 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
     out << json_output(report.json());
   else
     report.print(out);
+  // The broker does not read a blocked connection, so it may not even notice its end.
+  if (!done && connection.is_blocked())
+    return fail(options, done.error() + "; run it again after the alarm, when the rest is back in the queue",
+                err);
   if (!done)
     return fail(options, done.error() + "; what was not replayed is in the queue again, run it again", err);
   if (replaying.has_stopped())

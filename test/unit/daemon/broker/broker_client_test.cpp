@@ -156,7 +156,7 @@ TEST_CASE("what a closed channel leaves unconfirmed is unknown, and not sent aga
   rig.say();
   const Buffer header{0, 60, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0};
   const Outgoing message{"", "q", header, {}};
-  const auto outcomes = ConfirmedPublisher(*rig.client, [] {}).publish({message, message, message});
+  const auto outcomes = ConfirmedPublisher(*rig.client).publish({message, message, message});
   REQUIRE(outcomes.ok());
   CHECK(outcomes.value()[0].fate == Outcome::Fate::confirmed);
   CHECK(outcomes.value()[1].fate == Outcome::Fate::unknown);
