@@ -33,7 +33,7 @@ constexpr std::chrono::milliseconds part_max{5};
 //                  └─ large: verify a part ─► ... ─► verify a part ─► ───┘
 //
 // While the cache is warm, a small object starts on `reading_cached`. It moves to `pool` as soon as opening
-// or reading it would wait for a disk.
+// or reading it would wait for a disk. Without openat2 it notices that only at the read.
 class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
  public:
   FilesystemFetch(std::shared_ptr<FilesystemCore> core, FetchRequest request)

@@ -17,9 +17,8 @@ namespace bellhop {
 // moment, from a network mount that hangs for ever.
 bool is_local(int fd);
 
-// Waits for no disk. Opens a file if the kernel has its whole path cached. Not open also after any error.
-// Before Linux 5.12, and in a sandbox without openat2 (systemd's RestrictSUIDSGID), it is a plain open(),
-// which may wait for the lookup.
+// Opens a file if the kernel has its whole path cached. Not open also after any error. Before Linux 5.12, and
+// in a sandbox without openat2 (systemd's RestrictSUIDSGID), it is a plain open(), which may wait for a disk.
 FileDescriptor open_if_cached(const std::string& path, int flags);
 // Waits for no disk. Fills `into` from a local file, if all of that part is in the page cache. False also
 // where the filesystem does not tell.
