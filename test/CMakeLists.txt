@@ -23,7 +23,7 @@ set(BELLHOP_QUICK_TESTS "unit/.*"
   "broker/(admin_counts|traces|reload|check_broker|doctor|peek|replay|tap|where)"
   "s3/store_sizes" "fault/broker_lost")
 
-# The main paths, which .ci/run repeats with RabbitMQ 4.3 under the address sanitizer. They have the label core too.
+# The tests that .ci/run repeats with RabbitMQ 4.3 under the address sanitizer. They have the label core too.
 set(BELLHOP_CORE_TESTS
   "broker/(journey|check_broker|peek|replay|where|park_.*|slip_.*|step_queue)"
   "broker/(publish_(bytes|confirms|ends|order|returns|routes|stamp|tx)|consume_(restore|no_ack|transactions))"
