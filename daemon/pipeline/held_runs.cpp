@@ -16,7 +16,8 @@ uint64_t key_of_place(const HeldRuns::Place& place) {
 
 }  // namespace
 
-HeldRuns::Hop::Hop(HeldRuns& runs, const Place& place) : runs_(runs), key_(key_of_place(place)) {
+HeldRuns::Hop::Hop(HeldRuns& runs, const Place& place, std::string_view message_id)
+    : runs_(runs), key_(key_of_place(place)), message_hash_(std::hash<std::string_view>{}(message_id)) {
   set(HopState::under_way);
 }
 
@@ -32,7 +33,11 @@ void HeldRuns::Hop::set(HopState state) {
   state_ = state;
   const std::lock_guard lock(runs_.mutex_);
   const auto [begin, end] = runs_.holds_.equal_range(key_);
-  for (auto each = begin; each != end; ++each) each->second->hop_state_ = state;
+  const auto has_its_id = [this](const auto& each) { return each.second->message_hash_ == message_hash_; };
+  const bool is_of_all = std::none_of(begin, end, has_its_id);
+  for (auto each = begin; each != end; ++each) {
+    if (is_of_all || has_its_id(*each)) each->second->hop_state_ = state;
+  }
 }
 
 HeldRuns::Hold::Hold(HeldRuns& runs, const Place& place, std::string_view message_id)

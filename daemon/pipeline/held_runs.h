@@ -25,19 +25,20 @@ class HeldRuns {
   // A hop that does not name its input is under way from a place while this lives. The HeldRuns outlives it.
   class Hop {
    public:
-    Hop(HeldRuns& runs, const Place& place);
+    // It stands for the deliveries there that have its message id, or for all if none has.
+    Hop(HeldRuns& runs, const Place& place, std::string_view message_id);
     ~Hop();
     Hop(const Hop&) = delete;
     Hop& operator=(const Hop&) = delete;
 
-    // The deliveries that are held there remember it, until the next hop.
+    // Its deliveries remember it, until the next hop.
     void refuse_for_now();
 
    private:
     void set(HopState state);
 
     HeldRuns& runs_;
-    const uint64_t key_;
+    const uint64_t key_, message_hash_;
     HopState state_ = HopState::none;
   };
 

@@ -61,6 +61,19 @@ def test_no_input_of_a_large_prefetch_loses_an_attempt(site, bellhop):
     assert worker.deliver().headers[ATTEMPT] == 1
 
 
+def test_a_refusal_does_not_excuse_another_message_with_the_same_run_id(site, bellhop):
+    line = Steps(site, bellhop, {}, {}, retry=["50ms"])
+    line.obstruct("b", "full")
+    for name in ("fails", "done"):
+        line.put(b"order", message_id=name)
+    worker = line.worker()
+    _, done = worker.deliver(), worker.deliver()
+    assert hop(publisher_of(line, worker, "another connection"), done, message_id="done") == "basic.nack"
+    nack(worker, done, multiple=True)
+    again = worker.deliver(), worker.deliver()
+    assert {each.properties["message_id"]: each.headers[ATTEMPT] for each in again} == {"fails": 2, "done": 1}
+
+
 def test_a_refusal_for_good_gives_the_attempt_its_reason(site, bellhop):
     line = Steps(site, bellhop, {"payload": "read"}, {}, retry=["50ms"])
     line.put(b"order")

@@ -51,8 +51,9 @@ struct Input {
   uint64_t identity = 0;                      // the same for each delivery of this attempt, if crashes count
   std::shared_ptr<const RunInput> run = {};   // run_tracking.h; null: it is at no run's step
 
-  // Both also know of a hop on another connection.
+  // Of its latest hop. From another connection, only a refusal for now is known.
   RefusedHop refused_hop() const;
+  // Its hop or outcome has reached this sidecar, and waits for a store or the broker.
   bool is_answer_under_way() const;
 };
 

@@ -113,8 +113,9 @@ std::unique_ptr<HeldRuns::Hop> begin_ackless_hop(const SessionState& state, cons
   const auto slip =
       proto::find_field(fields, ack_header) ? std::nullopt : proto::RoutingSlip::from(fields, {});
   if (!slip) return nullptr;
-  return std::make_unique<HeldRuns::Hop>(state.shared.held_runs,
-                                         HeldRuns::Place{slip->run_id(), slip->position()});
+  return std::make_unique<HeldRuns::Hop>(
+      state.shared.held_runs, HeldRuns::Place{slip->run_id(), slip->position()},
+      proto::decode_content_header(job.header()).value().text(proto::message_id));
 }
 
 RunPlace place_in_run(const SessionState& state, const std::string& pipeline,

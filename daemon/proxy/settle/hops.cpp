@@ -145,9 +145,8 @@ void Hops::release(Channel& channel, PublishJob& job) {
         "channel; set it to the input's delivery tag, as an integer",
         proto::method::basic_publish);
   }
-  const Input* const input = channel.inputs.find(*input_tag);
-  const FoundInput worked_on = input != nullptr ? FoundInput{&channel, input}
-                                                : input_of_hop(channels_, channel, header.header_fields());
+  const FoundInput worked_on = input_of_hop(channels_, channel, header.header_fields());
+  const Input* const input = *input_tag != 0 ? worked_on.input : nullptr;
   channel.inputs.end_work(*input_tag, state_.events);
   if (input != nullptr) clear_suspicion(state_.shared, *input);
 
