@@ -49,7 +49,8 @@ def test_a_get_finds_nothing_and_the_run_is_undone(site, bellhop):
     line.assert_left(channel)
 
 
-def test_a_step_whose_hop_was_refused_does_not_expire(site, bellhop):
+@pytest.mark.parametrize("returns_by", ["a retry", "a requeue"])
+def test_a_step_whose_hop_was_refused_does_not_expire(site, bellhop, returns_by):
     line = Steps(site, bellhop, {}, {}, retry=["50ms"])
     line.obstruct("b", "full")
     worker = line.worker(confirms=True)
@@ -62,5 +63,9 @@ def test_a_step_whose_hop_was_refused_does_not_expire(site, bellhop):
     delivery = worker.deliver()
     slips.hop(worker, delivery, b"result")
     worker.wait_for("basic.nack")
-    retry_and_outlive(line, worker, delivery, end)
+    if returns_by == "a retry":
+        retry_and_outlive(line, worker, delivery, end)
+    else:
+        worker.close()
+        wait_until(lambda: time.monotonic() > end, what="the end of the expiration")
     assert line.worker().deliver().headers[ATTEMPT] == 2

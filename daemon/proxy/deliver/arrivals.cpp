@@ -180,7 +180,8 @@ bool Arrivals::on_header(Channel& channel) {
   note_wait(input, report_wait(state_.events, channel, attempt, is_repeated));
   if (!is_input || out.plan == nullptr) return true;
   add_input(channel, std::move(input), attempt);
-  out.is_expired = out.has_copy && has_expired(attempt);
+  // The step of a redelivery may be done, and its hop made or only refused for now.
+  out.is_expired = out.has_copy && !is_repeated && has_expired(attempt);
   if (out.is_expired) keep_from_client(channel);
   if (out.has_copy) begin_copy(channel, attempt);
   if (out.is_expired) return false;

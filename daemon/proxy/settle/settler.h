@@ -5,7 +5,8 @@
 //   bellhop                        the client                        settled at the broker
 //
 //   arriving ───handed over──────► with its worker ─no rule applies─► as the client said
-//     └─cannot be restored───────────│──────────────────────────────► parked
+//     ├─cannot be restored or copied─│──────────────────────────────► parked or requeued
+//     └─expired: to a lane, below    │
 //                                    │
 //   in a client's hop ◄─bellhop-ack──┤
 //     ├─refused─────────────────────►│
