@@ -20,7 +20,7 @@ class Handover {
     if (content.no_ack) return;
     if (content.settle_when_handed) {
       proxy_acks_.ack(channel, content.tag);
-    } else if (channel.tags.owner(content.tag) != TagWindow::Owner::settled) {  // by a recover or a close
+    } else if (channel.tags.owner(content.tag) != TagWindow::Owner::settled) {  // a recover may have come
       channel.tags.give(content.tag, TagWindow::Owner::client);
     }
   }

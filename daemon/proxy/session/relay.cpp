@@ -161,6 +161,7 @@ void Relay::end_of_client_frames() {
         channel != nullptr && !streamed.no_ack &&
         channel->tags.owner(streamed.tag) != TagWindow::Owner::settled)
       channel->tags.give(streamed.tag, TagWindow::Owner::client);
+    body_stream_.cancel();  // or a read that is under way could hand it over once more
   }
   replies_.on_client_end();
   lost_workers_.on_client_end();
