@@ -35,6 +35,7 @@ ObjectCopy::ObjectCopy(StoreBackend& store, const std::string& key, Expected exp
     });
     return;
   }
+  awaits_server_ = true;
   store_.copy_on_server(key_, expected_.size_bytes.value_or(0),
                         [this, alive, session = executor_](StoreBackend::ServerCopy made) {
                           const auto pending = std::make_shared<PendingUndo>();
@@ -47,7 +48,15 @@ ObjectCopy::ObjectCopy(StoreBackend& store, const std::string& key, Expected exp
                         });
 }
 
+// A service may be silent while it copies, and the store's own timeout ends that request. So there time
+// counts as progress.
+uint64_t ObjectCopy::progress() const {
+  if (awaits_server_) return static_cast<uint64_t>((std::chrono::steady_clock::now() - began_at_).count());
+  return alive_->pieces + offset_;
+}
+
 void ObjectCopy::on_server_copy(const std::string& key) {
+  awaits_server_ = false;
   if (key.empty()) {
     return store_.fetch_verified(
         {key_, expected_, alive_, executor_, [this, alive = std::weak_ptr(alive_)](FetchResult result) {

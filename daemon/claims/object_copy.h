@@ -22,7 +22,7 @@ class ObjectCopy : public Copy {
   // Begins, with ClaimStore::copy's contract.
   ObjectCopy(StoreBackend& store, const std::string& key, Expected expected,
              std::shared_ptr<Executor> executor, std::function<void(CopyResult)> done);
-  uint64_t progress() const override { return alive_->pieces + offset_; }
+  uint64_t progress() const override;
 
  private:
   void on_server_copy(const std::string& key);
@@ -41,7 +41,7 @@ class ObjectCopy : public Copy {
   std::shared_ptr<LocalObject> source_;
   std::unique_ptr<Upload> upload_;
   uint64_t offset_ = 0;
-  bool encrypts_ = false;
+  bool encrypts_ = false, awaits_server_ = false;
 };
 
 }  // namespace bellhop
