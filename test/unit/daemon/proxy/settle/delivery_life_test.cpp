@@ -109,3 +109,16 @@ TEST_CASE("a delivery is settled once, is never lost, and no order repeats for e
     if (!has(Act::refusal)) REQUIRE(rig.ready.empty());
   }
 }
+
+TEST_CASE("a broker that repeats an unsettled tag breaks the protocol", "[retry]") {
+  WorkerRig rig("retry: [1s]");
+  rig.put_message("m");
+  rig.start_worker();
+  const uint64_t tag = GENERATE(1U, 2U);
+  const Buffer frame = method_frame(1, proto::method::basic_deliver, [tag](Buffer& out) {
+    put_shortstr(out, "c");
+    put_u64(out, tag);
+    out.resize(out.size() + 3);
+  });
+  CHECK(rig.relay->on_broker_frame(proto::whole_frame(frame)) == (tag == 2));
+}
