@@ -12,4 +12,5 @@ from machine import Machine
 def debian(request):
     with Machine(request.module.__name__.removeprefix("test_"), "trixie") as machine:
         machine.clone()
+        machine.apt("ca-certificates", "git", "sudo")
         yield machine

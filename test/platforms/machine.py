@@ -35,11 +35,10 @@ class Machine(DebianRoot):
         (logs / f"{name}.log").write_text("")
 
     def clone(self):
-        """Installs git and sudo, and clones the last commit."""
+        """Puts the last commit into the root."""
         # It has the host's network, where npm may be behind a proxy with the site's own certificate authority.
         if os.path.isdir(LOCAL_AUTHORITIES):
             shutil.copytree(LOCAL_AUTHORITIES, self.path(LOCAL_AUTHORITIES))
-        self.apt("ca-certificates", "git", "sudo")
         subprocess.run(["git", "clone", "--quiet", "--no-local", ROOT, self.path(CHECKOUT)], check=True)
         self.path("/etc/apt/apt.conf.d/90yes").write_text('APT::Get::Assume-Yes "true";\n')
 

@@ -27,8 +27,6 @@ def from_nothing(machine, command, passed):
 def debian():
     with Machine("debian12", "bookworm") as machine:
         machine.clone()
-        # What a label needs of these, it has to install itself.
-        machine.run("apt-get", "purge", "--autoremove", "git", "sudo")
         machine.own_packages = machine.run("apt-mark", "showmanual").stdout.split()
         yield machine
 
