@@ -28,7 +28,7 @@ def test_a_retry_outlasts_a_catch_all_expires(site, bellhop):
         assert time.monotonic() - began > DELAY_S - 1
         again.append(worker.deliver())
         assert [(each.body, each.headers, each.redelivered) for each in again] == [
-            (b"first", {ATTEMPT: 2}, False), (b"second", {ATTEMPT: 2}, False)]
+            (b"first", {ATTEMPT: 2}, True), (b"second", {ATTEMPT: 2}, True)]
 
 
 @pytest.mark.parametrize("spool", [False, True])
