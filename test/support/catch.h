@@ -8,7 +8,8 @@ using Catch::Matchers::ContainsSubstring;
 #else
 #include <catch2/catch.hpp>
 
-// The matcher for a part of a text, by its name in version 3. There, `Contains` looks for an element of a range.
+// The matcher for a part of a text, by its name in version 3. There, `Contains` looks for an element of a
+// range.
 inline auto ContainsSubstring(const std::string& part) {
   return Catch::Contains(part);
 }
