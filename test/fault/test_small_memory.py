@@ -123,7 +123,8 @@ def test_a_worker_with_15000_headers_and_a_command_that_writes_without_end(small
 def test_a_consumer_without_prefetch_on_a_queue_with_retries(small, site):
     queue = site.queue()
     daemon = small(retries.rule(queue, "50ms"))
-    count = 1_000_000 if os.environ.get("BELLHOP_TEST_FULL_SIZE") == "1" else 20_000
+    # Just under the stated room (docs/limits.md, "Copies of deliveries").
+    count = 700_000 if os.environ.get("BELLHOP_TEST_FULL_SIZE") == "1" else 20_000
     retries.hold_all_then_fail_some(site, daemon, queue, count, 300)
     daemon.assert_memory_below(160 * 1024, "VmHWM")
 
