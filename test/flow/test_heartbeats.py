@@ -37,7 +37,7 @@ def passes(client, leg):
     """A message goes up, another comes down."""
     client.publish(1, "", "q", b"up")
     assert leg.published(1).body == b"up"
-    leg.deliver(1, "c", 1, b"down")
+    leg.deliver(1, "c", tag, b"down")
     assert client.wait_for("basic.deliver").body == b"down"
 
 
@@ -55,8 +55,9 @@ def test_peers_that_only_send_heartbeats_are_kept_and_get_some(pair):
 @repeated_after_stall(1)
 def test_traffic_counts_as_life(pair):
     client, leg = pair(1, 1)
-    end = time.monotonic() + 3.5
+    tag, end = 0, time.monotonic() + 3.5
     while time.monotonic() < end:
+        tag += 1
         client.publish(1, "", "q", b"up")
         leg.published(1)
         leg.deliver(1, "c", 1, b"down")
@@ -150,14 +151,18 @@ def test_while_a_client_is_not_read_its_silence_is_not_counted(pair):
 def test_while_a_broker_is_not_read_its_silence_is_not_counted(pair):
     """A client that takes nothing makes bellhop stop reading the broker."""
     client, leg = pair(0, 1)
-    frames = b"".join(amqp.content_frames(1, amqp.encode_method("basic.deliver", consumer_tag="c", delivery_tag=1), b"w" * 50000))
+
+    def delivery(tag):
+        return b"".join(amqp.content_frames(1, amqp.encode_method("basic.deliver", consumer_tag="c", delivery_tag=tag), b"w" * 50000))
+
+    size = len(delivery(1))
     leg.sock.setblocking(False)
     sent, end = 0, time.monotonic() + 4
     while time.monotonic() < end:
         try:
-            sent += leg.sock.send(frames[sent % len(frames):])
+            sent += leg.sock.send(delivery(sent // size + 1)[sent % size:])
         except BlockingIOError:
             time.sleep(0.05)
     leg.sock.setblocking(True)
-    for _ in range(sent // len(frames)):
+    for _ in range(sent // size):
         assert client.wait_for("basic.deliver").body == b"w" * 50000
