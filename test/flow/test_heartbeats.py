@@ -37,7 +37,7 @@ def passes(client, leg):
     """A message goes up, another comes down."""
     client.publish(1, "", "q", b"up")
     assert leg.published(1).body == b"up"
-    leg.deliver(1, "c", tag, b"down")
+    leg.deliver(1, "c", 1, b"down")
     assert client.wait_for("basic.deliver").body == b"down"
 
 
@@ -60,7 +60,7 @@ def test_traffic_counts_as_life(pair):
         tag += 1
         client.publish(1, "", "q", b"up")
         leg.published(1)
-        leg.deliver(1, "c", 1, b"down")
+        leg.deliver(1, "c", tag, b"down")
         client.wait_for("basic.deliver")
         time.sleep(0.1)
 
