@@ -45,6 +45,7 @@ bool write_whole(int fd, const std::string& text) {
 struct LogQueue::State {
   int fd;
   LogFormat format;
+  pthread_t thread{};
   std::mutex mutex;  // all below
   std::condition_variable filled, written;
   std::string queue;
@@ -63,25 +64,32 @@ LogQueue::LogQueue(int fd, LogFormat format) : state_(new State) {
   pthread_attr_t attributes;
   pthread_attr_init(&attributes);
   pthread_attr_setstacksize(&attributes, stack_bytes);
-  pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
   const SignalsBlocked blocked;
   auto* const shared = new std::shared_ptr<State>(state_);
-  pthread_t thread;
   const auto main = [](void* raw) -> void* {
     pthread_setname_np(pthread_self(), "log");
     const std::unique_ptr<std::shared_ptr<State>> state(static_cast<std::shared_ptr<State>*>(raw));
     write_lines(*state);
     return nullptr;
   };
-  state_->has_thread = pthread_create(&thread, &attributes, main, shared) == 0;
+  state_->has_thread = pthread_create(&state_->thread, &attributes, main, shared) == 0;
   if (!state_->has_thread) delete shared;
   pthread_attr_destroy(&attributes);
 }
 
 LogQueue::~LogQueue() {
-  const std::lock_guard<std::mutex> lock(state_->mutex);
+  std::unique_lock<std::mutex> lock(state_->mutex);
+  if (!state_->has_thread) return;
   state_->ended = true;
+  const bool may_be_stuck = state_->writing;
+  lock.unlock();
   state_->filled.notify_one();
+  // Left alone, the thread would free the state while the process's exit takes the libraries down.
+  if (may_be_stuck) {
+    pthread_detach(state_->thread);
+  } else {
+    pthread_join(state_->thread, nullptr);
+  }
 }
 
 void LogQueue::log(const spdlog::details::log_msg& message) {

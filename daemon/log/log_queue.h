@@ -22,8 +22,8 @@ class LogQueue : public spdlog::sinks::sink {
  public:
   static constexpr size_t queue_bytes_max = 256 * 1024;
 
-  // `fd` must stay open while the process lives: the thread may stay in a write for ever, so nobody waits for
-  // its end. Precondition for a useful log: the descriptor blocks, or can be polled. `format` is for the
+  // `fd` must stay open while the process lives: the thread may stay in a write for ever, and then nobody
+  // joins it. Precondition for a useful log: the descriptor blocks, or can be polled. `format` is for the
   // line that counts dropped lines; the others come formatted.
   LogQueue(int fd, LogFormat format);
   // Drops what is queued; see finish().
