@@ -96,7 +96,7 @@ void Fetcher::start(const std::shared_ptr<Delivery>& delivery) {
   const bool is_front = !queue.empty() && queue.front() == delivery;
   if (!is_front && !has_place()) {
     delivery->wait_for_transfer(host_.now_ms());
-    queued_.push_back(delivery);
+    queued_.emplace_back(delivery);
     return;
   }
   delivery->fetch(slots_.take_for_fetch(delivery->expected.size_bytes), host_.now_ms());
@@ -242,7 +242,7 @@ void Fetcher::hold(const std::shared_ptr<Delivery>& delivery, const std::string&
   }
   delivery->retry_at_ms =
       std::min(now + backoff.wait_ms(++delivery->failures, jitter_), delivery->give_up_at_ms);
-  waiting_.push_back(delivery);
+  waiting_.emplace_back(delivery);
   host_.wake_within(delivery->retry_at_ms - now);
 }
 

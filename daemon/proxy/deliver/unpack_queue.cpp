@@ -48,7 +48,7 @@ bool UnpackQueue::resume(Channel& channel, const Delivery& delivery, bool is_nex
   std::erase_if(lent_, [](const auto& block) { return block.expired(); });
   std::shared_ptr<uint8_t> block = arena_.take(static_cast<size_t>(*delivery.expected.size_bytes));
   if (block == nullptr && may_wait && !lent_.empty()) return false;
-  if (block != nullptr) lent_.push_back(block);
+  if (block != nullptr) lent_.emplace_back(block);
   watch.offers_memory = false;
   std::exchange(watch.unpack, nullptr)(std::move(block));
   return true;

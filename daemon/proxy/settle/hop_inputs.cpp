@@ -189,8 +189,8 @@ void HopInputs::renew(HopInput& input, std::string key, ClaimHeaders known) {
         }
       });
   input.renewal = renewal;
-  if (renewal->needs_store()) return waiting_.push_back(renewal);
-  renewal->start();
+  if (!renewal->needs_store()) return renewal->start();
+  waiting_.emplace_back(renewal);
 }
 
 bool HopInputs::pump() {
@@ -201,7 +201,7 @@ bool HopInputs::pump() {
     const auto renewal = waiting_.front().lock();
     waiting_.pop_front();
     if (renewal == nullptr) continue;
-    running_.push_back(renewal);
+    running_.emplace_back(renewal);
     renewal->start();
     has_started = true;
   }
