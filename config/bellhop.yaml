@@ -54,7 +54,8 @@ stores:
     mode: "0640"                    # default; of the files
     group: app                      # optional
     fsync: true                     # default
-    marker: required                # default; optional: for a directory that bellhop only reads
+    marker: required                # default; existing: bellhop never creates the marker, for a store in use;
+                                    # optional: for a directory that bellhop only reads
     keys: issued                    # default; any: also other names that look like a file's
     retention: 30d                  # bellhop removes older payloads; choose more than any message can wait. Default: never
   archive:

@@ -97,6 +97,7 @@ struct FilesystemStore {
   bool fsync = true;
   bool marker_required = true;
   std::optional<uint64_t> retention_ms;  // unset: nothing is removed for its age
+  bool makes_marker = true;
   bool operator==(const FilesystemStore&) const = default;
 };
 struct MemoryStore {

@@ -25,7 +25,12 @@ FilesystemStore read_filesystem(Section& section) {
     if (const auto bits = mode->mode()) out.mode = *bits;
   section.read("group", out.group);
   section.read("fsync", out.fsync);
-  section.read_choice<bool>("marker", out.marker_required, {{"required", true}, {"optional", false}});
+  enum class Marker { required, optional, existing } marker = Marker::required;
+  section.read_choice<Marker>(
+      "marker", marker,
+      {{"required", Marker::required}, {"optional", Marker::optional}, {"existing", Marker::existing}});
+  out.marker_required = marker != Marker::optional;
+  out.makes_marker = marker == Marker::required;
   out.retention_ms = read_retention(section);
   return out;
 }

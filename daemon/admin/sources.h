@@ -28,6 +28,7 @@ struct AdminSources {
   Taps* taps = nullptr;
   std::function<uint64_t()> inflight_bytes, scratch_bytes;
   std::function<std::vector<std::string>()> vhosts;  // that sessions have used
+  std::function<std::string(const std::string& store)> store_id = [](const std::string&) { return ""; };
   std::function<HttpWorkers::Counts()> http_workers = [] { return HttpWorkers::Counts(); };
   std::function<bool()> is_draining;
   std::function<void()> drain;  // begins it, and returns at once

@@ -8,6 +8,7 @@
 #include "daemon/admin/process_numbers.h"
 #include "daemon/base/json_output.h"
 #include "daemon/log/log.h"
+#include "daemon/metrics/waits.h"
 #include "proto/itinerary.h"
 
 namespace bellhop {
@@ -56,6 +57,7 @@ Json stores(const AdminSources& sources) {
     if (!number) continue;
     const StoreTotals store = sources.meter->store(*number).totals();
     out.push_back({{"name", configured.name},
+                   {"id", sources.store_id(configured.name)},
                    {"works", !store.is_failing},
                    {"offloads", {{"ok", store.uploads}, {"failed", store.failed_uploads}}},
                    {"offload_bytes", store.uploaded_bytes},
@@ -185,6 +187,7 @@ std::string status_json(const AdminSources& sources, const nlohmann::ordered_jso
     out["spans"] = {{"sent", meter.spans().sent.load()}, {"dropped", meter.spans().dropped.load()}};
   out["deliveries"] = by_name(totals.deliveries, delivery_path_names);
   out["held"] = totals.held;
+  out["waits_for"] = what_is_waited_for();
   out["parked"] = by_name(totals.parked, park_reason_names);
   out["http"] = http(sources.config()->http, meter.http(), sources.http_workers());
   if (sources.spool) out["spool"] = spool(sources.spool());

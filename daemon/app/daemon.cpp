@@ -181,6 +181,10 @@ Result<void> Daemon::open_admin(const config::Admin& where) {
   sources.inflight_bytes = [this] { return shared_.budget->used_bytes(); };
   sources.scratch_bytes = [this] { return shared_.spill.quota->used_bytes() + stores_.scratch_bytes(); };
   sources.vhosts = [this] { return shared_.control.vhosts(); };
+  sources.store_id = [this](const std::string& name) {
+    const auto store = shared_.current.get()->stores->find(name);
+    return store != nullptr ? store->place_id() : "";
+  };
   sources.is_draining = [this] { return is_draining(); };
   sources.drain = [this, mailbox = mailbox_] { mailbox->post([this] { drain(); }); };
   sources.request_reload = [this] { return reloader_->request(); };

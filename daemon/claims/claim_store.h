@@ -35,7 +35,14 @@ struct Claim {
   int64_t written_at_ms = 0;        // epoch; 0: not known
   std::string payload_xxh128 = {};  // see FetchResult; never sent
   int64_t upload_began_ms = 0;      // epoch; 0: this session has not stored it for this message
+  std::string place = {};           // the writer's ClaimStore::place_id()
 };
+
+inline constexpr size_t place_id_bytes = 12;
+inline bool is_place_id(std::string_view text) {
+  return text.size() == place_id_bytes &&
+         text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
+}
 
 // Why a fetch gave no object (docs/stores.md, "Errors"). Only unavailable and no_identity are worth a
 // retry. not_issued and missing say nothing about other stores.
@@ -152,6 +159,8 @@ class ClaimStore {
 
   const std::string& name() const { return name_; }
   proto::KeyRule key_rule() const { return keys_; }
+  // Any thread; never blocks. The same for all sidecars that use one directory or bucket. Empty: it has none.
+  virtual std::string place_id() const { return {}; }
   // Any thread. Begins an upload of a payload of `size_bytes`.
   virtual std::unique_ptr<Upload> begin(uint64_t size_bytes, std::shared_ptr<Executor> executor) = 0;
   // Any thread. Refuses a key that this store does not redeem before it builds any path or URL. When `wanted`

@@ -52,6 +52,7 @@ class StoreDriver {
     bool needs_scratch = false;      // large payloads pass through scratch files
     TouchPayload touch = {};         // empty: a payload's age cannot be renewed
     bool sweeps_on_request = false;  // only `sweep --payloads` removes old payloads
+    bool needs_marker = false;       // that no start of this bellhop writes
   };
 
   // `configured` outlives the driver, but need not outlive what the driver opens.

@@ -63,6 +63,9 @@ std::string trouble(const Json& status) {
   if (status.at("held") != 0)
     out += fmt::format("HELD          {} deliveries wait for a store or an identity; the log says which\n",
                        count(status.at("held")));
+  for (const Json& each : status.value("waits_for", Json::array())) {
+    if (status.at("held") != 0) out += "              this sidecar lacks " + each.get<std::string>() + "\n";
+  }
   if (status.contains("spool")) {
     const Json& spool = status.at("spool");
     if (spool.at("waiting") != 0)
@@ -129,12 +132,14 @@ std::string routes(const Json& status) {
 std::string stores(const Json& status) {
   if (status.at("stores").empty()) return "";
   std::vector<Row> rows{
-      {"store", "", "offloaded", "failed", "bytes", "restored", "missing", "corrupt", "unavailable"}};
+      {"store", "", "offloaded", "failed", "bytes", "restored", "missing", "corrupt", "unavailable", "id"}};
   for (const Json& store : status.at("stores")) {
     Row row{store.at("name").get<std::string>(), store.at("works").get<bool>() ? "works" : "FAILS",
             count(store.at("offloads").at("ok")), count(store.at("offloads").at("failed")),
             size_text(store.at("offload_bytes").get<uint64_t>())};
     for (const Json& each : store.at("restores")) row.push_back(count(each));
+    const std::string id = store.value("id", "");
+    row.push_back(id.empty() ? "-" : id);
     rows.push_back(std::move(row));
   }
   return "\n" + text_table(rows);

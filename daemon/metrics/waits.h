@@ -1,4 +1,4 @@
-// What bellhop has found missing at its start, and serves without until it comes: for whoever asks how
+// What bellhop has found missing, and serves without until it comes: for whoever asks how
 // bellhop is. The log has told why. As troubles() it is the process's, and for all threads.
 #pragma once
 

@@ -15,6 +15,7 @@ constexpr size_t claim_body_bytes_max = 65536;  // docs/wire-format.md, "Claim f
 ClaimHeaders claim_headers_of(Bytes header_fields, std::string_view key) {
   std::string_view named_key, store, xxh128, type;
   std::optional<int64_t> size, time;
+  std::optional<std::string_view> place;
   proto::TableCursor cursor(header_fields);
   while (const auto field = cursor.next()) {
     const auto text = [&] { return proto::field_string(*field).value_or(std::string_view{}); };
@@ -24,11 +25,14 @@ ClaimHeaders claim_headers_of(Bytes header_fields, std::string_view key) {
     if (field->name == claim_time_header) time = proto::field_integer(*field);
     if (field->name == claim_xxh128_header) xxh128 = text();
     if (field->name == claim_type_header) type = text();
+    if (field->name == claim_place_header) place = text();
   }
   ClaimHeaders out;
   if (named_key.empty() || named_key != key) return out;
   out.are_there = true;
   out.store = store;
+  out.has_damaged_place = place && !is_place_id(*place);
+  if (place && !out.has_damaged_place) out.place = *place;
   out.has_amqp10_type = type == amqp10_type;
   if (size && *size >= 0) out.expected.size_bytes = static_cast<uint64_t>(*size);
   if (time && *time > 0) out.written_at_ms = *time;

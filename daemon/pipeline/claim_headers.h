@@ -15,6 +15,8 @@ struct ClaimHeaders {
   Expected expected;
   int64_t written_at_ms = 0;     // epoch; 0: not said
   bool has_amqp10_type = false;  // the payload's property `type`, which the claim goes without
+  std::string place = {};        // the id of the writer's store; empty: not said
+  bool has_damaged_place = false;
 };
 
 // They count only if their key is the body's: consumers copy headers onto other messages.

@@ -75,7 +75,8 @@ const std::string& first_step_of(const config::Pipeline& pipeline) {
 bool is_claim_header(std::string_view name) {
   return name.starts_with(claim_header_prefix) &&
          (name == claim_key_header || name == claim_store_header || name == claim_size_header ||
-          name == claim_xxh128_header || name == claim_time_header || name == claim_type_header);
+          name == claim_xxh128_header || name == claim_time_header || name == claim_type_header ||
+          name == claim_place_header);
 }
 
 bool keep_foreign(const void*, std::string_view name) {
@@ -89,6 +90,7 @@ void put_claim_headers(Buffer& out, const Claim& claim, bool had_table) {
   proto::put_field(out, claim_size_header, static_cast<int64_t>(claim.size_bytes));
   if (!claim.xxh128.empty()) proto::put_field(out, claim_xxh128_header, claim.xxh128);
   if (claim.written_at_ms != 0) proto::put_field(out, claim_time_header, claim.written_at_ms);
+  if (!claim.place.empty()) proto::put_field(out, claim_place_header, claim.place);
 }
 
 void move_payload_type(Buffer& fields, proto::HeaderEdits& edits, const proto::ContentHeader& header) {

@@ -7,8 +7,11 @@
 #include <algorithm>
 #include <array>
 
+#include <sys/random.h>
+#include <tuple>
 #include "proto/claim_frame.h"
 #include "proto/text.h"
+#include "proto/uuid.h"
 
 namespace bellhop {
 
@@ -57,6 +60,12 @@ std::string unfinished_name(const std::string& key) {
   std::replace_if(
       shown.begin(), shown.end(), [](char c) { return !is_host_character(c); }, '_');
   return fmt::format("{}{}.{}.{}", unfinished_prefix, shown, getpid(), key);
+}
+
+std::string plain_uuid() {
+  proto::UuidGenerator uuids(
+      [](std::span<uint8_t> into) { std::ignore = getrandom(into.data(), into.size(), GRND_NONBLOCK); });
+  return std::string(proto::view(uuids.next()));
 }
 
 }  // namespace bellhop

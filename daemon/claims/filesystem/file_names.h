@@ -20,4 +20,8 @@ bool is_unfinished_name(std::string_view name);
 // The name of this process's unfinished object.
 std::string unfinished_name(const std::string& key);
 
+// A random UUID that need not be secret. Not from the store's keys: OpenSSL's generator takes 2 MiB, which an
+// idle bellhop does without.
+std::string plain_uuid();
+
 }  // namespace bellhop

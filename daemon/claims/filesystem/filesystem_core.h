@@ -13,6 +13,7 @@
 #include "daemon/base/thread_pool.h"
 #include "daemon/claims/filesystem/commit_groups.h"
 #include "daemon/claims/filesystem/directory_abilities.h"
+#include "daemon/claims/filesystem/directory_id.h"
 #include "daemon/claims/filesystem/store_directory.h"
 #include "daemon/claims/filesystem/upload_directory.h"
 #include "daemon/claims/key_source.h"
@@ -39,6 +40,7 @@ struct FilesystemCore {
   const StorePlace place;
   Wait wait;  // it was missing at the start
   DirectoryAbilities abilities;
+  DirectoryId id{place};
   KeySource keys;
   KeysUnderWay keys_under_way;
   UploadDirectories directories{place, abilities};

@@ -16,7 +16,8 @@ class FilesystemDriver : public StoreDriver {
       : StoreDriver(configured, {.type = "filesystem",
                                  .retention_ms = files.retention_ms,
                                  .directory = files.path,
-                                 .touch = touch_in(files.path)}),
+                                 .touch = touch_in(files.path),
+                                 .needs_marker = files.marker_required && !files.makes_marker}),
         files_(files) {}
 
   Result<std::unique_ptr<StoreBackend>> open(StoreUse use) const override;
@@ -43,7 +44,9 @@ std::string FilesystemDriver::describe() const {
   return "filesystem " + config::quoted(files_.path) + ", mode " + config::show_mode(files_.mode) +
          (files_.group.empty() ? "" : ", group " + config::quoted(files_.group)) +
          (files_.fsync ? ", fsync" : ", no fsync") +
-         (files_.marker_required ? ", marker required" : ", marker optional") +
+         (!files_.marker_required ? ", marker optional"
+          : files_.makes_marker   ? ", marker required"
+                                  : ", marker must exist") +
          (files_.retention_ms ? ", objects removed after " + config::show_time(*files_.retention_ms) : "");
 }
 

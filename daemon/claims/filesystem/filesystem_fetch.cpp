@@ -186,6 +186,7 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
     const StorePlace& place = core_->place;
     if (error == ENOENT) {
       if (!marker) return {Kind::unavailable, fmt::format("claim {}: {}", request_.key, marker.error())};
+      core_->id.read(directory);
       return {
           Kind::missing,
           fmt::format("claim {}: store '{}' has no such object: removed by retention, or stored elsewhere",

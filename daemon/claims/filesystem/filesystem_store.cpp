@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <sys/random.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -11,6 +10,7 @@
 #include <tuple>
 #include <utility>
 
+#include "daemon/claims/filesystem/file_names.h"
 #include "daemon/claims/filesystem/filesystem_fetch.h"
 #include "daemon/claims/filesystem/filesystem_upload.h"
 #include "daemon/claims/left_behind.h"
@@ -35,15 +35,8 @@ ThreadShares verifying_shares() {
   return {.threads_max = count, .one_kind_max = count, .one_line_max = count, .niceness = verifying_niceness};
 }
 
-// Not from the store's keys: OpenSSL's generator takes 2 MiB, which an idle bellhop does without. The name
-// has the host and the process too, and need not be secret, so a failure does no harm.
-std::string trial_key() {
-  proto::UuidGenerator uuids(
-      [](std::span<uint8_t> into) { std::ignore = getrandom(into.data(), into.size(), GRND_NONBLOCK); });
-  return std::string(proto::view(uuids.next()));
-}
-
-ObjectLook stat_file(const StorePlace& place, const std::string& key) {
+ObjectLook stat_file(FilesystemCore& core, const std::string& key) {
+  const StorePlace& place = core.place;
   using enum ObjectLook::Kind;
   const auto directory = StoreDirectory::open(place);
   if (!directory) return {unavailable, directory.error()};
@@ -53,6 +46,7 @@ ObjectLook stat_file(const StorePlace& place, const std::string& key) {
   };
   int error = look();
   if (error == ENOENT) {
+    core.id.read(directory.value());
     if (const auto marker = directory.value().check_marker(place); !marker)
       return {unavailable, marker.error()};
     error = look();  // the object may have come back together with the marker
@@ -88,7 +82,8 @@ Result<StorePlace> FilesystemStore::place_of(const std::string& name, const conf
                    .group = {},
                    .fsync = config.fsync,
                    .marker_required = config.marker_required,
-                   .unnamed_files = true};
+                   .unnamed_files = true,
+                   .makes_marker = config.makes_marker};
   if (!config.group.empty()) {
     const auto group = group_id(config.group);
     if (!group) return Error{fmt::format("store '{}': group: {}", name, group.error())};
@@ -107,12 +102,14 @@ void FilesystemStore::prepare(bool is_new) {
               {"key", "stores." + place.name + ".path"},
               {"reason", directory.error()},
               {"advice",
-               place.marker_required
+               place.makes_marker
                    ? "mount it; a new folder: create it and start bellhop again, which marks it as the store"
-                   : "mount or create it"}});
+               : place.marker_required ? "mount it"
+                                       : "mount or create it"}});
     core_->wait.begin();
     return;
   }
+  core_->id.read(directory.value());
   const auto marker_before = directory.value().check_marker(place);
   if (faccessat(directory.value().fd(), ".", W_OK | X_OK, AT_EACCESS) != 0) {
     const int error = errno;
@@ -132,13 +129,16 @@ void FilesystemStore::prepare(bool is_new) {
     return;
   }
   const bool sync_directory =
-      core_->abilities.of(place, directory.value(), trial_key()).sync_directory && place.fsync;
-  if (place.marker_required && is_new) {
+      core_->abilities.of(place, directory.value(), plain_uuid()).sync_directory && place.fsync;
+  if (place.marker_required && place.makes_marker && is_new) {
     auto written = directory.value().write_marker(place, sync_directory);
     if (!written) log_warn("store gets no marker", {{"store", place.name}, {"reason", written.error()}});
   }
+  if (place.marker_required) core_->id.write_if_missing(directory.value());
   if (auto marker = directory.value().check_marker(place); !marker) {
-    log_warn("store has no marker: set `marker: optional` for a directory that no bellhop writes to",
+    log_warn(place.makes_marker
+                 ? "store has no marker: set `marker: optional` for a directory that no bellhop writes to"
+                 : "store has no marker: mount its volume",
              {{"store", place.name}, {"key", "stores." + place.name + ".path"}, {"reason", marker.error()}});
     core_->wait.begin();
   }
@@ -188,7 +188,7 @@ std::shared_ptr<BackendUpload> FilesystemStore::make_upload(std::unique_ptr<Payl
 
 void FilesystemStore::stat_redeemable(const std::string& key, std::function<void(ObjectLook)> done) {
   core_->pool.run(nullptr, Work::fetch,
-                  [core = core_, key, done = std::move(done)] { done(stat_file(core->place, key)); });
+                  [core = core_, key, done = std::move(done)] { done(stat_file(*core, key)); });
 }
 
 void FilesystemStore::fetch_verified(FetchRequest request) {

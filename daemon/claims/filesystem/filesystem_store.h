@@ -21,6 +21,7 @@ class FilesystemStore : public StoreBackend {
   ~FilesystemStore() override;
 
   std::string locate(const std::string& key) const override { return core_->place.path + "/" + key; }
+  std::string place_id() const override { return core_->id.get(); }
   void remove(const std::string& key) override;
   // Looks at the directory, and writes the marker to a new one if bellhop may write there. In one that is
   // known a missing marker says that the mount is gone. A directory that is missing or not writable now is a

@@ -150,6 +150,7 @@ Result<void> FilesystemUpload::seal() {
   if (!failure_ && !file_) create_file();  // the empty payload
   if (!failure_) write_blocks(true);
   if (failure_) return Error{*failure_};
+  core_->id.read_if_due(file_->directory());
   return file_->seal();
 }
 

@@ -63,9 +63,10 @@ bool StoreDirectory::has_marker() const {
 
 Result<void> StoreDirectory::check_marker(const StorePlace& place) const {
   if (!place.marker_required || has_marker()) return {};
-  return unavailable(place, fmt::format("marker gone: {} has no {} (is it mounted? a bellhop that is started "
-                                        "while the store is there writes it)",
-                                        place.path, marker_name));
+  return unavailable(
+      place, fmt::format("marker gone: {} has no {} (is it mounted? {})", place.path, marker_name,
+                         place.makes_marker ? "a bellhop that is started while the store is there writes it"
+                                            : "with marker: existing, bellhop does not write it"));
 }
 
 Result<void> StoreDirectory::write_marker(const StorePlace& place, bool sync_directory) const {
@@ -77,8 +78,8 @@ Result<void> StoreDirectory::write_marker(const StorePlace& place, bool sync_dir
                        fmt::format("cannot write {}/{}: {}", place.path, marker_name, errno_text(errno)));
   };
   if (!marker.is_open()) return errno == EEXIST ? Result<void>() : failed();
-  // Empty on purpose: that it is there says everything, also when the disk is full. Others must see that it
-  // is, so it is as open as can be; a mount that sets no modes gives it its own.
+  // It counts even without its id, for which the disk may be too full. Others must read it, so it is as open
+  // as can be; a mount that sets no modes gives it its own.
   (void)fchmod(marker.get(), 0644);
   if (place.fsync && fsync(marker.get()) != 0) return failed();
   if (!sync_directory || fsync(fd()) == 0) return {};

@@ -26,6 +26,7 @@ struct StorePlace {
   bool fsync = true;
   bool marker_required = true;
   bool unnamed_files = true;  // false: never O_TMPFILE, as on filesystems that have none
+  bool makes_marker = true;
 };
 
 // One opening of the directory. None is kept, so that bellhop notices when a mount went or came back.

@@ -39,6 +39,15 @@ void ask_what_is_missing(const std::shared_ptr<RemoteCore>& core, const std::str
 
 }  // namespace
 
+// The endpoint is no part of the id, because one bucket can be reached by several.
+RemoteStore::RemoteStore(std::shared_ptr<RemoteCore> core, proto::KeyRule keys)
+    : StoreBackend(core->name, keys), core_(std::move(core)) {
+  const Dialect::Place place = core_->dialect->place();
+  PayloadHash hash;
+  hash.update(as_bytes(place.name + "/" + place.prefix));
+  place_id_ = hash.hex().substr(0, place_id_bytes);
+}
+
 RemoteStore::~RemoteStore() {
   if (!is_closed_) RemoteCore::close(core_, last_patience_ms);
 }

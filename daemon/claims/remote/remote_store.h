@@ -13,12 +13,12 @@ namespace bellhop {
 
 class RemoteStore : public StoreBackend {
  public:
-  RemoteStore(std::shared_ptr<RemoteCore> core, proto::KeyRule keys)
-      : StoreBackend(core->name, keys), core_(std::move(core)) {}
+  RemoteStore(std::shared_ptr<RemoteCore> core, proto::KeyRule keys);
   // As close(), but waits at most a second. Uploads and objects may outlive the store.
   ~RemoteStore() override;
 
   std::string locate(const std::string& key) const override { return core_->dialect->object_url(key); }
+  std::string place_id() const override { return place_id_; }
   void remove(const std::string& key) override;
   void close() override;
   std::vector<std::string> uploads_under_way() const override { return core_->keys_under_way.all(); }
@@ -35,6 +35,7 @@ class RemoteStore : public StoreBackend {
                       std::function<void(ServerCopy)> done) override;
 
   std::shared_ptr<RemoteCore> core_;
+  std::string place_id_;
   bool is_closed_ = false;
 };
 

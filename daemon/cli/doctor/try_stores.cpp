@@ -28,6 +28,7 @@ struct StoreFaults {
   std::string look;  // it takes objects, but cannot say that one is missing
   ProbeFinding probed;
   bool is_empty_directory = false;
+  std::string place_id;
 };
 
 Result<Claim> write_trial(ClaimStore& store) {
@@ -48,11 +49,13 @@ std::string read_fault(ClaimStore& store, const Claim& claim) {
   return fetched.object != nullptr ? "" : fetched.failure.reason;
 }
 
-ObjectLook look_at(const StoreDriver& driver, StoreUse use, const std::string& key) {
+ObjectLook look_at(const StoreDriver& driver, StoreUse use, const std::string& key, std::string& place_id) {
   const auto opened = driver.open(use);
   if (!opened) return {ObjectLook::Kind::unavailable, opened.error()};
-  return await_store<ObjectLook>(
+  auto look = await_store<ObjectLook>(
       [&](const auto& executor, const auto& done) { opened.value()->stat(key, executor, done); });
+  place_id = opened.value()->place_id();
+  return look;
 }
 
 StoreFaults trial_of(const config::Store& configured) {
@@ -76,8 +79,8 @@ StoreFaults trial_of(const config::Store& configured) {
   store.remove(key);
   store.close();  // a removal has no callback, but this waits for it
   // A directory must also pass for mounted, which a trial does not ask of it.
-  const ObjectLook look =
-      look_at(*driver, driver->traits.directory.empty() ? StoreUse::trial : StoreUse::inspect, key);
+  const ObjectLook look = look_at(
+      *driver, driver->traits.directory.empty() ? StoreUse::trial : StoreUse::inspect, key, faults.place_id);
   if (look.kind == ObjectLook::Kind::present) faults.remove = place;
   if (look.kind == ObjectLook::Kind::unavailable) {
     faults.look = look.reason;
@@ -93,7 +96,7 @@ StoreFaults trial_of(const config::Store& configured) {
 StoreFaults faults_of(const config::Store& store, bool is_written) {
   StoreFaults faults = trial_of(store);
   if (faults.write.empty() || is_written) return faults;
-  const ObjectLook look = look_at(*driver_of(store), StoreUse::inspect, absent_key);
+  const ObjectLook look = look_at(*driver_of(store), StoreUse::inspect, absent_key, faults.place_id);
   if (look.kind == ObjectLook::Kind::unavailable) faults.read = look.reason;
   return faults;
 }
@@ -102,6 +105,7 @@ void report_store(const config::Store& store, const StoreFaults& faults, bool is
                   Findings& findings) {
   const auto driver = driver_of(store);
   const std::string name = "'" + store.name + "' ", &directory = driver->traits.directory;
+  const std::string id = faults.place_id.empty() ? "" : "; id " + faults.place_id;
   const auto fix = [&](const char* action) {
     if (directory.empty())
       return fmt::format(
@@ -123,7 +127,9 @@ void report_store(const config::Store& store, const StoreFaults& faults, bool is
                   "remove it by hand; " + fix("delete"));
   if (!faults.read.empty() || has_removal_failed) return;
   if (!faults.write.empty())
-    return findings.ok("store", name + "answers; it cannot be written, and no route stores there");
+    return findings.ok("store", name + "answers; it cannot be written, and no route stores there" + id);
+  if (!faults.look.empty() && driver->traits.needs_marker)
+    return findings.fail("store", name + "cannot be used: " + faults.look, "mount its volume");
   // A running bellhop has marked its directory, so then an empty one has lost its mount.
   if (faults.is_empty_directory && !is_running)
     return findings.ok(
@@ -133,11 +139,11 @@ void report_store(const config::Store& store, const StoreFaults& faults, bool is
     return findings.warn("store", name + "was written and read, but then: " + faults.look,
                          directory.empty() ? fix("list") : "if this is the right place, start bellhop once");
   if (faults.remove.empty())
-    findings.ok("store", name + "was written, read and cleaned up: " + driver->describe());
+    findings.ok("store", name + "was written, read and cleaned up: " + driver->describe() + id);
   else
     findings.warn("store",
                   name + "was written and read, but does not remove objects, so " + faults.remove +
-                      " is left: " + refused_removal,
+                      " is left: " + refused_removal + id,
                   "if that is intended, let a lifecycle rule remove old objects; otherwise allow deletes");
   if (retention.is_warning) findings.warn("store", name + retention.text, "");
   if (retention.is_unknown) findings.skip("store", name + retention.text);

@@ -47,7 +47,7 @@ void Delivery::take_object(std::shared_ptr<LocalObject> given) {
   state_ = State::ready;
   watch.reset();
   object = std::move(given);
-  held.end();
+  end_wait();
 }
 
 void Delivery::fail(std::string why) {
@@ -57,7 +57,7 @@ void Delivery::fail(std::string why) {
   slot.end();
   watch.reset();
   reason = std::move(why);
-  held.end();
+  end_wait();
 }
 
 Buffer Delivery::spill(std::shared_ptr<SpillFile> file, uint64_t offset) {
@@ -122,14 +122,14 @@ void Delivery::make_plain(Buffer given) {
 void Delivery::park() {
   BELLHOP_ASSERT(!is(State::handed), "a delivery that the client has is not parked");
   state_ = State::parking;
-  held.end();
+  end_wait();
   slot.end();
   watch.reset();
 }
 
 void Delivery::end() {
   state_ = State::ended;
-  held.end();
+  end_wait();
   slot.end();
   watch.reset();
 }

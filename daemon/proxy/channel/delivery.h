@@ -21,6 +21,7 @@
 #include "daemon/claims/claim_store.h"
 #include "daemon/claims/stored_claim.h"
 #include "daemon/metrics/session_meter.h"
+#include "daemon/metrics/waits.h"
 #include "daemon/proxy/context/local_link.h"
 #include "daemon/proxy/context/session_memory.h"
 #include "daemon/proxy/context/transfer_slots.h"
@@ -133,6 +134,7 @@ class Delivery : public Settlement {
   Buffer header_without_ticket;  // for a park; empty: `header` has no ticket
   std::string key;
   std::string named_store;  // header bellhop-claim-store, when the header's key is the body's
+  std::string place;        // header bellhop-claim-place, likewise
   Expected expected;
   bool strip_claim_headers = false;
   bool restore_amqp10_type = false;
@@ -151,6 +153,7 @@ class Delivery : public Settlement {
   bool is_stalled = false;            // fetching: its store has not answered for a while
   bool was_held = false;              // the log knows
   CountLease held;                    // from then on, until its outcome is known
+  std::unique_ptr<Wait> awaited;      // meanwhile: what this sidecar lacks, if its own set-up is the cause
   uint32_t failures = 0;              // in a row: of rounds of fetches, then of parks
   bool is_reported = false;           // that it can be neither restored nor parked
   bool is_answered = false;           // a get: the client knows that there is nothing for it
@@ -168,6 +171,10 @@ class Delivery : public Settlement {
 
  private:
   bool has_offset_header() const;
+  void end_wait() {
+    held.end();
+    awaited.reset();
+  }
 
   State state_ = State::plain;
   bool spilled_offset_header_ = false;

@@ -15,6 +15,7 @@
 #include "daemon/proxy/context/session_memory.h"
 #include "daemon/proxy/context/snapshot.h"
 #include "daemon/proxy/context/spill_file.h"
+#include "daemon/proxy/context/store_places.h"
 #include "daemon/proxy/events/message_events.h"
 #include "daemon/spool/spool.h"
 
@@ -30,6 +31,7 @@ struct Shared : MessageOutlets {
   RecentHashes suspects, witnesses;  // by Input::identity; see settle/lost_workers.h
   RecentHashes acknowledged_steps;   // the queues of which the log has said that an ack ended a run
   HeldRuns held_runs;
+  StorePlaces store_places;
   BrokerNodes nodes;
   std::shared_ptr<Spool> spool;               // null: none is configured
   std::atomic<uint64_t> held_for_clients{0};  // bytes in all sessions' delivery queues

@@ -12,6 +12,7 @@
 #include "daemon/pipeline/claim_headers.h"
 #include "daemon/pipeline/deaths.h"
 #include "daemon/pipeline/park.h"
+#include "daemon/pipeline/stamp.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
 #include "daemon/proxy/context/store_order.h"
@@ -25,17 +26,6 @@ constexpr Backoff backoff{200, 10000};
 constexpr uint64_t look_every_ms = 1000;
 constexpr int64_t worn_from = 2;  // quorum queues: so many deliveries before this one
 
-void read_claim_headers(Delivery& delivery) {
-  auto header = proto::decode_content_header(delivery.header);
-  if (!header) return;
-  ClaimHeaders claim = claim_headers_of(header.value().header_fields(), delivery.key);
-  if (!claim.are_there) return;
-  delivery.strip_claim_headers = true;
-  delivery.restore_amqp10_type = claim.has_amqp10_type && !header.value().has(proto::type);
-  delivery.named_store = std::move(claim.store);
-  delivery.expected = std::move(claim.expected);
-}
-
 std::shared_ptr<LocalObject> empty_object() {
   return std::make_shared<MemoryObject>(std::make_shared<const Buffer>());
 }
@@ -44,13 +34,19 @@ bool is_pending(const std::shared_ptr<Delivery>& delivery) {
   return delivery->is(Delivery::State::queued) || delivery->is(Delivery::State::fetching);
 }
 
+void await(Delivery& delivery, std::string what) {
+  delivery.awaited = std::make_unique<Wait>(std::move(what));
+  delivery.awaited->begin();
+}
+
 // Each end of its channel counts as one more delivery, and a queue may drop it after few. Out of a parked
-// queue, and forgotten by the broker, it is handed over as it stands: it could only be parked again.
+// queue, and forgotten by the broker, it is handed over as it stands: it could only be parked again. A fault
+// of this sidecar's set-up says nothing about the message, so there the count is ignored.
 bool may_not_wait(const Delivery& delivery) {
   auto header = proto::decode_content_header(delivery.header);
   const bool is_worn =
       header && delivery_count_of(header.value().header_fields(), delivery.redelivered) >= worn_from;
-  return is_worn || (delivery.no_ack && is_parked_queue(delivery.queue));
+  return (is_worn && delivery.awaited == nullptr) || (delivery.no_ack && is_parked_queue(delivery.queue));
 }
 
 }  // namespace
@@ -86,6 +82,19 @@ void Fetcher::accept(Channel& channel, const std::shared_ptr<Delivery>& delivery
   if (!is_unread && (!delivery->is_withheld || !delivery->expected.size_bytes)) return start(delivery);
   delivery->fetch({}, host_.now_ms());
   delivery->take_object(empty_object());
+}
+
+void Fetcher::read_claim_headers(Delivery& delivery) const {
+  auto header = proto::decode_content_header(delivery.header);
+  if (!header) return;
+  ClaimHeaders claim = claim_headers_of(header.value().header_fields(), delivery.key);
+  if (!claim.are_there) return;
+  delivery.strip_claim_headers = true;
+  delivery.restore_amqp10_type = claim.has_amqp10_type && !header.value().has(proto::type);
+  delivery.named_store = std::move(claim.store);
+  delivery.expected = std::move(claim.expected);
+  delivery.place = std::move(claim.place);
+  if (claim.has_damaged_place) state_.events.report(event::DamagedHeader{claim_place_header}, delivery);
 }
 
 void Fetcher::start(const std::shared_ptr<Delivery>& delivery) {
@@ -135,7 +144,7 @@ void Fetcher::ask(const std::shared_ptr<Delivery>& delivery) {
     if (!delivery->unavailable.empty()) {
       hold(delivery, delivery->unavailable);
     } else {
-      fail(delivery, std::string(delivery->reason));
+      on_missing(delivery);
     }
     return;
   }
@@ -148,6 +157,18 @@ void Fetcher::ask(const std::shared_ptr<Delivery>& delivery) {
                            auto alive = weak.lock();
                            if (alive != nullptr) fetched(alive, std::move(result));
                          });
+}
+
+// Every store has said no.
+void Fetcher::on_missing(const std::shared_ptr<Delivery>& delivery) {
+  const auto mismatch = delivery->counted_as == ParkReason::missing
+                            ? state_.shared.store_places.mismatch(*state_.snapshot, delivery->key,
+                                                                  delivery->named_store, delivery->place)
+                            : std::nullopt;
+  if (!mismatch) return fail(delivery, std::string(delivery->reason));
+  if (mismatch->kind == FetchFailure::Kind::missing) return fail(delivery, mismatch->reason);
+  await(*delivery, "the store with id " + delivery->place + ": writer and reader use different stores");
+  hold(delivery, mismatch->reason);
 }
 
 void Fetcher::stat(const std::shared_ptr<Delivery>& delivery) {
@@ -177,6 +198,7 @@ void Fetcher::fetched(const std::shared_ptr<Delivery>& delivery, FetchResult res
   read_ahead_.on_fetched(delivery->quiet_since_ms, last_piece_at_ms_);
   if (result.object != nullptr) {
     const std::string& store = delivery->store->name();
+    state_.shared.store_places.note_restored(store, delivery->key);
     event::Restored restored{store, {}, delivery->was_held};
     if (!delivery->is_withheld) restored.size_bytes = result.object->size_bytes();
     state_.events.report(restored, *delivery);

@@ -57,6 +57,8 @@ class Fetcher {
 
  private:
   bool has_place() const;
+  void read_claim_headers(Delivery& delivery) const;
+  void on_missing(const std::shared_ptr<Delivery>& delivery);
   // Asks again later. Once consume.hold_max is over, or at once when the delivery came back before, it has
   // failed.
   void hold(const std::shared_ptr<Delivery>& delivery, const std::string& why);

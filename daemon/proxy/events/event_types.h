@@ -66,6 +66,10 @@ struct RetryReturned {
   std::string_view queue;
   int64_t early_ms;  // negative: late
 };
+// One of bellhop's own headers cannot be read, and is ignored.
+struct DamagedHeader {
+  std::string_view name;
+};
 struct ClaimTooLong {};  // it is relayed as it came
 // Its AMQP 1.0 sections cannot be decoded, so it is relayed as it came.
 struct Unreadable {
@@ -167,6 +171,7 @@ using AnyEvent =
                  event::RetryReturned, event::ClaimTooLong, event::Unreadable, event::Held, event::Restored,
                  event::Unrestorable, event::ReturnGivenUp, event::Parked, event::NotParked, event::Answered,
                  event::AckedWithoutHop, event::Rejected, event::Hopped, event::HopFailed, event::HopRefused,
-                 event::Failed, event::FailureHeld, event::FailureRequeued, event::ReplyUnroutable>;
+                 event::Failed, event::FailureHeld, event::FailureRequeued, event::ReplyUnroutable,
+                 event::DamagedHeader>;
 
 }  // namespace bellhop

@@ -113,6 +113,11 @@ void write_log(const MessageEvent& event, const event::RetryReturned& retry) {
   }
 }
 
+void write_log(const MessageEvent& event, const event::DamagedHeader& header) {
+  tell_trouble("damaged header", std::string(header.name), "a header is damaged or too large, and is ignored",
+               about_delivery(event).add({"header", header.name}));
+}
+
 void write_log(const MessageEvent& event, const event::ClaimTooLong&) {
   tell_trouble("oversized claim", "channel " + std::to_string(event.message().channel),
                "a message looks like a claim, and no key is that long: relayed as it came",

@@ -78,6 +78,7 @@ void ClaimRenewal::on_copied(CopyResult result) {
   if (result.key.empty()) return end({}, std::move(result.failure));
   Claim copied = claim();
   copied.key = std::move(result.key);
+  copied.place = stores_[next_store_]->place_id();
   if (!result.xxh128.empty()) copied.xxh128 = std::move(result.xxh128);
   StoredClaim stored;
   stored.stored(stores_[next_store_], std::move(copied));
@@ -99,8 +100,14 @@ void ClaimRenewal::send_on(const std::shared_ptr<ClaimStore>& store) {
 }
 
 Claim ClaimRenewal::claim() const {
-  return {known_.store, key_, known_.expected.size_bytes.value_or(0), known_.expected.xxh128.value_or(""),
-          known_.written_at_ms};
+  return {known_.store,
+          key_,
+          known_.expected.size_bytes.value_or(0),
+          known_.expected.xxh128.value_or(""),
+          known_.written_at_ms,
+          {},
+          0,
+          known_.place};
 }
 
 void ClaimRenewal::end(StoredClaim stored, FetchFailure failure) {
