@@ -98,6 +98,8 @@ struct FilesystemStore {
   bool marker_required = true;
   std::optional<uint64_t> retention_ms;  // unset: nothing is removed for its age
   bool makes_marker = true;
+  // The service that the record of its retention names, also for `never`. Empty: it leaves no record.
+  std::string recorded_service = {};
   bool operator==(const FilesystemStore&) const = default;
 };
 struct MemoryStore {

@@ -11,7 +11,7 @@ namespace bellhop::config {
 
 namespace {
 
-FilesystemStore read_filesystem(Section& section) {
+FilesystemStore read_filesystem(Section& section, const std::string& service) {
   FilesystemStore out;
   if (const auto path = section.find("path")) {
     if (auto text = path->text()) {
@@ -32,11 +32,12 @@ FilesystemStore read_filesystem(Section& section) {
   out.marker_required = marker != Marker::optional;
   out.makes_marker = marker == Marker::required;
   out.retention_ms = read_retention(section);
+  if (section.find("retention")) out.recorded_service = service;
   return out;
 }
 
 // A store with errors is kept under its name too, so that what names it is not reported as well.
-Store read_store(const std::string& name, const Value& value) {
+Store read_store(const std::string& name, const Value& value, const std::string& service) {
   enum class Type { none, filesystem, s3, gcs, azure, memory };
   Store store{name, MemoryStore{}, proto::KeyRule::issued};
   Section section(value);
@@ -57,7 +58,7 @@ Store read_store(const std::string& name, const Value& value) {
   }
   section.read_choice<proto::KeyRule>("keys", store.keys,
                                       {{"issued", proto::KeyRule::issued}, {"any", proto::KeyRule::any}});
-  if (type == Type::filesystem) store.kind = read_filesystem(section);
+  if (type == Type::filesystem) store.kind = read_filesystem(section, service);
   if (type == Type::s3) store.kind = read_s3(section);
   if (type == Type::gcs) store.kind = read_gcs(section);
   if (type == Type::azure) store.kind = read_azure(section);
@@ -75,7 +76,7 @@ void load_stores(Section& root, Config& config) {
   if (!entries) return;
   for (const auto& [name, item] : *entries) {
     check_store_name(item, name);
-    config.stores.push_back(read_store(name, item));
+    config.stores.push_back(read_store(name, item, config.service));
   }
 }
 

@@ -14,6 +14,7 @@
 #include "daemon/claims/filesystem/commit_groups.h"
 #include "daemon/claims/filesystem/directory_abilities.h"
 #include "daemon/claims/filesystem/directory_id.h"
+#include "daemon/claims/filesystem/retention_records.h"
 #include "daemon/claims/filesystem/store_directory.h"
 #include "daemon/claims/filesystem/upload_directory.h"
 #include "daemon/claims/key_source.h"
@@ -41,6 +42,7 @@ struct FilesystemCore {
   Wait wait;  // it was missing at the start
   DirectoryAbilities abilities;
   DirectoryId id{place};
+  RetentionRecorder recorder;
   KeySource keys;
   KeysUnderWay keys_under_way;
   UploadDirectories directories{place, abilities};

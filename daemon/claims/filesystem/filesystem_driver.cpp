@@ -10,13 +10,19 @@ namespace bellhop {
 
 namespace {
 
+// Without the group, whose lookup may block or fail.
+TouchPayload touch_of(const std::string& name, config::FilesystemStore files) {
+  files.group.clear();
+  return touch_in(FilesystemStore::place_of(name, files).value());
+}
+
 class FilesystemDriver : public StoreDriver {
  public:
   FilesystemDriver(const config::Store& configured, const config::FilesystemStore& files)
       : StoreDriver(configured, {.type = "filesystem",
                                  .retention_ms = files.retention_ms,
                                  .directory = files.path,
-                                 .touch = touch_in(files.path),
+                                 .touch = touch_of(configured.name, files),
                                  .needs_marker = files.marker_required && !files.makes_marker}),
         files_(files) {}
 
@@ -33,6 +39,7 @@ Result<std::unique_ptr<StoreBackend>> FilesystemDriver::open(StoreUse use) const
   auto place = FilesystemStore::place_of(store.name, files_);
   if (!place) return Error{place.error()};
   if (use == StoreUse::trial) place.value().marker_required = false;
+  if (use != StoreUse::serve) place.value().recorded_service.clear();
   struct stat status {};
   if (use == StoreUse::serve && ::stat(files_.path.c_str(), &status) == 0 && !S_ISDIR(status.st_mode))
     return Error{"store '" + store.name + "': " + files_.path + " is not a directory"};
@@ -60,6 +67,7 @@ int FilesystemDriver::sweep(const SweepJob& job) const {
   }
   SweepRule rule;
   rule.dry_run = job.dry_run;
+  rule.overrides_records = job.older_than_ms.has_value();
   if (older_than_ms) rule.age_max = std::chrono::seconds(*older_than_ms / 1000);
   const std::atomic<bool> stop = false;
   const auto swept = sweep_directory(place.value(), rule, stop);
@@ -80,6 +88,10 @@ int FilesystemDriver::sweep(const SweepJob& job) const {
   else
     out << "no retention and no --older-than, so no object is too old, ";
   out << counts.unfinished << " unfinished files" << done << ", " << counts.kept << " objects left\n";
+  for (const RetentionRecord& each : counts.records)
+    out << (rule.overrides_records ? "--older-than overrides" : "spared for") << " the retention of service '"
+        << printable_line(each.service) << "' (" << each.shown_length() << "): " << each.payloads
+        << " objects\n";
   if (const std::string problem = problem_of(place.value(), counts); !problem.empty())
     err << printable_line(problem) << '\n';
   return counts.failed == 0 ? 0 : 1;

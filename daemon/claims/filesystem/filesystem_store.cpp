@@ -83,7 +83,9 @@ Result<StorePlace> FilesystemStore::place_of(const std::string& name, const conf
                    .fsync = config.fsync,
                    .marker_required = config.marker_required,
                    .unnamed_files = true,
-                   .makes_marker = config.makes_marker};
+                   .makes_marker = config.makes_marker,
+                   .recorded_service = config.recorded_service};
+  if (config.retention_ms) place.retention_s = *config.retention_ms / 1000;
   if (!config.group.empty()) {
     const auto group = group_id(config.group);
     if (!group) return Error{fmt::format("store '{}': group: {}", name, group.error())};

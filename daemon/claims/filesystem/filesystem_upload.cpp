@@ -151,6 +151,7 @@ Result<void> FilesystemUpload::seal() {
   if (!failure_) write_blocks(true);
   if (failure_) return Error{*failure_};
   core_->id.read_if_due(file_->directory());
+  core_->recorder.renew_if_due(core_->place, file_->directory());
   return file_->seal();
 }
 

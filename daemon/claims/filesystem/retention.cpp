@@ -93,6 +93,16 @@ Result<std::optional<SweepTurn>> take_turn(const StorePlace& place, const StoreD
       SweepTurn{std::move(file), after.st_mtime, ago < -clock_difference_max ? -ago : seconds(0)});
 }
 
+bool count_if_covered(std::vector<RetentionRecord>& records, time_t written_at, time_t now) {
+  bool is_covered = false;
+  for (RetentionRecord& each : records) {
+    if (!each.covers(written_at, now)) continue;
+    ++each.payloads;
+    is_covered = true;
+  }
+  return is_covered;
+}
+
 }  // namespace
 
 Result<std::optional<SweepCounts>> sweep_directory(const StorePlace& place, const SweepRule& rule,
@@ -111,6 +121,8 @@ Result<std::optional<SweepCounts>> sweep_directory(const StorePlace& place, cons
     return Error{fmt::format("store '{}': cannot list {}: {}", place.name, place.path, errno_text(errno))};
   SweepCounts counts;
   counts.lock_ahead = turn.value()->ahead;
+  counts.records = read_retention_records(directory.value(), entries.get(), counts.damaged_records);
+  rewinddir(entries.get());
   while (const dirent* entry = readdir(entries.get())) {
     if (stop) break;
     const FileKind kind = kind_of_file(entry->d_name);
@@ -123,6 +135,11 @@ Result<std::optional<SweepCounts>> sweep_directory(const StorePlace& place, cons
       if (kind == FileKind::object) ++counts.kept;
       if (kind == FileKind::object && status.st_mtime - now > clock_difference_max.count())
         ++counts.dated_ahead;
+      continue;
+    }
+    if (kind == FileKind::object && count_if_covered(counts.records, status.st_mtime, now) &&
+        !rule.overrides_records) {
+      ++counts.kept;
       continue;
     }
     if (!rule.dry_run && unlinkat(directory.value().fd(), entry->d_name, 0) != 0) {
@@ -138,6 +155,7 @@ Result<std::optional<SweepCounts>> sweep_directory(const StorePlace& place, cons
       counts.removed_bytes += static_cast<uint64_t>(status.st_size);
     }
   }
+  std::erase_if(counts.records, [](const RetentionRecord& each) { return each.payloads == 0; });
   return std::optional<SweepCounts>(std::move(counts));
 }
 
@@ -145,6 +163,9 @@ std::string problem_of(const StorePlace& place, const SweepCounts& counts) {
   if (counts.failed != 0)
     return fmt::format("store '{}': {} old files could not be removed, the last: {}", place.name,
                        counts.failed, counts.failure);
+  if (!counts.damaged_records.empty())
+    return fmt::format("store '{}': {}/{} is a damaged record of a retention, and is ignored: remove it",
+                       place.name, place.path, counts.damaged_records.front());
   if (counts.lock_ahead.count() != 0)
     return fmt::format(
         "store '{}': {}/{} was dated {} s ahead of this host's clock, bellhop swept all the same: compare "
@@ -158,11 +179,14 @@ std::string problem_of(const StorePlace& place, const SweepCounts& counts) {
   return {};
 }
 
-TouchPayload touch_in(std::string directory) {
-  return [directory = std::move(directory)](const std::string& key) -> Result<void> {
-    const std::string path = directory + "/" + key;
-    if (::utimensat(AT_FDCWD, path.c_str(), nullptr, AT_SYMLINK_NOFOLLOW) == 0 || errno == ENOENT) return {};
-    return Error{errno_text(errno)};
+TouchPayload touch_in(StorePlace place) {
+  return [place = std::move(place),
+          recorder = std::make_shared<RetentionRecorder>()](const std::string& key) -> Result<void> {
+    const std::string path = place.path + "/" + key;
+    if (::utimensat(AT_FDCWD, path.c_str(), nullptr, AT_SYMLINK_NOFOLLOW) != 0)
+      return errno == ENOENT ? Result<void>() : Error{errno_text(errno)};
+    if (const auto directory = StoreDirectory::open(place)) recorder->renew_if_due(place, directory.value());
+    return {};
   };
 }
 
@@ -201,7 +225,7 @@ Result<void> Retention::renew_if_due() {
   if (!renew_ || std::chrono::abs(seconds(now - renewed_at_)) < renew_every) return {};
   // A store that is away now may come with old dates.
   if (const auto directory = StoreDirectory::open_marked(place_); !directory) return Error{directory.error()};
-  Result<void> renewed = renew_(place_.name, touch_in(place_.path), stop_);
+  Result<void> renewed = renew_(place_.name, touch_in(place_), stop_);
   if (renewed) renewed_at_ = now;
   return renewed;
 }
@@ -222,6 +246,11 @@ void Retention::sweep() {
                              {"unfinished_removed", counts->unfinished},
                              {"kept", counts->kept}});
     }
+    for (const RetentionRecord& each : counts->records)
+      log_info("payloads spared for a longer retention", {{"store", place_.name},
+                                                          {"service", each.service},
+                                                          {"retention", each.shown_length()},
+                                                          {"spared", each.payloads}});
     problem = problem_of(place_, *counts);
   }
   if (!problem.empty() && problem != last_problem_)

@@ -7,7 +7,7 @@
 //     every regular file whose name is an issued key and whose time of writing is older ──► unlink
 //     unfinished files (file_names.h) older than 24 h ──► unlink
 //
-// It touches nothing else in the directory, and nothing younger.
+// It touches nothing else in the directory, nothing younger, and nothing that a longer retention may cover.
 #pragma once
 
 #include <atomic>
@@ -19,6 +19,7 @@
 #include <string>
 #include <thread>
 
+#include "daemon/claims/filesystem/retention_records.h"
 #include "daemon/claims/filesystem/store_directory.h"
 #include "daemon/claims/renew_payloads.h"
 
@@ -28,18 +29,21 @@ struct SweepRule {
   std::optional<std::chrono::seconds> age_max;  // of objects; unset: only unfinished files are removed
   std::chrono::seconds pause{0};                // a directory that was swept so recently is left alone
   bool dry_run = false;                         // counts, and removes nothing
+  bool overrides_records = false;
 };
 
 struct SweepCounts {
   uint64_t removed = 0, removed_bytes = 0;  // objects
   uint64_t unfinished = 0;
-  uint64_t kept = 0;    // objects that are younger
+  uint64_t kept = 0;    // objects that are younger, or spared
   uint64_t failed = 0;  // could not be removed; `failure` says why, of the last
   std::string failure;
   // A clock was wrong somewhere. bellhop does not believe such a lock file. Such objects are part of `kept`,
   // and not too old yet.
   uint64_t dated_ahead = 0;
   std::chrono::seconds lock_ahead{0};
+  std::vector<RetentionRecord> records;  // those that cover an object older than age_max
+  std::vector<std::string> damaged_records;
 };
 
 // Blocking; any thread. Sweeps once. Nothing: another process sweeps the directory now, or did within
@@ -51,8 +55,8 @@ Result<std::optional<SweepCounts>> sweep_directory(const StorePlace& place, cons
 // What an operator must know of a sweep; empty when there is nothing.
 std::string problem_of(const StorePlace& place, const SweepCounts& counts);
 
-// Sets the dates by which a sweep of `directory` goes.
-TouchPayload touch_in(std::string directory);
+// Sets the dates by which a sweep goes.
+TouchPayload touch_in(StorePlace place);
 
 // Sweeps a directory again and again on a thread of its own, from construction to destruction. An object
 // outlives its age by a twenty-fourth of it or by an hour, whichever is shorter. `renew` runs before the

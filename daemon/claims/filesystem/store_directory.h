@@ -27,6 +27,8 @@ struct StorePlace {
   bool marker_required = true;
   bool unnamed_files = true;  // false: never O_TMPFILE, as on filesystems that have none
   bool makes_marker = true;
+  std::optional<uint64_t> retention_s = {};
+  std::string recorded_service = {};  // empty: it leaves no record of its retention
 };
 
 // One opening of the directory. None is kept, so that bellhop notices when a mount went or came back.

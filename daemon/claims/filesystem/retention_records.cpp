@@ -1,0 +1,95 @@
+#include "daemon/claims/filesystem/retention_records.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+#include <array>
+#include <cstdio>
+#include "config/units.h"
+#include "daemon/claims/filesystem/file_names.h"
+#include "daemon/log/trouble.h"
+#include "daemon/os/errno_text.h"
+#include "daemon/os/write_fully.h"
+#include "proto/text.h"
+
+namespace bellhop {
+
+namespace {
+
+constexpr std::string_view record_prefix = ".bellhop-retention.", endless = "never";
+constexpr time_t covered_s = 3600, renewal_s = 600;
+constexpr size_t record_bytes_max = 256;
+
+// A rename also replaces the record of another user. Where that is forbidden, the old one gets a new date.
+Result<void> write_record(const StorePlace& place, const StoreDirectory& directory) {
+  const std::string name = std::string(record_prefix) +
+                           (place.retention_s ? std::to_string(*place.retention_s) : std::string(endless));
+  const std::string draft = unfinished_name(plain_uuid());
+  const FileDescriptor file(
+      openat(directory.fd(), draft.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!file.is_open()) return Error{errno_text(errno)};
+  if (place.group) std::ignore = fchown(file.get(), static_cast<uid_t>(-1), *place.group);
+  (void)fchmod(file.get(), 0664);
+  // Its name and date are enough for a sweep. The payload's commit flushes the directory.
+  (void)write_fully(file.get(), place.recorded_service.substr(0, record_bytes_max - 1) + "\n");
+  if (place.fsync) (void)fsync(file.get());
+  if (renameat(directory.fd(), draft.c_str(), directory.fd(), name.c_str()) == 0) return {};
+  const int error = errno;
+  unlinkat(directory.fd(), draft.c_str(), 0);
+  if (utimensat(directory.fd(), name.c_str(), nullptr, AT_SYMLINK_NOFOLLOW) == 0) return {};
+  return Error{name + ": " + errno_text(error)};
+}
+
+std::string service_in(const StoreDirectory& directory, const char* name) {
+  const FileDescriptor file(openat(directory.fd(), name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  std::array<char, record_bytes_max> bytes{};
+  const ssize_t count = file.is_open() ? pread(file.get(), bytes.data(), bytes.size(), 0) : 0;
+  return count > 0 ? std::string(trimmed({bytes.data(), static_cast<size_t>(count)})) : "unknown";
+}
+
+}  // namespace
+
+bool RetentionRecord::covers(time_t written_at, time_t now) const {
+  return written_at - covered_s <= renewed_at && (!length || now - written_at <= length->count());
+}
+
+std::string RetentionRecord::shown_length() const {
+  return length ? config::show_time(static_cast<uint64_t>(length->count()) * 1000) : std::string(endless);
+}
+
+std::vector<RetentionRecord> read_retention_records(const StoreDirectory& directory, DIR* entries,
+                                                    std::vector<std::string>& damaged) {
+  std::vector<RetentionRecord> records;
+  while (const dirent* entry = readdir(entries)) {
+    std::string_view length = entry->d_name;
+    if (!length.starts_with(record_prefix)) continue;
+    length.remove_prefix(record_prefix.size());
+    const auto length_s = whole_number<uint32_t>(length);
+    struct stat status {};
+    if ((!length_s && length != endless) ||
+        fstatat(directory.fd(), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0 ||
+        !S_ISREG(status.st_mode) || status.st_size > off_t{record_bytes_max}) {
+      damaged.emplace_back(entry->d_name);
+      continue;
+    }
+    records.push_back({std::optional<std::chrono::seconds>(length_s), service_in(directory, entry->d_name),
+                       status.st_mtime});
+  }
+  return records;
+}
+
+void RetentionRecorder::renew_if_due(const StorePlace& place, const StoreDirectory& directory) {
+  if (place.recorded_service.empty()) return;
+  const std::lock_guard lock(mutex_);
+  const time_t now = ::time(nullptr);
+  if (directory_ == directory.identity() && std::abs(now - renewed_at_) < renewal_s) return;
+  if (const auto written = write_record(place, directory); !written)
+    return tell_trouble(
+        "retention not recorded", place.name,
+        "cannot record the retention, so a sidecar with a shorter one may remove these payloads",
+        {{"store", place.name}, {"reason", written.error()}});
+  directory_ = directory.identity();
+  renewed_at_ = now;
+}
+
+}  // namespace bellhop
