@@ -367,6 +367,7 @@ struct Config {
   Broker broker;
   std::vector<Store> stores;
   ClaimCheck claim_check;
+  std::string failed_store;  // claim_check.failed_store; empty: none
   Stamp stamp;
   std::vector<Pipeline> pipelines;
   uint64_t runs_keep_ms = uint64_t{7} * 24 * 3600000;  // whole seconds

@@ -25,7 +25,7 @@ std::optional<std::string> read_store_name(const Value& value, const Config& con
   return name;
 }
 
-void read_claim_check(const Value& value, const Config& config, ClaimCheck& out) {
+void read_claim_check(const Value& value, const Config& config, ClaimCheck& out, std::string* failed_store) {
   Section section(value);
   if (!section.ok()) return;
   section.read("enabled", out.enabled);
@@ -39,6 +39,13 @@ void read_claim_check(const Value& value, const Config& config, ClaimCheck& out)
   section.read_choice<bool>("inline_framing", out.inline_always, {{"as_needed", false}, {"always", true}});
   section.read_choice<bool>("already_framed", out.pass_already_framed, {{"escape", false}, {"pass", true}});
   section.read("replies", out.replies);
+  if (const auto failed = failed_store != nullptr ? section.find("failed_store") : std::nullopt) {
+    *failed_store = read_store_name(*failed, config).value_or("");
+    const auto found = std::ranges::find(config.stores, *failed_store, &Store::name);
+    if (failed->problems().empty() && found != config.stores.end() &&
+        std::holds_alternative<MemoryStore>(found->kind))
+      failed->error_with_value("is a memory store, allowed: a store that outlives bellhop");
+  }
   section.finish();
   // One store is the one meant. Of several none is guessed: a payload in the wrong store is found by nobody.
   if (out.store.empty() && !store && out.enabled && names.size() == 1) out.store = names.front();
@@ -50,7 +57,7 @@ void read_claim_check(const Value& value, const Config& config, ClaimCheck& out)
 void load_claim_check(Section& root, Config& config) {
   ClaimCheck& claim_check = config.claim_check;
   const auto value = root.find("claim_check");
-  if (value) read_claim_check(*value, config, claim_check);
+  if (value) read_claim_check(*value, config, claim_check, &config.failed_store);
   // Also while disabled: a delivery is restored from it, and a route may enable it.
   if (claim_check.store.empty() && config.stores.size() == 1) claim_check.store = config.stores.front().name;
   if (!value && config.stores.size() > 1)

@@ -34,7 +34,8 @@ void load_log(Section& root, Config& config);
 
 // For `claim_check` and `stamp` of the file and of a route alike: what the section leaves out stays as it is
 // in `out`.
-void read_claim_check(const Value& value, const Config& config, ClaimCheck& out);
+void read_claim_check(const Value& value, const Config& config, ClaimCheck& out,
+                      std::string* failed_store = nullptr);
 void read_stamp(const Value& value, Stamp& out);
 // `retry`, `payload`, `on_crash` and `timeout`, of a pipeline, a step or an entry of `queues`: what the
 // section leaves out stays as it is in `out`.

@@ -3,15 +3,41 @@
 #include <algorithm>
 #include <set>
 
+#include "config/queue_plan.h"
 #include "config/units.h"
 
 namespace bellhop::config {
+
+namespace {
+
+bool stores_results(const Pipeline& pipeline, const Config& config) {
+  return std::ranges::any_of(pipeline.steps, [&](const std::string& step) {
+    return step != pipeline.steps.back() &&
+           plan_of_step(pipeline, step, config.queues).payload == PayloadMode::change;
+  });
+}
+
+// A hop follows the route that matches a publish to bellhop.next.
+bool takes_results(const Config& config, const std::string& store) {
+  const auto offloads_there = [&store](const ClaimCheck& rule) {
+    return rule.offloads() && rule.store == store;
+  };
+  const auto takes_hops = [&](const Route& route) {
+    return route.match_exchange.value_or("bellhop.next") == "bellhop.next" &&
+           offloads_there(route.claim_check);
+  };
+  return (offloads_there(config.claim_check) || std::ranges::any_of(config.routes, takes_hops)) &&
+         std::ranges::any_of(config.pipelines,
+                             [&](const Pipeline& each) { return stores_results(each, config); });
+}
+
+}  // namespace
 
 bool is_written_to(const Config& config, const std::string& store) {
   const auto offloads_there = [&store](const ClaimCheck& rule) {
     return rule.offloads() && rule.store == store;
   };
-  return offloads_there(config.claim_check) ||
+  return store == config.failed_store || offloads_there(config.claim_check) ||
          std::ranges::any_of(config.routes, offloads_there, &Route::claim_check);
 }
 
@@ -71,6 +97,31 @@ std::vector<std::string> hold_warnings(const Config& config) {
           ", and RabbitMQ closes a channel whose delivery is not acknowledged within its consumer_timeout (" +
           show_time(consumer_timeout_ms) + " by default): set hold_max to at most " +
           show_time(consumer_timeout_ms - margin_ms) + ", or raise consumer_timeout at the broker"};
+}
+
+std::vector<std::string> store_warnings(const Config& config) {
+  std::vector<std::string> warnings;
+  const auto failed = std::ranges::find(config.stores, config.failed_store, &Store::name);
+  for (const Store& store : config.stores) {
+    const std::string name = "store '" + store.name + "'";
+    const auto& [recipients, identities] = store.encrypt;
+    if (!identities.empty() && recipients.empty() && takes_results(config, store.name))
+      warnings.push_back(name +
+                         " has identities but no recipients, so the results of steps are stored in the "
+                         "clear: add encrypt.recipients");
+    if (failed == config.stores.end()) continue;
+    const auto opens = [&](const auto& key) {
+      return std::ranges::count(failed->encrypt.identities, key) != 0;
+    };
+    if (!std::ranges::all_of(identities, opens))
+      warnings.push_back("claim_check.failed_store lacks identities of " + name +
+                         ", whose payloads stay encrypted there: add them, or replayed messages are held");
+    if (is_written_to(config, store.name) &&
+        failed->retention_ms().value_or(UINT64_MAX) < store.retention_ms().value_or(UINT64_MAX))
+      warnings.push_back("claim_check.failed_store has a shorter retention than " + name +
+                         ", so dead letters lose their payloads sooner: raise it");
+  }
+  return warnings;
 }
 
 }  // namespace bellhop::config

@@ -8,7 +8,7 @@
 
 namespace bellhop::config {
 
-// Whether the default or any route offloads to the store.
+// Whether the default or any route offloads to the store, or it is claim_check.failed_store.
 bool is_written_to(const Config& config, const std::string& store);
 
 // One sentence for each declared pipeline and each store with a retention below three days that its messages'
@@ -23,5 +23,9 @@ std::vector<std::string> slip_warnings(const Config& config);
 // minutes, unless its consumer_timeout says otherwise), less what a delivery needs besides. The broker would
 // then close the channel, and count everything on it as delivered once more.
 std::vector<std::string> hold_warnings(const Config& config);
+
+// One sentence for each store that can be read encrypted but gets a step's results in the clear, and for each
+// whose payloads would be worse off in claim_check.failed_store.
+std::vector<std::string> store_warnings(const Config& config);
 
 }  // namespace bellhop::config

@@ -14,8 +14,9 @@ std::vector<std::string> warnings_of(const config::Config& config) {
   if (config.broker.uses_tls() && !config.broker.tls.verify)
     all.emplace_back(
         "broker.tls.verify is false: anybody between bellhop and the broker can pose as the broker");
-  for (const auto& some : {config::retention_warnings(config), config::slip_warnings(config),
-                           config::hold_warnings(config), spool_warnings(config)})
+  for (const auto& some :
+       {config::retention_warnings(config), config::slip_warnings(config), config::hold_warnings(config),
+        config::store_warnings(config), spool_warnings(config)})
     all.insert(all.end(), some.begin(), some.end());
   if (std::string wrong = missing_scratch_folder(config); !wrong.empty()) all.push_back(std::move(wrong));
   return all;

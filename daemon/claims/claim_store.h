@@ -185,10 +185,10 @@ class ClaimStore {
       return answer({ObjectLook::Kind::missing, proto::bad_key_reason(key)});
     stat_redeemable(proto::object_name(key), std::move(answer));
   }
-  // Any thread. Copies an object to a new key, so that its retention begins again. `done` gets the key when
-  // the new object is as durable as an upload's. The store outlives the Copy. An encrypted object is copied
-  // as it is, without an identity. Precondition: expected.size_bytes, which is the object's.
-  virtual std::unique_ptr<Copy> copy(const std::string& key, const Expected& expected,
+  // Any thread. Copies an object to a new key of `target`, where its retention begins. `done` gets the key
+  // when the new object is as durable as an upload's. Both stores outlive the Copy. An encrypted object is
+  // copied as it is, without an identity. Precondition: expected.size_bytes, which is the object's.
+  virtual std::unique_ptr<Copy> copy(const std::string& key, const Expected& expected, ClaimStore& target,
                                      std::shared_ptr<Executor> executor,
                                      std::function<void(CopyResult)> done) = 0;
   // Any thread. Undoes a publish that no queue can hold. `key` is the proto::object_name() of one of this

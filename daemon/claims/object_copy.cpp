@@ -13,9 +13,10 @@ constexpr uint64_t copied_piece_bytes = uint64_t{1} << 20;
 
 }  // namespace
 
-ObjectCopy::ObjectCopy(StoreBackend& store, const std::string& key, Expected expected,
+ObjectCopy::ObjectCopy(StoreBackend& store, StoreBackend& target, const std::string& key, Expected expected,
                        std::shared_ptr<Executor> executor, std::function<void(CopyResult)> done)
     : store_(store),
+      target_(target),
       key_(proto::object_name(key)),
       expected_(std::move(expected)),
       executor_(std::move(executor)),
@@ -28,11 +29,15 @@ ObjectCopy::ObjectCopy(StoreBackend& store, const std::string& key, Expected exp
     return;
   }
   // A store that encrypts writes nothing in the clear, not even what was stored before it did.
-  encrypts_ = !proto::marks_of(key).is_encrypted && !store_.transforms()->recipients.empty();
+  encrypts_ = !proto::marks_of(key).is_encrypted && !target_.transforms()->recipients.empty();
   if (encrypts_) {
     store_.fetch(key, {std::nullopt, expected_.xxh128}, alive_, executor_, [this, alive](FetchResult result) {
       if (!alive.expired()) on_fetched(std::move(result));
     });
+    return;
+  }
+  if (&target_ != &store_) {
+    on_server_copy({});
     return;
   }
   awaits_server_ = true;
@@ -74,10 +79,11 @@ void ObjectCopy::on_fetched(FetchResult result) {
   source_ = std::move(result.object);
   source_->never_map();
   const uint64_t size_bytes = source_->size_bytes();
-  upload_ = encrypts_ ? store_.begin(size_bytes, executor_)
-                      : store_.begin(std::make_unique<PayloadEncoder>(
-                                         size_bytes, size_bytes, proto::marks_of(proto::key_of_object(key_))),
-                                     executor_);
+  upload_ = encrypts_
+                ? target_.begin(size_bytes, executor_)
+                : target_.begin(std::make_unique<PayloadEncoder>(size_bytes, size_bytes,
+                                                                 proto::marks_of(proto::key_of_object(key_))),
+                                executor_);
   read_next();
 }
 

@@ -1,4 +1,4 @@
-// Copies an object to a new key of its store, for every driver. A service that can do it by itself is asked
+// Copies an object to a new key, for every driver. Within one store, a service that can do it is asked
 // first. Otherwise the object is fetched, which verifies it, and uploaded piece by piece, so that any size
 // works in bounded memory.
 //
@@ -20,7 +20,7 @@ namespace bellhop {
 class ObjectCopy : public Copy {
  public:
   // Begins, with ClaimStore::copy's contract.
-  ObjectCopy(StoreBackend& store, const std::string& key, Expected expected,
+  ObjectCopy(StoreBackend& store, StoreBackend& target, const std::string& key, Expected expected,
              std::shared_ptr<Executor> executor, std::function<void(CopyResult)> done);
   uint64_t progress() const override;
 
@@ -31,7 +31,7 @@ class ObjectCopy : public Copy {
   void fail(std::string reason);
   void end(CopyResult result);
 
-  StoreBackend& store_;
+  StoreBackend &store_, &target_;
   const std::string key_;  // the object's name
   const Expected expected_;
   const std::shared_ptr<Executor> executor_;

@@ -119,10 +119,11 @@ std::unique_ptr<Upload> StoreBackend::begin(std::unique_ptr<PayloadEncoder> enco
   return std::make_unique<UploadHandle>(make_upload(std::move(encoder), std::move(executor)), meter_);
 }
 
-std::unique_ptr<Copy> StoreBackend::copy(const std::string& key, const Expected& expected,
+std::unique_ptr<Copy> StoreBackend::copy(const std::string& key, const Expected& expected, ClaimStore& target,
                                          std::shared_ptr<Executor> executor,
                                          std::function<void(CopyResult)> done) {
-  return std::make_unique<ObjectCopy>(*this, key, expected, std::move(executor), std::move(done));
+  return std::make_unique<ObjectCopy>(*this, dynamic_cast<StoreBackend&>(target), key, expected,
+                                      std::move(executor), std::move(done));
 }
 
 void StoreBackend::fetch_redeemable(FetchRequest request) {

@@ -63,7 +63,7 @@ class StoreBackend : public ClaimStore {
   // These two move an object's bytes as they are stored, by its name, which must be a redeemable key's.
   void fetch_stored(FetchRequest request) { fetch_verified(std::move(request)); }
   std::unique_ptr<Upload> begin(std::unique_ptr<PayloadEncoder> encoder, std::shared_ptr<Executor> executor);
-  std::unique_ptr<Copy> copy(const std::string& key, const Expected& expected,
+  std::unique_ptr<Copy> copy(const std::string& key, const Expected& expected, ClaimStore& target,
                              std::shared_ptr<Executor> executor, std::function<void(CopyResult)> done) final;
 
   // Before the first transfer. `meter` outlives the store and all that it began. It does not count an upload

@@ -200,6 +200,9 @@ void print_routes(const config::Config& config, Report& report) {
   report.section("other");
   report.line("publishes that no route matches go where the client sends them");
   report.line("  " + describe(config.claim_check));
+  if (!config.failed_store.empty())
+    report.line("the payloads of dead letters, parked messages and failed runs are copied to store " +
+                quoted(config.failed_store));
   report.line("  " + describe(config.stamp));
 }
 
@@ -410,7 +413,8 @@ int check(const config::Source& source, bool at_broker, std::ostream& out, std::
   report.section("warnings");
   for (const auto& warnings :
        {loaded.warnings, config::retention_warnings(config), config::hold_warnings(config),
-        config::slip_warnings(config), spool_warnings(config), missing_folders(config)})
+        config::slip_warnings(config), config::store_warnings(config), spool_warnings(config),
+        missing_folders(config)})
     for (const std::string& warning : warnings) report.line(warning);
   if (!at_broker) return 0;
   report.section("at broker");

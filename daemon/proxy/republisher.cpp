@@ -10,7 +10,15 @@
 namespace bellhop {
 
 struct Republisher::Transaction {
-  enum class Step : uint8_t { begun, checking_input, publishing, judging_return, securing, ended };
+  enum class Step : uint8_t {
+    begun,
+    checking_input,
+    copying_payload,
+    publishing,
+    judging_return,
+    securing,
+    ended
+  };
   void move_to(Step next) {
     const bool follows_publish = next == Step::judging_return || next == Step::securing;
     BELLHOP_ASSERT(next > step && (!follows_publish || step == Step::publishing),
@@ -76,6 +84,15 @@ void Republisher::check_input(const Handle& transaction, const std::string& queu
 
 void Republisher::publish(const Handle& transaction) {
   if (!transaction->message) return end(*transaction, {});
+  if (!state_.config().failed_store.empty() &&
+      failed_payloads_.begin({transaction->channel, transaction->generation, transaction->input_tag},
+                             transaction->message->to, transaction->message->frames,
+                             [this, transaction] { post(transaction); }))
+    return transaction->move_to(Transaction::Step::copying_payload);
+  post(transaction);
+}
+
+void Republisher::post(const Handle& transaction) {
   const bool was_checked = transaction->step == Transaction::Step::checking_input;
   transaction->move_to(Transaction::Step::publishing);
   Message& message = *transaction->message;

@@ -3,7 +3,7 @@
 // and parks are such transactions. Parks, copies and bellhop's own hops take the session's SecondConnection
 // instead, where it has one. One thread (the session's).
 //
-//   begun ─► checking_input ─► publishing ─► judging_return or securing ─► ended
+//   begun ─► checking_input ─► copying_payload ─► publishing ─► judging_return or securing ─► ended
 //
 // Any of the middle steps may be skipped. checking_input: the broker has cancelled the input's consumer.
 // judging_return: the message came back, but some exchanges keep what they return. securing: the message is
@@ -19,6 +19,7 @@
 #include "daemon/proxy/broker_exchanges.h"
 #include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/context/session_host.h"
+#include "daemon/proxy/failed_payloads.h"
 #include "daemon/proxy/proxy_acks.h"
 
 namespace bellhop {
@@ -48,13 +49,15 @@ class Republisher {
 
   // `private_channel` is null where the broker allows one channel only.
   Republisher(const SessionState& state, SessionHost& host, Channels& channels,
-              PrivateChannel* private_channel, BrokerExchanges& exchanges, ProxyAcks& proxy_acks)
+              PrivateChannel* private_channel, BrokerExchanges& exchanges, ProxyAcks& proxy_acks,
+              FailedPayloads& failed_payloads)
       : state_(state),
         host_(host),
         channels_(channels),
         private_channel_(private_channel),
         exchanges_(exchanges),
-        proxy_acks_(proxy_acks) {}
+        proxy_acks_(proxy_acks),
+        failed_payloads_(failed_payloads) {}
 
   bool is_available() const { return private_channel_ != nullptr; }
   // `input_tag` (0: none) is bellhop's until the outcome, and the channel's close waits for it. After a
@@ -71,6 +74,7 @@ class Republisher {
   using Handle = std::shared_ptr<Transaction>;
   void check_input(const Handle& transaction, const std::string& queue);
   void publish(const Handle& transaction);
+  void post(const Handle& transaction);
   void redirect(Transaction& transaction, PrivateChannel::Item& item) const;
   void on_answer(const Handle& transaction, const PrivateChannel::Outcome& answer);
   void end(Transaction& transaction, const PrivateChannel::Outcome& answer, bool no_queue_has_it = false);
@@ -81,6 +85,7 @@ class Republisher {
   PrivateChannel* const private_channel_;
   BrokerExchanges& exchanges_;
   ProxyAcks& proxy_acks_;
+  FailedPayloads& failed_payloads_;
 };
 
 }  // namespace bellhop

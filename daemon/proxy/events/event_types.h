@@ -101,6 +101,10 @@ struct Parked {
   ParkReason counted_as;
   std::string_view reason, parked_queue;
 };
+// To claim_check.failed_store.
+struct PayloadNotCopied {
+  std::string_view reason;
+};
 struct NotParked {
   enum Kind : uint8_t { given_back, retried, left, lost } kind;
   std::string_view reason, park_error;
@@ -172,6 +176,6 @@ using AnyEvent =
                  event::Unrestorable, event::ReturnGivenUp, event::Parked, event::NotParked, event::Answered,
                  event::AckedWithoutHop, event::Rejected, event::Hopped, event::HopFailed, event::HopRefused,
                  event::Failed, event::FailureHeld, event::FailureRequeued, event::ReplyUnroutable,
-                 event::DamagedHeader>;
+                 event::DamagedHeader, event::PayloadNotCopied>;
 
 }  // namespace bellhop

@@ -180,6 +180,12 @@ void write_log(const MessageEvent& event, const event::Parked& parked) {
     log_debug("park confirmed", about_delivery(event).add({"size", event.message().size_bytes.value_or(0)}));
 }
 
+void write_log(const MessageEvent& event, const event::PayloadNotCopied& failed) {
+  tell_trouble("payload not copied", subject_of(failed.reason),
+               "payload not copied to claim_check.failed_store, the message keeps its old claim",
+               about_delivery(event).add({"reason", failed.reason}));
+}
+
 void write_log(const MessageEvent& event, const event::NotParked& failed) {
   const std::string subject = "queue " + event.message().queue;
   LogFields fields = about_delivery(event);

@@ -39,11 +39,13 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       closing_(state, host, channels_, to_client_, to_broker_, *this, *this),
       refusals_(state, channels_, tracker_, closing_),
       exchanges_(state, private_channel_.get()),
-      republisher_(state, host, channels_, private_channel_.get(), exchanges_, proxy_acks_),
+      renewals_(state, host, executor),
+      failed_payloads_(state, host, channels_, renewals_),
+      republisher_(state, host, channels_, private_channel_.get(), exchanges_, proxy_acks_, failed_payloads_),
       copies_(state, host, memory, executor),
       returned_starts_(state, channels_, to_client_, tracker_, exchanges_, closing_),
       hops_(state, channels_, memory, republisher_, exchanges_, tracker_, closing_, refusals_, *this),
-      hop_inputs_(state, host, channels_, memory, tracker_, copies_, executor),
+      hop_inputs_(state, channels_, memory, tracker_, copies_, renewals_),
       own_hops_(state, channels_, hop_inputs_, hops_),
       topology_(state, host, private_channel_.get(), exchanges_),
       retries_(state, host, memory, channels_, copies_, topology_, exchanges_, republisher_, proxy_acks_,
@@ -92,7 +94,8 @@ void Relay::pump() {
     retries_.pump();
     again = closing_.pump();
     if (replies_.has_ends() || publish_pump_.pump()) again = true;
-    if (hop_inputs_.pump()) again = true;
+    if (renewals_.pump()) again = true;
+    if (failed_payloads_.pump()) again = true;
     if (own_hops_.pump()) again = true;
   }
   if (host_.now_ms() >= copies_awaited_until_ms_) {
@@ -127,7 +130,8 @@ bool Relay::is_settled() const {
   const bool awaits_copies =
       host_.now_ms() < copies_awaited_until_ms_ && (parker_.is_parking() || !retries_.is_settled());
   return publish_pump_.is_idle() && (state_.client_gone || !closing_.has_untold()) && !awaits_copies &&
-         !parker_.is_parking_forgotten() && (private_channel_ == nullptr || private_channel_->is_idle());
+         failed_payloads_.is_idle() && !parker_.is_parking_forgotten() &&
+         (private_channel_ == nullptr || private_channel_->is_idle());
 }
 
 bool Relay::is_drained() const {

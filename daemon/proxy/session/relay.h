@@ -132,6 +132,8 @@ class Relay final : private UpperHalf, private LowerHalf {
   Closing closing_;
   PublishRefusals refusals_;
   BrokerExchanges exchanges_;
+  Renewals renewals_;
+  FailedPayloads failed_payloads_;
   Republisher republisher_;
   Copies copies_;
   ReturnedStarts returned_starts_;

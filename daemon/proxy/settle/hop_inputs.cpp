@@ -3,14 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/log/trouble.h"
 #include "daemon/pipeline/next_stop.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/pipeline/reply.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/proxy/channel/run_tracking.h"
-#include "daemon/proxy/context/store_order.h"
-#include "daemon/proxy/settle/claim_renewal.h"
+#include "daemon/proxy/claim_renewal.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -19,7 +17,6 @@ namespace {
 
 // Below this a body that is not offloaded costs less than a second look at the slip.
 constexpr uint64_t large_hop_bytes = 65536;
-constexpr uint64_t silence_check_ms = 250;
 
 bool ends_route(const HopInput& input, Bytes slip_fields) {
   const config::RoutingTable& routing = *input.snapshot->routing;
@@ -175,64 +172,18 @@ void HopInputs::prepare(HopInput& input) {
 void HopInputs::renew(HopInput& input, std::string key, ClaimHeaders known) {
   input.is_amqp10_claim = known.has_amqp10_type;
   // The input owns its renewal, which calls nothing once it is destroyed.
-  const auto renewal = std::make_shared<ClaimRenewal>(
-      input.snapshot, std::move(key), std::move(known), executor_, host_.now_ms(),
-      [&input](StoredClaim stored, FetchFailure failure) {
-        input.renewal.reset();
-        if (stored.claim()) {
-          input.stored = std::move(stored);
-        } else if (failure.kind == FetchFailure::Kind::unavailable) {
-          refuse_hop(input, proto::reply::internal_error,
-                     "INTERNAL_ERROR - the input's claim cannot be sent on: " + failure.reason);
-        } else {
-          input.lost = std::move(failure);
-        }
-      });
-  input.renewal = renewal;
-  if (!renewal->needs_store()) return renewal->start();
-  waiting_.emplace_back(renewal);
-}
-
-bool HopInputs::pump() {
-  if (waiting_.empty() && running_.empty()) return false;
-  std::erase_if(running_, [](const auto& each) { return each.expired(); });
-  bool has_started = false;
-  while (!waiting_.empty() && running_.size() < state_.config().limits.transfers_per_session) {
-    const auto renewal = waiting_.front().lock();
-    waiting_.pop_front();
-    if (renewal == nullptr) continue;
-    running_.emplace_back(renewal);
-    renewal->start();
-    has_started = true;
-  }
-  return check_silence() || has_started;
-}
-
-// A store that hangs reports no error. A renewal that waits for its turn stalls when all that run have.
-// True: one was given up.
-bool HopInputs::check_silence() {
-  const uint64_t now_ms = host_.now_ms();
-  host_.wake_within(silence_check_ms);
-  if (now_ms < next_check_ms_) return false;
-  next_check_ms_ = now_ms + silence_check_ms;
-  bool has_given_up = false;
-  uint64_t all_silent_ms = UINT64_MAX;
-  for (const auto* const renewals : {&running_, &waiting_}) {
-    for (const auto& each : *renewals) {
-      const auto renewal = each.lock();
-      if (renewal == nullptr) continue;
-      uint64_t silent_ms = renewal->silent_ms(now_ms);
-      all_silent_ms = std::min(all_silent_ms, silent_ms);
-      if (renewals == &waiting_ && !renewal->is_stalled) silent_ms = all_silent_ms;
-      if (silent_ms < stalled_after_ms) continue;
-      if (!std::exchange(renewal->is_stalled, true))
-        tell_trouble("silent store", "", "a hop waits for a store that does not answer", state_.who());
-      if (silent_ms < state_.config().hold_max_ms) continue;
-      renewal->give_up();
-      has_given_up = true;
-    }
-  }
-  return has_given_up;
+  renewals_.begin(input.renewal, input.snapshot, std::move(key), std::move(known), nullptr,
+                  [&input](StoredClaim stored, FetchFailure failure) {
+                    input.renewal.reset();
+                    if (stored.claim()) {
+                      input.stored = std::move(stored);
+                    } else if (failure.kind == FetchFailure::Kind::unavailable) {
+                      refuse_hop(input, proto::reply::internal_error,
+                                 "INTERNAL_ERROR - the input's claim cannot be sent on: " + failure.reason);
+                    } else {
+                      input.lost = std::move(failure);
+                    }
+                  });
 }
 
 }  // namespace bellhop

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "daemon/pipeline/reply.h"
-#include "daemon/proxy/settle/claim_renewal.h"
+#include "daemon/proxy/claim_renewal.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {

@@ -10,7 +10,7 @@ CopyResult copy_of(ClaimStore& store, const std::string& key, const Expected& ex
   const auto executor = std::make_shared<TestExecutor>();
   std::optional<CopyResult> result;
   const auto copy =
-      store.copy(key, expected, executor, [&result](CopyResult made) { result = std::move(made); });
+      store.copy(key, expected, store, executor, [&result](CopyResult made) { result = std::move(made); });
   executor->run_until([&result] { return result.has_value(); });
   return *result;
 }
@@ -55,7 +55,8 @@ TEST_CASE("a copy that is dropped at any step leaves no object", "[object_copy]"
   bool is_done = false;
   for (size_t steps = 0; !is_done; ++steps) {
     const auto executor = std::make_shared<TestExecutor>();
-    auto copy = store.copy(claim.key, {10, {}}, executor, [&is_done](const CopyResult&) { is_done = true; });
+    auto copy =
+        store.copy(claim.key, {10, {}}, store, executor, [&is_done](const CopyResult&) { is_done = true; });
     size_t step = 0;
     executor->run_until([&] { return step++ == steps; });
     copy.reset();

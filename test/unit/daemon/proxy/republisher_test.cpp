@@ -59,7 +59,10 @@ struct Republishing {
   PrivateChannel private_channel{own_id, outbox};
   BrokerExchanges exchanges{*rig.state, &private_channel};
   ProxyAcks proxy_acks{to_broker};
-  Republisher republisher{*rig.state, rig.host(), channels, &private_channel, exchanges, proxy_acks};
+  Renewals renewals{*rig.state, rig.host(), rig.tasks};
+  FailedPayloads failed_payloads{*rig.state, rig.host(), channels, renewals};
+  Republisher republisher{*rig.state, rig.host(), channels,       &private_channel,
+                          exchanges,  proxy_acks, failed_payloads};
   std::vector<Republisher::Outcome> outcomes;
   bool had_channel = false;
 };

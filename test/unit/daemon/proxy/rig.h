@@ -65,7 +65,7 @@ class ScriptedStore : public ClaimStore {
     return std::make_unique<ScriptedUpload>(puts.back());
   }
   void remove(const std::string& key) override { removed.push_back(key); }
-  std::unique_ptr<Copy> copy(const std::string& key, const Expected&, std::shared_ptr<Executor>,
+  std::unique_ptr<Copy> copy(const std::string& key, const Expected&, ClaimStore&, std::shared_ptr<Executor>,
                              std::function<void(CopyResult)>) override {
     FAIL("no test scripts a copy, of " << key);
     return nullptr;

@@ -123,7 +123,7 @@ std::string effect_of(const std::string& route, const Buffer& frames, bool is_wh
 
 TEST_CASE("every key of a route has a case for the fast path", "[session]") {
   const auto schema = nlohmann::json::parse(std::ifstream("config/bellhop.schema.json"));
-  std::set<std::string> keys, covered = {"name"};
+  std::set<std::string> keys, covered = {"name", "claim_check.failed_store"};  // which a route refuses
   add_keys(schema, schema.at("properties").at("routes"), "", keys);
   for (const auto& each : option_cases()) covered.insert(each.first);
   CHECK(keys == covered);

@@ -1,4 +1,4 @@
-#include "daemon/proxy/settle/claim_renewal.h"
+#include "daemon/proxy/claim_renewal.h"
 
 #include <algorithm>
 #include <utility>
@@ -9,11 +9,14 @@
 
 namespace bellhop {
 
-ClaimRenewal::ClaimRenewal(std::shared_ptr<const Snapshot> snapshot, std::string key, ClaimHeaders known,
+ClaimRenewal::ClaimRenewal(std::shared_ptr<const Snapshot> snapshot, StorePlaces& places, std::string key,
+                           ClaimHeaders known, std::shared_ptr<ClaimStore> target,
                            std::shared_ptr<Executor> executor, uint64_t now_ms, Done done)
     : snapshot_(std::move(snapshot)),
+      places_(places),
       key_(std::move(key)),
       known_(std::move(known)),
+      target_(std::move(target)),
       executor_(std::move(executor)),
       done_(std::move(done)),
       progress_at_ms_(now_ms) {}
@@ -43,6 +46,7 @@ void ClaimRenewal::give_up() {
 
 // The writer may have another name for one of the stores here. Then the shortest retention counts.
 SendOn ClaimRenewal::how(const std::string& store) const {
+  if (target_ != nullptr && target_->name() != store) return SendOn::copy_first;
   const bool is_configured = snapshot_->stores->find(store) != nullptr;
   std::optional<uint64_t> retention_ms;
   for (const config::Store& each : snapshot_->config->stores) {
@@ -65,12 +69,14 @@ void ClaimRenewal::on_stat(const ObjectLook& look) {
   if (auto failure = failure_of(look, key_, store->name(), known_.expected))
     return try_next_store(std::move(*failure));
   known_.store = store->name();
+  places_.note_restored(known_.store, key_);
   if (!proto::marks_of(key_).any()) known_.expected.size_bytes = look.size_bytes;
   if (known_.written_at_ms == 0) known_.written_at_ms = look.written_at_s.value_or(0) * 1000;
   // An object of unknown age counts as old.
   if (how(store->name()) == SendOn::as_it_is) return send_on(store);
   known_.written_at_ms = epoch_ms();
-  copy_ = store->copy(key_, {look.size_bytes, known_.expected.xxh128}, executor_,
+  if (target_ == nullptr) target_ = store;
+  copy_ = store->copy(key_, {look.size_bytes, known_.expected.xxh128}, *target_, executor_,
                       [this](CopyResult result) { on_copied(std::move(result)); });
 }
 
@@ -78,10 +84,12 @@ void ClaimRenewal::on_copied(CopyResult result) {
   if (result.key.empty()) return end({}, std::move(result.failure));
   Claim copied = claim();
   copied.key = std::move(result.key);
-  copied.place = stores_[next_store_]->place_id();
+  copied.store = target_->name();
+  copied.place = target_->place_id();
+  places_.note_written(copied.key);
   if (!result.xxh128.empty()) copied.xxh128 = std::move(result.xxh128);
   StoredClaim stored;
-  stored.stored(stores_[next_store_], std::move(copied));
+  stored.stored(target_, std::move(copied));
   end(std::move(stored));
 }
 
@@ -111,6 +119,8 @@ Claim ClaimRenewal::claim() const {
 }
 
 void ClaimRenewal::end(StoredClaim stored, FetchFailure failure) {
+  if (failure.kind == FetchFailure::Kind::missing)
+    failure = places_.mismatch(*snapshot_, key_, known_.store, known_.place).value_or(failure);
   std::exchange(done_, nullptr)(std::move(stored), std::move(failure));
 }
 

@@ -1,5 +1,6 @@
 // ClaimRenewal: makes an input's claim fit to be sent on (docs/stores.md, "Sending a claim on"). Retention
-// counts from an object's first write, so an old one is copied to a new key.
+// counts from an object's first write, so an old one is copied to a new key. So is one that is to move to
+// another store.
 //
 //   the claim says its time and size ─┬─ young ─► sent on as it is
 //   it does not: stat ────────────────┴─ old ───► copy ─► the new claim
@@ -15,6 +16,7 @@
 #include "daemon/claims/stored_claim.h"
 #include "daemon/pipeline/claim_headers.h"
 #include "daemon/proxy/context/snapshot.h"
+#include "daemon/proxy/context/store_places.h"
 
 namespace bellhop {
 
@@ -23,8 +25,10 @@ class ClaimRenewal {
   // `stored` has no claim on failure. Only `unavailable` is worth another try.
   using Done = std::function<void(StoredClaim stored, FetchFailure failure)>;
 
-  ClaimRenewal(std::shared_ptr<const Snapshot> snapshot, std::string key, ClaimHeaders known,
-               std::shared_ptr<Executor> executor, uint64_t now_ms, Done done);
+  // `target` null: the object stays in its store.
+  ClaimRenewal(std::shared_ptr<const Snapshot> snapshot, StorePlaces& places, std::string key,
+               ClaimHeaders known, std::shared_ptr<ClaimStore> target, std::shared_ptr<Executor> executor,
+               uint64_t now_ms, Done done);
   bool needs_store() const { return known_.store.empty() || how(known_.store) != SendOn::as_it_is; }
   // Calls `done` once, at once if no store is needed, and never after this is destroyed. `done` may destroy
   // it.
@@ -47,8 +51,10 @@ class ClaimRenewal {
   void end(StoredClaim stored, FetchFailure failure = {});
 
   const std::shared_ptr<const Snapshot> snapshot_;
+  StorePlaces& places_;
   const std::string key_;
   ClaimHeaders known_;
+  std::shared_ptr<ClaimStore> target_;
   const std::shared_ptr<Executor> executor_;
   Done done_;
   std::vector<std::shared_ptr<ClaimStore>> stores_;

@@ -1,0 +1,118 @@
+#include "daemon/proxy/failed_payloads.h"
+
+#include "config/queue_names.h"
+#include "daemon/base/epoch.h"
+#include "daemon/broker/declarations.h"
+#include "daemon/pipeline/fill_in.h"
+#include "daemon/pipeline/stamp.h"
+#include "daemon/proxy/channel/read_facts.h"
+#include "daemon/proxy/closing.h"
+#include "proto/claim_frame.h"
+
+namespace bellhop {
+
+namespace {
+
+constexpr size_t recent_copies_max = 256;
+
+bool is_for_kept_queue(const Destination& to) {
+  if (!to.pipeline.empty()) return to.step_queue == config::failed_queue_of(to.pipeline);
+  return (to.exchange.empty() || to.exchange == dead_letters_exchange) &&
+         config::is_holding_queue(to.routing_key);
+}
+
+Bytes header_in(Bytes frames) {
+  take_frame(frames);
+  return take_frame(frames).payload;
+}
+
+}  // namespace
+
+bool FailedPayloads::begin(const ChannelTag& input, const Destination& to, Buffer& frames,
+                           std::function<void()> done) {
+  // Without an input only bellhop has the message, so the session's end must not find it here.
+  if (!is_for_kept_queue(to) || state_.ending || (input.tag == 0 && state_.deliveries_stopped)) return false;
+  Bytes rest = frames;
+  take_frame(rest);
+  const Bytes fields = table_of(take_frame(rest).payload);
+  const auto key = rest.empty() ? std::nullopt : claim_key_of(take_frame(rest).payload);
+  if (!key || !rest.empty()) return false;
+
+  Move& move = moves_.emplace_back(Move{input, frames, *key, std::move(done)});
+  host_.wake_within(0);
+  std::erase_if(recent_, [this](const auto& each) {
+    return each.second.written_at_ms + state_.config().hold_max_ms < epoch_ms() ||
+           each.second.store != state_.config().failed_store;
+  });
+  if (const auto known = recent_.find(*key); known != recent_.end()) {
+    use_claim(move, known->second);
+    return true;
+  }
+  renewals_.begin(move.renewal, state_.snapshot, *key, claim_headers_of(fields, *key),
+                  state_.snapshot->stores->find(state_.config().failed_store),
+                  [this, &move](StoredClaim stored, const FetchFailure& failure) {
+                    move.renewal.reset();
+                    if (!stored.claim()) return report(move, failure.reason);
+                    stored.sent();
+                    if (recent_.size() == recent_copies_max) recent_.erase(recent_.begin());
+                    use_claim(move, recent_[move.key] = *stored.claim());
+                  });
+  return true;
+}
+
+void FailedPayloads::use_claim(Move& move, const Claim& claim) const {
+  const proto::ContentHeader header = proto::decode_content_header(header_in(move.frames)).value();
+  const ClaimHeaders known = claim_headers_of(header.header_fields(), move.key);
+  Buffer fields, body, frames;
+  // No store knows the size of a payload that is compressed or encrypted.
+  if (known.expected.size_bytes || !proto::marks_of(move.key).any()) {
+    put_claim_headers(fields, claim, true);
+  } else {
+    proto::put_field(fields, claim_key_header, claim.key);
+  }
+  if (known.has_amqp10_type) proto::put_field(fields, claim_type_header, amqp10_type);
+  put(body, proto::claim_check_prefix);
+  put(body, as_bytes(claim.key));
+  proto::HeaderEdits edits;
+  edits.body_bytes = body.size();
+  edits.keep = keep_foreign;
+  edits.append = fields;
+  Bytes old = move.frames;
+  put(frames, take_frame(old).raw);
+  if (!proto::put_content_header(frames, state_.private_channel_id, header, edits,
+                                 state_.broker_frame_bytes_max))
+    return report(move, "the new claim's headers do not fit the broker's frame_max");
+  proto::put_body_frames(frames, state_.private_channel_id, body, state_.broker_frame_bytes_max);
+  move.frames = std::move(frames);
+}
+
+void FailedPayloads::report(const Move& move, std::string_view reason) const {
+  MessageFacts facts = read_facts(move.input.channel, header_in(move.frames));
+  facts.key = move.key;
+  state_.events.report(event::PayloadNotCopied{reason}, facts);
+}
+
+bool FailedPayloads::pump() {
+  bool has_ended = false;
+  for (auto each = moves_.begin(); each != moves_.end();) {
+    Move& move = *each;
+    const Channel* const channel = channels_.find(move.input.channel, move.input.generation);
+    // A close waits only so long, and a message that kills its worker must still reach its queue.
+    if (channel == nullptr || channel->have_consumers_ended || state_.deliveries_stopped)
+      move.due_ms = std::min(move.due_ms, host_.now_ms() + Closing::republish_wait_ms / 2);
+    if (move.renewal != nullptr) {
+      if (!move.renewal->is_stalled && host_.now_ms() < move.due_ms && !state_.ending) {
+        ++each;
+        continue;
+      }
+      report(move, move.renewal->is_stalled ? "a store did not answer" : "its channel closed first");
+    }
+    const auto done = std::move(move.done);
+    each = moves_.erase(each);
+    done();
+    has_ended = true;
+  }
+  return has_ended;
+}
+
+}  // namespace bellhop

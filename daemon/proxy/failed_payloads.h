@@ -1,0 +1,50 @@
+// FailedPayloads: copies a claim's object to claim_check.failed_store before its message goes to a
+// dead-letter, parked or failed queue. If that fails or takes too long, the message goes with its old claim.
+// One thread (the session's).
+#pragma once
+
+#include <functional>
+#include <list>
+#include <map>
+#include "daemon/pipeline/next_stop.h"
+#include "daemon/proxy/channel/channels.h"
+#include "daemon/proxy/renewals.h"
+
+namespace bellhop {
+
+class FailedPayloads {
+ public:
+  FailedPayloads(const SessionState& state, SessionHost& host, const Channels& channels, Renewals& renewals)
+      : state_(state), host_(host), channels_(channels), renewals_(renewals) {}
+
+  // `frames` are a whole publish to `to`, in place of `input`. False: there is nothing to copy. Else `done`
+  // is called by a later pump(), with the new claim in `frames`, which must live until then. Precondition:
+  // the configuration has a failed_store.
+  bool begin(const ChannelTag& input, const Destination& to, Buffer& frames, std::function<void()> done);
+  // Once a turn. True: one has ended.
+  bool pump();
+  bool is_idle() const { return moves_.empty(); }
+
+ private:
+  struct Move {
+    ChannelTag input;
+    Buffer& frames;
+    std::string key;
+    std::function<void()> done;
+    std::shared_ptr<ClaimRenewal> renewal = {};
+    uint64_t due_ms = UINT64_MAX;
+  };
+
+  void use_claim(Move& move, const Claim& claim) const;
+  void report(const Move& move, std::string_view reason) const;
+
+  const SessionState& state_;
+  SessionHost& host_;
+  const Channels& channels_;
+  Renewals& renewals_;
+  std::list<Move> moves_;
+  // By old key. A queue that refuses gets the same message again and again, which must not fill the store.
+  std::map<std::string, Claim> recent_;
+};
+
+}  // namespace bellhop

@@ -1,0 +1,37 @@
+// Renewals: runs a session's claim renewals, a bounded number at a time, and notices a store that hangs.
+// One thread (the session's).
+#pragma once
+
+#include <list>
+#include <memory>
+#include "daemon/proxy/claim_renewal.h"
+#include "daemon/proxy/context/session_host.h"
+#include "daemon/proxy/context/session_state.h"
+
+namespace bellhop {
+
+class Renewals {
+ public:
+  // `executor` runs what the stores answer on the session's thread.
+  Renewals(const SessionState& state, SessionHost& host, std::shared_ptr<Executor> executor)
+      : state_(state), host_(host), executor_(std::move(executor)) {}
+
+  // Puts the renewal into `owner`, which `done` must reset. `done` is called at once if no store is needed.
+  void begin(std::shared_ptr<ClaimRenewal>& owner, std::shared_ptr<const Snapshot> snapshot, std::string key,
+             ClaimHeaders known, std::shared_ptr<ClaimStore> target, ClaimRenewal::Done done);
+  // Starts those that waited for others to end, and gives up those whose store hangs. Once a turn.
+  // True: it did either.
+  bool pump();
+
+ private:
+  bool check_silence();
+
+  const SessionState& state_;
+  SessionHost& host_;
+  const std::shared_ptr<Executor> executor_;
+  // Those that need a store: each running one may hold files and a piece of a payload.
+  std::list<std::weak_ptr<ClaimRenewal>> running_, waiting_;
+  uint64_t next_check_ms_ = 0;
+};
+
+}  // namespace bellhop
