@@ -182,6 +182,9 @@ void add_stores(Families& out, const Meter& meter) {
   out.counter("bellhop_restores_total", "Payloads that a store was asked for, each attempt, by its answer.");
   for (size_t i = 0; i < names.size(); ++i)
     out.add_each(stores[i].fetches, store_result_names, "result", {{"store", names[i]}});
+  out.histogram("bellhop_claim_age_ratio",
+                "The age of delivered claims, as a share of their store's retention.");
+  for (size_t i = 0; i < names.size(); ++i) out.add(stores[i].claim_ages, {{"store", names[i]}});
   out.histogram("bellhop_store_seconds", "How long a store took for a payload.");
   for (size_t i = 0; i < names.size(); ++i) {
     for (size_t each = 0; each < store_operation_names.size(); ++each)

@@ -15,10 +15,14 @@ inline constexpr std::array<const char*, 4> store_result_names{"ok", "missing", 
 enum class StoreOperation : uint8_t { upload, fetch };
 inline constexpr std::array<const char*, 2> store_operation_names{"upload", "fetch"};
 
+// A claim's age, in thousandths of its store's retention.
+inline constexpr std::array<uint32_t, 5> claim_age_bounds{100, 250, 500, 750, 1000};
+
 struct StoreTotals {
   uint64_t uploads = 0, failed_uploads = 0, uploaded_bytes = 0;
   std::array<uint64_t, store_result_names.size()> fetches{};  // by StoreResult
   std::array<Durations, store_operation_names.size()> durations{};
+  DurationsOf<claim_age_bounds> claim_ages;
   bool is_failing = false;  // its last three operations could not be done
 };
 
@@ -43,6 +47,10 @@ class StoreMeter {
     const std::lock_guard<std::mutex> lock(mutex_);
     ++totals_.fetches[static_cast<size_t>(result)];
     note(StoreOperation::fetch, ms, result != StoreResult::unavailable);
+  }
+  void claim_arrived(uint64_t age_thousandths) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    totals_.claim_ages.add(age_thousandths);
   }
   StoreTotals totals() const {
     const std::lock_guard<std::mutex> lock(mutex_);

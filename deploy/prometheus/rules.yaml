@@ -49,6 +49,14 @@ groups:
           description: "Their store cannot be read, or no identity opens them: the log's line `delivery held` says which.
             They are parked after consume.hold_max."
           runbook: docs/troubleshooting.md#troubleshooting
+      - alert: BellhopClaimsAge
+        # Subtracting first keeps rounding errors from firing it.
+        expr: increase((bellhop_claim_age_ratio_count - ignoring (le) bellhop_claim_age_ratio_bucket{le="0.5"})[10m:1m]) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "claims reach bellhop at {{ $labels.instance }} after half the retention of store {{ $labels.store }}"
+          description: "A longer backlog would lose payloads. Raise the store's retention, or add consumers."
+          runbook: docs/stores.md#retention
       - alert: BellhopParks
         expr: increase(bellhop_parked_total[10m]) > 0
         labels: { severity: ticket }

@@ -84,6 +84,19 @@ tests:
               severity="page"}'
             value: 1
 
+  - name: BellhopClaimsAge, once a claim is past half its retention
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_claim_age_ratio_count{instance="a", store="claims"}', values: "0+10x60" }
+      - { series: 'bellhop_claim_age_ratio_bucket{instance="a", store="claims", le="0.5"}', values: "0+10x9 99+10x50" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 4m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 7m
+        exp_samples:
+          - { labels: 'ALERTS{alertname="BellhopClaimsAge", alertstate="firing", instance="a", store="claims", severity="ticket"}', value: 1 }
+      - { expr: ALERTS, eval_time: 20m, exp_samples: [] }
+
   - name: BellhopParks, at once
     interval: 30s
     input_series:

@@ -124,6 +124,9 @@ std::vector<std::pair<std::string, std::string>> lines_of(const ClaimReport& rep
                      fmt::format("{}, {} ago", utc_in_words(*written), time_in_words(now_s - *written)));
   if (report.checksum.state != State::not_read) out.emplace_back("checksum", checksum_line(report));
   out.emplace_back("retention", retention_line(driver, object.look, now_s));
+  if (const auto retention = retention_s(driver);
+      retention && object.look.written_at_s && object.look.expires.empty())
+    out.emplace_back("expires", utc_in_words(*object.look.written_at_s + *retention));
   return out;
 }
 
@@ -152,6 +155,7 @@ nlohmann::ordered_json json_of(const ClaimReport& report, int64_t now_s) {
     if (const auto retention = retention_s(driver)) {
       out["retention_s"] = *retention;
       out["retention_left_s"] = *retention - (now_s - *written);
+      out["expires_at"] = proto::utc_seconds(*written + *retention);
     }
   }
   if (!object.look.expires.empty()) out["expires"] = object.look.expires;

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "daemon/base/backoff.h"
+#include "daemon/base/epoch.h"
 #include "daemon/claims/memory_object.h"
 #include "daemon/claims/payload_codec.h"
 #include "daemon/pipeline/claim_headers.h"
@@ -95,6 +96,20 @@ void Fetcher::read_claim_headers(Delivery& delivery) const {
   delivery.expected = std::move(claim.expected);
   delivery.place = std::move(claim.place);
   if (claim.has_damaged_place) state_.events.report(event::DamagedHeader{claim_place_header}, delivery);
+  if (claim.written_at_ms != 0) report_age(delivery, claim.written_at_ms);
+}
+
+// The writer may have another name for the default store.
+void Fetcher::report_age(const Delivery& delivery, int64_t written_at_ms) const {
+  const std::vector<config::Store>& stores = state_.config().stores;
+  auto store = std::ranges::find(stores, delivery.named_store, &config::Store::name);
+  if (store == stores.end())
+    store = std::ranges::find(stores, state_.config().claim_check.store, &config::Store::name);
+  const auto retention_ms = store != stores.end() ? store->retention_ms() : std::nullopt;
+  const auto number = retention_ms ? state_.snapshot->names->stores.number(store->name) : std::nullopt;
+  if (!number) return;
+  const auto age_ms = static_cast<uint64_t>(std::max<int64_t>(epoch_ms() - written_at_ms, 0));
+  state_.events.report(event::ClaimArrived{*number, age_ms * 1000 / *retention_ms}, delivery);
 }
 
 void Fetcher::start(const std::shared_ptr<Delivery>& delivery) {

@@ -58,6 +58,7 @@ class Fetcher {
  private:
   bool has_place() const;
   void read_claim_headers(Delivery& delivery) const;
+  void report_age(const Delivery& delivery, int64_t written_at_ms) const;
   void on_missing(const std::shared_ptr<Delivery>& delivery);
   // Asks again later. Once consume.hold_max is over, or at once when the delivery came back before, it has
   // failed.

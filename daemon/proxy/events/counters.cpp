@@ -28,6 +28,9 @@ void count_event(const MessageEvent& event) {
       [&](const event::ReplyUnroutable& e) {
         if (!e.is_returned) dropped();
       },
+      [&](const event::ClaimArrived& e) {
+        event.session.outlets.meter->store(e.store_number).claim_arrived(e.age_thousandths);
+      },
       [&](const event::Waited& e) { meter.times(e.plan.pipeline, e.plan.step).wait.add(e.wait_ms); },
       [&](const event::Answered& e) { meter.times(e.plan.pipeline, e.plan.step).work.add(e.work_ms); },
       [&](const event::Parked& e) { meter.parked(e.counted_as); },

@@ -66,6 +66,11 @@ struct RetryReturned {
   std::string_view queue;
   int64_t early_ms;  // negative: late
 };
+// Of a claim whose store has a retention.
+struct ClaimArrived {
+  size_t store_number;
+  uint64_t age_thousandths;  // of that retention
+};
 // One of bellhop's own headers cannot be read, and is ignored.
 struct DamagedHeader {
   std::string_view name;
@@ -176,6 +181,6 @@ using AnyEvent =
                  event::Unrestorable, event::ReturnGivenUp, event::Parked, event::NotParked, event::Answered,
                  event::AckedWithoutHop, event::Rejected, event::Hopped, event::HopFailed, event::HopRefused,
                  event::Failed, event::FailureHeld, event::FailureRequeued, event::ReplyUnroutable,
-                 event::DamagedHeader, event::PayloadNotCopied>;
+                 event::DamagedHeader, event::PayloadNotCopied, event::ClaimArrived>;
 
 }  // namespace bellhop

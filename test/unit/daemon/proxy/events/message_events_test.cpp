@@ -9,14 +9,14 @@ using namespace bellhop::test;
 
 namespace {
 
-constexpr std::array event_names{"Published",       "PublishRefused",  "Unroutable",      "Started",
-                                 "StartReturned",   "StartForgotten",  "Delivered",       "Waited",
-                                 "RetryReturned",   "ClaimTooLong",    "Unreadable",      "Held",
-                                 "Restored",        "Unrestorable",    "ReturnGivenUp",   "Parked",
-                                 "NotParked",       "Answered",        "AckedWithoutHop", "Rejected",
-                                 "Hopped",          "HopFailed",       "HopRefused",      "Failed",
-                                 "FailureHeld",     "FailureRequeued", "ReplyUnroutable", "DamagedHeader",
-                                 "PayloadNotCopied"};
+constexpr std::array event_names{"Published",        "PublishRefused",  "Unroutable",      "Started",
+                                 "StartReturned",    "StartForgotten",  "Delivered",       "Waited",
+                                 "RetryReturned",    "ClaimTooLong",    "Unreadable",      "Held",
+                                 "Restored",         "Unrestorable",    "ReturnGivenUp",   "Parked",
+                                 "NotParked",        "Answered",        "AckedWithoutHop", "Rejected",
+                                 "Hopped",           "HopFailed",       "HopRefused",      "Failed",
+                                 "FailureHeld",      "FailureRequeued", "ReplyUnroutable", "DamagedHeader",
+                                 "PayloadNotCopied", "ClaimArrived"};
 static_assert(event_names.size() == std::variant_size_v<AnyEvent>);
 
 // A listener of the test's own.
