@@ -34,9 +34,11 @@ struct QueuePlan {
   // With is_existing_queue, for messages without the pipeline's slip: the plan that the queue would have were
   // it no step. Null: it would have none.
   std::shared_ptr<const QueuePlan> without_slip = {};
+  // Of one delivery at a last step that this file lacks: UnknownStep::name. A reject then parks it.
+  std::string unknown_step = {};
 
   // bellhop keeps a copy of each unsettled delivery.
-  bool keeps_copies() const { return has_rule || !step.empty(); }
+  bool keeps_copies() const { return has_rule || !step.empty() || !unknown_step.empty(); }
   // bellhop.retry and bellhop.fail work.
   bool takes_verdicts() const { return has_rule || is_tracked; }
   bool counts_crashes() const { return !retry_ms.empty() && on_crash == OnCrash::retry; }

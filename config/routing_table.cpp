@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "config/plan_header.h"
 #include "config/queue_names.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
@@ -35,6 +36,7 @@ Buffer slip_fields_of(const Plan& plan) {
   if (plan.itinerary) {
     proto::put_field(fields, proto::itinerary_header, plan.itinerary->to_json());
   } else if (plan.pipeline != nullptr) {
+    put_plan_header(fields, *plan.pipeline);
     // The place of the run id. The loader has refused what is no slip.
     const auto slip = proto::RoutingSlip::start_of(plan.pipeline->active_steps(),
                                                    std::string(proto::UuidGenerator::Text().size(), '0'));

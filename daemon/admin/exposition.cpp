@@ -112,7 +112,7 @@ void add_messages(Families& out, const MetricNames& names, const Totals& totals)
               "restored: their payload came from a store.");
   out.add_each(totals.deliveries, delivery_path_names, "kind");
   out.gauge("bellhop_held_deliveries",
-            "Deliveries that wait for a store, or for an identity that opens them.", totals.held);
+            "Deliveries that wait for a store, an identity that opens them, or their step.", totals.held);
   out.counter("bellhop_parked_total", "Messages sent to their parked queue, by why.");
   out.add_each(totals.parked, park_reason_names, "reason");
   out.counter("bellhop_hops_total", "Results published to bellhop.next, by the step whose result it is.");

@@ -61,8 +61,9 @@ std::string trouble(const Json& status) {
         fmt::format("BLOCKED       the broker takes no publishes of {} sessions: its memory or disk alarm\n",
                     count(status.at("broker").at("blocked")));
   if (status.at("held") != 0)
-    out += fmt::format("HELD          {} deliveries wait for a store or an identity; the log says which\n",
-                       count(status.at("held")));
+    out += fmt::format(
+        "HELD          {} deliveries wait for a store, an identity or a step; the log says which\n",
+        count(status.at("held")));
   for (const Json& each : status.value("waits_for", Json::array())) {
     if (status.at("held") != 0) out += "              this sidecar lacks " + each.get<std::string>() + "\n";
   }

@@ -23,9 +23,17 @@ inline constexpr std::array<const char*, 6> publish_outcome_names{"confirmed", "
 // relayed: as the broker sent it. inline: its frame was taken off. restored: its payload came from a store.
 enum class DeliveryPath : uint8_t { relayed, unframed, restored };
 inline constexpr std::array<const char*, 3> delivery_path_names{"relayed", "inline", "restored"};
-enum class ParkReason : uint8_t { missing, corrupt, bad_key, store_unavailable, no_identity, other };
-inline constexpr std::array<const char*, 6> park_reason_names{"missing",           "corrupt",     "bad key",
-                                                              "store unavailable", "no identity", "other"};
+enum class ParkReason : uint8_t {
+  missing,
+  corrupt,
+  bad_key,
+  store_unavailable,
+  no_identity,
+  other,
+  unknown_step
+};
+inline constexpr std::array<const char*, 7> park_reason_names{
+    "missing", "corrupt", "bad key", "store unavailable", "no identity", "other", "unknown step"};
 // forwarded: to the next step. finished: after the last one. refused: bellhop or the broker did not take it.
 enum class HopOutcome : uint8_t { forwarded, finished, returned, refused };
 inline constexpr std::array<const char*, 4> hop_outcome_names{"forwarded", "finished", "returned", "refused"};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "config/plan_header.h"
 #include "daemon/pipeline/deaths.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/sent_time.h"
@@ -119,6 +120,7 @@ Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
   } else {
     slip = slip_at(input, fresh_run_id);
     if (slip && input.pipeline->has_undo()) put_route_start(next.fields, *slip);
+    if (slip) config::put_plan_header(next.fields, *input.pipeline);
   }
   if (!slip) {
     return Error{

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "config/plan_header.h"
 #include "daemon/base/epoch.h"
 #include "daemon/pipeline/copied_slip.h"
 #include "daemon/pipeline/fill_in.h"
@@ -22,7 +23,7 @@ constexpr std::string_view claim_header_prefix = "bellhop-claim-";
 
 // What the client's own table already has that matters here.
 struct TableFacts {
-  bool has_claim = false, has_slip = false, has_run_id = false, has_sent_time = false;
+  bool has_claim = false, has_slip = false, has_run_id = false, has_stale_run = false;
 };
 
 TableFacts look_at(Bytes fields) {
@@ -33,13 +34,13 @@ TableFacts look_at(Bytes fields) {
     if (field->name == proto::slip_route_header || field->name == proto::itinerary_header)
       facts.has_slip = true;
     if (field->name == proto::slip_id_header) facts.has_run_id = true;
-    if (field->name == sent_at_header) facts.has_sent_time = true;
+    if (field->name == sent_at_header || field->name == config::plan_header) facts.has_stale_run = true;
   }
   return facts;
 }
 
 bool keep_in_start(const void*, std::string_view name) {
-  return !is_claim_header(name) && name != sent_at_header;
+  return !is_claim_header(name) && name != sent_at_header && name != config::plan_header;
 }
 
 // What a message is sent without rather than not at all goes first: the message id that bellhop fills in, the
@@ -219,7 +220,7 @@ Stamped Stamper::write(Buffer& out, uint16_t channel, const StampInput& input, s
                         {stamped.message_id, input.publish.routing_key, epoch_ms(), input.origin});
   }
   if (facts.has_claim) edits.keep = keep_foreign;
-  if (facts.has_sent_time && is_start && !facts.has_slip) edits.keep = keep_in_start;
+  if (facts.has_stale_run && is_start && !facts.has_slip) edits.keep = keep_in_start;
   edits.append = fields_;
   if (input.claim != nullptr) {
     edits.body_bytes = proto::claim_prefix_bytes + input.claim->key.size();

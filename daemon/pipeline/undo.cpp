@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "config/plan_header.h"
 #include "config/problems.h"
 #include "config/units.h"
 #include "daemon/pipeline/header_edits.h"
@@ -65,6 +66,8 @@ Result<std::optional<Undo>> undo_of(Bytes header_fields, const config::QueuePlan
   const auto reversed = proto::RoutingSlip::start_of(undo.steps, undo.run_id);
   if (!reversed) return cannot(reversed.error());
   reversed.value().to_headers(undo.fields);
+  if (const auto planned = proto::find_field(header_fields, config::plan_header))
+    put(undo.fields, planned->raw);
   proto::put_field(undo.fields, failed_step_header, plan.step);
   proto::put_field(undo.fields, failed_route_header, slip->route());
   if (!reason.empty()) proto::put_field(undo.fields, reason_header, cut_text(reason, error_reason_bytes_max));
@@ -109,14 +112,15 @@ void put_slip_companions(Buffer& fields, Bytes header_fields, const proto::Routi
   proto::TableCursor cursor(header_fields);
   while (const auto field = cursor.next()) {
     if (!is_slip_companion(field->name)) continue;
-    if (field->name == route_start_header ? route_start_of(header_fields, slip) != 0 : in_undo)
+    if (field->name == route_start_header ? route_start_of(header_fields, slip) != 0
+                                          : in_undo || field->name == config::plan_header)
       put(fields, field->raw);
   }
 }
 
 bool is_slip_companion(std::string_view name) {
   return name == route_start_header || name == failed_step_header || name == failed_route_header ||
-         name == reason_header;
+         name == reason_header || name == config::plan_header;
 }
 
 Result<Buffer> restarted_slip(Bytes header_fields, std::string_view step, std::string_view fresh_run_id,

@@ -46,8 +46,8 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "{{ $value }} deliveries wait at bellhop at {{ $labels.instance }}"
-          description: "Their store cannot be read, or no identity opens them: the log's line `delivery held` says which.
-            They are parked after consume.hold_max."
+          description: "Their store cannot be read, no identity opens them, or the configuration lacks their step: the log's
+            line `delivery held` says which. They are parked after consume.hold_max."
           runbook: docs/troubleshooting.md#troubleshooting
       - alert: BellhopClaimsAge
         # Subtracting first keeps rounding errors from firing it.

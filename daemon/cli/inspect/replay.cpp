@@ -12,6 +12,7 @@
 #include <thread>
 #include <utility>
 
+#include "config/plan_header.h"
 #include "config/problems.h"
 #include "config/queue_names.h"
 #include "daemon/base/epoch.h"
@@ -58,6 +59,7 @@ struct Wishes {
   uint64_t per_second = 0;
   std::string pipeline;                    // whose runs --step starts again
   std::vector<std::string> retired_steps;  // of that pipeline
+  Buffer plan_field;                       // likewise
 };
 
 // A message on its way.
@@ -225,6 +227,7 @@ class Replaying {
       auto slip = restarted_slip(view.fields(), *options_.step, proto::view(run_id), wishes_.retired_steps);
       if (!slip) return stay(item, slip.error());
       new_slip = std::move(slip.value());
+      put(new_slip, wishes_.plan_field);
     } else if (is_undone_run(view, options_.queue)) {
       return stay(item,
                   "its run was undone: start it again with --step, and a configuration with its pipeline");
@@ -434,7 +437,9 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
   if (!pipeline) return fail_with(2, err, pipeline.error());
   wishes.pipeline = pipeline.value();
   for (const config::Pipeline& each : config->pipelines) {
-    if (each.name == wishes.pipeline) wishes.retired_steps = each.retired_steps;
+    if (each.name != wishes.pipeline) continue;
+    wishes.retired_steps = each.retired_steps;
+    config::put_plan_header(wishes.plan_field, each);
   }
   const auto search = ObjectSearch::open(*config);
   if (!search) {

@@ -38,6 +38,10 @@ void Delivery::wait_for_store(std::string why) {
 }
 
 std::string Delivery::end_hold() {
+  if (!unknown_step.empty()) {
+    counted_as = ParkReason::unknown_step;
+    return unavailable;
+  }
   counted_as = lacks_identity ? ParkReason::no_identity : ParkReason::store_unavailable;
   return lacks_identity ? unavailable : "store unavailable: " + unavailable;
 }

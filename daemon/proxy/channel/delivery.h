@@ -133,8 +133,9 @@ class Delivery : public Settlement {
                                  // already the client's own). Also what a no_ack consumer gets no payload of
   Buffer header_without_ticket;  // for a park; empty: `header` has no ticket
   std::string key;
-  std::string named_store;  // header bellhop-claim-store, when the header's key is the body's
-  std::string place;        // header bellhop-claim-place, likewise
+  std::string unknown_step;  // not empty: it waits for a configuration that has this, and need not be a claim
+  std::string named_store;   // header bellhop-claim-store, when the header's key is the body's
+  std::string place;         // header bellhop-claim-place, likewise
   Expected expected;
   bool strip_claim_headers = false;
   bool restore_amqp10_type = false;

@@ -23,8 +23,13 @@ bool Input::is_answer_under_way() const {
 
 void Inputs::add(Input input) {
   if (!entries_) entries_.emplace();
-  if (!entries_->empty() && input.tag <= entries_->back().tag) return;
-  entries_->push_back(std::move(input));
+  if (entries_->empty() || input.tag > entries_->back().tag) {
+    entries_->push_back(std::move(input));
+  } else {
+    const auto place = std::ranges::lower_bound(*entries_, input.tag, {}, &Input::tag);
+    if (place->tag == input.tag) return;
+    entries_->insert(place, std::move(input));
+  }
   count_++;
 }
 

@@ -61,7 +61,7 @@ class Inputs {
  public:
   bool empty() const { return count_ == 0; }
   size_t size() const { return count_; }
-  // Tags come in rising order. Precondition: it has a plan.
+  // Tags rise, but for a delivery that was held for its step. Precondition: it has a plan.
   void add(Input input);
   // Null if there is none. Good until the next add or removal.
   Input* find(uint64_t tag);

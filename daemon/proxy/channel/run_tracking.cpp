@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "config/plan_header.h"
 #include "config/queue_names.h"
 #include "daemon/base/epoch.h"
 #include "daemon/pipeline/header_edits.h"
@@ -20,6 +21,7 @@ using proto::RunEvent;
 
 constexpr size_t tracked_inputs_max = 65536;  // of a channel: the largest prefetch
 constexpr size_t searched_inputs_max = 256;
+constexpr size_t remembered_plan_bytes_max = 512;
 
 proto::SpanFacts* spans_of(const Input* input) {
   return input != nullptr && input->run != nullptr ? input->run->spans.get() : nullptr;
@@ -56,6 +58,8 @@ std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const 
   const bool is_last = std::ranges::count(route, ',') <= event->position;
   const auto parent = event->spans.parent;
   auto run = std::make_shared<RunInput>(state.shared.held_runs, std::move(*event), is_last);
+  const std::string_view planned = header_text(header.value().header_fields(), config::plan_header);
+  if (planned.size() <= remembered_plan_bytes_max) run->plan_header = planned;
   if (plan.is_tracked && state.config().traces) {
     run->spans = std::make_unique<proto::SpanFacts>();
     run->spans->parent = parent;
@@ -88,7 +92,11 @@ void note_result(proto::SpanFacts& spans, const proto::ContentHeader& hop_header
   if (of_result && (!spans.parent || spans.parent->trace != of_result->trace)) spans.link = of_result;
 }
 
-void keep_traceparent(Buffer& hop_fields, const Input* input, const proto::ContentHeader& hop_header) {
+void keep_run_headers(Buffer& hop_fields, const Input* input, const proto::ContentHeader& hop_header) {
+  if (input != nullptr && input->run != nullptr && !input->run->plan_header.empty() &&
+      !proto::find_field(hop_fields, config::plan_header) &&
+      header_text(hop_fields, proto::slip_id_header) == input->run->id)
+    proto::put_field(hop_fields, config::plan_header, input->run->plan_header);
   const proto::SpanFacts* const spans = spans_of(input);
   if (spans != nullptr && spans->parent && !proto::traceparent_in(hop_header.header_fields()))
     proto::put_field(hop_fields, proto::traceparent_header, proto::encode_traceparent(*spans->parent));

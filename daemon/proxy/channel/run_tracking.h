@@ -29,6 +29,7 @@ struct RunInput {
         hold(held, {id, position}, message_id) {}
 
   std::string id, message_id;
+  std::string plan_header;  // empty: none
   uint64_t size_bytes;
   uint32_t position, replays;
   bool is_undoing, is_last;
@@ -48,8 +49,8 @@ std::optional<proto::StoreTransfer> upload_of(const Claim& claim);
 // A hop's upload, and a link to its trace if that is not the run's.
 void note_result(proto::SpanFacts& spans, const proto::ContentHeader& hop_header,
                  const std::optional<Claim>& claim);
-// A worker that drops its input's traceparent would cut the run's trace in two, so its hop gets it back.
-void keep_traceparent(Buffer& hop_fields, const Input* input, const proto::ContentHeader& hop_header);
+// A hop gets back its input's plan and traceparent if the worker has dropped them.
+void keep_run_headers(Buffer& hop_fields, const Input* input, const proto::ContentHeader& hop_header);
 
 // The input of a hop with these header fields: the one that bellhop-ack names on the hop's channel, else one
 // of the client's at the same place of the same run, on any channel.

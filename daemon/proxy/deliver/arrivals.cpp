@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "config/plan_header.h"
 #include "daemon/base/epoch.h"
 #include "daemon/log/trouble.h"
 #include "daemon/pipeline/identity.h"
@@ -140,6 +141,28 @@ bool Arrivals::may_be_of_stream(const Channel& channel) const {
          proto::find_field(header.value().header_fields(), "x-stream-offset") &&
          !topology_.is_bound(out.plan->queue) &&
          channel.inputs.size() < UINT16_MAX * channel.consumers.size();
+}
+
+bool Arrivals::awaits_step(Channel& channel) const {
+  DeliveryAssembly& out = channel.out;
+  if (out.plan != nullptr && !out.plan->step.empty() && !out.plan->is_existing_queue) return false;
+  const std::string_view queue = origin_of(channel).queue;
+  const auto facts = [&channel] { return facts_of_arrival(channel); };
+  const auto found = config::unknown_step_of(table_of(out.header.payload()), queue, state_.config());
+  if (!found) state_.events.report(event::DamagedHeader{config::plan_header}, facts);
+  if (!found || !found.value()) return false;
+  const auto& [name, is_last] = *found.value();
+  if (!is_last) {
+    out.unknown_step = name;
+    return true;
+  }
+  state_.events.report(event::UnknownLastStep{name}, facts);
+  const auto& plain = out.plan != nullptr && out.plan->is_existing_queue ? out.plan->without_slip : out.plan;
+  auto plan = std::make_shared<config::QueuePlan>(plain != nullptr ? *plain : config::QueuePlan{});
+  plan->queue = queue;
+  plan->unknown_step = name;
+  out.plan = std::move(plan);
+  return false;
 }
 
 bool Arrivals::on_header(Channel& channel) {

@@ -33,6 +33,8 @@ class Arrivals {
         topology_(topology),
         retries_(retries) {}
 
+  // Before on_header(), for a delivery that may have a plan header. True: it must wait for its step.
+  bool awaits_step(Channel& channel) const;
   // `channel.out` has its method and header. False: it is deferred or has expired, and its frames are to be
   // dropped.
   bool on_header(Channel& channel);

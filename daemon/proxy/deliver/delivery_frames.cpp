@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "config/plan_header.h"
 #include "config/queue_names.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
@@ -28,6 +29,17 @@ void put_original_return(Buffer& out, const Channel& channel) {
   auto returned = decode_return(channel.out.method.payload());
   put_return(out, channel.id,
              {returned.value().reply_code, returned.value().reply_text, sent.exchange, sent.routing_key});
+}
+
+bool mentions_plan(Bytes header_payload) {
+  return (load_u16(header_payload.data() + header_fixed_bytes - 2) & 0x8000u >> headers) != 0 &&
+         memmem(header_payload.data(), header_payload.size(), config::plan_header.data(),
+                config::plan_header.size()) != nullptr;
+}
+
+bool is_known_now(const Delivery& held, const config::Config& config) {
+  return !held.unknown_step.empty() && held.is(Delivery::State::waiting) &&
+         !config::unknown_step_of(table_of(held.header), held.queue, config).value();
 }
 
 bool is_late(const Channel& channel) {
@@ -61,13 +73,14 @@ bool DeliveryFrames::begin(Channel& channel, DeliveryKind kind, const Frame& fra
           routing.plan_for_delivery(consumer != nullptr ? consumer->plan : none, deliver.value().exchange);
     }
     out.may_have_waited = deliver.value().exchange.starts_with(config::return_prefix);
-    if (!out.no_ack) channel.revoked.delivered(channel.tags, out.tag, deliver.value().consumer_tag);
+    if (!out.no_ack && !out.is_released)
+      channel.revoked.delivered(channel.tags, out.tag, deliver.value().consumer_tag);
     out.stale = channel.recovers_awaited != 0 && !out.no_ack;
   } else if (kind == DeliveryKind::get_ok) {
     auto got = decode_get_ok(frame.payload);
     if (!got) return false;
     out.tag = got.value().delivery_tag;
-    channel.revoked.delivered(channel.tags, out.tag, {});
+    if (!out.is_released) channel.revoked.delivered(channel.tags, out.tag, {});
     if (routing.has_queue_plans()) {
       const auto of_queue =
           routing.plan_for_queue(channel.gets_awaited.empty() ? "" : channel.gets_awaited.front().queue);
@@ -112,6 +125,12 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
     drop(channel);
     return true;
   }
+  if (mentions_plan(frame.payload) && out.kind != DeliveryKind::returned && arrivals_.awaits_step(channel)) {
+    out.stage = DeliveryAssembly::Stage::collecting;
+    out.memory = MemoryLease(memory_, MemoryUse::arriving_claim, 0);
+    if (out.body_bytes == 0) finish_claim(channel);
+    return true;
+  }
   // The broker has dead-lettered a retry as it was in its queue.
   if (state_.snapshot->routing->has_queue_plans() && out.kind != DeliveryKind::returned &&
       mentions_retry(frame.payload))
@@ -144,7 +163,7 @@ bool DeliveryFrames::must_queue(const Channel& channel) const {
   const DeliveryQueue& queue =
       channel.out.kind == DeliveryKind::returned ? channel.returns : channel.deliveries;
   return !queue.empty() || !channel.returns.empty() || to_client_.is_busy() || is_late(channel) ||
-         !channel.one_at_a_time.empty();
+         !channel.one_at_a_time.empty() || channel.out.is_released;
 }
 
 // `payload: none` for a body that is no claim. A message with a copy goes to the client when the copy is
@@ -399,9 +418,11 @@ void DeliveryFrames::finish_claim(Channel& channel) {
   out.start = {};
   Bytes method_payload = out.method.payload();
   if (out.kind == DeliveryKind::get_ok && !channel.gets_awaited.empty()) channel.gets_awaited.pop_front();
+  delivery->unknown_step = std::exchange(out.unknown_step, {});
   // A body that is far too long for a claim is hostile or broken: its start says enough, a key it is not.
-  delivery->key =
-      as_text(Bytes(delivery->body).subspan(claim_prefix_bytes)).substr(0, 2 * claim_key_bytes_max);
+  if (delivery->unknown_step.empty())
+    delivery->key =
+        as_text(Bytes(delivery->body).subspan(claim_prefix_bytes)).substr(0, 2 * claim_key_bytes_max);
   delivery->method.assign(method_payload.begin(), method_payload.end());
   Bytes header_payload = out.header.payload();
   delivery->header.assign(header_payload.begin(), header_payload.end());
@@ -420,6 +441,7 @@ void DeliveryFrames::finish_claim(Channel& channel) {
     out.match.reset();
   }
   fetcher_.accept(channel, delivery);
+  if (is_known_now(*delivery, state_.config())) release_known_steps(channel);  // it straddled a reload
 }
 
 // What is arriving, as an entry for its queue. Its tag is bellhop's until the client is handed it.
@@ -448,6 +470,43 @@ std::shared_ptr<Delivery> DeliveryFrames::new_delivery(Channel& channel) {
     out.tagged = true;
   }
   return delivery;
+}
+
+void DeliveryFrames::release_known_steps(Channel& channel) {
+  const auto is_released = [this](const std::shared_ptr<Delivery>& each) {
+    return is_known_now(*each, state_.config());
+  };
+  if (!channel.end.is_open() || std::ranges::none_of(channel.deliveries, is_released)) return;
+  // The broker may not be read just now, so a content that is half received is set aside.
+  DeliveryAssembly arriving = std::exchange(channel.out, {});
+  const std::vector<uint16_t> borrowing = borrowing_;
+  for (const auto& each : channel.deliveries.take_out_if([](const auto&) { return true; })) {
+    if (is_released(each)) {
+      each->end();
+      arrive_again(channel, *each);
+    } else {
+      channel.deliveries.push(each);
+    }
+  }
+  channel.out = std::move(arriving);
+  borrowing_ = borrowing;
+}
+
+void DeliveryFrames::arrive_again(Channel& channel, const Delivery& held) {
+  state_.events.report(event::Restored{{}, {}, true}, held);
+  Buffer frames;
+  put_frame(frames, frame_method, channel.id, held.method);
+  put_frame(frames, frame_header, channel.id, held.header);
+  put_body_frames(frames, channel.id, held.body, state_.frame_bytes_max);
+  if (held.kind == DeliveryKind::get_ok)
+    channel.gets_awaited.push_front({held.queue, held.settle_when_handed});
+  DeliveryAssembly& out = channel.out;
+  out.is_released = true;
+  Bytes rest = frames;
+  begin(channel, held.kind, take_frame(rest));
+  static_cast<Settlement&>(out) = static_cast<const Settlement&>(held);
+  on_header(channel, take_frame(rest));
+  while (!rest.empty()) on_body(channel, take_frame(rest));
 }
 
 void DeliveryFrames::detach_borrowed() {

@@ -1,6 +1,6 @@
 // DeliveryFrames: a content's frames as they come from the broker (basic.deliver, get-ok, return). Relays
 // what needs nothing, strips inline frames, writes returns as the client sent them, collects claims for the
-// fetcher.
+// fetcher. A delivery whose step the configuration lacks is collected like a claim.
 //
 //   idle ─deliver, get-ok, return─► header ─content header─► start ─3 bytes─► relaying ──┐
 //                                                              │ a claim ───► collecting ─┤ last byte
@@ -38,6 +38,9 @@ class DeliveryFrames {
   bool begin(Channel& channel, DeliveryKind kind, const proto::Frame& frame);
   bool on_header(Channel& channel, const proto::Frame& frame);
   bool on_body(Channel& channel, const proto::Frame& frame);
+  // After a reload: the held deliveries whose steps it has brought arrive once more, in their places. Between
+  // two turns, or when a content has just ended.
+  void release_known_steps(Channel& channel);
   // Copies what is still borrowed from the broker link's buffer. At the end of a turn.
   void detach_borrowed();
 
@@ -46,6 +49,7 @@ class DeliveryFrames {
 
  private:
   void drop(Channel& channel);
+  void arrive_again(Channel& channel, const Delivery& held);
   config::PayloadMode payload_mode(const Channel& channel);
   bool must_queue(const Channel& channel) const;
   bool withhold(Channel& channel, size_t strip_bytes);

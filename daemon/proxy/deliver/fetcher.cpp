@@ -65,6 +65,10 @@ Fetcher::Fetcher(const SessionState& state, SessionHost& host, Channels& channel
 
 void Fetcher::accept(Channel& channel, const std::shared_ptr<Delivery>& delivery) {
   channel.queue_of(delivery->kind).push(delivery);
+  if (!delivery->unknown_step.empty()) {
+    await(*delivery, delivery->unknown_step);
+    return start(delivery);
+  }
   // KeyRule::any is the widest rule: no store accepts a key that fails it.
   if (!proto::is_redeemable_key(delivery->key, proto::KeyRule::any)) {
     delivery->counted_as = ParkReason::bad_key;
@@ -115,6 +119,11 @@ void Fetcher::report_age(const Delivery& delivery, int64_t written_at_ms) const 
 void Fetcher::start(const std::shared_ptr<Delivery>& delivery) {
   Channel* channel = channels_.of(*delivery);
   if (channel == nullptr) return;
+  if (!delivery->unknown_step.empty()) {
+    delivery->fetch({}, host_.now_ms());
+    return hold(delivery,
+                "the sidecar's configuration lacks " + delivery->unknown_step + ": add it, and reload");
+  }
   // The front of a queue never waits for a place: those behind it may hold them all.
   const DeliveryQueue& queue = channel->queue_of(delivery->kind);
   const bool is_front = !queue.empty() && queue.front() == delivery;

@@ -9,6 +9,8 @@
 // for 10 s at least, has failed too. A late answer is ignored. What failed is taken from here with
 // take_failed().
 //
+// A delivery whose step the configuration lacks waits in the same way, until DeliveryFrames releases it.
+//
 // With `payload: none` nothing is fetched. The stores are asked only for a size that the claim does not say.
 //
 // Never a requeue, and never a close of the channel for a store's sake: both count against a quorum queue's

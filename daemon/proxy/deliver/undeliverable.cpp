@@ -35,7 +35,7 @@ void unframe(Delivery& delivery) {
 void Undeliverable::take(const std::shared_ptr<Delivery>& delivery) {
   Channel* channel = channels_.of(*delivery);
   if (channel == nullptr || !delivery->is(Delivery::State::failed)) return;
-  report(*delivery, event::Unrestorable::found);
+  if (delivery->unknown_step.empty()) report(*delivery, event::Unrestorable::found);
   if (delivery->kind == DeliveryKind::returned) {
     give_up_return(*channel, delivery);
     return;
@@ -51,7 +51,8 @@ void Undeliverable::take(const std::shared_ptr<Delivery>& delivery) {
       proxy_acks_.ack(*channel, delivery->tag);
     return finish(*channel, *delivery);
   }
-  if (state_.config().undeliverable_reject && !delivery->no_ack && of_stream == Delivery::OfStream::no) {
+  if (state_.config().undeliverable_reject && delivery->unknown_step.empty() && !delivery->no_ack &&
+      of_stream == Delivery::OfStream::no) {
     if (const Input* const input = channel->inputs.find(delivery->tag))
       report_reject(state_, *input, delivery->reason);
     proxy_acks_.reject(*channel, delivery->tag, false);

@@ -12,9 +12,10 @@
 namespace bellhop {
 
 // rejected and requeued: bellhop has passed the verdict on to the broker.
-enum class FailureOutcome : uint8_t { retried, dead_lettered, undone, rejected, requeued };
+enum class FailureOutcome : uint8_t { retried, dead_lettered, undone, rejected, requeued, parked };
 inline const char* name_of(FailureOutcome outcome) {
-  constexpr std::array<const char*, 5> names{"retried", "dead-lettered", "undone", "rejected", "requeued"};
+  constexpr std::array<const char*, 6> names{"retried",  "dead-lettered", "undone",
+                                             "rejected", "requeued",      "parked"};
   return names[static_cast<size_t>(outcome)];
 }
 
@@ -75,16 +76,21 @@ struct ClaimArrived {
 struct DamagedHeader {
   std::string_view name;
 };
+// The configuration lacks it, and the worker gets the delivery all the same.
+struct UnknownLastStep {
+  std::string_view name;
+};
 struct ClaimTooLong {};  // it is relayed as it came
 // Its AMQP 1.0 sections cannot be decoded, so it is relayed as it came.
 struct Unreadable {
   std::string_view reason;
 };
-// No store can be asked.
+// No store can be asked, or the configuration lacks its step.
 struct Held {
   std::string_view reason;
 };
-// A store gave its payload, perhaps another store than the message names.
+// A store gave its payload, perhaps another store than the message names. Without a store: a reload has
+// brought its step.
 struct Restored {
   std::string_view store;
   std::optional<uint64_t> size_bytes;  // nothing: `payload: none`, so it was only found
@@ -181,6 +187,6 @@ using AnyEvent =
                  event::Unrestorable, event::ReturnGivenUp, event::Parked, event::NotParked, event::Answered,
                  event::AckedWithoutHop, event::Rejected, event::Hopped, event::HopFailed, event::HopRefused,
                  event::Failed, event::FailureHeld, event::FailureRequeued, event::ReplyUnroutable,
-                 event::DamagedHeader, event::PayloadNotCopied, event::ClaimArrived>;
+                 event::DamagedHeader, event::PayloadNotCopied, event::ClaimArrived, event::UnknownLastStep>;
 
 }  // namespace bellhop

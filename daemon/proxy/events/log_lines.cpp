@@ -118,6 +118,13 @@ void write_log(const MessageEvent& event, const event::DamagedHeader& header) {
                about_delivery(event).add({"header", header.name}));
 }
 
+void write_log(const MessageEvent& event, const event::UnknownLastStep& step) {
+  tell_trouble(
+      "unknown last step", event.message().queue,
+      "the configuration lacks a run's last step, so none of its rules apply, and a reject parks the run",
+      about_delivery(event).add({"lacks", step.name}));
+}
+
 void write_log(const MessageEvent& event, const event::ClaimTooLong&) {
   tell_trouble("oversized claim", "channel " + std::to_string(event.message().channel),
                "a message looks like a claim, and no key is that long: relayed as it came",

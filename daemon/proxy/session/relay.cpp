@@ -110,12 +110,14 @@ void Relay::pump() {
 
 void Relay::use(std::shared_ptr<const Snapshot> snapshot) {
   state_.snapshot.swap(snapshot);  // the former one is needed until nothing points into it
+  host_.wake_within(0);
   state_.meter.use(state_.snapshot->names);
   state_.events.service = state_.config().service;
   for (const auto& channel : channels_.all()) {
     if (channel == nullptr) continue;
     channel->consumers.update_plans(*state_.snapshot->routing);
     methods_.refuse_unfit_consumers(*channel, channel->tx);
+    delivery_frames_.release_known_steps(*channel);
   }
 }
 

@@ -6,6 +6,7 @@
 #include "config/queue_names.h"
 #include "daemon/base/epoch.h"
 #include "daemon/broker/declarations.h"
+#include "daemon/pipeline/park.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/undo.h"
 #include "daemon/proxy/channel/read_facts.h"
@@ -68,6 +69,13 @@ Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input
     is_written = put_retry(frames, on, attempt, *delay_ms, attempt.number + (counts ? 1 : 0), failure.reason,
                            {now_ms + *delay_ms, left_ms ? now_ms + std::max<int64_t>(*left_ms, *delay_ms) : 0,
                             failure.cause == RetryReason::worker_lost});
+  } else if (failure.verdict == Verdict::park) {
+    disposal.outcome = FailureOutcome::parked;
+    disposal.to = {"", parked_queue_of(attempt.queue, state.exclusive_queues.contains(attempt.queue))};
+    disposal.reason =
+        "rejected by its worker, and the sidecar's configuration lacks " + input.plan->unknown_step;
+    is_written = put_park(frames, on.channel, disposal.to.routing_key, attempt.header, original.body.size(),
+                          disposal.reason, on.broker_user, on.frame_bytes_max, attempt.routing_key);
   } else {
     disposal = failed_for_good(attempt, failure);
     const auto run_id = state.uuids.next();

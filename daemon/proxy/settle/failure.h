@@ -19,6 +19,7 @@ enum class Verdict : uint8_t {
   reject,       // a nack or reject without requeue
   dead_letter,  // the same after a refused hop: the step is done, so no undo starts
   expire,       // a retry that would come, or has come, after the message's expiration
+  park,         // a reject at a last step that the configuration lacks
 };
 
 struct Failure {

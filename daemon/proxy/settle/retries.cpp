@@ -168,6 +168,7 @@ const Input* Retries::input_of(const Entry& entry) {
 
 bool Retries::prepare(const Input& input, const Failure& failure) {
   const config::QueuePlan& plan = *input.plan;
+  if (failure.verdict == Verdict::park) return true;
   topology_.on_failure(plan.queue);
   if (failure.verdict == Verdict::retry) {
     if (!topology_.prepare_return(plan, input.consumer == 0)) return false;
@@ -216,6 +217,7 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
   Republisher::Message message{sending->disposal.to, std::string(header.value().text(proto::message_id)),
                                std::move(frames)};
   message.is_copy = true;
+  message.declares_queue = sending->disposal.outcome == FailureOutcome::parked;
   if (sending->disposal.outcome == FailureOutcome::retried) {
     topology_.keeper().before_copy(sending->lane->queue, sending->disposal.delay_ms);
     message.secure = [this, sending](Republisher::Secured secured) {
@@ -322,6 +324,12 @@ void Retries::on_hop_answer(Sending& sending, Channel* channel, const Republishe
 void Retries::report_confirmed(const Sending& sending) {
   const Batch& batch = *sending.entry.batch;
   const config::QueuePlan& plan = *sending.input.plan;
+  if (const Disposal& park = sending.disposal; park.outcome == FailureOutcome::parked)
+    return state_.events.report(
+        event::Parked{event::Parked::delivery, ParkReason::unknown_step, park.reason, park.to.routing_key},
+        facts_of(batch.channel, sending.attempt),
+        place_of_park(state_, &sending.input, proto::decode_content_header(sending.attempt.header).value(),
+                      park.to.routing_key));
   RunPlace place;
   if (plan.is_tracked)
     place = place_in_run(state_, plan.pipeline, proto::decode_content_header(sending.attempt.header).value(),

@@ -136,6 +136,10 @@ bool Settler::take_nacked(Channel& channel, uint64_t tag, bool requeue, bool is_
     // client has no such library: its reject is meant.
     const bool is_retry = requeue || (has_hopped && state_.local == nullptr);
     if (is_retry && take_for_retry(channel, *input, is_reject && !has_hopped)) return true;
+    if (!requeue && !plan.unknown_step.empty()) {
+      retries_.take(channel, *input, {Verdict::park});
+      return true;
+    }
     const bool is_undos = !is_retry && (plan.may_start_undo || plan.is_undo_step);
     if (is_undos || (!requeue && plan.is_declared_with_dead_letters)) {
       retries_.take(channel, *input, {is_retry ? Verdict::dead_letter : Verdict::reject});

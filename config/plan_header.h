@@ -1,0 +1,30 @@
+// The header x-bellhop-plan, by which a sidecar notices that its file lacks a message's step
+// (docs/wire-format.md, "Plan"). Pure.
+//
+//     invoices,check,scan=legacy.scans       the pipeline, then steps; all percent-encoded
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include "config/config.h"
+#include "proto/bytes.h"
+#include "proto/result.h"
+
+namespace bellhop::config {
+
+inline constexpr std::string_view plan_header = "x-bellhop-plan";
+
+// Appends the field for a new slip, unless all workers of the pipeline make their own hops.
+void put_plan_header(Buffer& fields, const Pipeline& pipeline);
+
+struct UnknownStep {
+  std::string name;  // step 's' of pipeline 'p'
+  bool is_last = false;
+};
+// Of a delivery from `queue`. Nothing: the header does not name that queue for the current step, or the
+// configuration has the step. An error: the header is damaged.
+Result<std::optional<UnknownStep>> unknown_step_of(Bytes header_fields, std::string_view queue,
+                                                   const Config& config);
+
+}  // namespace bellhop::config
