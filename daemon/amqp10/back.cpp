@@ -151,13 +151,20 @@ void Back::on_revocations(AmqpSession& session, const Composite& disposition) {
   for (const auto& [handle, link] : session.links) {
     if (!link->receiver) continue;
     std::vector<uint64_t> handed;
+    bool has_older = false;  // that was taken back before, or has been answered
     link->receiver->deliveries.sweep(0, UINT64_MAX, [&](uint64_t tag, Delivering& delivery) {
-      if (delivery.broker_id - first > span || delivery.wish != Wish::none || delivery.revoked) return false;
+      if (delivery.broker_id - first > span || delivery.wish != Wish::none || delivery.revoked) {
+        has_older = has_older || handed.empty();
+        return false;
+      }
       v1::put_value(delivery.revoked.emplace(), disposition[Disposition::state]);
       delivery.is_revoked_settled = disposition.flag(Disposition::settled);
       if (delivery.is_handed) handed.push_back(tag);
       return false;
     });
+    if (const Channel* const channel = bridge_.channel_of(*link);
+        channel != nullptr && !handed.empty() && !has_older)
+      bridge_.relay.on_broker_timeout(*channel);
     for (const uint64_t tag : handed) bridge_.pass_revocation(*link, tag);
   }
 }

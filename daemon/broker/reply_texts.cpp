@@ -81,4 +81,8 @@ std::optional<Difference> parse_difference(std::string_view reply_text) {
   return out;
 }
 
+bool says_consumer_timeout(std::string_view text) {
+  return text.starts_with("PRECONDITION_FAILED - delivery acknowledgement on channel");
+}
+
 }  // namespace bellhop

@@ -45,4 +45,7 @@ struct Difference {
 // Nothing when the text is about something else.
 std::optional<Difference> parse_difference(std::string_view reply_text);
 
+// The close of a channel at the consumer timeout, before RabbitMQ 4.3.
+bool says_consumer_timeout(std::string_view text);
+
 }  // namespace bellhop

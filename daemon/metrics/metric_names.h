@@ -37,10 +37,11 @@ inline constexpr std::array<const char*, 7> park_reason_names{
 // forwarded: to the next step. finished: after the last one. refused: bellhop or the broker did not take it.
 enum class HopOutcome : uint8_t { forwarded, finished, returned, refused };
 inline constexpr std::array<const char*, 4> hop_outcome_names{"forwarded", "finished", "returned", "refused"};
-// hop_refused: the worker had done its work, so the attempt does not count.
-enum class RetryReason : uint8_t { attempt_failed, hop_refused, worker_lost, timeout };
-inline constexpr std::array<const char*, 4> retry_reason_names{"attempt failed", "hop refused", "worker lost",
-                                                               "timeout"};
+// hop_refused: the worker had done its work, so the attempt does not count. redelivered: nor does that
+// of a copy which carries a suspect's mark, or starts the broker's delivery count anew.
+enum class RetryReason : uint8_t { attempt_failed, hop_refused, worker_lost, timeout, redelivered };
+inline constexpr std::array<const char*, 5> retry_reason_names{"attempt failed", "hop refused", "worker lost",
+                                                               "timeout", "redelivered"};
 // Why a step failed for good. failed: by bellhop.fail, or bellhop found the failure on a queue without
 // delays. rejected: without requeue. expired: the next delay would outlast the message's expiration.
 enum class FailureReason : uint8_t { exhausted, failed, rejected, expired };

@@ -130,7 +130,11 @@ bool put_deaths_without_wait(Buffer& out, Bytes header_fields, Bytes set_aside, 
   std::vector<DeathEntry> since = death_entries_of(header_fields);
   const size_t waits = std::erase_if(
       since, [](const DeathEntry& each) { return each.death.queue.starts_with(config::wait_prefix); });
-  if (waits == 0 || since.empty() || since.size() > entries_max) return false;
+  // A copy without a delay has passed only the return exchange.
+  const bool has_returned = std::ranges::any_of(since, [queue](const DeathEntry& each) {
+    return config::is_return_exchange_of(each.death.exchange, queue);
+  });
+  if ((waits == 0 && !has_returned) || since.empty() || since.size() > entries_max) return false;
   for (DeathEntry& each : since) {
     if (config::is_return_exchange_of(each.death.exchange, queue)) each.death.exchange = exchange;
   }

@@ -40,6 +40,7 @@ void put_retry_note(Buffer& fields, const RetryNote& note, bool with_annotation)
   if (note.wait.due_at_ms != 0) proto::put_field(table, "due-at", note.wait.due_at_ms);
   if (note.wait.expires_at_ms != 0) proto::put_field(table, "expires-at", note.wait.expires_at_ms);
   if (note.wait.follows_loss) proto::put_field(table, "lost", int64_t{1});
+  if (note.wait.is_suspect) proto::put_field(table, "suspect", int64_t{1});
   if (!note.reason.empty()) proto::put_field(table, "reason", note.reason);
   if (!note.set_aside.empty()) proto::put_table_field(table, "headers", note.set_aside);
   proto::put_table_field(fields, retry_header, table);
@@ -118,6 +119,7 @@ std::optional<RetryNote> retry_note_in(Bytes fields) {
     if (field->name == "due-at") note.wait.due_at_ms = time_in(*field);
     if (field->name == "expires-at") note.wait.expires_at_ms = time_in(*field);
     if (field->name == "lost") note.wait.follows_loss = proto::field_integer(*field).value_or(0) != 0;
+    if (field->name == "suspect") note.wait.is_suspect = proto::field_integer(*field).value_or(0) != 0;
     if (field->name == "headers" && field->type == 'F') note.set_aside = field->value.subspan(4);
   }
   if (note.attempt < 1 || note.attempt > attempt_max || note.exchange.size() > name_bytes_max ||
@@ -160,6 +162,10 @@ std::optional<Buffer> with_first_attempt(Bytes header_payload) {
   return edited_header(header.value(), edits, proto::broker_header_frame_bytes_max);
 }
 
+std::string retry_exchange_of(std::string_view queue, uint32_t delay_ms) {
+  return delay_ms == 0 ? config::return_exchange_of(queue) : config::wait_queue_of(queue, delay_ms);
+}
+
 bool put_retry(Buffer& out, const RepublishOn& on, const Attempt& attempt, uint32_t delay_ms,
                int64_t next_number, std::string_view reason, const WaitFacts& facts) {
   const auto header = proto::decode_content_header(attempt.header);
@@ -171,7 +177,7 @@ bool put_retry(Buffer& out, const RepublishOn& on, const Attempt& attempt, uint3
   const std::string_view last_reason =
       cut_text(reason.empty() ? std::string_view(attempt.last_reason) : reason, error_reason_bytes_max);
   const size_t before = out.size();
-  const std::string wait = config::wait_queue_of(attempt.queue, delay_ms);
+  const std::string wait = retry_exchange_of(attempt.queue, delay_ms);
   proto::put_publish(out, on.channel, {wait, attempt.routing_key, true, false});
   for (const auto& [is_whole, with_annotation] : {std::pair{true, true}, {true, false}, {false, false}}) {
     const Buffer set_aside =

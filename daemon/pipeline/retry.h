@@ -24,6 +24,7 @@ struct WaitFacts {
   int64_t due_at_ms = 0;      // when the wait should end
   int64_t expires_at_ms = 0;  // the message's expiration, counted from its first delivery
   bool follows_loss = false;  // the attempt before it lost its worker
+  bool is_suspect = false;    // this attempt has lost a worker once
 };
 
 // The table bellhop-retry, as views into the header.
@@ -70,10 +71,13 @@ struct RepublishOn {
   size_t frame_bytes_max = 0;
 };
 
+// The exchange of a wait queue, or without a delay the return exchange.
+std::string retry_exchange_of(std::string_view queue, uint32_t delay_ms);
+
 // The put_ functions append a mandatory publish and its header frame. The body's frames, as the broker sent
 // them, are the caller's to append. False, and nothing appended: the header is malformed or does not fit.
 
-// To the exchange config::wait_queue_of(queue, delay_ms). It comes back as attempt `next_number`. `reason`
+// To retry_exchange_of(). It comes back as attempt `next_number`. `reason`
 // may be empty. Where the header is too large it goes without x-bellhop-retry, and then without the message's
 // earlier deaths and the reason.
 bool put_retry(Buffer& out, const RepublishOn& on, const Attempt& attempt, uint32_t delay_ms,

@@ -19,6 +19,13 @@ struct CopyDraft {
   Buffer bytes;                     // what follows them
 };
 
+// What a header says of a message's earlier deliveries (deliver/redeliveries.h).
+struct Wear {
+  int64_t count = 0;
+  bool is_by_timeouts = false;
+  bool may_fail = false;  // so the client gets nothing of it before it is judged
+};
+
 struct DeliveryAssembly : Settlement {
   enum class Stage : uint8_t { idle, header, start, relaying, collecting, withholding, dropping };
   Stage stage = Stage::idle;
@@ -43,8 +50,10 @@ struct DeliveryAssembly : Settlement {
   std::string unknown_step;                       // collecting: it is to be held for this
   config::PayloadMode payload = config::PayloadMode::change;  // as this client gets it
   CopyDraft copy;
-  bool has_copy = false;                // also once it is whole
-  bool is_expired = false;              // with a copy: it fails once that is whole
+  bool has_copy = false;     // also once it is whole
+  bool is_expired = false;   // with a copy: it fails once that is whole
+  std::optional<Wear> wear;  // with a copy: it is judged once that is whole
+  bool may_fail() const { return wear && wear->may_fail; }
   bool digests_body = false;            // it has no message id, so its body is part of Input::identity
   std::unique_ptr<MessageFacts> facts;  // relaying; null: nobody watched
   std::unique_ptr<Sent> match;          // a return: the publish it belongs to

@@ -45,12 +45,16 @@ struct Input {
   bool has_queued_outcome : 1 = false;        // AMQP 1.0: it waits behind a publish of another link
   bool is_redelivered : 1 = false;            // by the broker, within this attempt
   bool follows_loss : 1 = false;              // its previous attempt lost its worker
+  bool is_marked : 1 = false;                 // this attempt has lost a worker at some sidecar
+  bool is_worn : 1 = false;                   // the broker has delivered it several times before
   std::shared_ptr<const Claim> found = {};    // what a store said of a claim to send on, beyond its headers
   uint32_t arrived_ms = 0;                    // SessionMeter::now_ms
   uint32_t expires_in_ms = never_expires;     // from its arrival on
-  uint64_t identity = 0;                      // the same for each delivery of this attempt, if crashes count
+  uint32_t eta_in_ms = 0;                     // likewise: of a Celery task
+  uint32_t identity = 0;                      // the same for each delivery of this attempt, if crashes count
   std::shared_ptr<const RunInput> run = {};   // run_tracking.h; null: it is at no run's step
 
+  bool awaits_eta(uint32_t now_ms) const { return now_ms - arrived_ms < eta_in_ms; }
   // Of its latest hop. From another connection, only a refusal for now is known.
   RefusedHop refused_hop() const;
   // Its hop or outcome has reached this sidecar, and waits for a store or the broker.

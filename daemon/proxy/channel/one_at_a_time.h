@@ -4,7 +4,7 @@
 #pragma once
 
 #include <cstdint>
-#include <list>
+#include <map>
 
 #include "daemon/proxy/channel/inputs.h"
 
@@ -12,35 +12,35 @@ namespace bellhop {
 
 class OneAtATime {
  public:
-  static constexpr uint32_t wait_ms_max = 2000;
+  static constexpr uint32_t wait_ms_min = 2000;
 
   bool empty() const { return tags_.empty(); }
-  // Tags come in rising order.
-  void add(uint64_t tag, uint32_t now_ms) {
+  void add(uint64_t tag, uint32_t now_ms, uint32_t wait_ms) {
     if (has_given_up_) return;
     if (tags_.empty()) since_ms_ = now_ms;
-    tags_.push_back(tag);
+    tags_.emplace(tag, wait_ms);
   }
   void clear() { tags_.clear(); }
 
   // Whether the delivery with this tag has to wait.
   bool holds_back(uint64_t tag, Inputs& inputs, uint32_t now_ms) {
-    for (; !tags_.empty(); tags_.pop_front(), since_ms_ = now_ms) {
-      const Input* const input = inputs.find(tags_.front());
-      if (input != nullptr && !input->is_answered) break;
+    for (; !tags_.empty(); tags_.erase(tags_.begin()), since_ms_ = now_ms) {
+      const Input* const input = inputs.find(tags_.begin()->first);
+      // If the sidecar may die with the next one, this one has to be settled at the broker first.
+      if (input != nullptr && (!input->is_answered || input->is_worn)) break;
     }
     if (tags_.empty()) return false;
-    if (tag <= tags_.front()) {
+    if (tag <= tags_.begin()->first) {
       since_ms_ = now_ms;  // the worker has not got it yet
       return false;
     }
-    has_given_up_ = now_ms - since_ms_ >= wait_ms_max;
+    has_given_up_ = now_ms - since_ms_ >= tags_.begin()->second;
     if (has_given_up_) tags_.clear();
     return !has_given_up_;
   }
 
  private:
-  std::list<uint64_t> tags_;
+  std::map<uint64_t, uint32_t> tags_;  // with how long each may hold up the others
   uint32_t since_ms_ = 0;
   bool has_given_up_ = false;
 };

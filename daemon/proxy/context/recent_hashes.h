@@ -12,6 +12,10 @@ class RecentHashes {
  public:
   static constexpr size_t count_max = 4096;
 
+  bool empty() const {
+    const std::lock_guard lock(mutex_);
+    return places_.empty();
+  }
   bool has(uint64_t hash) const {
     const std::lock_guard lock(mutex_);
     return places_.contains(hash);
@@ -27,9 +31,12 @@ class RecentHashes {
     places_.emplace(hash, order_.insert(order_.end(), hash));
     return true;
   }
-  void remove(uint64_t hash) {
+  // False: it did not have it.
+  bool remove(uint64_t hash) {
     const std::lock_guard lock(mutex_);
-    if (const auto place = places_.extract(hash)) order_.erase(place.mapped());
+    const auto place = places_.extract(hash);
+    if (place) order_.erase(place.mapped());
+    return !place.empty();
   }
 
  private:

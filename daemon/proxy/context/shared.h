@@ -28,8 +28,8 @@ struct Shared : MessageOutlets {
   std::unique_ptr<Quota> budget;
   SpillSpace spill;
   CopyTotals copies;
-  RecentHashes suspects, witnesses;  // by Input::identity; see settle/lost_workers.h
-  RecentHashes acknowledged_steps;   // the queues of which the log has said that an ack ended a run
+  RecentHashes suspects, witnesses, timed_out;  // by Input::identity; see settle/lost_workers.h
+  RecentHashes acknowledged_steps;  // the queues of which the log has said that an ack ended a run
   HeldRuns held_runs;
   StorePlaces store_places;
   BrokerNodes nodes;

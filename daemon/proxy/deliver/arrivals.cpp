@@ -6,6 +6,7 @@
 #include "config/plan_header.h"
 #include "daemon/base/epoch.h"
 #include "daemon/log/trouble.h"
+#include "daemon/pipeline/celery.h"
 #include "daemon/pipeline/identity.h"
 #include "daemon/pipeline/reply.h"
 #include "daemon/pipeline/sent_time.h"
@@ -13,6 +14,7 @@
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
 #include "daemon/proxy/context/local_link.h"
+#include "daemon/proxy/deliver/redeliveries.h"
 #include "proto/routing_slip.h"
 
 namespace bellhop {
@@ -202,10 +204,15 @@ bool Arrivals::on_header(Channel& channel) {
   const bool is_repeated = input.is_redelivered && !(state_.is_translated && attempt.has_waited);
   note_wait(input, report_wait(state_.events, channel, attempt, is_repeated));
   if (!is_input || out.plan == nullptr) return true;
+  const bool has_past = input.is_redelivered || attempt.wait.is_suspect;
   add_input(channel, std::move(input), attempt);
   // The step of a redelivery may be done, and its hop made or only refused for now.
   out.is_expired = out.has_copy && !is_repeated && has_expired(attempt);
   if (out.is_expired) keep_from_client(channel);
+  const Input* const redelivery = has_past ? channel.inputs.find(out.tag) : nullptr;
+  if (redelivery != nullptr && out.has_copy && !out.is_expired && out.plan->counts_crashes() &&
+      topology_.has_retries(*out.plan))
+    out.wear = wear_of(state_, *redelivery, table_of(out.header.payload()), out.digests_body);
   if (out.has_copy) begin_copy(channel, attempt);
   if (out.is_expired) return false;
   // An HTTP client has no connection to reply on.
@@ -218,12 +225,15 @@ void Arrivals::add_input(Channel& channel, Input input, const Attempt& attempt) 
   input.plan = out.plan;
   input.attempt = static_cast<uint16_t>(std::min<int64_t>(attempt.number, UINT16_MAX));
   input.follows_loss = attempt.wait.follows_loss;
+  input.is_marked = attempt.wait.is_suspect;
   input.arrived_ms = state_.meter.now_ms;
   out.digests_body = false;
-  if (!out.plan->retry_ms.empty()) {
+  if (!out.plan->retry_ms.empty() || out.plan->timeout_ms != 0) {
     if (const auto header = proto::decode_content_header(out.header.payload())) {
       if (header.value().has(proto::expiration)) input.expires_in_ms = expires_in_ms(header.value(), attempt);
-      input.identity = identity_of(state_.vhost, attempt, header.value());
+      input.identity = static_cast<uint32_t>(identity_of(state_.vhost, attempt, header.value()));
+      if (const int64_t eta_ms = celery_task_of(header.value().header_fields()).eta_ms; eta_ms != 0)
+        input.eta_in_ms = static_cast<uint32_t>(std::clamp<int64_t>(eta_ms - epoch_ms(), 0, UINT32_MAX));
       out.digests_body = header.value().text(proto::message_id).empty();
     }
   }
@@ -258,15 +268,28 @@ void Arrivals::on_body(Channel& channel, Bytes payload, bool is_last) {
   CopyPlace place = is_last ? copies_.finish(out.copy) : CopyPlace{};
   Input* const input = channel.inputs.find(out.tag);
   if (input == nullptr) return;  // a recover has come meanwhile
-  if (out.digests_body) input->identity = identity_with(input->identity, payload);
+  if (out.digests_body) input->identity = static_cast<uint32_t>(identity_with(input->identity, payload));
   if (!is_last) return;
   input->copy = std::move(place);
   if (out.is_expired && channel.tags.owner(out.tag) == TagWindow::Owner::bellhop) {
     input->is_answered = true;  // no worker has spent time on it
     return retries_.take(channel, *input, {Verdict::expire});
   }
-  if (input->is_redelivered && input->consumer != 0 && state_.shared.witnesses.has(input->identity))
-    channel.one_at_a_time.add(out.tag, state_.meter.now_ms);
+}
+
+bool Arrivals::admit(Channel& channel) {
+  DeliveryAssembly& out = channel.out;
+  const Wear wear = *std::exchange(out.wear, std::nullopt);
+  Input* const input = channel.inputs.find(out.tag);
+  if (input == nullptr) return true;
+  Redelivery judged = judge_redelivery(state_.shared, channel, *input, wear);
+  if (judged.alone_ms != 0 && input->consumer != 0)
+    channel.one_at_a_time.add(out.tag, state_.meter.now_ms, judged.alone_ms);
+  if (!judged.failure) return true;
+  keep_from_client(channel);
+  input->is_answered = true;
+  retries_.take(channel, *input, std::move(*judged.failure));
+  return false;
 }
 
 void Arrivals::defer(Channel& channel) {

@@ -40,6 +40,8 @@ class Arrivals {
   bool on_header(Channel& channel);
   // Precondition: channel.out.copy.is_active.
   void on_body(Channel& channel, Bytes payload, bool is_last);
+  // Judges a whole delivery that has `wear`. False: it has failed, and is to be dropped.
+  bool admit(Channel& channel);
 
   // The broker is not to be read.
   bool stops_reading() const { return copies_.is_full() && !reads_on_ && !state_.deliveries_stopped; }

@@ -1,4 +1,5 @@
 #include "daemon/proxy/deliver/broker_frames.h"
+#include "daemon/broker/reply_texts.h"
 
 namespace bellhop {
 
@@ -33,6 +34,9 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
       tracker_.on_confirm(channel, frame, true);
       return true;
     case method::channel_close:
+      if (const auto close = decode_close(frame.payload);
+          close && says_consumer_timeout(close.value().reply_text))
+        lost_workers_.on_broker_timeout(channel, {});
       starts_.on_broker_close(frame);
       closing_.on_broker_close(channel, frame);
       return true;
@@ -104,6 +108,8 @@ bool BrokerFrames::end_consumer(Channel& channel, const Frame& frame, bool is_as
   if (tag && !is_asked) {
     const Consumer* const consumer = channel.consumers.find(tag.value());
     if (consumer != nullptr) topology_.on_cancelled(*consumer);
+    if (consumer != nullptr && state_.broker_version >= std::pair(4, 3))
+      lost_workers_.on_broker_timeout(channel, consumer->serial);
     channel.revoked.cancelled(channel.tags, tag.value(),
                               consumer != nullptr ? consumer->queue : std::string());
   }

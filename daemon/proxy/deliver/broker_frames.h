@@ -7,6 +7,7 @@
 #include "daemon/proxy/closing.h"
 #include "daemon/proxy/deliver/delivery_frames.h"
 #include "daemon/proxy/deliver/delivery_pump.h"
+#include "daemon/proxy/settle/lost_workers.h"
 
 namespace bellhop {
 
@@ -14,7 +15,7 @@ class BrokerFrames {
  public:
   BrokerFrames(SessionState& state, ClientWriter& to_client, PublishTracker& tracker, ProxyAcks& proxy_acks,
                Closing& closing, ReturnedStarts& starts, DeliveryFrames& contents, DeliveryPump& pump,
-               RetryTopology& topology)
+               RetryTopology& topology, const LostWorkers& lost_workers)
       : state_(state),
         to_client_(to_client),
         tracker_(tracker),
@@ -23,7 +24,8 @@ class BrokerFrames {
         starts_(starts),
         contents_(contents),
         pump_(pump),
-        topology_(topology) {}
+        topology_(topology),
+        lost_workers_(lost_workers) {}
 
   // A frame for a client channel (not 0, not the private channel). False: the broker broke the protocol.
   bool on_frame(Channel& channel, const proto::Frame& frame);
@@ -42,6 +44,7 @@ class BrokerFrames {
   DeliveryFrames& contents_;
   DeliveryPump& pump_;
   RetryTopology& topology_;
+  const LostWorkers& lost_workers_;
 };
 
 }  // namespace bellhop

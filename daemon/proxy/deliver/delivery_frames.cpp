@@ -55,6 +55,7 @@ bool DeliveryFrames::begin(Channel& channel, DeliveryKind kind, const Frame& fra
   out.method.borrow(frame.raw);
   out.received_bytes = 0;
   out.tagged = out.stale = out.may_have_waited = out.has_copy = false;
+  out.wear.reset();
   out.plan.reset();
   out.match.reset();
   out.start.clear();
@@ -163,7 +164,7 @@ bool DeliveryFrames::must_queue(const Channel& channel) const {
   const DeliveryQueue& queue =
       channel.out.kind == DeliveryKind::returned ? channel.returns : channel.deliveries;
   return !queue.empty() || !channel.returns.empty() || to_client_.is_busy() || is_late(channel) ||
-         !channel.one_at_a_time.empty() || channel.out.is_released;
+         !channel.one_at_a_time.empty() || channel.out.is_released || channel.out.may_fail();
 }
 
 // `payload: none` for a body that is no claim. A message with a copy goes to the client when the copy is
@@ -326,6 +327,8 @@ void DeliveryFrames::begin_plain(Channel& channel, size_t strip_bytes) {
     const uint64_t frame_count = body_bytes / (state_.frame_bytes_max - frame_overhead_bytes) + 4;
     delivery->frames.reserve(out.method.view().size() + out.header.view().size() + body_bytes +
                              frame_count * frame_overhead_bytes);
+    if (out.may_fail())
+      out.memory = MemoryLease(memory_, MemoryUse::arriving_claim, 0);  // so reading goes on
     out.entry = delivery;
     queue.push(std::move(delivery));
   } else {
@@ -391,6 +394,11 @@ void DeliveryFrames::reframe_body(DeliveryAssembly& out, uint16_t channel, Bytes
 void DeliveryFrames::finish_plain(Channel& channel) {
   DeliveryAssembly& out = channel.out;
   out.stage = DeliveryAssembly::Stage::idle;
+  if (out.may_fail()) out.memory.end();
+  if (out.wear && !arrivals_.admit(channel)) {
+    out.facts.reset();
+    return channel.deliveries.take_out(std::exchange(out.entry, nullptr));
+  }
   if (out.kind == DeliveryKind::get_ok && !channel.gets_awaited.empty()) channel.gets_awaited.pop_front();
   if (out.entry != nullptr) {
     out.entry->facts = std::move(out.facts);
@@ -411,6 +419,7 @@ void DeliveryFrames::finish_claim(Channel& channel) {
   out.stage = DeliveryAssembly::Stage::idle;
   std::erase(borrowing_, channel.id);
   out.memory.end();  // its queue counts it
+  if (out.wear && !arrivals_.admit(channel)) return;
   auto delivery = new_delivery(channel);
   delivery->is_sent_on = out.payload != config::PayloadMode::change;
   delivery->is_withheld = out.payload == config::PayloadMode::none;

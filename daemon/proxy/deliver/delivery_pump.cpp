@@ -153,7 +153,7 @@ bool DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
         if (!state_.client_gone && body_stream_.has_room()) spill_.bring_back(queue);
         return true;
       case State::plain:
-        if (front->parks_when_whole) return true;
+        if (front->parks_when_whole || (front->open && channel.out.may_fail())) return true;
         hand_plain(channel, queue);
         break;
       case State::ready:

@@ -29,7 +29,8 @@ struct FailureFate {
   std::string undo_route;                            // undone
 
   bool is_uncounted() const {
-    return outcome == FailureOutcome::retried && retry == RetryReason::hop_refused;
+    return outcome == FailureOutcome::retried &&
+           (retry == RetryReason::hop_refused || retry == RetryReason::redelivered);
   }
   std::string_view shown_reason() const {
     return is_uncounted() && reason.empty() ? "its hop was refused" : std::string_view(reason);

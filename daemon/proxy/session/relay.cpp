@@ -68,7 +68,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       delivery_frames_(state, channels_, memory, to_client_, returned_starts_, arrivals_, fetcher_,
                        handover_),
       broker_frames_(state, to_client_, tracker_, proxy_acks_, closing_, returned_starts_, delivery_frames_,
-                     delivery_pump_, topology_),
+                     delivery_pump_, topology_, lost_workers_),
       jobs_(state, memory, slots_, hop_inputs_, executor),
       publish_writer_(state, to_broker_, tracker_, exchanges_),
       whole_publishes_(state, channels_, to_broker_, exchanges_, publish_writer_),

@@ -46,6 +46,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   bool on_private_frame(const proto::Frame& frame) { return private_channel_->on_frame(frame); }
   // What AMQP 1.0 says and no frame of 0-9-1 does. Precondition of requeue(): the tag is the client's.
   void requeue(Channel& channel, uint64_t tag) { settler_.requeue(channel, tag); }
+  void on_broker_timeout(const Channel& channel) const { lost_workers_.on_broker_timeout(channel, {}); }
   ReturnedStarts& returned_starts() { return returned_starts_; }
   // Does what can be done now of what waited. Once a turn, after the frames and before the
   // flush.

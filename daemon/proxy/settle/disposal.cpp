@@ -15,6 +15,17 @@ namespace bellhop {
 
 namespace {
 
+WaitFacts wait_facts_of(const SessionState& state, const Input& input, const Failure& failure,
+                        uint32_t delay_ms) {
+  // After a refused hop the step was done in time, so the expiration starts anew with the next delivery.
+  const auto left_ms = failure.cause != RetryReason::hop_refused ? life_left_ms(state, input) : std::nullopt;
+  const int64_t now_ms = epoch_ms(),
+                expires_at_ms = left_ms ? now_ms + std::max<int64_t>(*left_ms, delay_ms) : 0;
+  if (failure.cause == RetryReason::redelivered)
+    return {0, expires_at_ms, input.follows_loss, failure.marks_suspect || input.is_marked};
+  return {now_ms + delay_ms, expires_at_ms, failure.cause == RetryReason::worker_lost};
+}
+
 Disposal failed_for_good(const Attempt& attempt, const Failure& failure) {
   Disposal disposal;
   if (failure.verdict == Verdict::retry) {
@@ -37,6 +48,7 @@ Disposal failed_for_good(const Attempt& attempt, const Failure& failure) {
 
 std::optional<uint32_t> delay_of(const Input& input, const Failure& failure) {
   if (failure.verdict != Verdict::retry) return {};
+  if (failure.cause == RetryReason::redelivered) return 0;
   const config::QueuePlan& plan = *input.plan;
   const auto delay_ms = plan.delay_after(failure.cause == RetryReason::hop_refused ? 1 : input.attempt);
   // The suspect may be innocent, so one loss is never the end.
@@ -58,17 +70,14 @@ Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input
   bool is_written = false;
   if (const auto delay_ms = delay_of(input, failure)) {
     disposal.outcome = FailureOutcome::retried;
-    disposal.to = {config::wait_queue_of(attempt.queue, *delay_ms), attempt.routing_key};
-    disposal.reason = failure.reason;
+    disposal.to = {retry_exchange_of(attempt.queue, *delay_ms), attempt.routing_key};
+    disposal.reason = failure.cause != RetryReason::redelivered ? failure.reason
+                      : failure.marks_suspect                   ? "its worker ended"
+                                                                : "redelivered too often";
     disposal.delay_ms = *delay_ms;
     disposal.retry = failure.cause;
-    // After a refused hop the step was done in time, so the expiration starts anew with the next delivery.
-    const bool counts = failure.cause != RetryReason::hop_refused;
-    const auto left_ms = counts ? life_left_ms(state, input) : std::nullopt;
-    const int64_t now_ms = epoch_ms();
-    is_written = put_retry(frames, on, attempt, *delay_ms, attempt.number + (counts ? 1 : 0), failure.reason,
-                           {now_ms + *delay_ms, left_ms ? now_ms + std::max<int64_t>(*left_ms, *delay_ms) : 0,
-                            failure.cause == RetryReason::worker_lost});
+    is_written = put_retry(frames, on, attempt, *delay_ms, attempt.number + (disposal.is_uncounted() ? 0 : 1),
+                           failure.reason, wait_facts_of(state, input, failure, *delay_ms));
   } else if (failure.verdict == Verdict::park) {
     disposal.outcome = FailureOutcome::parked;
     disposal.to = {"", parked_queue_of(attempt.queue, state.exclusive_queues.contains(attempt.queue))};

@@ -9,7 +9,7 @@
 
 namespace bellhop {
 
-// Nothing: the step has failed for good.
+// Nothing: the step has failed for good. 0: its copy needs no wait queue.
 std::optional<uint32_t> delay_of(const Input& input, const Failure& failure);
 // What is left of its expiration; nothing if it has none.
 std::optional<int64_t> life_left_ms(const SessionState& state, const Input& input);

@@ -28,7 +28,13 @@ struct Failure {
   RetryReason cause = RetryReason::attempt_failed;
   // If set, it is called once the input is settled, unless the channel has ended.
   std::function<void(Channel& channel, FailureOutcome outcome)> done = {};
+  bool marks_suspect = false;
 };
+
+// Sends a delivery to the back of its queue at no cost, where the broker counts its deliveries anew.
+inline Failure fresh_copy() {
+  return {.cause = RetryReason::redelivered};
+}
 
 inline bool is_rejection(Verdict verdict) {
   return verdict == Verdict::reject || verdict == Verdict::dead_letter;

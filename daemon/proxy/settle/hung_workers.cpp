@@ -42,7 +42,8 @@ void HungWorkers::check_channel(Channel& channel, const OldestOfConsumers& befor
   std::shared_ptr<const config::QueuePlan> timed_out;
   channel.inputs.for_each([&](const Input& input) {
     const std::pair key{channel.generation, input.consumer};
-    if (oldest_.contains(key) || !input.copy || channel.tags.owner(input.tag) != TagWindow::Owner::client)
+    if (oldest_.contains(key) || !input.copy || input.awaits_eta(state_.meter.now_ms) ||
+        channel.tags.owner(input.tag) != TagWindow::Owner::client)
       return;
     const auto known = before.find(key);
     const uint64_t since_ms =

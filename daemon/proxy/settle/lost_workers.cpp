@@ -81,7 +81,8 @@ void LostWorkers::send_due_requeues() {
 bool LostWorkers::accuse_if_oldest(Channel& channel, const Input& input) {
   if (has_ended(channel, input.consumer)) return false;
   const Input* const oldest = channel.inputs.find_oldest(older_inputs_max, [&](const Input& each) {
-    return each.consumer == input.consumer && is_with_worker(channel, each);
+    return each.consumer == input.consumer && is_with_worker(channel, each) &&
+           !each.awaits_eta(state_.meter.now_ms);
   });
   return oldest == &input && is_first_end_of(channel, input.consumer) && accuse(channel, input);
 }
@@ -120,12 +121,26 @@ void LostWorkers::on_channel_end(Channel& channel, bool is_clients_doing) {
   std::set<uint32_t> seen;
   channel.inputs.for_each([&](const Input& input) {
     if (!is_with_worker(channel, input)) return;
-    const bool is_oldest = seen.insert(input.consumer).second;
+    const bool is_oldest = !input.awaits_eta(state_.meter.now_ms) && seen.insert(input.consumer).second;
     if (input.copy && input.refused_hop() == RefusedHop::for_good) return fail(channel, input, {});
+    // An HTTP client that gives a message back again and again has not died of it.
+    if (is_first_call && input.consumer == 0 && input.is_worn && !has_lease_expired && !state_.is_draining)
+      return fail(channel, input, fresh_copy());
     if (is_first_call && is_oldest && is_clients_doing &&
         (input.consumer == 0 ? has_lease_expired : is_first_end_of(channel, input.consumer)))
       accuse(channel, input);
   });
+}
+
+void LostWorkers::on_broker_timeout(const Channel& channel, std::optional<uint32_t> consumer) const {
+  const Input* const oldest = channel.inputs.find_oldest(older_inputs_max, [&](const Input& each) {
+    return consumer ? each.consumer == *consumer : channel.tags.is_oldest(each.tag);
+  });
+  // A task with an eta has spent some of that time waiting.
+  if (oldest != nullptr && is_with_worker(channel, *oldest) && oldest->plan->counts_crashes() &&
+      oldest->eta_in_ms == 0 && oldest->refused_hop() == RefusedHop::no && !oldest->is_answer_under_way() &&
+      channel.publishes.empty() && !state_.is_blocked)
+    state_.shared.timed_out.add(oldest->identity);
 }
 
 void LostWorkers::on_client_end() {
@@ -133,8 +148,8 @@ void LostWorkers::on_client_end() {
   pump();
 }
 
-// True: it has failed. A worker may give up over a hop that was refused for now, which is not the message's
-// fault.
+// True: its tag is taken. A worker may give up over a hop that was refused for now, which is not the
+// message's fault.
 bool LostWorkers::accuse(Channel& channel, const Input& suspect) {
   const config::QueuePlan& plan = *suspect.plan;
   if (!suspect.copy || !plan.counts_crashes() || suspect.refused_hop() != RefusedHop::no ||
@@ -142,9 +157,16 @@ bool LostWorkers::accuse(Channel& channel, const Input& suspect) {
     return false;
   Shared& shared = state_.shared;
   if (!suspect.is_redelivered || !shared.suspects.has(suspect.identity)) {
-    shared.suspects.add(suspect.identity);
-    if (suspect.follows_loss) shared.witnesses.add(suspect.identity);
-    return false;
+    // A job that exits after one message always leaves its second delivery behind.
+    const bool may_be_unseen = suspect.consumer != 0 && suspect.tag == 2;
+    if (may_be_unseen || (!suspect.is_redelivered && !suspect.is_marked)) {
+      shared.suspects.add(suspect.identity);
+      return false;
+    }
+    if (!suspect.is_marked) {
+      fail(channel, suspect, {.cause = RetryReason::redelivered, .marks_suspect = true});
+      return true;
+    }
   }
   size_t witnesses = 0;
   channel.inputs.for_each([&](const Input& each) {

@@ -3,7 +3,8 @@
 //
 // 1. A consumer ends when its client closes the channel or the connection, is gone, or makes bellhop close
 //    the channel. Its oldest unsettled delivery is the suspect. The first time that is only remembered; the
-//    second time the attempt has failed.
+//    second time the attempt has failed. A redelivery that this sidecar does not remember goes back as a
+//    marked copy, which counts at any sidecar.
 // 2. The consumer's other deliveries are then witnesses: when they come again, they go one at a time, so
 //    that a concurrent worker's next crash has the right suspect.
 // 3. A reject with requeue waits briefly for a basic.cancel, because pika rejects what it has prefetched just
@@ -12,6 +13,8 @@
 //    suspect of the next orderly stop. So those requeues wait for the channel's close, which keeps their
 //    place.
 // 5. An input whose hop can never succeed fails at any end of its channel.
+// 6. After the broker's consumer timeout nothing can be settled, so the oldest delivery is remembered, and
+//    fails at its next arrival (deliver/redeliveries.h).
 //
 // One thread (the session's).
 #pragma once
@@ -46,6 +49,8 @@ class LostWorkers {
   // The channel is about to close, and all that the client sent before has been applied. Called in each turn
   // while the close waits, because the broker may still refuse a hop.
   void on_channel_end(Channel& channel, bool is_clients_doing);
+  // The broker's consumer timeout has ended this consumer, or without one the channel.
+  void on_broker_timeout(const Channel& channel, std::optional<uint32_t> consumer) const;
   // Nothing more comes from the client. Each channel ends once its last frames are applied.
   void on_client_end();
   void pump();

@@ -45,7 +45,7 @@ Retries::Lane& Retries::lane_of(const std::string& queue, Target target, uint32_
 
 // Adds what bellhop knows of the input to what the worker said.
 void Retries::complete(const Channel& channel, const Input& input, Failure& failure) {
-  if (failure.verdict != Verdict::retry) return;
+  if (failure.verdict != Verdict::retry || failure.cause == RetryReason::redelivered) return;
   if (input.refused_hop() == RefusedHop::for_good && failure.reason.empty())
     failure.reason = channel.inputs.refusal_of(input.tag);
   if (input.refused_hop() == RefusedHop::for_now && failure.cause == RetryReason::attempt_failed)
@@ -81,7 +81,8 @@ void Retries::add(Channel& channel, const Input& input, Lane& lane, Batch task) 
   channel.inputs.end_work(input.tag, state_.events);
   clear_suspicion(state_.shared, input);
   const auto is_bare = [](const Batch& each) {
-    return each.failure.reason.empty() && !each.failure.done && each.reply == nullptr;
+    return each.failure.reason.empty() && !each.failure.marks_suspect && !each.failure.done &&
+           each.reply == nullptr;
   };
   std::shared_ptr<Batch> batch = lane.entries.empty() ? nullptr : lane.entries.back().batch;
   if (batch == nullptr || batch->generation != channel.generation || !is_bare(task) || !is_bare(*batch) ||
@@ -137,7 +138,8 @@ void Retries::pump(Lane& lane) {
     }
     // On RabbitMQ 4 the renewal takes the first copy out for a moment, in which others could pass it.
     if (const auto delay_ms = delay_of(*input, failure);
-        !is_hop && delay_ms && lane.sending != 0 && topology_.keeper().is_renewal_due(lane.queue, *delay_ms))
+        !is_hop && delay_ms > 0U && lane.sending != 0 &&
+        topology_.keeper().is_renewal_due(lane.queue, *delay_ms))
       return;
     // The copy, its frames, and these once more in the outbox. A session may always send one.
     QuotaShare memory(state_.shared.parks, 3 * uint64_t{input->copy.size_bytes});
@@ -174,7 +176,8 @@ bool Retries::prepare(const Input& input, const Failure& failure) {
     if (!topology_.prepare_return(plan, input.consumer == 0)) return false;
     if (!topology_.has_retries(plan)) return true;
   }
-  if (const auto delay_ms = delay_of(input, failure)) return topology_.prepare_wait(plan.queue, *delay_ms);
+  if (const auto delay_ms = delay_of(input, failure))
+    return *delay_ms == 0 || topology_.prepare_wait(plan.queue, *delay_ms);
   if (is_rejection(failure.verdict) && plan.is_declared_with_dead_letters) {
     if (!topology_.prepare_rejects(plan.queue)) return false;
     if (!plan.may_start_undo && !plan.is_undo_step) return true;
@@ -218,7 +221,7 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
                                std::move(frames)};
   message.is_copy = true;
   message.declares_queue = sending->disposal.outcome == FailureOutcome::parked;
-  if (sending->disposal.outcome == FailureOutcome::retried) {
+  if (sending->disposal.delay_ms != 0) {
     topology_.keeper().before_copy(sending->lane->queue, sending->disposal.delay_ms);
     message.secure = [this, sending](Republisher::Secured secured) {
       // After a short delay the retry is back before the renewal's answer.
@@ -246,7 +249,7 @@ void Retries::on_answer(Sending& sending, Channel* channel, const Republisher::O
   const bool is_of_this_round = sending.round == lane.round;
   if (outcome.is_confirmed()) {
     on_confirmed(sending);
-    if (sending.disposal.outcome != FailureOutcome::retried) report_confirmed(sending);
+    if (sending.disposal.delay_ms == 0) report_confirmed(sending);
     const Batch& batch = *sending.entry.batch;
     if (channel != nullptr && batch.failure.done) batch.failure.done(*channel, sending.disposal.outcome);
     return;
@@ -262,7 +265,7 @@ void Retries::on_answer(Sending& sending, Channel* channel, const Republisher::O
   const bool is_missing = outcome.kind == Kind::returned || outcome.code == proto::reply::not_found;
   if (is_missing && is_of_this_round) {
     if (lane.refusals == 0 && refusal.empty()) {
-      if (sending.disposal.outcome == FailureOutcome::retried) {
+      if (sending.disposal.delay_ms != 0) {
         tell_wait_queue_gone(state_, lane.queue, place);
       } else {
         tell_trouble("destination gone", place,
@@ -350,9 +353,9 @@ void Retries::report_confirmed(const Sending& sending) {
 bool Retries::wait_for_queue_start(Sending& sending) {
   Lane& lane = *sending.lane;
   const Disposal& disposal = sending.disposal;
-  const bool may_be_starting = disposal.outcome == FailureOutcome::undone ||
-                               (disposal.outcome == FailureOutcome::retried &&
-                                topology_.keeper().is_renewal_due(lane.queue, disposal.delay_ms));
+  const bool may_be_starting =
+      disposal.outcome == FailureOutcome::undone ||
+      (disposal.delay_ms != 0 && topology_.keeper().is_renewal_due(lane.queue, disposal.delay_ms));
   if (!may_be_starting || lane.is_held()) return false;
   const uint64_t now_ms = host_.now_ms();
   if (!lane.first_nack_ms) lane.first_nack_ms = now_ms;
@@ -412,6 +415,11 @@ void Retries::give_up(const Entry& entry) {
     MessageFacts facts = facts_of(*input);
     facts.channel = entry.batch->channel;
     state_.events.report(event::FailureRequeued{*input->plan, entry.batch->is_hop}, facts);
+    // One requeue after another would look like a message that kills its sidecars.
+    if (entry.batch->is_hop && input->is_worn && !state_.deliveries_stopped) {
+      host_.wake_within(0);
+      return take(*channels_.find(entry.batch->channel), *input, fresh_copy());
+    }
   }
   pass_on(entry, FailureOutcome::requeued);
 }

@@ -81,7 +81,7 @@ TEST_CASE("after a loss the other deliveries go one at a time, unless the worker
     CHECK(rig.handed.size() == 2);
   }
   SECTION("it waits") {
-    rig.pass_ms(OneAtATime::wait_ms_max);
+    rig.pass_ms(OneAtATime::wait_ms_min);
     CHECK(rig.handed.size() == 3);
   }
 }

@@ -1,0 +1,34 @@
+#include "daemon/pipeline/celery.h"
+
+#include <cstring>
+#include <ctime>
+#include <string>
+#include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/identity.h"
+
+namespace bellhop {
+
+namespace {
+
+// As Python's isoformat() writes it: 2026-12-01T03:00:00.250000+01:00. Without an offset it is UTC.
+int64_t eta_ms_of(const std::string& text) {
+  std::tm parts{};
+  const char* rest = strptime(text.c_str(), "%Y-%m-%dT%H:%M:%S", &parts);
+  if (rest == nullptr) return 0;
+  const int64_t rounded_up_s = timegm(&parts) + (*rest == '.' ? 1 : 0);
+  rest += std::strspn(rest, ".0123456789");
+  return (rounded_up_s - (strptime(rest, "%z", &parts) != nullptr ? parts.tm_gmtoff : 0)) * 1000;
+}
+
+}  // namespace
+
+CeleryTask celery_task_of(Bytes header_fields) {
+  // Few messages are tasks, and a search is quicker than a walk.
+  if (as_text(header_fields).find("\4task") == std::string_view::npos) return {};
+  const std::string_view task = header_text(header_fields, "task"), id = header_text(header_fields, "id");
+  if (task.empty() || id.empty()) return {};
+  return {identity_with(identity_with(0, as_bytes(task)), as_bytes(id)) | 1,
+          eta_ms_of(std::string(header_text(header_fields, "eta")))};
+}
+
+}  // namespace bellhop
