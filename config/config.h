@@ -206,6 +206,22 @@ enum class OnCrash : uint8_t { retry, requeue };
 // The type of the dead-letter, parked and failed queues that bellhop declares.
 enum class KeptQueues : uint8_t { classic, quorum };
 
+// How a `reply` step's server reports an error: by a JSON member, a header or a type of this name.
+struct ErrorReply {
+  enum class Kind : uint8_t { none, json, header, type } kind = Kind::none;
+  std::string name;
+  bool operator==(const ErrorReply&) const = default;
+};
+
+// What a step says of its worker's framework.
+struct Habits {
+  std::vector<std::string> retry_exchanges;  // own_retries.exchanges
+  bool retries_by_dead_letter = false;       // own_retries: dead_letter
+  std::optional<std::string> routing_key;
+  ErrorReply error_reply;
+  bool operator==(const Habits&) const = default;
+};
+
 // What the file says about the deliveries of a queue. config/queue_plan.h works out what applies.
 struct QueueOptions {
   std::optional<std::vector<uint32_t>> retry_ms;  // the delay before each further attempt; empty: turned off
@@ -213,7 +229,10 @@ struct QueueOptions {
   std::optional<OnCrash> on_crash = {};
   std::optional<uint32_t> timeout_ms = {};  // 0: turned off
   std::optional<Advance> advance = {};      // never of an entry of `queues`
-  bool has_any() const { return retry_ms || payload || on_crash || timeout_ms || advance; }
+  Habits habits = {};                       // only of a step
+  bool has_any() const {
+    return retry_ms || payload || on_crash || timeout_ms || advance || habits != Habits{};
+  }
   bool operator==(const QueueOptions&) const = default;
 };
 // An entry of `queues`.
@@ -239,6 +258,7 @@ struct Pipeline {
   bool track = false;                           // its runs write events to the stream bellhop.runs
   std::vector<std::string> retired_steps = {};  // those of `steps` that are left out of new slips
   std::map<std::string, std::string, std::less<>> existing_queues = {};  // the key `queue`, by step
+  bool envelope = false;                                                 // each hop gets a new x-acemq-id
 
   // The step's `queue`, else P.step, whether or not the pipeline has that step.
   std::string queue_of(std::string_view step) const {

@@ -3,6 +3,7 @@
 #include <set>
 #include <unordered_map>
 
+#include "config/load_habits.h"
 #include "config/load_sections.h"
 #include "config/names.h"
 #include "config/queue_names.h"
@@ -96,6 +97,7 @@ std::optional<WrittenStep> read_step(const Value& item, const StepKeys& defaults
     read_step_keys(section, config, keys);
     section.read("retired", is_retired);
     queue = section.find("queue");
+    keys.options.habits = read_habits(section, keys.advance());
     if (const auto undo = section.find("undo"); undo && is_last && keys.undo.value_or(false))
       undo->warning("has no effect on the last step: only the steps before a failed one are undone");
     section.finish();
@@ -239,6 +241,7 @@ void load_pipelines(Section& root, Config& config) {
       read_track(section, config, pipeline);
       StepKeys defaults;
       read_step_keys(section, config, defaults);
+      section.read_choice<bool>("envelope", pipeline.envelope, {{"none", false}, {"acemq", true}});
       if (steps)
         read_steps(*steps, defaults, config, seen, pipeline);
       else

@@ -79,6 +79,8 @@ QueuePlan plan_of_step(const Pipeline& pipeline, std::string_view step, const st
   plan.step = step;
   plan.has_rule = plan.has_rule || !pipeline.step_options.empty();
   plan.is_undo_step = is_undo;
+  if (!is_undo) plan.habits = own.habits;
+  plan.habits.retry_exchanges = own.habits.retry_exchanges;
   plan.is_existing_queue = pipeline.existing_queues.contains(step);
   if (plan.is_existing_queue) {
     QueuePlan plain = plan_of_queue(queue, rules);

@@ -36,11 +36,14 @@ struct QueuePlan {
   std::shared_ptr<const QueuePlan> without_slip = {};
   // Of one delivery at a last step that this file lacks: UnknownStep::name. A reject then parks it.
   std::string unknown_step = {};
+  Habits habits = {};
 
   // bellhop keeps a copy of each unsettled delivery.
   bool keeps_copies() const { return has_rule || !step.empty() || !unknown_step.empty(); }
   // bellhop.retry and bellhop.fail work.
   bool takes_verdicts() const { return has_rule || is_tracked; }
+  // A publish of the input to its queue is the worker's own retry.
+  bool takes_resends() const { return advance != Advance::publish || !habits.retry_exchanges.empty(); }
   bool counts_crashes() const { return !retry_ms.empty() && on_crash == OnCrash::retry; }
   // How long a message waits after its attempt of this number, counted from 1. Nothing: that was the last.
   std::optional<uint32_t> delay_after(int64_t attempt) const {

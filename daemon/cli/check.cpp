@@ -259,6 +259,19 @@ std::string describe_work(const config::QueuePlan& plan, bool is_last) {
                    : " is the next step's payload");
 }
 
+std::string describe(const config::Habits& habits) {
+  constexpr std::array signs{"", "JSON member ", "header ", "type "};
+  std::string out;
+  for (const std::string& exchange : habits.retry_exchanges)
+    out += "; its worker retries through " + show_exchange(exchange);
+  if (habits.retries_by_dead_letter) out += "; a reject is its worker's own retry";
+  if (habits.routing_key) out += "; its worker sees the routing key " + quoted(*habits.routing_key);
+  if (const auto& [kind, name] = habits.error_reply; kind != config::ErrorReply::Kind::none)
+    out += std::string("; a reply with the ") + signs.at(static_cast<size_t>(kind)) + quoted(name) +
+           " is an error";
+  return out;
+}
+
 // A line for each step that has a rule, and one for each that has the key `queue`.
 void print_steps(const config::Pipeline& pipeline, const config::Config& config, Report& report) {
   bool follows_undo = false, hops_for_workers = false;
@@ -277,10 +290,12 @@ void print_steps(const config::Pipeline& pipeline, const config::Config& config,
       report.line("  " + step + ": " + describe_work(plan, is_last) + "; " +
                   describe_retry(plan.retry_ms, in_the_end) +
                   (plan.no_retry_reason.empty() ? "" : ", because " + plan.no_retry_reason) +
-                  describe_worker_rules(plan.retry_ms, plan.on_crash, plan.timeout_ms));
+                  describe_worker_rules(plan.retry_ms, plan.on_crash, plan.timeout_ms) +
+                  describe(plan.habits));
       follows_undo = follows_undo || pipeline.undo_step_of(step) != nullptr;
     }
   }
+  if (pipeline.envelope) report.line("  each hop gets a new x-acemq-id");
   if (hops_for_workers && !config.broker.can_log_in())
     report.line(
         "  with advance: ack or reply, bellhop hops as the worker's user, who needs write permission on " +

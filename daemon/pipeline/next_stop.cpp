@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "config/plan_header.h"
+#include "daemon/claims/payload_hash.h"
 #include "daemon/pipeline/deaths.h"
+#include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/stamp.h"
@@ -155,6 +157,20 @@ bool is_dropped_by_hop(std::string_view name) {
          is_slip_companion(name) || name == error_header || name == ack_header || name == attempt_header ||
          is_retry_header(name) || name == payload_size_header || name == sent_at_header || name == "CC" ||
          name == "BCC";
+}
+
+void renew_envelope_id(NextStop& next, const proto::ContentHeader& header) {
+  std::string_view cause = header_text(header.header_fields(), "x-acemq-id");
+  if (cause.empty()) cause = header.text(proto::message_id);
+  if (cause.empty()) cause = next.run_id;
+  PayloadHash hash;
+  hash.update(as_bytes(std::string(cause) + ":" +
+                       std::to_string(proto::RoutingSlip::from(next.fields, {})->position())));
+  std::string id = hash.hex();
+  id[12] = id[16] = '8';  // a UUID of version 8 (RFC 9562)
+  for (const size_t at : {20U, 16U, 12U, 8U}) id.insert(at, 1, '-');
+  proto::put_field(next.fields, "x-acemq-id", id);
+  proto::put_field(next.fields, "x-acemq-causation", cause);
 }
 
 }  // namespace bellhop

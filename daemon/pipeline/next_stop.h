@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "config/routing_table.h"
+#include "proto/content_header.h"
 #include "proto/result.h"
 
 namespace bellhop {
@@ -54,5 +55,9 @@ Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
 
 // The headers that belong to one step's delivery, or that a hop writes anew.
 bool is_dropped_by_hop(std::string_view name);
+
+// For `envelope: acemq`: adds a new x-acemq-id to `next`, and that of `header` as its cause. A hop that is
+// repeated gets the same.
+void renew_envelope_id(NextStop& next, const proto::ContentHeader& header);
 
 }  // namespace bellhop

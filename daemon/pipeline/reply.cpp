@@ -3,16 +3,36 @@
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/next_stop.h"
+#include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "proto/frame.h"
 #include "proto/itinerary.h"
+#include "proto/json_members.h"
 #include "proto/routing_slip.h"
+#include "proto/text.h"
+#include "proto/utf8.h"
 
 namespace bellhop {
 
 namespace {
 
 constexpr size_t ticket_uuid_bytes = 36;
+
+// Of an AMQP 1.0 body, the content of its one string or binary value.
+std::string_view text_of_reply(const proto::ContentHeader& reply, Bytes body) {
+  if (!has_amqp10_body(reply) || body.size() < 5) return as_text(body);
+  return as_text(body.subspan(std::min<size_t>(body[3] < 0xB0 ? 5 : 8, body.size())));
+}
+
+std::optional<std::string> json_member_of(std::string_view json, const std::string& name) {
+  constexpr int depth_max = 256;
+  if (!proto::is_json(json, depth_max) || !proto::is_json_object(json)) return {};
+  for (const auto& [key, value] : proto::json_members(json)) {
+    if (value != "null" && proto::json_text(key) == name)
+      return proto::json_text(value).value_or(proto::json_compact(value));
+  }
+  return {};
+}
 
 bool may_come_from_reply(std::string_view name) {
   return !is_dropped_by_hop(name) && !name.starts_with("bellhop-") && !name.starts_with("acemq-replay") &&
@@ -71,6 +91,23 @@ std::optional<Buffer> header_of_reply(const proto::ContentHeader& input, const p
   };
   edits.keep_context = &fields;
   return edited_header(header, edits, proto::broker_header_frame_bytes_max);
+}
+
+std::string error_in_reply(const config::ErrorReply& sign, const proto::ContentHeader& reply, Bytes body) {
+  using Kind = config::ErrorReply::Kind;
+  auto field = proto::find_field(reply.header_fields(), "acemq-error");
+  if (!field && sign.kind == Kind::header) field = proto::find_field(reply.header_fields(), sign.name);
+  std::optional<std::string> error;
+  if (field) {
+    error = proto::field_text(*field).value_or("");
+  } else if (sign.kind == Kind::json) {
+    error = json_member_of(trimmed(text_of_reply(reply, body)), sign.name);
+  } else if (sign.kind == Kind::type && reply.text(proto::type) == sign.name) {
+    error = as_text(body);
+  }
+  if (!error) return {};
+  const bool is_text = !error->empty() && proto::find_invalid_utf8(*error) == std::string::npos;
+  return is_text ? std::string(cut_text(*error, error_reason_bytes_max)) : "error reply";
 }
 
 }  // namespace bellhop

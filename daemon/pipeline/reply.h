@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "config/config.h"
 #include "proto/content_header.h"
 
 namespace bellhop {
@@ -33,5 +34,10 @@ void restore_reply_address(proto::ContentHeader& hop, const proto::ContentHeader
 // The header of the hop that a reply stands for: the input's, with the reply's size, content type, encoding
 // and headers, but for those of slips and of bellhop. Nothing: a headers table is malformed.
 std::optional<Buffer> header_of_reply(const proto::ContentHeader& input, const proto::ContentHeader& reply);
+
+inline constexpr size_t error_reply_bytes_max = 65536;
+// The text of a reply that reports an error; empty for any other. `body` is empty if it is larger than the
+// above.
+std::string error_in_reply(const config::ErrorReply& sign, const proto::ContentHeader& reply, Bytes body);
 
 }  // namespace bellhop

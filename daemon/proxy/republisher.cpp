@@ -170,7 +170,9 @@ void Republisher::end(Transaction& transaction, const PrivateChannel::Outcome& a
   // A recover, or the channel's close, may have given the input back to the broker.
   if (channel != nullptr && (!channel->end.is_local() || channel->end.is_held()) &&
       channel->tags.owner(transaction.input_tag) == TagWindow::Owner::bellhop) {
-    if (outcome.is_confirmed()) {
+    if (outcome.is_confirmed() && transaction.message && transaction.message->rejects_input) {
+      proxy_acks_.reject(*channel, transaction.input_tag, false);
+    } else if (outcome.is_confirmed()) {
       proxy_acks_.ack(*channel, transaction.input_tag);
     } else if (transaction.input_was_clients) {
       channel->tags.give(transaction.input_tag, TagWindow::Owner::client);

@@ -38,6 +38,7 @@ class Republisher {
     std::function<void(Secured)> secure = {};
     // If set, it is called at most once, perhaps before begin() returns: a broker alarm holds the message up.
     std::function<void()> blocked = {};
+    bool rejects_input = false;  // after the confirm, in place of the acknowledgement
   };
   struct Outcome : PrivateChannel::Outcome {
     Destination to = {};           // where it was sent: the step's queue, if the pipeline has no exchange

@@ -5,6 +5,8 @@
 #include <set>
 
 #include "config/problems.h"
+#include "config/queue_names.h"
+#include "config/queue_plan.h"
 #include "config/topic.h"
 #include "daemon/base/shell_word.h"
 #include "daemon/broker/existing.h"
@@ -38,6 +40,8 @@ NamedResources resources_of(const config::Config& config) {
   for (const config::Pipeline& pipeline : config.pipelines) {
     add_exchange(pipeline.name);
     for (const std::string& step : pipeline.steps) out.queues.insert(pipeline.queue_of(step));
+    for (const config::QueueOptions& step : pipeline.step_options)
+      out.exchanges.insert(step.habits.retry_exchanges.begin(), step.habits.retry_exchanges.end());
   }
   for (const config::QueueRule& rule : config.queues) {
     if (is_literal(rule.match)) out.queues.insert(rule.match);
@@ -87,6 +91,23 @@ class PermissionTrial {
   std::string writable_, loss_;
 };
 
+// The dead-letter queues of the steps' own queues that the user cannot fill.
+std::vector<std::string> unwritable_dead_letters(const config::Config& config, BrokerClient& connection,
+                                                 bool may_publish) {
+  constexpr auto refused = BrokerClient::Answer::Kind::refused;
+  std::vector<std::string> names;
+  for (const config::Pipeline& pipeline : config.pipelines) {
+    for (const auto& [step, queue] : pipeline.existing_queues) {
+      if (config::plan_of_step(pipeline, step, {}).habits.retries_by_dead_letter) continue;
+      const Declaration kept = queue_named(config::dead_letter_queue_of(queue));
+      if (!may_publish ||
+          (connection.declare_passive(kept).kind == refused && connection.may_declare(kept).kind == refused))
+        names.push_back(kept.name);
+    }
+  }
+  return names;
+}
+
 // False also if it cannot be told.
 bool is_no_stream(BrokerClient& connection, const std::string& queue) {
   const auto kind = kind_of_queue(connection, queue);
@@ -130,6 +151,11 @@ void try_permissions(const config::Config& config, BrokerClient& connection, Fin
   if (!may_park && !named.exchanges.contains(default_exchange_permission))
     findings.warn(check, place + "the user may not publish to amq.default, so bellhop cannot park messages",
                   widen("WRITE"));
+  if (const auto names = unwritable_dead_letters(config, connection, may_park); !names.empty())
+    findings.warn(check,
+                  place + "the user may not declare or write " + config::listed(names) +
+                      ", so a run that its worker rejects may be lost",
+                  widen("CONFIGURE and WRITE"));
   if (!may_read_runs)
     findings.warn(check, place + "the user may not read bellhop.runs, so `runs` and the page show no runs",
                   widen("READ"));

@@ -44,6 +44,8 @@ struct Reply : ReplyEnd {
   std::string pipeline;         // of its input
   bool drops_body = false;      // nothing will be sent or returned
   Pending pending;              // the end of its input's channel waits for it
+  std::optional<Buffer>
+      inspected;  // for `error_reply`: the body once more, since it may be dropped or stored
 
   // Once it is whole.
   Buffer header_frame, body;

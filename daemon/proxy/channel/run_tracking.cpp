@@ -192,6 +192,7 @@ void report_reject(const SessionState& state, const Input& input, std::string_vi
   // Only of a queue that it declares does bellhop know where the broker puts a rejected message.
   if (may_reach_dlq && input.plan->is_declared_with_dead_letters)
     rejected.dead_letter_queue = config::dead_letter_queue_of(input.plan->queue);
+  rejected.is_retry = input.plan->habits.retries_by_dead_letter && rejected.dead_letter_queue.empty();
   state.events.report(rejected, input, place_in_run(state, input));
 }
 

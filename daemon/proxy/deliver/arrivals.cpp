@@ -51,15 +51,17 @@ Buffer frame_of(uint8_t type, uint16_t channel, Bytes payload) {
 }
 
 // In basic.deliver and basic.get-ok alike, `redelivered`, the exchange and the routing key follow each other.
-Buffer restored_method(Bytes method, const Origin& origin, const Attempt& attempt) {
+void readdress(Channel& channel, const Attempt& attempt, std::string_view routing_key) {
+  const Bytes method = channel.out.method.payload();
+  const Origin origin = origin_of(channel);
   const auto begin = static_cast<size_t>(as_bytes(origin.exchange).data() - method.data()) - 1;
   Buffer restored;
   put(restored, method.first(begin));
-  restored.back() |= 1U;
+  if (attempt.has_waited) restored.back() |= 1U;
   put_shortstr(restored, attempt.exchange);
-  put_shortstr(restored, attempt.routing_key);
+  put_shortstr(restored, routing_key);
   put(restored, method.subspan(begin + 2 + origin.exchange.size() + origin.routing_key.size()));
-  return restored;
+  channel.out.method.replace(frame_of(proto::frame_method, channel.id, restored));
 }
 
 bool is_redelivered(const DeliveryAssembly& out) {
@@ -178,14 +180,15 @@ bool Arrivals::on_header(Channel& channel) {
   Input input{out.tag, {}, {}, origin.consumer};
   input.is_redelivered = is_redelivered(out);
   if (attempt.has_waited) {
-    out.method.replace(
-        frame_of(proto::frame_method, channel.id, restored_method(out.method.payload(), origin, attempt)));
+    readdress(channel, attempt, attempt.routing_key);
     out.plan = state_.snapshot->routing->plan_for_delivery(out.plan, attempt.exchange);
   }
   if (out.may_have_waited) out.header.replace(frame_of(proto::frame_header, channel.id, attempt.header));
   if (out.plan != nullptr && out.plan->is_existing_queue &&
       !has_slip_for(*out.plan, out.header.payload(), state_.config()))
     out.plan = std::shared_ptr(out.plan->without_slip);
+  if (out.plan != nullptr && out.plan->habits.routing_key)
+    readdress(channel, attempt, *out.plan->habits.routing_key);
   if (is_input && out.plan != nullptr) {
     input.run = run_of_arrival(state_, channel);
     // The worker of a step that was removed may still leave the payload out.

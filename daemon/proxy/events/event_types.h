@@ -136,6 +136,11 @@ struct AckedWithoutHop {
 struct Rejected {
   std::string_view reason;
   std::string dead_letter_queue;  // empty: not known
+  bool is_retry = false;          // own_retries: dead_letter
+};
+// The user may not write the copy of a run that was rejected on a step's own queue.
+struct RejectNotKept {
+  std::string_view reason;
 };
 // The broker has confirmed a hop, the result of `step`. Without a next step the slip is at its end.
 struct Hopped {
@@ -188,6 +193,7 @@ using AnyEvent =
                  event::Unrestorable, event::ReturnGivenUp, event::Parked, event::NotParked, event::Answered,
                  event::AckedWithoutHop, event::Rejected, event::Hopped, event::HopFailed, event::HopRefused,
                  event::Failed, event::FailureHeld, event::FailureRequeued, event::ReplyUnroutable,
-                 event::DamagedHeader, event::PayloadNotCopied, event::ClaimArrived, event::UnknownLastStep>;
+                 event::DamagedHeader, event::PayloadNotCopied, event::ClaimArrived, event::UnknownLastStep,
+                 event::RejectNotKept>;
 
 }  // namespace bellhop

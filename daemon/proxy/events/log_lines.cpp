@@ -217,6 +217,14 @@ void write_log(const MessageEvent& event, const event::AckedWithoutHop& acked) {
       event.session.who({{"queue", event.message().queue}, {"run", event.message().run}}));
 }
 
+// Each one is logged: the line may be all that is left of it.
+void write_log(const MessageEvent& event, const event::RejectNotKept& reject) {
+  log_error(
+      "a rejected run is not kept, and is lost unless its queue dead-letters: let the user declare and write "
+      "<queue>.dlq",
+      about_delivery(event).add({"reason", reject.reason}));
+}
+
 void write_log(const MessageEvent& event, const event::Hopped& hop) {
   if (hop.is_discarded) {
     LogFields fields = about_channel(event);

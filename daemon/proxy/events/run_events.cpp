@@ -50,7 +50,10 @@ void add_outcome(RunEvent& run, const AnyEvent& what) {
       what, [&](const event::Started&) { run.outcome = RunOutcome::start; },
       [&](const event::StartReturned&) { left_in(RunOutcome::failure, {}, "no queue took its start"); },
       [&](const event::Parked& e) { left_in(RunOutcome::park, e.parked_queue, e.reason); },
-      [&](const event::Rejected& e) { left_in(RunOutcome::failure, e.dead_letter_queue, e.reason); },
+      [&](const event::Rejected& e) {
+        left_in(e.is_retry ? RunOutcome::retry : RunOutcome::failure, e.dead_letter_queue, e.reason);
+        run.is_uncounted = e.is_retry;
+      },
       [&](const event::AckedWithoutHop& e) {
         run.outcome = e.is_last_step ? RunOutcome::end : RunOutcome::ack;
       },

@@ -96,6 +96,7 @@ void UploadJobs::push_verdict(Channel& channel) {
 }
 
 void UploadJobs::add(const std::shared_ptr<PublishJob>& job, Bytes payload) {
+  if (job->reply != nullptr && job->reply->inspected) put(*job->reply->inspected, payload);
   // A hop may turn out to be the last only when its input's copy is loaded. An upload needs all its bytes.
   if (job->upload == nullptr && job->input != nullptr && job->input->drops_body()) {
     if (job->input->hash) job->input->hash->update(payload);

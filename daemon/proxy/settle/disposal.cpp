@@ -62,11 +62,11 @@ std::optional<int64_t> life_left_ms(const SessionState& state, const Input& inpu
 }
 
 Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input, const Original& original,
-                         const Failure& failure, const std::vector<std::string>& missing,
-                         bool has_own_dead_letters) {
+                         const Failure& failure, const std::vector<std::string>& missing, RejectsGo rejects) {
   const Attempt& attempt = original.attempt;
   const RepublishOn on{state.private_channel_id, state.broker_user, state.broker_frame_bytes_max};
   Disposal disposal;
+  if (is_rejection(failure.verdict) && input.plan->habits.retries_by_dead_letter) return disposal;
   bool is_written = false;
   if (const auto delay_ms = delay_of(input, failure)) {
     disposal.outcome = FailureOutcome::retried;
@@ -100,16 +100,19 @@ Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input
         disposal.undo_route += (disposal.undo_route.empty() ? "" : ",") + step;
       proto::put_field(started.fields, sent_at_header, epoch_ms());
       is_written = put_undo(frames, on, attempt, started);
-    } else if (undo && is_rejection(failure.verdict) && !input.plan->is_undo_step) {
+    } else if (undo && is_rejection(failure.verdict) && !input.plan->is_undo_step &&
+               rejects != RejectsGo::perhaps_nowhere) {
       const Destination to{dead_letters_exchange, config::dead_letter_queue_of(attempt.queue)};
       // The broker's own limit on headers is wider.
-      is_written = has_own_dead_letters && put_rejected(frames, on, attempt, to.exchange, epoch_ms() / 1000,
-                                                        state.broker_version >= std::pair(3, 13));
+      is_written =
+          rejects == RejectsGo::to_dlq && put_rejected(frames, on, attempt, to.exchange, epoch_ms() / 1000,
+                                                       state.broker_version >= std::pair(3, 13));
       if (!is_written) return disposal;
       disposal.outcome = FailureOutcome::dead_lettered;
       disposal.to = to;
     } else {
       if (!undo) disposal.reason = undo.error();
+      disposal.passes_reject = undo && is_rejection(failure.verdict) && rejects == RejectsGo::perhaps_nowhere;
       disposal.outcome = FailureOutcome::dead_lettered;
       disposal.to = {"", config::dead_letter_queue_of(attempt.queue)};
       is_written = put_dead_letter(frames, on, attempt, disposal.reason);

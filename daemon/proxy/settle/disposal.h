@@ -14,11 +14,12 @@ std::optional<uint32_t> delay_of(const Input& input, const Failure& failure);
 // What is left of its expiration; nothing if it has none.
 std::optional<int64_t> life_left_ms(const SessionState& state, const Input& input);
 
+// What the broker does with the queue's rejected messages. perhaps_nowhere: a run needs a copy in Q.dlq.
+enum class RejectsGo : uint8_t { to_dlq, elsewhere, perhaps_nowhere };
+
 // Appends the publish to `frames`, for the private channel; nothing if the outcome is `rejected`. `missing`:
-// the pipelines without an exchange. `has_own_dead_letters`: the broker would send a rejected message to
-// Q.dlq. An error: the header cannot be written.
+// the pipelines without an exchange. An error: the header cannot be written.
 Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input, const Original& original,
-                         const Failure& failure, const std::vector<std::string>& missing,
-                         bool has_own_dead_letters);
+                         const Failure& failure, const std::vector<std::string>& missing, RejectsGo rejects);
 
 }  // namespace bellhop

@@ -43,6 +43,7 @@ inline bool is_rejection(Verdict verdict) {
 // Where the copy of a failed delivery goes.
 struct Disposal : FailureFate {
   Destination to;
+  bool passes_reject = false;  // the input is then rejected, not acknowledged
 };
 
 }  // namespace bellhop

@@ -249,6 +249,8 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
   hop.mandatory = request.publish.mandatory;
   if (next.is_finished) return {};
   if (!hop.is_park) keep_run_headers(next.fields, request.worked_on.input, request.header);
+  if (next.pipeline != nullptr && next.pipeline->envelope)
+    renew_envelope_id(next, taken != nullptr && taken->original ? taken->header() : request.header);
   hop.stored = std::move(request.sends_input() ? taken->stored : request.job.stored);
   hop.body = std::move(request.job.body);
   if (request.sends_input() && request.header.body_bytes != 0 && !hop.stored.claim())

@@ -67,6 +67,11 @@ std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& tick
   }
   reply->input = place;
   reply->pipeline = input->plan->pipeline;
+  if (input->plan->habits.error_reply.kind != config::ErrorReply::Kind::none &&
+      channel.in.body_bytes <= error_reply_bytes_max) {
+    reply->inspected.emplace();
+    reply->memory = MemoryLease(memory_, MemoryUse::arriving_hop, channel.in.body_bytes);
+  }
   reply->pending = Pending(issuer->failures);
   return reply;
 }
@@ -101,6 +106,13 @@ void Replies::release(Channel& channel, PublishJob& job) {
     if (is_returned) hops_.return_unroutable(channel, job, reply->confirm.tag);
     reply->is_confirmed = true;
     return;
+  }
+  std::string error =
+      error_in_reply(input->plan->habits.error_reply, proto::decode_content_header(job.header()).value(),
+                     std::exchange(reply->inspected, std::nullopt).value_or(Buffer{}));
+  if (!error.empty()) {
+    reply->is_confirmed = true;
+    return retries_.take(*issuer, *input, {.reason = std::move(error)});
   }
   reply->memory =
       MemoryLease(memory_, MemoryUse::publish, sizeof(Reply) + job.header_frame.size() + job.body.size());

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/base/backoff.h"
+#include "daemon/broker/reply_texts.h"
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
@@ -178,11 +179,19 @@ bool Retries::prepare(const Input& input, const Failure& failure) {
   }
   if (const auto delay_ms = delay_of(input, failure))
     return *delay_ms == 0 || topology_.prepare_wait(plan.queue, *delay_ms);
-  if (is_rejection(failure.verdict) && plan.is_declared_with_dead_letters) {
-    if (!topology_.prepare_rejects(plan.queue)) return false;
-    if (!plan.may_start_undo && !plan.is_undo_step) return true;
+  if (is_rejection(failure.verdict) && (plan.is_declared_with_dead_letters || plan.is_existing_queue)) {
+    if (!topology_.prepare_rejects(plan)) return false;
+    if (!plan.may_start_undo && !plan.is_undo_step && rejects_of(plan) != RejectsGo::perhaps_nowhere)
+      return true;
   }
   return topology_.prepare_dead_letters(plan.queue) && (!plan.may_start_undo || topology_.prepare_undo(plan));
+}
+
+RejectsGo Retries::rejects_of(const config::QueuePlan& plan) const {
+  if (!republisher_.is_available()) return RejectsGo::elsewhere;
+  if (plan.is_existing_queue && !topology_.has_dead_letter_exchange(plan.queue))
+    return RejectsGo::perhaps_nowhere;
+  return topology_.has_own_dead_letters(plan) ? RejectsGo::to_dlq : RejectsGo::elsewhere;
 }
 
 void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original> original) {
@@ -201,9 +210,8 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
                            });
   }
   Buffer frames;
-  auto disposal =
-      dispose(frames, state_, sending->input, original.value(), entry.batch->failure, exchanges_.missing(),
-              republisher_.is_available() && topology_.has_own_dead_letters(*sending->input.plan));
+  auto disposal = dispose(frames, state_, sending->input, original.value(), entry.batch->failure,
+                          exchanges_.missing(), rejects_of(*sending->input.plan));
   sending->attempt = std::move(original.value().attempt);
   if (!disposal) return set_aside(*sending, disposal.error());
   if (disposal.value().outcome == FailureOutcome::rejected) {
@@ -220,6 +228,7 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
   Republisher::Message message{sending->disposal.to, std::string(header.value().text(proto::message_id)),
                                std::move(frames)};
   message.is_copy = true;
+  message.rejects_input = sending->disposal.passes_reject;
   message.declares_queue = sending->disposal.outcome == FailureOutcome::parked;
   if (sending->disposal.delay_ms != 0) {
     topology_.keeper().before_copy(sending->lane->queue, sending->disposal.delay_ms);
@@ -262,6 +271,14 @@ void Retries::on_answer(Sending& sending, Channel* channel, const Republisher::O
                       "the broker nacked the copy for " + place + ": a queue is full, perhaps by a policy");
   }
   const std::string refusal = topology_.refusal(lane.queue);
+  if (sending.disposal.passes_reject && (outcome.code == proto::reply::access_refused ||
+                                         (outcome.kind == Kind::returned && says_access_refused(refusal)))) {
+    state_.events.report(event::RejectNotKept{outcome.kind == Kind::returned ? refusal : outcome.text},
+                         sending.input);
+    topology_.doubt(lane.queue);
+    end(sending);
+    return pass_on(sending.entry, FailureOutcome::rejected);
+  }
   const bool is_missing = outcome.kind == Kind::returned || outcome.code == proto::reply::not_found;
   if (is_missing && is_of_this_round) {
     if (lane.refusals == 0 && refusal.empty()) {

@@ -96,6 +96,7 @@ class Retries {
   const Input* input_of(const Entry& entry);
   void complete(const Channel& channel, const Input& input, Failure& failure);
   bool prepare(const Input& input, const Failure& failure);
+  RejectsGo rejects_of(const config::QueuePlan& plan) const;
   void on_loaded(const std::shared_ptr<Sending>& sending, Result<Original> original);
   void on_answer(Sending& sending, Channel* channel, const Republisher::Outcome& outcome);
   void on_hop_answer(Sending& sending, Channel* channel, const Republisher::Outcome& outcome);

@@ -231,13 +231,18 @@ bool RetryTopology::prepare_dead_letters(const std::string& queue) {
   return entry.second.questions == 0;
 }
 
-bool RetryTopology::prepare_rejects(const std::string& queue) {
+bool RetryTopology::prepare_rejects(const config::QueuePlan& plan) {
+  const std::string& queue = plan.queue;
   Entry& entry = entry_of(queue);
   Queue& known = entry.second;
   if (known.questions != 0) return false;
   if (!known.rejects_checked_at_ms || host_.now_ms() >= *known.rejects_checked_at_ms + binding_age_ms) {
     known.rejects_checked_at_ms = host_.now_ms();
-    ask_dead_letters(entry, ArgumentProbe(step_queue_declaration(queue)));
+    if (plan.is_existing_queue) {
+      ask_dead_letter_exchange(entry, ArgumentProbe::of_queue_type(queue));
+    } else {
+      ask_dead_letters(entry, ArgumentProbe(step_queue_declaration(queue)));
+    }
   } else if (known.has_own_dead_letters && !std::exchange(known.has_dead_letter_binding, true)) {
     declare(entry, dead_letter_declarations(queue, state_.config().kept_queues));
   }
@@ -262,6 +267,24 @@ void RetryTopology::ask_dead_letters(Entry& entry, const ArgumentProbe& probe) {
         difference->what != "x-dead-letter-routing-key" && next.advance())
       ask_dead_letters(entry, next);
   });
+}
+
+// RabbitMQ compares that argument before the queue's type.
+void RetryTopology::ask_dead_letter_exchange(Entry& entry, const ArgumentProbe& probe) {
+  ask(entry, probe.question(), [this, &entry, next = probe](const Answer& answer) mutable {
+    Queue& queue = entry.second;
+    queue.rejects_checked_at_ms = host_.now_ms();
+    const Difference* const difference = next.on_refusal(answer.text);
+    queue.has_dead_letter_exchange = difference != nullptr && difference->what == "x-dead-letter-exchange";
+    if (difference != nullptr && !queue.has_dead_letter_exchange && difference->what != "x-queue-type" &&
+        next.advance())
+      ask_dead_letter_exchange(entry, next);
+  });
+}
+
+bool RetryTopology::has_dead_letter_exchange(const std::string& queue) const {
+  const auto found = queues_.find(queue);
+  return found != queues_.end() && found->second.has_dead_letter_exchange;
 }
 
 bool RetryTopology::has_own_dead_letters(const config::QueuePlan& plan) const {

@@ -66,7 +66,10 @@ class RetryTopology {
   bool prepare_wait(const std::string& queue, uint32_t delay_ms);  // after prepare_return
   bool prepare_dead_letters(const std::string& queue);
   bool prepare_undo(const config::QueuePlan& plan);
-  bool prepare_rejects(const std::string& queue);  // of a step that is declared with dead-lettering
+  // Of a step that is declared with dead-lettering, or has the key `queue`.
+  bool prepare_rejects(const config::QueuePlan& plan);
+  // By its arguments: no client sees a policy. After prepare_rejects.
+  bool has_dead_letter_exchange(const std::string& queue) const;
   // The step's queue has bellhop's own dead-letter arguments, not an operator's. After prepare_rejects.
   bool has_own_dead_letters(const config::QueuePlan& plan) const;
   WaitQueueKeeper& keeper() { return keeper_; }
@@ -84,7 +87,7 @@ class RetryTopology {
     bool is_urgent = false;  // a failure waits for its questions
     bool has_failed = false, awaits_failure = false;
     std::optional<uint64_t> rejects_checked_at_ms;
-    bool has_own_dead_letters = false, has_dead_letter_binding = false;
+    bool has_dead_letter_exchange = false, has_own_dead_letters = false, has_dead_letter_binding = false;
     std::set<uint32_t> declared_delays_ms;
     bool has_dead_letters = false, has_undo = false;
     std::string unfit_reason, refusal;
@@ -99,6 +102,7 @@ class RetryTopology {
   void bind_if_older(const config::QueuePlan& plan, uint64_t age_ms);
   void ask_kind(Entry& entry, const ArgumentProbe& probe);
   void ask_dead_letters(Entry& entry, const ArgumentProbe& probe);
+  void ask_dead_letter_exchange(Entry& entry, const ArgumentProbe& probe);
   void declare_return(Entry& entry);
   void on_bound(Entry& entry);
   void restore_wait(const std::string& queue, uint32_t delay_ms);

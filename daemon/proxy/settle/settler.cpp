@@ -130,7 +130,7 @@ bool Settler::take_nacked(Channel& channel, uint64_t tag, bool requeue, bool is_
   lost_workers_.read_doors_refusal(channel);
   const config::QueuePlan& plan = *input->plan;
   const bool has_hopped = input->refused_hop() != RefusedHop::no;
-  if (input->copy) {
+  if (input->copy && (requeue || !plan.habits.retries_by_dead_letter)) {
     if (has_hopped) topology_.on_refused_hop(input->plan);
     // After a refused hop the step's work is done, however the worker's library words its nack. An HTTP
     // client has no such library: its reject is meant.
@@ -141,7 +141,7 @@ bool Settler::take_nacked(Channel& channel, uint64_t tag, bool requeue, bool is_
       return true;
     }
     const bool is_undos = !is_retry && (plan.may_start_undo || plan.is_undo_step);
-    if (is_undos || (!requeue && plan.is_declared_with_dead_letters)) {
+    if (is_undos || (!requeue && (plan.is_declared_with_dead_letters || plan.is_existing_queue))) {
       retries_.take(channel, *input, {is_retry ? Verdict::dead_letter : Verdict::reject});
       return true;
     }

@@ -16,7 +16,7 @@ constexpr std::array event_names{"Published",        "PublishRefused",  "Unrouta
                                  "NotParked",        "Answered",        "AckedWithoutHop", "Rejected",
                                  "Hopped",           "HopFailed",       "HopRefused",      "Failed",
                                  "FailureHeld",      "FailureRequeued", "ReplyUnroutable", "DamagedHeader",
-                                 "PayloadNotCopied", "ClaimArrived",    "UnknownLastStep"};
+                                 "PayloadNotCopied", "ClaimArrived",    "UnknownLastStep", "RejectNotKept"};
 static_assert(event_names.size() == std::variant_size_v<AnyEvent>);
 
 // A listener of the test's own.

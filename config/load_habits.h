@@ -1,0 +1,11 @@
+// The keys of a step that describe its worker's framework: own_retries, routing_key and error_reply.
+#pragma once
+
+#include "config/config.h"
+#include "config/reader.h"
+
+namespace bellhop::config {
+
+Habits read_habits(Section& step, Advance advance);
+
+}  // namespace bellhop::config
