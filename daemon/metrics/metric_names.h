@@ -38,10 +38,11 @@ inline constexpr std::array<const char*, 7> park_reason_names{
 enum class HopOutcome : uint8_t { forwarded, finished, returned, refused };
 inline constexpr std::array<const char*, 4> hop_outcome_names{"forwarded", "finished", "returned", "refused"};
 // hop_refused: the worker had done its work, so the attempt does not count. redelivered: nor does that
-// of a copy which carries a suspect's mark, or starts the broker's delivery count anew.
-enum class RetryReason : uint8_t { attempt_failed, hop_refused, worker_lost, timeout, redelivered };
-inline constexpr std::array<const char*, 5> retry_reason_names{"attempt failed", "hop refused", "worker lost",
-                                                               "timeout", "redelivered"};
+// of a copy which carries a suspect's mark, or starts the broker's delivery count anew. resent: nor a
+// worker's own retry.
+enum class RetryReason : uint8_t { attempt_failed, hop_refused, worker_lost, timeout, redelivered, resent };
+inline constexpr std::array<const char*, 6> retry_reason_names{"attempt failed", "hop refused", "worker lost",
+                                                               "timeout",        "redelivered", "resent"};
 // Why a step failed for good. failed: by bellhop.fail, or bellhop found the failure on a queue without
 // delays. rejected: without requeue. expired: the next delay would outlast the message's expiration.
 enum class FailureReason : uint8_t { exhausted, failed, rejected, expired };

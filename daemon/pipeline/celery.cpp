@@ -23,8 +23,7 @@ int64_t eta_ms_of(const std::string& text) {
 }  // namespace
 
 CeleryTask celery_task_of(Bytes header_fields) {
-  // Few messages are tasks, and a search is quicker than a walk.
-  if (as_text(header_fields).find("\4task") == std::string_view::npos) return {};
+  if (!may_be_celery_task(header_fields)) return {};
   const std::string_view task = header_text(header_fields, "task"), id = header_text(header_fields, "id");
   if (task.empty() || id.empty()) return {};
   return {identity_with(identity_with(0, as_bytes(task)), as_bytes(id)) | 1,

@@ -12,6 +12,8 @@ inline constexpr std::string_view attempt_header = "x-acemq-attempt";
 inline constexpr std::string_view retry_header = "bellhop-retry";
 // The same table again: RabbitMQ shows an AMQP 1.0 consumer only those whose names begin with x-.
 inline constexpr std::string_view retry_annotation = "x-bellhop-retry";
+// On a worker's own retry: bellhop's attempt, which goes on.
+inline constexpr std::string_view resent_attempt_header = "bellhop-retry-attempt";
 inline constexpr std::string_view reason_header = "bellhop-reason";
 inline constexpr std::string_view payload_size_header = "bellhop-payload-size";
 inline constexpr std::string_view failed_step_header = "bellhop-failed-step";
@@ -30,7 +32,7 @@ inline constexpr std::string_view cc_header = "bellhop-cc";
 inline constexpr std::string_view bcc_header = "bellhop-bcc";
 
 inline bool is_retry_header(std::string_view name) {
-  return name == retry_header || name == retry_annotation;
+  return name == retry_header || name == retry_annotation || name == resent_attempt_header;
 }
 
 }  // namespace bellhop

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 #include <functional>
+#include "daemon/pipeline/celery.h"
+#include "daemon/pipeline/start_key.h"
+#include "proto/routing_slip.h"
 
 namespace bellhop {
 
@@ -48,9 +51,73 @@ HeldRuns::Hold::Hold(HeldRuns& runs, const Place& place, std::string_view messag
 
 HeldRuns::Hold::~Hold() {
   const std::lock_guard lock(runs_.mutex_);
-  const auto [begin, end] = runs_.holds_.equal_range(key_);
-  const auto own = std::find_if(begin, end, [this](const auto& each) { return each.second == this; });
-  if (own != end) runs_.holds_.erase(own);
+  runs_.erase(key_, this);
+  if (is_celery_task()) runs_.erase(source_.task_hash, this);
+  if (source_.inbox != nullptr) runs_.resendable_count_--;
+}
+
+void HeldRuns::Hold::expect_resend(Source source) {
+  const std::lock_guard lock(runs_.mutex_);
+  source_ = std::move(source);
+  resend_state_ = ResendState::possible;
+  runs_.resendable_count_++;
+  if (is_celery_task() && runs_.holds_.count(source_.task_hash) < holds_of_place_max)
+    runs_.holds_.emplace(source_.task_hash, this);
+}
+
+bool HeldRuns::Hold::close() {
+  ResendState state = ResendState::possible;
+  return resend_state_.compare_exchange_strong(state, ResendState::closed) || state == ResendState::closed;
+}
+
+void HeldRuns::erase(uint64_t key, const Hold* hold) {
+  const auto [begin, end] = holds_.equal_range(key);
+  const auto own = std::find_if(begin, end, [hold](const auto& each) { return each.second == hold; });
+  if (own != end) holds_.erase(own);
+}
+
+bool HeldRuns::names_run_or_task(Bytes content_header) {
+  return as_text(content_header).find(proto::slip_id_header) != std::string_view::npos ||
+         may_be_celery_task(content_header);
+}
+
+std::unique_ptr<ArrivingResend> HeldRuns::begin_resend(std::string_view exchange,
+                                                       std::string_view routing_key,
+                                                       const proto::ContentHeader& header,
+                                                       std::string_view vhost) {
+  const auto slip = proto::RoutingSlip::from(header.header_fields(), {});
+  const uint64_t task_hash = celery_task_of(header.header_fields()).hash;
+  const std::string_view id = header.text(proto::message_id);
+  const std::hash<std::string_view> hash;
+  const std::lock_guard lock(mutex_);
+  const auto [begin, end] =
+      holds_.equal_range(slip ? key_of_place({slip->run_id(), slip->position()}) : task_hash);
+  for (auto each = begin; each != end; ++each) {
+    Hold& hold = *each->second;
+    const Source& source = hold.source_;
+    // Frameworks copy headers onto new messages too.
+    const bool is_another =
+        task_hash != 0 ? task_hash != source.task_hash
+                       : !id.empty() && hold.message_hash_ != hash({}) && hold.message_hash_ != hash(id);
+    if (source.inbox == nullptr || source.vhost_hash != hash(vhost) || is_another) continue;
+    const config::QueuePlan& plan = *source.plan;
+    const bool is_direct = (exchange.empty() && routing_key == plan.queue) ||
+                           destination_hash(exchange, routing_key) == source.address_hash;
+    const bool is_delayed = std::ranges::count(plan.habits.retry_exchanges, exchange) != 0;
+    if (!is_direct && !is_delayed) hold.was_copied_ = true;
+    ResendState state = ResendState::possible;
+    if ((!is_direct && !is_delayed) ||
+        !hold.resend_state_.compare_exchange_strong(state, ResendState::arriving))
+      continue;
+    auto arriving = std::make_unique<ArrivingResend>(source.inbox, plan.pipeline);
+    Resend& resend = *arriving->resend;
+    std::tie(resend.channel, resend.generation, resend.tag) =
+        std::tie(source.channel, source.generation, source.tag);
+    resend.to = is_delayed ? Destination{std::string(exchange), std::string(routing_key)}
+                           : Destination{"", plan.queue};
+    return arriving;
+  }
+  return nullptr;
 }
 
 bool HeldRuns::holds_only_others(const Place& place, std::string_view message_id) const {

@@ -1,7 +1,6 @@
 // HeldRuns: the runs of which this sidecar holds an unsettled delivery. They tell a slip that a worker copied
 // onto another message from one that resumes, and an acknowledgement that follows a hop from one that ends
-// its run. They also tell an input of a hop that came on another connection. Only hashes are kept. Any
-// thread.
+// its run. They also tell an input of a hop or a resend that came on another connection. Any thread.
 #pragma once
 
 #include <atomic>
@@ -9,6 +8,8 @@
 #include <mutex>
 #include <string_view>
 #include <unordered_map>
+#include "config/queue_plan.h"
+#include "daemon/pipeline/resend.h"
 
 namespace bellhop {
 
@@ -21,6 +22,18 @@ class HeldRuns {
   };
 
   enum class HopState : uint8_t { none, under_way, refused_for_now };
+  enum class ResendState : uint8_t { possible, arriving, closed };
+
+  // Where a delivery came from, and where its resend has to go.
+  struct Source {
+    std::shared_ptr<const config::QueuePlan> plan;
+    std::shared_ptr<const ResendInbox> inbox;
+    uint64_t address_hash = 0;  // destination_hash() of what the worker saw
+    uint64_t task_hash = 0;     // CeleryTask::hash
+    uint16_t channel = 0;
+    uint64_t generation = 0, tag = 0;
+    uint64_t vhost_hash = 0;
+  };
 
   // A hop that does not name its input is under way from a place while this lives. The HeldRuns outlives it.
   class Hop {
@@ -53,22 +66,45 @@ class HeldRuns {
     bool has_hopped() const { return has_hopped_; }
     HopState hop_state() const { return hop_state_; }
 
+    // Once. From now on a publish may be its resend.
+    void expect_resend(Source source);
+    ResendState resend_state() const { return resend_state_; }
+    // No later publish is its resend. False: one is arriving.
+    bool close();
+    bool is_celery_task() const { return source_.task_hash != 0; }
+    // A publish with its run has gone to another place than its queue.
+    bool was_copied() const { return was_copied_; }
+
    private:
     friend class HeldRuns;
     HeldRuns& runs_;
     const uint64_t key_, message_hash_;
     std::atomic<bool> has_hopped_{false};
     std::atomic<HopState> hop_state_{HopState::none};
+    Source source_;  // under the mutex, which its own session need not take to read it
+    std::atomic<ResendState> resend_state_{ResendState::closed};
+    std::atomic<bool> was_copied_{false};
   };
 
   // A delivery is held there, and none with this message id.
   bool holds_only_others(const Place& place, std::string_view message_id) const;
   // A hop has left that place without naming its input.
   void note_hop(const Place& place);
+  // Cheap. False: a publish with this content header is no resend.
+  bool may_be_resend(Bytes content_header) const {
+    return resendable_count_.load(std::memory_order_relaxed) != 0 && names_run_or_task(content_header);
+  }
+  // Null: the publish is no resend.
+  std::unique_ptr<ArrivingResend> begin_resend(std::string_view exchange, std::string_view routing_key,
+                                               const proto::ContentHeader& header, std::string_view vhost);
 
  private:
+  static bool names_run_or_task(Bytes content_header);
+  void erase(uint64_t key, const Hold* hold);
+
   mutable std::mutex mutex_;
-  std::unordered_multimap<uint64_t, Hold*> holds_;
+  std::unordered_multimap<uint64_t, Hold*> holds_;  // by place, and Celery's tasks by their hash too
+  std::atomic<size_t> resendable_count_{0};
 };
 
 }  // namespace bellhop

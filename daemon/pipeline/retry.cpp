@@ -96,6 +96,20 @@ std::optional<Buffer> without_old_wait(proto::ContentHeader header, const RetryN
   return edited_header(header, edits, proto::broker_header_frame_bytes_max);
 }
 
+std::optional<Buffer> with_resent_attempt(const proto::ContentHeader& header, int64_t& number) {
+  const auto field = proto::find_field(header.header_fields(), resent_attempt_header);
+  if (!field) return {};
+  number = std::clamp<int64_t>(proto::field_integer(*field).value_or(1), 1, attempt_max);
+  Buffer fields;
+  proto::put_field(fields, attempt_header, number);
+  proto::HeaderEdits edits;
+  edits.append = fields;
+  edits.keep = [](const void*, std::string_view name) {
+    return !is_retry_header(name) && name != attempt_header;
+  };
+  return edited_header(header, edits, proto::broker_header_frame_bytes_max);
+}
+
 bool keep_in_wait(const void*, std::string_view name) {
   return !is_set_aside(name) && !is_delivery_header(name) && !is_retry_header(name) &&
          name != attempt_header && name != "CC" && name != "BCC";
@@ -134,7 +148,10 @@ Attempt attempt_of(std::string_view queue, std::string_view exchange, std::strin
                                              : proto::decode_content_header(header_payload);
   const auto note = header ? retry_note_in(header.value().header_fields()) : std::nullopt;
   std::optional<Buffer> restored;
-  if (note && !config::is_return_exchange_of(exchange, queue)) {
+  int64_t number = 1;
+  if (header && !note) {
+    restored = with_resent_attempt(header.value(), number);
+  } else if (note && !config::is_return_exchange_of(exchange, queue)) {
     restored = without_old_wait(header.value(), *note);
   } else if (note && note->queue == queue && (restored = restored_header(header.value(), *note))) {
     return {std::string(queue),
@@ -147,7 +164,7 @@ Attempt attempt_of(std::string_view queue, std::string_view exchange, std::strin
             note->wait};
   }
   return {std::string(queue), std::string(exchange), std::string(routing_key),
-          restored ? std::move(*restored) : Buffer(header_payload.begin(), header_payload.end())};
+          restored ? std::move(*restored) : Buffer(header_payload.begin(), header_payload.end()), number};
 }
 
 std::optional<Buffer> with_first_attempt(Bytes header_payload) {

@@ -21,11 +21,6 @@ bool is_for_kept_queue(const Destination& to) {
          config::is_holding_queue(to.routing_key);
 }
 
-Bytes header_in(Bytes frames) {
-  take_frame(frames);
-  return take_frame(frames).payload;
-}
-
 }  // namespace
 
 bool FailedPayloads::begin(const ChannelTag& input, const Destination& to, Buffer& frames,

@@ -16,6 +16,12 @@ inline proto::Frame take_frame(Bytes& frames) {
   return proto::whole_frame(raw);
 }
 
+// The payload of the content header among a message's frames.
+inline Bytes header_in(Bytes frames) {
+  take_frame(frames);
+  return take_frame(frames).payload;
+}
+
 class BorrowedFrame {
  public:
   void borrow(Bytes bytes) {

@@ -47,6 +47,7 @@ struct Input {
   bool follows_loss : 1 = false;              // its previous attempt lost its worker
   bool is_marked : 1 = false;                 // this attempt has lost a worker at some sidecar
   bool is_worn : 1 = false;                   // the broker has delivered it several times before
+  bool has_waited : 1 = false;                // so its worker sees it as redelivered
   std::shared_ptr<const Claim> found = {};    // what a store said of a claim to send on, beyond its headers
   uint32_t arrived_ms = 0;                    // SessionMeter::now_ms
   uint32_t expires_in_ms = never_expires;     // from its arrival on

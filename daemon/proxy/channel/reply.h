@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "daemon/claims/stored_claim.h"
+#include "daemon/pipeline/resend.h"
 #include "daemon/proxy/channel/pending.h"
 #include "daemon/proxy/context/session_memory.h"
 #include "proto/bytes.h"
@@ -44,6 +45,8 @@ struct Reply : ReplyEnd {
   std::string pipeline;         // of its input
   bool drops_body = false;      // nothing will be sent or returned
   Pending pending;              // the end of its input's channel waits for it
+  std::unique_ptr<ArrivingResend>
+      resend;  // not null: it is no reply, but is collected and confirmed like one
   std::optional<Buffer>
       inspected;  // for `error_reply`: the body once more, since it may be dropped or stored
 

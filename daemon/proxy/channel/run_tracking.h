@@ -33,7 +33,7 @@ struct RunInput {
   uint64_t size_bytes;
   uint32_t position, replays;
   bool is_undoing, is_last;
-  HeldRuns::Hold hold;
+  mutable HeldRuns::Hold hold;
   std::unique_ptr<proto::SpanFacts> spans;  // null without `traces`
 };
 

@@ -227,6 +227,7 @@ void Arrivals::add_input(Channel& channel, Input input, const Attempt& attempt) 
   DeliveryAssembly& out = channel.out;
   input.plan = out.plan;
   input.attempt = static_cast<uint16_t>(std::min<int64_t>(attempt.number, UINT16_MAX));
+  input.has_waited = attempt.has_waited;
   input.follows_loss = attempt.wait.follows_loss;
   input.is_marked = attempt.wait.is_suspect;
   input.arrived_ms = state_.meter.now_ms;
@@ -240,6 +241,7 @@ void Arrivals::add_input(Channel& channel, Input input, const Attempt& attempt) 
       out.digests_body = header.value().text(proto::message_id).empty();
     }
   }
+  if (out.has_copy) resends_.expect(channel, input, attempt, out.header.payload());
   channel.inputs.add(std::move(input));
 }
 

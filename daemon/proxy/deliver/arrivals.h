@@ -16,6 +16,7 @@
 #include "daemon/proxy/channel/client_writer.h"
 #include "daemon/proxy/copies.h"
 #include "daemon/proxy/proxy_acks.h"
+#include "daemon/proxy/settle/resends.h"
 #include "daemon/proxy/settle/retries.h"
 
 namespace bellhop {
@@ -23,7 +24,8 @@ namespace bellhop {
 class Arrivals {
  public:
   Arrivals(SessionState& state, SessionHost& host, Channels& channels, ClientWriter& to_client,
-           ProxyAcks& proxy_acks, Copies& copies, RetryTopology& topology, Retries& retries)
+           ProxyAcks& proxy_acks, Copies& copies, RetryTopology& topology, Retries& retries,
+           const Resends& resends)
       : state_(state),
         host_(host),
         channels_(channels),
@@ -31,7 +33,8 @@ class Arrivals {
         proxy_acks_(proxy_acks),
         copies_(copies),
         topology_(topology),
-        retries_(retries) {}
+        retries_(retries),
+        resends_(resends) {}
 
   // Before on_header(), for a delivery that may have a plan header. True: it must wait for its step.
   bool awaits_step(Channel& channel) const;
@@ -71,6 +74,7 @@ class Arrivals {
   Copies& copies_;
   RetryTopology& topology_;
   Retries& retries_;
+  const Resends& resends_;
   std::optional<uint64_t> full_since_ms_;
   bool reads_on_ = false;
   std::list<Deferred> deferred_;

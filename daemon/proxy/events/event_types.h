@@ -30,7 +30,8 @@ struct FailureFate {
 
   bool is_uncounted() const {
     return outcome == FailureOutcome::retried &&
-           (retry == RetryReason::hop_refused || retry == RetryReason::redelivered);
+           (retry == RetryReason::hop_refused || retry == RetryReason::redelivered ||
+            retry == RetryReason::resent);
   }
   std::string_view shown_reason() const {
     return is_uncounted() && reason.empty() ? "its hop was refused" : std::string_view(reason);
@@ -178,6 +179,14 @@ struct FailureRequeued {
   const config::QueuePlan& plan;
   bool is_hop;
 };
+// A worker's own retry is not sent, so its input keeps the run.
+struct ResendDropped {
+  std::string_view reason;
+};
+// A reject has ended a run, and looked like a framework's own retry. Once for each queue.
+struct LikelyOwnRetry {
+  std::string_view value;  // for own_retries
+};
 // A publish to a ticket has no input.
 struct ReplyUnroutable {
   std::string_view reason;
@@ -194,6 +203,6 @@ using AnyEvent =
                  event::AckedWithoutHop, event::Rejected, event::Hopped, event::HopFailed, event::HopRefused,
                  event::Failed, event::FailureHeld, event::FailureRequeued, event::ReplyUnroutable,
                  event::DamagedHeader, event::PayloadNotCopied, event::ClaimArrived, event::UnknownLastStep,
-                 event::RejectNotKept>;
+                 event::RejectNotKept, event::ResendDropped, event::LikelyOwnRetry>;
 
 }  // namespace bellhop

@@ -272,6 +272,20 @@ void write_log(const MessageEvent& event, const event::FailureRequeued& requeued
                about_delivery(event), spdlog::level::err);
 }
 
+void write_log(const MessageEvent& event, const event::ResendDropped& resend) {
+  tell_trouble("resend dropped", subject_of(resend.reason),
+               "a worker's own retry is not sent, its input keeps the run",
+               about_delivery(event).add({"reason", resend.reason}));
+}
+
+void write_log(const MessageEvent& event, const event::LikelyOwnRetry& retry) {
+  log_warn(
+      "a reject failed a step for good, but the message may come back: if that is how its framework retries, "
+      "give the step `own_retries: " +
+          std::string(retry.value) + "`",
+      event.session.who({{"queue", event.message().queue}}));
+}
+
 void write_log(const MessageEvent& event, const event::ReplyUnroutable& reply) {
   const char* const text = reply.is_returned ? "a reply is returned" : "a reply is dropped";
   tell_trouble(text, std::string(reply.reason), text, about_publish(event).add({"reason", reply.reason}));

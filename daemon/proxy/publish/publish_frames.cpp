@@ -102,6 +102,8 @@ bool PublishFrames::on_header(Channel& channel, const proto::Frame& frame) {
   // A header that had to wait comes again.
   if (const auto ticket = ticket_of(in.publish, state_.config()); ticket && in.reply == nullptr)
     in.reply = replies_.begin(channel, *ticket);
+  if (in.reply == nullptr && state_.shared.held_runs.may_be_resend(frame.payload))
+    in.reply = replies_.begin_resend(channel);
   in.hop = in.publish.exchange == next_exchange || in.reply != nullptr;
   const config::Limits& limits = state_.config().limits;
   if (is_verdict_exchange(in.publish.exchange)) {

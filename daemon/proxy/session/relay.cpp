@@ -50,13 +50,14 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       topology_(state, host, private_channel_.get(), exchanges_),
       retries_(state, host, memory, channels_, copies_, topology_, exchanges_, republisher_, proxy_acks_,
                own_hops_),
-      replies_(state, host, memory, channels_, tracker_, closing_, hops_, retries_),
+      resends_(state, host, memory, channels_, tracker_, retries_, executor),
+      replies_(state, host, memory, channels_, tracker_, closing_, hops_, retries_, resends_),
       lost_workers_(state, host, channels_, topology_, retries_, proxy_acks_),
       hung_workers_(state, host, memory, channels_, retries_, closing_),
       settler_(state, to_broker_, proxy_acks_, tracker_, closing_, refusals_, topology_, retries_, replies_,
-               lost_workers_),
+               lost_workers_, resends_),
       handover_(tracker_, proxy_acks_, state.events),
-      arrivals_(state, host, channels_, to_client_, proxy_acks_, copies_, topology_, retries_),
+      arrivals_(state, host, channels_, to_client_, proxy_acks_, copies_, topology_, retries_, resends_),
       fetcher_(state, host, channels_, memory, slots_, executor),
       spill_(state, host, channels_, memory, closing_, executor),
       body_stream_(state, host, to_client_, client_outbox, executor),
@@ -89,6 +90,7 @@ void Relay::pump() {
   // A channel that ends gives transfers and memory back; a get that is answered frees what stands behind it.
   for (bool again = true; again;) {
     delivery_pump_.pump();
+    settler_.pump();
     replies_.pump();
     lost_workers_.pump();
     retries_.pump();
@@ -129,8 +131,8 @@ std::optional<uint64_t> Relay::tick() {
 
 bool Relay::is_settled() const {
   // What an alarm holds up on the second connection is requeued rather than keep a close waiting.
-  const bool awaits_copies =
-      host_.now_ms() < copies_awaited_until_ms_ && (parker_.is_parking() || !retries_.is_settled());
+  const bool awaits_copies = host_.now_ms() < copies_awaited_until_ms_ &&
+                             (parker_.is_parking() || !retries_.is_settled() || !resends_.is_idle());
   return publish_pump_.is_idle() && (state_.client_gone || !closing_.has_untold()) && !awaits_copies &&
          failed_payloads_.is_idle() && !parker_.is_parking_forgotten() &&
          (private_channel_ == nullptr || private_channel_->is_idle());

@@ -144,6 +144,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   OwnHops own_hops_;
   RetryTopology topology_;
   Retries retries_;
+  Resends resends_;
   Replies replies_;
   LostWorkers lost_workers_;
   HungWorkers hung_workers_;

@@ -78,6 +78,15 @@ Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input
     disposal.retry = failure.cause;
     is_written = put_retry(frames, on, attempt, *delay_ms, attempt.number + (disposal.is_uncounted() ? 0 : 1),
                            failure.reason, wait_facts_of(state, input, failure, *delay_ms));
+  } else if (failure.verdict == Verdict::resend) {
+    disposal.outcome = FailureOutcome::retried;
+    disposal.to = failure.resend->to;
+    disposal.reason = "resent by its worker";
+    disposal.retry = failure.cause;
+    const bool is_withheld = input.plan->payload == config::PayloadMode::none;
+    if (put_resend(frames, on, attempt, *failure.resend, is_withheld ? &original.body : nullptr,
+                   state.is_translated))
+      return disposal;
   } else if (failure.verdict == Verdict::park) {
     disposal.outcome = FailureOutcome::parked;
     disposal.to = {"", parked_queue_of(attempt.queue, state.exclusive_queues.contains(attempt.queue))};

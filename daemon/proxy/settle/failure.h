@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "daemon/pipeline/next_stop.h"
+#include "daemon/pipeline/resend.h"
 #include "daemon/proxy/events/event_types.h"
 
 namespace bellhop {
@@ -20,6 +21,7 @@ enum class Verdict : uint8_t {
   dead_letter,  // the same after a refused hop: the step is done, so no undo starts
   expire,       // a retry that would come, or has come, after the message's expiration
   park,         // a reject at a last step that the configuration lacks
+  resend,       // the worker's own retry
 };
 
 struct Failure {
@@ -29,6 +31,7 @@ struct Failure {
   // If set, it is called once the input is settled, unless the channel has ended.
   std::function<void(Channel& channel, FailureOutcome outcome)> done = {};
   bool marks_suspect = false;
+  std::shared_ptr<Resend> resend = {};
 };
 
 // Sends a delivery to the back of its queue at no cost, where the broker counts its deliveries anew.

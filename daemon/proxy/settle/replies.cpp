@@ -38,9 +38,25 @@ std::optional<Ticket> ticket_of(const proto::Publish& publish, const config::Con
   return {};
 }
 
-std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& ticket) {
+std::shared_ptr<Reply> Replies::new_reply() {
   if (ends_ == nullptr) ends_ = std::make_shared<std::vector<ReplyEnd>>();
-  auto reply = std::make_shared<Reply>(ends_);
+  return std::make_shared<Reply>(ends_);
+}
+
+std::shared_ptr<Reply> Replies::begin_resend(const Channel& channel) {
+  const proto::Publish& publish = channel.in.publish;
+  if (channel.tx || is_virtual_exchange(publish.exchange)) return nullptr;
+  auto resend = state_.shared.held_runs.begin_resend(publish.exchange, publish.routing_key,
+                                                     channel.in.content, state_.vhost);
+  if (resend == nullptr) return nullptr;
+  auto reply = new_reply();
+  reply->pipeline = resend->pipeline;
+  reply->resend = std::move(resend);
+  return reply;
+}
+
+std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& ticket) {
+  auto reply = new_reply();
   reply->drops_body = !channel.in.publish.mandatory;
   Channel* const issuer = channels_.find(ticket.channel);
   if (issuer == nullptr || issuer->ticket_stem != ticket.stem) {
@@ -77,6 +93,7 @@ std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& tick
 }
 
 void Replies::release(Channel& channel, PublishJob& job) {
+  if (job.reply->resend != nullptr) return resends_.release(channel, job);
   const std::shared_ptr<Reply> reply = std::move(job.reply);
   if (channel.tx && reply->unroutable.empty()) {
     return closing_.close(channel, proto::reply::not_implemented,

@@ -15,6 +15,7 @@
 #include "daemon/pipeline/reply.h"
 #include "daemon/proxy/channel/reply.h"
 #include "daemon/proxy/settle/hops.h"
+#include "daemon/proxy/settle/resends.h"
 #include "daemon/proxy/settle/retries.h"
 
 namespace bellhop {
@@ -25,7 +26,7 @@ std::optional<Ticket> ticket_of(const proto::Publish& publish, const config::Con
 class Replies {
  public:
   Replies(const SessionState& state, SessionHost& host, SessionMemory& memory, Channels& channels,
-          PublishTracker& tracker, Closing& closing, Hops& hops, Retries& retries)
+          PublishTracker& tracker, Closing& closing, Hops& hops, Retries& retries, Resends& resends)
       : state_(state),
         host_(host),
         memory_(memory),
@@ -33,10 +34,13 @@ class Replies {
         tracker_(tracker),
         closing_(closing),
         hops_(hops),
-        retries_(retries) {}
+        retries_(retries),
+        resends_(resends) {}
 
   // The content header of a publish to `ticket` has come on the channel.
   std::shared_ptr<Reply> begin(const Channel& channel, const Ticket& ticket);
+  // The same for any other publish. Null: it is not the worker's own retry (resends.h).
+  std::shared_ptr<Reply> begin_resend(const Channel& channel);
   // The reply's turn in its channel's order. Takes what it needs out of the job.
   void release(Channel& channel, PublishJob& job);
   // The worker has acknowledged the input before it replied. Takes the tag.
@@ -57,6 +61,7 @@ class Replies {
   };
   using AwaitedByTag = std::map<std::pair<uint64_t, uint64_t>, Awaited>;  // by generation and tag
 
+  std::shared_ptr<Reply> new_reply();
   void on_end(const ReplyEnd& end);
   AwaitedByTag::iterator give_up(AwaitedByTag::iterator awaited);
 
@@ -68,6 +73,7 @@ class Replies {
   Closing& closing_;
   Hops& hops_;
   Retries& retries_;
+  Resends& resends_;
   Reply::Ends ends_;  // null before the first reply
   AwaitedByTag awaited_;
   uint64_t next_check_ms_ = UINT64_MAX;  // at `awaited_`

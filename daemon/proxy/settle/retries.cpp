@@ -64,6 +64,7 @@ void Retries::take(Channel& channel, const Input& input, Failure failure) {
   complete(channel, input, failure);
   const auto delay_ms = delay_of(input, failure);
   const Target target = delay_ms                        ? Target::wait
+                        : failure.resend != nullptr     ? Target::resend
                         : is_rejection(failure.verdict) ? Target::rejected
                                                         : Target::end;
   add(channel, input, lane_of(input.plan->queue, target, delay_ms.value_or(0)),
@@ -75,6 +76,13 @@ void Retries::take_hop(Channel& channel, const Input& input, std::shared_ptr<Rep
       {.is_hop = true, .reply = std::move(reply)});
 }
 
+void Retries::take_refused_resend(Channel& channel, const Input& input, const std::string& why) {
+  state_.events.report(event::ResendDropped{why}, input);
+  host_.wake_within(0);
+  if (topology_.has_retries(*input.plan)) return take(channel, input, {.reason = "resend refused: " + why});
+  take(channel, input, {.cause = RetryReason::hop_refused});  // requeued after a pause
+}
+
 void Retries::add(Channel& channel, const Input& input, Lane& lane, Batch task) {
   BELLHOP_ASSERT(input.copy, "a delivery that is republished has a copy");
   if (channel.tags.owner(input.tag) != TagWindow::Owner::bellhop)
@@ -83,7 +91,7 @@ void Retries::add(Channel& channel, const Input& input, Lane& lane, Batch task) 
   clear_suspicion(state_.shared, input);
   const auto is_bare = [](const Batch& each) {
     return each.failure.reason.empty() && !each.failure.marks_suspect && !each.failure.done &&
-           each.reply == nullptr;
+           each.failure.resend == nullptr && each.reply == nullptr;
   };
   std::shared_ptr<Batch> batch = lane.entries.empty() ? nullptr : lane.entries.back().batch;
   if (batch == nullptr || batch->generation != channel.generation || !is_bare(task) || !is_bare(*batch) ||
@@ -171,7 +179,7 @@ const Input* Retries::input_of(const Entry& entry) {
 
 bool Retries::prepare(const Input& input, const Failure& failure) {
   const config::QueuePlan& plan = *input.plan;
-  if (failure.verdict == Verdict::park) return true;
+  if (failure.verdict == Verdict::park || failure.verdict == Verdict::resend) return true;
   topology_.on_failure(plan.queue);
   if (failure.verdict == Verdict::retry) {
     if (!topology_.prepare_return(plan, input.consumer == 0)) return false;
@@ -214,6 +222,8 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
                           exchanges_.missing(), rejects_of(*sending->input.plan));
   sending->attempt = std::move(original.value().attempt);
   if (!disposal) return set_aside(*sending, disposal.error());
+  if (entry.batch->failure.verdict == Verdict::reject)
+    advise_own_retries(sending->input, disposal.value().outcome);
   if (disposal.value().outcome == FailureOutcome::rejected) {
     end(*sending);
     return pass_on(entry, FailureOutcome::rejected);
@@ -224,10 +234,11 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
         "the broker allows one channel a connection, and the copy needs a second: raise its channel_max");
   }
   sending->disposal = std::move(disposal.value());
-  const auto header = proto::decode_content_header(sending->attempt.header);
+  const auto header = proto::decode_content_header(header_in(frames));
   Republisher::Message message{sending->disposal.to, std::string(header.value().text(proto::message_id)),
                                std::move(frames)};
-  message.is_copy = true;
+  message.is_own = entry.batch->failure.resend != nullptr;
+  message.is_copy = !message.is_own;
   message.rejects_input = sending->disposal.passes_reject;
   message.declares_queue = sending->disposal.outcome == FailureOutcome::parked;
   if (sending->disposal.delay_ms != 0) {
@@ -260,10 +271,13 @@ void Retries::on_answer(Sending& sending, Channel* channel, const Republisher::O
     on_confirmed(sending);
     if (sending.disposal.delay_ms == 0) report_confirmed(sending);
     const Batch& batch = *sending.entry.batch;
+    if (batch.failure.resend != nullptr) batch.failure.resend->is_confirmed = true;
     if (channel != nullptr && batch.failure.done) batch.failure.done(*channel, sending.disposal.outcome);
     return;
   }
   const std::string place = place_of(outcome.to);
+  if (sending.entry.batch->failure.resend != nullptr)
+    return on_refused_resend(sending, place + " did not take it: " + outcome.text);
   if (outcome.kind == Kind::nacked) {
     if (wait_for_queue_start(sending)) return;
     if (lane.is_held()) republisher_.renew_channel();
@@ -294,6 +308,24 @@ void Retries::on_answer(Sending& sending, Channel* channel, const Republisher::O
   }
   on_refused(sending, place + " did not take the copy: " + outcome.text +
                           (refusal.empty() ? "" : "; bellhop cannot declare what is missing: " + refusal));
+}
+
+void Retries::on_refused_resend(Sending& sending, const std::string& why) {
+  end(sending);
+  const Input* const input = input_of(sending.entry);
+  if (input == nullptr) return pass_on(sending.entry, FailureOutcome::requeued);
+  take_refused_resend(*channels_.find(sending.entry.batch->channel), *input, why);
+}
+
+void Retries::advise_own_retries(const Input& input, FailureOutcome outcome) const {
+  const config::QueuePlan& plan = *input.plan;
+  if (input.run == nullptr || !plan.habits.retry_exchanges.empty() || plan.habits.retries_by_dead_letter)
+    return;
+  const bool was_copied = input.run->hold.was_copied();
+  const bool is_likely =
+      was_copied || (outcome == FailureOutcome::undone && topology_.has_dead_letter_exchange(plan.queue));
+  if (is_likely && state_.shared.retrying_steps.add(std::hash<std::string>{}(plan.queue)))
+    state_.events.report(event::LikelyOwnRetry{was_copied ? "{ exchanges: [NAME] }" : "dead_letter"}, input);
 }
 
 void Retries::on_confirmed(Sending& sending) {
@@ -385,6 +417,7 @@ bool Retries::wait_for_queue_start(Sending& sending) {
 }
 
 void Retries::set_aside(Sending& sending, const std::string& why) {
+  if (sending.entry.batch->failure.resend != nullptr) return on_refused_resend(sending, why);
   Lane& unwritable = lane_of(sending.lane->queue, Target::unwritable, 0);
   std::exchange(sending.lane, &unwritable)->sending--;
   unwritable.sending++;

@@ -54,6 +54,8 @@ class Retries {
   void take(Channel& channel, const Input& input, Failure failure);
   // The same for an input whose step is done: it is sent on, or `reply` is if there is one.
   void take_hop(Channel& channel, const Input& input, std::shared_ptr<Reply> reply);
+  // The same for an input whose worker's own retry cannot be sent.
+  void take_refused_resend(Channel& channel, const Input& input, const std::string& why);
   void pump();
 
   // Nothing is under way but what is held.
@@ -77,7 +79,7 @@ class Retries {
     bool is_reported = false;  // a copy is sent again if its wait queue has vanished
   };
   // rejected: may go to the broker after all. unwritable: the fault is the message's, wherever it goes.
-  enum class Target : uint8_t { wait, end, rejected, unwritable, hop };
+  enum class Target : uint8_t { wait, end, rejected, unwritable, hop, resend };
   struct Lane {
     std::string queue;
     std::deque<Entry> entries;
@@ -97,6 +99,8 @@ class Retries {
   void complete(const Channel& channel, const Input& input, Failure& failure);
   bool prepare(const Input& input, const Failure& failure);
   RejectsGo rejects_of(const config::QueuePlan& plan) const;
+  void advise_own_retries(const Input& input, FailureOutcome outcome) const;
+  void on_refused_resend(Sending& sending, const std::string& why);
   void on_loaded(const std::shared_ptr<Sending>& sending, Result<Original> original);
   void on_answer(Sending& sending, Channel* channel, const Republisher::Outcome& outcome);
   void on_hop_answer(Sending& sending, Channel* channel, const Republisher::Outcome& outcome);

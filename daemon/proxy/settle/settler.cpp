@@ -53,7 +53,12 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
     settle.delivery_tag = others.back();
   }
   if (!channel.inputs.empty() && !channel.tx) {
+    using Said = Resends::Said;
+    const Said said = number == method::basic_ack ? Said::ack : settle.requeue ? Said::requeue : Said::reject;
     const auto left = take_tags(channel.tags, settle, [&](uint64_t tag) {
+      if (const Input* const input = channel.inputs.find(tag);
+          input != nullptr && resends_.defers(channel, *input, said))
+        return true;
       return number == method::basic_ack
                  ? take_acked(channel, tag)
                  : take_nacked(channel, tag, settle.requeue, number == method::basic_reject);
@@ -91,6 +96,20 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
     }
   }
   return false;
+}
+
+void Settler::pump() {
+  while (const auto due = resends_.take_due()) {
+    Channel& channel = *due->channel;
+    Buffer raw;
+    if (due->said == Resends::Said::ack) {
+      proto::put_ack(raw, channel.id, due->tag, false);
+    } else {
+      proto::put_nack(raw, channel.id, due->tag, false, due->said == Resends::Said::requeue);
+    }
+    const proto::Frame frame = proto::whole_frame(raw);
+    if (on_settle(channel, frame, proto::method_number(frame.payload))) put(to_broker_.own(channel), raw);
+  }
 }
 
 // The worker acknowledges. True: that completes its step, or a reply will, and bellhop has taken the tag.

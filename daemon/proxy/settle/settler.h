@@ -12,6 +12,9 @@
 //     ├─refused─────────────────────►│
 //     └─confirmed────────────────────│──────────────────────────────► acknowledged
 //                                    │
+//   awaits a resend ◄─ack, reject────┤  (resends.h)
+//     ├─none came───────────────────►│
+//     ▼ one came: to a lane          │
 //   awaits its reply ◄─ack, reply────┤  (replies.h)
 //     ├─its client is gone──────────►│
 //     │                              │
@@ -39,7 +42,7 @@ class Settler {
  public:
   Settler(const SessionState& state, BrokerWriter& to_broker, ProxyAcks& proxy_acks, PublishTracker& tracker,
           Closing& closing, PublishRefusals& refusals, RetryTopology& topology, Retries& retries,
-          Replies& replies, LostWorkers& lost_workers)
+          Replies& replies, LostWorkers& lost_workers, Resends& resends)
       : state_(state),
         to_broker_(to_broker),
         proxy_acks_(proxy_acks),
@@ -49,7 +52,8 @@ class Settler {
         topology_(topology),
         retries_(retries),
         replies_(replies),
-        lost_workers_(lost_workers) {}
+        lost_workers_(lost_workers),
+        resends_(resends) {}
 
   // The turn of an ack, nack or reject in its channel's order. True: relay the frame as it is.
   bool on_settle(Channel& channel, const proto::Frame& frame, uint32_t number);
@@ -59,6 +63,8 @@ class Settler {
   void on_cancel(Channel& channel, uint32_t consumer) { lost_workers_.on_cancel(channel, consumer); }
   // Gives a delivery of the client's back to the broker, and counts no attempt.
   void requeue(Channel& channel, uint64_t tag);
+  // Carries out the settlements that have waited for a resend in vain. Once a turn.
+  void pump();
 
  private:
   bool take_acked(Channel& channel, uint64_t tag);
@@ -77,6 +83,7 @@ class Settler {
   Retries& retries_;
   Replies& replies_;
   LostWorkers& lost_workers_;
+  Resends& resends_;
 };
 
 }  // namespace bellhop

@@ -16,7 +16,8 @@ constexpr std::array event_names{"Published",        "PublishRefused",  "Unrouta
                                  "NotParked",        "Answered",        "AckedWithoutHop", "Rejected",
                                  "Hopped",           "HopFailed",       "HopRefused",      "Failed",
                                  "FailureHeld",      "FailureRequeued", "ReplyUnroutable", "DamagedHeader",
-                                 "PayloadNotCopied", "ClaimArrived",    "UnknownLastStep", "RejectNotKept"};
+                                 "PayloadNotCopied", "ClaimArrived",    "UnknownLastStep", "RejectNotKept",
+                                 "ResendDropped",    "LikelyOwnRetry"};
 static_assert(event_names.size() == std::variant_size_v<AnyEvent>);
 
 // A listener of the test's own.
