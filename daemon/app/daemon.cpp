@@ -23,6 +23,7 @@ namespace {
 
 // The end of drain_timeout is kept for closing the remaining sessions and the stores.
 constexpr uint64_t last_closes_ms_max = 2000;
+constexpr uint64_t leases_check_ms = 20;
 const uint64_t housekeeping_ms = fixed_wait_ms("housekeeping", 5000);
 constexpr unsigned trims_after_shrinking = 2;  // threads that have just ended give some back only later
 constexpr std::chrono::milliseconds last_wait{1000};
@@ -70,6 +71,7 @@ Daemon::~Daemon() {
   if (mailbox_ != nullptr) mailbox_->close();
   notices_.close();
   drain_timer_.close();
+  leases_timer_.close();
   housekeeping_timer_.close();
   uv_run(&loop_, UV_RUN_DEFAULT);  // libuv lets go of their handles
   uv_loop_close(&loop_);
@@ -289,14 +291,26 @@ void Daemon::drain() {
   enter(State::draining);
   const uint64_t timeout_ms = shared_.current.get()->config->limits.drain_timeout_ms;
   log_info("draining", {{"sessions", sessions_->size()}, {"drain_timeout_ms", timeout_ms}});
-  listener_->close();
-  reception_->drain();
   drain_deadline_ms_ = uv_now(&loop_) + timeout_ms;
   notices_.stopping(timeout_ms);
   const uint64_t last_closes_ms = std::min(last_closes_ms_max, timeout_ms / 2);
+  reception_->drain(timeout_ms - last_closes_ms);
+  // An HTTP worker settles its lease on a new connection.
+  const auto stop_unless_leased = [this] {
+    if (reception_->http_workers().counts().empty()) stop_listening();
+  };
+  leases_timer_ = Timer(&loop_, stop_unless_leased);
+  leases_timer_.start(leases_check_ms, leases_check_ms);
+  stop_unless_leased();
   drain_timer_ = Timer(&loop_, [this] { close_remaining_sessions(); });
   drain_timer_.start(timeout_ms - last_closes_ms);
   sessions_->drain([this] { close_stores(); });
+}
+
+void Daemon::stop_listening() {
+  leases_timer_.stop();
+  listener_->close();
+  reception_->close();
 }
 
 void Daemon::close_remaining_sessions() {
@@ -313,6 +327,7 @@ void Daemon::close_remaining_sessions() {
 // waited for by another thread, while this one keeps the time and hears signals.
 void Daemon::close_stores() {
   enter(State::closing_stores);
+  stop_listening();
   housekeeping_timer_.stop();  // it begins retirements
   const uint64_t left_ms = drain_left_ms();
   const auto close = [this, left_ms] {

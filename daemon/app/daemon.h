@@ -77,6 +77,7 @@ class Daemon {
   void close_remaining_sessions();
   void close_stores();
   void finish();
+  void stop_listening();
   void drain_timed_out();
   void stop_now();
   // Any thread.
@@ -94,7 +95,7 @@ class Daemon {
   ReloadState reload_;
   std::atomic<State> state_{State::starting};
   uv_loop_t loop_{};
-  Timer drain_timer_, housekeeping_timer_;
+  Timer drain_timer_, leases_timer_, housekeeping_timer_;
   bool loop_open_ = false;
   uint64_t drain_deadline_ms_ = 0;  // the loop's time
   unsigned trims_due_ = 0;

@@ -59,9 +59,8 @@ void Reception::accept_http(Accepted accepted) {
     sessions_.accept(std::move(accepted));  // which says that HTTP is not served
 }
 
-void Reception::drain() {
-  greeter_.close();
-  http_.drain();
+void Reception::drain(uint64_t within_ms) {
+  http_.drain(within_ms);
 }
 
 }  // namespace bellhop

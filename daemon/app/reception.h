@@ -21,8 +21,10 @@ class Reception {
             std::shared_ptr<Mailbox> mailbox, Sessions& sessions);
 
   void accept(Accepted accepted);
-  // Nobody new comes; HTTP requests under way get their answers.
-  void drain();
+  // From now on it serves only HTTP, so that leases can be settled within this time.
+  void drain(uint64_t within_ms);
+  // Closes the connections that have not said anything yet.
+  void close() { greeter_.close(); }
   const HttpWorkers& http_workers() const { return http_.workers(); }
 
  private:

@@ -69,6 +69,8 @@ std::vector<Fact> facts_of(const HeldMessage& message, Bytes fields) {
     facts.push_back({"Bellhop-Attempt", "attempt", rule->attempt});
     facts.push_back({"Bellhop-Attempts-Max", "attempts_max", rule->attempts_max});
   }
+  if (rule && rule->timeout_ms != 0)
+    facts.push_back({"Bellhop-Timeout-Ms", "timeout_ms", int64_t{rule->timeout_ms}});
   if (rule) facts.push_back({"Bellhop-On-Fail", "on_fail", rule->starts_undo ? "undo" : "dead-letter"});
   if (rule && rule->payload != config::PayloadMode::change)
     facts.push_back({"Bellhop-Payload", "payload", config::show_payload_mode(rule->payload)});

@@ -52,13 +52,13 @@ class HttpDoor::Inside {
     pool_->set_limits(peer.config->limits.channels_per_session, connections_max);
     server_->accept(std::move(fd), std::move(peer), connections_max);
   }
-  void drain() {
-    endpoints_->drain();
+  void drain(uint64_t within_ms) {
+    endpoints_->drain(within_ms);
     server_->drain();
   }
   void stop() {
     server_->stop();
-    endpoints_->drain();
+    endpoints_->drain(0);
     pool_->close();
     pool_->flush();
     alarms_->close();
@@ -155,8 +155,9 @@ void HttpDoor::accept(Accepted accepted) {
       [inside = inside_.get(), fd, peer = std::move(peer)] { inside->accept(std::move(*fd), peer); });
 }
 
-void HttpDoor::drain() {
-  if (thread_.joinable()) inside_->mailbox().post([inside = inside_.get()] { inside->drain(); });
+void HttpDoor::drain(uint64_t within_ms) {
+  if (thread_.joinable())
+    inside_->mailbox().post([inside = inside_.get(), within_ms] { inside->drain(within_ms); });
 }
 
 }  // namespace bellhop

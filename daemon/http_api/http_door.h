@@ -32,8 +32,8 @@ class HttpDoor {
   HttpDoor& operator=(const HttpDoor&) = delete;
 
   void accept(Accepted accepted);
-  // What is under way gets its answer, and new requests get 503. Leases go back to their queues.
-  void drain();
+  // What is under way gets its answer, and new requests get 503. Leases can be settled for so long.
+  void drain(uint64_t within_ms);
   // Any thread may ask them.
   const HttpWorkers& workers() const { return workers_; }
 

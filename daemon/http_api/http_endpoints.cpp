@@ -78,10 +78,11 @@ const config::Config& HttpEndpoints::config() {
   return *snapshot_->config;
 }
 
-void HttpEndpoints::drain() {
+void HttpEndpoints::drain(uint64_t within_ms) {
   is_draining_ = true;
   receiver_.drain();
-  leases_.drain();
+  leases_.drain(within_ms);
+  if (within_ms == 0) leases_.give_all_back();
   publisher_.close();
 }
 

@@ -25,8 +25,8 @@ class HttpEndpoints {
 
   // The door's thread. Answers the call, or gives it its work.
   void handle(Call& call);
-  // New requests get 503, and messages that no request is settling go back. Again is harmless.
-  void drain();
+  // Publishes and receives get 503, and leases have so long to be settled. Again is harmless.
+  void drain(uint64_t within_ms);
   size_t lease_count() const { return leases_.size(); }
   size_t receives_waiting() const { return receiver_.waiting(); }
 

@@ -62,7 +62,10 @@ void LeaseRequests::handle(Call& call, const std::string& id, const std::string&
     const auto wished = config::parse_time_ms(target.asked("lease", "60s"));
     if (!wished) return call.answer(problem(400, "?lease: " + wished.error()));
     const uint64_t left_ms = lease->extend(wished.value(), limits.lease_ms_max);
-    return call.answer({204, {{"Bellhop-Lease-Ms", std::to_string(left_ms)}}});
+    Answer answer{204, {{"Bellhop-Lease-Ms", std::to_string(left_ms)}}};
+    if (const auto drain_ms = leases_.drain_left_ms())
+      answer.headers.push_back({"Bellhop-Drain-Ms", std::to_string(*drain_ms)});
+    return call.answer(std::move(answer));
   }
   if (lease->is_busy()) return call.answer(answer_of_busy_lease());
   if (action == "next") return next(call, *lease, std::string(target.asked("pipeline", "")), limits);

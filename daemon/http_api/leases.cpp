@@ -68,7 +68,7 @@ std::string Leases::new_id() {
 
 void Leases::keep(std::string id, std::unique_ptr<HeldMessage> message, uint64_t lease_ms,
                   std::unique_ptr<HttpWorkers::Entry> worker) {
-  if (is_draining_ || message->state() != HeldMessage::State::held) return;
+  if (message->state() != HeldMessage::State::held) return;
   auto lease = std::make_unique<Lease>(*this, id, std::move(message), lease_ms, std::move(worker));
   leases_.emplace(std::move(id), std::move(lease));
 }
@@ -83,8 +83,12 @@ void Leases::give_back(const std::string& id) {
   if (lease != nullptr && !lease->is_busy()) end(id);
 }
 
-void Leases::drain() {
-  is_draining_ = true;
+std::optional<uint64_t> Leases::drain_left_ms() const {
+  if (!drain_ends_ms_) return {};
+  return *drain_ends_ms_ - std::min(*drain_ends_ms_, alarms_.now_ms());
+}
+
+void Leases::give_all_back() {
   std::erase_if(leases_, [](const auto& each) { return !each.second->is_busy(); });
 }
 

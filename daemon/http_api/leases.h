@@ -61,14 +61,17 @@ class Leases {
   void end(const std::string& id) { leases_.erase(id); }
   // The same, but for one that an operation is at: somebody has its id.
   void give_back(const std::string& id);
-  // All that no operation is at. From now on none is kept.
-  void drain();
+  // The sessions will be closed in so long, and their leases end with them.
+  void drain(uint64_t within_ms) { drain_ends_ms_ = alarms_.now_ms() + within_ms; }
+  std::optional<uint64_t> drain_left_ms() const;
+  // Ends all that no operation is at.
+  void give_all_back();
   size_t size() const { return leases_.size(); }
 
  private:
   Alarms& alarms_;
   std::map<std::string, std::unique_ptr<Lease>> leases_;
-  bool is_draining_ = false;
+  std::optional<uint64_t> drain_ends_ms_;
 };
 
 }  // namespace bellhop

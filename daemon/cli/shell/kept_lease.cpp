@@ -1,8 +1,11 @@
 #include "daemon/cli/shell/kept_lease.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdlib>
 #include <utility>
+#include "daemon/cli/admin_client.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -10,7 +13,8 @@ using std::chrono::milliseconds;
 
 namespace {
 
-constexpr milliseconds retry_pause{200}, time_to_settle{5000}, wait_max{60'000};
+constexpr milliseconds retry_pause{200}, time_to_settle{5000}, wait_max{60'000}, pause_max{1000},
+    time_to_stop{300};
 
 }  // namespace
 
@@ -24,20 +28,25 @@ KeptLease::KeptLease(std::string socket, const std::string& id, uint64_t lease_m
 KeptLease::State KeptLease::keep() {
   const auto now = Clock::now();
   if (now < due_) return State::held;
-  if (is_last_) return State::running_out;
+  if (now >= drained_) return State::lost;
+  if (now >= runs_out_) return State::running_out;
   if (now >= ends_) return State::lost;
   const DoorAnswer answer =
       ask({.target = "/extend?lease=" + std::to_string(lease_.count()) + "ms",
            .within_ms = static_cast<uint64_t>(std::chrono::ceil<milliseconds>(ends_ - now).count())});
   if (answer.status == 410) return State::lost;
   if (answer.status != 204) {
+    if (const int error = try_to_connect(socket_); error == ENOENT || error == ECONNREFUSED)
+      return State::lost;
     due_ = now + retry_pause;
     return State::held;
   }
   const milliseconds granted{std::strtoll(answer.header("bellhop-lease-ms").c_str(), nullptr, 10)};
   ends_ = now + granted;
-  is_last_ = granted < lease_;
-  due_ = is_last_ ? ends_ - std::min(granted / 2, time_to_settle) : now + granted / 3;
+  if (granted < lease_) runs_out_ = std::min(runs_out_, ends_ - std::min(granted / 2, time_to_settle));
+  if (const auto drain_ms = whole_number<int64_t>(answer.header("bellhop-drain-ms")))
+    drained_ = now + milliseconds(*drain_ms) - time_to_stop;
+  due_ = std::min({now + std::min(lease_ / 3, pause_max), runs_out_, drained_});
   return State::held;
 }
 

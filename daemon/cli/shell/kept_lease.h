@@ -1,4 +1,5 @@
-// KeptLease: the client's side of a lease. It extends the lease each time a third of it is over.
+// KeptLease: the client's side of a lease. It extends the lease every second, or when a third of it is over,
+// and so also learns that bellhop drains or has gone.
 #pragma once
 
 #include <chrono>
@@ -13,7 +14,7 @@ class KeptLease {
   enum class State : uint8_t {
     held,
     running_out,  // http.lease_max is near: there is just time to settle
-    lost          // the message is back in its queue
+    lost          // the message is back in its queue, or is about to be
   };
 
   KeptLease(std::string socket, const std::string& id, uint64_t lease_ms);
@@ -30,7 +31,7 @@ class KeptLease {
   const std::string socket_, path_;
   const std::chrono::milliseconds lease_;
   Clock::time_point due_, ends_;
-  bool is_last_ = false;  // bellhop extends it no more
+  Clock::time_point runs_out_ = Clock::time_point::max(), drained_ = Clock::time_point::max();
 };
 
 }  // namespace bellhop

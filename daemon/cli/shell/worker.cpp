@@ -44,8 +44,9 @@ struct Verdict {
     put_back,  // nothing is wrong with the message, so this is no attempt
     not_sent,  // bellhop refused the result for now
     retry,
-    crash,  // a retry if the queue has retries, else a failure
-    fail,   // the command has failed for good
+    crash,    // a retry if the queue has retries, else a failure
+    timeout,  // the step's: likewise, but never a park
+    fail,     // the command has failed for good
     park,
     give_up,  // put back, and end the worker
   };
@@ -65,6 +66,12 @@ struct Output {
 uint64_t result_bytes_max_of(const DoorAnswer& message) {
   const std::string said = message.header("bellhop-result-bytes-max");
   return said.empty() ? config::Limits{}.message_bytes : std::strtoull(said.c_str(), nullptr, 10);
+}
+
+// A little short, so that the command is dead when bellhop takes the message away.
+uint64_t step_timeout_ms_of(const DoorAnswer& message) {
+  const uint64_t timeout_ms = whole_number<uint64_t>(message.header("bellhop-timeout-ms")).value_or(0);
+  return timeout_ms - std::min<uint64_t>(timeout_ms / 10, 1000);
 }
 
 // A `timeout_ms` of 0 never runs out.
@@ -180,7 +187,9 @@ class Worker {
   const WorkOptions& options_;
   const size_t index_;
   bool has_turn_ = false;
-  std::string advice_;  // what to add to the configuration, if that is why it gives up
+  Clock::time_point received_at_;
+  uint64_t step_timeout_ms_ = 0;  // from then on; 0: none
+  std::string advice_;            // what to add to the configuration, if that is why it gives up
 };
 
 void Worker::run() {
@@ -216,6 +225,8 @@ Verdict Worker::take_one() {
     return {Kind::put_back, "cannot receive, will retry: " + message.problem};
   }
   has_turn_ = false;
+  received_at_ = Clock::now();
+  step_timeout_ms_ = step_timeout_ms_of(message);
   KeptLease lease(socket_, id, options_.lease_ms);
   Verdict verdict = settle(handle(message, lease, payload_fd), message, lease, payload_fd);
   if (options_.prints_json)
@@ -226,9 +237,11 @@ Verdict Worker::take_one() {
 // Carries a verdict out. Returns what it did; `put_back` if the message may come again at once.
 Verdict Worker::settle(Verdict verdict, const DoorAnswer& message, KeptLease& lease, int payload_fd) {
   if (verdict.kind == Kind::done) return verdict;
-  if (verdict.kind == Kind::crash) verdict.kind = message.has_retries() ? Kind::retry : Kind::fail;
+  const bool may_fail = verdict.kind == Kind::timeout || message.header("bellhop-on-fail") == "undo";
+  if (verdict.kind == Kind::crash || verdict.kind == Kind::timeout)
+    verdict.kind = message.has_retries() ? Kind::retry : Kind::fail;
   const bool retries = verdict.kind == Kind::retry && message.has_retries();
-  if (retries || (verdict.kind == Kind::fail && message.header("bellhop-on-fail") == "undo")) {
+  if (retries || (verdict.kind == Kind::fail && may_fail)) {
     const std::string action = retries ? "retry" : "fail";
     const DoorAnswer answer =
         lease.ask({.target = "/" + action + "?reason=" + proto::percent_encoded(verdict.why),
@@ -343,12 +356,15 @@ Verdict Worker::run_command(std::vector<std::string> environment, KeptLease& lea
     if (left_ms == 0)
       return {Kind::crash,
               with_errors("killed at --timeout " + config::show_time(options_.timeout_ms), child)};
+    const uint64_t step_left_ms = time_left_ms(received_at_, step_timeout_ms_);
+    if (step_left_ms == 0) return {Kind::timeout, "timeout"};
     const KeptLease::State state = lease.keep();
     if (state == KeptLease::State::lost)
       return {Kind::put_back, "the lease is lost, so the command was killed"};
     if (state == KeptLease::State::running_out)
       return {Kind::fail, with_errors("killed at http.lease_max", child)};
-    const auto wait_ms = static_cast<int>(std::min(left_ms, static_cast<uint64_t>(lease.due_in_ms())));
+    const auto wait_ms =
+        static_cast<int>(std::min({left_ms, step_left_ms, static_cast<uint64_t>(lease.due_in_ms())}));
     if (const auto passed = child.pump(shared_.signals.fds(index_), wait_ms); !passed)
       return {Kind::give_up, "cannot write the command's output: " + passed.error()};
   }

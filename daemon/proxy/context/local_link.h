@@ -69,6 +69,7 @@ struct GetRule {
   bool starts_undo = false;   // if it fails for good
   bool is_undo_step = false;
   config::Advance advance = config::Advance::publish;
+  uint32_t timeout_ms = 0;  // 0: none
 
   bool has_retries() const { return attempts_max > 1; }
 };

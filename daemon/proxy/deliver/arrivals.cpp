@@ -116,7 +116,8 @@ GetRule rule_of_get(const DeliveryAssembly& out, const Attempt& attempt,
           attempt.last_reason,
           !undo || undo.value().has_value(),
           plan.is_undo_step,
-          plan.advance};
+          plan.advance,
+          plan.timeout_ms};
 }
 
 // A slip does not name its pipeline, and may have steps that were removed since. So it counts as this one's

@@ -25,9 +25,8 @@ void Sessions::accept(Accepted accepted, Make make_session) {
   const auto snapshot = shared_.current.get();
   const config::Limits& limits = snapshot->config->limits;
   std::string refusal, limit;
-  if (accepted.local != nullptr) {
-    if (draining_) return;  // its other end sees that
-  } else if (is_full(served_, limits.sessions, false)) {
+  if (draining_) return;  // its other end sees that
+  if (accepted.local == nullptr && is_full(served_, limits.sessions, false)) {
     limit = "limits.sessions";
     refusal = "NOT_ALLOWED - bellhop's limits.sessions (" + std::to_string(limits.sessions) + ") is reached";
   } else if (accepted.tcp != nullptr && is_full(served_tcp_, limits.tcp_sessions, true)) {

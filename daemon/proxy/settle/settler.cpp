@@ -234,6 +234,7 @@ void Settler::on_verdict(Channel& channel, const PublishJob& job) {
                   : is_reject                ? Verdict::reject
                                              : Verdict::fail,
                   std::string(cut_text(header_text(fields, reason_header), error_reason_bytes_max))};
+  if (state_.local != nullptr && failure.reason == "timeout") failure.cause = RetryReason::timeout;
   if (client_tag != 0) {
     failure.done = [this, client_tag](Channel& alive, FailureOutcome outcome) {
       if (alive.end.is_local() || alive.end.is_broker_closing()) return;
