@@ -4,6 +4,7 @@
 BELLHOP_TEST_82F575B_BIN and BELLHOP_TEST_9CA5491_BIN name their programs.
 """
 
+import itertools
 import os
 import pathlib
 import subprocess
@@ -14,13 +15,15 @@ from support import amqp, packing, slips
 from support.bellhop import run_cli
 from support.claims import Consumer, Side, body_of
 from support.plain_steps import finish, reply
-from support.retries import nack
-from support.runs import Tracked, path_of
+from support.retries import nack, publish, verdict
+from support.runs import Tracked, path_of, run_of
 
 RELEASE = "6cf83ea"
 STEPS = ["validate", "reserve", "charge", "dispatch"]
 UNDO_STEPS = ["reserve.undo", "charge.undo"]
-PAYLOADS = pytest.mark.parametrize("payload", [b"a small order", body_of(200_000)], ids=["inline", "claim"])
+PLAN, PLACE = "x-bellhop-plan", "bellhop-claim-place"
+LARGE = body_of(200_000)
+PAYLOADS = pytest.mark.parametrize("payload", [b"a small order", LARGE], ids=["inline", "claim"])
 
 
 def program_of(release, variable):
@@ -253,3 +256,139 @@ def test_9ca5491_shares_the_attempts_of_steps_without_code(program_with_advance,
     history = line.history(delivery.headers[slips.RUN], 7)
     assert history["state"] == "finished"
     assert [event[1:] for event in path_of(history)[1:]] == [(step, attempt) for step in ways for attempt in (1, 2)]
+
+
+def directory(path, **keys):
+    path.mkdir(exist_ok=True)
+    return {"type": "filesystem", "path": str(path), **keys}
+
+
+class Mixed(Tracked):
+    """Steps a, b and c by `advance: ack`, with today's sidecar and one of 9ca5491. Only today's knows failed_store."""
+
+    def __init__(self, site, bellhop, program, folder):
+        stores = {"claims": directory(folder / "claims", retention="3d"),
+                  "failed": directory(folder / "failed", retention="90d")}
+        super().__init__(site, bellhop, {"name": "a", "undo": True}, "b", "c", advance="ack", retry=["50ms"],
+                         config={"stores": stores, "claim_check": {"store": "claims", "failed_store": "failed"}})
+        self.program = program
+        self.old = self.old_sidecar()
+        self.old_channel = site.channel(self.old.socket)
+
+    def old_sidecar(self, **sections):
+        return self.bellhop({**self.config, "claim_check": {"store": "claims"}, **sections}, program=self.program)
+
+    def old_cli(self, *args):
+        done = subprocess.run([self.program, *args, "--config", self.old.config_path], capture_output=True, text=True)
+        assert done.returncode == 0, done
+
+    def serve(self, step, channel, payload=LARGE):
+        delivery = self.take(step, channel)
+        assert delivery.body == payload
+        finish(channel, delivery)
+        return delivery
+
+    def headers_at(self, stop):
+        """Of the message as the broker has it. It stays there, as a redelivery."""
+        self.site.wait_count(self.queue(stop), 1)
+        message = self.take(stop, self.site.direct)
+        nack(self.site.direct, message)
+        return message.headers
+
+
+@pytest.fixture
+def mixed(program_with_advance, site, bellhop, tmp_path):
+    return Mixed(site, bellhop, program_with_advance, tmp_path)
+
+
+def test_9ca5491_goes_on_when_its_marker_gets_an_id(program_with_advance, site, bellhop, tmp_path):
+    config, marker = {"stores": {"claims": directory(tmp_path / "claims")}}, tmp_path / "claims" / ".bellhop-store"
+    queue, before = site.queue(), site.channel(bellhop(config, program=program_with_advance).socket)
+    assert publish(before, "", queue, LARGE) == "ack"
+    assert marker.read_text() == ""
+    new = site.channel(bellhop(config).socket)
+    assert new.get_wait(queue).body == LARGE
+    place = marker.read_text()
+    after = site.channel(bellhop(config, program=program_with_advance).socket)
+    for writer, reader in itertools.permutations([before, new, after], 2):
+        assert publish(writer, "", queue, LARGE) == "ack"
+        assert reader.get_wait(queue).body == LARGE
+    assert marker.read_text() == place != ""
+
+
+def test_9ca5491_sweeps_neither_the_marker_nor_a_retention_record(mixed, tmp_path):
+    mixed.start(LARGE)
+    for path in (tmp_path / "claims").iterdir():
+        os.utime(path, (1e9, 1e9))
+    mixed.old_cli("sweep", "claims")
+    left = set(os.listdir(tmp_path / "claims")) - {".bellhop-sweep"}
+    assert left == {".bellhop-retention.259200", ".bellhop-store"}
+
+
+@PAYLOADS
+def test_9ca5491_carries_the_plan_to_a_sidecar_that_lacks_the_next_step(mixed, site, payload):
+    mixed.start(payload)
+    nack(mixed.old_channel, mixed.take("a", mixed.old_channel))
+    mixed.serve("a", mixed.old_channel, payload)
+    late = mixed.sidecar("late", pipelines={}, routes=[])
+    worker = site.worker(late, mixed.queue("b"))
+    late.wait_log("delivery held .*step 'b'")
+    late.reconfigure(pipelines=mixed.config["pipelines"])
+    finish(worker, worker.deliver())
+    last = mixed.serve("c", mixed.old_channel, payload)
+    assert last.headers[PLAN] == f"{mixed.name},a,b,c"
+    assert mixed.history(run_of(last), 5)["state"] == "finished"
+
+
+@pytest.mark.parametrize("starter", ["old", "new"])
+def test_9ca5491_shares_an_undo_of_a_run_with_or_without_plan_and_place(mixed, starter):
+    one, other = (mixed.old_channel, mixed.channel) if starter == "old" else (mixed.channel, mixed.old_channel)
+    assert publish(one, "orders", "new", LARGE) == "ack"
+    assert mixed.headers_at("a").keys() & {PLAN, PLACE} == (set() if starter == "old" else {PLAN, PLACE})
+    mixed.serve("a", other)
+    nack(other, mixed.take("b", other), requeue=False)
+    mixed.serve("a.undo", one)
+    failed = mixed.take("failed", other)
+    assert (failed.body, mixed.history(run_of(failed), 4)["state"]) == (LARGE, "undone")
+
+
+def test_a_stale_place_on_a_claim_of_9ca5491_does_no_harm(mixed, site):
+    """Its worker sees the input's place and copies it, although the result goes to another store."""
+    mixed.start(LARGE)
+    old = mixed.old_sidecar(claim_check={"store": "failed"}, pipelines={mixed.name: {"steps": ["a", "b", "c"]}})
+    channel = site.channel(old.socket)
+    assert mixed.send_on(mixed.take("a", channel), LARGE + b"result", channel) == "ack"
+    headers = mixed.headers_at("b")
+    assert headers["bellhop-claim-store"] == "failed" and PLACE in headers
+    for step in "bc":
+        assert PLACE not in mixed.serve(step, mixed.channel, LARGE + b"result").headers
+
+
+@pytest.mark.parametrize("fails", [False, True])
+def test_9ca5491_serves_a_marked_suspect_and_drops_the_mark(mixed, site, fails):
+    mixed.start(LARGE)
+    mixed.headers_at("a")
+    worker = site.worker(mixed.daemon, mixed.queue("a"))
+    worker.deliver()
+    worker.close()
+    assert mixed.headers_at("a")["bellhop-retry"]["suspect"] == 1
+
+    got = mixed.take("a", mixed.old_channel)
+    assert (got.body, got.exchange, got.routing_key, got.headers["x-acemq-attempt"]) == (LARGE, mixed.name, "a", 1)
+    (nack if fails else finish)(mixed.old_channel, got)
+    assert "suspect" not in mixed.headers_at("a" if fails else "b").get("bellhop-retry", {})
+    for step in "abc" if fails else "bc":
+        mixed.serve(step, mixed.channel)
+    assert mixed.history(run_of(got), 5 + fails)["state"] == "finished"
+
+
+def test_9ca5491_replays_and_serves_a_claim_in_the_failed_store(mixed, tmp_path):
+    mixed.start(LARGE)
+    assert verdict(mixed.channel, "bellhop.fail", mixed.take("a")) == "ack"
+    assert mixed.headers_at("a.dlq")["bellhop-claim-store"] == "failed"
+    [original] = (tmp_path / "claims").glob("[!.]*")
+    original.unlink()
+    mixed.site.wait_count(mixed.queue("a.dlq"), 1)
+    mixed.old_cli("replay", mixed.queue("a.dlq"))
+    for step, channel in zip("abc", [mixed.old_channel, mixed.channel, mixed.old_channel]):
+        mixed.serve(step, channel)
