@@ -15,6 +15,7 @@ from .buckets import c3, c3_azure, c4
 from .client import fresh_queue
 from .crowded_out import p12
 from .directories import c1, c6
+from .fleet import f1
 from .http_door import p11
 from .instructions import instructions
 from .packing import c5
@@ -375,7 +376,7 @@ def idle_mib(bench, proxy):
 
 
 LINES = {"A1": a1, "A2": a2,
-         "C1": c1, "C3": c3, "C3-azure": c3_azure, "C4": c4, "C5": c5, "C6": c6,
+         "C1": c1, "C3": c3, "C3-azure": c3_azure, "C4": c4, "C5": c5, "C6": c6, "F1": f1,
          "P1": p1, "P2": p2, "P3": p3, "P4": p4, "P6": p6, "P7": p7, "P8": p8, "P9": p9, "P12": p12, "churn": churn, "sessions": sessions,
          "P10": p10, "backlog": backlog, "P11": p11, "Q1": q1, "Q2": q2, "Q3": q3, "Q4": q4, "Q5": q5,
          "I": lambda bench: instructions(bench, SLIP)}
