@@ -13,7 +13,9 @@ from support.runs import Tracked, path_of, run_of
 LOST = "worker lost"
 JOBS = [b"job"] * 60 + [b"poison"] + [b"job"] * 139
 CRASHES = 4  # two for each of the two attempts
-CRASHES_MAX = 15  # below the delivery limit of RabbitMQ 4
+# In each attempt, the nine other jobs of a concurrent worker can be the suspect first.
+CRASHES_MAX = 2 * (9 + 3)
+UNCOUNTED = ("its worker ended", "redelivered too often")
 
 
 class Worker(NamedTuple):
@@ -44,6 +46,14 @@ def serve_until_poison_is_in(line, end, worker):
         return supervisor.exits
 
 
+def history_in(line, run, state):
+    """Once it has that state, with no event missing."""
+    def found():
+        history = line.history(run, 1)
+        return (history["state"], history["gap"]) == (state, False) and history
+    return wait_until(found, TIMEOUT_S, f"run {run} as {state}", pause_s=0.2)
+
+
 # A run that is undone has declared quorum queues, the others have classic ones.
 @pytest.mark.parametrize("library, state", [
     ("pika killed", "dead-lettered"), ("pika raising", "undone"), ("amqplib", "undone"), ("amqplib", "dead-lettered"),
@@ -68,8 +78,10 @@ def test_a_message_that_kills_its_worker_fails_and_the_others_finish(site, bellh
     assert (run_of(end), end.body) == (poison, b"poison")
     assert LOST in end.headers[REASON if is_undone else ERROR]
 
-    history = line.history(poison, len(path))
-    assert (history["state"], path_of(history)) == (state, path)
+    history = history_in(line, poison, state)
+    if worker.is_concurrent:  # after a crash with another suspect, it goes to the back of its queue at no cost
+        history["events"] = [event for event in history["events"] if event.get("reason") not in UNCOUNTED]
+    assert path_of(history) == path
     assert all(LOST in event["reason"] for event in history["events"][2:4]), history
     assert LOST in line.cli("runs", poison).stdout
     assert list(line.runs("--failed")) == [poison]

@@ -1,6 +1,7 @@
 """Healthy workers that are stopped and started again fail no message. The workers are in crashing/.
 
-Three workers are restarted in turn: fifty times with BELLHOP_TEST_FULL_SIZE=1, else once by each signal.
+Three workers are restarted in turn: fifty times with BELLHOP_TEST_FULL_SIZE=1, else once by each signal. They
+share one sidecar, or each is a pod that gets a new sidecar with each restart.
 """
 
 import contextlib
@@ -13,42 +14,62 @@ import pytest
 from programs import HERE
 from supervisor import PIKA, Starter, Supervisor
 
+from support import amqp
 from support.rabbitmq import TIME_FACTOR, wait_until
-from support.retries import TIMEOUT_S, rule
-from support.runs import Tracked
+from support.retries import ATTEMPT, REASON, TIMEOUT_S, rule
+from support.runs import Tracked, run_of
 
 ROLLS = 50 if os.environ.get("BELLHOP_TEST_FULL_SIZE") == "1" else 3
 EXIT_CODES = {signal.SIGTERM: -signal.SIGTERM, signal.SIGKILL: -signal.SIGKILL, signal.SIGINT: 0}
+SIGNALS = list(itertools.islice(itertools.cycle(EXIT_CODES), ROLLS))
 BACKLOG = 50
+FAILURES = ("charge.dlq", "charge.parked", "reserve.undo", "failed")
+
+
+def shop(site, bellhop, kind, *more_steps):
+    return Tracked(site, bellhop, {"name": "reserve", "undo": True}, "charge", *more_steps, retry=["50ms"],
+                   declare=kind == "quorum")
+
+
+def take_all(line, stop):
+    """{run: message}, straight from the broker."""
+    return {run_of(each): each for each in iter(lambda: line.site.direct.get(line.queue(stop), no_ack=True), None)}
+
+
+class Load:
+    """Keeps a backlog at the step charge while the test waits."""
+
+    def __init__(self, line):
+        self.line, self.starter = line, Starter(line)
+        self.runs = self.starter.start([b"slow"] * BACKLOG)
+
+    def until(self, condition, what):
+        def is_met():
+            if self.line.site.direct.count(self.line.queue("charge")) < BACKLOG:
+                self.runs.extend(self.starter.start([b"slow"] * BACKLOG))
+            return condition()
+        wait_until(is_met, TIMEOUT_S, what)
 
 
 @pytest.mark.parametrize("kind", ["classic", "quorum"])
 def test_rolling_restarts_under_load_fail_no_run(site, bellhop, kind):
-    line = Tracked(site, bellhop, {"name": "reserve", "undo": True}, "charge", retry=["50ms"], declare=kind == "quorum")
-    starter = Starter(line)
-    runs = starter.start([b"slow"] * BACKLOG)
-
-    def under_load(condition, what):
-        def is_met():
-            if site.direct.count(line.queue("charge")) < BACKLOG:
-                runs.extend(starter.start([b"slow"] * BACKLOG))
-            return condition()
-        wait_until(is_met, TIMEOUT_S, what)
+    line = shop(site, bellhop, kind)
+    load = Load(line)
+    runs = load.runs
 
     def open_runs():
         listed = line.runs("--limit", len(runs))
         return [listed.get(run, run) for run in runs if run not in listed or
-                (listed[run]["state"], listed[run]["step"]) in (("waiting", "reserve"), ("waiting", "charge"))]
+                listed[run]["state"] in ("waiting", "retrying", "incomplete")]
 
     with contextlib.ExitStack() as stack:
         workers = [stack.enter_context(Supervisor(*PIKA, line.daemon.socket, line.queue("charge"))) for _ in range(3)]
-        under_load(lambda: all(worker.has_printed() for worker in workers), "a job done by each worker")
-        signals = list(itertools.islice(itertools.cycle(EXIT_CODES), ROLLS))
-        for number, worker in itertools.product(signals, workers):
+        load.until(lambda: all(worker.has_printed() for worker in workers), "a job done by each worker")
+        for number, worker in itertools.product(SIGNALS, workers):
             worker.process.send_signal(number)
-            under_load(worker.restart_if_ended, "the end of a worker")
-            under_load(worker.has_printed, "a job done by the new worker")
-        assert [worker.exits for worker in workers] == [[EXIT_CODES[number] for number in signals]] * len(workers)
+            load.until(worker.restart_if_ended, "the end of a worker")
+            load.until(worker.has_printed, "a job done by the new worker")
+        assert [worker.exits for worker in workers] == [[EXIT_CODES[number] for number in SIGNALS]] * len(workers)
         site.wait_count(line.queue("charge"), 0)
         try:
             wait_until(lambda: not open_runs(), TIMEOUT_S, "the end of every run", pause_s=0.3)
@@ -58,7 +79,77 @@ def test_rolling_restarts_under_load_fail_no_run(site, bellhop, kind):
     listed = line.runs("--limit", len(runs))
     print(f"{len(runs)} runs, of which {sum(run['attempt'] > 1 for run in listed.values())} lost an attempt")
     assert {run: each["state"] for run, each in listed.items()} == dict.fromkeys(runs, "finished")
-    assert not any(site.count(line.queue(end)) for end in ("charge.dlq", "reserve.undo", "failed"))
+    assert not any(site.count(line.queue(end)) for end in FAILURES)
+
+
+@pytest.mark.parametrize("kind", ["classic", "quorum"])
+def test_rolling_restarts_with_a_new_sidecar_each_time_fail_no_run(site, bellhop, kind):
+    """A killed sidecar loses run events, so the runs are counted in the next step's queue."""
+    line = shop(site, bellhop, kind, "ship")
+    load, shipped = Load(line), set()
+
+    def have_all_arrived():
+        shipped.update(take_all(line, "ship"))
+        assert [end for end in FAILURES if site.count(line.queue(end))] == []
+        return shipped == set(load.runs)
+
+    with contextlib.ExitStack() as stack:
+        pods = {sidecar: stack.enter_context(Supervisor(*PIKA, sidecar.socket, line.queue("charge")))
+                for sidecar in [line.sidecar("billing") for _ in range(3)]}
+        load.until(lambda: all(worker.has_printed() for worker in pods.values()), "a job done by each worker")
+        for number, (sidecar, worker) in itertools.product(SIGNALS, pods.items()):
+            worker.process.send_signal(number)
+            if number == signal.SIGKILL:
+                sidecar.kill()
+            load.until(lambda: worker.process.poll() is not None, "the end of a worker")
+            sidecar.restart()
+            worker.restart_if_ended()
+            load.until(worker.has_printed, "a job done by the new worker")
+        wait_until(have_all_arrived, TIMEOUT_S, "every run at the next step", pause_s=0.3)
+    print(len(shipped), "runs")
+
+
+def serve_one(line, prefetch, is_over):
+    """A new pod does one job and exits, or its worker dies of it. Returns the delivery, if there was one."""
+    sidecar = line.sidecar("job")
+    worker, delivery = line.site.worker(sidecar, line.queue("charge"), prefetch), None
+
+    def has_job():
+        nonlocal delivery
+        with contextlib.suppress(amqp.Timeout):
+            delivery = worker.deliver(timeout=0.2)
+        return delivery
+
+    wait_until(lambda: has_job() or is_over(), TIMEOUT_S, "a job, or the end of every run")
+    if delivery and delivery.body == b"poison":
+        worker.client.abort()
+    else:
+        assert not delivery or line.send_on(delivery, channel=worker) == "ack"
+        worker.client.close()
+    sidecar.stop()
+    return delivery
+
+
+@pytest.mark.parametrize("prefetch", [1, 5])
+@pytest.mark.parametrize("kind", ["classic", "quorum"])
+def test_with_a_pod_for_each_message_only_the_poison_is_undone(site, bellhop, kind, prefetch):
+    line, jobs = shop(site, bellhop, kind, "ship"), [b"job"] * 5 + [b"poison"] + [b"job"] * 6
+    healthy = Starter(line).start(jobs)
+    poison = healthy.pop(jobs.index(b"poison"))
+    served, shipped, undone = [], {}, {}
+
+    def is_over():
+        shipped.update(take_all(line, "ship"))
+        undone.update(take_all(line, "reserve.undo"))
+        return len(shipped | undone) == len(jobs)
+
+    while not is_over():
+        assert len(served) < len(jobs) + 30, "the message kills its worker again and again"
+        served.append(serve_one(line, prefetch, is_over))
+    print("served:", [(each.body, each.headers[ATTEMPT]) for each in served if each])
+    assert (set(shipped), list(undone)) == (set(healthy), [poison])
+    assert "worker lost" in undone[poison].headers[REASON]
+    assert not site.count(line.queue("charge.dlq"))
 
 
 # RabbitMQ 3's quorum queues put a requeued message at their back. With 70 messages and a prefetch of 10, the same ones
