@@ -218,8 +218,6 @@ const std::vector<Form> refused_forms = {
     {{in_url}, "\u201camqp://h\u201d", "a typographic quote"},
     {sizes, "\"64\u00a0KiB\"", "a no-break space"},
     {{after_broker}, "service: \"a\u00a0b\" # \u00a0\nlog: { level: loud }", "'loud' is not known"},
-    {{any_file}, "broker:\r  url: amqp://h\r", "f:1:8: yaml: a CR line end"},
-    {{any_file}, "# a comment\rbroker:\r  url: amqp://h\r", "a CR line end"},
     {{any_file},
      std::string("\xff\xfe"
                  "b\0",
@@ -311,5 +309,17 @@ TEST_CASE("what earlier releases took for text is still text", "[config]") {
   CHECK(spaced.warnings ==
         Lines{"f:2:11: yaml: a no-break space (U+00A0) is taken as text: type a plain space"});
   CHECK(loaded_form(form_broker + "service: 'a\u00a0b' # \u201c\u00a0").warnings.empty());
-  CHECK(loaded_form(form_broker + "# a comment\rlog: { level: debug }").warnings.size() == 1);
+}
+
+// yaml-cpp 0.7 takes a lone CR for text. For 0.8 it ends a comment or a key, but does not reset the column.
+TEST_CASE("a CR line end is named, whether or not the file loads", "[config]") {
+  const bool is_text = !load_text("broker:\r  url: amqp://h\r", "f").errors.empty();
+  const auto check = [](const std::string& yaml, bool loads, const std::string& place) {
+    const Loaded loaded = load_text(yaml, "f");
+    CHECK_THAT((loads ? loaded.warnings : loaded.errors).at(0),
+               ContainsSubstring(place + ": yaml: a CR line end"));
+  };
+  check("broker:\r  url: amqp://h\r", !is_text, "f:1:8");
+  check("# a comment\rbroker:\r  url: amqp://h\r", !is_text, "f:1:12");
+  check(form_broker + "# a comment\rlog: { level: debug }", is_text, "f:2:12");
 }
