@@ -71,6 +71,8 @@ class HeldRuns {
     ResendState resend_state() const { return resend_state_; }
     // No later publish is its resend. False: one is arriving.
     bool close();
+    // The resend that was arriving belongs to an earlier delivery.
+    void reopen() { resend_state_ = ResendState::possible; }
     bool is_celery_task() const { return source_.task_hash != 0; }
     // A publish with its run has gone to another place than its queue.
     bool was_copied() const { return was_copied_; }

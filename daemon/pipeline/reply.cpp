@@ -103,7 +103,7 @@ std::string error_in_reply(const config::ErrorReply& sign, const proto::ContentH
   } else if (sign.kind == Kind::json) {
     error = json_member_of(trimmed(text_of_reply(reply, body)), sign.name);
   } else if (sign.kind == Kind::type && reply.text(proto::type) == sign.name) {
-    error = as_text(body);
+    error = text_of_reply(reply, body);
   }
   if (!error) return {};
   const bool is_text = !error->empty() && proto::find_invalid_utf8(*error) == std::string::npos;

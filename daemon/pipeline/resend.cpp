@@ -21,12 +21,13 @@ bool belongs_to_slip(std::string_view name) {
   return name.starts_with(proto::slip_route_header) || is_slip_companion(name);
 }
 
-// The worker's headers, then those of the input that it lacks. Its framework may count on its own x-death.
+// The worker's headers, then those of the input that it lacks. Its framework keeps its own count of tries.
 Buffer merged_fields(Bytes own, Bytes input, bool with_inputs_claim, bool is_view) {
   Buffer fields;
   for (proto::TableCursor cursor(own); const auto field = cursor.next();) {
     const std::string_view name = field->name;
-    if (!belongs_to_slip(name) && (!is_dropped_by_hop(name) || is_death_header(name)) &&
+    const bool is_count = is_death_header(name) || name == attempt_header || name == error_header;
+    if (!belongs_to_slip(name) && (!is_dropped_by_hop(name) || is_count) &&
         (is_view || name != proto::amqp10::original_header))
       put(fields, field->raw);
   }

@@ -100,8 +100,10 @@ std::optional<Buffer> with_resent_attempt(const proto::ContentHeader& header, in
   const auto field = proto::find_field(header.header_fields(), resent_attempt_header);
   if (!field) return {};
   number = std::clamp<int64_t>(proto::field_integer(*field).value_or(1), 1, attempt_max);
+  const auto own = proto::find_field(header.header_fields(), attempt_header);
   Buffer fields;
-  proto::put_field(fields, attempt_header, number);
+  proto::put_field(fields, attempt_header,
+                   std::max(number, own ? proto::field_integer(*own).value_or(1) : 1));
   proto::HeaderEdits edits;
   edits.append = fields;
   edits.keep = [](const void*, std::string_view name) {

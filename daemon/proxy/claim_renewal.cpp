@@ -69,7 +69,7 @@ void ClaimRenewal::on_stat(const ObjectLook& look) {
   if (auto failure = failure_of(look, key_, store->name(), known_.expected))
     return try_next_store(std::move(*failure));
   known_.store = store->name();
-  places_.note_restored(known_.store, key_);
+  places_.note_restored(*store, key_);
   if (!proto::marks_of(key_).any()) known_.expected.size_bytes = look.size_bytes;
   if (known_.written_at_ms == 0) known_.written_at_ms = look.written_at_s.value_or(0) * 1000;
   // An object of unknown age counts as old.

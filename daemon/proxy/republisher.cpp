@@ -86,8 +86,16 @@ void Republisher::publish(const Handle& transaction) {
   if (!transaction->message) return end(*transaction, {});
   if (!state_.config().failed_store.empty() &&
       failed_payloads_.begin({transaction->channel, transaction->generation, transaction->input_tag},
-                             transaction->message->to, transaction->message->frames,
-                             [this, transaction] { post(transaction); }))
+                             transaction->message->to, transaction->message->frames, [this, transaction] {
+                               const Channel* const channel =
+                                   channels_.find(transaction->channel, transaction->generation);
+                               if (transaction->input_tag == 0 ||
+                                   (channel != nullptr &&
+                                    channel->tags.owner(transaction->input_tag) != TagWindow::Owner::settled))
+                                 return post(transaction);
+                               end(*transaction, {Outcome::Kind::refused, proto::reply::internal_error,
+                                                  "INTERNAL_ERROR - the input was requeued meanwhile"});
+                             }))
     return transaction->move_to(Transaction::Step::copying_payload);
   post(transaction);
 }

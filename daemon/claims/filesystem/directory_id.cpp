@@ -34,7 +34,7 @@ void DirectoryId::read(const StoreDirectory& directory) {
   const std::lock_guard lock(mutex_);
   id_ = is_good ? id : "";
   directory_ = directory.identity();
-  due_ = std::chrono::steady_clock::now() + std::chrono::seconds(10);
+  due_ = std::chrono::steady_clock::now() + std::chrono::seconds(marker.is_open() ? 10 : 0);
 }
 
 void DirectoryId::read_if_due(const StoreDirectory& directory) {

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include <array>
+#include <cerrno>
 #include <cstdio>
 #include "config/units.h"
 #include "daemon/claims/filesystem/file_names.h"
@@ -60,21 +61,24 @@ std::string RetentionRecord::shown_length() const {
 std::vector<RetentionRecord> read_retention_records(const StoreDirectory& directory, DIR* entries,
                                                     std::vector<std::string>& damaged) {
   std::vector<RetentionRecord> records;
-  while (const dirent* entry = readdir(entries)) {
+  // What cannot be read may cover any payload.
+  const RetentionRecord unreadable{std::nullopt, "unknown (a record cannot be read)", ::time(nullptr)};
+  for (errno = 0; const dirent* entry = readdir(entries); errno = 0) {
     std::string_view length = entry->d_name;
     if (!length.starts_with(record_prefix)) continue;
     length.remove_prefix(record_prefix.size());
     const auto length_s = whole_number<uint32_t>(length);
     struct stat status {};
-    if ((!length_s && length != endless) ||
-        fstatat(directory.fd(), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0 ||
-        !S_ISREG(status.st_mode) || status.st_size > off_t{record_bytes_max}) {
+    if (fstatat(directory.fd(), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0) return {unreadable};
+    if ((!length_s && length != endless) || !S_ISREG(status.st_mode) ||
+        status.st_size > off_t{record_bytes_max}) {
       damaged.emplace_back(entry->d_name);
       continue;
     }
     records.push_back({std::optional<std::chrono::seconds>(length_s), service_in(directory, entry->d_name),
                        status.st_mtime});
   }
+  if (errno != 0) return {unreadable};
   return records;
 }
 

@@ -18,7 +18,9 @@ RefusedHop Input::refused_hop() const {
 }
 
 bool Input::is_answer_under_way() const {
-  return has_queued_outcome || (run != nullptr && run->hold.hop_state() == HeldRuns::HopState::under_way);
+  return has_queued_outcome ||
+         (run != nullptr && (run->hold.hop_state() == HeldRuns::HopState::under_way ||
+                             run->hold.resend_state() == HeldRuns::ResendState::arriving));
 }
 
 void Inputs::add(Input input) {

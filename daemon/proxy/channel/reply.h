@@ -45,10 +45,10 @@ struct Reply : ReplyEnd {
   std::string pipeline;         // of its input
   bool drops_body = false;      // nothing will be sent or returned
   Pending pending;              // the end of its input's channel waits for it
-  std::unique_ptr<ArrivingResend>
-      resend;  // not null: it is no reply, but is collected and confirmed like one
-  std::optional<Buffer>
-      inspected;  // for `error_reply`: the body once more, since it may be dropped or stored
+  // Not null: it is no reply, but is collected and confirmed like one.
+  std::unique_ptr<ArrivingResend> resend;
+  // For `error_reply`: the body once more, since it may be dropped or stored.
+  std::optional<Buffer> inspected;
 
   // Once it is whole.
   Buffer header_frame, body;

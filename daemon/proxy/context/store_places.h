@@ -15,7 +15,7 @@ namespace bellhop {
 class StorePlaces {
  public:
   void note_written(std::string_view key);
-  void note_restored(const std::string& store, std::string_view key);
+  void note_restored(const ClaimStore& store, std::string_view key);
 
   // Why the payload would be missing here: `unavailable` if this sidecar is probably the odd one. Nothing:
   // the claim names no place, or that of a store here.

@@ -222,7 +222,7 @@ void Fetcher::fetched(const std::shared_ptr<Delivery>& delivery, FetchResult res
   read_ahead_.on_fetched(delivery->quiet_since_ms, last_piece_at_ms_);
   if (result.object != nullptr) {
     const std::string& store = delivery->store->name();
-    state_.shared.store_places.note_restored(store, delivery->key);
+    state_.shared.store_places.note_restored(*delivery->store, delivery->key);
     event::Restored restored{store, {}, delivery->was_held};
     if (!delivery->is_withheld) restored.size_bytes = result.object->size_bytes();
     state_.events.report(restored, *delivery);

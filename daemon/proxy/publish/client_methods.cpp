@@ -175,6 +175,12 @@ bool ClientMethods::refuse_unfit_consumers(Channel& channel, bool is_transaction
   if (const Consumer* const consumer = channel.consumers.find_if(
           [&](const Consumer& each) { return is_unfit(each.plan.get(), each.no_ack, is_transactional); }))
     return refuse_if_unfit(channel, consumer->plan.get(), consumer->no_ack, is_transactional, method);
+  for (const auto& held : channel.deliveries) {
+    if (held->kind == DeliveryKind::get_ok && !held->unknown_step.empty() &&
+        refuse_if_unfit(channel, state_.snapshot->routing->plan_for_queue(held->queue).get(),
+                        held->no_ack || held->settle_when_handed, is_transactional, method))
+      return true;
+  }
   if (!is_transactional) return false;
   const Input* const input = channel.inputs.find_oldest(
       SIZE_MAX, [&](const Input& each) { return is_unfit(each.plan.get(), false, true); });

@@ -17,12 +17,13 @@ namespace {
 
 WaitFacts wait_facts_of(const SessionState& state, const Input& input, const Failure& failure,
                         uint32_t delay_ms) {
+  // It stands for a redelivery, which does not expire: its work may be done.
+  if (failure.cause == RetryReason::redelivered)
+    return {0, 0, input.follows_loss, failure.marks_suspect || input.is_marked};
   // After a refused hop the step was done in time, so the expiration starts anew with the next delivery.
   const auto left_ms = failure.cause != RetryReason::hop_refused ? life_left_ms(state, input) : std::nullopt;
   const int64_t now_ms = epoch_ms(),
                 expires_at_ms = left_ms ? now_ms + std::max<int64_t>(*left_ms, delay_ms) : 0;
-  if (failure.cause == RetryReason::redelivered)
-    return {0, expires_at_ms, input.follows_loss, failure.marks_suspect || input.is_marked};
   return {now_ms + delay_ms, expires_at_ms, failure.cause == RetryReason::worker_lost};
 }
 

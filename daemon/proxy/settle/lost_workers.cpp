@@ -165,6 +165,7 @@ bool LostWorkers::accuse(Channel& channel, const Input& suspect) {
     }
     if (!suspect.is_marked) {
       fail(channel, suspect, {.cause = RetryReason::redelivered, .marks_suspect = true});
+      shared.suspects.add(suspect.identity);  // a full queue may refuse the copy
       return true;
     }
   }

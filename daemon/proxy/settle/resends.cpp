@@ -12,7 +12,7 @@ namespace {
 
 // Celery publishes first, but on another connection. Symfony rejects a redelivery, and then declares a delay
 // queue before it publishes.
-constexpr uint64_t overtaken_ms = 25, announced_ms = 2000;
+constexpr uint64_t overtaken_ms = 25, announced_ms = 4000;
 
 uint64_t resend_wait_ms(const Input& input, Resends::Said said) {
   if (said == Resends::Said::requeue) return 0;
@@ -110,9 +110,11 @@ void Resends::take(const std::shared_ptr<Resend>& resend) {
   if (is_settled) deferred_.erase(deferred);
   const auto [channel, input] = channels_.find_input({resend->channel, resend->generation, resend->tag});
   if (input == nullptr || !input->copy ||
-      (!is_settled && channel->tags.owner(input->tag) != TagWindow::Owner::client))
+      (!is_settled && channel->tags.owner(input->tag) != TagWindow::Owner::client)) {
+    if (input != nullptr) input->run->hold.reopen();
     return state_.events.report(event::ResendDropped{"its input has failed or was requeued meanwhile"},
                                 read_facts(resend->channel, resend->header));
+  }
   if (!is_settled) channel->replied.add(input->tag);
   if (!resend->refusal.empty()) return retries_.take_refused_resend(*channel, *input, resend->refusal);
   retries_.take(*channel, *input,
