@@ -101,6 +101,7 @@ stores:
 claim_check:
   enabled: true                     # default
   store: claims                     # default: the store, when there is exactly one; required with more than one
+  failed_store: archive             # default: none; gets the payloads of .dlq, .parked and .failed. Not in a route
   threshold: 64KiB                  # default; a body of this size or more is offloaded, 0 offloads every body
   inline_framing: as_needed         # default; always: smaller bodies are framed too
   already_framed: escape            # default; pass: a body that is already framed is left as it is
@@ -118,7 +119,14 @@ pipelines:
     steps:                          # each a name (any text without commas), or a mapping
       - { name: validate, advance: ack, payload: read, queue: legacy.orders }   # queue: an existing one, not P.s
       - { name: reserve, payload: none, undo: true, retry: [1m, 1h] }
-      - { name: dispatch, timeout: 5m, on_crash: retry, retired: false }   # retired: true leaves it out of new slips
+      - name: dispatch
+        advance: reply
+        timeout: 5m
+        on_crash: retry
+        retired: false              # default; true leaves it out of new slips
+        own_retries: { exchanges: [delays] }   # optional; where the worker's framework sends retries; or dead_letter
+        routing_key: order.new      # optional; the key that the worker sees
+        error_reply: { json: err }  # optional; which replies fail the attempt. Or { header: NAME }, or { type: NAME }
     retry: [10s, 1m, 10m]           # default: none; as in `queues`, for each step that has none of its own
     payload: change                 # default, but read with advance: ack; likewise
     on_crash: retry                 # default; likewise
@@ -131,6 +139,7 @@ pipelines:
                                     # broker's credentials from this file
     dead_letter: true               # default; false: step queues without x-dead-letter arguments, as the AceMQ
                                     # Pipelines of Java, Go, Ruby and .NET declare them
+    envelope: none                  # default; acemq: each hop gets a new x-acemq-id
     track: true                     # default: false; what happens to each run is written to the stream
                                     # bellhop.runs, with the broker's credentials from this file
 

@@ -71,6 +71,8 @@ def test_the_loader_knows_the_keys_of_the_schema_and_no_others(tmp_path):
     loader = {}
     for store in STORES:
         config = with_every_section(store)
+        # Only here: error_reply would keep the test of defaults from changing `advance`.
+        config["pipelines"]["NAME"]["steps"][0].update(own_retries={}, error_reply={})
         for _, section in sections(config):
             section["nonsense"] = 1
         errors = check(tmp_path, config).stderr
@@ -99,7 +101,11 @@ def test_the_sample_shows_every_key():
             else:
                 walk(item, f"{path}.NAME")
 
-    walk(yaml.safe_load((ROOT / "config" / "bellhop.yaml").read_text()), "")
+    sample = (ROOT / "config" / "bellhop.yaml").read_text()
+    walk(yaml.safe_load(sample), "")
+    # error_reply takes only one of its keys, so its comment shows the others.
+    for form in re.findall(r"\{.*?\}", re.search(r"error_reply:.*", sample).group()):
+        walk(yaml.safe_load(form), "pipelines.NAME.steps[].error_reply")
     assert known - shown == set()
 
 
