@@ -18,14 +18,14 @@ endif()
 set(BELLHOP_QUICK_TESTS "unit/.*"
   "broker/(journey|tls/journey|demo|first_trial|same_methods|small_frames)"
   "broker/(publish_(confirms|routes|tx)|consume_restore|park_permanent|encryption|retention)"
-  "broker/(slip_(pipeline|by_ack|by_reply|retry|undo)|runs)"
+  "broker/(slip_(pipeline|by_ack|by_reply|retry|undo|resends)|runs|fleet_steps)"
   "broker/(http_(publish|receive|work)|spool_(new_clients|commands))"
   "broker/(admin_counts|traces|reload|check_broker|doctor|peek|replay|tap|where)"
   "s3/store_sizes" "fault/broker_lost")
 
 # The tests that .ci/run repeats with RabbitMQ 4.3 under the address sanitizer. They have the label core too.
 set(BELLHOP_CORE_TESTS
-  "broker/(journey|check_broker|peek|replay|where|park_.*|slip_.*|step_queue)"
+  "broker/(journey|check_broker|peek|replay|where|park_.*|slip_.*|step_queue|fleet_.*)"
   "broker/(publish_(bytes|confirms|ends|order|returns|routes|stamp|tx)|consume_(restore|no_ack|transactions))"
   "broker/same_(consuming|direct_reply|exclusive|methods|publishing|tables|transactions)"
   "broker/(http_(publish|receive)|spool_(sessions|new_clients))"

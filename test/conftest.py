@@ -10,6 +10,7 @@
     door        a factory: door({...config...}, publish=[...]) starts a daemon with HTTP, and asks it by curl (support/http.py)
     spooling    a factory: spooling({...config...}) starts a daemon with a spool, whose broker can leave (support/spool.py)
     same        runs a program straight at `rabbit` and through bellhop, and compares what both saw (support/differential.py)
+    fleet       a factory of pipelines whose sidecars differ (support/fleet.py)
 """
 
 import os
@@ -25,6 +26,7 @@ from support import amqp, http, metadata_guard, rabbitmq  # noqa: E402
 from support.bellhop import Bellhop  # noqa: E402
 from support.collector import Collector  # noqa: E402
 from support.differential import Differential  # noqa: E402
+from support.fleet import Fleet  # noqa: E402
 from support.gate import Gate  # noqa: E402
 from support.publishing import declare  # noqa: E402
 from support.retries import Site
@@ -181,3 +183,8 @@ def spooling(request, bellhop, broker, name, tmp_path):
         request.addfinalizer(made.proxy.close)
         return made
     return start
+
+
+@pytest.fixture
+def fleet(site, bellhop, tmp_path):
+    return lambda *steps, **keys: Fleet(site, bellhop, tmp_path, *steps, **keys)

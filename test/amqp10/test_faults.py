@@ -110,14 +110,14 @@ def test_publishes_that_bellhop_holds_at_an_alarm_hold_up_no_accept(site, connec
     assert {each.outcome() for each in transfers} == {"accepted"}
 
 
-def test_a_consumer_timeout_reaches_the_worker_and_costs_no_attempt(site, begin, bellhop):
+def test_a_consumer_timeout_reaches_the_worker_and_fails_the_attempt(site, begin, bellhop):
     queue = site.queue("quorum", **{"x-consumer-timeout": 1000})
     site.put(queue, b"slow")
-    session = begin(bellhop({"queues": [{"match": queue, "retry": ["1h"]}]}))
+    session = begin(bellhop({"queues": [{"match": queue, "retry": ["10ms"]}]}))
     receiver = session.receiver(at(queue), credit=1)
     delivery = receiver.receive()
     assert receiver.wait(lambda: delivery.remote_state, "the broker's release").kind == "released"
-    assert take(session, queue).annotations.get(ATTEMPT, 1) == 1
+    assert take(session, queue).annotations[ATTEMPT] == 2
 
 
 class Checksum:

@@ -69,7 +69,7 @@ const std::vector<Form> taken_forms = {
     {timeouts, "0", "off"},
     {retentions, "1y", "365d"},
     {retentions, "30 days", "30d"},
-    {{in_directory}, "retention: never", "fsync: true"},
+    {{in_directory}, "retention: Never", "retention: never"},
     {{in_bucket}, "bucket: abc, retention: Never", "bucket: abc"},
     {switches, "True", "true"},
     {switches, "yes", "true"},

@@ -123,8 +123,9 @@ def faults(validator, schema, sample):
         if validator.is_valid(yaml.safe_load(text)):
             wrong.append(f"{name}: accepted")
 
-    # What an editor offers is what the sample shows.
-    wrong.extend(f"the sample has no {key}" for key in sorted(keys_of(schema) - keys_in(yaml.safe_load(sample))))
+    # What an editor offers is what the sample shows. Of keys that exclude each other, all but one are in a comment.
+    wrong.extend(f"the sample has no {key}" for key in sorted(keys_of(schema) - keys_in(yaml.safe_load(sample)))
+                 if f"{{ {key}: " not in sample)
     return wrong
 
 

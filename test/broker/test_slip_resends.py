@@ -1,0 +1,134 @@
+"""A worker's own retry takes the run over. clients/test_frameworks.py has the real frameworks."""
+
+import pytest
+
+from support import slips
+from support.claims import body_of
+from support.fleet import PLAN
+from support.plain_steps import finish, round_trip
+from support.retries import ATTEMPT, REASON, nack, publish
+
+LARGE = body_of(300_000)
+TASK = {"task": "charge", "id": "t-1"}
+
+
+def resend(channel, got, exchange=None, key=None, **changes):
+    exchange = got.exchange if exchange is None else exchange
+    return publish(channel, exchange, key or got.routing_key, got.body, **{**got.properties, **changes})
+
+
+def assert_goes_on_once(line, worker, got, body):
+    finish(worker, got)
+    worker.close()
+    result = line.take("b")
+    assert result.body == body
+    assert [line.site.count(line.queue(stop)) or 0 for stop in ("a", "a.dlq", "b")] == [0, 0, 0]
+    return result
+
+
+@pytest.mark.parametrize("keys, body", [({}, b"\xac\x01\x01 looks framed"), ({}, LARGE), ({"payload": "none"}, LARGE),
+                                        ({"advance": "reply", "routing_key": "order.new"}, b"small")],
+                         ids=["framed", "large", "withheld", "reply"])
+def test_a_resend_from_any_connection_replaces_its_input_whatever_the_settlement(fleet, keys, body):
+    line = fleet(keys, {})
+    line.start(body, reply_to="caller")
+    worker = line.worker()
+    for channel, to, requeue in ((worker, (), None), (line.channel, ("", line.queue("a")), False), (worker, (), True)):
+        got = worker.deliver()
+        assert resend(channel, got, *to, headers={**got.headers, "tries": got.headers.get("tries", 0) + 1}) == "ack"
+        worker.ack(got.delivery_tag) if requeue is None else nack(worker, got, requeue)
+    result = assert_goes_on_once(line, worker, worker.deliver(), body)
+    assert (result.headers["tries"], result.properties["reply_to"]) == (3, "caller")
+
+
+def test_a_task_without_its_slip_gets_the_inputs_headers_and_attempt_back(fleet):
+    line = fleet({}, {}, retry=["10ms"])
+    line.start(b"order", headers={**TASK, "tenant": "acme"})
+    worker = line.worker()
+    nack(worker, worker.deliver())
+    got = worker.deliver()
+    assert publish(line.channel, "", line.queue("a"), b"again", headers=TASK) == "ack"
+    worker.ack(got.delivery_tag)
+    again = worker.deliver()
+    assert all(again.headers[name] == got.headers[name] for name in (slips.RUN, PLAN, "tenant", ATTEMPT))
+    assert (again.headers[ATTEMPT], again.redelivered) == (2, False)
+    assert_goes_on_once(line, worker, again, b"again")
+
+
+@pytest.mark.parametrize("is_cut_off", [False, True])
+def test_a_settlement_waits_for_a_resend_that_is_arriving(fleet, site, is_cut_off):
+    line = fleet({}, {}, retry=["10ms"])
+    line.start(LARGE)
+    worker, other = line.worker(), site.channel(line.daemon.socket)
+    got, beside = worker.deliver(), other.client.channel()
+    *first, last = other.publish_frames("", line.queue("a"), got.body, **got.properties)
+    other.client.send_raw(b"".join(first))
+    round_trip(beside)
+    worker.ack(got.delivery_tag)
+    round_trip(worker)
+    other.client.abort() if is_cut_off else other.client.send_raw(last)
+    again = worker.deliver()
+    assert again.headers[ATTEMPT] == 1 + is_cut_off
+    assert_goes_on_once(line, worker, again, LARGE)
+
+
+def test_a_rejected_redelivery_waits_for_its_resend_to_a_delay_exchange(fleet, site):
+    line, delay = fleet({"own_retries": {"exchanges": ["amq.direct"]}, "queue": site.name("own")}, {}), site.queue()
+    site.direct.call("queue.bind", queue=delay, exchange="amq.direct", routing_key=delay)
+    line.start(b"order")
+    nack(line.channel, line.take("a"))
+    got = line.take("a")
+    nack(line.channel, got, requeue=False)
+    assert resend(line.channel, got, "amq.direct", delay) == "ack"
+    line.channel.close()
+    assert [site.count(each) or 0 for each in (delay, line.queue("a"), line.queue("a.dlq"))] == [1, 0, 0]
+
+
+@pytest.mark.parametrize("exchange, retry", [("amq.direct", ["10ms"]), ("missing", ["10ms"]), ("amq.direct", [])])
+def test_after_a_refused_resend_the_input_keeps_the_run(fleet, exchange, retry):
+    line = fleet({"own_retries": {"exchanges": [exchange]}}, {}, retry=retry)
+    line.start(b"order")
+    worker = line.worker()
+    got = worker.deliver()
+    assert resend(worker, got, exchange, "unbound") == "nack"
+    nack(worker, got, requeue=False)
+    again = worker.deliver()
+    assert again.headers.get(REASON, "").startswith("resend refused") == bool(retry)
+    assert_goes_on_once(line, worker, again, b"order")
+
+
+@pytest.mark.parametrize("what", ["audit", "new task", "new message"])
+def test_other_publishes_with_copied_headers_leave_the_run_alone(fleet, site, what):
+    line = fleet({}, {})
+    line.start(b"order", headers=TASK if what == "new task" else {})
+    got, queue = line.take("a"), site.queue() if what == "audit" else line.queue("a")
+    changes = {"new task": {"headers": {**got.headers, "id": "t-2"}}, "new message": {"message_id": "other"}}
+    assert resend(line.channel, got, "", queue, **changes.get(what, {})) == "ack"
+    line.channel.ack(got.delivery_tag)
+    line.channel.client.close()
+    assert (line.raw("b").body, site.count(queue)) == (b"order", 1)
+
+
+def test_a_copy_before_a_reject_names_the_key_once(fleet, site):
+    line, delay = fleet({"undo": True}, {}), site.queue()
+    for _ in range(2):
+        line.start(b"order")
+        line.finish("a")
+        got = line.take("b")
+        resend(line.channel, got, "", delay)
+        nack(line.channel, got, requeue=False)
+    line.wait("a.undo", 2)
+    line.daemon.assert_logged("own_retries: { exchanges")
+
+
+@pytest.mark.parametrize("failures", [0, 1])
+def test_a_worker_that_counts_in_the_attempt_header_keeps_its_count(fleet, failures):
+    line = fleet({}, {}, retry=["10ms"])
+    line.start(b"order")
+    worker = line.worker()
+    for _ in range(failures):
+        nack(worker, worker.deliver())
+    got = worker.deliver()
+    assert resend(worker, got, headers={**got.headers, ATTEMPT: 5}) == "ack"
+    worker.ack(got.delivery_tag)
+    assert worker.deliver().headers[ATTEMPT] == 5
