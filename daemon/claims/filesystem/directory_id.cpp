@@ -22,7 +22,7 @@ void DirectoryId::read(const StoreDirectory& directory) {
   const FileDescriptor marker(
       openat(directory.fd(), marker_name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
   std::array<char, 256> bytes{};
-  const ssize_t count = marker.is_open() ? pread(marker.get(), bytes.data(), bytes.size(), 0) : 0;
+  const ssize_t count = marker.is_open() ? ::read(marker.get(), bytes.data(), bytes.size()) : 0;
   std::string_view text(bytes.data(), static_cast<size_t>(std::max<ssize_t>(count, 0)));
   const std::string_view id = trimmed(take_line(text));
   const bool is_good = is_place_id(id) && count < std::ssize(bytes);
