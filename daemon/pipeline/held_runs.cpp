@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <functional>
+#include "config/plan_header.h"
 #include "daemon/pipeline/celery.h"
 #include "daemon/pipeline/start_key.h"
 #include "proto/routing_slip.h"
+#include "proto/table.h"
 
 namespace bellhop {
 
@@ -105,8 +107,11 @@ std::unique_ptr<ArrivingResend> HeldRuns::begin_resend(std::string_view exchange
                            destination_hash(exchange, routing_key) == source.address_hash;
     const bool is_delayed = std::ranges::count(plan.habits.retry_exchanges, exchange) != 0;
     if (!is_direct && !is_delayed) hold.was_copied_ = true;
+    // A publisher may write one run id into all its slips, so the slip alone proves no copy.
+    const bool is_copy = task_hash != 0 || (!id.empty() && hold.message_hash_ == hash(id)) ||
+                         proto::find_field(header.header_fields(), config::plan_header);
     ResendState state = ResendState::possible;
-    if ((!is_direct && !is_delayed) ||
+    if (!(is_delayed || (is_direct && is_copy)) ||
         !hold.resend_state_.compare_exchange_strong(state, ResendState::arriving))
       continue;
     auto arriving = std::make_unique<ArrivingResend>(source.inbox, plan.pipeline);

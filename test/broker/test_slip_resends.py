@@ -97,12 +97,13 @@ def test_after_a_refused_resend_the_input_keeps_the_run(fleet, exchange, retry):
     assert_goes_on_once(line, worker, again, b"order")
 
 
-@pytest.mark.parametrize("what", ["audit", "new task", "new message"])
+@pytest.mark.parametrize("what", ["audit", "new task", "new message", "own slip"])
 def test_other_publishes_with_copied_headers_leave_the_run_alone(fleet, site, what):
     line = fleet({}, {})
     line.start(b"order", headers=TASK if what == "new task" else {})
     got, queue = line.take("a"), site.queue() if what == "audit" else line.queue("a")
-    changes = {"new task": {"headers": {**got.headers, "id": "t-2"}}, "new message": {"message_id": "other"}}
+    changes = {"new task": {"headers": {**got.headers, "id": "t-2"}}, "new message": {"message_id": "other"},
+               "own slip": {"headers": slips.declared(["a", "b"], 0, got.headers[slips.RUN]), "message_id": ""}}
     assert resend(line.channel, got, "", queue, **changes.get(what, {})) == "ack"
     line.channel.ack(got.delivery_tag)
     line.channel.client.close()
