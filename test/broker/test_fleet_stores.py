@@ -70,6 +70,7 @@ def test_its_own_payloads_prove_nothing_to_a_replica_without_its_volume(sidecar,
     wait_held(odd)
     odd.wait_log(f"delivery held .*{DIFFERENT}.*{id_of(good)}.*{id_of(odd)}")
     assert DIFFERENT in run_cli("status", "--socket", odd.admin_socket).stdout
+    assert "holds deliveries" in run_cli("doctor", "--config", odd.config_path).stdout
     for payload in (tmp_path / "claims").glob("[!.]*"):  # a store that was moved works, whatever its id
         payload.rename(tmp_path / "empty" / payload.name)
     assert worker.deliver().body == LARGE

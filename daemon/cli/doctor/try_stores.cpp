@@ -7,6 +7,7 @@
 #include <future>
 #include <thread>
 
+#include <nlohmann/json.hpp>
 #include "config/warnings.h"
 #include "daemon/base/shell_word.h"
 #include "daemon/claims/drivers/driver_table.h"
@@ -149,11 +150,22 @@ void report_store(const config::Store& store, const StoreFaults& faults, bool is
   if (retention.is_unknown) findings.skip("store", name + retention.text);
 }
 
+// A trial passes in any folder. Only deliveries show that it is not the one which the other sidecars use.
+void report_held_deliveries(const std::string& admin_socket, Findings& findings) {
+  const auto answer = AdminClient(admin_socket).get("/status", 5000);
+  if (!answer) return;
+  const auto status = nlohmann::ordered_json::parse(answer.value().body, nullptr, false);
+  if (status.contains("held") && status.at("held") != 0)
+    findings.warn("store", "the running bellhop holds deliveries, for want of a store, an identity or a step",
+                  "`bellhop status` says which; compare the store's id with that of the other sidecars");
+}
+
 }  // namespace
 
 bool try_stores(const config::Config& config, bool run_makes_folders, Findings& findings) {
   bool have_all_ended = true;
   const bool is_running = !config.admin.socket.empty() && try_to_connect(config.admin.socket) == 0;
+  if (is_running) report_held_deliveries(config.admin.socket, findings);
   for (const config::Store& store : config.stores) {
     if (const auto transforms = Transforms::of(store, config.limits); !transforms) {
       findings.fail("store", transforms.error(), "correct stores." + store.name);
