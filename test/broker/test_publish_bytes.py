@@ -87,6 +87,7 @@ def test_a_body_from_the_threshold_on_becomes_a_claim_check_with_size_and_checks
     before_ms = int(time.time() * 1000)
     held = sent_through(daemon, direct, queue, body, content_type="text/plain", headers={"app": 1})
     assert before_ms <= held.headers.pop("bellhop-claim-time") <= time.time() * 1000
+    assert held.headers.pop("bellhop-claim-place") == (daemon.store_path / ".bellhop-store").read_text().strip()
     key = key_of(held)
     assert daemon.objects() == [key]
     assert daemon.object(key) == body

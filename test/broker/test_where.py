@@ -24,7 +24,7 @@ def stores(rabbit, tmp_path):
         def __init__(self):
             for folder in (self.claims, self.archive):
                 folder.mkdir()
-                (folder / ".bellhop-store").write_text("a store\n")
+                (folder / ".bellhop-store").write_text("0123456789ab\n")
             config = {"broker": {"url": rabbit.url, **LOGIN}, "claim_check": {"store": "claims"},
                       "stores": {"archive": {"type": "filesystem", "path": str(self.archive)},
                                  "claims": {"type": "filesystem", "path": str(self.claims), "retention": "30d"}}}
