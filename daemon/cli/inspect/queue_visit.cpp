@@ -84,12 +84,12 @@ class Visit {
         return failed(message.error() +
                       (says_is_stream(message.error()) ? "; --offset first reads it as a stream" : ""));
       if (!message.value()) break;
-      const Wear wear =
-          is_stream ? Wear::fine : wear_of(cost_, MessageView(*message.value()).delivery_count());
-      const bool is_shown = wear == Wear::fine || options_.force;
+      const Risk risk =
+          is_stream ? Risk::fine : risk_of(cost_, MessageView(*message.value()).delivery_count());
+      const bool is_shown = risk == Risk::fine || options_.force;
       const bool goes_on = is_shown && each(*message.value(), number);
-      if (wear == Wear::last) keep(reader.value(), *message.value(), number);
-      if (!is_shown) code = refuse(*message.value(), number, wear);
+      if (risk == Risk::last) keep(reader.value(), *message.value(), number);
+      if (!is_shown) code = refuse(*message.value(), number, risk);
       if (!goes_on) break;
     }
     reader.value().give_back_all(!cost_.counts);
@@ -118,11 +118,11 @@ class Visit {
     return options_.force;
   }
 
-  int refuse(const Incoming& message, uint64_t number, Wear wear) {
+  int refuse(const Incoming& message, uint64_t number, Risk risk) {
     const MessageView view(message);
     err_ << fmt::format("bellhop: {} came back {} times of {}: it is not shown", view.name(number),
                         view.delivery_count(), *cost_.limit);
-    if (wear == Wear::close)
+    if (risk == Risk::close)
       err_ << fmt::format("; --force shows it. Each look takes one, this one too: then {} more are left\n",
                           *cost_.limit - view.delivery_count() - 1);
     else

@@ -348,7 +348,7 @@ class Replaying {
 
   // It is given back at the end. Where that would be the message's end a copy takes its place now.
   void come_back(const Incoming& message) {
-    if (wear_of(cost_, MessageView(message).delivery_count()) != Wear::last) return;
+    if (risk_of(cost_, MessageView(message).delivery_count()) != Risk::last) return;
     const std::string name = MessageView(message).name(number_);
     if (auto kept = put_to_the_end(connection_, publisher_, reader_, options_.queue, message); !kept)
       err_ << fmt::format(

@@ -30,15 +30,15 @@ ReturnCost cost_of_return(const QueueKind& kind, std::pair<int, int> broker_vers
   return out;
 }
 
-Wear wear_of(const ReturnCost& cost, int64_t deliveries) {
-  if (!cost.counts || !cost.limit) return Wear::fine;
+Risk risk_of(const ReturnCost& cost, int64_t deliveries) {
+  if (!cost.counts || !cost.limit) return Risk::fine;
   const int64_t left = *cost.limit - deliveries;
-  if (left <= 0) return Wear::last;
-  return left <= close_from(*cost.limit) ? Wear::close : Wear::fine;
+  if (left <= 0) return Risk::last;
+  return left <= close_from(*cost.limit) ? Risk::close : Risk::fine;
 }
 
 bool is_always_close(const ReturnCost& cost) {
-  return wear_of(cost, 0) != Wear::fine;
+  return risk_of(cost, 0) != Risk::fine;
 }
 
 }  // namespace bellhop

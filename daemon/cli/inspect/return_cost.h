@@ -25,9 +25,9 @@ struct ReturnCost {
 ReturnCost cost_of_return(const QueueKind& kind, std::pair<int, int> broker_version);
 
 // fine: look. close: few returns are left. last: the next return is the message's end.
-enum class Wear { fine, close, last };
+enum class Risk { fine, close, last };
 // `deliveries`: the message's x-delivery-count, that is how often it came back already.
-Wear wear_of(const ReturnCost& cost, int64_t deliveries);
+Risk risk_of(const ReturnCost& cost, int64_t deliveries);
 // Any message would be close to it: nothing can be looked at without a risk.
 bool is_always_close(const ReturnCost& cost);
 

@@ -36,17 +36,17 @@ TEST_CASE("the limit is the queue's own, or 20 from RabbitMQ 4.0 on", "[return_c
 
 TEST_CASE("the fewer returns are left the closer a message is to its end", "[return_cost]") {
   const ReturnCost twenty{true, 20};
-  CHECK(wear_of(twenty, 0) == Wear::fine);
-  CHECK(wear_of(twenty, 14) == Wear::fine);
-  CHECK(wear_of(twenty, 15) == Wear::close);
-  CHECK(wear_of(twenty, 19) == Wear::close);
-  CHECK(wear_of(twenty, 20) == Wear::last);
-  CHECK(wear_of(twenty, 25) == Wear::last);
+  CHECK(risk_of(twenty, 0) == Risk::fine);
+  CHECK(risk_of(twenty, 14) == Risk::fine);
+  CHECK(risk_of(twenty, 15) == Risk::close);
+  CHECK(risk_of(twenty, 19) == Risk::close);
+  CHECK(risk_of(twenty, 20) == Risk::last);
+  CHECK(risk_of(twenty, 25) == Risk::last);
   const ReturnCost two{true, 2}, three{true, 3}, none{true, {}}, free{false, 2};
   CHECK(is_always_close(two));
   CHECK_FALSE(is_always_close(three));
-  CHECK(wear_of(none, 1000) == Wear::fine);
-  CHECK(wear_of(free, 1000) == Wear::fine);
+  CHECK(risk_of(none, 1000) == Risk::fine);
+  CHECK(risk_of(free, 1000) == Risk::fine);
 }
 
 TEST_CASE("delayed retry holds back what a nack returns, unless it is only for failures", "[return_cost]") {
