@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/broker/blocking_connect.h"
+#include "daemon/broker/run_stream.h"
 #include "daemon/log/trouble.h"
 
 namespace bellhop {
@@ -14,6 +15,10 @@ using Clock = std::chrono::steady_clock;
 constexpr Backoff round_backoff{500, 30'000};
 constexpr std::chrono::milliseconds last_close_wait{200};
 constexpr const char* trouble_not_declared = "pipelines not declared";
+
+bool is_declared_and_tracked(const config::Pipeline& pipeline) {
+  return pipeline.declare && pipeline.track;
+}
 
 }  // namespace
 
@@ -166,6 +171,11 @@ bool Control::declare_in(const std::string& vhost, uint64_t request) {
     if (url.vhost && *url.vhost != vhost) continue;
     Login login = log_in(url, vhost);
     if (!login.is_vhost_refused) may_exist = true;
+    // The broker closes a connection that publishes to a stream which another sidecar is still creating, so
+    // the stream gets a head start. Its writer declares it again, and reports what is wrong.
+    if (login.connection != nullptr && !has_tried_ &&
+        std::ranges::any_of(config_->pipelines, is_declared_and_tracked))
+      login.connection->declare(run_stream_declaration(config_->runs_keep_ms));
     Result<void> outcome = Error{login.problem};
     if (login.connection != nullptr) outcome = declarer_.declare(*login.connection, url);
     if (outcome && kept_ != nullptr) login.connection->close();

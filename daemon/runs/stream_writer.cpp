@@ -6,6 +6,7 @@
 #include "daemon/broker/existing.h"
 #include "daemon/broker/private_channel.h"
 #include "daemon/broker/reply_texts.h"
+#include "daemon/broker/run_stream.h"
 #include "proto/reply_codes.h"
 #include "proto/run_event.h"
 
@@ -20,15 +21,10 @@ constexpr Backoff backoff{200, 5000};
 constexpr std::chrono::milliseconds batch_pause{50}, idle_max{60'000}, close_wait{1000};
 constexpr uint64_t look_again_ms = 1000;
 constexpr uint16_t heartbeat_s = 30, events_channel = 2;
-// The broker expires whole segments, and its own have 500 MB.
-constexpr int64_t segment_bytes = 20'000'000;
 
 // An existing stream is used as it is. Returns why it may be missing: empty if it is there.
 Result<std::string> declare_stream(BrokerClient& connection, uint64_t keep_ms) {
-  Declaration stream = queue_named(proto::run_stream);
-  stream.arguments = {{"x-queue-type", std::string("stream")},
-                      {"x-max-age", std::to_string(keep_ms / 1000) + "s"},
-                      {"x-stream-max-segment-size-bytes", segment_bytes}};
+  const Declaration stream = run_stream_declaration(keep_ms);
   const Answer answer = connection.declare(stream);
   if (answer.kind == Answer::Kind::lost) return Error{answer.text};
   if (answer.kind == Answer::Kind::done) return std::string();
