@@ -83,7 +83,7 @@ stores:
     type: azure                     # Azure Blob Storage; also endpoint, prefix, timeout, retries, probe and retention, as for s3
     account: acme
     container: claims               # required
-    # One of the next four. With none: AZURE_STORAGE_CONNECTION_STRING and the other variables in docs/stores.md.
+    # One of the next four. With none: AZURE_STORAGE_CONNECTION_STRING and the other variables in docs/clouds.md.
     identity: workload              # the pod's; managed: the virtual machine's or App Service's
     key: ""                         # an account key, as in ${file:/run/secrets/azure-key}
     sas: ""                         # a shared access signature
@@ -196,7 +196,7 @@ slip:
 consume:
   undeliverable: park               # default; reject: without requeue, so without a dead-letter exchange it drops
   stores: [claims, archive]         # which stores a delivery may be fetched from; default: all
-  hold_max: 10m                     # default; how long a delivery waits for an unavailable store, before it is parked
+  hold_max: 10m                     # default; how long a delivery, a refused retry or a refused hop is held
 
 # Where publishes of routes with `durability: spool` wait while the broker is away. Needs the broker's credentials in this file.
 # Default: none.

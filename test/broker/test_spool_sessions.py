@@ -323,7 +323,7 @@ def test_a_slip_is_stamped_once(spooling, name):
     newcomer.publish("orders", "", b"new")
     newcomer.expect("basic.ack")
     it.broker_returns()
-    # On RabbitMQ 4 the declarer's get may meet the first of them, and put it back (docs/limits.md).
+    # On RabbitMQ 4 the declarer's get may meet the first of them, and put it back (docs/internals/corner-cases.md).
     new, again = sorted(it.take(2, step), key=lambda message: message.body)
     for message in (first, again):
         for count in ("x-delivery-count", "x-acquired-count"):

@@ -4,7 +4,7 @@ from support.documents import ROOT
 
 
 def test_the_gke_recipe_turns_on_uniform_access_before_it_grants_roles():
-    text = (ROOT / "docs/stores.md").read_text()
+    text = (ROOT / "docs/clouds.md").read_text()
     assert text.index("--uniform-bucket-level-access") < text.index("--member principal://")
 
 

@@ -14,7 +14,7 @@ DELAY = "5s"
 
 class AdvisedNode(Node):
     def env(self):
-        [advice] = re.findall(r"```erlang\n(.*?)```", (ROOT / "docs/limits.md").read_text(), re.S)
+        [advice] = re.findall(r"```erlang\n(.*?)```", (ROOT / "docs/retries.md").read_text(), re.S)
         path = self.folder / "advanced.config"
         path.write_text(advice)
         return {**super().env(), "RABBITMQ_ADVANCED_CONFIG_FILE": str(self._inside(path))}

@@ -17,7 +17,7 @@ FAULTS = ({Site.kill_node: 5, Site.kill_sidecar: 30, Site.kill_store: 6, Site.re
 @pytest.fixture(scope="module")
 def own_rabbit():
     node = Node.start()
-    # As docs/pipelines.md advises: without it a kill loses the dead letters that the broker itself is moving.
+    # As docs/production.md advises: without it a kill loses the dead letters that the broker itself is moving.
     node.eval(f"""ok = rabbit_policy:set(<<"/">>, <<"steps">>, <<"^{PIPELINE}[.][a-z]+([.]undo)?$">>,
         [{{<<"dead-letter-strategy">>, <<"at-least-once">>}}, {{<<"overflow">>, <<"reject-publish">>}}],
         0, <<"queues">>, <<"test">>).""")

@@ -1,5 +1,5 @@
 // Judges a delivery by the crashes and timeouts of its earlier ones, which no sidecar may have survived
-// (docs/pipelines.md, "Crashes and restarts"). The session's thread.
+// (docs/retries.md, "Crashes and restarts"). The session's thread.
 //
 // The broker also counts what was only prefetched behind the culprit. So only a consumer's first worn
 // delivery can fail, and those behind it are copied before they would.
