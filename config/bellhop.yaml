@@ -8,6 +8,9 @@
 # and ${NAME:-default} come from the environment, and ${file:/run/secrets/x} from a file (without one newline at its end). bellhop
 # puts them in after it has read the YAML, so a password may have any character. An unknown key is an error.
 
+# Files that several services share, with pipelines, routes and queues, as in [shared/pipelines.yaml]. Default: none.
+include: []
+
 # The name of this service in logs and in the header x-acemq-origin. Default: the host's name.
 service: orders-api
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "config/includes.h"
 #include "config/load_retention.h"
 #include "config/load_sections.h"
 #include "config/lookalikes.h"
@@ -18,13 +19,11 @@ namespace bellhop::config {
 
 namespace {
 
-constexpr size_t file_bytes_max = 4 << 20;
-
 void name_sections(Section& root) {
   // In the sample's order, which is how an error lists them.
-  for (const char* key :
-       {"service", "listen", "broker", "stores", "claim_check", "stamp", "pipelines", "runs", "traces",
-        "routes", "queues", "kept_queues", "slip", "consume", "spool", "http", "limits", "admin", "log"}) {
+  for (const char* key : {"include",   "service", "listen", "broker", "stores", "claim_check", "stamp",
+                          "pipelines", "runs",    "traces", "routes", "queues", "kept_queues", "slip",
+                          "consume",   "spool",   "http",   "limits", "admin",  "log"}) {
     root.known(key);
     const std::string_view name = key;
     if (name != "spool" && name != "kept_queues" && name != "traces") root.allow_empty(key);
@@ -69,14 +68,15 @@ void load_root(const YamlNode& tree, Config& config, Problems& problems) {
   warn_of_growing_stores(root, config);
 }
 
-void load_yaml(std::string_view yaml, Config& config, Problems& problems) {
+void load_yaml(std::string_view yaml, const std::string& name, Config& config, Problems& problems) {
   YamlNode tree;
-  if (parse_yaml(yaml, tree, problems)) load_root(tree, config, problems);
+  if (parse_yaml(yaml, tree, problems) && add_includes(tree, name, problems))
+    load_root(tree, config, problems);
 }
 
 // Errors that change once the lookalikes are replaced only mislead, so the lookalikes are reported instead.
 // In a good file they are text, which may be meant.
-void explain_lookalikes(std::string_view yaml, Problems& problems) {
+void explain_lookalikes(std::string_view yaml, const std::string& name, Problems& problems) {
   const std::vector<Lookalike> found = find_lookalikes(yaml);
   for (const Lookalike& each : found) {
     if (!each.is_quoted && !each.is_common_in_text)
@@ -85,7 +85,7 @@ void explain_lookalikes(std::string_view yaml, Problems& problems) {
   if (found.empty() || problems.empty()) return;
   Config ignored;
   Problems without;
-  load_yaml(without_lookalikes(yaml), ignored, without);
+  load_yaml(without_lookalikes(yaml), name, ignored, without);
   if (problems.has_errors_of(without)) return;
   const bool are_all_quoted = std::ranges::all_of(found, &Lookalike::is_quoted);
   Problems causes;
@@ -100,8 +100,8 @@ void explain_lookalikes(std::string_view yaml, Problems& problems) {
 Loaded load(std::string_view yaml, const std::string& name, bool is_readable_by_all) {
   Loaded out;
   Problems problems;
-  load_yaml(yaml, out.config, problems);
-  explain_lookalikes(yaml, problems);
+  load_yaml(yaml, name, out.config, problems);
+  explain_lookalikes(yaml, name, problems);
   if (is_readable_by_all)
     problems.warn_of_secret(
         "is a secret, and every user of this host may read the file: chmod o-r the file, or put the secret "
@@ -120,7 +120,7 @@ Loaded load_text(std::string_view yaml, const std::string& name) {
 }
 
 Loaded load_file(const std::string& path) {
-  const Result<std::string> text = read_file(path, file_bytes_max);
+  const Result<std::string> text = read_file(path, yaml_file_bytes_max);
   if (text) {
     struct stat info {};
     Loaded out = load(text.value(), path, ::stat(path.c_str(), &info) == 0 && (info.st_mode & S_IROTH) != 0);
@@ -138,10 +138,11 @@ Loaded load_pipelines_only(const Source& source) {
   Loaded whole = load(source);
   if (whole.errors.empty()) return whole;
   const Result<std::string> text =
-      source.text ? Result<std::string>(*source.text) : read_file(source.name, file_bytes_max);
+      source.text ? Result<std::string>(*source.text) : read_file(source.name, yaml_file_bytes_max);
   YamlNode tree;
   Problems problems;
-  if (!text || !parse_yaml(text.value(), tree, problems)) return whole;
+  if (!text || !parse_yaml(text.value(), tree, problems) || !add_includes(tree, source.name, problems))
+    return whole;
   Section root(Value(tree, Place{}, "", problems));
   if (!root.ok()) return whole;
   name_sections(root);

@@ -62,13 +62,25 @@ bool Problems::has_errors_of(const Problems& other) const {
   });
 }
 
+size_t Problems::add_file(const std::string& path, const Problems& found) {
+  included_.push_back(path);
+  const size_t file = included_.size();
+  for (const auto& [place, key, text] : found.errors_.found) add({place.line, place.column, file}, key, text);
+  return file;
+}
+
+std::string Problems::shown(Place place, const std::string& main_file) const {
+  return (place.file == 0 ? main_file : included_[place.file - 1]) + ":" + std::to_string(place.line) + ":" +
+         std::to_string(place.column);
+}
+
 // A value that is read twice is reported once.
 void Problems::List::add(Problem problem) {
   problem.key = without_identities(problem.key);
   problem.text = without_identities(problem.text);
   const auto is_same = [&problem](const Problem& each) {
-    return each.place.line == problem.place.line && each.place.column == problem.place.column &&
-           each.key == problem.key && each.text == problem.text;
+    return each.place.file == problem.place.file && each.place.line == problem.place.line &&
+           each.place.column == problem.place.column && each.key == problem.key && each.text == problem.text;
   };
   if (found.size() < kept_max && std::ranges::any_of(found, is_same)) return;
   if (found.size() < kept_max)
@@ -77,10 +89,12 @@ void Problems::List::add(Problem problem) {
     ++dropped;
 }
 
-std::vector<std::string> Problems::List::lines(const std::string& file, const char* what) const {
+std::vector<std::string> Problems::List::lines(const Problems& all, const std::string& file,
+                                               const char* what) const {
   std::vector<Problem> sorted = found;
   std::stable_sort(sorted.begin(), sorted.end(), [](const Problem& a, const Problem& b) {
-    return std::tie(a.place.line, a.place.column) < std::tie(b.place.line, b.place.column);
+    return std::tie(a.place.file, a.place.line, a.place.column) <
+           std::tie(b.place.file, b.place.line, b.place.column);
   });
   std::vector<std::string> out;
   for (const Problem& problem : sorted) {
@@ -89,8 +103,7 @@ std::vector<std::string> Problems::List::lines(const std::string& file, const ch
                     " are not shown");
       break;
     }
-    out.push_back(file + ":" + std::to_string(problem.place.line) + ":" +
-                  std::to_string(problem.place.column) + ": " + problem.key + ": " + problem.text);
+    out.push_back(all.shown(problem.place, file) + ": " + problem.key + ": " + problem.text);
   }
   return out;
 }

@@ -14,6 +14,7 @@ namespace bellhop::config {
 // A place in the file, counted from 1.
 struct Place {
   int line = 1, column = 1;
+  size_t file = 0;  // 0: the main one; else from Problems::add_file()
 };
 
 class Problems {
@@ -35,9 +36,11 @@ class Problems {
   bool has_errors_of(const Problems& other) const;
   bool empty() const { return errors_.found.empty(); }
   // `file:line:column: key: text`, in the file's order; the first hundred, and a line that counts the others.
-  std::vector<std::string> lines(const std::string& file) const { return errors_.lines(file, "errors"); }
+  std::vector<std::string> lines(const std::string& file) const {
+    return errors_.lines(*this, file, "errors");
+  }
   std::vector<std::string> warning_lines(const std::string& file) const {
-    return warnings_.lines(file, "warnings");
+    return warnings_.lines(*this, file, "warnings");
   }
 
   // Notes that a secret stands in the file itself, not in a variable or another file. Keeps the first one.
@@ -61,6 +64,11 @@ class Problems {
   }
   const std::vector<std::string>& files() const { return files_; }
 
+  // Takes over the errors of an included file, and returns its number for Place::file.
+  size_t add_file(const std::string& path, const Problems& found);
+  // file:line:column
+  std::string shown(Place place, const std::string& main_file) const;
+
  private:
   static constexpr size_t files_max = 100;
   struct Problem {
@@ -71,12 +79,12 @@ class Problems {
     std::vector<Problem> found;
     size_t dropped = 0;
     void add(Problem problem);
-    std::vector<std::string> lines(const std::string& file, const char* what) const;
+    std::vector<std::string> lines(const Problems& all, const std::string& file, const char* what) const;
   };
   List errors_, warnings_;
   bool has_wrong_text_ = false, guards_identities_ = false;
   std::optional<Problem> secret_;
-  std::vector<std::string> files_;
+  std::vector<std::string> files_, included_;
 };
 
 // For a message: in single quotes, with unprintable bytes escaped and a long text shortened.

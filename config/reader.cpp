@@ -180,9 +180,10 @@ std::optional<std::vector<Value>> Value::sequence(const std::string& of) const {
     return {};
   }
   std::vector<Value> out;
-  for (size_t i = 0; i < node_->items.size(); ++i) {
-    const YamlNode& item = node_->items[i];
-    out.emplace_back(item, item.place, path_ + "[" + std::to_string(i) + "]", *problems_);
+  size_t i = 0;
+  for (const YamlNode& item : node_->items) {
+    if (!out.empty() && out.back().place().file != item.place.file) i = 0;  // each file counts its own
+    out.emplace_back(item, item.place, path_ + "[" + std::to_string(i++) + "]", *problems_);
   }
   return out;
 }

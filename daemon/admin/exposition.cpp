@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "config/rules_hash.h"
 #include "daemon/admin/process_numbers.h"
 #include "daemon/log/log.h"
 
@@ -226,6 +227,10 @@ void add_process(Families& out, const AdminSources& sources) {
             std::chrono::duration<double>(reload.last_success.time_since_epoch()).count());
   out.gauge("bellhop_config_generation", "How often a configuration was taken into use; 1 at the start.",
             reload.generation);
+  out.gauge("bellhop_pipeline_info", "A hash of each pipeline's rules; always 1.");
+  const auto config = sources.config();
+  for (const config::Pipeline& each : config->pipelines)
+    out.add(1.0, {{"pipeline", each.name}, {"rules", config::rules_hash(each, *config)}});
   const ProcessNumbers process = process_numbers();
   out.counter("process_cpu_seconds_total", "User and system CPU time.", process.cpu_seconds);
   out.gauge("process_resident_memory_bytes", "Resident memory.", process.resident_bytes);

@@ -5,6 +5,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "config/rules_hash.h"
 #include "daemon/admin/process_numbers.h"
 #include "daemon/base/json_output.h"
 #include "daemon/log/log.h"
@@ -177,6 +178,10 @@ std::string status_json(const AdminSources& sources, const nlohmann::ordered_jso
                    {"connects", {{"ok", meter.connects()}, {"failed", meter.failed_connects()}}}};
   out["routes"] = routes(names, totals);
   out["stores"] = stores(sources);
+  const auto config = sources.config();
+  out["rules"] = Json::object();
+  for (const config::Pipeline& each : config->pipelines)
+    out["rules"][each.name] = config::rules_hash(each, *config);
   out["steps"] = steps(names, totals);
   out["slips_finished"] = by_name(totals.slips_finished, names.pipelines);
   if (depths != nullptr) out["depths"] = *depths;

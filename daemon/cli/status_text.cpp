@@ -44,6 +44,15 @@ void make_printable(Json& json) {
   for (Json& each : json) make_printable(each);
 }
 
+// An older daemon reports none.
+std::string pipeline_rules(const Json& status) {
+  std::string out;
+  const Json rules = status.value("rules", Json::object());
+  for (const auto& each : rules.items())
+    out += fmt::format("pipeline      {}, rules {}\n", each.key(), each.value().get<std::string>());
+  return out;
+}
+
 std::string trouble(const Json& status) {
   std::string out;
   for (const Json& check : status.at("checks")) {
@@ -195,6 +204,7 @@ Result<std::string> status_text(const std::string& json) {
                        status.at("log_level").get<std::string>()) +
            fmt::format("configuration number {}, read {}\n", count(config.at("generation")),
                        config.at("read_at").get<std::string>()) +
+           pipeline_rules(status) +
            fmt::format("broker        {}, {} sessions there, {} connects failed\n",
                        broker.at("state").get<std::string>(), count(broker.at("sessions")),
                        count(broker.at("connects").at("failed"))) +

@@ -1,0 +1,17 @@
+// include: adds the pipelines, routes and queues of shared files to the main file's tree, before the sections
+// are loaded.
+#pragma once
+
+#include <string>
+#include "config/problems.h"
+#include "config/yaml_tree.h"
+
+namespace bellhop::config {
+
+inline constexpr size_t yaml_file_bytes_max = 4 << 20;
+
+// `name` is the main file's, to which paths are relative. False: an included file is missing or wrong, so
+// errors about the rest would mislead. Blocks as long as the files do.
+bool add_includes(YamlNode& tree, const std::string& name, Problems& problems);
+
+}  // namespace bellhop::config
