@@ -1,7 +1,7 @@
 # What somebody should look at, for Prometheus. `promtool check rules` and rules_test.yaml check it. Every alert names the
 # chapter that says what to do. severity: page wakes somebody, ticket can wait until the morning.
 #
-# The rules need no labels of your own. An alert is for one bellhop: `instance` (and `pod`, where your scraping sets it).
+# The rules need no labels of your own. Most alerts are for one bellhop: `instance` (and `pod`, if scraping sets it).
 groups:
   - name: bellhop
     rules:
@@ -148,6 +148,17 @@ groups:
           description: "The configuration before is still in use. `bellhop reload` prints what is wrong and where. bellhop
             would not start with the file as it is."
           runbook: docs/operations.md#reloading
+      - alert: BellhopPipelinesDiffer
+        # Namespaces are taken for separate installations. Remove that label if a pipeline's services span several, or
+        # replace it with the one that tells your installations apart.
+        expr: count by (namespace, pipeline) (count by (namespace, pipeline, rules) (bellhop_pipeline_info)) > 1
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Sidecars have {{ $value }} different versions of pipeline {{ $labels.pipeline }}"
+          description: "The label `rules` of bellhop_pipeline_info shows which sidecar has which, as does `bellhop status`.
+            Give all the same included file, and reload those that lack admin.watch."
+          runbook: docs/kubernetes.md#one-file-for-all-services
       - alert: BellhopRestarts
         expr: changes(process_start_time_seconds[30m]) > 2 and on (instance, job) bellhop_build_info
         labels: { severity: page }

@@ -283,6 +283,31 @@ tests:
         eval_time: 3m
         exp_samples: [{ labels: 'ALERTS{alertname="BellhopEventsDropped", alertstate="firing", instance="a", result="dropped", severity="ticket"}', value: 1 }]
 
+  - name: BellhopPipelinesDiffer, after 15 minutes, though the odd pod is replaced, and until they agree
+    interval: 1m
+    input_series:
+      - { series: 'bellhop_pipeline_info{instance="a", pipeline="p", rules="aaaaaaaa"}', values: "1x30" }
+      - { series: 'bellhop_pipeline_info{instance="b", pipeline="p", rules="bbbbbbbb"}', values: "1x8 stale" }
+      - { series: 'bellhop_pipeline_info{instance="c", pipeline="p", rules="bbbbbbbb"}', values: "_x8 1x12 stale" }
+      - { series: 'bellhop_pipeline_info{instance="c", pipeline="p", rules="aaaaaaaa"}', values: "_x21 1x9" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 14m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 15m
+        exp_samples:
+          - labels: 'ALERTS{alertname="BellhopPipelinesDiffer", alertstate="firing", pipeline="p", severity="ticket"}'
+            value: 1
+      - { expr: ALERTS, eval_time: 22m, exp_samples: [] }
+
+  - name: other pipelines and other namespaces may differ
+    interval: 1m
+    input_series:
+      - { series: 'bellhop_pipeline_info{namespace="live", pipeline="p", rules="aaaaaaaa"}', values: "1x5" }
+      - { series: 'bellhop_pipeline_info{namespace="live", pipeline="q", rules="bbbbbbbb"}', values: "1x5" }
+      - { series: 'bellhop_pipeline_info{namespace="test", pipeline="p", rules="cccccccc"}', values: "1x5" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 5m, exp_samples: [] }
+
   - name: BellhopLogLost, at once
     interval: 30s
     input_series:
