@@ -7,8 +7,8 @@ metadata:
   name: bellhop
 spec:
   selector:
-    matchLabels:
-      bellhop: sidecar
+    matchExpressions:
+      - { key: bellhop, operator: In, values: [inject, sidecar] }
   podMetricsEndpoints:
     - port: bellhop-admin
       path: /metrics

@@ -33,9 +33,10 @@ def main():
     root = wanted["root"]
     if "mounts" in wanted:
         mount("--bind", root, root)
-        for source, target, read_only in wanted["mounts"]:
+        for source, target, _ in wanted["mounts"]:
             make_place(source, root + target)
             mount("--rbind", source, root + target)
+        for _, target, read_only in wanted["mounts"]:  # only now: a ConfigMap may hold the mount point of another
             if read_only:
                 mount("-o", "remount,bind,ro", root + target)
         if wanted["read_only_root"]:

@@ -16,6 +16,7 @@ import sys
 import time
 
 from manifests import pod_of
+from support.config_map import write_volume
 from support.rabbitmq import TIME_FACTOR, wait_until
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -106,6 +107,8 @@ class Container:
 
 
 class Pod:
+    """Pods whose folders are side by side share their volume claims."""
+
     def __init__(self, document, documents, folder, images):
         self.spec, self.images = pod_of(document), images
         self.folder = pathlib.Path(folder)
@@ -124,8 +127,10 @@ class Pod:
         return self.spec["volumes"] + claims
 
     def _make_volume(self, volume, documents):
-        place = self.volumes[volume["name"]] = self.folder / "volumes" / volume["name"]
-        place.mkdir(parents=True)
+        claim = volume.get("persistentVolumeClaim", {}).get("claimName")
+        place = self.folder.parent / claim if claim else self.folder / "volumes" / volume["name"]
+        self.volumes[volume["name"]] = place
+        place.mkdir(parents=True, exist_ok=True)
         os.chown(place, 0, self.groups[0])
         place.chmod(0o2777 if "emptyDir" in volume else 0o2775)
         if "configMap" in volume or "secret" in volume:
@@ -135,21 +140,10 @@ class Pod:
             mode = (volume.get("configMap") or volume["secret"]).get("defaultMode", 0o644)
             self.write(volume["name"], {**found.get("data", {}), **found.get("stringData", {})}, mode)
         else:
-            assert "emptyDir" in volume or "persistentVolumeClaim" in volume, volume
+            assert {"emptyDir", "persistentVolumeClaim", "projected"} & set(volume), volume
 
     def write(self, volume, files, mode=0o644):
-        """As the kubelet does it: a new folder, then one rename changes all files."""
-        place = self.volumes[volume]
-        fresh = place / f"..{time.monotonic_ns()}"
-        fresh.mkdir()
-        for name, text in files.items():
-            (fresh / name).write_text(text)
-            (fresh / name).chmod(mode)
-            os.chown(fresh / name, 0, self.groups[0])
-            if not (place / name).is_symlink():
-                (place / name).symlink_to(f"..data/{name}")
-        (place / "..data_tmp").symlink_to(fresh.name)
-        (place / "..data_tmp").rename(place / "..data")
+        write_volume(self.volumes[volume], files, mode)
 
     def __getitem__(self, name):
         return next(each for each in self.sidecars + self.containers if each.name == name)

@@ -30,8 +30,8 @@ def version():
     return re.search(r"project\(bellhop VERSION ([\d.]+)", (ROOT / "CMakeLists.txt").read_text())[1]
 
 
-def config_text(documents):
-    return next(each for each in documents if each["kind"] == "ConfigMap" and each["metadata"]["name"] == "bellhop")["data"]["bellhop.yaml"]
+def config_text(documents, name="bellhop"):
+    return next(each for each in documents if each["kind"] == "ConfigMap" and each["metadata"]["name"] == name)["data"]["bellhop.yaml"]
 
 
 def seconds(text):
@@ -51,7 +51,8 @@ def mounted(container, path, writable=False):
 
 def complaints(document, documents):
     spec, sidecar = pod_of(document), sidecar_of(document)
-    config = yaml.safe_load(config_text(documents))
+    config_map = next(each["configMap"]["name"] for each in spec["volumes"] if each["name"] == "bellhop-config")
+    config = yaml.safe_load(config_text(documents, config_map))
     if sidecar is None:
         yield "there is no init container bellhop"
         return
@@ -60,7 +61,7 @@ def complaints(document, documents):
     yield from of_its_probe(sidecar)
     yield from of_its_image(sidecar)
     yield from of_its_places(spec, sidecar, config)
-    yield from of_its_secrets(spec, sidecar, documents)
+    yield from of_its_secrets(spec, sidecar, config, documents)
     yield from of_its_port(sidecar, config)
     yield from of_the_services(spec, config)
 
@@ -128,14 +129,14 @@ def of_its_places(spec, sidecar, config):
     for each in sidecar["volumeMounts"]:
         if "subPath" in each:
             yield f"{each['mountPath']}: a subPath never changes"
-        if "configMap" in volumes.get(each["name"], {}) and each["mountPath"] != "/etc/bellhop":
+        if "configMap" in volumes.get(each["name"], {}) and each["mountPath"] not in ("/etc/bellhop", "/etc/bellhop/shared"):
             yield f"the ConfigMap is at {each['mountPath']}"
     if "fsGroup" not in spec.get("securityContext", {}):
         yield "no fsGroup: a service with another user cannot open the socket"
 
 
-def of_its_secrets(spec, sidecar, documents):
-    for path in re.findall(r"\$\{file:([^}]+)\}", re.sub(r"#.*", "", config_text(documents))):
+def of_its_secrets(spec, sidecar, config, documents):
+    for path in re.findall(r"\$\{file:([^}]+)\}", str(config)):
         folder, _, key = path.rpartition("/")
         volume = next((each["name"] for each in sidecar["volumeMounts"] if each["mountPath"] == folder), None)
         source = next((each["secret"]["secretName"] for each in spec.get("volumes", []) if each["name"] == volume and "secret" in each), None)

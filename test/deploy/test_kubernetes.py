@@ -9,19 +9,16 @@ import shutil
 import pytest
 import yaml
 
-from manifests import KUBERNETES, KUSTOMIZATIONS, NEWEST, OLDEST, against_schemas, documents_of, one, pod_of, render, rendered, sidecar_of, \
-    with_pods, workloads, wrong_fields
+from manifests import KUBERNETES, KUSTOMIZATIONS, NEWEST, OLDEST, against_schemas, documents_of, example, in_order, \
+    one, pod_monitor, pod_of, render, rendered, sidecar_of, with_pods, workloads, wrong_fields
 from sidecar_rules import complaints, config_text, not_restricted, run
 from support.admin import Admin
 from support.bellhop import Bellhop
+from support.documents import ROOT
 from support.rabbitmq import free_port
 
-WORKLOAD = pytest.mark.parametrize("document", [pytest.param(each, id=f"{name}-{each['kind']}") for name, each in workloads()])
+WORKLOAD = pytest.mark.parametrize("document", [pytest.param(each, id=f"{name}-{each['metadata']['name']}") for name, each in workloads()])
 BOTH = pytest.mark.parametrize("version", [OLDEST, NEWEST])
-
-
-def pod_monitor():
-    return one(documents_of((KUBERNETES / "podmonitor.yaml").read_text()), "PodMonitor")
 
 
 def everything():
@@ -40,6 +37,11 @@ def changed(document, change):
 def test_kubernetes_knows_every_field(version):
     documents = everything()
     assert [(each["kind"], wrong) for each, wrong in zip(documents, wrong_fields(documents, version)) if wrong] == []
+
+
+def test_the_policy_and_the_scaled_job_have_the_fields_and_values_of_their_kinds():
+    documents = rendered("inject") + rendered("keda")
+    assert not any(wrong_fields(documents, NEWEST) + against_schemas(documents))
 
 
 FREE = {"labels", "matchLabels", "annotations", "data", "stringData", "limits", "requests", "selector"}  # their keys are anybody's
@@ -75,7 +77,7 @@ def test_a_misspelt_field_is_found_wherever_it_is(version):
 
 
 def sidecar_with(**keys):
-    return changed(one(rendered("example"), "Deployment", "orders"), lambda document: sidecar_of(document).update(keys))
+    return changed(one(example(), "Deployment", "orders"), lambda document: sidecar_of(document).update(keys))
 
 
 @BOTH
@@ -154,20 +156,20 @@ def test_the_component_takes_pods_without_init_containers_and_volumes(tmp_path):
 def test_a_workload_that_says_none_is_left_alone(tmp_path):
     plain = changed(documents_of(PLAIN)[0], lambda document: document["metadata"]["labels"].update(bellhop="none"))
     assert with_component(tmp_path / "with", yaml.safe_dump(plain)) == [plain]
-    assert sidecar_of(one(rendered("example"), "Deployment", "rabbitmq")) is None
+    assert sidecar_of(one(example(), "Deployment", "rabbitmq")) is None
 
 
 # -- the program, the image, the configuration
 
 def new_complaints(document, documents):
     """Those that the example as it is does not give."""
-    good = rendered("example")
+    good = example()
     return set(complaints(document, documents)) - set(complaints(one(good, "Deployment", "orders"), good))
 
 
 @WORKLOAD
 def test_the_manifest_fits_the_program_the_image_and_the_configuration(document):
-    assert list(complaints(document, rendered("example"))) == []
+    assert list(complaints(document, example())) == []
 
 
 @pytest.mark.parametrize("document", [pytest.param(each, id=f"{name}-{each['metadata']['name']}")
@@ -208,13 +210,13 @@ def at(path, value):
     ("/terminationGracePeriodSeconds", 30), ("/terminationGracePeriodSeconds", None), ("/securityContext/fsGroup", None),
     ("/containers/0/volumeMounts/0/mountPath", "/var/run/bellhop"), ("/containers/0/volumeMounts", None),
     ("/initContainers", [{"name": "migrate", "image": "migrate:1"}]),
-    *((f"volumeMounts/{number}/mountPath", "/elsewhere") for number in range(5)),
-    *((f"volumeMounts/{number}/subPath", "x") for number in range(5)), ("volumeMounts/1/readOnly", True),
-    ("/volumes/4/secret/secretName", "other"),
+    *((f"volumeMounts/{number}/mountPath", "/elsewhere") for number in range(6)),
+    *((f"volumeMounts/{number}/subPath", "x") for number in range(6)), ("volumeMounts/2/readOnly", True),
+    ("/volumes/5/secret/secretName", "other"),
 ], ids=lambda value: value if isinstance(value, str) else json.dumps(value))
 def test_what_does_not_fit_is_found(path, value):
-    worse = changed(one(rendered("example"), "Deployment", "orders"), at(path, value))
-    assert new_complaints(worse, rendered("example"))
+    worse = changed(one(example(), "Deployment", "orders"), at(path, value))
+    assert new_complaints(worse, example())
 
 
 @pytest.mark.parametrize("old, new", [
@@ -222,48 +224,82 @@ def test_what_does_not_fit_is_found(path, value):
     ("path: /var/lib/bellhop/claims", "path: /mnt/claims"), ("secrets/bellhop/password", "secrets/bellhop/pass"),
     ("secrets/bellhop/password", "secrets/rabbitmq/password"), ("service: orders", "listen: [{unix: /srv/bellhop.sock}]")])
 def test_a_configuration_that_does_not_fit_is_found(old, new):
-    documents = copy.deepcopy(rendered("example"))
-    config = one(documents, "ConfigMap")["data"]
+    documents = copy.deepcopy(example())
+    config = one(documents, "ConfigMap", "bellhop")["data"]
     assert old in config["bellhop.yaml"]
     config["bellhop.yaml"] = config["bellhop.yaml"].replace(old, new)
     assert new_complaints(one(documents, "Deployment", "orders"), documents)
 
 
 def test_check_takes_the_configuration_with_the_secrets_in_place(tmp_path):
-    documents = rendered("example")
+    documents = example()
     for folder in ("run", "secrets", "claims"):
         (tmp_path / folder).mkdir()
     for key, value in one(documents, "Secret")["stringData"].items():
         (tmp_path / "secrets" / key).write_text(value)
     text = config_text(documents).replace("/run/secrets/bellhop", f"{tmp_path}/secrets").replace("/var/lib/bellhop/claims", f"{tmp_path}/claims")
     (tmp_path / "bellhop.yaml").write_text(f"{text}\nlisten: [{{ unix: {tmp_path}/run/bellhop.sock }}]\n")
+    (tmp_path / "shared").symlink_to(KUBERNETES / "example")
     done = run("check", tmp_path / "bellhop.yaml")
     assert (done.returncode, done.stderr) == (0, "")
 
 
 def test_the_bucket_that_the_configuration_speaks_of_is_right_too(tmp_path):
     """The lines of the comment, put in place of the store."""
-    text = config_text(rendered("example"))
+    text = config_text(example())
     bucket = re.sub(r"\n\s*# +", " ", re.search(r"#   (\{ type: s3.*?\})\n  claims", text, flags=re.S)[1])
     text = re.sub(r"claims: \{.*\}", f"claims: {bucket}", text)
     for key in ("username", "password", "access_key", "secret_key"):
         (tmp_path / key).write_text("x")
     (tmp_path / "bellhop.yaml").write_text(f"{text.replace('/run/secrets/bellhop', str(tmp_path))}\nlisten: [{{ unix: {tmp_path}/bellhop.sock }}]\n")
+    (tmp_path / "shared").symlink_to(KUBERNETES / "example")
     done = run("check", tmp_path / "bellhop.yaml")
     assert (done.returncode, done.stderr) == (0, "")
 
 
-def test_the_services_open_the_socket_where_it_is():
-    for program in (KUBERNETES / "example" / "service").glob("*.js"):
-        assert "process.env.SOCKET || '/run/bellhop/bellhop.sock'" in program.read_text()
-
-
-def test_every_program_of_a_service_is_in_its_image():
-    programs = {each.name for each in (KUBERNETES / "example" / "service").glob("*.js")}
-    for _, document in workloads():
+def test_every_program_of_a_service_is_in_its_image_and_does_not_mention_bellhop():
+    for document in [*(each for _, each in workloads()), one(rendered("keda"), "ScaledJob")]:
         for each in pod_of(document)["containers"]:
-            assert each["image"] == "orders:1"
-            assert each["command"][0] == "node" and each["command"][1] in programs
+            folder = KUBERNETES / "example" / each["image"].removesuffix(":1")
+            program = folder / each["command"][1]
+            assert program.match(re.search(r"^COPY (\S+)", (folder / "Dockerfile").read_text(), flags=re.M)[1])
+            assert "bellhop" not in program.read_text().lower()
+
+
+def test_the_values_for_a_chart_give_the_pod_that_the_component_gives():
+    values = yaml.safe_load((KUBERNETES / "chart-values.yaml").read_text())
+    spec = copy.deepcopy(pod_of(one(rendered("example"), "Deployment", "orders")))
+    spec.update(initContainers=values["extraInitContainers"], volumes=values["extraVolumes"],
+                terminationGracePeriodSeconds=values["terminationGracePeriodSeconds"])
+    spec["securityContext"].update(values["podSecurityContext"])
+    for each in spec["containers"]:
+        each["volumeMounts"] = values["extraVolumeMounts"]
+    wanted = one(example(), "Deployment", "orders")["spec"]["template"]
+    assert in_order(spec) == in_order(wanted["spec"])
+    assert values["podLabels"].items() <= wanted["metadata"]["labels"].items()
+
+
+def test_the_policy_names_the_image_of_the_component_once():
+    """The label kubernetes compares all the rest."""
+    image = sidecar_of(one(example(), "Deployment", "orders"))["image"]
+    assert re.findall(r"bellhop:\d[\d.]*", str(rendered("inject"))) == [image]
+
+
+def test_the_volumes_have_room_for_all_scratch_files():
+    def bound_gib(header):
+        found = re.findall(r"uint64_t\{(\d+)\} << 30", (ROOT / "daemon" / header).read_text())
+        assert found, header
+        return sum(map(int, found))
+
+    doors = 2  # HTTP and AMQP 1.0
+    scratch_gib = (bound_gib("proxy/context/spill_file.h") + doors * bound_gib("proxy/context/kept_body.h") +
+                   bound_gib("claims/remote/remote_core.h"))
+    ledger = one(rendered("statefulset"), "StatefulSet")
+    assert {"name": "bellhop-scratch", "emptyDir": {"sizeLimit": f"{scratch_gib + 1}Gi"}} in pod_of(ledger)["volumes"]
+    with_spool = ledger["spec"]["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"]
+    assert int(with_spool.removesuffix("Gi")) > scratch_gib + 1
+    manual = (ROOT / "docs/kubernetes.md").read_text()
+    assert f"{scratch_gib + 1}Gi" in manual and with_spool in manual
 
 
 # -- the monitor
@@ -272,7 +308,8 @@ def test_the_monitor_finds_the_pods_and_their_port():
     endpoint, = pod_monitor()["spec"]["podMetricsEndpoints"]
     for _, document in workloads():
         labels = document["spec"]["template"]["metadata"]["labels"]
-        assert pod_monitor()["spec"]["selector"]["matchLabels"].items() <= labels.items()
+        wanted, = pod_monitor()["spec"]["selector"]["matchExpressions"]
+        assert wanted["operator"] == "In" and labels[wanted["key"]] in wanted["values"]
         assert endpoint["port"] in [each["name"] for each in sidecar_of(document)["ports"]]
 
 

@@ -3,98 +3,22 @@ start, that the example's programs work, that a changed ConfigMap is read, and i
 
 import copy
 import json
-import os
 import re
 import signal
-import uuid
 
 import pytest
 
-from manifests import MODULES, one, rendered
-from pod import Image, Pod
-from support import amqp
-from support.admin import Admin
-from support.bellhop import SANITIZER, binary
-from support.documents import ROOT
+from example_pods import AS_ROOT, broker, metric, pods, started, vhost  # noqa: F401
+from manifests import example, one, rendered
 from support.publishing import count
 from support.rabbitmq import free_port, wait_until
 from support.stalls import health_answer
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give each container its own user and mounts")
+pytestmark = AS_ROOT
 
-PASSWORD = "for the pods alone"
-EXAMPLE = ROOT / "deploy" / "kubernetes" / "example" / "service"
-SYSTEM = {path: path for path in ("/usr/lib", "/usr/lib64") if os.path.isdir(path)}
 LATE = {"name": "late", "image": "late", "command": ["/usr/bin/python3", "-B", "/service/late_service.py"],
         "volumeMounts": [{"name": "bellhop-run", "mountPath": "/run/bellhop"}],
         "securityContext": {"runAsUser": 4711, "runAsGroup": 4711, "readOnlyRootFilesystem": True}}
-
-
-def images():
-    """bellhop's image has the program and libraries, where the Dockerfile puts them. Those of the services have this host's programs."""
-    service = {"/usr": "/usr", "/etc": "/etc", "/node_modules": MODULES}
-    return {"bellhop": Image({**SYSTEM, "/usr/bin/bellhop": binary(), "/etc/hosts": "/etc/hosts"}, ["/usr/bin/bellhop"]),
-            "orders": Image({**service, "/service": EXAMPLE}, folder="/service"),
-            "late": Image({**service, "/service/late_service.py": ROOT / "test/deploy/late_service.py",
-                           "/service/pika_unix.py": ROOT / "deploy/pika_unix.py"})}
-
-
-@pytest.fixture(scope="module")
-def vhost(rabbit):
-    """The pods' own: the example's queues have names that other tests use too."""
-    name = f"pods-{uuid.uuid4().hex[:8]}"
-    rabbit.add_vhost(name)
-    rabbit.add_user(name, PASSWORD, vhost=name)
-    rabbit.set_permissions("guest", vhost=name)
-    yield name
-    rabbit.delete_user(name)
-    rabbit.delete_vhost(name)
-
-
-@pytest.fixture
-def broker(rabbit, vhost):
-    client = amqp.connect(rabbit.address, vhost=vhost)
-    yield client
-    client.abort()
-
-
-@pytest.fixture
-def pods(rabbit, vhost, broker, tmp_path):
-    """pods(document) -> a pod that is not started. Its broker is the test's own, and its port for metrics a free one."""
-    made = []
-
-    def make(document, url=f"{rabbit.url}/{vhost}", more=""):
-        documents = copy.deepcopy(rendered("example"))
-        one(documents, "Secret")["stringData"].update(username=vhost, password=PASSWORD)
-        config = one(documents, "ConfigMap")
-        port = free_port()
-        text = config["data"]["bellhop.yaml"].replace("amqp://rabbitmq:5672", url).replace("0.0.0.0:9419", f"127.0.0.1:{port}")
-        assert url in text and str(port) in text
-        config["data"]["bellhop.yaml"] = text + more
-        folder = tmp_path / str(len(made))
-        folder.mkdir()
-        made.append(Pod(document, documents, folder, images()))
-        made[-1].port, made[-1].config = port, text
-        return made[-1]
-
-    yield make
-    for pod in made:
-        pod.kill()
-        assert not SANITIZER.search(pod["bellhop"].log), pod["bellhop"].log[-6000:]
-    for queue in ("fulfilment.validate", "fulfilment.validate.parked"):  # for the next test
-        broker.channel().call("queue.delete", queue=queue)
-
-
-def started(pod):
-    """A busy broker may take longer over the pipeline's quorum queues than bellhop lets a first client wait for them.
-    Nor may the test's end delete one that is half made."""
-    pod.start_sidecars()
-    pod.wait_log("bellhop", "pipelines declared", timeout=120)
-    return pod.start_containers()
-
-
-def metric(pod, name, labels=""):
-    return Admin(("127.0.0.1", pod.port)).metrics()[name, labels]
 
 
 def health(pod, *options):
@@ -102,19 +26,24 @@ def health(pod, *options):
 
 
 def test_the_example_publishes_and_works_and_ends(pods, broker):
-    pod = started(pods(one(rendered("example"), "Deployment", "orders")))
+    pod = started(pods(one(example(), "Deployment", "orders")))
     pod.wait_log("publisher", "published 2")
     pod.wait_log("worker", "validated 200000 bytes")
     assert metric(pod, "bellhop_offloads_total", "result=ok,store=claims") >= 2, "its claims are on the volume"
-    assert len([each for each in pod.volumes["claims"].iterdir() if not each.name.startswith(".")]) >= 2
+    assert len([each for each in pod.volumes["bellhop-store"].iterdir() if not each.name.startswith(".")]) >= 2
     codes = pod.terminate()
     assert codes == {"publisher": 0, "worker": 0, "bellhop": 0}, pod["worker"].log + pod["bellhop"].log
     left, channel = pod["publisher"].log.count("published") - pod["worker"].log.count("validated"), broker.channel()
     wait_until(lambda: count(channel, "fulfilment.validate") == left, what=f"{left} messages in the queue, with those that were put back")
+    billing = started(pods(one(example(), "Deployment", "billing")))
+    validated = pod["worker"].log.count("validated")
+    wait_until(lambda: billing["worker"].log.count("invoiced 200000 bytes") == validated, 60, "an invoice for each")
+    assert billing.terminate() == {"worker": 0, "bellhop": 0}, billing["worker"].log
 
 
-def test_check_has_nothing_to_say_in_the_pod(pods):
-    pod = started(pods(one(rendered("example"), "Deployment", "orders")))
+@pytest.mark.parametrize("service", ["orders", "billing"])
+def test_check_has_nothing_to_say_in_the_pod(pods, service):
+    pod = started(pods(one(example(), "Deployment", service)))
     done = pod["bellhop"].run("/usr/bin/bellhop", "check", pod["bellhop"].spec["args"][-1])
     assert (done.returncode, done.stderr) == (0, "")
     assert health(pod) == 0
@@ -128,14 +57,14 @@ def test_the_statefulset_keeps_a_spool_on_its_volume(pods):
 
 
 def test_a_broker_that_is_away_blocks_no_start(pods):
-    pod = pods(one(rendered("example"), "Deployment", "orders"), url=f"amqp://127.0.0.1:{free_port()}").start()
+    pod = pods(one(example(), "Deployment", "orders"), url=f"amqp://127.0.0.1:{free_port()}").start()
     assert health(pod) == 0
     assert health(pod, "--ready") == 1
     assert metric(pod, "bellhop_broker_up") == 0
 
 
 def test_a_changed_config_map_is_read(pods):
-    pod = started(pods(one(rendered("example"), "Deployment", "orders")))
+    pod = started(pods(one(example(), "Deployment", "orders")))
     pod.wait_log("publisher", "published 1")
     pod.write("bellhop-config", {"bellhop.yaml": pod.config.replace("threshold: 64KiB", "threshold: 1GiB")})
     wait_until(lambda: metric(pod, "bellhop_config_generation") == 2, 20, "the changed configuration")
@@ -149,7 +78,7 @@ def test_a_changed_config_map_is_read(pods):
 
 
 def test_a_bellhop_that_was_killed_is_started_again_beside_the_others(pods):
-    pod = started(pods(one(rendered("example"), "Deployment", "orders")))
+    pod = started(pods(one(example(), "Deployment", "orders")))
     pod.wait_log("publisher", "published 1")
     pod["bellhop"].process.kill()
     wait_until(lambda: pod["publisher"].process.poll() is not None, 20, "the end of the publisher, which has lost its connection")
@@ -169,7 +98,7 @@ def with_late_service(document, queue, late_s):
     return document
 
 
-@pytest.mark.parametrize("kustomization, kind, late_s", [("example", "Deployment", 10), ("statefulset", "StatefulSet", 1)])
+@pytest.mark.parametrize("kustomization, kind, late_s", [("example-1.29", "Deployment", 10), ("statefulset", "StatefulSet", 1)])
 def test_the_service_ends_first_and_loses_nothing(pods, broker, name, kustomization, kind, late_s):
     queue = name("late")
     workload = {"Deployment": "orders", "StatefulSet": "ledger"}[kind]
@@ -189,7 +118,7 @@ def test_the_service_ends_first_and_loses_nothing(pods, broker, name, kustomizat
 def test_without_the_order_the_service_would_lose_its_broker(pods, broker, name):
     """What a preStop hook, or an ordinary container in place of the sidecar, would do: bellhop is told to end together with the service."""
     queue = name("cut")
-    pod = started(pods(with_late_service(one(rendered("example"), "Deployment", "orders"), queue, 10)))
+    pod = started(pods(with_late_service(one(example(), "Deployment", "orders"), queue, 10)))
     pod.wait_log("late", "working")
     for each in (pod["late"], pod["bellhop"]):
         each.process.send_signal(signal.SIGTERM)

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 import yaml
 
-from manifests import NEWEST, against_schemas, documents_of, one, rendered, sidecar_of, wrong_fields
+from manifests import NEWEST, against_schemas, documents_of, example, one, sidecar_of, wrong_fields
 from support.admin import Admin
 from support.documents import ROOT, anchor, blocks, headings
 from support.rabbitmq import free_port
@@ -17,7 +17,7 @@ FOLDER = ROOT / "deploy" / "prometheus"
 RULES = yaml.safe_load((FOLDER / "rules.yaml").read_text())
 ALERTS = [rule for group in RULES["groups"] for rule in group["rules"]]
 ALERT = pytest.mark.parametrize("alert", ALERTS, ids=lambda alert: alert["alert"])
-TARGET_LABELS = {"instance", "job"}  # from Prometheus, not from bellhop
+TARGET_LABELS = {"instance", "job", "namespace"}  # from Prometheus, not from bellhop
 
 CONFIG = {"pipelines": {"fulfilment": {"steps": ["validate"]}}, "routes": [{"name": "orders", "match": {"exchange": "orders"}}]}
 
@@ -122,7 +122,7 @@ def test_a_word_that_the_metrics_do_not_have_is_found(known):
 
 
 def test_the_alert_about_memory_knows_the_limit_of_the_sidecar():
-    limit = sidecar_of(one(rendered("example"), "Deployment", "orders"))["resources"]["limits"]["memory"]
+    limit = sidecar_of(one(example(), "Deployment", "orders"))["resources"]["limits"]["memory"]
     assert limit.endswith("Mi")
     expression = next(alert["expr"] for alert in ALERTS if alert["alert"] == "BellhopMemory")
     assert f"0.8 * {limit[:-2]} * 1024 * 1024" in expression

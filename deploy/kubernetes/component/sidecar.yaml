@@ -72,9 +72,9 @@ spec:
             sizeLimit: 1Mi
         - name: bellhop-scratch
           emptyDir:
-            # Above all that bellhop can use with one S3 store: 4 GiB of deliveries that wait for a store, 4 GiB in and 4
-            # GiB out. Add 8Gi for each further S3 store. The kubelet evicts a pod that is above its limit, service and all.
-            sizeLimit: 13Gi
+            # Above all that bellhop can use: 4 GiB for held deliveries and copies, and 8 GiB each for HTTP, AMQP 1.0
+            # and one bucket. Add 8Gi for each further bucket. The kubelet evicts a pod that is above its limit.
+            sizeLimit: 29Gi
         - name: bellhop-config
           configMap:
             name: bellhop

@@ -1,5 +1,4 @@
-# A service as it is without bellhop: it publishes scans, and works on them. Its programs are in service/; they use Node's
-# amqplib, and open /run/bellhop/bellhop.sock.
+# Publishes scans, and validates them. Its programs are in orders/.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -14,6 +13,10 @@ spec:
     metadata:
       labels:
         app: orders
+        bellhop: inject
+      annotations: # its ConfigMap and its Secret have the default name, bellhop
+        bellhop/shared: pipelines
+        bellhop/store: claims
     spec:
       securityContext:
         runAsNonRoot: true
@@ -24,6 +27,8 @@ spec:
         - name: publisher
           image: orders:1
           command: [node, publisher.js]
+          env:
+            - { name: AMQP_SOCKET, value: /run/bellhop/bellhop.sock }
           securityContext: &unprivileged
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -32,4 +37,6 @@ spec:
         - name: worker
           image: orders:1
           command: [node, worker.js]
+          env:
+            - { name: AMQP_SOCKET, value: /run/bellhop/bellhop.sock }
           securityContext: *unprivileged

@@ -4,7 +4,7 @@ kind: Deployment
 metadata:
   name: rabbitmq
   labels:
-    bellhop: none # no sidecar here
+    bellhop: none # the component adds no sidecar here
 spec:
   selector:
     matchLabels:

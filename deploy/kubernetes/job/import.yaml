@@ -18,6 +18,7 @@ spec:
           image: orders:1
           command: [node, publisher.js]
           env:
+            - { name: AMQP_SOCKET, value: /run/bellhop/bellhop.sock }
             - name: COUNT
               value: "100"
           securityContext:

@@ -1,4 +1,4 @@
-# The socket for the Job's container, and the store's volume for bellhop.
+# The socket for the Job's container, and the store's volume and the pipelines for bellhop.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -9,14 +9,20 @@ spec:
       initContainers:
         - name: bellhop
           volumeMounts:
-            - name: claims
+            - name: bellhop-store
               mountPath: /var/lib/bellhop/claims
+            - name: bellhop-shared
+              mountPath: /etc/bellhop/shared
+              readOnly: true
       containers:
         - name: import
           volumeMounts:
             - name: bellhop-run
               mountPath: /run/bellhop
       volumes:
-        - name: claims
+        - name: bellhop-store
           persistentVolumeClaim:
             claimName: claims
+        - name: bellhop-shared
+          configMap:
+            name: pipelines

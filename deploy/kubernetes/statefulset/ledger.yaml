@@ -22,6 +22,8 @@ spec:
         - name: ledger
           image: orders:1
           command: [node, worker.js]
+          env:
+            - { name: AMQP_SOCKET, value: /run/bellhop/bellhop.sock }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -34,7 +36,7 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests:
-            storage: 16Gi # above the 12 GiB of scratch files with one S3 store; add 8Gi for each further one
+            storage: 32Gi # a spool of 1 GiB, and 28 GiB of scratch files with one bucket; add 8Gi for each further one
 ---
 apiVersion: v1
 kind: Service

@@ -1,4 +1,4 @@
-# The volume for bellhop, with its scratch files; the store's volume; and the socket for the service.
+# The volume for bellhop, with its scratch files; the store's volume; the pipelines; and the socket for the service.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -14,14 +14,20 @@ spec:
           volumeMounts:
             - name: bellhop-state
               mountPath: /var/lib/bellhop
-            - name: claims
+            - name: bellhop-store
               mountPath: /var/lib/bellhop/claims
+            - name: bellhop-shared
+              mountPath: /etc/bellhop/shared
+              readOnly: true
       containers:
         - name: ledger
           volumeMounts:
             - name: bellhop-run
               mountPath: /run/bellhop
       volumes:
-        - name: claims
+        - name: bellhop-store
           persistentVolumeClaim:
             claimName: claims
+        - name: bellhop-shared
+          configMap:
+            name: pipelines

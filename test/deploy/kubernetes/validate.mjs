@@ -4,9 +4,13 @@ import { readFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 
 const modules = process.argv[2];
+const libraries = {
+  'monitoring.coreos.com/v1': '@kubernetes-models/prometheus-operator',
+  'keda.sh/v1alpha1': '@kubernetes-models/keda',
+};
 
 async function whatIsWrong(document) {
-  const library = document.apiVersion.startsWith('monitoring.coreos.com/') ? '@kubernetes-models/prometheus-operator' : 'kubernetes-models';
+  const library = libraries[document.apiVersion] ?? 'kubernetes-models';
   const model = await import(pathToFileURL(`${modules}/${library}/${document.apiVersion}/${document.kind}.js`));
   try {
     new model[document.kind](document).validate();

@@ -1,5 +1,6 @@
 # The configuration of bellhop in these pods. Change it with `kubectl apply -k`: some time later (the kubelet looks about
 # once a minute) bellhop reads it, and says in its log whether it is in use.
+include: [shared/pipelines.yaml]
 service: orders
 broker:
   url: amqp://rabbitmq:5672
@@ -12,10 +13,6 @@ stores:
   claims: { type: filesystem, path: /var/lib/bellhop/claims, retention: 30d }
 claim_check:
   threshold: 64KiB
-pipelines:
-  fulfilment: { steps: [validate], declare: true }
-routes:
-  - { name: orders, match: { exchange: orders, routing_key: "order.#" }, slip: { pipeline: fulfilment } }
 limits:
   drain_timeout: 20s # part of the pod's terminationGracePeriodSeconds
 admin:
