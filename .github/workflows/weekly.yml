@@ -26,6 +26,10 @@ jobs:
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory '*'
+      # For the label kubernetes, whose API server is in conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: .ci/weekly
       - if: failure()
         uses: actions/upload-artifact@v4

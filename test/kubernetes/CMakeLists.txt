@@ -1,0 +1,1 @@
+bellhop_python_tests(kubernetes)
