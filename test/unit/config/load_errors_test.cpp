@@ -38,7 +38,8 @@ claim_check:
   threshold: -1B
   store: nowhere
 log: { level: loud }
-)") == Lines{"f:1:1: serivce: unknown key (did you mean service?), allowed: service, listen, broker, stores, "
+)") == Lines{"f:1:1: serivce: unknown key (did you mean service?), allowed: include, service, listen, "
+             "broker, stores, "
              "claim_check, "
              "stamp, pipelines, runs, traces, routes, queues, kept_queues, slip, consume, spool, http, "
              "limits, admin, log",

@@ -169,17 +169,17 @@ TEST_CASE("check prints every error and nothing else", "[cli]") {
       checked("broker: { url: \"amqpx://app:hunter2@x\" }\nlog: { level: loud }\nadnim: {}\n");
   CHECK(result.code == 2);
   CHECK(result.out == "");
-  CHECK(result.err ==
-        result.file +
-            ":1:16: broker.url: does not begin with amqp://, or amqps:// for TLS, allowed: "
-            "amqp://[user:password@]host[:port][/vhost], "
-            "amqps://... likewise, amqp+unix://[user:password@]/path[?vhost=vhost]\n" +
-            result.file +
-            ":2:15: log.level: 'loud' is not known, allowed: trace, debug, info, warn, error\n" +
-            result.file +
-            ":3:1: adnim: unknown key, allowed: service, listen, broker, stores, claim_check, stamp, "
-            "pipelines, runs, traces, routes, queues, kept_queues, "
-            "slip, consume, spool, http, limits, admin, log\n");
+  CHECK(
+      result.err ==
+      result.file +
+          ":1:16: broker.url: does not begin with amqp://, or amqps:// for TLS, allowed: "
+          "amqp://[user:password@]host[:port][/vhost], "
+          "amqps://... likewise, amqp+unix://[user:password@]/path[?vhost=vhost]\n" +
+          result.file + ":2:15: log.level: 'loud' is not known, allowed: trace, debug, info, warn, error\n" +
+          result.file +
+          ":3:1: adnim: unknown key, allowed: include, service, listen, broker, stores, claim_check, stamp, "
+          "pipelines, runs, traces, routes, queues, kept_queues, "
+          "slip, consume, spool, http, limits, admin, log\n");
 }
 
 TEST_CASE("check of a file that is not there", "[cli]") {
