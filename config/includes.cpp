@@ -43,7 +43,9 @@ YamlNode read_included(const Value& item, const std::string& path, Problems& pro
       found.add(each.place, "yaml", each.what + ": " + each.advice);
   }
   // A reload may meet a file that is being written, and would drop its pipelines.
-  if (is_yaml && tree.kind == YamlNode::Kind::mapping && tree.entries.empty())
+  const auto is_null = [](const YamlEntry& each) { return each.value.kind == YamlNode::Kind::null; };
+  if (is_yaml && found.empty() && tree.kind == YamlNode::Kind::mapping &&
+      std::ranges::all_of(tree.entries, is_null))
     found.add({}, "file", "is empty, allowed: pipelines, routes, queues");
   const size_t file = problems.add_file(path, found);
   if (!found.empty()) return {};
@@ -113,7 +115,9 @@ bool add_includes(YamlNode& tree, const std::string& name, Problems& problems) {
       if (std::ranges::count(shared_sections, section.key) != 0) append_section(tree, section);
     }
   }
-  for (const YamlEntry& section : tree.entries) check_defined_once(section, name, problems);
+  for (const YamlEntry& section : tree.entries) {
+    if (section.key != "queues") check_defined_once(section, name, problems);
+  }
   return problems.empty();
 }
 

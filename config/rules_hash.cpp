@@ -1,5 +1,6 @@
 #include "config/rules_hash.h"
 
+#include <set>
 #include "config/queue_plan.h"
 #include "proto/text.h"
 
@@ -23,7 +24,7 @@ std::string rules_hash(const Pipeline& pipeline, const Config& config) {
       add_numbers(pipeline.is_retired(step), plan.advance, plan.payload, plan.on_crash, plan.timeout_ms,
                   by_dead_letter, error_reply.kind);
       for (const uint32_t delay_ms : plan.retry_ms) add_numbers(delay_ms);
-      for (const std::string& exchange : exchanges) add(exchange);
+      for (const std::string& exchange : std::set(exchanges.begin(), exchanges.end())) add(exchange);
     }
   }
   uint8_t bytes[4];

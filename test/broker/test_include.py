@@ -132,6 +132,16 @@ def test_a_file_as_people_save_it(check, saved):
     assert (done.returncode, done.stderr, done.stdout) == (0, "", check(SHARED).stdout)
 
 
+def test_a_file_that_ends_after_its_first_key_is_empty(check):
+    assert "is empty" in errors(check("pipelines:\n"))
+
+
+def test_the_order_of_retry_exchanges_leaves_the_hash(sidecar):
+    first, second = (rules(sidecar(line(steps=[{"name": "a", "advance": "ack", "own_retries": {"exchanges": names}}])))
+                     for names in (["x", "y"], ["y", "x"]))
+    assert first == second
+
+
 def test_utf_16_is_refused_by_its_name(check):
     assert re.search(r"shared.yaml:1:1: .*UTF-16", errors(check(SHARED.encode("utf-16"))))
 
