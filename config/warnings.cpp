@@ -17,16 +17,17 @@ bool stores_results(const Pipeline& pipeline, const Config& config) {
   });
 }
 
+bool offloads_to(const ClaimCheck& rule, const std::string& store) {
+  return rule.offloads() && rule.store == store;
+}
+
 // A hop follows the route that matches a publish to bellhop.next.
 bool takes_results(const Config& config, const std::string& store) {
-  const auto offloads_there = [&store](const ClaimCheck& rule) {
-    return rule.offloads() && rule.store == store;
-  };
   const auto takes_hops = [&](const Route& route) {
     return route.match_exchange.value_or("bellhop.next") == "bellhop.next" &&
-           offloads_there(route.claim_check);
+           offloads_to(route.claim_check, store);
   };
-  return (offloads_there(config.claim_check) || std::ranges::any_of(config.routes, takes_hops)) &&
+  return (offloads_to(config.claim_check, store) || std::ranges::any_of(config.routes, takes_hops)) &&
          std::ranges::any_of(config.pipelines,
                              [&](const Pipeline& each) { return stores_results(each, config); });
 }
@@ -34,11 +35,9 @@ bool takes_results(const Config& config, const std::string& store) {
 }  // namespace
 
 bool is_written_to(const Config& config, const std::string& store) {
-  const auto offloads_there = [&store](const ClaimCheck& rule) {
-    return rule.offloads() && rule.store == store;
-  };
-  return store == config.failed_store || offloads_there(config.claim_check) ||
-         std::ranges::any_of(config.routes, offloads_there, &Route::claim_check);
+  return store == config.failed_store || offloads_to(config.claim_check, store) ||
+         std::ranges::any_of(config.routes,
+                             [&store](const Route& route) { return offloads_to(route.claim_check, store); });
 }
 
 std::vector<std::string> retention_warnings(const Config& config) {

@@ -83,8 +83,9 @@ std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& tick
   }
   reply->input = place;
   reply->pipeline = input->plan->pipeline;
-  if (input->plan->habits.error_reply.kind != config::ErrorReply::Kind::none &&
-      channel.in.body_bytes <= error_reply_bytes_max) {
+  using Sign = config::ErrorReply::Kind;
+  if (const Sign sign = input->plan->habits.error_reply.kind;
+      (sign == Sign::json || sign == Sign::type) && channel.in.body_bytes <= error_reply_bytes_max) {
     reply->inspected.emplace();
     reply->memory = MemoryLease(memory_, MemoryUse::arriving_hop, channel.in.body_bytes);
   }
