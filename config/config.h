@@ -376,6 +376,7 @@ struct Traces {
   std::map<std::string, std::string> resource;  // always with service.name
   std::string ca_file;                          // empty: the system's
   double sample = 1;                            // the share of runs without a traceparent
+  bool follows_parent = true;                   // false: `sample` applies to all runs
   bool operator==(const Traces&) const = default;
 };
 

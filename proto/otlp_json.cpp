@@ -74,6 +74,7 @@ void put_span(std::string& out, const Span& span) {
   out += R"(","attributes":[)";
   for (const SpanAttribute& attribute : span.attributes) put_attribute(out, attribute);
   out += ']';
+  if (!span.trace_state.empty()) put_json_string(out += R"(,"traceState":)", span.trace_state);
   if (span.link) {
     put_span_ids(out += R"(,"links":[)", span.link->trace, span.link->span);
     out += "\"}]";
@@ -93,6 +94,17 @@ std::optional<uint64_t> rejected_spans_of(std::string_view body) {
       member_named(member_named(body, R"("partialSuccess")"), R"("rejectedSpans")");
   if (count.empty() || count == "null") return 0;
   return whole_number<uint64_t>(json_text(count).value_or(""));
+}
+
+std::string collector_error_of(std::string_view body) {
+  body = trimmed(body);
+  if (!is_json(body, 16) || !is_json_object(body)) return std::string(body);
+  for (const std::string_view text :
+       {member_named(member_named(body, R"("partialSuccess")"), R"("errorMessage")"),
+        member_named(body, R"("message")"), member_named(body, R"("error")")}) {
+    if (!text.empty()) return json_text(text).value_or("");
+  }
+  return {};
 }
 
 }  // namespace bellhop::proto

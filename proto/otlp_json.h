@@ -33,6 +33,7 @@ struct Span {
   std::span<const SpanAttribute> attributes = {};
   std::optional<std::string_view> error = {};  // the status' message
   std::optional<TraceParent> link = {};
+  std::string_view trace_state = {};
 };
 
 std::string otlp_head(const std::map<std::string, std::string>& resource, std::string_view version);
@@ -43,5 +44,8 @@ inline constexpr std::string_view otlp_empty_request = R"({"resourceSpans":[]})"
 
 // How many spans a collector has rejected, by the body of its 2xx answer. Nothing: that is no OTLP answer.
 std::optional<uint64_t> rejected_spans_of(std::string_view body);
+
+// What a collector's answer says went wrong. A body that is no JSON object is taken whole.
+std::string collector_error_of(std::string_view body);
 
 }  // namespace bellhop::proto

@@ -47,6 +47,7 @@ struct SpanFacts {
   std::string queue;                  // that the step's input came from
   std::optional<uint64_t> wait_ms;    // in that queue, until the delivery
   std::optional<StoreTransfer> fetched, stored;
+  std::string trace_state = {};  // the message's
   bool operator==(const SpanFacts&) const = default;
 };
 

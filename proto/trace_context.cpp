@@ -17,6 +17,17 @@ bool are_hex(std::string_view text) {
   return text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
 }
 
+std::string_view trace_header(Bytes header_fields, std::string_view name) {
+  constexpr std::string_view annotated = "x-opt-";
+  std::string_view text;
+  for (TableCursor cursor(header_fields); const auto field = cursor.next();) {
+    if (field->name == name) return field_string(*field).value_or("");
+    if (field->name.starts_with(annotated) && field->name.substr(annotated.size()) == name)
+      text = field_string(*field).value_or("");
+  }
+  return text;
+}
+
 bool are_zeros(std::string_view text) {
   return text.find_first_not_of('0') == std::string_view::npos;
 }
@@ -39,8 +50,7 @@ std::string_view trace_id_of(std::string_view traceparent) {
 }
 
 std::string_view trace_id_in(Bytes header_fields) {
-  const auto field = find_field(header_fields, traceparent_header);
-  return field ? trace_id_of(field_string(*field).value_or("")) : std::string_view{};
+  return trace_id_of(trace_header(header_fields, traceparent_header));
 }
 
 std::optional<TraceParent> decode_traceparent(std::string_view traceparent) {
@@ -53,8 +63,12 @@ std::optional<TraceParent> decode_traceparent(std::string_view traceparent) {
 }
 
 std::optional<TraceParent> traceparent_in(Bytes header_fields) {
-  const auto field = find_field(header_fields, traceparent_header);
-  return field ? decode_traceparent(field_string(*field).value_or("")) : std::nullopt;
+  return decode_traceparent(trace_header(header_fields, traceparent_header));
+}
+
+std::string_view tracestate_in(Bytes header_fields) {
+  const std::string_view text = trace_header(header_fields, tracestate_header);
+  return text.size() <= 512 ? text : std::string_view{};
 }
 
 std::string encode_traceparent(const TraceParent& parent) {

@@ -33,19 +33,20 @@ std::optional<proto::RunEvent> run_event_at(const proto::ContentHeader& header) 
   event.message_id = header.text(proto::message_id);
   event.size_bytes = header.body_bytes;
   std::optional<int64_t> claim_bytes;
-  bool is_claim = false;
+  bool is_claim = false, is_traced = false;
   proto::TableCursor cursor(fields);
   while (const auto field = cursor.next()) {
     if (field->name == attempt_header) event.attempt = count_in(*field, 1);
     if (field->name == replay_count_header) event.replays = count_in(*field, 0);
     if (field->name == failed_step_header) event.is_undoing = slip->steps().back() == config::failed_step;
-    if (field->name == proto::traceparent_header)
-      event.spans.parent = proto::decode_traceparent(proto::field_string(*field).value_or(""));
+    if (field->name.ends_with(proto::traceparent_header)) is_traced = true;
     if (field->name == claim_size_header) claim_bytes = proto::field_integer(*field);
     if (field->name == claim_key_header)
       is_claim =
           header.body_bytes == proto::claim_prefix_bytes + proto::field_string(*field).value_or("").size();
   }
+  if (is_traced) event.spans.parent = proto::traceparent_in(fields);
+  if (event.spans.parent) event.spans.trace_state = proto::tracestate_in(fields);
   if (is_claim && claim_bytes.value_or(-1) >= 0) event.size_bytes = static_cast<uint64_t>(*claim_bytes);
   return event;
 }

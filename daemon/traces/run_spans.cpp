@@ -89,6 +89,7 @@ class SpanWriter {
   void put(proto::Span span, std::initializer_list<SpanAttribute> own) {
     std::array<SpanAttribute, 8> all{{{"messaging.system", "rabbitmq"}, {"bellhop.run", event_.run}}};
     span.attributes = {all.begin(), std::ranges::copy(own, all.begin() + 2).out};
+    span.trace_state = event_.spans.trace_state;
     proto::put_span(request_, span);
     ++count_;
   }
@@ -111,13 +112,14 @@ class SpanWriter {
 
 }  // namespace
 
-proto::TraceParent context_of(const RunEvent& event, double sample) {
-  if (event.spans.parent) return *event.spans.parent;
-  const proto::TraceId trace = trace_of_run(event.run);
+proto::TraceParent context_of(const RunEvent& event, double sample, bool follows_parent) {
+  const auto& parent = event.spans.parent;
+  if (parent && follows_parent) return *parent;
+  const proto::TraceId trace = parent ? parent->trace : trace_of_run(event.run);
   // Hashed, because not every UUID is random.
   const uint64_t hash = XXH3_64bits(trace.data(), trace.size());
   const bool is_sampled = static_cast<double>(hash >> 11) < sample * 0x1p53;
-  return {trace, span_id_of(hash), static_cast<uint8_t>(is_sampled)};
+  return {trace, parent ? parent->span : span_id_of(hash), static_cast<uint8_t>(is_sampled)};
 }
 
 size_t put_spans(std::string& request, const RunEvent& event, uint64_t& next_id) {

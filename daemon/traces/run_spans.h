@@ -10,7 +10,7 @@
 namespace bellhop {
 
 // The message's own context. Without one: the run's root span, sampled with the probability `sample`.
-proto::TraceParent context_of(const proto::RunEvent& event, double sample);
+proto::TraceParent context_of(const proto::RunEvent& event, double sample, bool follows_parent = true);
 
 // Appends the event's spans to an OTLP request, and returns their number. `next_id` counts up from a random
 // number.

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include <algorithm>
 #include "daemon/base/fixed_wait.h"
 #include "daemon/claims/remote/environment.h"
 #include "proto/otlp_json.h"
@@ -18,22 +19,40 @@ const char* advice_for_status(long status) {
   return status == 415 ? ": it must take OTLP as JSON" : "";
 }
 
+std::string collector_words(const RemoteAnswer& answer, const std::map<std::string, std::string>& headers) {
+  constexpr size_t words_bytes_max = 300;
+  std::string text = proto::collector_error_of(answer.body);
+  for (const auto& [name, value] : headers) {
+    // The token of "Bearer TOKEN" may come back by itself.
+    for (const std::string& secret : {value, value.substr(value.rfind(' ') + 1)}) {
+      for (size_t at = text.find(secret); at != std::string::npos; at = text.find(secret, at + 3))
+        text.replace(at, secret.size(), "...");
+    }
+  }
+  text.resize(std::min(text.size(), words_bytes_max));
+  std::ranges::replace_if(
+      text, [](unsigned char c) { return c < ' ' || c > '~'; }, ' ');
+  return text.empty() ? text : "; it says: " + text;
+}
+
 // The statuses that OTLP allows a client to retry are 429, 502, 503 and 504.
-SpanReceipt receipt_of(const RemoteAnswer& answer) {
+SpanReceipt receipt_of(const RemoteAnswer& answer, const std::map<std::string, std::string>& headers) {
   using enum SpanReceipt::Kind;
   const long status = answer.status;
   if (status >= 300) {
     const bool may_pass = status == 429 || (status >= 502 && status <= 504);
     return {may_pass ? try_again : refused,
-            "the collector answered " + std::to_string(status) + advice_for_status(status), 0,
-            retry_after_ms(answer)};
+            "the collector answered " + std::to_string(status) + advice_for_status(status) +
+                collector_words(answer, headers),
+            0, retry_after_ms(answer)};
   }
   if (status < 200)
     return {outcome_of(answer) == RemoteOutcome::transient ? try_again : refused, words_of(answer)};
   const bool is_protobuf = answer.content_type.starts_with("application/x-protobuf");
   const auto rejected = answer.ok() ? proto::rejected_spans_of(is_protobuf ? "" : answer.body) : std::nullopt;
   if (!rejected) return {refused, "the answer is not OTLP's: check traces.endpoint"};
-  return {taken, *rejected == 0 ? "" : "the collector rejected some spans; its log says why", *rejected};
+  return {taken, *rejected == 0 ? "" : "the collector rejected some spans" + collector_words(answer, headers),
+          *rejected};
 }
 
 }  // namespace
@@ -50,7 +69,9 @@ SpanRequest::SpanRequest(CurlLoop& loop, const config::Traces& traces, std::shar
   const TransferSettings settings{traces.ca_file.empty() ? find_ca_bundle(from_process) : traces.ca_file};
   transfer_ = std::make_unique<RemoteTransfer>(
       loop, settings, static_cast<const Signer*>(this), request_,
-      [done = std::move(done)](const RemoteAnswer& answer) { done(receipt_of(answer)); });
+      [done = std::move(done), headers = traces.headers](const RemoteAnswer& answer) {
+        done(receipt_of(answer, headers));
+      });
 }
 
 }  // namespace bellhop

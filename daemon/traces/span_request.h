@@ -1,5 +1,5 @@
 // One OTLP request to the collector, and what its answer means. A collector may repeat a header's value in
-// its answer, so no text of the answer is kept. Only the loop's thread.
+// its answer, so these values are taken out of its text. Only the loop's thread.
 #pragma once
 
 #include <cstdint>

@@ -43,6 +43,7 @@ void SpanSender::use(const std::optional<config::Traces>& traces) {
     random_bytes({reinterpret_cast<uint8_t*>(&next_id_), sizeof next_id_});
   }
   traces_ = traces;
+  follows_parent_ = !traces || traces->follows_parent;
   sample_ = traces ? traces->sample : -1;
   if (traces) head_ = proto::otlp_head(traces->resource, BELLHOP_VERSION);
   loop_->post([this] { timer_.start(0, send_every_ms); });
@@ -51,7 +52,7 @@ void SpanSender::use(const std::optional<config::Traces>& traces) {
 void SpanSender::sample(proto::RunEvent& event) const {
   const double share = sample_.load(std::memory_order_relaxed);
   if (share < 0) return;
-  if (const auto context = context_of(event, share); context.is_sampled())
+  if (const auto context = context_of(event, share, follows_parent_); context.is_sampled())
     event.trace_id = to_hex(context.trace);
 }
 

@@ -56,6 +56,7 @@ class SpanSender {
 
   SpanCounts& counts_;
   std::atomic<double> sample_{-1};  // negative: off
+  std::atomic<bool> follows_parent_{true};
 
   std::mutex mutex_;
   std::condition_variable emptied_;

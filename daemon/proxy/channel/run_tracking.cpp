@@ -56,13 +56,12 @@ std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const 
   if (event->run.size() > UINT8_MAX) event->run = event->run.substr(0, UINT8_MAX);
   const std::string_view route = header_text(header.value().header_fields(), proto::slip_route_header);
   const bool is_last = std::ranges::count(route, ',') <= event->position;
-  const auto parent = event->spans.parent;
+  proto::SpanFacts spans = std::move(event->spans);
   auto run = std::make_shared<RunInput>(state.shared.held_runs, std::move(*event), is_last);
   const std::string_view planned = header_text(header.value().header_fields(), config::plan_header);
   if (planned.size() <= remembered_plan_bytes_max) run->plan_header = planned;
   if (plan.is_tracked && state.config().traces) {
-    run->spans = std::make_unique<proto::SpanFacts>();
-    run->spans->parent = parent;
+    run->spans = std::make_unique<proto::SpanFacts>(std::move(spans));
     run->spans->queue = plan.queue;
   }
   return run;
@@ -98,8 +97,9 @@ void keep_run_headers(Buffer& hop_fields, const Input* input, const proto::Conte
       header_text(hop_fields, proto::slip_id_header) == input->run->id)
     proto::put_field(hop_fields, config::plan_header, input->run->plan_header);
   const proto::SpanFacts* const spans = spans_of(input);
-  if (spans != nullptr && spans->parent && !proto::traceparent_in(hop_header.header_fields()))
-    proto::put_field(hop_fields, proto::traceparent_header, proto::encode_traceparent(*spans->parent));
+  if (spans == nullptr || !spans->parent || proto::traceparent_in(hop_header.header_fields())) return;
+  proto::put_field(hop_fields, proto::traceparent_header, proto::encode_traceparent(*spans->parent));
+  if (!spans->trace_state.empty()) proto::put_field(hop_fields, proto::tracestate_header, spans->trace_state);
 }
 
 FoundInput input_of_hop(const Channels& channels, Channel& channel, Bytes header_fields) {
