@@ -1,5 +1,6 @@
 #include "daemon/pipeline/header_edits.h"
 
+#include "proto/amqp10/carried_fields.h"
 #include "proto/frame.h"
 
 namespace bellhop {
@@ -38,6 +39,16 @@ std::optional<Buffer> edited_header(const proto::ContentHeader& header, const pr
   out.erase(out.begin(), out.begin() + static_cast<ptrdiff_t>(proto::frame_head_bytes));
   out.pop_back();  // the frame's end
   return out;
+}
+
+void add_carried_fields(Buffer& frames, size_t at, size_t frame_bytes_max) {
+  const proto::Frame old = proto::split_frame(Bytes(frames).subspan(at), frames.size()).frame;
+  const auto header = proto::decode_content_header(old.payload);
+  Buffer frame;
+  if (!header || !proto::amqp10::put_carrying_header(frame, old.channel, header.value(), frame_bytes_max))
+    return;
+  const auto begin = frames.begin() + static_cast<ptrdiff_t>(at);
+  frames.insert(frames.erase(begin, begin + std::ssize(old.raw)), frame.begin(), frame.end());
 }
 
 }  // namespace bellhop

@@ -23,4 +23,8 @@ void set_property(proto::ContentHeader& header, proto::Property which, std::stri
 std::optional<Buffer> edited_header(const proto::ContentHeader& header, const proto::HeaderEdits& edits,
                                     size_t frame_bytes_max);
 
+// Gives the header frame that begins at `at` its carried fields (proto/amqp10/carried_fields.h), if it has
+// any.
+void add_carried_fields(Buffer& frames, size_t at, size_t frame_bytes_max);
+
 }  // namespace bellhop

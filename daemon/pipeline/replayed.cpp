@@ -44,8 +44,9 @@ Found take_fields(Bytes header_fields, bool without_cc, Buffer& fields) {
   proto::TableCursor cursor(header_fields);
   while (const auto field = cursor.next()) {
     const std::string_view name = field->name;
-    if (name == "CC" || name == cc_header) put_renamed(fields, without_cc ? cc_header : "CC", *field);
-    if (name == "BCC" || name == bcc_header) put_renamed(fields, without_cc ? bcc_header : "BCC", *field);
+    const bool stays_aside = without_cc || field->type != 'A';  // the broker refuses any other type
+    if (name == "CC" || name == cc_header) put_renamed(fields, stays_aside ? cc_header : "CC", *field);
+    if (name == "BCC" || name == bcc_header) put_renamed(fields, stays_aside ? bcc_header : "BCC", *field);
     if (name == attempt_header) out.has_attempt = true;
     if (name == expiration_header) out.expiration = proto::field_string(*field).value_or(std::string_view{});
     if (name == user_id_header) out.user_id = proto::field_string(*field).value_or(std::string_view{});

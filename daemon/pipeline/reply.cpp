@@ -5,6 +5,7 @@
 #include "daemon/pipeline/next_stop.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
+#include "proto/amqp10/carried_fields.h"
 #include "proto/frame.h"
 #include "proto/itinerary.h"
 #include "proto/json_members.h"
@@ -36,7 +37,8 @@ std::optional<std::string> json_member_of(std::string_view json, const std::stri
 
 bool may_come_from_reply(std::string_view name) {
   return !is_dropped_by_hop(name) && !name.starts_with("bellhop-") && !name.starts_with("acemq-replay") &&
-         !name.starts_with(proto::slip_route_header) && name != proto::itinerary_header;
+         !name.starts_with(proto::slip_route_header) && name != proto::itinerary_header &&
+         name != proto::amqp10::carried_header;
 }
 
 }  // namespace

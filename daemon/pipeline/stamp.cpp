@@ -6,9 +6,11 @@
 #include "daemon/base/epoch.h"
 #include "daemon/pipeline/copied_slip.h"
 #include "daemon/pipeline/fill_in.h"
+#include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/next_stop.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/start_key.h"
+#include "proto/amqp10/carried_fields.h"
 #include "proto/claim_frame.h"
 #include "proto/envelope.h"
 #include "proto/reply_codes.h"
@@ -21,16 +23,21 @@ namespace {
 
 constexpr std::string_view claim_header_prefix = "bellhop-claim-";
 
+// These speak of another message, whose headers the client has copied.
+bool keep_in_publish(const void*, std::string_view name) {
+  return !is_claim_header(name) && name != proto::amqp10::carried_header;
+}
+
 // What the client's own table already has that matters here.
 struct TableFacts {
-  bool has_claim = false, has_slip = false, has_run_id = false, has_stale_run = false;
+  bool has_copied = false, has_slip = false, has_run_id = false, has_stale_run = false;
 };
 
 TableFacts look_at(Bytes fields) {
   TableFacts facts;
   proto::TableCursor cursor(fields);
   while (auto field = cursor.next()) {
-    if (is_claim_header(field->name)) facts.has_claim = true;
+    if (!keep_in_publish(nullptr, field->name)) facts.has_copied = true;
     if (field->name == proto::slip_route_header || field->name == proto::itinerary_header)
       facts.has_slip = true;
     if (field->name == proto::slip_id_header) facts.has_run_id = true;
@@ -40,7 +47,7 @@ TableFacts look_at(Bytes fields) {
 }
 
 bool keep_in_start(const void*, std::string_view name) {
-  return !is_claim_header(name) && name != sent_at_header && name != config::plan_header;
+  return keep_in_publish(nullptr, name) && name != sent_at_header && name != config::plan_header;
 }
 
 // What a message is sent without rather than not at all goes first: the message id that bellhop fills in, the
@@ -146,7 +153,7 @@ Stamped Stamper::replace_slip(Buffer& out, uint16_t channel, const StampInput& i
   if (!header) return header_too_large(frame_bytes_max);
   return write(out, channel,
                {input.publish, header.value(), input.routing, input.plan, input.origin, input.claim,
-                input.framing_bytes, input.by_name, input.missing_exchanges},
+                input.framing_bytes, input.by_name, input.missing_exchanges, nullptr, input.carries_headers},
                frame_bytes_max);
 }
 
@@ -219,7 +226,7 @@ Stamped Stamper::write(Buffer& out, uint16_t channel, const StampInput& input, s
     proto::put_envelope(fields_, header,
                         {stamped.message_id, input.publish.routing_key, epoch_ms(), input.origin});
   }
-  if (facts.has_claim) edits.keep = keep_foreign;
+  if (facts.has_copied) edits.keep = keep_in_publish;
   if (facts.has_stale_run && is_start && !facts.has_slip) edits.keep = keep_in_start;
   edits.append = fields_;
   if (input.claim != nullptr) {
@@ -231,7 +238,7 @@ Stamped Stamper::write(Buffer& out, uint16_t channel, const StampInput& input, s
   bool same_destination = stamped.exchange.data() == input.publish.exchange.data() &&
                           stamped.routing_key.data() == input.publish.routing_key.data();
   bool same_header = fields_.empty() && edits.message_id.empty() && !edits.delivery_mode &&
-                     !facts.has_claim && !edits.body_bytes;
+                     !facts.has_copied && !edits.body_bytes;
   if (same_destination && same_header) {
     stamped.as_it_is = true;
     return stamped;
@@ -248,6 +255,8 @@ Stamped Stamper::write(Buffer& out, uint16_t channel, const StampInput& input, s
     stamped = header_too_large(frame_bytes_max);
     return stamped;
   }
+  if (is_start && input.carries_headers)
+    add_carried_fields(out, stamped.header_at - proto::frame_head_bytes, frame_bytes_max);
   if (!header.has(proto::message_id)) stamped.message_id = edits.message_id;
   if (is_start && !input.publish.mandatory) {
     stamped.start_key =

@@ -28,6 +28,7 @@ struct StampInput {
   // Pipelines without an exchange: their steps are sent to by their queues. Null: none.
   const std::vector<std::string>* missing_exchanges = nullptr;
   const HeldRuns* held_runs = nullptr;  // by which a copied slip is known (copied_slip.h). Null: none
+  bool carries_headers = false;         // a start gets add_carried_fields()
 };
 
 struct Stamped {

@@ -4,6 +4,7 @@
 
 #include "config/queue_names.h"
 #include "daemon/broker/reply_texts.h"
+#include "daemon/pipeline/header_edits.h"
 #include "daemon/proxy/second_connection.h"
 #include "proto/reply_codes.h"
 
@@ -109,6 +110,8 @@ void Republisher::post(const Handle& transaction) {
   item.routing_key = message.to.routing_key;
   item.message_id = std::move(message.message_id);
   item.frames = std::move(message.frames);
+  if (Bytes rest = item.frames; state_.carries_headers())
+    add_carried_fields(item.frames, take_frame(rest).raw.size(), state_.broker_frame_bytes_max);
   item.shares_returns = message.is_copy || message.is_own;
   if (message.declares_queue)
     item.declare_queue = kept_queue_declaration(message.to.routing_key, state_.config().kept_queues);

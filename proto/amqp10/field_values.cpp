@@ -157,6 +157,10 @@ void put_as_value(Buffer& out, const Field& field) {
   switch (field.type) {
     case 't':
       return put_value(out, boolean_value(field.value[0] != 0));
+    case 'D':
+      return put_value(
+          out, string_value(std::to_string(static_cast<int32_t>(load_u32(field.value.data() + 1))) + "e-" +
+                            std::to_string(field.value[0])));
     case 'T':
       return put_value(out, timestamp_of_seconds(load_u64(field.value.data())));
     case 'S':

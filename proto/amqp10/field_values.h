@@ -10,7 +10,8 @@ namespace bellhop::proto::amqp10 {
 // is appended for a name of more than 255 bytes, a char, a decimal, a described value or an array of items
 // without bytes; within a list such a value becomes void. Precondition: the value is well-formed.
 void put_as_field(Buffer& out, std::string_view name, const Value& value);
-// Appends a value: a table as a map with symbols for keys, and text that is not UTF-8 as binary.
+// Appends a value: a table as a map with symbols for keys, a decimal as text, and text that is not UTF-8 as
+// binary.
 void put_as_value(Buffer& out, const Field& field);
 // Appends a map with strings for keys, such as the arguments in a management request.
 void put_table_as_map(Buffer& out, Bytes fields);

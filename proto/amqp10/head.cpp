@@ -72,4 +72,34 @@ std::optional<uint64_t> read_original(Bytes original, Sections& sections) {
   return mark;
 }
 
+void put_edited_map(Buffer& out, Head& head, Descriptor section, const MapEdits& edits) {
+  const bool is_annotations = section == Descriptor::message_annotations;
+  const Value& map = is_annotations ? head.annotations : head.application_properties;
+  if (edits.empty()) return put(out, head.raw(section));
+  const size_t section_at = out.size();
+  put_descriptor(out, section);
+  const size_t begin = begin_compound(out);
+  size_t count = 0;
+  bool is_edited = false;
+  for (Items items(map); const auto pair = items.next_pair();) {
+    if (const auto key = pair->key.as_text(); key && edits.contains(*key)) {
+      is_edited = true;
+      continue;
+    }
+    put_value(out, pair->key);
+    put_value(out, pair->value);
+    ++count;
+  }
+  for (const auto& [key, encoded] : edits) {
+    if (encoded.empty()) continue;
+    put_value(out, is_annotations ? symbol_value(key) : string_value(key));
+    put(out, encoded);
+    ++count;
+    is_edited = true;
+  }
+  if (is_edited && count != 0) return end_map(out, begin, count);
+  out.resize(section_at);
+  if (!is_edited) put(out, head.raw(section));
+}
+
 }  // namespace bellhop::proto::amqp10

@@ -2,6 +2,8 @@
 // directions of view.h.
 #pragma once
 
+#include <map>
+#include <string>
 #include "proto/amqp10/sections.h"
 
 namespace bellhop::proto::amqp10 {
@@ -50,5 +52,11 @@ Result<void> read_head(const Sections& sections, Head& head);
 void put_original(Buffer& out, const Sections& sections, uint64_t mark);
 // Replaces `sections`, and returns the mark. Nothing: put_original did not write this.
 std::optional<uint64_t> read_original(Bytes original, Sections& sections);
+
+// By key: the encoded new value, or nothing to remove the entry.
+using MapEdits = std::map<std::string, Buffer, std::less<>>;
+
+// Appends the annotations or the application properties. A section that is left empty is left out.
+void put_edited_map(Buffer& out, Head& head, Descriptor section, const MapEdits& edits);
 
 }  // namespace bellhop::proto::amqp10

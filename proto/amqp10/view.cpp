@@ -94,7 +94,9 @@ Value put_view_table(Buffer& out, const Sections& sections, uint64_t mark, const
   put_id_header(out, correlation_id_header, head.properties[Properties::correlation_id]);
   for (Items items(head.application_properties); const auto pair = items.next_pair();) {
     const std::string_view name = pair->key.text();
-    if (pair->key.type() == Type::string && name != original_header) put_as_field(out, name, pair->value);
+    // Only the annotation x-cc sends copies.
+    if (pair->key.type() == Type::string && name != original_header && name != "CC" && name != "BCC")
+      put_as_field(out, name, pair->value);
   }
   store_u32(out.data() + table_at, static_cast<uint32_t>(out.size() - table_at - 4));
   return basic_type;

@@ -58,6 +58,7 @@ struct ToClient {
 // - A message id that the relay filled in is written only with a slip.
 // - A table or array becomes an annotation, and is dropped unless its name begins with x- or bellhop-.
 // - A body of another size is one data section, or with the type amqp-1.0 is taken to be encoded sections.
+// - A start or a copy gets the header of carried_fields.h, and a delivery is restored from it.
 class ViewReader {
  public:
   // Replaces `out`. Errors: the headers table or original_header is malformed.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "proto/amqp10/address.h"
+#include "proto/amqp10/carried_fields.h"
 #include "proto/amqp10/field_values.h"
 #include "proto/amqp10/head.h"
 #include "proto/amqp10/view.h"
@@ -16,9 +17,6 @@ namespace bellhop::proto::amqp10 {
 
 namespace {
 
-// By key: the encoded new value, or nothing to remove the entry.
-using MapEdits = std::map<std::string, Buffer, std::less<>>;
-
 bool differs(const ContentHeader& before, const ContentHeader& after, Property which) {
   return as_text(before.property[which]) != as_text(after.property[which]);
 }
@@ -27,10 +25,13 @@ bool has_field(const ContentHeader& view, std::string_view name) {
   return find_field(view.header_fields(), name).has_value();
 }
 
+bool has_slip(const ContentHeader& view) {
+  return has_field(view, slip_route_header) || has_field(view, itinerary_header);
+}
+
 bool is_message_id_written(const ContentHeader& before, const ContentHeader& after) {
   return differs(before, after, message_id) &&
-         (before.has(message_id) || !has_field(after, original_header) ||
-          has_field(after, slip_route_header) || has_field(after, itinerary_header));
+         (before.has(message_id) || !has_field(after, original_header) || has_slip(after));
 }
 
 bool is_changed(const ContentHeader& before, const ContentHeader& after) {
@@ -109,10 +110,9 @@ class Splice {
   void put_head(Buffer& out) {
     put_list(out, head_.header, is_header_changed_);
     put(out, head_.raw(Descriptor::delivery_annotations));
-    put_edited_map(out, Descriptor::message_annotations, head_.annotations, annotations_, symbol_value);
+    put_edited_map(out, head_, Descriptor::message_annotations, annotations_);
     put_list(out, head_.properties, are_properties_changed_);
-    put_edited_map(out, Descriptor::application_properties, head_.application_properties,
-                   application_properties_, string_value);
+    put_edited_map(out, head_, Descriptor::application_properties, application_properties_);
   }
 
  private:
@@ -183,7 +183,8 @@ class Splice {
         is_message_id_written(before_, after_))
       take_text(message_id, Properties::message_id, text_value);
     if (is_new(reply_to)) {
-      reply_address_ = address_of({}, after_.text(reply_to));
+      reply_address_ = after_.text(reply_to);
+      if (!reply_address_.starts_with("/exchanges/")) reply_address_ = address_of({}, reply_address_);
       set(properties, Properties::reply_to, after_.has(reply_to) ? string_value(reply_address_) : Value{});
     }
     if (is_new(timestamp)) {
@@ -215,39 +216,10 @@ class Splice {
   void annotate(std::string_view key, const Value& value) { put_value(emptied(annotations_, key), value); }
   void drop_annotation(std::string_view key) { annotations_.try_emplace(std::string(key)); }
 
-  // A section that is left empty is left out, here and below.
+  // A section that is left empty is left out.
   void put_list(Buffer& out, const Composite& list, bool is_edited) {
     if (!is_edited) return put(out, head_.raw(list.descriptor));
     if (!std::ranges::all_of(list.fields, &Value::is_null)) put_composite(out, list);
-  }
-
-  void put_edited_map(Buffer& out, Descriptor section, const Value& map, const MapEdits& edits,
-                      Value (*key_of)(std::string_view)) {
-    if (edits.empty()) return put(out, head_.raw(section));
-    const size_t section_at = out.size();
-    put_descriptor(out, section);
-    const size_t begin = begin_compound(out);
-    size_t count = 0;
-    bool is_edited = false;
-    for (Items items(map); const auto pair = items.next_pair();) {
-      if (const auto key = pair->key.as_text(); key && edits.contains(*key)) {
-        is_edited = true;
-        continue;
-      }
-      put_value(out, pair->key);
-      put_value(out, pair->value);
-      ++count;
-    }
-    for (const auto& [key, encoded] : edits) {
-      if (encoded.empty()) continue;
-      put_value(out, key_of(key));
-      put(out, encoded);
-      ++count;
-      is_edited = true;
-    }
-    if (is_edited && count != 0) return end_map(out, begin, count);
-    out.resize(section_at);
-    if (!is_edited) put(out, head_.raw(section));
   }
 
   Head& head_;
@@ -330,11 +302,15 @@ Result<void> ViewReader::splice(Sections& out, const ContentHeader& view, const 
 }
 
 Result<void> ViewReader::from_view(Sections& out, const ContentHeader& view, const ToBroker& way) {
-  return splice(out, view, way);
+  auto made = splice(out, view, way);
+  if (made && (way.is_own || (way.to && has_slip(view)))) carry_sections(out);
+  return made;
 }
 
 Result<void> ViewReader::from_view(Sections& out, const ContentHeader& view, const ToClient& way) {
-  return splice(out, view, way);
+  auto made = splice(out, view, way);
+  if (made) restore_sections(out);
+  return made;
 }
 
 }  // namespace bellhop::proto::amqp10

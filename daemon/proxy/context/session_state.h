@@ -62,6 +62,8 @@ struct SessionState {
   uint16_t private_channel_id = 0;  // 0: there is none
   std::string vhost;                // at the broker
   std::pair<int, int> broker_version{0, 0};
+  // Its starts and copies may reach an AMQP 1.0 worker (proto/amqp10/carried_fields.h).
+  bool carries_headers() const { return !is_translated && broker_version.first >= 4; }
   std::string broker_user;     // empty: not known (another mechanism than PLAIN or AMQPLAIN was passed on)
   bool has_own_login = false;  // bellhop is that user; else the client is, and the broker decides what it may
 

@@ -9,6 +9,7 @@
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/proxy/channel/read_facts.h"
+#include "proto/amqp10/carried_fields.h"
 #include "proto/claim_frame.h"
 
 namespace bellhop {
@@ -31,10 +32,15 @@ void put_original_return(Buffer& out, const Channel& channel) {
              {returned.value().reply_code, returned.value().reply_text, sent.exchange, sent.routing_key});
 }
 
-bool mentions_plan(Bytes header_payload) {
+bool mentions_header(Bytes header_payload, std::string_view name) {
   return (load_u16(header_payload.data() + header_fixed_bytes - 2) & 0x8000u >> headers) != 0 &&
-         memmem(header_payload.data(), header_payload.size(), config::plan_header.data(),
-                config::plan_header.size()) != nullptr;
+         memmem(header_payload.data(), header_payload.size(), name.data(), name.size()) != nullptr;
+}
+
+void restore_carried_fields(Channel& channel) {
+  const auto header = decode_content_header(channel.out.header.payload());
+  if (Buffer frame; header && proto::amqp10::put_restored_header(frame, channel.id, header.value()))
+    channel.out.header.replace(std::move(frame));
 }
 
 bool is_known_now(const Delivery& held, const config::Config& config) {
@@ -126,7 +132,11 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
     drop(channel);
     return true;
   }
-  if (mentions_plan(frame.payload) && out.kind != DeliveryKind::returned && arrivals_.awaits_step(channel)) {
+  if (!state_.is_translated && out.kind != DeliveryKind::returned &&
+      mentions_header(frame.payload, proto::amqp10::carried_header))
+    restore_carried_fields(channel);
+  if (mentions_header(frame.payload, config::plan_header) && out.kind != DeliveryKind::returned &&
+      arrivals_.awaits_step(channel)) {
     out.stage = DeliveryAssembly::Stage::collecting;
     out.memory = MemoryLease(memory_, MemoryUse::arriving_claim, 0);
     if (out.body_bytes == 0) finish_claim(channel);

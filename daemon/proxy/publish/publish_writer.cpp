@@ -22,12 +22,12 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
   const proto::Publish& publish = message.publish;
   const Claim* const claim = message.stored != nullptr ? &*message.stored->claim() : nullptr;
   Buffer& out = queued != nullptr ? *queued : to_broker_.tail();
-  Stamped stamped =
-      stamper_.write(out, channel.id,
-                     {publish, message.header, *message.snapshot.routing, message.plan,
-                      message.snapshot.origin, claim, message.needs_prefix ? proto::claim_prefix_bytes : 0,
-                      publish.exchange == route_exchange, &exchanges_.missing(), &state_.shared.held_runs},
-                     state_.frame_bytes_max);
+  Stamped stamped = stamper_.write(
+      out, channel.id,
+      {publish, message.header, *message.snapshot.routing, message.plan, message.snapshot.origin, claim,
+       message.needs_prefix ? proto::claim_prefix_bytes : 0, publish.exchange == route_exchange,
+       &exchanges_.missing(), &state_.shared.held_runs, state_.carries_headers()},
+      state_.frame_bytes_max);
   if (stamped.refused_code != 0) return stamped;
   record.start_key = stamped.start_key;
   const bool spools = message.plan.durability == config::Durability::spool;
