@@ -181,6 +181,10 @@ bool Retries::prepare(const Input& input, const Failure& failure) {
   const config::QueuePlan& plan = *input.plan;
   if (failure.verdict == Verdict::park || failure.verdict == Verdict::resend) return true;
   topology_.on_failure(plan.queue);
+  // Its headers may be too large for any copy, and then only the broker can move it.
+  if (plan.is_declared_with_dead_letters && input.copy.size_bytes > state_.broker_frame_bytes_max / 2 &&
+      !topology_.prepare_rejects(plan))
+    return false;
   if (failure.verdict == Verdict::retry) {
     if (!topology_.prepare_return(plan, input.consumer == 0)) return false;
     if (!topology_.has_retries(plan)) return true;
