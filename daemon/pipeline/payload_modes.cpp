@@ -18,6 +18,8 @@ std::optional<Buffer> header_without_payload(Bytes header_payload, uint64_t payl
   proto::put_field(size, payload_size_header, static_cast<int64_t>(payload_bytes));
   proto::HeaderEdits edits;
   edits.body_bytes = 0;
+  // A 1.0 worker then gets a null value, which JMS takes for any kind of message.
+  if (header_text(header.value().header_fields(), claim_type_header) == amqp10_type) edits.type = amqp10_type;
   edits.append = size;
   edits.keep = [](const void*, std::string_view name) {
     return name != payload_size_header && !is_claim_header(name);

@@ -1,5 +1,6 @@
 #include "daemon/pipeline/reply.h"
 
+#include "daemon/pipeline/body_facts.h"
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/next_stop.h"
@@ -89,7 +90,7 @@ std::optional<Buffer> header_of_reply(const proto::ContentHeader& input, const p
   edits.body_bytes = reply.body_bytes;
   edits.append = fields;
   edits.keep = [](const void* replaced, std::string_view name) {
-    return !proto::find_field(*static_cast<const Buffer*>(replaced), name);
+    return name != jms_type_header && !proto::find_field(*static_cast<const Buffer*>(replaced), name);
   };
   edits.keep_context = &fields;
   return edited_header(header, edits, proto::broker_header_frame_bytes_max);

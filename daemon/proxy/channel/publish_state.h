@@ -44,6 +44,7 @@ inline bool is_direct_reply(const proto::Publish& publish) {
   return publish.exchange.empty() && publish.routing_key.starts_with("amq.rabbitmq.reply-to.");
 }
 
+class BodyFacts;
 struct HopInput;
 struct TrackedStart;
 
@@ -56,11 +57,12 @@ struct PublishJob {
   const config::Plan* plan = nullptr;        // the snapshot's
   PublishMark mark;                          // how it is counted; a hop is not, as a publish
   bool hop = false;
-  std::shared_ptr<HopInput> input;  // of a hop; may be null
-  std::shared_ptr<Reply> reply;     // of a hop that is a publish to a ticket
-  bool is_verdict = false;          // it has neither plan nor body, and is not counted
-  Buffer body;                      // a hop below the threshold: the payload
-  std::unique_ptr<Upload> upload;   // null: the body is in `body`
+  std::shared_ptr<HopInput> input;        // of a hop; may be null
+  std::shared_ptr<BodyFacts> body_facts;  // likewise, until its body is whole
+  std::shared_ptr<Reply> reply;           // of a hop that is a publish to a ticket
+  bool is_verdict = false;                // it has neither plan nor body, and is not counted
+  Buffer body;                            // a hop below the threshold: the payload
+  std::unique_ptr<Upload> upload;         // null: the body is in `body`
   std::shared_ptr<ClaimStore> store;
   int64_t upload_began_ms = 0;  // epoch
   bool is_done = false;         // complete, and the upload (if any) has its outcome

@@ -5,6 +5,7 @@
 
 #include "daemon/base/epoch.h"
 #include "daemon/log/trouble.h"
+#include "daemon/pipeline/body_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
 #include "proto/reply_codes.h"
 
@@ -57,6 +58,7 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
   job->plan = &plan;
   job->hop = in.hop;
   job->input = std::move(input);
+  if (in.hop && !drops_body && BodyFacts::are_in(in.content)) job->body_facts = std::make_shared<BodyFacts>();
   if (!in.hop) job->mark = state_.meter.begin_publish(plan.counter, in.body_bytes);
   job->memory = MemoryLease(memory_, store == nullptr ? MemoryUse::arriving_hop : MemoryUse::publish, 0);
   if (store == nullptr) {
@@ -96,6 +98,7 @@ void UploadJobs::push_verdict(Channel& channel) {
 }
 
 void UploadJobs::add(const std::shared_ptr<PublishJob>& job, Bytes payload) {
+  if (job->body_facts != nullptr) job->body_facts->add(payload);
   if (job->reply != nullptr && job->reply->inspected) put(*job->reply->inspected, payload);
   // A hop may turn out to be the last only when its input's copy is loaded. An upload needs all its bytes.
   if (job->upload == nullptr && job->input != nullptr && job->input->drops_body()) {
@@ -115,6 +118,7 @@ void UploadJobs::add(const std::shared_ptr<PublishJob>& job, Bytes payload) {
 }
 
 void UploadJobs::finish(const std::shared_ptr<PublishJob>& job) {
+  if (const auto facts = std::exchange(job->body_facts, nullptr)) facts->correct(job->header_frame);
   job->ackless = begin_ackless_hop(state_, *job);
   if (job->input != nullptr) hop_inputs_.finish(job->input);
   if (job->upload == nullptr) {
