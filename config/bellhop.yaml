@@ -143,6 +143,7 @@ pipelines:
     dead_letter: true               # default; false: step queues without x-dead-letter arguments, as the AceMQ
                                     # Pipelines of Java, Go, Ruby and .NET declare them
     envelope: none                  # default; acemq: each hop gets a new x-acemq-id
+    result: discard                 # default; reply: the last step's result goes to the start's reply_to
     track: true                     # default: false; what happens to each run is written to the stream
                                     # bellhop.runs, with the broker's credentials from this file
 
@@ -162,7 +163,9 @@ routes:
       exchange: orders
       routing_key: "order.#"        # topic wildcards: * is one word, # is none or more
       headers: { region: eu }       # all of them
-    slip: { pipeline: fulfilment }  # starts a slip and sends to its first step
+    slip:
+      pipeline: fulfilment          # starts a slip and sends to its first step
+      skip: []                      # default; the steps that this route leaves out
     claim_check: { threshold: 256KiB }
     headers: { x-tenant: acme }     # added when absent
     stamp: { envelope: acemq }

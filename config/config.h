@@ -259,6 +259,7 @@ struct Pipeline {
   std::vector<std::string> retired_steps = {};  // those of `steps` that are left out of new slips
   std::map<std::string, std::string, std::less<>> existing_queues = {};  // the key `queue`, by step
   bool envelope = false;                                                 // each hop gets a new x-acemq-id
+  bool answers = false;                                                  // result: reply
 
   // The step's `queue`, else P.step, whether or not the pipeline has that step.
   std::string queue_of(std::string_view step) const {
@@ -276,9 +277,11 @@ struct Pipeline {
     return std::ranges::find(retired_steps, step) != retired_steps.end();
   }
   // The steps of a new slip. Never empty.
-  std::vector<std::string> active_steps() const {
+  std::vector<std::string> active_steps(const std::vector<std::string>& skipped = {}) const {
     std::vector<std::string> active = steps;
-    std::erase_if(active, [this](const std::string& step) { return is_retired(step); });
+    std::erase_if(active, [&](const std::string& step) {
+      return is_retired(step) || std::ranges::count(skipped, step) != 0;
+    });
     return active;
   }
   bool has_undo() const { return !undo_steps.empty(); }
@@ -320,6 +323,7 @@ struct Route {
   std::vector<std::pair<std::string, std::string>> headers;
   Stamp stamp;  // likewise
   Durability durability = Durability::confirm;
+  std::vector<std::string> slip_skip = {};  // steps of slip_pipeline
   bool operator==(const Route&) const = default;
 };
 

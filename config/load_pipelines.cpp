@@ -242,6 +242,7 @@ void load_pipelines(Section& root, Config& config) {
       StepKeys defaults;
       read_step_keys(section, config, defaults);
       section.read_choice<bool>("envelope", pipeline.envelope, {{"none", false}, {"acemq", true}});
+      section.read_choice<bool>("result", pipeline.answers, {{"discard", false}, {"reply", true}});
       if (steps)
         read_steps(*steps, defaults, config, seen, pipeline);
       else

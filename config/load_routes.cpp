@@ -112,7 +112,25 @@ PipelineNames pipeline_names(const Config& config) {
   return out;
 }
 
-void read_slip(const Value& value, const PipelineNames& pipelines, Route& route) {
+void read_skip(const Value& value, const Config& config, Route& route) {
+  if (route.slip_pipeline.empty()) return value.error("has no pipeline, allowed: only beside slip.pipeline");
+  const auto items = value.sequence("step names");
+  const auto pipeline = std::ranges::find(config.pipelines, route.slip_pipeline, &Pipeline::name);
+  if (!items || pipeline == config.pipelines.end()) return;
+  for (const Value& item : *items) {
+    const auto step = item.text();
+    if (!step) continue;
+    if (std::ranges::count(pipeline->steps, *step) == 0)
+      item.error_with_value("is not a step of pipeline " + quoted(pipeline->name) +
+                            ", allowed: " + listed(pipeline->steps));
+    route.slip_skip.push_back(*step);
+  }
+  if (pipeline->active_steps(route.slip_skip).empty())
+    value.error("skips every step of pipeline " + quoted(pipeline->name) +
+                ", allowed: a list that leaves at least one");
+}
+
+void read_slip(const Value& value, const Config& config, const PipelineNames& pipelines, Route& route) {
   Section section(value);
   if (!section.ok()) return;
   const auto pipeline = section.find("pipeline");
@@ -129,6 +147,8 @@ void read_slip(const Value& value, const PipelineNames& pipelines, Route& route)
     }
   }
   if (itinerary) route.slip_itinerary = read_itinerary(*itinerary);
+  section.allow_empty("skip");
+  if (const auto skip = section.find("skip")) read_skip(*skip, config, route);
   section.finish();
 }
 
@@ -148,7 +168,7 @@ Route read_route(const Value& item, const Config& config, const PipelineNames& p
   const auto to = section.find("to");
   if (to) read_to(*to, route);
   const auto slip = section.find("slip");
-  if (slip) read_slip(*slip, pipelines, route);
+  if (slip) read_slip(*slip, config, pipelines, route);
   if (to && slip)
     to->error("conflicts with slip, which sends the message to its own first step, allowed: one of the two");
   if (const auto claim_check = section.find("claim_check"))

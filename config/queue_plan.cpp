@@ -77,7 +77,8 @@ QueuePlan plan_of_step(const Pipeline& pipeline, std::string_view step, const st
   QueuePlan plan = plan_with(queue, options);
   plan.pipeline = pipeline.name;
   plan.step = step;
-  plan.has_rule = plan.has_rule || !pipeline.step_options.empty();
+  plan.has_rule = plan.has_rule || !pipeline.step_options.empty() || pipeline.answers;
+  plan.answers = pipeline.answers && !is_undo;
   plan.is_undo_step = is_undo;
   if (!is_undo) plan.habits = own.habits;
   plan.habits.retry_exchanges = own.habits.retry_exchanges;

@@ -37,6 +37,7 @@ struct QueuePlan {
   // Of one delivery at a last step that this file lacks: UnknownStep::name. A reject then parks it.
   std::string unknown_step = {};
   Habits habits = {};
+  bool answers = false;  // it is a step, but no undo step, of a pipeline with `result: reply`
 
   // bellhop keeps a copy of each unsettled delivery.
   bool keeps_copies() const { return has_rule || !step.empty() || !unknown_step.empty(); }

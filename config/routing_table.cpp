@@ -38,8 +38,8 @@ Buffer slip_fields_of(const Plan& plan) {
   } else if (plan.pipeline != nullptr) {
     put_plan_header(fields, *plan.pipeline);
     // The place of the run id. The loader has refused what is no slip.
-    const auto slip = proto::RoutingSlip::start_of(plan.pipeline->active_steps(),
-                                                   std::string(proto::UuidGenerator::Text().size(), '0'));
+    const auto slip =
+        proto::RoutingSlip::start_of(plan.steps, std::string(proto::UuidGenerator::Text().size(), '0'));
     if (slip) slip.value().to_headers(fields);
   }
   return fields;
@@ -48,7 +48,7 @@ Buffer slip_fields_of(const Plan& plan) {
 // The bindings name every option, so that a new one does not compile until it has been considered here.
 Shortcuts shortcuts_of(const Route& route, const Limits& limits) {
   const auto& [name, match_exchange, match_routing_key, match_headers, to_exchange, to_routing_key, pipeline,
-               itinerary, claim_check, headers, stamp, durability] = route;
+               itinerary, claim_check, headers, stamp, durability, skip] = route;
   // pass_already_framed concerns only bodies that look framed, `replies` only those above the threshold.
   const auto& [enabled, store, threshold_bytes, inline_always, pass_already_framed, replies] = claim_check;
   const auto& [delivery_mode, fill_message_id, envelope] = stamp;
@@ -81,6 +81,7 @@ Plan plan_of(const Route& route, size_t counter, const Pipeline* pipeline, const
   plan.named_exchange = route.to_exchange ? route.to_exchange : route.match_exchange;
   plan.named_routing_key = route.to_routing_key ? route.to_routing_key : exact_key(route);
   plan.pipeline = pipeline;
+  if (pipeline != nullptr) plan.steps = pipeline->active_steps(route.slip_skip);
   plan.itinerary = itinerary_of(route);
   plan.slip_fields = slip_fields_of(plan);
   for (const auto& [name, text] : route.headers) {

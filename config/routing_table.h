@@ -46,6 +46,7 @@ struct Plan {
   // `to`, else from a `match` without wildcards. (A slip has its own first step.)
   std::optional<std::string> named_exchange, named_routing_key;
   const Pipeline* pipeline = nullptr;
+  std::vector<std::string> steps;  // of its slips
   std::optional<proto::Itinerary> itinerary;
   // The header fields of its slip, encoded: those of `pipeline` end with a run id, which is each message's
   // own.

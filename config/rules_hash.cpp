@@ -14,7 +14,7 @@ std::string rules_hash(const Pipeline& pipeline, const Config& config) {
   const auto add_numbers = [&add](auto... numbers) {
     (add(std::to_string(static_cast<uint64_t>(numbers))), ...);
   };
-  add_numbers(pipeline.dead_letter, pipeline.track, pipeline.envelope);
+  add_numbers(pipeline.dead_letter, pipeline.track, pipeline.envelope, pipeline.answers);
   for (const auto* steps : {&pipeline.steps, &pipeline.undo_steps}) {
     for (const std::string& step : *steps) {
       const QueuePlan plan = plan_of_step(pipeline, step, config.queues);

@@ -12,7 +12,7 @@ namespace {
 
 bool stores_results(const Pipeline& pipeline, const Config& config) {
   return std::ranges::any_of(pipeline.steps, [&](const std::string& step) {
-    return step != pipeline.steps.back() &&
+    return (pipeline.answers || step != pipeline.steps.back()) &&
            plan_of_step(pipeline, step, config.queues).payload == PayloadMode::change;
   });
 }

@@ -146,6 +146,8 @@ void add_runs(Families& out, const Meter& meter, const MetricNames& names, const
   for (size_t i = 1; i < names.steps.size(); ++i) out.add(totals.times[i].wait, labels_of(names.steps[i]));
   out.histogram("bellhop_step_work_seconds", "From a step's delivery until its worker answers.");
   for (size_t i = 1; i < names.steps.size(); ++i) out.add(totals.times[i].work, labels_of(names.steps[i]));
+  out.counter("bellhop_replies_dropped_total", "Results and failures that did not reach a pipeline's caller.",
+              meter.dropped_replies());
   out.counter("bellhop_run_events_total", "Events of tracked runs, by whether they reached their stream.");
   out.add(meter.written_events(), {{"result", "written"}});
   out.add(meter.dropped_events(), {{"result", "dropped"}});

@@ -168,7 +168,8 @@ std::string describe_target(const config::Config& config, const config::Route& r
   if (!route.slip_pipeline.empty()) {
     std::string steps;
     for (const config::Pipeline& pipeline : config.pipelines) {
-      if (pipeline.name == route.slip_pipeline) steps = config::listed(pipeline.active_steps());
+      if (pipeline.name == route.slip_pipeline)
+        steps = config::listed(pipeline.active_steps(route.slip_skip));
     }
     return "starts a slip through pipeline " + quoted(route.slip_pipeline) + " (" + steps + ")";
   }
@@ -295,6 +296,10 @@ void print_steps(const config::Pipeline& pipeline, const config::Config& config,
       follows_undo = follows_undo || pipeline.undo_step_of(step) != nullptr;
     }
   }
+  if (pipeline.answers)
+    report.line(
+        "  the last result, or a final failure, goes to the start's reply_to; that needs write permission on "
+        "amq.default");
   if (pipeline.envelope) report.line("  each hop gets a new x-acemq-id");
   if (hops_for_workers && !config.broker.can_log_in())
     report.line(

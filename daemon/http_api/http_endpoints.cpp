@@ -131,8 +131,10 @@ void HttpEndpoints::publish(Call& call, const Target& target, PublishTarget to) 
     return call.answer(answer_of_size(*call.body_bytes, bytes_max));
   auto header = proto::content_header_of_http(call.headers, call.body_bytes.value_or(0));
   if (!header) return call.answer(problem(400, header.error()));
-  const Bytes fields = proto::decode_content_header(header.value()).value().header_fields();
-  const auto reach = Reach(config, *snapshot_->routing).check_publish(to.exchange, to.routing_key, fields);
+  const proto::ContentHeader content = proto::decode_content_header(header.value()).value();
+  const Reach allowed(config, *snapshot_->routing);
+  auto reach = allowed.check_publish(to.exchange, to.routing_key, content.header_fields());
+  if (reach) reach = allowed.check_caller(to.exchange, to.routing_key, content);
   if (!reach) return call.answer(problem(403, reach.error()));
   publisher_.publish(call, std::string(target.asked("vhost", "/")), std::move(to), std::move(header.value()),
                      {config.http.confirm_timeout_ms, small_bytes_max_, bytes_max});

@@ -4,7 +4,9 @@
 
 #include "config/topic.h"
 #include "config/yaml_string.h"
+#include "daemon/pipeline/caller.h"
 #include "daemon/pipeline/copied_slip.h"
+#include "daemon/pipeline/stamp.h"
 #include "daemon/proxy/channel/publish_state.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
@@ -101,13 +103,35 @@ Result<void> Reach::check_publish(std::string_view exchange, std::string_view ro
   return {};
 }
 
+Result<void> Reach::check_caller(std::string_view exchange, std::string_view routing_key,
+                                 const proto::ContentHeader& header) const {
+  const auto caller = caller_at(header.text(proto::reply_to));
+  if (!caller || allows(caller->exchange)) return {};
+  const Bytes fields = header.header_fields();
+  const bool by_name = exchange == route_exchange;
+  const config::Plan* const plan =
+      by_name ? routing_.by_name(routing_key) : &routing_.find(exchange, routing_key, fields);
+  if (plan == nullptr) return {};
+  const std::string to_exchange =
+      (by_name ? plan->named_exchange : plan->to_exchange).value_or(std::string(exchange));
+  const std::string to_key =
+      (by_name ? plan->named_routing_key : plan->to_routing_key).value_or(std::string(routing_key));
+  const config::Pipeline* const named =
+      to_exchange.empty() ? routing_.step_of_queue(to_key).pipeline : routing_.pipeline(to_exchange);
+  for (const config::Pipeline& each : config_.pipelines) {
+    // A slip of the client's own may lead into any pipeline.
+    if (each.answers && (&each == plan->pipeline || &each == named || carries_slip(fields)))
+      return forbidden("Amqp-Reply-To", caller->exchange);
+  }
+  return {};
+}
+
 Result<void> Reach::check_carried(Bytes fields, const config::Plan& plan, const proto::Stop& usual,
                                   const CarriedSlip& carried) const {
   // A message may carry the very slip that its route would write.
   Granted granted{{usual}, {}};
   const auto slip = proto::RoutingSlip::from(fields, {});
-  if (slip && plan.pipeline != nullptr && slip->position() == 0 &&
-      slip->steps() == plan.pipeline->active_steps())
+  if (slip && plan.pipeline != nullptr && slip->position() == 0 && slip->steps() == plan.steps)
     granted.steps = slip->steps();
   if (const auto stops = stops_ahead(fields);
       plan.itinerary && std::ranges::equal(stops, plan.itinerary->steps(), is_same_stop))

@@ -8,6 +8,7 @@
 
 #include "config/routing_table.h"
 #include "proto/bytes.h"
+#include "proto/content_header.h"
 #include "proto/result.h"
 
 namespace bellhop {
@@ -26,6 +27,9 @@ class Reach {
   // Of a publish that the client may make as far as its path goes. `fields`: its headers table. The error
   // (403) names the header, and the exchange that http.publish does not have.
   Result<void> check_publish(std::string_view exchange, std::string_view routing_key, Bytes fields) const;
+  // Of its reply_to, to which a pipeline with `result: reply` would publish.
+  Result<void> check_caller(std::string_view exchange, std::string_view routing_key,
+                            const proto::ContentHeader& header) const;
   // Of a step's result. `fields`: the request's own. It may also lead wherever its input from `queue` does.
   Result<void> check_result(Bytes fields, Bytes input_fields, std::string_view queue) const;
   // Of the pipeline that a result names by ?pipeline. `fields`: the result's whole table. A step's name does

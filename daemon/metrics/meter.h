@@ -43,6 +43,9 @@ class Meter {
   // No queue took a message, and neither a nack nor a return tells its publisher which.
   void dropped_unroutable() { unroutable_.fetch_add(1); }
   uint64_t unroutable() const { return unroutable_.load(); }
+  // For a pipeline's caller.
+  void dropped_reply() { dropped_replies_.fetch_add(1); }
+  uint64_t dropped_replies() const { return dropped_replies_.load(); }
 
   // The events of tracked runs: those that the broker took, and those that bellhop gave up.
   void events_written(uint64_t count) { written_events_.fetch_add(count); }
@@ -92,7 +95,7 @@ class Meter {
 
   HttpMeter http_;
   SpanCounts spans_;
-  std::atomic<uint64_t> connects_{0}, failed_connects_{0}, unroutable_{0};
+  std::atomic<uint64_t> connects_{0}, failed_connects_{0}, unroutable_{0}, dropped_replies_{0};
   std::atomic<uint64_t> written_events_{0}, dropped_events_{0};
   mutable std::mutex mutex_;
   mutable std::condition_variable saw_;

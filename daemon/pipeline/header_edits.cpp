@@ -51,4 +51,13 @@ void add_carried_fields(Buffer& frames, size_t at, size_t frame_bytes_max) {
   frames.insert(frames.erase(begin, begin + std::ssize(old.raw)), frame.begin(), frame.end());
 }
 
+Buffer fields_named(Bytes fields, bool (*is_wanted)(std::string_view name)) {
+  Buffer out;
+  proto::TableCursor cursor(fields);
+  while (const auto field = cursor.next()) {
+    if (is_wanted(field->name)) put(out, field->raw);
+  }
+  return out;
+}
+
 }  // namespace bellhop

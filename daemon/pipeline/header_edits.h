@@ -27,4 +27,7 @@ std::optional<Buffer> edited_header(const proto::ContentHeader& header, const pr
 // any.
 void add_carried_fields(Buffer& frames, size_t at, size_t frame_bytes_max);
 
+// Those of the fields whose names are wanted.
+Buffer fields_named(Bytes fields, bool (*is_wanted)(std::string_view name));
+
 }  // namespace bellhop

@@ -7,6 +7,7 @@
 namespace bellhop {
 
 inline constexpr std::string_view ack_header = "bellhop-ack";
+inline constexpr std::string_view end_header = "bellhop-end";
 inline constexpr std::string_view error_header = "x-acemq-error";
 inline constexpr std::string_view attempt_header = "x-acemq-attempt";
 inline constexpr std::string_view retry_header = "bellhop-retry";

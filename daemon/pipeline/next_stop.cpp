@@ -99,14 +99,14 @@ Result<std::optional<Destination>> current_stop(Bytes header_fields, const confi
 
 Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
                            const config::PipelineStep& input, const config::RoutingTable& routing,
-                           std::string_view fresh_run_id, int64_t now_s) {
+                           std::string_view fresh_run_id, int64_t now_s, bool ends_early) {
   NextStop next;
   if (auto json = proto::itinerary_text(header_fields)) {
     auto itinerary = proto::Itinerary::parse(*json);
     if (!itinerary) return Error{itinerary.error()};
     next.was_finished = itinerary.value().is_finished();
     if (!next.was_finished) itinerary.value().advance(proto::utc_seconds(now_s));
-    next.is_finished = itinerary.value().is_finished();
+    next.is_finished = ends_early || itinerary.value().is_finished();
     proto::put_field(next.fields, proto::itinerary_header, itinerary.value().to_json());
     if (next.is_finished) return next;
     auto to = destination_of(*itinerary.value().current(), routing);
@@ -134,7 +134,7 @@ Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
     next.result_of = *slip->current();
     slip->advance();
   }
-  next.is_finished = slip->is_finished();
+  next.is_finished = slip->is_finished() || (ends_early && !is_undo(header_fields));
   slip->to_headers(next.fields);
   next.run_id = slip->run_id();
   next.pipeline = routing.pipeline(routing_key);
@@ -154,9 +154,9 @@ Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
 
 bool is_dropped_by_hop(std::string_view name) {
   return is_death_header(name) || is_delivery_header(name) || is_claim_header(name) ||
-         is_slip_companion(name) || name == error_header || name == ack_header || name == attempt_header ||
-         is_retry_header(name) || name == payload_size_header || name == sent_at_header || name == "CC" ||
-         name == "BCC";
+         is_slip_companion(name) || name == error_header || name == ack_header || name == end_header ||
+         name == attempt_header || is_retry_header(name) || name == payload_size_header ||
+         name == sent_at_header || name == "CC" || name == "BCC";
 }
 
 void renew_envelope_id(NextStop& next, const proto::ContentHeader& header) {

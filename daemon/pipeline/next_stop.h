@@ -48,10 +48,10 @@ Result<std::optional<Destination>> current_stop(Bytes header_fields, const confi
 // Advances the slip by one. The pipeline of a declared route: the one `routing_key` names, else the input's,
 // else the only one that has the step. A step that the configuration does not have is sent on all the same: a
 // message finishes along the route that it was given. Without a slip a message that came from a step's queue
-// stands at that step. Errors as above, and: no slip.
+// stands at that step. `ends_early` finishes any slip but an undo's. Errors as above, and: no slip.
 Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
                            const config::PipelineStep& input, const config::RoutingTable& routing,
-                           std::string_view fresh_run_id, int64_t now_s);
+                           std::string_view fresh_run_id, int64_t now_s, bool ends_early = false);
 
 // The headers that belong to one step's delivery, or that a hop writes anew.
 bool is_dropped_by_hop(std::string_view name);

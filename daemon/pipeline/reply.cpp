@@ -3,6 +3,7 @@
 #include "daemon/pipeline/body_facts.h"
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/next_stop.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
@@ -76,21 +77,24 @@ void restore_reply_address(proto::ContentHeader& hop, const proto::ContentHeader
   set_encoded(hop, proto::correlation_id, input.property[proto::correlation_id]);
 }
 
-std::optional<Buffer> header_of_reply(const proto::ContentHeader& input, const proto::ContentHeader& reply) {
+std::optional<Buffer> header_of_reply(const proto::ContentHeader& input, const proto::ContentHeader& reply,
+                                      bool is_result) {
   Buffer fields;
   proto::TableCursor cursor(reply.header_fields());
   while (const auto field = cursor.next()) {
-    if (may_come_from_reply(field->name)) put(fields, field->raw);
+    if (may_come_from_reply(field->name) || field->name == end_header) put(fields, field->raw);
   }
   if (!cursor.ok()) return {};
   proto::ContentHeader header = input;
   if (has_amqp10_body(input)) set_encoded(header, proto::type, {});
+  if (is_result) set_encoded(header, proto::type, reply.property[proto::type]);
   keep_payload_properties(header, reply, false);
   proto::HeaderEdits edits;
   edits.body_bytes = reply.body_bytes;
   edits.append = fields;
   edits.keep = [](const void* replaced, std::string_view name) {
-    return name != jms_type_header && !proto::find_field(*static_cast<const Buffer*>(replaced), name);
+    return name != jms_type_header && name != end_header &&
+           !proto::find_field(*static_cast<const Buffer*>(replaced), name);
   };
   edits.keep_context = &fields;
   return edited_header(header, edits, proto::broker_header_frame_bytes_max);

@@ -32,8 +32,10 @@ std::optional<Buffer> with_ticket(Bytes header_payload, std::string_view ticket)
 void restore_reply_address(proto::ContentHeader& hop, const proto::ContentHeader& input);
 
 // The header of the hop that a reply stands for: the input's, with the reply's size, content type, encoding
-// and headers, but for those of slips and of bellhop. Nothing: a headers table is malformed.
-std::optional<Buffer> header_of_reply(const proto::ContentHeader& input, const proto::ContentHeader& reply);
+// and headers, but for those of slips and of bellhop. A run's result has the reply's type too. Nothing: a
+// headers table is malformed.
+std::optional<Buffer> header_of_reply(const proto::ContentHeader& input, const proto::ContentHeader& reply,
+                                      bool is_result = false);
 
 inline constexpr size_t error_reply_bytes_max = 65536;
 // The text of a reply that reports an error; empty for any other. `body` is empty if it is larger than the

@@ -47,15 +47,6 @@ void put_retry_note(Buffer& fields, const RetryNote& note, bool with_annotation)
   if (with_annotation) proto::put_table_field(fields, retry_annotation, table);
 }
 
-Buffer fields_named(Bytes fields, bool (*is_wanted)(std::string_view name)) {
-  Buffer out;
-  proto::TableCursor cursor(fields);
-  while (const auto field = cursor.next()) {
-    if (is_wanted(field->name)) put(out, field->raw);
-  }
-  return out;
-}
-
 std::optional<Buffer> restored_header(proto::ContentHeader header, const RetryNote& note) {
   const Bytes waited = header.header_fields();
   Buffer fields = fields_named(note.set_aside, is_set_aside);

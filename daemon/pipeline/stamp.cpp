@@ -7,6 +7,7 @@
 #include "daemon/pipeline/copied_slip.h"
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/next_stop.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/start_key.h"
@@ -41,13 +42,15 @@ TableFacts look_at(Bytes fields) {
     if (field->name == proto::slip_route_header || field->name == proto::itinerary_header)
       facts.has_slip = true;
     if (field->name == proto::slip_id_header) facts.has_run_id = true;
-    if (field->name == sent_at_header || field->name == config::plan_header) facts.has_stale_run = true;
+    if (field->name == sent_at_header || field->name == config::plan_header || field->name == end_header)
+      facts.has_stale_run = true;
   }
   return facts;
 }
 
 bool keep_in_start(const void*, std::string_view name) {
-  return keep_in_publish(nullptr, name) && name != sent_at_header && name != config::plan_header;
+  return keep_in_publish(nullptr, name) && name != sent_at_header && name != config::plan_header &&
+         name != end_header;
 }
 
 // What a message is sent without rather than not at all goes first: the message id that bellhop fills in, the
@@ -70,12 +73,6 @@ Stamped header_too_large(size_t frame_bytes_max) {
   stamped.refused_text = "the content header does not fit frame_max (" + std::to_string(frame_bytes_max) +
                          " bytes) once what the route adds is in it, or its headers table is malformed";
   return stamped;
-}
-
-// The first of Pipeline::active_steps, which would allocate.
-const std::string& first_step_of(const config::Pipeline& pipeline) {
-  return *std::ranges::find_if(pipeline.steps,
-                               [&pipeline](const std::string& step) { return !pipeline.is_retired(step); });
 }
 
 }  // namespace
@@ -131,7 +128,7 @@ uint64_t Stamper::start_slip(const StampInput& input, Stamped& stamped) {
   std::memcpy(fields_.data() + fields_.size() - run_id.size(), run_id.data(), run_id.size());
   if (measures_waits(plan.pipeline)) proto::put_field(fields_, sent_at_header, epoch_ms());
   stamped.exchange = plan.pipeline->name;
-  const std::string& first_step = first_step_of(*plan.pipeline);
+  const std::string& first_step = plan.steps.front();
   stamped.routing_key = first_step;
   if (input.missing_exchanges != nullptr && !input.missing_exchanges->empty()) {
     auto to = with_exchange(step_destination(*plan.pipeline, first_step), *input.missing_exchanges);

@@ -20,6 +20,10 @@ struct HopInput {
   std::shared_ptr<const Claim> found;             // Input::found
   bool is_park = false;                           // the HTTP door asks for one
   bool is_last = false;                           // the route ends here: nothing will be sent
+  bool is_direct = false;                         // it ends here too, and the result goes by direct reply-to
+  bool ends_early = false;                        // it has bellhop-end
+  std::string reply_to;                           // its own
+  bool has_caller = false;                        // its input has one, which counts instead
   bool sends_input = false;                       // in place of its own body
   bool borrows_slip = false;                      // it has none, so the input's counts
   bool drops_body() const { return is_last || sends_input; }

@@ -4,7 +4,10 @@
 
 #include "config/queue_names.h"
 #include "daemon/broker/reply_texts.h"
+#include "daemon/pipeline/caller.h"
 #include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/header_names.h"
+#include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/second_connection.h"
 #include "proto/reply_codes.h"
 
@@ -39,6 +42,8 @@ struct Republisher::Transaction {
 
 void Republisher::begin(Channel& channel, uint64_t input_tag, std::optional<Message> message, Done done) {
   BELLHOP_ASSERT(is_available(), "a republish needs the private channel");
+  if (message && (message->declares_queue || !message->failure.empty()))
+    add_notice(channel, input_tag, *message);
   const auto transaction = std::make_shared<Transaction>();
   transaction->channel = channel.id;
   transaction->generation = channel.generation;
@@ -55,6 +60,35 @@ void Republisher::begin(Channel& channel, uint64_t input_tag, std::optional<Mess
       return check_input(transaction, *queue);
   }
   publish(transaction);
+}
+
+// The notice follows the copy, so that it is true, and precedes the acknowledgement, so that no crash loses
+// it.
+void Republisher::add_notice(Channel& channel, uint64_t input_tag, Message& message) {
+  const Input* const input = channel.inputs.find(input_tag);
+  if (input == nullptr || !input->plan->answers) return;
+  const Bytes header = header_in(message.frames);
+  if (message.failure.empty()) message.failure = header_text(table_of(header), error_header);
+  message.secure = [this, place = ChannelTag{channel.id, channel.generation, input_tag},
+                    kept = Buffer(header.begin(), header.end()), reason = message.failure](Secured secured) {
+    notify_caller(place, kept, reason, [then = std::move(secured)] { then({}); });
+  };
+}
+
+void Republisher::notify_caller(const ChannelTag& input, Bytes header_payload, std::string_view reason,
+                                std::function<void()> then) {
+  const FoundInput found = channels_.find_input(input);
+  const auto header = proto::decode_content_header(header_payload);
+  const auto caller = header ? caller_at(header.value().text(proto::reply_to)) : std::nullopt;
+  if (found.input == nullptr || !found.input->plan->answers || !caller || !is_available()) return then();
+  Message notice{*caller, {}, {}};
+  notice.is_copy = notice.is_for_caller = true;
+  const uint16_t id = private_channel_->id();
+  proto::put_publish(notice.frames, id, {caller->exchange, caller->routing_key, true, false});
+  if (!put_failure_notice(notice.frames, id, header.value(), found.input->plan->step, reason,
+                          state_.broker_frame_bytes_max))
+    return then();
+  begin(*found.channel, 0, std::move(notice), [done = std::move(then)](Channel*, const Outcome&) { done(); });
 }
 
 // Copies may be on either connection.
@@ -122,7 +156,7 @@ void Republisher::post(const Handle& transaction) {
   // A client's hop stays on its connection: it is the client's own publish, which an alarm is meant to stop.
   if (message.is_copy || message.is_own || message.declares_queue) {
     if (SecondConnection* const second = host_.second_connection(*private_channel_))
-      return second->post(std::move(item), transaction->input_tag == 0);
+      return second->post(std::move(item), transaction->input_tag == 0 && !message.is_for_caller);
   }
   // Later messages must not overtake one that waited for its check.
   if (was_checked) return private_channel_->post_first(std::move(item));
@@ -144,7 +178,31 @@ void Republisher::redirect(Transaction& transaction, PrivateChannel::Item& item)
   item.routing_key = to.routing_key;
 }
 
+// For a message that its caller's queue has not taken. False: a result is refused for its size, or for a
+// permission that the operator can grant, so its input stays.
+bool Republisher::drops_reply(Transaction& transaction, const PrivateChannel::Outcome& answer) {
+  const Destination& to = transaction.message->to;
+  if (answer.kind == Outcome::Kind::refused && !transaction.message->is_copy &&
+      (to.exchange.empty() || answer.code == proto::reply::precondition_failed))
+    return false;
+  const bool is_returned = answer.kind == Outcome::Kind::returned;
+  // Before 4.2, RabbitMQ returns a direct reply even if it delivers it.
+  if (!is_returned || !is_direct(to) || state_.broker_version >= std::pair(4, 2)) {
+    MessageFacts facts{.channel = transaction.channel};
+    facts.address = {to.exchange, to.routing_key};
+    const std::string_view reason = is_returned                            ? "the caller has gone"
+                                    : answer.kind == Outcome::Kind::nacked ? "its queue is full or down"
+                                                                           : std::string_view(answer.text);
+    state_.events.report(event::CallerMissed{reason}, facts);
+  }
+  end(transaction, {}, is_returned && to.exchange.empty() && !is_direct(to));
+  return true;
+}
+
 void Republisher::on_answer(const Handle& transaction, const PrivateChannel::Outcome& answer) {
+  if (transaction->message->is_for_caller && answer.kind != Outcome::Kind::acked &&
+      drops_reply(*transaction, answer))
+    return;
   using Keeps = BrokerExchanges::Keeps;
   const Destination& to = transaction->message->to;
   const bool is_returned = answer.kind == Outcome::Kind::returned;

@@ -39,6 +39,10 @@ class Republisher {
     // If set, it is called at most once, perhaps before begin() returns: a broker alarm holds the message up.
     std::function<void()> blocked = {};
     bool rejects_input = false;  // after the confirm, in place of the acknowledgement
+    // It counts as confirmed if the caller has gone, or its queue is full.
+    bool is_for_caller = false;
+    // Why the input's step has failed for good, for its caller. A park has that in its header.
+    std::string failure = {};
   };
   struct Outcome : PrivateChannel::Outcome {
     Destination to = {};           // where it was sent: the step's queue, if the pipeline has no exchange
@@ -66,6 +70,11 @@ class Republisher {
   // before this returns. `done` is called once, after the input is settled; never if the session ends first.
   // Precondition: is_available().
   void begin(Channel& channel, uint64_t input_tag, std::optional<Message> message, Done done);
+
+  // Under `result: reply`, tells the caller of the input, whose header this is, that its step has failed for
+  // good. Calls `then` once that has succeeded or failed, or at once if nobody waits.
+  void notify_caller(const ChannelTag& input, Bytes header_payload, std::string_view reason,
+                     std::function<void()> then);
   // A queue keeps nacking. RabbitMQ 3.10 never tells a channel that a quorum queue's limit was removed, so
   // the next copy gets a new channel. Precondition: is_available().
   void renew_channel();
@@ -73,10 +82,12 @@ class Republisher {
  private:
   struct Transaction;
   using Handle = std::shared_ptr<Transaction>;
+  void add_notice(Channel& channel, uint64_t input_tag, Message& message);
   void check_input(const Handle& transaction, const std::string& queue);
   void publish(const Handle& transaction);
   void post(const Handle& transaction);
   void redirect(Transaction& transaction, PrivateChannel::Item& item) const;
+  bool drops_reply(Transaction& transaction, const PrivateChannel::Outcome& answer);
   void on_answer(const Handle& transaction, const PrivateChannel::Outcome& answer);
   void end(Transaction& transaction, const PrivateChannel::Outcome& answer, bool no_queue_has_it = false);
 

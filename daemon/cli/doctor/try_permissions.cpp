@@ -39,6 +39,7 @@ NamedResources resources_of(const config::Config& config) {
   }
   for (const config::Pipeline& pipeline : config.pipelines) {
     add_exchange(pipeline.name);
+    if (pipeline.answers) add_exchange("");
     for (const std::string& step : pipeline.steps) out.queues.insert(pipeline.queue_of(step));
     for (const config::QueueOptions& step : pipeline.step_options)
       out.exchanges.insert(step.habits.retry_exchanges.begin(), step.habits.retry_exchanges.end());

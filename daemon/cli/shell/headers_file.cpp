@@ -40,6 +40,7 @@ Result<proto::HttpHeader> split_line(const std::string& line) {
 }
 
 bool is_reserved(std::string_view name) {
+  if (name == "bellhop-end") return false;
   const std::string lower = lower_case(name);
   return lower.starts_with("bellhop-") || lower.starts_with("x-acemq-") || lower.starts_with("acemq-");
 }

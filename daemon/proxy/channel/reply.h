@@ -44,7 +44,9 @@ struct Reply : ReplyEnd {
   std::string_view unroutable;  // why it has no input; a literal
   std::string pipeline;         // of its input
   bool drops_body = false;      // nothing will be sent or returned
-  Pending pending;              // the end of its input's channel waits for it
+  bool ends_run = false;
+  bool is_direct = false;  // it is the run's result, for direct reply-to
+  Pending pending;         // the end of its input's channel waits for it
   // Not null: it is no reply, but is collected and confirmed like one.
   std::unique_ptr<ArrivingResend> resend;
   // For `error_reply`: the body once more, since it may be dropped or stored.

@@ -6,6 +6,7 @@
 #include "config/plan_header.h"
 #include "config/queue_names.h"
 #include "daemon/base/epoch.h"
+#include "daemon/pipeline/caller.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/return_address.h"
@@ -58,6 +59,10 @@ std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const 
   const bool is_last = std::ranges::count(route, ',') <= event->position;
   proto::SpanFacts spans = std::move(event->spans);
   auto run = std::make_shared<RunInput>(state.shared.held_runs, std::move(*event), is_last);
+  if (const auto caller = plan.answers ? caller_at(header.value().text(proto::reply_to)) : std::nullopt) {
+    run->has_caller = true;
+    run->has_direct_caller = is_direct(*caller);
+  }
   const std::string_view planned = header_text(header.value().header_fields(), config::plan_header);
   if (planned.size() <= remembered_plan_bytes_max) run->plan_header = planned;
   if (plan.is_tracked && state.config().traces) {

@@ -33,6 +33,7 @@ struct RunInput {
   uint64_t size_bytes;
   uint32_t position, replays;
   bool is_undoing, is_last;
+  bool has_caller = false, has_direct_caller = false;  // under `result: reply`
   mutable HeldRuns::Hold hold;
   std::unique_ptr<proto::SpanFacts> spans;  // null without `traces`
 };

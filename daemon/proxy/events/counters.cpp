@@ -28,6 +28,7 @@ void count_event(const MessageEvent& event) {
       [&](const event::ReplyUnroutable& e) {
         if (!e.is_returned) dropped();
       },
+      [&](const event::CallerMissed&) { event.session.outlets.meter->dropped_reply(); },
       [&](const event::ClaimArrived& e) {
         event.session.outlets.meter->store(e.store_number).claim_arrived(e.age_thousandths);
       },

@@ -187,6 +187,10 @@ struct ResendDropped {
 struct LikelyOwnRetry {
   std::string_view value;  // for own_retries
 };
+// A run's result, or the notice of its failure, is dropped.
+struct CallerMissed {
+  std::string_view reason;
+};
 // A publish to a ticket has no input.
 struct ReplyUnroutable {
   std::string_view reason;
@@ -203,6 +207,6 @@ using AnyEvent =
                  event::AckedWithoutHop, event::Rejected, event::Hopped, event::HopFailed, event::HopRefused,
                  event::Failed, event::FailureHeld, event::FailureRequeued, event::ReplyUnroutable,
                  event::DamagedHeader, event::PayloadNotCopied, event::ClaimArrived, event::UnknownLastStep,
-                 event::RejectNotKept, event::ResendDropped, event::LikelyOwnRetry>;
+                 event::RejectNotKept, event::ResendDropped, event::LikelyOwnRetry, event::CallerMissed>;
 
 }  // namespace bellhop

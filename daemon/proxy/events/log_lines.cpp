@@ -286,6 +286,11 @@ void write_log(const MessageEvent& event, const event::LikelyOwnRetry& retry) {
       event.session.who({{"queue", event.message().queue}}));
 }
 
+void write_log(const MessageEvent& event, const event::CallerMissed& missed) {
+  tell_trouble("caller missed", subject_of(missed.reason), "the reply to a pipeline's caller is dropped",
+               about_publish(event).add({"reason", missed.reason}));
+}
+
 void write_log(const MessageEvent& event, const event::ReplyUnroutable& reply) {
   const char* const text = reply.is_returned ? "a reply is returned" : "a reply is dropped";
   tell_trouble(text, std::string(reply.reason), text, about_publish(event).add({"reason", reply.reason}));

@@ -47,7 +47,7 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
   PublishAssembly& in = channel.in;
   auto input = in.hop ? hop_inputs_.begin(channel, store != nullptr) : nullptr;
   const bool drops_body = input != nullptr && input->drops_body();
-  if (drops_body) store = nullptr;
+  if (drops_body || (input != nullptr && input->is_direct && !plan.claim_check.replies)) store = nullptr;
   QuotaShare reserved;
   // What is collected in memory is freed only when its client completes it, so there must be a place for the
   // whole of it from the beginning.

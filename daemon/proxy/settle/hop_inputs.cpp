@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/pipeline/caller.h"
 #include "daemon/pipeline/next_stop.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/pipeline/reply.h"
@@ -18,12 +19,15 @@ namespace {
 // Below this a body that is not offloaded costs less than a second look at the slip.
 constexpr uint64_t large_hop_bytes = 65536;
 
-bool ends_route(const HopInput& input, Bytes slip_fields) {
+void find_end(HopInput& input, Bytes slip_fields) {
   const config::RoutingTable& routing = *input.snapshot->routing;
   const config::PipelineStep step =
       input.plan != nullptr ? routing.step_of(*input.plan) : config::PipelineStep{};
-  const auto next = next_stop(slip_fields, input.routing_key, step, routing, "any run", 0);
-  return next && next.value().is_finished;
+  const auto next = next_stop(slip_fields, input.routing_key, step, routing, "any run", 0, input.ends_early);
+  if (!next || !next.value().is_finished) return;
+  const auto caller = caller_of(next.value(), input.plan.get(), input.reply_to);
+  input.is_last = !caller && !input.has_caller;
+  if (caller && !input.has_caller) input.is_direct = is_direct(*caller);
 }
 
 // It was removed, perhaps with a `payload: read` or `none` that its worker still follows.
@@ -59,8 +63,8 @@ ClaimHeaders known_claim(const HopInput& input, const std::string& key) {
 std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) {
   const PublishAssembly& in = channel.in;
   if (in.reply != nullptr) {
-    auto input = in.reply->drops_body ? std::make_shared<HopInput>() : nullptr;
-    if (input != nullptr) input->is_last = true;
+    auto input = in.reply->drops_body || in.reply->is_direct ? std::make_shared<HopInput>() : nullptr;
+    if (input != nullptr) (in.reply->drops_body ? input->is_last : input->is_direct) = true;
     return input;
   }
   const Bytes fields = in.content.header_fields();
@@ -76,12 +80,15 @@ std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) 
                    (in.body_bytes == 0 && is_unknown_step(*delivery, *state_.snapshot->routing)));
   const bool borrows_slip =
       has_copy && (delivery->plan->has_rule || sends_input) && !is_park && !carries_slip(fields);
-  // A hop that has copied a ticket gets its input's own reply_to.
-  const Input* const ticketed = parse_ticket(in.content.text(proto::reply_to))
-                                    ? input_of_hop(channels_, channel, fields).input
-                                    : nullptr;
-  const bool has_ticket = ticketed != nullptr && ticketed->copy;
-  if (!is_park && !is_large && !sends_input && !borrows_slip && !has_ticket) return nullptr;
+  // A hop gets its input's own reply_to if it has copied a ticket, or if a caller may wait there.
+  const bool is_ticketed = parse_ticket(in.content.text(proto::reply_to)).has_value();
+  const Input* const addressed =
+      is_ticketed || std::ranges::any_of(state_.config().pipelines, &config::Pipeline::answers)
+          ? input_of_hop(channels_, channel, fields).input
+          : nullptr;
+  const bool takes_address =
+      addressed != nullptr && addressed->copy && (is_ticketed || addressed->plan->answers);
+  if (!is_park && !is_large && !sends_input && !borrows_slip && !takes_address) return nullptr;
 
   auto input = std::make_shared<HopInput>();
   input->snapshot = state_.snapshot;
@@ -94,7 +101,13 @@ std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) 
   input->sends_input = sends_input;
   input->borrows_slip = borrows_slip;
   input->body_bytes = in.body_bytes;
-  if (!is_park && !borrows_slip) input->is_last = ends_route(*input, fields);
+  input->ends_early = asks_to_end(fields);
+  input->reply_to = in.content.text(proto::reply_to);
+  if (const RunInput* const run = takes_address && !is_park ? addressed->run.get() : nullptr) {
+    input->has_caller = run->has_caller;
+    input->is_direct = run->has_direct_caller && (run->is_last || input->ends_early);
+  }
+  if (!is_park && !borrows_slip) find_end(*input, fields);
   if (sends_input && !is_park && in.body_bytes != 0) {
     if (mode == config::PayloadMode::none) {
       refuse_hop(*input, proto::reply::precondition_failed, changed_body_error(input->plan->queue, mode));
@@ -104,8 +117,8 @@ std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) 
   }
   if (borrows_slip || input->hash || (sends_input && !input->is_last)) {
     load(input, delivery->copy);
-  } else if (has_ticket) {
-    load(input, ticketed->copy);
+  } else if (takes_address) {
+    load(input, addressed->copy);
   }
   return input;
 }
@@ -114,7 +127,7 @@ std::shared_ptr<HopInput> HopInputs::of_own_hop(const Input& delivery, Original 
   auto input = std::make_shared<HopInput>();
   input->snapshot = state_.snapshot;
   input->found = delivery.found;
-  input->is_last = delivery.run != nullptr && delivery.run->is_last;
+  input->is_last = delivery.run != nullptr && delivery.run->is_last && !delivery.run->has_caller;
   input->sends_input = sends_input;
   input->is_whole = true;
   keep(*input, std::move(original));
@@ -142,7 +155,7 @@ void HopInputs::keep(HopInput& input, Original original) {
   if (!input.sends_input) Buffer().swap(input.original->body);
   input.memory = MemoryLease(memory_, input.is_whole ? MemoryUse::publish : MemoryUse::arriving_hop,
                              input.original->attempt.header.size() + input.original->body.size());
-  if (input.borrows_slip) input.is_last = ends_route(input, input.header().header_fields());
+  if (input.borrows_slip) find_end(input, input.header().header_fields());
   if (input.is_whole) prepare(input);
 }
 

@@ -2,7 +2,7 @@
 // place (docs/internals/decisions.md, "A payload is stored once").
 //
 //   the hop                     its body              what is sent
-//   ends its route              dropped               nothing
+//   ends its route              dropped               nothing, unless a caller waits
 //   has `payload: read`         hashed and dropped    the input's body or claim
 //   has `payload: none`         must be empty         the same
 //   is empty, its step unknown  -                     the same

@@ -3,6 +3,7 @@
 #include <tuple>
 
 #include "daemon/base/epoch.h"
+#include "daemon/pipeline/caller.h"
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/next_stop.h"
@@ -30,6 +31,10 @@ constexpr const char* one_channel_error =
 // `context`: the fields of the slip as it is now, which replace those that were read.
 bool keep_in_hop(const void* context, std::string_view name) {
   return !is_dropped_by_hop(name) && !proto::find_field(*static_cast<const Buffer*>(context), name);
+}
+
+bool keep_in_result(const void* context, std::string_view name) {
+  return !is_run_header(name) && keep_in_hop(context, name);
 }
 
 // The frames of a park that the HTTP door asks for, up to its body. The header has the reason already.
@@ -105,6 +110,14 @@ struct Hops::Request {
 
   bool is_park() const { return taken != nullptr && taken->is_park; }
   bool sends_input() const { return taken != nullptr && taken->sends_input; }
+  // The header that counts for reply_to and correlation_id, unless that is the hop's own.
+  std::optional<proto::ContentHeader> other_address() const {
+    const bool has_original = taken != nullptr && taken->original;
+    if (parse_ticket(header.text(proto::reply_to)))
+      return has_original ? taken->header() : proto::ContentHeader{};
+    if (has_original && worked_on.input != nullptr && worked_on.input->plan->answers) return taken->header();
+    return {};
+  }
 };
 
 // What is kept of it until the broker's outcome.
@@ -191,10 +204,12 @@ std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next
   if (taken != nullptr && taken->refused_code != 0) return Refusal{taken->refused_code, taken->refused_text};
   const config::RoutingTable& routing = *job.snapshot->routing;
   const config::PipelineStep step = input == nullptr ? config::PipelineStep{} : routing.step_of(*input->plan);
+  // An acknowledgement has no headers of its own.
+  const bool ends_early = !(done != nullptr && request.sends_input()) && asks_to_end(header.header_fields());
   auto found = request.is_park()
                    ? parked_stop(publish.routing_key)
                    : next_stop(with_slip(header, taken).header_fields(), publish.routing_key, step, routing,
-                               proto::view(state_.uuids.next()), epoch_ms() / 1000);
+                               proto::view(state_.uuids.next()), epoch_ms() / 1000, ends_early);
   if (!found) return Refusal{proto::reply::precondition_failed, "PRECONDITION_FAILED - " + found.error()};
   next = std::move(found.value());
   // The tag was not the client's when the hop arrived, so its body was treated as another input's.
@@ -226,7 +241,7 @@ std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next
   return {};
 }
 
-// Writes the message for the broker: the result, or a park. A slip that ends here has none.
+// Writes the message for the broker: the result, or a park. A slip that ends here has one only for a caller.
 std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
                                          std::optional<Republisher::Message>& message) {
   NextStop& next = hop.next;
@@ -247,7 +262,15 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
     return {};
   }
   hop.mandatory = request.publish.mandatory;
-  if (next.is_finished) return {};
+  if (next.is_finished) {
+    const Input* const input = request.worked_on.input;
+    auto caller = caller_of(next, input != nullptr ? input->plan.get() : nullptr,
+                            request.other_address().value_or(request.header).text(proto::reply_to));
+    if (!caller || (taken != nullptr && taken->is_last)) return {};
+    next.to = std::move(*caller);
+  }
+  if (const auto address = request.other_address(); address && request.done == nullptr)
+    keep_correlation_type(next.fields, request.header, *address);
   if (!hop.is_park) keep_run_headers(next.fields, request.worked_on.input, request.header);
   if (next.pipeline != nullptr && next.pipeline->envelope)
     renew_envelope_id(next, taken != nullptr && taken->original ? taken->header() : request.header);
@@ -256,6 +279,7 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
   if (request.sends_input() && request.header.body_bytes != 0 && !hop.stored.claim())
     put(hop.body, inline_payload_of(taken->original->body));
   message = {with_exchange(std::move(next.to), exchanges_.missing()), {}, {}, hop.is_park};
+  message->is_for_caller = next.is_finished;
   if (put_hop(*message, hop, request)) return {};
   return Refusal{
       proto::reply::content_too_large,
@@ -395,22 +419,22 @@ bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request&
   const HopInput* const sent_on = request.sends_input() ? request.taken : nullptr;
   proto::ContentHeader header = request.header;
   if (sent_on != nullptr) keep_payload_properties(header, sent_on->header(), sent_on->is_amqp10_claim);
-  if (parse_ticket(header.text(proto::reply_to))) {
-    const HopInput* const taken = request.taken;
-    restore_reply_address(header,
-                          taken != nullptr && taken->original ? taken->header() : proto::ContentHeader{});
-  }
-  Buffer fields = hop.next.fields;
+  if (const auto address = request.other_address()) restore_reply_address(header, *address);
+  const bool is_result = message.is_for_caller;
+  if (is_result) set_encoded(header, proto::reply_to, {});
+  Buffer fields =
+      is_result ? fields_named(hop.next.fields, [](std::string_view name) { return !is_run_header(name); })
+                : hop.next.fields;
   proto::HeaderEdits edits;
   edits.drop_user_id = put_renamed_fields(fields, header, state_.broker_user);
-  if (proto::find_field(header.header_fields(), attempt_header))
+  if (!is_result && proto::find_field(header.header_fields(), attempt_header))
     proto::put_field(fields, attempt_header, int64_t{1});
   const std::optional<Claim>& claim = hop.stored.claim();
   proto::UuidGenerator::Text fresh_id{};
   message.message_id = fill_in(edits, plan, header, state_.uuids, fresh_id);
-  const bool frame_it =
-      sent_on == nullptr &&
-      needs_inline_prefix(plan.claim_check, proto::framing_of(hop.body), has_amqp10_body(header));
+  const bool frame_it = sent_on == nullptr &&
+                        needs_inline_prefix(plan.claim_check, proto::framing_of(hop.body),
+                                            has_amqp10_body(header) || (is_result && is_direct(message.to)));
   Buffer body;
   if (claim) {
     put_claim_headers(fields, *claim, true);  // the slip was in it
@@ -425,7 +449,7 @@ bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request&
       claim || frame_it ? Bytes(body) : Bytes(sent_on != nullptr ? sent_on->original->body : hop.body);
   edits.body_bytes = sent_body.size();
   edits.append = fields;
-  edits.keep = keep_in_hop;
+  edits.keep = is_result ? keep_in_result : keep_in_hop;
   edits.keep_context = &hop.next.fields;
   const uint16_t id = state_.private_channel_id;
   Buffer& frames = message.frames;

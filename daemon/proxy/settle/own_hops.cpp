@@ -48,9 +48,10 @@ void OwnHops::send(Waiting hop) {
 
   PublishJob job;
   if (Reply* const reply = hop.reply) {
-    const auto header = header_of_reply(
-        hop.taken->header(),
-        proto::decode_content_header(proto::whole_frame(reply->header_frame).payload).value());
+    const auto header =
+        header_of_reply(hop.taken->header(),
+                        proto::decode_content_header(proto::whole_frame(reply->header_frame).payload).value(),
+                        reply->ends_run);
     if (!header) return refuse(proto::reply::precondition_failed, "the reply's headers are malformed");
     proto::put_frame(job.header_frame, proto::frame_header, channel->id, *header);
     job.body = reply->body;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "daemon/pipeline/caller.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
 #include "proto/reply_codes.h"
@@ -73,7 +74,10 @@ std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& tick
     reply->unroutable = "it is a second reply, or its input has failed or was requeued meanwhile";
     return reply;
   }
-  reply->drops_body = channel.tx || (input->run != nullptr && input->run->is_last);
+  reply->ends_run =
+      input->run != nullptr && (input->run->is_last || asks_to_end(channel.in.content.header_fields()));
+  reply->is_direct = reply->ends_run && input->run->has_direct_caller;
+  reply->drops_body = channel.tx || (reply->ends_run && !input->run->has_caller);
   if (channel.tx) return reply;
   if (is_with_worker) {
     issuer->tags.give(ticket.tag, TagWindow::Owner::bellhop);

@@ -191,8 +191,9 @@ bool Retries::prepare(const Input& input, const Failure& failure) {
   }
   if (const auto delay_ms = delay_of(input, failure))
     return *delay_ms == 0 || topology_.prepare_wait(plan.queue, *delay_ms);
-  if (is_rejection(failure.verdict) && (plan.is_declared_with_dead_letters || plan.is_existing_queue)) {
-    if (!topology_.prepare_rejects(plan)) return false;
+  const bool has_dead_letters = plan.is_declared_with_dead_letters || plan.is_existing_queue;
+  if (is_rejection(failure.verdict) && (has_dead_letters || plan.answers)) {
+    if (has_dead_letters && !topology_.prepare_rejects(plan)) return false;
     if (!plan.may_start_undo && !plan.is_undo_step && rejects_of(plan) != RejectsGo::perhaps_nowhere)
       return true;
   }
@@ -229,8 +230,13 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
   if (entry.batch->failure.verdict == Verdict::reject)
     advise_own_retries(sending->input, disposal.value().outcome);
   if (disposal.value().outcome == FailureOutcome::rejected) {
-    end(*sending);
-    return pass_on(entry, FailureOutcome::rejected);
+    const auto reject = [this, sending] {
+      end(*sending);
+      pass_on(sending->entry, FailureOutcome::rejected);
+    };
+    if (disposal.value().reason.empty()) return reject();  // its framework retries it
+    return republisher_.notify_caller({entry.batch->channel, entry.batch->generation, entry.tag},
+                                      sending->attempt.header, disposal.value().reason, reject);
   }
   if (!republisher_.is_available()) {
     return set_aside(
@@ -243,6 +249,7 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
                                std::move(frames)};
   message.is_own = entry.batch->failure.resend != nullptr;
   message.is_copy = !message.is_own;
+  if (sending->disposal.outcome != FailureOutcome::retried) message.failure = sending->disposal.reason;
   message.rejects_input = sending->disposal.passes_reject;
   message.declares_queue = sending->disposal.outcome == FailureOutcome::parked;
   if (sending->disposal.delay_ms != 0) {

@@ -160,7 +160,8 @@ bool Settler::take_nacked(Channel& channel, uint64_t tag, bool requeue, bool is_
       return true;
     }
     const bool is_undos = !is_retry && (plan.may_start_undo || plan.is_undo_step);
-    if (is_undos || (!requeue && (plan.is_declared_with_dead_letters || plan.is_existing_queue))) {
+    if (is_undos ||
+        (!requeue && (plan.is_declared_with_dead_letters || plan.is_existing_queue || plan.answers))) {
       retries_.take(channel, *input, {is_retry ? Verdict::dead_letter : Verdict::reject});
       return true;
     }
