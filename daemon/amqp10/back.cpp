@@ -107,7 +107,10 @@ void Back::on_flow(AmqpSession& session, AmqpLink* link, Composite& flow, Bytes 
   if (!flow.has(Flow::handle)) return bridge_.flow_to_client(session, flow);
   if (link == nullptr || link->end.sent_to_client) return;
   if (link->receiver) {
-    link->receiver->credit.on_broker_flow(link_flow_of(flow), {body.begin(), body.end()});
+    Buffer properties;
+    if (flow.has(Flow::properties)) v1::put_value(properties, flow[Flow::properties]);
+    link->receiver->credit.on_broker_flow(link_flow_of(flow), {body.begin(), body.end()},
+                                          {properties.begin(), properties.end()});
     return bridge_.watch(*link);
   }
   set_link_flow(flow, link->handle, link->publisher->credit.on_broker_flow(link_flow_of(flow)));

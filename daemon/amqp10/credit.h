@@ -44,28 +44,39 @@ class PublishCredit {
 //
 // A broker's flow waits until all deliveries before it are resolved. The offset stands still during a drain.
 // If the drain ends with credit that only kept deliveries have used, the broker is asked again.
+//
+// A drain does not wait for a delivery that is held. bellhop answers it, and the unresolved deliveries are
+// then *carried over*: they need new credit, and the broker gets none until all are resolved.
 class DeliveryCredit {
  public:
-  // A flow of the broker for the client. `frame` is what the caller gave with it.
+  // A flow of the broker for the client. `frame` is what the caller gave with it, and is empty in bellhop's
+  // own answer to a drain. `properties` may stem from a flow that this one replaces.
   struct BrokerFlow {
     uint32_t delivery_count = 0;
-    std::vector<uint8_t> frame;
+    std::vector<uint8_t> frame, properties;
   };
 
   void on_attach(uint32_t initial_count);
   // Returns the flow for the broker.
   LinkFlow on_client_flow(const LinkFlow& flow);
   uint32_t count_for_broker(uint32_t clients_count) const { return clients_count + offset_; }
-  // The client's last flow asked for a drain.
-  bool was_drained() const { return last_ && last_->drain; }
+  // The client's last flow drains credit that was in use. A drain of fresh credit is a poll instead.
+  bool is_stopped() const { return last_ && last_->drain && !is_fresh_; }
+  // The client's credit.
+  uint32_t left() const { return left_at(clients_count_); }
 
   // Returns the delivery's number.
   uint64_t on_arrival();
-  void on_broker_flow(const LinkFlow& flow, std::vector<uint8_t> frame);
+  void on_broker_flow(const LinkFlow& flow, std::vector<uint8_t> frame, std::vector<uint8_t> properties = {});
   // No delivery up to this number that has not been passed on will be.
   void resolve(uint64_t number);
   void on_passed(uint64_t number);
   uint64_t arrived() const { return arrived_; }
+  uint64_t resolved() const { return resolved_; }
+  // The first unresolved delivery holds up a drain, or was carried over.
+  bool is_pressing() const { return !is_resolved() && (awaits_drain_ || is_carrying_); }
+  // The number of the last delivery that may be passed on.
+  uint64_t last_with_credit() const { return is_carrying_ ? resolved_ + left() : UINT64_MAX; }
   bool is_resolved() const { return resolved_ == arrived_; }
   // Nothing is left to do until the next call.
   bool is_idle() const {
@@ -73,7 +84,8 @@ class DeliveryCredit {
   }
 
   // `may_replace`: the broker may be asked for deliveries in the place of kept ones.
-  std::optional<BrokerFlow> take_broker_flow(bool may_replace);
+  // `is_held`: the first unresolved delivery may wait for long.
+  std::optional<BrokerFlow> take_broker_flow(bool may_replace, bool is_held = false);
   // The flow that the broker is to get again, if any.
   std::optional<LinkFlow> take_repeat(bool may_replace);
 
@@ -82,8 +94,14 @@ class DeliveryCredit {
     uint64_t behind = 0;   // the number of the last delivery before it
     uint32_t advance = 0;  // by which a drain has raised the delivery-count
     LinkFlow flow;
-    std::vector<uint8_t> frame;
+    std::vector<uint8_t> frame, properties;
   };
+  uint32_t limit_of(const LinkFlow& flow) const {
+    return flow.delivery_count.value_or(initial_count_) + flow.credit;
+  }
+  uint32_t left_at(uint32_t clients_count) const;
+  Waiting take_waiting();
+  std::optional<BrokerFlow> carry_over(bool is_held);
   bool ends_drain(const LinkFlow& flow) const;
   void replace_kept();
 
@@ -92,7 +110,9 @@ class DeliveryCredit {
   uint32_t offset_ = 0;
   uint32_t kept_ = 0;  // not part of the offset yet
   uint64_t arrived_ = 0, resolved_ = 0;
-  bool awaits_drain_ = false, is_stale_ = false;
+  bool awaits_drain_ = false, is_stale_ = false, is_carrying_ = false;
+  bool is_fresh_ = false;            // the client had no credit before this, and only a drain has used any
+  std::vector<uint8_t> properties_;  // for the client's next flow
   std::list<Waiting> waiting_;
 };
 

@@ -12,6 +12,14 @@ constexpr size_t backlog_piece_bytes = 128 * 1024;
 // With more deliveries that bellhop can neither hand over nor settle, it asks for none in their place.
 constexpr size_t unhanded_max = 256;
 
+// The first unresolved delivery waits for a store, a configuration or the worker's answer to an earlier one.
+bool is_next_held(Channel& channel, const DeliveryCredit& credit, uint32_t now_ms) {
+  if (!credit.is_pressing() || channel.deliveries.empty()) return false;
+  const Delivery& next = *channel.deliveries.front();
+  return next.tag == credit.resolved() + 1 &&
+         (next.waits_for_store() || channel.one_at_a_time.holds_back(next.tag, channel.inputs, now_ms));
+}
+
 }  // namespace
 
 bool FrontOutput::pump_output() {
@@ -246,17 +254,19 @@ bool FrontOutput::may_replace(const AmqpLink& link) const {
          bridge_.is_open(link);
 }
 
-void FrontOutput::send_answers(AmqpLink& link) {
-  while (const auto answer = link.receiver->credit.take_broker_flow(may_replace(link))) {
+void FrontOutput::send_answers(AmqpLink& link, bool is_held) {
+  while (const auto answer = link.receiver->credit.take_broker_flow(may_replace(link), is_held)) {
     Composite flow;
     Bytes body = answer->frame;
-    if (!v1::take_composite(body, flow) || link.end.sent_to_client) continue;
+    if (body.empty()) set_link_flow(flow, link.handle, {{}, 0, true});
+    if ((!body.empty() && !v1::take_composite(body, flow)) || link.end.sent_to_client) continue;
+    flow[Flow::properties] = v1::encoded_value(answer->properties);
     flow[Flow::delivery_count] = uint_value(answer->delivery_count);
     bridge_.flow_to_client(link.session, flow);
   }
 }
 
-// True: a marker was written.
+// True: the relay or its output has new work.
 bool FrontOutput::update_credit(AmqpLink& link) {
   Composite flow;
   if (link.publisher) {
@@ -267,19 +277,31 @@ bool FrontOutput::update_credit(AmqpLink& link) {
     return false;
   }
   Receiver& receiver = *link.receiver;
-  send_answers(link);
+  Channel* const channel = bridge_.channel_of(link);
+  send_answers(link,
+               channel != nullptr && is_next_held(*channel, receiver.credit, bridge_.state.meter.now_ms));
   if (const auto repeat = receiver.credit.take_repeat(may_replace(link)); repeat && bridge_.is_open(link)) {
     set_link_flow(flow, link.handle, *repeat);
     bridge_.flow_to_broker(link.session, flow);
   }
-  // The relay does not say which deliveries it keeps. But when it holds none, it has written all others.
-  const Channel* const channel = bridge_.channel_of(link);
-  if (receiver.credit.is_resolved() || receiver.awaits_marker || channel == nullptr ||
-      !channel->deliveries.empty() || bridge_.delivering == link.channel)
+  if (channel == nullptr) return false;
+  const uint64_t last_tag = receiver.credit.last_with_credit();
+  const bool has_more_credit = std::exchange(channel->last_tag_with_credit, last_tag) < last_tag;
+  return put_marker(link, *channel) || has_more_credit;
+}
+
+// The relay does not say which deliveries it keeps. But it has written all others before the first that
+// waits.
+bool FrontOutput::put_marker(AmqpLink& link, const Channel& channel) {
+  Receiver& receiver = *link.receiver;
+  const DeliveryQueue& waiting = channel.deliveries;
+  const uint64_t next_tag = waiting.empty() ? receiver.credit.arrived() + 1 : waiting.front()->tag;
+  if (next_tag <= receiver.credit.resolved() + 1 || receiver.awaits_marker ||
+      bridge_.delivering == link.channel || (!waiting.empty() && !receiver.credit.is_pressing()))
     return false;
   uint8_t marker[12];
   store_u32(marker, marker_method);
-  store_u64(marker + 4, receiver.credit.arrived());
+  store_u64(marker + 4, next_tag - 1);
   proto::put_frame(bridge_.relay.own_frames(), proto::frame_method, link.channel, marker);
   return receiver.awaits_marker = true;
 }

@@ -39,7 +39,8 @@ class FrontOutput {
   bool begin_backlog(AmqpLink& link);
   bool pump_backlog(AmqpLink& link);
   bool may_replace(const AmqpLink& link) const;
-  void send_answers(AmqpLink& link);
+  void send_answers(AmqpLink& link, bool is_held = false);
+  bool put_marker(AmqpLink& link, const Channel& channel);
   bool update_credit(AmqpLink& link);
 
   Bridge& bridge_;

@@ -41,7 +41,7 @@ void set_link_flow(Composite& flow, uint32_t handle, const LinkFlow& fields) {
   flow[Flow::handle] = uint_value(handle);
   flow[Flow::delivery_count] = fields.delivery_count ? uint_value(*fields.delivery_count) : Value{};
   flow[Flow::link_credit] = uint_value(fields.credit);
-  if (fields.drain) flow[Flow::drain] = boolean_value(true);
+  if (fields.drain || flow.has(Flow::drain)) flow[Flow::drain] = boolean_value(fields.drain);
 }
 
 void Leg::put(uint16_t channel, const Composite& performative) {

@@ -15,8 +15,8 @@ Wish wish_of(const Composite& state, const Receiver& receiver) {
   if (state.descriptor == Descriptor::modified)
     return state.flag(v1::Modified::undeliverable_here) ? Wish::discard : Wish::retry;
   // A client that stops gives back what it has not begun with. The broker judges any other state.
-  return state.descriptor == Descriptor::released && !receiver.credit.was_drained() ? Wish::release
-                                                                                    : Wish::requeue;
+  return state.descriptor == Descriptor::released && !receiver.credit.is_stopped() ? Wish::release
+                                                                                   : Wish::requeue;
 }
 
 void put_settle(Buffer& out, uint16_t channel, uint64_t tag, Wish wish) {

@@ -90,6 +90,7 @@ struct Channel {
   Inputs inputs;
   std::string ticket_stem;  // pipeline/reply.h; empty before its first ticket
   RepliedTags replied;
+  uint64_t last_tag_with_credit = UINT64_MAX;  // AMQP 1.0: later deliveries stay in their queue
   // Of settle/lost_workers.h.
   OneAtATime one_at_a_time;
   std::vector<uint32_t> ended_consumers;  // the latest that have had their suspect

@@ -142,6 +142,7 @@ bool DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
     if (front->kind == DeliveryKind::deliver && !front->no_ack && !channel.one_at_a_time.empty() &&
         channel.one_at_a_time.holds_back(front->tag, channel.inputs, state_.meter.now_ms))
       return true;
+    if (front->tag > channel.last_tag_with_credit) return true;
     switch (front->state()) {
       case State::ended:
         queue.pop_front();
