@@ -40,8 +40,12 @@ void Bridge::watch(AmqpLink& link) {
   if (!std::exchange(link.is_watched, true)) watched.push_back(link.channel);
 }
 
-void Bridge::cancel(const AmqpLink& link) {
+void Bridge::cancel(AmqpLink& link) {
   if (!link.receiver || !link.receiver->is_consuming || !is_open(link)) return;
+  Channel& channel = *channel_of(link);
+  for (const uint64_t tag : std::exchange(link.receiver->undecided, {})) {
+    if (channel.tags.owner(tag) == TagWindow::Owner::client) relay.requeue(channel, tag);
+  }
   Buffer frame;
   proto::put_cancel(frame, link.channel, viewed_consumer);
   say_as_client(frame);

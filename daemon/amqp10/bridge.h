@@ -45,7 +45,7 @@ struct Bridge {
   void watch(AmqpLink& link);
 
   // The client leaves. What it has just released was its prefetch, and costs no attempt.
-  void cancel(const AmqpLink& link);
+  void cancel(AmqpLink& link);
 
   // Give the relay whole frames that cannot wait. Those of a management link go straight to the other side.
   // Nothing stays borrowed. A part that was peeked at becomes invalid.

@@ -184,6 +184,7 @@ void Front::on_flow(AmqpSession& session, AmqpLink* link, Composite& flow) {
   if (!bridge_.is_open(*link) || link->end.is_asked) return;
   if (link->receiver && flow.has(Flow::link_credit)) {
     set_link_flow(flow, link->handle, link->receiver->credit.on_client_flow(link_flow_of(flow)));
+    if (link->receiver->credit.left() != 0) Outcomes::decide(*link);
     bridge_.watch(*link);
   } else if (const auto count = optional_u32(flow, Flow::delivery_count)) {
     flow[Flow::delivery_count] =
@@ -334,6 +335,7 @@ bool Front::feed() {
 bool Front::pump() {
   bool has_moved = feed_.is_active() && feed();
   if (feed_.is_active()) return has_moved;
+  outcomes_.decide_due();
   for (auto& [channel, session] : bridge_.links.sessions()) {
     if (!session.order.empty() && outcomes_.pump(session)) has_moved = true;
   }

@@ -30,6 +30,13 @@ class IdMap {
     const size_t at = position_of(id);
     return at < slots_.size() && slots_[at].id == id && slots_[at].entry ? &*slots_[at].entry : nullptr;
   }
+  template <typename Predicate>
+  bool has_before(uint64_t id, Predicate is_it) const {
+    for (size_t at = first_; at < slots_.size() && slots_[at].id < id; ++at) {
+      if (slots_[at].entry && is_it(*slots_[at].entry)) return true;
+    }
+    return false;
+  }
   // Calls `visit(id, entry)` for those from `first` to `last`, and removes each for which it returns true.
   // `visit` must not add or remove any.
   template <typename Visit>

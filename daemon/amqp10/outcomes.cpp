@@ -1,5 +1,8 @@
 #include "daemon/amqp10/outcomes.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "proto/table.h"
 
 namespace bellhop::amqp10 {
@@ -8,6 +11,7 @@ namespace {
 
 constexpr std::string_view reason_annotation = "x-bellhop-reason";
 constexpr size_t reason_bytes_max = 4096;  // the relay cuts it further
+constexpr uint64_t undecided_ms_max = 1000;
 
 Wish wish_of(const Composite& state, const Receiver& receiver) {
   if (state.descriptor == Descriptor::accepted) return Wish::accept;
@@ -56,6 +60,8 @@ void Outcomes::on_disposition(AmqpSession& session, const Composite& disposition
   });
   for (const AmqpSession::Place& place : places_) {
     AmqpLink& link = *bridge_.links.at(place.channel);
+    if (state.descriptor == Descriptor::released && postpone(link, place.tag, ids->first)) continue;
+    link.receiver->last_answered_tag = std::max(link.receiver->last_answered_tag, place.tag);
     if (session.order.empty()) {
       apply(link, place.tag);
       continue;
@@ -66,6 +72,52 @@ void Outcomes::on_disposition(AmqpSession& session, const Composite& disposition
       input->has_queued_outcome = true;
   }
   give_frames();
+}
+
+// True: the release is undecided. `first_id` is that of its disposition.
+bool Outcomes::postpone(AmqpLink& link, uint64_t tag, uint64_t first_id) {
+  Receiver& receiver = *link.receiver;
+  Channel* const channel = bridge_.channel_of(link);
+  Input* const input = channel != nullptr ? channel->inputs.find(tag) : nullptr;
+  const auto is_of_link = [&link](const AmqpSession::Place& each) { return each.channel == link.channel; };
+  if (receiver.credit.left() != 0 || receiver.credit.is_stopped() || input == nullptr ||
+      input->plan->retry_ms.empty() || input->refused_hop() != RefusedHop::no ||
+      !link.session.handed.has_before(first_id, is_of_link))
+    return false;
+  input->has_queued_outcome = true;
+  receiver.undecided.push_back(tag);
+  receiver.undecided_until_ms = bridge_.host.now_ms() + undecided_ms_max;
+  undecided_.insert(link.channel);
+  return true;
+}
+
+void Outcomes::decide(AmqpLink& link) {
+  Receiver& receiver = *link.receiver;
+  uint64_t last_in_hand = 0;
+  if (receiver.credit.left() == 0) {
+    link.session.handed.sweep(0, UINT64_MAX, [&](uint64_t, const AmqpSession::Place& each) {
+      if (each.channel == link.channel) last_in_hand = each.tag;
+      return false;
+    });
+  }
+  for (const uint64_t tag : std::exchange(receiver.undecided, {})) {
+    Delivering* const delivery = receiver.deliveries.find(tag);
+    if (delivery != nullptr && last_in_hand != 0 && tag > std::max(last_in_hand, receiver.last_answered_tag))
+      delivery->wish = Wish::requeue;
+    link.session.order.push_back({AmqpSession::Step::Kind::outcome, {link.channel, tag}});
+  }
+}
+
+void Outcomes::decide_due() {
+  std::erase_if(undecided_, [this](uint16_t channel) {
+    AmqpLink* const link = bridge_.links.at(channel);
+    if (link == nullptr || !link->receiver || link->receiver->undecided.empty() || link->end.is_asked ||
+        link->session.is_ending())
+      return true;
+    const uint64_t now_ms = bridge_.host.now_ms(), until_ms = link->receiver->undecided_until_ms;
+    now_ms < until_ms ? bridge_.host.wake_within(until_ms - now_ms) : decide(*link);
+    return false;
+  });
 }
 
 void Outcomes::give_frames() {

@@ -5,9 +5,18 @@
 //   modified                                   nack with requeue, so a retry
 //   released                                   reject with requeue: a retry, unless the link ends at once
 //   rejected; modified, undeliverable-here     nack without requeue
-//   released after a drain                     a requeue that counts no attempt
+//   released after a drain that is no poll     a requeue that counts no attempt
 //   modified with x-bellhop-reason             a publish to bellhop.retry or bellhop.fail
+//
+// Qpid JMS closes a consumer that has no credit by releasing its prefetch, and detaches only when the message
+// in hand is settled. So a release without credit, behind an unsettled delivery, is *undecided*:
+//
+// 1. New credit shows that the worker goes on, and the release counts.
+// 2. At the link's end it does not count (Bridge::cancel).
+// 3. After a second, it is free only if a delivery is still in hand and all later ones were released too.
 #pragma once
+
+#include <set>
 
 #include "daemon/amqp10/endings.h"
 
@@ -18,6 +27,9 @@ class Outcomes {
   Outcomes(Bridge& bridge, Endings& endings) : bridge_(bridge), endings_(endings) {}
 
   void on_disposition(AmqpSession& session, const Composite& disposition);
+  // Put undecided releases into their session's order: a link's, and all whose time is over.
+  static void decide(AmqpLink& link);
+  void decide_due();
   // Runs the steps that no publish stands before. True: there was one.
   // Precondition: no publish is being given to the relay.
   bool pump(AmqpSession& session);
@@ -25,6 +37,7 @@ class Outcomes {
   bool holds(const AmqpSession::Step& step) const;
 
  private:
+  bool postpone(AmqpLink& link, uint64_t tag, uint64_t first_id);
   void apply(AmqpLink& link, uint64_t tag);
   bool put_verdict(Channel& channel, uint64_t tag, const Delivering& delivery);
   void give_frames();
@@ -33,6 +46,7 @@ class Outcomes {
   Endings& endings_;
   Buffer frames_;  // for the relay
   std::vector<AmqpSession::Place> places_;
+  std::set<uint16_t> undecided_;  // the channels of links that may have such releases
 };
 
 }  // namespace bellhop::amqp10
