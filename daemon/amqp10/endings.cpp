@@ -34,7 +34,10 @@ std::string_view condition_of(uint16_t reply_code) {
 
 uint16_t reply_code_of(const Value& error) {
   using namespace proto::reply;
-  const std::string_view said = v1::composite_of(error).text(v1::ErrorField::condition);
+  const Composite fields = v1::composite_of(error);
+  // RabbitMQ 4.3 says precondition-failed for a queue that is down, where 0-9-1 gets a nack.
+  if (v1::find_in_map(fields[v1::ErrorField::info], "reason").text() == "unavailable") return internal_error;
+  const std::string_view said = fields.text(v1::ErrorField::condition);
   if (said == condition::unauthorized_access) return access_refused;
   if (said == condition::not_found || said == condition::resource_deleted) return not_found;
   if (said == condition::resource_locked) return resource_locked;
