@@ -176,7 +176,7 @@ void Back::on_revocations(AmqpSession& session, const Composite& disposition) {
 
 Result<bool> Back::on_transfer(AmqpLink& link, const Composite& transfer, Bytes payload) {
   const bool is_last = !transfer.flag(Transfer::more);
-  if (link.partial != nullptr && !link.partial->may_add(is_last)) return false;
+  if (!bridge_.from_broker.may_add(link.partial.get(), is_last)) return false;
   link.session.broker.on_transfer();
   if (transfer.flag(Transfer::aborted)) {
     link.partial.reset();

@@ -9,6 +9,7 @@ namespace {
 
 constexpr size_t chunk_bytes = 120 * 1024;  // below the size for which malloc maps fresh pages
 constexpr size_t piece_bytes = 1024 * 1024, scarce_piece_bytes = 64 * 1024;
+constexpr size_t uncharged_bytes_max = 2048;  // of a splitter
 
 }  // namespace
 
@@ -24,11 +25,46 @@ Collected::Collected(Collector& collector, Arrival first) : arrival(first), coll
 Collected::~Collected() {
   collector_.size_--;
   if (collector_.growing_ == file_.get()) collector_.growing_ = nullptr;
+  if (collector_.set_aside_ == file_.get()) collector_.set_aside_ = nullptr;
 }
 
-// Only a file that is at rest has told of all its failures.
-bool Collected::may_add(bool is_last) const {
-  return file_ == nullptr || !(is_last ? file_->is_busy() : file_->is_busy() && file_->is_full());
+bool Collector::may_add(Collected* message, bool is_last) const {
+  if (!is_last && set_aside_ != nullptr && set_aside_ != growing_ && set_aside_->is_busy()) return false;
+  if (message == nullptr) return true;
+  // Only a file that is at rest has told of all its failures.
+  const KeptBody* const file = message->file_.get();
+  if (file != nullptr && file->is_busy() && (is_last || file->is_full())) return false;
+  return !is_last || message->catch_up();
+}
+
+void Collected::split(Bytes bytes) {
+  split_bytes_ += bytes.size();
+  while (!bytes.empty()) splitter.take_body(bytes);
+}
+
+// The splitter copies the sections around the body. Without memory for that, it begins again at the end.
+void Collected::charge_splitter() {
+  const v1::Sections& sections = splitter.sections();
+  const size_t bytes = sections.bytes.capacity() + sections.gaps.capacity() * sizeof(v1::Sections::Gap);
+  if (bytes <= uncharged_bytes_max) return;
+  of_splitter_ = {};
+  of_splitter_ = {collector_.shared_.collected, bytes};
+  if (of_splitter_) return;
+  splitter = {};
+  split_bytes_ = 0;
+}
+
+// Shows the splitter what it has not seen. False: it waits for the disk.
+bool Collected::catch_up() {
+  if (split_bytes_ == 0) {
+    for (const Chunk& chunk : chunks_) split(chunk.bytes);
+  }
+  while (split_bytes_ < size_bytes_ && file_->problem().empty()) {
+    const Bytes bytes = file_->from(file_->size_bytes() - (size_bytes_ - split_bytes_));
+    if (bytes.empty()) return false;
+    split(bytes);
+  }
+  return true;
 }
 
 // Takes off `payload` what there is memory for.
@@ -48,8 +84,9 @@ void Collected::keep_in_memory(Bytes& payload) {
 }
 
 void Collected::add(Bytes payload, bool is_last) {
+  if (split_bytes_ == size_bytes_) split(payload);
   size_bytes_ += payload.size();
-  for (Bytes rest = payload; !rest.empty();) splitter.take_body(rest);
+  if (!is_last) charge_splitter();
   if (file_ == nullptr) keep_in_memory(payload);
   KeptBody*& growing = collector_.growing_;
   if (is_last) {
@@ -59,11 +96,14 @@ void Collected::add(Bytes payload, bool is_last) {
   if (payload.empty()) return;
   if (file_ == nullptr) {
     Shared& shared = collector_.shared_;
-    const bool is_scarce = !QuotaShare(shared.collected, 2 * piece_bytes);
-    file_ = std::make_unique<KeptBody>(shared.scratch, is_scarce ? scarce_piece_bytes : piece_bytes,
+    of_file_ = {shared.collected, 2 * piece_bytes};
+    file_ = std::make_unique<KeptBody>(shared.scratch, of_file_ ? piece_bytes : scarce_piece_bytes,
                                        collector_.executor_);
   }
-  if (growing != nullptr && growing != file_.get()) growing->set_aside();
+  if (growing != nullptr && growing != file_.get()) {
+    growing->set_aside();
+    collector_.set_aside_ = growing;
+  }
   growing = file_.get();
   file_->add(payload);
 }

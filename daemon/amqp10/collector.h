@@ -30,8 +30,6 @@ class Collected {
   Collected(const Collected&) = delete;
   Collected& operator=(const Collected&) = delete;
 
-  // False: the disk has to catch up first, and a turn follows when it has.
-  bool may_add(bool is_last) const;
   void add(Bytes payload, bool is_last);
   uint64_t size_bytes() const { return size_bytes_; }
   // Not empty: a scratch file has failed.
@@ -43,20 +41,26 @@ class Collected {
   bool is_read() const { return read_bytes_ == size_bytes_; }
 
   Arrival arrival;
-  v1::MessageSplitter splitter;  // has seen all that was added
+  v1::MessageSplitter splitter;  // after the last add(), it has seen everything
 
  private:
+  friend class Collector;
   struct Chunk {
     Buffer bytes;
     QuotaShare of_leg, of_process;
   };
   void keep_in_memory(Bytes& payload);
+  void split(Bytes bytes);
+  void charge_splitter();
+  bool catch_up();
 
   Collector& collector_;
   std::list<Chunk> chunks_;
   std::unique_ptr<KeptBody> file_;
   Buffer tail_;  // the last transfer, behind a file
   uint64_t size_bytes_ = 0, read_bytes_ = 0, file_read_bytes_ = 0;
+  uint64_t split_bytes_ = 0;  // that the splitter has seen
+  QuotaShare of_splitter_, of_file_;
   bool is_front_read_ = false;
 };
 
@@ -69,6 +73,9 @@ class Collector {
       : shared_(shared), executor_(std::move(executor)) {}
 
   size_t size() const { return size_; }
+  // Before each transfer; `message` is null at its first. False: the disk has to catch up, and a turn follows
+  // when it has.
+  bool may_add(Collected* message, bool is_last) const;
   // Null: there are too many.
   std::unique_ptr<Collected> begin(const Arrival& arrival) {
     return size_ < messages_max ? std::make_unique<Collected>(*this, arrival) : nullptr;
@@ -80,7 +87,8 @@ class Collector {
   const std::shared_ptr<Executor> executor_;
   Quota memory_{uint64_t{12} << 20};
   size_t size_ = 0;
-  KeptBody* growing_ = nullptr;  // the only file that has buffers
+  KeptBody* growing_ = nullptr;    // the only file that keeps its buffers
+  KeptBody* set_aside_ = nullptr;  // the one before, which has them while it is busy
 };
 
 Arrival arrival_of(const Composite& transfer);

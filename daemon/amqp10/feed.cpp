@@ -14,23 +14,29 @@ constexpr size_t kept_frames_bytes_max = 256 * 1024;
 
 }  // namespace
 
+// One run, however many sections it has: each body frame costs the relay memory. Good until the next call.
+Bytes Feed::body_in(Bytes bytes) {
+  Bytes body;
+  scattered_body_.clear();
+  while (!bytes.empty()) {
+    const Bytes part = splitter_.take_body(bytes);
+    if (part.empty()) continue;
+    // The usual body is one run of the message's own bytes.
+    if (body.empty() && part.data() + part.size() == bytes.data()) {
+      body = part;
+      continue;
+    }
+    if (scattered_body_.empty()) put(scattered_body_, body);
+    put(scattered_body_, part);
+    body = scattered_body_;
+  }
+  return body;
+}
+
 Result<const v1::Sections*> Feed::split(Bytes payload, Collected* collected) {
   splitter_.clear();
   v1::MessageSplitter& splitter = collected != nullptr ? collected->splitter : splitter_;
-  body_ = {};
-  scattered_body_.clear();
-  for (Bytes rest = collected != nullptr ? Bytes{} : payload; !rest.empty();) {
-    const Bytes part = splitter.take_body(rest);
-    if (part.empty()) continue;
-    // The usual body is one run of the payload's own bytes.
-    if (body_.empty() && part.data() + part.size() == rest.data()) {
-      body_ = part;
-      continue;
-    }
-    if (scattered_body_.empty()) put(scattered_body_, body_);
-    put(scattered_body_, part);
-    body_ = scattered_body_;
-  }
+  body_ = collected != nullptr ? Bytes{} : body_in(payload);
   if (const auto whole = splitter.finish(); !whole) return Error{whole.error()};
   return &splitter.sections();
 }
@@ -63,6 +69,7 @@ void Feed::end() {
   channel_ = 0;
   collected_.reset();
   if (frames_.capacity() > kept_frames_bytes_max) Buffer().swap(frames_);
+  if (scattered_body_.capacity() > kept_frames_bytes_max) Buffer().swap(scattered_body_);
 }
 
 Result<Bytes> Feed::front() {
@@ -72,10 +79,10 @@ Result<Bytes> Feed::front() {
       end();
       return Bytes{};
     }
-    Bytes bytes = collected_->read();
+    const Bytes bytes = collected_->read();
     if (const std::string problem = collected_->problem(); !problem.empty()) return Error{problem};
     if (bytes.empty()) return Bytes{};
-    while (!bytes.empty()) put_body(is_raw_ ? std::exchange(bytes, {}) : splitter_.take_body(bytes));
+    put_body(is_raw_ ? bytes : body_in(bytes));
   }
   return Bytes(frames_).subspan(given_bytes_);
 }

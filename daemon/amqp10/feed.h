@@ -32,6 +32,7 @@ class Feed {
   void drop_front(size_t count);
 
  private:
+  Bytes body_in(Bytes bytes);
   void put_body(Bytes bytes);
 
   uint16_t channel_ = 0;
@@ -40,8 +41,8 @@ class Feed {
   size_t given_bytes_ = 0;
   std::unique_ptr<Collected> collected_;
   v1::MessageSplitter splitter_;
-  Buffer scattered_body_;  // of a single transfer
-  Bytes body_;             // likewise
+  Buffer scattered_body_;
+  Bytes body_;  // of a single transfer
 };
 
 }  // namespace bellhop::amqp10

@@ -15,6 +15,7 @@ namespace {
 constexpr size_t up_bytes_high = 256 * 1024;
 constexpr size_t unread_bytes_max = size_t{8} << 20;  // only answers pile up so far, never deliveries
 constexpr uint32_t held_publishes_max = 2 * client_window_frames_max;
+constexpr size_t published_view_bytes_max = 640 * 1024;  // leaves room, as for the sections
 constexpr std::string_view stream_offset_filter = "rabbitmq:stream-offset-spec";
 
 // Messages for this address may have to go elsewhere, or the broker does not know it.
@@ -197,7 +198,7 @@ void Front::on_flow(AmqpSession& session, AmqpLink* link, Composite& flow) {
 bool Front::on_transfer(AmqpLink& link, const Composite& transfer, Bytes payload) {
   AmqpSession& session = link.session;
   const bool is_last = !transfer.flag(Transfer::more);
-  if (link.partial != nullptr && !link.partial->may_add(is_last)) return false;
+  if (!bridge_.from_client.may_add(link.partial.get(), is_last)) return false;
   session.client.on_transfer();
   if (link.end.is_asked || !bridge_.is_open(link)) {
     link.partial.reset();
@@ -264,6 +265,11 @@ void Front::publish(AmqpLink& link, const Arrival& arrival, Bytes payload) {
                               : Error{sections.error()};
   if (!facts)
     return endings_.fail(link, condition::decode_error, "the message cannot be read: " + facts.error());
+  if (sections.value()->head_bytes + sections.value()->footer_bytes > v1::published_sections_bytes_max ||
+      header_.size() > published_view_bytes_max)
+    return endings_.fail(
+        link, condition::decode_error,
+        "the sections around the body have more than 256 KiB, or 640 KiB as AMQP 0-9-1 headers");
 
   // The broker judges an address that bellhop cannot read.
   const auto named = !publisher.target && publisher.is_anonymous && facts.value().to

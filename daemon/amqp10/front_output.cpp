@@ -174,7 +174,7 @@ bool FrontOutput::write(AmqpLink& link, Bytes& body, const std::shared_ptr<const
   const bool is_done =
       !is_hopeless && bridge_.client.transfer(session.channel, session.client, link.outgoing, body, owner);
   if (const auto id = link.outgoing.id(); id && !had_id && !receiver.is_presettled) {
-    session.handed.add(*id, {link.channel, link.outgoing_tag});
+    bridge_.links.note_handed(link, *id, link.outgoing_tag);
     if (Delivering* const delivery = receiver.deliveries.find(link.outgoing_tag))
       delivery->client_id = static_cast<uint32_t>(*id);
   }

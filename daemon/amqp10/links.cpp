@@ -25,6 +25,18 @@ AmqpLink* Links::attach(AmqpSession& session, uint32_t handle, bool is_managemen
   return session.links[handle] = links_[channel].get();
 }
 
+// A reply settles its input at the broker, and its worker may never do so. Old ones of those are forgotten.
+void Links::note_handed(const AmqpLink& link, uint64_t id, uint64_t tag) const {
+  constexpr size_t recent_count = 4096;
+  AmqpSession& session = link.session;
+  session.handed.add(id, {link.channel, tag});
+  if (session.handed.size() <= 2 * std::max(session.handed_after_pruning, recent_count)) return;
+  session.handed.sweep(0, id - recent_count, [this](uint64_t, const AmqpSession::Place& each) {
+    return at(each.channel)->receiver->deliveries.find(each.tag) == nullptr;
+  });
+  session.handed_after_pruning = session.handed.size();
+}
+
 void Links::remove(AmqpLink& link) {
   AmqpSession& session = link.session;
   const uint16_t channel = link.channel;

@@ -155,6 +155,7 @@ struct AmqpSession {
   std::map<uint32_t, AmqpLink*> links;  // by handle
   IdMap<Sent> sent;                     // by the broker leg's delivery id
   IdMap<Place> handed;                  // by the client leg's
+  size_t handed_after_pruning = 0;
   std::list<Step> order;
   uint32_t held_publishes = 0, held_frames = 0;
   size_t backlogs = 0;
@@ -183,6 +184,8 @@ class Links {
   AmqpSession& begin(uint16_t channel) { return sessions_.try_emplace(channel, channel).first->second; }
   // Null: the relay has no channel left.
   AmqpLink* attach(AmqpSession& session, uint32_t handle, bool is_management);
+  // The client gets a delivery that it has to settle.
+  void note_handed(const AmqpLink& link, uint64_t id, uint64_t tag) const;
   void remove(AmqpLink& link);
   void remove(AmqpSession& session);
 

@@ -22,6 +22,13 @@ void put_returned(Buffer& out, std::string_view exchange, std::string_view routi
   proto::put_content_header(out, private_channel_id, {}, edits, proto::frame_min_bytes);
 }
 
+// Replies add up their properties. A retry or a dead letter has to pass whatever its size.
+bool is_oversized_hop(const v1::Sections& sections, Bytes header_payload) {
+  if (sections.head_bytes + sections.footer_bytes <= v1::hop_sections_bytes_max) return false;
+  const Bytes fields = proto::decode_content_header(header_payload).value().header_fields();
+  return !proto::find_field(fields, "x-acemq-error") && !proto::find_field(fields, "x-bellhop-retry");
+}
+
 }  // namespace
 
 // --- what the relay says ---
@@ -247,6 +254,8 @@ bool PrivateSession::begin_message(Handle handle, Request& request) {
         made && link.bytes_max != 0 && size_bytes > link.bytes_max)
       made = Error{"message size " + std::to_string(size_bytes) + " is larger than configured max size " +
                    std::to_string(link.bytes_max)};
+    if (made && is_oversized_hop(outgoing_.sections(), request.header))
+      made = Error{"the sections around the body have more than 320 KiB"};
     if (!made) {
       refuse(refusal_of(proto::reply::precondition_failed, made.error()), request.method);
       return false;

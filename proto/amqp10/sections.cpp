@@ -124,7 +124,7 @@ bool MessageSplitter::start_section(const Extent& extent, Bytes start) {
   if (!is_body(section)) {
     const uint64_t bytes = start.size() + left_bytes_;
     if (bytes > sections_bytes_max - sections_.head_bytes)
-      return fail("the sections around the body have more than 256 KiB");
+      return fail("the sections around the body have more than 384 KiB");
     (section == Descriptor::footer ? sections_.footer_bytes : sections_.head_bytes) +=
         static_cast<uint32_t>(bytes);
   }

@@ -14,7 +14,11 @@
 
 namespace bellhop::proto::amqp10 {
 
-inline constexpr size_t sections_bytes_max = size_t{256} * 1024;  // head and footer together
+// Of head and footer together. Claims, slips, retries and the broker add to a message, so bellhop reads more
+// than it lets a publisher or a hop send.
+inline constexpr size_t published_sections_bytes_max = size_t{256} * 1024;
+inline constexpr size_t hop_sections_bytes_max = size_t{320} * 1024;
+inline constexpr size_t sections_bytes_max = size_t{384} * 1024;
 
 // All of a message but its body: the message is `bytes`, with a part of the body inserted at each gap.
 struct Sections {

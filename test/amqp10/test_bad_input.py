@@ -43,6 +43,7 @@ BAD_MESSAGES = {
     "nested annotations": message(b"x", annotations={"x-deep": nested_lists(20_000)}),
     "four billion nulls": message(b"x", annotations={"x-many": Raw(b"\xf0\0\0\0\5\xff\xff\xff\xff\x40")}),
     "300 KiB of properties": message(b"x", application={"long": "x" * 300 * KIB}),
+    "400 KiB of properties": message(b"x", application={"long": "x" * 400 * KIB}),
     "30 MiB of properties": message(b"x", application={"long": "x" * 30 * MIB}),
 }
 
@@ -105,7 +106,7 @@ def test_unreadable_sections_detach_their_link(site, begin, daemon):
 
 
 def test_a_delivery_with_too_many_properties_passes_in_order(site, begin, daemon):
-    queue, sent = site.queue(), [message(b"before"), BAD_MESSAGES["300 KiB of properties"], message(b"after")]
+    queue, sent = site.queue(), [message(b"before"), BAD_MESSAGES["400 KiB of properties"], message(b"after")]
     send(begin(daemon), at(queue), message(LARGE))
     send(begin(), at(queue), *sent)
     receiver = begin(daemon).receiver(at(queue), credit=4)

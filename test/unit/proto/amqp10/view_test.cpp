@@ -164,7 +164,7 @@ TEST_CASE("wrong, oversized and deeply nested sections are refused", "[amqp10]")
   CHECK(split_error(from_hex("005373 45 005370 45")) == "the section header may not follow properties");
   CHECK(split_error(from_hex("005375 A000 005377 41")) == "the section amqp-value may not follow data");
   CHECK(split_error(from_hex("005375 A100")) == "the section data holds a value of the wrong type");
-  CHECK(split_error(from_hex("005374 D1 00040000")) == "the sections around the body have more than 256 KiB");
+  CHECK(split_error(from_hex("005374 D1 00060000")) == "the sections around the body have more than 384 KiB");
 
   const auto view_error = [](int depth, size_t zero_count) {
     Buffer value;
