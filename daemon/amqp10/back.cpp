@@ -12,19 +12,6 @@ namespace {
 
 constexpr size_t down_bytes_high = 256 * 1024;
 
-void put_deliver(Buffer& out, uint16_t channel, const proto::Deliver& deliver) {
-  const size_t begin = proto::begin_frame(out, proto::frame_method, channel);
-  put_u32(out, proto::method::basic_deliver);
-  put_shortstr(out, deliver.consumer_tag);
-  uint8_t tag[8];
-  store_u64(tag, deliver.delivery_tag);
-  put(out, tag);
-  put_u8(out, deliver.redelivered ? 1 : 0);
-  put_shortstr(out, deliver.exchange);
-  put_shortstr(out, deliver.routing_key);
-  proto::end_frame(out, begin);
-}
-
 }  // namespace
 
 bool Back::has_room() const {
@@ -77,6 +64,7 @@ bool Back::has_store(const Publisher& publisher) const {
 
 void Back::on_attach(AmqpLink& link, Composite& attach) {
   if (link.receiver) {
+    link.receiver->is_attached = true;
     link.receiver->credit.on_attach(attach.u32(Attach::initial_delivery_count));
     if (attach.has(Attach::source) && !link.is_management) {
       // Only now does a dynamic source have a name.

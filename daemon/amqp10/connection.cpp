@@ -37,7 +37,7 @@ struct Connection::Parts {
                connection.mailbox_,
                Leg(connection.client_->outbox(), terms.client.takes_frame_bytes),
                Leg(connection.broker_->outbox(), terms.broker.takes_frame_bytes)},
-        front(bridge, endings, connection.memory_, terms.client_channel_max) {}
+        front(bridge, endings, connection.memory_, terms.client_channel_max, terms.has_own_login) {}
 
   const Terms terms;
   Bridge bridge;

@@ -48,6 +48,12 @@ uint64_t DeliveryCredit::on_arrival() {
   return ++arrived_;
 }
 
+uint64_t DeliveryCredit::on_own_delivery() {
+  offset_--;
+  is_stale_ = true;
+  return ++arrived_;
+}
+
 void DeliveryCredit::on_broker_flow(const LinkFlow& flow, std::vector<uint8_t> frame,
                                     std::vector<uint8_t> properties) {
   const uint32_t count = flow.delivery_count.value_or(brokers_count_);

@@ -67,6 +67,8 @@ class DeliveryCredit {
 
   // Returns the delivery's number.
   uint64_t on_arrival();
+  // The same for one of bellhop's own, which takes a credit from the broker.
+  uint64_t on_own_delivery();
   void on_broker_flow(const LinkFlow& flow, std::vector<uint8_t> frame, std::vector<uint8_t> properties = {});
   // No delivery up to this number that has not been passed on will be.
   void resolve(uint64_t number);

@@ -14,6 +14,19 @@ constexpr size_t kept_frames_bytes_max = 256 * 1024;
 
 }  // namespace
 
+void put_deliver(Buffer& out, uint16_t channel, const proto::Deliver& deliver) {
+  const size_t begin = proto::begin_frame(out, proto::frame_method, channel);
+  put_u32(out, proto::method::basic_deliver);
+  put_shortstr(out, deliver.consumer_tag);
+  uint8_t tag[8];
+  store_u64(tag, deliver.delivery_tag);
+  put(out, tag);
+  put_u8(out, deliver.redelivered ? 1 : 0);
+  put_shortstr(out, deliver.exchange);
+  put_shortstr(out, deliver.routing_key);
+  proto::end_frame(out, begin);
+}
+
 // One run, however many sections it has: each body frame costs the relay memory. Good until the next call.
 Bytes Feed::body_in(Bytes bytes) {
   Bytes body;

@@ -6,8 +6,11 @@
 
 #include "daemon/amqp10/collector.h"
 #include "daemon/proxy/channel/borrowed_frame.h"
+#include "proto/method.h"
 
 namespace bellhop::amqp10 {
+
+void put_deliver(Buffer& out, uint16_t channel, const proto::Deliver& deliver);
 
 class Feed {
  public:

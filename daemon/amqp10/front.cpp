@@ -1,10 +1,11 @@
 #include "daemon/amqp10/front.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
+#include "daemon/amqp10/client_requests.h"
 #include "daemon/proxy/settle/replies.h"
-#include "proto/amqp10/management.h"
 #include "proto/amqp10/view.h"
 #include "proto/table.h"
 
@@ -137,6 +138,7 @@ bool Front::on_attach(AmqpSession& session, Composite& attach) {
                       std::to_string(links_max) + ")");
     return true;
   }
+  if (link->is_management) link->pair = std::hash<std::string_view>{}(attach.text(Attach::name));
   Buffer frames, storage;
   proto::put_empty_method(frames, proto::method::channel_open, link->channel, 1);
   if (client_sends) proto::put_empty_method(frames, proto::method::confirm_select, link->channel, 1);
@@ -199,6 +201,7 @@ bool Front::on_transfer(AmqpLink& link, const Composite& transfer, Bytes payload
   AmqpSession& session = link.session;
   const bool is_last = !transfer.flag(Transfer::more);
   if (!bridge_.from_client.may_add(link.partial.get(), is_last)) return false;
+  if (link.is_management && has_own_login_ && must_request_wait(bridge_, link)) return false;
   session.client.on_transfer();
   if (link.end.is_asked || !bridge_.is_open(link)) {
     link.partial.reset();
@@ -294,16 +297,8 @@ void Front::publish(AmqpLink& link, const Arrival& arrival, Bytes payload) {
   if (outcomes_.holds(step)) link.session.order.push_back(step);
 }
 
-// The relay must know which queues end with the connection.
 void Front::request(AmqpLink& link, Bytes payload) {
-  if (const auto message = v1::decode_management_message(payload)) {
-    const v1::ManagementMessage& asked = message.value();
-    const auto queue = asked.path.starts_with("/queues/") ? v1::parse_address(asked.path) : std::nullopt;
-    if (queue && asked.subject == "PUT" && v1::find_in_map(asked.body, "exclusive").is_true())
-      bridge_.state.note_exclusive(queue->routing_key);
-    if (queue && asked.subject == "DELETE" && !asked.path.ends_with("/messages"))
-      bridge_.state.exclusive_queues.erase(queue->routing_key);
-  }
+  if (!admit_request(bridge_, endings_, link, payload, has_own_login_)) return;
   feed_.head();
   feed_.put_raw_header(link.channel, link.partial != nullptr ? link.partial->size_bytes() : payload.size());
   feed_.begin(link.channel, payload, std::move(link.partial), true);

@@ -10,12 +10,13 @@ namespace bellhop::amqp10 {
 class Front {
  public:
   // `channel_max`: what the client was offered.
-  Front(Bridge& bridge, Endings& endings, SessionMemory& memory, uint16_t channel_max)
+  Front(Bridge& bridge, Endings& endings, SessionMemory& memory, uint16_t channel_max, bool has_own_login)
       : bridge_(bridge),
         endings_(endings),
         outcomes_(bridge, endings),
         memory_(memory),
-        channel_max_(channel_max) {}
+        channel_max_(channel_max),
+        has_own_login_(has_own_login) {}
 
   // Any but open and close. False: it has to wait, and is to be given again. Precondition: may_read().
   bool on_frame(const v1::Frame& frame, Composite& performative, Bytes payload);
@@ -43,6 +44,7 @@ class Front {
   Outcomes outcomes_;
   SessionMemory& memory_;
   const uint16_t channel_max_;
+  const bool has_own_login_;
   Feed feed_;
   Buffer header_;  // scratch
 };

@@ -89,7 +89,7 @@ struct Backlog {
 // What a link on which the client receives has.
 struct Receiver {
   DeliveryCredit credit;
-  bool is_presettled = false, is_consuming = false, reads_stream = false;
+  bool is_attached = false, is_presettled = false, is_consuming = false, reads_stream = false;
   uint64_t client_bytes_max = 0;  // its max-message-size; 0: none
   IdMap<Delivering> deliveries;
   size_t unhanded = 0;  // of these
@@ -113,6 +113,7 @@ struct AmqpLink {
   std::unique_ptr<Collected> partial = {};  // the message that is arriving
   Outgoing outgoing = {};                   // the one that is leaving
   uint64_t outgoing_tag = 0;
+  size_t pair = 0;          // a hash of the name that two management links share
   bool is_watched = false;  // its credit has work to do
 
   Ending end = {};

@@ -241,6 +241,7 @@ void Opening::on_init(const Composite& init, Bytes frame) {
 void Opening::log_in() {
   SessionState& state = parts_.state;
   const config::Broker& broker = state.config().broker;
+  terms_.has_own_login = true;
   std::string response;
   if (broker.has_credentials()) {
     state.broker_user = broker.username_for(*url_);
@@ -285,7 +286,10 @@ void Opening::on_open(Composite& open) {
   state.vhost = vhost.value();
   terms_.client = peer_of(open);
   const std::string named = std::string(vhost_prefix) + state.vhost;
-  if (state.vhost != asked || url_->vhost) open[v1::Open::hostname] = v1::string_value(named);
+  // Without a name the broker would choose its default_vhost, which need not be "/".
+  const config::Broker& broker = state.config().broker;
+  if (url_->vhost || !broker.vhosts.empty() || broker.vhost_map.contains(asked))
+    open[v1::Open::hostname] = v1::string_value(named);
   terms_.client_channel_max =
       static_cast<uint16_t>(std::min<uint32_t>(open.u32(v1::Open::channel_max, UINT16_MAX), UINT16_MAX - 1));
   open[v1::Open::channel_max] = v1::ushort_value(static_cast<uint16_t>(terms_.client_channel_max + 1));

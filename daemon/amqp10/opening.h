@@ -30,6 +30,7 @@ struct Terms {
   Peer client, broker;
   uint16_t client_channel_max = 0;
   std::optional<uint16_t> private_channel;
+  bool has_own_login = false;  // by bellhop's credentials or certificate
 };
 
 class Opening {

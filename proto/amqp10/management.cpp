@@ -16,15 +16,28 @@ void put_management_request(Buffer& out, uint64_t id, std::string_view method, s
   put_value(out, body);
 }
 
+void put_no_content(Buffer& out, const Value& request_id) {
+  Composite properties{Descriptor::properties};
+  properties[Properties::subject] = string_value("204");
+  properties[Properties::correlation_id] = request_id;
+  put_composite(out, properties);
+  put_descriptor(out, Descriptor::application_properties);
+  put_map(out, {{string_value("http:response"), string_value("1.1")}});
+  put_descriptor(out, Descriptor::value);
+  put_value(out, {});
+}
+
 Result<ManagementMessage> decode_management_message(Bytes payload) {
   ManagementMessage message;
   while (!payload.empty()) {
     Value section;
-    if (!take_value(payload, section) || !is_well_formed(section))
+    if (!take_value(payload, section) || !is_well_formed(section) ||
+        descriptor_of(section) == Descriptor::unknown)
       return Error{"a management message has a malformed section"};
     if (descriptor_of(section) == Descriptor::value) message.body = described_of(section).value;
     if (descriptor_of(section) != Descriptor::properties) continue;
     const Composite properties = composite_of(section);
+    message.id = properties[Properties::message_id];
     message.path = properties.text(Properties::to);
     message.subject = properties.text(Properties::subject);
   }
