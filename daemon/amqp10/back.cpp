@@ -98,7 +98,7 @@ void Back::on_flow(AmqpSession& session, AmqpLink* link, Composite& flow, Bytes 
     Buffer properties;
     if (flow.has(Flow::properties)) v1::put_value(properties, flow[Flow::properties]);
     link->receiver->credit.on_broker_flow(link_flow_of(flow), {body.begin(), body.end()},
-                                          {properties.begin(), properties.end()});
+                                          std::move(properties));
     return bridge_.watch(*link);
   }
   set_link_flow(flow, link->handle, link->publisher->credit.on_broker_flow(link_flow_of(flow)));

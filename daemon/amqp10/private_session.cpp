@@ -26,7 +26,7 @@ void put_returned(Buffer& out, std::string_view exchange, std::string_view routi
 bool is_oversized_hop(const v1::Sections& sections, Bytes header_payload) {
   if (sections.head_bytes + sections.footer_bytes <= v1::hop_sections_bytes_max) return false;
   const Bytes fields = proto::decode_content_header(header_payload).value().header_fields();
-  return !proto::find_field(fields, "x-acemq-error") && !proto::find_field(fields, "x-bellhop-retry");
+  return !proto::find_field(fields, error_header) && !proto::find_field(fields, retry_annotation);
 }
 
 }  // namespace

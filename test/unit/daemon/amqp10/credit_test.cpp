@@ -93,6 +93,48 @@ TEST_CASE("a drain that the client has replaced leaves it all its new credit") {
   CHECK((link.take_repeat(true) == LinkFlow{first_count + 1, 10}));
 }
 
+TEST_CASE("held deliveries are carried over a drain, and need new credit") {
+  DeliveryCredit link = credit_after(5, true, 2);
+  CHECK(!link.take_broker_flow(true, true));
+  link.on_broker_flow({first_count + 5, 0, true}, {});
+  CHECK(link.take_broker_flow(true, true).value().delivery_count == first_count + 5);
+  CHECK(link.last_with_credit() == 0);
+  CHECK((link.on_client_flow({first_count + 5, 1, true}) == LinkFlow{first_count + 5, 0}));
+  CHECK(link.last_with_credit() == 1);
+  link.on_passed(1);
+  CHECK(link.take_broker_flow(true).value().delivery_count == first_count + 6);
+  link.on_client_flow({first_count + 6, 10});
+  link.on_passed(2);
+  CHECK(!link.take_broker_flow(true));
+  // Both sides have 9 left.
+  CHECK((link.take_repeat(true) == LinkFlow{first_count + 4, 10}));
+  CHECK(link.last_with_credit() == UINT64_MAX);
+}
+
+TEST_CASE("the properties of a flow that is merged or dropped go with the next") {
+  for (const bool is_held : {false, true}) {
+    DeliveryCredit link = credit_after(1, true, 1);
+    link.on_broker_flow({first_count + 1, 0}, {}, {7});
+    link.on_broker_flow({first_count + 1, 0, true}, {});
+    if (!is_held) {
+      link.resolve(1);
+      CHECK(!link.take_broker_flow(true));
+      link.on_broker_flow({first_count + 2, 0, true}, {});
+    }
+    CHECK(link.take_broker_flow(true, is_held).value().properties == std::vector<uint8_t>{7});
+  }
+}
+
+TEST_CASE("only a drain of credit that was in use is a stop") {
+  DeliveryCredit poll = credit_after(5, false, 1), stop = credit_after(5, false, 1);
+  poll.on_client_flow({first_count, 5, true});
+  poll.on_passed(1);
+  CHECK(!poll.is_stopped());
+  stop.on_passed(1);
+  stop.on_client_flow({first_count + 1, 4, true});
+  CHECK(stop.is_stopped());
+}
+
 TEST_CASE("a kept delivery that is passed on after all takes its credit again") {
   DeliveryCredit link = credit_after(2, false, 1);
   link.resolve(1);
