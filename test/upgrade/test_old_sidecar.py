@@ -6,7 +6,6 @@ BELLHOP_TEST_82F575B_BIN and BELLHOP_TEST_9CA5491_BIN name their programs.
 
 import itertools
 import os
-import pathlib
 import subprocess
 
 import pytest
@@ -14,6 +13,7 @@ import pytest
 from support import amqp, packing, slips
 from support.bellhop import run_cli
 from support.claims import Consumer, Side, body_of
+from support.old_programs import program_of
 from support.plain_steps import finish, reply
 from support.retries import nack, publish, verdict
 from support.runs import Tracked, path_of, run_of
@@ -24,14 +24,6 @@ UNDO_STEPS = ["reserve.undo", "charge.undo"]
 PLAN, PLACE = "x-bellhop-plan", "bellhop-claim-place"
 LARGE = body_of(200_000)
 PAYLOADS = pytest.mark.parametrize("payload", [b"a small order", LARGE], ids=["inline", "claim"])
-
-
-def program_of(release, variable):
-    program = os.environ.get(variable) or subprocess.run(
-        [pathlib.Path(__file__).with_name("build_release"), release], stdout=subprocess.PIPE, text=True,
-        check=True).stdout.strip()
-    assert release in subprocess.run([program, "--version"], capture_output=True, text=True, check=True).stdout
-    return program
 
 
 @pytest.fixture(scope="module")

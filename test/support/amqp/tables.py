@@ -9,7 +9,7 @@ from .errors import ProtocolError
 
 
 def as_bytes(value):
-    return value.encode() if isinstance(value, str) else bytes(value)
+    return value.encode("utf-8", "surrogateescape") if isinstance(value, str) else bytes(value)
 
 
 def short_string(value):

@@ -30,6 +30,7 @@ _NUMBERS = {code: (struct.Struct("!" + layout), kind) for code, layout, kind in 
     (0x55, "b", int), (0x72, "f", float), (0x73, "I", chr), (0x50, "B", UByte), (0x60, "H", UShort), (0x70, "I", UInt),
     (0x80, "Q", ULong), (0x71, "i", Int), (0x81, "q", int), (0x82, "d", float), (0x83, "q", Timestamp))}
 _WIDEST = {kind: code for code, (_, kind) in _NUMBERS.items()}
+_DECIMAL_BYTES = {0x74: 4, 0x84: 8, 0x94: 16}
 
 
 def _sized(code, content):
@@ -90,6 +91,8 @@ def _decode_as(code, data, at):
         return [], at
     if code == 0x98:
         return uuid.UUID(bytes=bytes(data[at:at + 16])), at + 16
+    if code in _DECIMAL_BYTES:
+        return Raw(bytes([code]) + data[at:at + _DECIMAL_BYTES[code]]), at + _DECIMAL_BYTES[code]
     short = code & ~0x10
     require(short in (0xa0, 0xa1, 0xa3, 0xc0, 0xc1, 0xe0), f"unknown type {code:#x}")
     width = 4 if code & 0x10 else 1
