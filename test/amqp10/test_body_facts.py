@@ -48,6 +48,11 @@ def test_a_text_message_that_is_published_unchanged_stays_one(site, bellhop):
         assert line.travel(letter(V1, body, annotations=jms(TEXT)), ["0-9-1 forward"]) == {}
 
 
+def test_the_type_does_not_survive_in_copied_annotations(site, bellhop):
+    line = Course(site, bellhop, "ack", "publish", "ack")
+    assert line.travel(letter(V1, TEXT_BODY), ["0-9-1 ack", "1.0 publish small", "0-9-1 ack"]) == {}
+
+
 def test_a_reply_has_its_own_jms_type_or_none(site, bellhop):
     line = Course(site, bellhop, "reply")
     for kind in (None, TEXT):

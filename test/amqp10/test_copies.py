@@ -89,9 +89,18 @@ def test_a_change_by_a_1_0_worker_wins_over_the_original(course):
     assert line.finish() == {}
 
 
-def test_properties_that_fit_no_0_9_1_frame_do_not_block_a_step(course, site):
-    line = course("ack")
+@pytest.mark.parametrize("sent", [
+    letter(V0, headers={"x-tenant": None, "x-pages": [bytes(30_000)]}),
+    letter(V0, headers={"price": decimal.Decimal("1.50"), "pages": [bytes(30_000)]}, fatal=("price",)),
+    letter(V1, application={"order": uuid.UUID(int=9)}, annotations={"x-pages": [bytes(30_000)]}, fatal=("order",))],
+    ids=["null", "decimal", "uuid"])
+def test_fields_too_large_to_carry_close_no_consumer(course, sent):
+    assert all(field.endswith("pages") for field in course("ack").travel(sent, ["1.0 ack"]))
+
+
+@pytest.mark.parametrize("verb", ["ack", "retry", "reject"])
+def test_properties_that_fit_no_0_9_1_frame_make_a_dead_letter(course, verb):
+    line = course("ack", declare=True)
     line.start(letter(V1, application={"notes": "n" * 140_000}))
-    line.start(letter(V1, message_id="healthy"))
-    worker = site.worker(line.daemon, line.queues[0], prefetch=1)
-    assert worker.deliver().properties["message_id"] == "healthy"
+    line.move(f"0-9-1 {verb}")
+    assert line.differences(V1, line.clients.look(V1, f"{line.queues[0]}.dlq")) == {}
