@@ -11,6 +11,7 @@
     spooling    a factory: spooling({...config...}) starts a daemon with a spool, whose broker can leave (support/spool.py)
     same        runs a program straight at `rabbit` and through bellhop, and compares what both saw (support/differential.py)
     fleet       a factory of pipelines whose sidecars differ (support/fleet.py)
+    answering   a factory of pipelines with `result: reply` (support/calls.py)
 """
 
 import os
@@ -24,6 +25,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 
 from support import amqp, http, metadata_guard, rabbitmq  # noqa: E402
 from support.bellhop import Bellhop  # noqa: E402
+from support.calls import Service  # noqa: E402
 from support.collector import Collector  # noqa: E402
 from support.differential import Differential  # noqa: E402
 from support.fleet import Fleet  # noqa: E402
@@ -188,3 +190,8 @@ def spooling(request, bellhop, broker, name, tmp_path):
 @pytest.fixture
 def fleet(site, bellhop, tmp_path):
     return lambda *steps, **keys: Fleet(site, bellhop, tmp_path, *steps, **keys)
+
+
+@pytest.fixture
+def answering(site, bellhop, tmp_path):
+    return lambda *steps, **keys: Service(site, bellhop, tmp_path, *steps, **keys)

@@ -384,3 +384,15 @@ def test_9ca5491_replays_and_serves_a_claim_in_the_failed_store(mixed, tmp_path)
     mixed.old_cli("replay", mixed.queue("a.dlq"))
     for step, channel in zip("abc", [mixed.old_channel, mixed.channel, mixed.old_channel]):
         mixed.serve(step, channel)
+
+
+@pytest.mark.parametrize("advance", ["ack", "reply", "publish"])
+def test_9ca5491_serves_an_earlier_step_of_a_call_that_skips_one(program_with_advance, answering, site, advance):
+    line = answering({}, {}, {}, advance=advance, route={"slip": {"pipeline": site.name("line"), "skip": ["b"]}})
+    old = line.bellhop({**line.config, "pipelines": line.without_result(), "routes": []}, program=program_with_advance)
+    for way in "queue", "direct":
+        caller = line.caller(way)
+        caller.call(LARGE)
+        line.serve("a", channel=site.channel(old.socket))
+        line.serve("c")
+        assert caller.answer().body == LARGE + (b"" if advance == "ack" else b" a c")
