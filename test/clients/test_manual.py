@@ -1,5 +1,5 @@
-"""The programs in the manual do what the manual says: README.md's publisher and worker, and the workers of
-docs/pipelines.md. They are cut out and run as they are, but for names and addresses."""
+"""The programs in the manual do what the manual says: README.md's publisher and worker, and the workers and
+the caller of docs/pipelines.md. They are cut out and run as they are, but for names and addresses."""
 
 import contextlib
 import os
@@ -19,6 +19,7 @@ SCAN_BYTES = 20 << 20
 SOCKET = "/run/bellhop/bellhop.sock"
 PIPELINES = ROOT / "docs/pipelines.md"
 WORKER, PUBLISHER = 0, 1  # README's programs, in its order
+CALLER = 3  # the program after the workers of docs/pipelines.md
 
 
 def remove(broker, pipeline, steps):
@@ -125,12 +126,12 @@ def test_the_workers_hop_is_held_while_the_next_queue_refuses_it(program, daemon
 
 
 def test_unchanged_workers_do_not_name_bellhop():
-    consumer, server, _ = blocks(PIPELINES, "python")
+    consumer, server, *_ = blocks(PIPELINES, "python")
     assert "bellhop" not in (blocks(ROOT / "README.md", "js")[WORKER] + consumer + server).lower()
 
 
 @pytest.fixture
-def invoices(bellhop, rabbit, broker, name):
+def invoices(bellhop, rabbit, broker, name, request):
     """The first configuration of docs/pipelines.md with its three workers running: the daemon and the pipeline's name."""
     pipeline, address = name("invoices"), f"127.0.0.1:{free_port()}"
     text = blocks(PIPELINES, "yaml")[0]
@@ -138,10 +139,14 @@ def invoices(bellhop, rabbit, broker, name):
                      (SOCKET, "{dir}/bellhop.sock"), ("[10s, 1m]", "[100ms]")):
         assert old in text
         text = text.replace(old, new)
+    if key := getattr(request, "param", None):  # a later example with this key replaces the pipelines and routes
+        [sections] = [block for block in blocks(PIPELINES, "yaml") if key in block]
+        text = text[:text.index("pipelines:")] + sections.replace("invoices", pipeline)
     daemon = bellhop(text)
+    daemon.tcp = address
     daemon.wait_log("pipelines declared", timeout=120)
     with contextlib.ExitStack() as workers:
-        for source in blocks(PIPELINES, "python"):
+        for source in blocks(PIPELINES, "python")[:CALLER]:
             workers.enter_context(Worker(["env", f"AMQP_URL=amqp://app:secret@{address}", sys.executable, "-c",
                                           source.replace("invoices", pipeline)]))
         yield daemon, pipeline
@@ -167,3 +172,13 @@ def test_the_publishing_worker_puts_its_input_back_when_the_hop_is_nacked(invoic
     typed(0, *invoices)
     daemon.wait_log("hop failed", timeout=60)
     assert reopened(direct, pipeline, "mail").body == b"INVOICE 42, signed"
+
+
+@pytest.mark.parametrize("invoices", ["result: reply"], indirect=True)
+def test_the_caller_prints_each_routes_answer(invoices):
+    daemon, _ = invoices
+    [commands] = [block for block in blocks(PIPELINES, "sh") if "call.py" in block]
+    for command, expected in (line.split("# ") for line in commands.splitlines()):
+        caller = [sys.executable, "-c", blocks(PIPELINES, "python")[CALLER], command.split()[-1]]
+        printed = subprocess.check_output(["env", f"AMQP_URL=amqp://app:secret@{daemon.tcp}", *caller], timeout=120)
+        assert printed.decode().strip() == expected
