@@ -10,6 +10,7 @@
 #include "proto/percent.h"
 #include "proto/table.h"
 #include "proto/text.h"
+#include "proto/utf8.h"
 
 namespace bellhop::proto::amqp10 {
 
@@ -29,24 +30,39 @@ Damage damage_of_field(const Field& field) {
   return worst;
 }
 
+// RabbitMQ decodes these as sections, and fails on anything else. So they travel only in the carried header.
+bool is_hidden_header(const Field& field) {
+  if (!field.name.starts_with("x-amqp-1.0-")) return false;
+  Bytes rest = as_bytes(field_string(field).value_or(""));
+  Value section;
+  return !take_value(rest, section) || !rest.empty() || !is_well_formed(section) ||
+         descriptor_of(section) == Descriptor::unknown;
+}
+
+// Likewise: RabbitMQ makes an address of it.
+bool has_hidden_reply_to(const ContentHeader& header) {
+  return find_invalid_utf8(header.text(reply_to)) != std::string_view::npos;
+}
+
 bool is_lost_header(const Field& field) {
   const std::string_view name = field.name;
   if (name.starts_with("x-"))
     return field.type == 'V' || name.starts_with("x-basic-") || name == "x-exchange" ||
-           name == "x-routing-key";
+           name == "x-routing-key" || is_hidden_header(field);
   return (field.type == 'A' || field.type == 'F') && name != "CC" && name != "BCC" && name != "bellhop-retry";
 }
 
 bool is_fragile_property(const ContentHeader& header, Property which) {
   if (!header.has(which)) return false;
   const std::string_view text = header.text(which);
-  if (which == reply_to) return address_of("", text).size() > UINT8_MAX;
+  if (which == reply_to) return has_hidden_reply_to(header) || address_of("", text).size() > UINT8_MAX;
   return which == cluster_id || (text.starts_with("urn:uuid:") && text != lower_case(text));
 }
 
 void copy_property(ContentHeader& to, const ContentHeader& from, Property which) {
   to.property[which] = from.property[which];
-  to.flags |= static_cast<uint16_t>(0x8000u >> which);
+  const unsigned flag = 0x8000u >> which;
+  to.flags = static_cast<uint16_t>((to.flags & ~flag) | (from.flags & flag));
 }
 
 void put_bytes_field(Buffer& out, std::string_view name, std::string_view bytes) {
@@ -69,6 +85,19 @@ bool put_with_table(Buffer& out, uint16_t channel, const ContentHeader& header, 
   return put_content_header(out, channel, header, edits, frame_bytes_max);
 }
 
+// Leaves out the largest fields until the rest fits.
+std::string bounded_part(const ContentHeader& properties, Bytes fields) {
+  for (size_t field_bytes_max = carried_bytes_max;; field_bytes_max /= 2) {
+    Buffer kept, frame;
+    for (TableCursor cursor(fields); const auto field = cursor.next();) {
+      if (field->raw.size() <= field_bytes_max) put(kept, field->raw);
+    }
+    if (!put_with_table(frame, 0, properties, kept, carried_bytes_max)) continue;
+    std::string part = percent_encoded(as_text(whole_frame(frame).payload.subspan(before_flags_bytes)));
+    if (part.size() <= carried_bytes_max) return part;
+  }
+}
+
 }  // namespace
 
 bool put_carrying_header(Buffer& out, uint16_t channel, const ContentHeader& header, size_t frame_bytes_max) {
@@ -88,21 +117,19 @@ bool put_carrying_header(Buffer& out, uint16_t channel, const ContentHeader& hea
   for (const Property which : fragile_properties) {
     if (is_fragile_property(header, which)) copy_property(properties, header, which);
   }
-  Buffer frame, fields;
-  if ((carried.empty() && properties.flags == 0) ||
-      !put_with_table(frame, 0, properties, carried, carried_bytes_max))
-    return false;
-  std::string text = percent_encoded(as_text(whole_frame(frame).payload.subspan(before_flags_bytes)));
-  if (text.size() > carried_bytes_max) return false;
+  if (carried.empty() && properties.flags == 0) return false;
+  Buffer fields;
   for (TableCursor cursor(header.header_fields()); const auto field = cursor.next();) {
     if (!is_lost_header(*field) && damage_of_field(*field) == Damage::fatal) {
       put_as_field(fields, field->name, encoded_value(plain_of_field(*field)));
-    } else if (field->name != carried_header) {
+    } else if (field->name != carried_header && !is_hidden_header(*field)) {
       put(fields, field->raw);
     }
   }
-  put_field(fields, carried_header, text.append(others_part));
-  return put_with_table(out, channel, header, fields, frame_bytes_max);
+  put_field(fields, carried_header, bounded_part(properties, carried).append(others_part));
+  ContentHeader shown = header;
+  if (has_hidden_reply_to(header)) copy_property(shown, {}, reply_to);
+  return put_with_table(out, channel, shown, fields, frame_bytes_max);
 }
 
 bool put_restored_header(Buffer& out, uint16_t channel, const ContentHeader& header) {
@@ -136,15 +163,15 @@ bool put_restored_header(Buffer& out, uint16_t channel, const ContentHeader& hea
   }
   ContentHeader restored = header;
   // Unless it has been through AMQP 1.0, only a worker can have removed something.
-  if (!others_part.empty()) {
-    for (const auto& [name, field] : originals) {
-      if (is_lost_header(field)) put(fields, field.raw);
-    }
-    for (const Property which : fragile_properties) {
-      if (is_fragile_property(carried.value(), which) &&
-          (!header.has(which) || equals_ignoring_case(header.text(which), carried.value().text(which))))
-        copy_property(restored, carried.value(), which);
-    }
+  const bool was_converted = !others_part.empty();
+  for (const auto& [name, field] : originals) {
+    if (was_converted ? is_lost_header(field) : is_hidden_header(field)) put(fields, field.raw);
+  }
+  for (const Property which : fragile_properties) {
+    if ((was_converted || has_hidden_reply_to(carried.value())) &&
+        is_fragile_property(carried.value(), which) &&
+        (!header.has(which) || equals_ignoring_case(header.text(which), carried.value().text(which))))
+      copy_property(restored, carried.value(), which);
   }
   return put_with_table(out, channel, restored, fields, broker_header_frame_bytes_max);
 }

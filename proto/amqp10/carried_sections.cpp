@@ -69,7 +69,8 @@ Value text_like(const Value& model, std::string_view text) {
   return model.type() == Type::symbol ? symbol_value(text) : binary_value(as_bytes(text));
 }
 
-void carry_entries(EditedHead& message, EditedHead& carried, bool is_annotation) {
+// Annotations first: `stand_ins` are properties for those that are null, unless the name is taken.
+void carry_entries(EditedHead& message, EditedHead& carried, bool is_annotation, MapEdits& stand_ins) {
   for (Items items(message.entries(is_annotation)); const auto pair = items.next_pair();) {
     const auto& [key, value] = *pair;
     const std::string_view name = key.text();
@@ -80,10 +81,14 @@ void carry_entries(EditedHead& message, EditedHead& carried, bool is_annotation)
     const bool is_lost = is_lost_entry(is_annotation, name, value),
                moves = !is_annotation && name.starts_with("x-");
     if (damage == Damage::none && !is_lost && !moves) continue;
+    if (moves) stand_ins.erase(std::string(name));
     Value kept = value;
     if (value.as_text() && !is_lost) kept.content = as_bytes(value.text().substr(0, carried_text_bytes));
     put_value(carried.edit(is_annotation, name), kept);
-    if (is_null_annotation) message.edit(true, name);
+    if (is_null_annotation) {  // 0-9-1 shows a property as the same header
+      message.edit(true, name);
+      if (!is_own_annotation(name)) stand_ins[std::string(name)] = {value.code};
+    }
     if (damage == Damage::fatal) message.edit(is_annotation, name) = plain_of(value);
   }
 }
@@ -101,7 +106,8 @@ void restore_entries(EditedHead& message, const EditedHead& carried) {
       Value value = pair->value;
       auto found = present.find({is_annotation, name});
       // 0-9-1 makes an annotation of a property with x-, and a copy renames CC and BCC.
-      if (found == present.end()) found = present.find({true, name});
+      if (found == present.end() && (!is_annotation || value.is_null()))
+        found = present.find({!is_annotation, name});
       if (found == present.end() && (name == "CC" || name == "BCC"))
         found = present.find({false, name == "CC" ? "bellhop-cc" : "bellhop-bcc"});
       if (found == present.end()) {
@@ -116,6 +122,24 @@ void restore_entries(EditedHead& message, const EditedHead& carried) {
       put_value(message.edit(is_annotation, name), value);
     }
   }
+}
+
+// 0-9-1 shows a body of values as the type amqp-1.0, in place of this annotation. If that type comes back as
+// the annotation, RabbitMQ later decodes any body as sections.
+void carry_type(EditedHead& message, EditedHead& carried, bool is_body_encoded) {
+  const Value type = find_in_map(message.annotations, type_annotation);
+  const bool is_stale = type.text() == encoded_body_type,
+             is_fatal = !type.is_null() && (!type.as_text() || type.text().size() > UINT8_MAX);
+  if (is_stale || is_fatal) message.edit(true, type_annotation);
+  if (is_fatal || is_body_encoded) put_value(carried.edit(true, type_annotation), is_stale ? Value{} : type);
+}
+
+void restore_type(EditedHead& message, const EditedHead& carried) {
+  const Value present = find_in_map(message.annotations, type_annotation),
+              original = find_in_map(carried.annotations, type_annotation);
+  if (!present.is_null() && present.text() != encoded_body_type) return;
+  Buffer& annotation = message.edit(true, type_annotation);
+  if (!original.is_null()) put_value(annotation, original);
 }
 
 // --- properties ---
@@ -185,6 +209,21 @@ bool drop_stale_expiry(EditedHead& message) {
   return true;
 }
 
+// Leaves out the largest fields until the rest fits.
+std::string bounded_part(EditedHead& carried) {
+  for (size_t field_bytes_max = carried_bytes_max;; field_bytes_max /= 2) {
+    for (MapEdits* edits : {&carried.new_annotations, &carried.new_properties})
+      std::erase_if(
+          *edits, [&](const auto& each) { return each.first.size() + each.second.size() > field_bytes_max; });
+    for (Value& value : carried.properties.fields) {
+      if (value.content.size() > field_bytes_max) value = {};
+    }
+    if (carried.footer.size() > field_bytes_max) carried.footer = {};
+    std::string part = percent_encoded(as_text(carried.around({}).bytes));
+    if (part.size() <= carried_bytes_max) return part;
+  }
+}
+
 void set_own_part(EditedHead& message, const std::string& part) {
   const std::string_view before = find_in_map(message.annotations, carried_header).text();
   const std::string text = std::string(before.substr(0, before.find(','))) + "," + part;
@@ -198,20 +237,25 @@ void carry_sections(Sections& sections) {
   restore_sections(sections);
   EditedHead message, carried;
   if (!message.read(sections)) return;
-  const bool has_dropped = drop_stale_expiry(message);
-  for (const bool is_annotation : {true, false}) carry_entries(message, carried, is_annotation);
+  bool is_edited = drop_stale_expiry(message);
+  MapEdits stand_ins;
+  for (const bool is_annotation : {true, false}) carry_entries(message, carried, is_annotation, stand_ins);
+  message.new_properties.merge(stand_ins);
+  carry_type(message, carried, sections.is_body_encoded);
   std::map<size_t, std::string> plain_ids;
   for (size_t field = 0; field <= Properties::reply_to_group_id; ++field) {
     Value& value = message.properties[field];
     const Damage damage = damage_of_property(field, value);
     if (damage != Damage::none) carried.properties[field] = value;
     if (damage != Damage::fatal) continue;
+    is_edited = true;
     const auto text = shown_text(field, value);
     value = text ? string_value(plain_ids[field] = *text) : Value{};
   }
-  carried.footer = message.footer;
-  const std::string part = percent_encoded(as_text(carried.around({}).bytes));
-  if ((part.empty() && !has_dropped) || part.size() > carried_bytes_max) return;
+  // 0-9-1 keeps the footer of a body of values, as part of that body.
+  if (!sections.is_body_encoded) carried.footer = message.footer;
+  const std::string part = bounded_part(carried);
+  if (part.empty() && !is_edited && message.new_annotations.empty() && message.new_properties.empty()) return;
   set_own_part(message, part);
   Sections carrying = message.around(sections);
   if (carrying.head_bytes + carrying.footer_bytes <= sections_bytes_max) sections = std::move(carrying);
@@ -230,6 +274,7 @@ void restore_sections(Sections& sections) {
   for (Bytes rest = as_bytes(decoded.value()); !rest.empty();) splitter.take_body(rest);
   if (!part.empty() && (!splitter.finish() || !carried.read(splitter.sections()))) return;
   restore_entries(message, carried);
+  restore_type(message, carried);
   for (size_t field = 0; field <= Properties::reply_to_group_id; ++field) {
     if (damage_of_property(field, carried.properties[field]) != Damage::none)
       restore_property(message, field, carried.properties[field]);

@@ -44,7 +44,7 @@ class Course:
             site.wait_count(queue, 0)
 
     def start(self, sent, has_sidecar=True):
-        self.position, self.expected, self.was_rejected = 0, sent, False
+        self.position, self.expected, self.was_rejected, self.has_result = 0, sent, False, False
         sent.send(self.clients if has_sidecar else self.direct, "orders" if self.steps else "", self.queues[0])
 
     def worker(self, kind, position=0):
@@ -63,7 +63,7 @@ class Course:
         self.position += verb not in ("retry", "reject")
         self.was_rejected |= verb == "reject"
         if result:
-            self.expected = self.expected.with_result(*result)
+            self.expected, self.has_result = self.expected.with_result(*result), True
 
     def travel(self, sent, way, has_sidecar=True):
         self.start(sent, has_sidecar)
@@ -88,6 +88,10 @@ class Course:
         free = {*unknown, *(name for name in FILLED_IN if name not in wanted)}
         if not wanted.get("durable") and wanted.get("delivery_mode") != 2:
             free |= {"durable", "delivery_mode"}
+        if self.has_result:  # whether a new body gets the old footer is up to the worker's protocol
+            free |= set(self.expected.fields.get("footer", ()))
+        if protocol == V0:  # RabbitMQ refuses a 0-9-1 copy with these as texts
+            free |= {"CC", "BCC"} - {name.removeprefix("header:") for name in got}
         if self.was_rejected:  # RabbitMQ takes the time to live from a dead letter
             free |= {"ttl", "expiration"} - got.keys()
         return {f"{protocol} {name:.40}": f"{wanted.get(name)!r:.70} -> {got.get(name)!r:.70}"

@@ -44,7 +44,7 @@ class Letter:
                                                  for name, value in kept(self.fields).items()})
 
     def with_result(self, text):
-        fields = {**self.without("content_encoding", "footer").fields, "content_type": "text/plain"}
+        fields = {**self.without("content_encoding").fields, "content_type": "text/plain"}
         return dataclasses.replace(self, body=data(text) if self.protocol == V1 else text, fields=fields)
 
 
@@ -73,14 +73,25 @@ def _typed(raw, at):
     return (name, items), at
 
 
+def _values(raw):
+    """The sections of a body of values. RabbitMQ encodes them anew, and in 0-9-1 appends an inline body's footer."""
+    sections, at = [], 0
+    while at < len(raw):
+        section, at = _typed(raw, at)
+        sections.append(section)
+    return [each for each in sections if each[0] != ("ulong", 0x78)]
+
+
 def fields_of(delivery):
     """A delivery of either protocol as {"subject": ..., "application:tenant": ..., "body": ...}."""
     if not isinstance(delivery, Message):
         headers = decode_table(delivery.headers_raw, typed=True) if delivery.headers_raw else {}
         found = {**delivery.properties, **{f"header:{name}": tuple(value) for name, value in headers.items()},
                  "headers": None, "body": delivery.body}
+        if found.get("type") == "amqp-1.0":
+            found["body"] = _values(delivery.body)
     else:
-        found = {**delivery.header.fields, "body": delivery.body or delivery.body_raw,
+        found = {**delivery.header.fields, "body": delivery.body or _values(delivery.body_raw),
                  "body's kind": {name for name, _, _ in delivery.sections if re.match("data|amqp-", name)},
                  **{name: (type(value).__name__, value) for name, value in delivery.properties.fields.items()}}
         places = {"message-annotations": "annotation", "application-properties": "application", "footer": "footer"}

@@ -31,6 +31,13 @@ def test_a_decimal_header_closes_no_worker(course):
     assert course("ack").travel(sent, ["1.0 ack"]) == {}
 
 
+@pytest.mark.parametrize("sent", [
+    letter(V0, headers={"x-amqp-1.0-properties": "no section"}, fatal=("x-amqp-1.0-properties",)),
+    letter(V1, annotations={"x-basic-type": 7}, fatal=("x-basic-type",))], ids=["section", "type"])
+def test_a_malformed_field_of_the_brokers_own_closes_no_worker(course, sent):
+    assert course("ack", "ack").travel(sent, ["1.0 ack", "0-9-1 ack"]) == {}
+
+
 def test_a_waiting_retry_with_a_uuid_closes_no_other_worker(course, site):
     line = course(delay=LONG)
     line.start(WITH_UUID, has_sidecar=False)
