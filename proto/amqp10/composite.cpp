@@ -117,12 +117,15 @@ Result<void> read_composite(const Value& value, Composite& composite) {
   if (composite.descriptor == Descriptor::unknown) return Error{"a value without a known descriptor"};
   if (described.value.type() != Type::list) return Error{std::string(shape.name) + ": it is not a list"};
   Items items(described.value);
-  for (size_t i = 0; i < shape.kinds.size(); ++i) {
-    composite[i] = items.next().value_or(Value{});
-    if (!items.ok()) break;
-    if (const char* need = unmet_need(shape.kinds[i], composite[i])) return field_error(shape, i, need);
+  size_t count = 0;
+  for (; count < shape.kinds.size() && items.take(composite[count]); ++count) {
+    if (const char* need = unmet_need(shape.kinds[count], composite[count]))
+      return field_error(shape, count, need);
   }
-  std::fill(composite.fields.begin() + std::ssize(shape.kinds), composite.fields.end(), Value{});
+  for (size_t i = count; i < shape.kinds.size() && items.ok(); ++i) {
+    if (const char* need = unmet_need(shape.kinds[i], {})) return field_error(shape, i, need);
+  }
+  std::ranges::fill(std::span(composite.fields).subspan(count), Value{});
   while (const auto extra = items.next()) {
     if (!extra->is_null())
       return Error{std::string(shape.name) + ": it has more than " + std::to_string(shape.kinds.size()) +

@@ -46,7 +46,7 @@ struct Head {
 // Errors: a section is malformed or nested too deeply, the footer included.
 Result<void> read_head(const Sections& sections, Head& head);
 
-// The content of original_header. Numbers are big-endian.
+// The content of original_header, in front of its seal. Numbers are big-endian.
 //
 //   | mark: 8 | head_bytes: 4 | footer_bytes: 4 | is_body_encoded: 1 | gaps: 4 | each gap: 4 + 8 | bytes |
 void put_original(Buffer& out, const Sections& sections, uint64_t mark);

@@ -105,8 +105,8 @@ bool is_well_formed_at(const Value& value, int depth) {
   if (value.type() == Type::described) return is_well_formed_at(described_of(value).value, depth + 1);
   Items items(value);
   if (items.has_empty_items()) return items.ok();
-  while (const auto item = items.next()) {
-    if (!is_well_formed_at(*item, depth + 1)) return false;
+  for (Value item; items.take(item);) {
+    if (item.type() >= Type::list && !is_well_formed_at(item, depth + 1)) return false;
   }
   return items.ok();
 }
@@ -168,7 +168,7 @@ Value encoded_value(Bytes encoded) {
   return take_value(encoded, value) ? value : Value{};
 }
 
-bool take_value(Bytes& in, Value& value) {
+[[gnu::flatten]] bool take_value(Bytes& in, Value& value) {
   if (in.empty() || type_of(in[0]) == Type::unknown) return false;
   Bytes rest = in.subspan(1);
   if (in[0] != described_code) {
@@ -188,7 +188,7 @@ bool is_well_formed(const Value& value) {
   return is_well_formed_at(value, 1);
 }
 
-Extent extent_of(Bytes in) {
+[[gnu::flatten]] Extent extent_of(Bytes in) {
   Extent extent;
   Bytes rest = in;
   extent.status = take_constructor(rest, extent.code);
@@ -229,21 +229,26 @@ bool Items::has_empty_items() const {
   return item_code_ != 0 && width_of(item_code_) == 0;
 }
 
-std::optional<Value> Items::next() {
-  if (!ok_) return std::nullopt;
-  if (left_ == 0) {
-    ok_ = rest_.empty();
-    return std::nullopt;
+[[gnu::flatten]] bool Items::take(Value& item) {
+  if (!ok_ || left_ == 0) {
+    ok_ = ok_ && rest_.empty();
+    return false;
   }
   --left_;
-  Value item;
   ok_ = item_code_ == 0 ? take_value(rest_, item) : take_encoded(rest_, item_code_, item);
-  return ok_ ? std::optional(item) : std::nullopt;
+  return ok_;
+}
+
+std::optional<Value> Items::next() {
+  std::optional<Value> item(std::in_place);
+  if (!take(*item)) item.reset();
+  return item;
 }
 
 std::optional<Pair> Items::next_pair() {
-  const auto key = next(), value = next();
-  return key && value ? std::optional(Pair{*key, *value}) : std::nullopt;
+  std::optional<Pair> pair(std::in_place);
+  if (!take(pair->key) || !take(pair->value)) pair.reset();
+  return pair;
 }
 
 Value find_in_map(const Value& map, std::string_view key) {

@@ -120,6 +120,7 @@ class Items {
  public:
   explicit Items(const Value& compound);
   std::optional<Value> next();
+  bool take(Value& item);           // next(), in place
   std::optional<Pair> next_pair();  // of a map
   bool ok() const { return ok_; }
   // An array of values that are all code, such as nulls. At most 65,535 of them are accepted.

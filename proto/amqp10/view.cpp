@@ -1,10 +1,12 @@
 #include "proto/amqp10/view.h"
 
 #include <algorithm>
+#include <cstring>
 
 #include "proto/amqp10/address.h"
 #include "proto/amqp10/field_values.h"
 #include "proto/amqp10/head.h"
+#include "proto/amqp10/seal.h"
 #include "proto/frame.h"
 #include "proto/method.h"
 #include "proto/writer.h"
@@ -87,6 +89,7 @@ Value put_view_table(Buffer& out, const Sections& sections, uint64_t mark, const
   to.u8('x');
   const size_t original_at = out.size();
   put_original(out, sections, mark);
+  out.resize(out.size() + sizeof(Seal));
   store_u32(out.data() + original_at - 4, static_cast<uint32_t>(out.size() - original_at));
 
   const Value basic_type = put_annotations(out, head.annotations, facts);
@@ -135,6 +138,14 @@ uint16_t put_view_properties(Buffer& out, const Sections& sections, uint64_t mar
   return to.flags();
 }
 
+// The seal is the end of the first header.
+void write_seal(std::span<uint8_t> frame, const Sections& sections, const ViewFacts& facts) {
+  const auto view = decode_content_header(whole_frame(frame).payload);
+  const Seal seal(view.value(), sections, facts);
+  const Bytes place = TableCursor(view.value().header_fields()).next().value().raw.last(sizeof seal);
+  std::memcpy(frame.data() + (place.data() - frame.data()), &seal, sizeof seal);
+}
+
 }  // namespace
 
 Result<ViewFacts> to_view(Buffer& out, uint16_t channel, const Sections& sections, uint64_t mark) {
@@ -154,6 +165,7 @@ Result<ViewFacts> to_view(Buffer& out, uint16_t channel, const Sections& section
   const uint16_t flags = put_view_properties(out, sections, mark, head, facts);
   store_u16(out.data() + flags_at, flags);
   end_frame(out, begin);
+  write_seal(std::span(out).subspan(begin), sections, facts);
   if (out.size() - begin <= view_frame_bytes_max / 4 * 3) return facts;
   out.resize(begin);
   return Error{"the sections around the body take more than 768 KiB as AMQP 0-9-1 headers"};

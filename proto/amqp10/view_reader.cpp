@@ -1,5 +1,6 @@
 // The way back from a view (view.h): finds what the relay changed, and rewrites only those sections.
 #include <algorithm>
+#include <cstring>
 #include <map>
 #include <utility>
 
@@ -7,6 +8,7 @@
 #include "proto/amqp10/carried_fields.h"
 #include "proto/amqp10/field_values.h"
 #include "proto/amqp10/head.h"
+#include "proto/amqp10/seal.h"
 #include "proto/amqp10/view.h"
 #include "proto/frame.h"
 #include "proto/itinerary.h"
@@ -32,13 +34,6 @@ bool has_slip(const ContentHeader& view) {
 bool is_message_id_written(const ContentHeader& before, const ContentHeader& after) {
   return differs(before, after, message_id) &&
          (before.has(message_id) || !has_field(after, original_header) || has_slip(after));
-}
-
-bool is_changed(const ContentHeader& before, const ContentHeader& after) {
-  for (uint8_t which = 0; which < property_count; ++which) {
-    if (which != message_id && differs(before, after, Property{which})) return true;
-  }
-  return before.body_bytes != after.body_bytes || is_message_id_written(before, after);
 }
 
 // Fields of one name stay in their order.
@@ -239,6 +234,12 @@ bool is_readdressed(const ToClient& way, const ViewFacts& facts) {
          way.redelivered != facts.redelivered || facts.former_to;
 }
 
+std::optional<uint64_t> read_sealed(Bytes original, Sections& sections, Seal& seal) {
+  if (original.size() < sizeof seal) return std::nullopt;
+  std::memcpy(&seal, original.last(sizeof seal).data(), sizeof seal);
+  return read_original(original.first(original.size() - sizeof seal), sections);
+}
+
 void put_original_body(Sections& out, const Sections& original) {
   put(out.bytes, Bytes(original.bytes)
                      .first(original.bytes.size() - original.footer_bytes)
@@ -266,17 +267,19 @@ template <typename Way>
 Result<void> ViewReader::splice(Sections& out, const ContentHeader& view, const Way& way) {
   const auto field = find_field(view.header_fields(), original_header);
   original_.clear();
-  const auto mark = field ? read_original(as_bytes(field_string(*field).value_or("")), original_) : 0;
+  Seal seal;
+  const auto mark = field ? read_sealed(as_bytes(field_string(*field).value_or("")), original_, seal) : 0;
   if (!mark) return Error{"the header " + std::string(original_header) + " is malformed"};
+  if (view.body_bytes == original_.body_bytes && seal.fits(view) &&
+      !is_readdressed(way, seal.facts(original_)) &&
+      (seal.had_message_id() || !view.has(message_id) || !has_slip(view))) {
+    std::swap(out, original_);
+    return {};
+  }
   unchanged_view_.clear();
   const auto facts = to_view(unchanged_view_, 0, original_, *mark);
   if (!facts) return Error{facts.error()};
   const ContentHeader before = decode_content_header(whole_frame(unchanged_view_).payload).value();
-  if (!is_changed(before, view) && !is_readdressed(way, facts.value())) {
-    std::swap(out, original_);
-    return {};
-  }
-
   if (!table_is_well_formed(view.header_fields())) return Error{"the headers table is malformed"};
   Head head;
   if (auto read = read_head(original_, head); !read) return read;

@@ -333,4 +333,23 @@ TEST_CASE("deaths become x-death, and come back in the order that RabbitMQ needs
   CHECK(Viewed(small_data()).back(appending(Buffer(field.raw.begin(), field.raw.end()))) == message);
 }
 
+TEST_CASE("an edit that keeps the view's size reaches the sections", "[amqp10]") {
+  const auto message = [](bool is_durable, std::string_view id, std::string_view state) {
+    return message_of(
+        {list_section(Descriptor::header, {{Header::durable, boolean_value(is_durable)}}),
+         list_section(Descriptor::properties, {{Properties::message_id, string_value(id)}}),
+         map_section(Descriptor::application_properties, {{string_value("state"), string_value(state)}}),
+         small_data()});
+  };
+  const Viewed viewed(message(false, "m1", "old"));
+  Buffer fields;
+  put_field(fields, "state", std::string_view("new"));
+  CHECK(viewed.back(appending(fields), ToBroker{}, "state") == message(false, "m1", "new"));
+  HeaderEdits durable, renamed;
+  durable.delivery_mode = 2;
+  CHECK(viewed.back(durable) == message(true, "m1", "old"));
+  renamed.message_id = "m2";
+  CHECK(viewed.back(renamed) == message(false, "m2", "old"));
+}
+
 }  // namespace bellhop::proto::amqp10
