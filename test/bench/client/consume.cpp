@@ -105,9 +105,10 @@ void consume(const Options& options) {
   if (!options.keep_queue) connection.delete_queue(options.queue);
   connection.close();
   const auto count = static_cast<double>(options.count);
-  std::printf("{\"messages_per_s\": %.1f, \"seconds\": %.6f, \"cpu_us_per_message\": %.4f}\n",
-              count / stopwatch.seconds(), stopwatch.seconds(),
-              static_cast<double>(stopwatch.cpu_ns()) / 1e3 / count);
+  std::printf(
+      "{\"messages_per_s\": %.1f, \"seconds\": %.6f, \"cpu_us_per_message\": %.4f, \"began_s\": %.6f}\n",
+      count / stopwatch.seconds(), stopwatch.seconds(), static_cast<double>(stopwatch.cpu_ns()) / 1e3 / count,
+      stopwatch.began_s());
 }
 
 }  // namespace bellhop::bench

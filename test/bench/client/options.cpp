@@ -56,7 +56,7 @@ Options parse_options(int argc, char** argv) {
                  "exact bytes of every content header after the body size, instead of --delivery-mode");
   app.add_flag("--keep-queue", options.keep_queue, "leave the queue and its messages");
   app.add_flag("--no-broker", options.no_broker,
-               "publish: into a spool; neither declare nor count the queue");
+               "publish: neither declare nor count the queue (a spool, or a consumer at work)");
   app.add_option("--cpu-of", options.cpu_of, "a process id: report its CPU time over the timed part");
   try {
     app.parse(argc, argv);

@@ -130,9 +130,9 @@ void publish(const Options& options) {
   const auto count = static_cast<double>(options.count);
   std::printf(
       "{\"messages_per_s\": %.1f, \"seconds\": %.6f, \"cpu_us_per_message\": %.4f, \"messages_per_write\": "
-      "%.2f}\n",
+      "%.2f, \"began_s\": %.6f}\n",
       count / stopwatch.seconds(), stopwatch.seconds(), static_cast<double>(stopwatch.cpu_ns()) / 1e3 / count,
-      count / static_cast<double>(publisher.writes()));
+      count / static_cast<double>(publisher.writes()), stopwatch.began_s());
 }
 
 }  // namespace bellhop::bench

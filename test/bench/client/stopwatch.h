@@ -22,6 +22,8 @@ class Stopwatch {
     seconds_ = seconds_since(start_);
     cpu_ns_ = cpu_ns_of(cpu_of_) - cpu_start_ns_;
   }
+  // On a clock that all processes of the machine share.
+  double began_s() const { return std::chrono::duration<double>(start_.time_since_epoch()).count(); }
   double seconds() const { return seconds_; }
   int64_t cpu_ns() const { return cpu_ns_; }
 

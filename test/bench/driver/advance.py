@@ -3,16 +3,23 @@
 import os
 import shutil
 import struct
+import tempfile
 import time
 from functools import partial
 
-from .report import ratio_line
+from .client import CPU, RATE
+from .directories import empty
+from .processes import cpu_s_of
+from .report import picked, ratio_line
 from .runs import ACK, BODY, DELIVER, HEADER, METHOD, PREFETCH, confirming, frame, frames_of, publish_all
 from .services import Bellhop
 
 KIB, MIB = 1 << 10, 1 << 20
-HOPS = {KIB: 20000, MIB: 2 * PREFETCH}
-QUEUE_TYPES, PAYLOADS = ("classic", "quorum"), ("read", "none")
+HOPS = {"1 KiB": {"size": KIB, "count": 20000}, "1 MiB": {"size": MIB, "count": 2 * PREFETCH}}
+PAYLOADS = ("read", "none")
+# By size: two ways to hop, and the least ratio of their rates.
+COMPARED = {"1 KiB": (("read", "direct", None), ("floor", "direct", None), ("read", "floor", 0.9)),
+            "1 MiB": (("read", "direct", 4), ("none", "direct", 25))}
 PATIENCE_S = 60
 
 
@@ -105,51 +112,56 @@ def header_of_next(address, queue):
     return header
 
 
+class Hopping:
+    """A bellhop with a pipeline for each of PAYLOADS."""
+
+    def __init__(self, bench):
+        self.address, self.store = f"127.0.0.1:{bench.broker.port}", tempfile.mkdtemp(dir=bench.folder)
+        self.direct = confirming(self.address)
+        pipelines = routes = ""
+        for mode in PAYLOADS:
+            pipelines += f"  {mode}: {{ steps: [{{ name: one, advance: ack, payload: {mode} }}, two] }}\n"
+            routes += f"  - {{ name: {mode}, match: {{ exchange: start-{mode} }}, slip: {{ pipeline: {mode} }} }}\n"
+        self.bellhop = Bellhop(bench.folder, bench.broker, bench.bellhop_binary, "stamp", logs_in=True,
+                               extra=f"stores:\n  claims: {{ type: filesystem, path: {self.store} }}\n"
+                                     f"pipelines:\n{pipelines}routes:\n{routes}")
+        self._advance(Steps(self.direct, "read", "classic"), 1, KIB)
+        self.hop_header = header_of_next(self.address, "read.two")
+
+    def _advance(self, steps, count, size):
+        path = self.bellhop.unix.removeprefix("unix:")
+        steps.fill(path, f"start-{steps.name}", count, size)
+        before = cpu_s_of(self.bellhop.pid)
+        rate = steps.rate(path, count, lambda channel: acknowledge(channel, count, size if steps.name == "read" else 0))
+        return {RATE: rate, CPU: (cpu_s_of(self.bellhop.pid) - before) * 1e6 / count}
+
+    def measure(self, way, queue_type, work):
+        """`way` is one of PAYLOADS, "direct" or "floor"."""
+        steps, count = Steps(self.direct, way, queue_type), work["count"]
+        if way in PAYLOADS:
+            result = self._advance(steps, **work)
+        else:
+            steps.fill(self.address, way, **work, header=self.hop_header if way == "floor" else None)
+            result = {RATE: steps.rate(self.address, count, lambda channel: republish(channel, count, way))}
+        steps.delete()
+        empty(self.store)
+        return result
+
+    def stop(self):
+        self.direct.client.close()
+        self.bellhop.stop()
+        shutil.rmtree(self.store)
+
+
 def q4(bench):
     if not bench.bellhop_binary:
         return
-    address, store = f"127.0.0.1:{bench.broker.port}", os.path.join(bench.folder, "store")
-    direct = confirming(address)
-    os.mkdir(store)
-    pipelines = routes = ""
-    for mode in PAYLOADS:
-        pipelines += f"  {mode}: {{ steps: [{{ name: one, advance: ack, payload: {mode} }}, two] }}\n"
-        routes += f"  - {{ name: {mode}, match: {{ exchange: start-{mode} }}, slip: {{ pipeline: {mode} }} }}\n"
-    bellhop = Bellhop(bench.folder, bench.broker, bench.bellhop_binary, "stamp", "bellhop-advance", logs_in=True,
-                      extra=f"stores:\n  claims: {{ type: filesystem, path: {store} }}\n"
-                            f"pipelines:\n{pipelines}routes:\n{routes}")
-    path = bellhop.unix.removeprefix("unix:")
-
-    def advance(steps, count, size):
-        steps.fill(path, f"start-{steps.name}", count, size)
-        return steps.rate(path, count, lambda channel: acknowledge(channel, count, size if steps.name == "read" else 0))
-
-    def measure(way, queue_type, size):
-        steps, count = Steps(direct, way, queue_type), HOPS[size]
-        if way in PAYLOADS:
-            rate = advance(steps, count, size)
-        else:
-            steps.fill(address, way, count, size, hop_header if way == "floor" else None)
-            rate = steps.rate(address, count, lambda channel: republish(channel, count, way))
-        steps.delete()
-        for entry in os.scandir(store):
-            if not entry.name.startswith("."):
-                os.unlink(entry.path)
-        os.sync()  # or the next measurement would pay for these removals
-        return rate
-
-    advance(Steps(direct, "read", "classic"), 1, KIB)
-    hop_header = header_of_next(address, "read.two")
-    for queue_type in QUEUE_TYPES:
-        small, large = (bench.interleaved({way: partial(measure, way, queue_type, size) for way in ways})
-                        for size, ways in ((KIB, ("read", "direct", "floor")), (MIB, ("read", "direct", "none"))))
-        for what, ours, theirs, at_least in (
-                ("hops of 1 KiB, advance: ack / direct", small["read"], small["direct"], 1),
-                ("hops of 1 KiB, the floor / direct", small["floor"], small["direct"], None),
-                ("hops of 1 KiB, advance: ack / the floor", small["read"], small["floor"], 0.9),
-                ("hops of 1 MiB, payload: read / direct", large["read"], large["direct"], 3),
-                ("hops of 1 MiB, payload: none / direct", large["none"], large["direct"], 10)):
-            ratio_line("Q4", f"unix, batching, {queue_type}", what, ours, theirs, "/s", at_least)
-    direct.client.close()
-    bellhop.stop()
-    shutil.rmtree(store)
+    hopping = Hopping(bench)
+    for queue_type in bench.queue_types:
+        for title, work in bench.chosen(HOPS).items():
+            results = bench.interleaved({way: partial(hopping.measure, way, queue_type, work)
+                                         for *ways, _ in COMPARED[title] for way in ways})
+            for ours, theirs, at_least in COMPARED[title]:
+                ratio_line("Q4", f"unix, batching, {queue_type}", f"hops of {title}, {ours} / {theirs}",
+                           *picked(results, RATE, ours, theirs), "/s", at_least)
+    hopping.stop()

@@ -1,59 +1,18 @@
-"""A1 and A2: AMQP 1.0 through bellhop against the same client direct. They start RabbitMQ 4.3, which needs root."""
+"""A1 and A2: AMQP 1.0 through bellhop against the same client direct."""
 
-import contextlib
-import ctypes
-import os
 import shutil
-import subprocess
-import sys
-import tempfile
-import time
-import types
 from functools import partial
 
-from . import processes
 from .amqp10_client import consume, open_session, publish
-from .client import fresh_queue
-from .directories import CLAIM_BYTES, empty
+from .client import CPU, RATE, fresh_queue
+from .directories import CLAIM_BYTES, WORKS, empty
 from .floor import aio_context, seconds_at_floor
+from .processes import cpu_s_of
 from .report import ratio_line
-from .services import Bellhop, HAProxy
+from .services import bellhop_with_store
 
-KIB, MIB = 1 << 10, 1 << 20
-SUPPORT = os.path.join(os.path.dirname(__file__), "..", "..", "support")
-QUEUE_TYPES = ("classic", "quorum")
-SMALL = {"size": KIB, "count": 20000, "window": 500}
-LARGE = {"1 MiB": {"size": MIB, "count": 192, "window": 32}, "10 MiB": {"size": 10 * MIB, "count": 30, "window": 10}}
-
-
-@contextlib.contextmanager
-def rabbitmq_4(bench):
-    if os.geteuid() != 0:
-        raise RuntimeError("A1 and A2 run RabbitMQ 4.3 in a Debian root of its own: run them with sudo")
-    root = subprocess.run([os.path.join(SUPPORT, "later_rabbitmq"), "4.3"], stdout=subprocess.PIPE, text=True,
-                          check=True).stdout.strip()
-    log_path = os.path.join(bench.folder, "rabbitmq-4.log")
-
-    def port():
-        with open(log_path) as log:
-            address = log.readline()
-        return address.startswith("127.0.0.1:") and address.endswith("\n") and int(address.partition(":")[2])
-
-    with tempfile.TemporaryDirectory(prefix="bellhop-bench-", dir=os.path.join(root, "tmp")) as folder:
-        process = processes.start([sys.executable, "-B", os.path.join(SUPPORT, "rabbitmq.py"), folder], log_path,
-                                  stdin=subprocess.PIPE, env={**os.environ, "BELLHOP_TEST_RABBITMQ_ROOT": root})
-        try:
-            processes.wait_until(port, "RabbitMQ 4.3", process, log_path)
-            yield types.SimpleNamespace(port=port(), endpoint=f"tcp:127.0.0.1:{port()}")
-        finally:
-            processes.stop(process, patience_s=40)
-
-
-def cpu_s_of(pid):
-    clock = ctypes.c_int()
-    if ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)) != 0:
-        raise RuntimeError(f"no CPU clock of process {pid}")
-    return time.clock_gettime(clock.value)
+SMALL = {"size": 1024, "count": 20000, "window": 500}
+LARGE = {title: WORKS[title] for title in ("1 MiB", "10 MiB")}
 
 
 def round_trip(broker, proxy, queue_type, size, count, window):
@@ -64,7 +23,7 @@ def round_trip(broker, proxy, queue_type, size, count, window):
     for way in (publish, consume):
         before = proxy and cpu_s_of(proxy.pid)
         rate = way(proxy.tcp if proxy else broker.endpoint, queue, size, count, window)
-        figures[way.__name__] = rate, proxy and (cpu_s_of(proxy.pid) - before) * 1e6 / count
+        figures[way.__name__] = {RATE: rate, CPU: proxy and (cpu_s_of(proxy.pid) - before) * 1e6 / count}
     if left := manage("DELETE", f"/queues/{queue}").value["message_count"]:
         raise RuntimeError(f"{left} messages were left in {queue}")
     session.connection.close()
@@ -75,56 +34,50 @@ def show(identity, queue_type, title, results, ours, theirs, figure, **target):
     """Returns the median ratio of each way."""
     return {way: ratio_line(identity, f"tcp, batching, {queue_type}", f"{way} {title}, {ours} / {theirs}",
                             *([each[way][figure] for each in results[name]] for name in (ours, theirs)),
-                            ("/s", "us")[figure], **target)
+                            "/s" if figure == RATE else "us", **target)
             for way in results[theirs][0]}
 
 
 def a1(bench):
     """1 KiB with a credit of 500."""
-    with rabbitmq_4(bench) as broker:
-        proxies = {"HAProxy": HAProxy(bench.folder, broker, "haproxy-amqp10")}
+    proxies = {"direct": None, "HAProxy": bench.haproxy}
+    if bench.bellhop_binary:
+        proxies["bellhop"] = bench.bellhop("stamp")
+    work = SMALL | {"count": bench.scaled(SMALL["count"])}
+    for queue_type in bench.queue_types:
+        results = bench.interleaved({name: partial(round_trip, bench.broker, proxy, queue_type, **work)
+                                     for name, proxy in proxies.items()})
+        show("A1", queue_type, "1 KiB", results, "HAProxy", "direct", RATE)
         if bench.bellhop_binary:
-            proxies["bellhop"] = Bellhop(bench.folder, broker, bench.bellhop_binary, "stamp", "bellhop-amqp10")
-        for queue_type in QUEUE_TYPES:
-            results = bench.interleaved({name: partial(round_trip, broker, proxy, queue_type, **SMALL)
-                                         for name, proxy in {"direct": None, **proxies}.items()})
-            show("A1", queue_type, "1 KiB", results, "HAProxy", "direct", 0)
-            if bench.bellhop_binary:
-                show("A1", queue_type, "1 KiB", results, "bellhop", "direct", 0, at_least=0.9)
-                show("A1", queue_type, "1 KiB", results, "bellhop", "HAProxy", 0, at_least=0.9)
-                show("A1", queue_type, "1 KiB, CPU", results, "bellhop", "HAProxy", 1, at_most=4)
-        for proxy in proxies.values():
-            proxy.stop()
+            show("A1", queue_type, "1 KiB", results, "bellhop", "direct", RATE)
+            show("A1", queue_type, "1 KiB", results, "bellhop", "HAProxy", RATE, at_least=0.95)
+            show("A1", queue_type, "1 KiB, CPU", results, "bellhop", "HAProxy", CPU, at_most=2)
 
 
 def a2(bench):
     """1 MiB and 10 MiB, by way of a directory with fsync."""
     if not bench.bellhop_binary:
         return
-    store = os.path.join(bench.folder, "store")
-    os.mkdir(store)
-    with rabbitmq_4(bench) as broker:
-        bellhop = Bellhop(bench.folder, broker, bench.bellhop_binary, "stamp", "bellhop-amqp10",
-                          extra=f"stores:\n  claims: {{ type: filesystem, path: {store} }}\n")
+    store, bellhop = bellhop_with_store(bench)
 
-        def measure(proxy, queue_type, work):
-            empty(store)
-            return round_trip(broker, proxy, queue_type, **work)
+    def measure(proxy, queue_type, work):
+        empty(store)
+        return round_trip(bench.broker, proxy, queue_type, **work)
 
-        def floor(queue_type, work):
-            empty(store)
-            seconds = seconds_at_floor(broker, queue_type, bytes(CLAIM_BYTES), store, **work)
-            return {"publish": (work["count"] / seconds,)}
+    def floor(queue_type, work):
+        empty(store)
+        seconds = seconds_at_floor(bench.broker, queue_type, bytes(CLAIM_BYTES), store, **work)
+        return {"publish": {RATE: work["count"] / seconds}}
 
-        for title, work in LARGE.items():
-            for queue_type in QUEUE_TYPES:
-                measures = {name: partial(measure, proxy, queue_type, work)
-                            for name, proxy in (("direct", None), ("bellhop", bellhop))}
-                if aio_context(0):
-                    measures["floor"] = partial(floor, queue_type, work)
-                results = bench.interleaved(measures)
-                ratios = show("A2", queue_type, title, results, "bellhop", "direct", 0, at_least=1)
-                if ratios["publish"] < 1 and "floor" in results:
-                    show("A2", queue_type, title, results, "bellhop", "floor", 0, at_least=0.9)
-        bellhop.stop()
+    for title, work in bench.chosen(LARGE).items():
+        for queue_type in bench.queue_types:
+            measures = {name: partial(measure, proxy, queue_type, work)
+                        for name, proxy in (("direct", None), ("bellhop", bellhop))}
+            if aio_context(0):
+                measures["floor"] = partial(floor, queue_type, work)
+            results = bench.interleaved(measures)
+            ratios = show("A2", queue_type, title, results, "bellhop", "direct", RATE, at_least=1)
+            if ratios["publish"] < 1 and "floor" in results:
+                show("A2", queue_type, title, results, "bellhop", "floor", RATE, at_least=0.9)
+    bellhop.stop()
     shutil.rmtree(store)

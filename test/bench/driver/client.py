@@ -4,6 +4,7 @@ import itertools
 import json
 import subprocess
 
+RATE, CPU = "messages_per_s", "cpu_us_per_message"
 _queue_numbers = itertools.count(1)
 
 

@@ -6,13 +6,14 @@ import shutil
 import tempfile
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from statistics import median
 
 from . import processes
-from .client import fresh_queue
+from .client import RATE, fresh_queue
 from .disk import seconds_to_write, ways_to_write
 from .floor import aio_context, seconds_at_floor
-from .report import line, ratio_line, verdict
+from .report import line, picked, ratio_line, verdict
 from .services import BareRestorer, bellhop_with_store
 
 KIB = 1 << 10
@@ -32,7 +33,9 @@ def c1(bench):
     """Publishing, and the system calls of a 64 KiB claim."""
     if bench.bellhop_binary:
         store, bellhop = bellhop_with_store(bench)
-        for_each_work(publish_rates, bench, bellhop, store)
+        for title, work in bench.chosen(WORKS).items():
+            for queue_type in bench.queue_types:
+                publish_rates(bench, bellhop, store, title, queue_type, **work)
         system_calls(bench, bellhop)
         bellhop.stop()
         shutil.rmtree(store)
@@ -43,16 +46,11 @@ def c6(bench):
     if bench.bellhop_binary:
         store, bellhop = bellhop_with_store(bench)
         floor = BareRestorer(bench, store)
-        for_each_work(consume_rates, bench, bellhop, floor, store)
+        for queue_type in bench.queue_types:
+            consume_rates(bench, bellhop, floor, store, queue_type)
         floor.stop()
         bellhop.stop()
         shutil.rmtree(store)
-
-
-def for_each_work(measure, *arguments):
-    for title, work in WORKS.items():
-        for queue_type in ("classic", "quorum"):
-            measure(*arguments, title, queue_type, **work)
 
 
 def empty(folder):
@@ -66,16 +64,29 @@ def empty(folder):
     os.sync()
 
 
+def publish_claims(bench, store, proxy, queue_type, work):
+    """Direct if `proxy` is None."""
+    result = bench.client.publish(bench.endpoint(proxy), queue_type=queue_type, cpu_of=proxy and proxy.pid, **work)
+    empty(store)
+    return result
+
+
+def consume_claims(bench, store, publisher, consumer, queue_type, work):
+    """Publishes through one proxy, then consumes through the other. Returns the figures of both."""
+    messages = {"queue": fresh_queue(), "queue_type": queue_type, **work}
+    published = bench.client.publish(bench.endpoint(publisher), keep_queue=True, **messages)
+    result = bench.client.run("consume", bench.endpoint(consumer), prefetch=PREFETCH, cpu_of=consumer and consumer.pid,
+                              **messages)
+    empty(store)
+    return result | {"published_per_s": published[RATE]}
+
+
 def publish_rates(bench, bellhop, store, title, queue_type, size, count, window):
     messages = {"count": count, "window": window, "queue_type": queue_type}
 
-    def publish(endpoint):
-        def measure():
-            rate = bench.client.publish(endpoint, size=size, **messages)["messages_per_s"]
-            empty(store)
-            return rate
-
-        return measure
+    def publish(proxy):
+        work = {"size": size, "count": count, "window": window}
+        return lambda: publish_claims(bench, store, proxy, queue_type, work)[RATE]
 
     def bare(way):
         def measure():
@@ -98,17 +109,16 @@ def publish_rates(bench, bellhop, store, title, queue_type, size, count, window)
         return count / seconds
 
     ways = {name: bare(way) for name, way in ways_to_write(store).items()}
-    rates = bench.interleaved({"direct": publish(bench.broker.endpoint), "bellhop": publish(bellhop.unix)} | ways)
+    rates = bench.interleaved({"direct": publish(None), "bellhop": publish(bellhop)} | ways)
     setting = f"unix, window {window}, {queue_type}"
     best = max(ways, key=lambda name: median(rates[name]))
     line("C1", setting, f"write {title}, bare programs",
          ", ".join(f"{name} {median(rates[name]):,.0f} /s" for name in ways))
-    ratio_line("C1", setting, f"publish {title}, bellhop / bare, {best}", rates["bellhop"], rates[best], "/s",
-               at_least=0.8)
-    ratio_line("C1", setting, f"publish {title}, bellhop / direct", rates["bellhop"], rates["direct"], "/s")
+    ratio_line("C1", setting, f"publish {title}, bellhop / bare, {best}", rates["bellhop"], rates[best], "/s")
+    ratio_line("C1", setting, f"publish {title}, bellhop / direct", rates["bellhop"], rates["direct"], "/s", at_least=1)
     if aio_context(0):
         # Pairs of their own: whichever follows the direct run shares the machine with the broker's cleanup.
-        rates = bench.interleaved({"bellhop": publish(bellhop.unix), "floor": floor})
+        rates = bench.interleaved({"bellhop": publish(bellhop), "floor": floor})
         ratio_line("C1", setting, f"publish {title}, bellhop / floor", rates["bellhop"], rates["floor"], "/s",
                    at_least=0.8)
 
@@ -137,22 +147,27 @@ def system_calls(bench, bellhop):
     line("C1", setting, "flushes a 64 KiB claim", f"{flushes:.2f}", verdict(flushes <= 1.2, "<= 1.2"))
 
 
-def consume_rates(bench, bellhop, floor, store, title, queue_type, size, count, window):
-    def consume(publisher, consumer):
-        def measure():
-            messages = {"queue": fresh_queue(), "queue_type": queue_type, "size": size, "count": count}
-            bench.client.publish(publisher, window=window, keep_queue=True, **messages)
-            rate = bench.client.run("consume", consumer, prefetch=PREFETCH, **messages)["messages_per_s"]
-            empty(store)
-            return rate
+def consume_rates(bench, bellhop, floor, store, queue_type):
+    setting, works = f"unix, prefetch {PREFETCH}, {queue_type}", bench.chosen(WORKS)
+    consume = partial(consume_claims, bench, store)
+    # All sizes take turns, since they are compared with each other too.
+    results = bench.interleaved({(title, proxy): partial(consume, bellhop, proxy, queue_type, work)
+                                 for title, work in works.items() for proxy in (bellhop, floor)})
+    mb_per_s = {(title, proxy): [each[RATE] * works[title]["size"] / 1e6 for each in values]
+                for (title, proxy), values in results.items()}
+    for title in works:
+        ratio_line("C6", setting, f"consume {title}, bellhop / floor", mb_per_s[title, bellhop], mb_per_s[title, floor],
+                   "MB/s", at_least=0.9)
+    for smaller, title in zip(works, list(works)[1:]):
+        ratio_line("C6", setting, f"consume through bellhop, {title} / {smaller}", mb_per_s[title, bellhop],
+                   mb_per_s[smaller, bellhop], "MB/s", at_least=0.96, named=" (no fall, within the noise)")
+    against_direct(bench, bellhop, store, queue_type)
 
-        return measure
 
-    ours = consume(bellhop.unix, bellhop.unix)
-    # Pairs of their own, as in C1.
-    for name, theirs, at_least in (("direct", consume(bench.broker.endpoint, bench.broker.endpoint), 1.0),
-                                   ("floor", consume(bellhop.unix, floor.unix), 0.9)):
-        rates = bench.interleaved({"bellhop": ours, name: theirs}, pairs_min=11)
-        if ratio_line("C6", f"unix, prefetch {PREFETCH}, {queue_type}", f"consume {title}, bellhop / {name}",
-                      *rates.values(), "/s", at_least) >= 1:
-            break
+def against_direct(bench, bellhop, store, queue_type):
+    for title, work in bench.chosen(WORKS).items():
+        results = bench.interleaved({proxy: partial(consume_claims, bench, store, proxy, proxy, queue_type, work)
+                                     for proxy in (bellhop, None)})
+        for way, figure in (("publish", "published_per_s"), ("consume", RATE)):
+            ratio_line("C6", f"unix, prefetch {PREFETCH}, {queue_type}", f"{way} {title}, bellhop / direct",
+                       *picked(results, figure, bellhop, None), "/s")

@@ -26,47 +26,12 @@ from .services import Bellhop, HAProxy, bellhop_with_store
 from .slow_s3 import SlowS3
 from .spool import backlog, p10
 from .traces import q5
+from .whole_way import e1
 
-QUEUE_TYPES = ("classic", "quorum")
 # Between half a second and a second of publishing each.
 PUBLISH_COUNT = {"classic": 22000, "quorum": 40000}
+CONSUME_COUNT = 30000
 MIB = 1 << 20
-
-
-class Bench:
-    """What a run has at hand: the broker, the proxies (started when first needed) and the client. `bellhop_binary` may be None: then only
-    the direct broker and HAProxy are measured."""
-
-    def __init__(self, folder, broker, client, bellhop_binary, pairs):
-        self.folder, self.broker, self.client = folder, broker, client
-        self.bellhop_binary, self.pairs = bellhop_binary, pairs
-        self.haproxy = HAProxy(folder, broker)
-        self._bellhops = {}
-        self.failed = False  # a count missed its target
-
-    def bellhop(self, stamps):
-        if stamps not in self._bellhops:
-            self._bellhops[stamps] = Bellhop(self.folder, self.broker, self.bellhop_binary, stamps)
-        return self._bellhops[stamps]
-
-    def interleaved(self, measures, pairs_min=1):
-        """Runs each measure once to warm up, then `pairs` times in turn, every other time in reverse, so that none is always the one
-        behind a certain other. Returns the results by name."""
-        results = {name: [] for name in measures}
-        for measure in measures.values():
-            measure()
-        for turn in range(max(self.pairs, pairs_min)):
-            for name in list(measures) if turn % 2 == 0 else reversed(list(measures)):
-                results[name].append(measures[name]())
-        return results
-
-    def stamped_properties(self, bellhop, **options):
-        """The property bytes that a message has in its queue after this bellhop stamped it."""
-        queue = fresh_queue()
-        self.client.publish(bellhop.unix, queue=queue, count=1, keep_queue=True, **options)
-        return self.client.run("peek", self.broker.endpoint, queue=queue)["properties"]
-
-
 # Publishing to a queue that is bound where the pipeline's first step goes.
 SLIP = {"bind": "bench-pipeline:one", "exchange": "bench-start", "delivery_mode": 0}
 SLIP_DIRECT = {"bind": "bench-pipeline:one", "exchange": "bench-pipeline", "routing_key": "one"}
@@ -74,13 +39,13 @@ SLIP_DIRECT = {"bind": "bench-pipeline:one", "exchange": "bench-pipeline", "rout
 
 def p1(bench):
     """Throughput of publishing, 1 KiB persistent, confirms, window 1000, one connection."""
-    for queue_type in QUEUE_TYPES:
+    for queue_type in bench.queue_types:
         p1_queue_type(bench, queue_type)
 
 
 def p1_queue_type(bench, queue_type):
     def publish(endpoint, **options):
-        return lambda: bench.client.publish(endpoint, count=PUBLISH_COUNT[queue_type], window=1000,
+        return lambda: bench.client.publish(endpoint, count=bench.scaled(PUBLISH_COUNT[queue_type]), window=1000,
                                             queue_type=queue_type, **options)["messages_per_s"]
 
     direct = bench.broker.endpoint
@@ -108,21 +73,19 @@ def p1_queue_type(bench, queue_type):
 
 def p2(bench):
     """Throughput of consuming, 1 KiB, prefetch 500, every message acked."""
-    for queue_type in QUEUE_TYPES:
+    for queue_type in bench.queue_types:
         p2_queue_type(bench, queue_type)
 
 
+def consume_small(bench, endpoint, queue_type, count, pid=0):
+    messages = {"queue": fresh_queue(), "queue_type": queue_type, "count": count}
+    bench.client.publish(bench.broker.endpoint, keep_queue=True, **messages)
+    return bench.client.run("consume", endpoint, prefetch=500, cpu_of=pid, **messages)
+
+
 def p2_queue_type(bench, queue_type):
-    count = 30000
-
     def consume(endpoint):
-        def measure():
-            queue = fresh_queue()
-            bench.client.publish(bench.broker.endpoint, queue=queue, queue_type=queue_type, count=count, keep_queue=True)
-            return bench.client.run("consume", endpoint, queue=queue, queue_type=queue_type, count=count,
-                                    prefetch=500)["messages_per_s"]
-
-        return measure
+        return lambda: consume_small(bench, endpoint, queue_type, bench.scaled(CONSUME_COUNT))["messages_per_s"]
 
     measures = {"direct": consume(bench.broker.endpoint), "haproxy": consume(bench.haproxy.tcp)}
     if bench.bellhop_binary:
@@ -174,12 +137,12 @@ def p3(bench):
 def p4(bench):
     """CPU time that a proxy takes for one 1 KiB publish and its confirm, window 256, over the Unix socket."""
     for batching in ("on", "off"):
-        for queue_type in QUEUE_TYPES:
+        for queue_type in bench.queue_types:
             p4_batching(bench, batching, queue_type)
 
 
 def p4_batching(bench, batching, queue_type):
-    count = PUBLISH_COUNT["classic"]
+    count = bench.scaled(PUBLISH_COUNT["classic"])
 
     def cpu(proxy, **options):
         return lambda: bench.client.publish(proxy.unix, count=count, window=256, batching=batching, queue_type=queue_type,
@@ -376,8 +339,9 @@ def idle_mib(bench, proxy):
 
 
 LINES = {"A1": a1, "A2": a2,
-         "C1": c1, "C3": c3, "C3-azure": c3_azure, "C4": c4, "C5": c5, "C6": c6, "F1": f1,
+         "C1": c1, "C3": c3, "C3-azure": c3_azure, "C4": c4, "C5": c5, "C6": c6, "E1": e1, "F1": f1,
          "P1": p1, "P2": p2, "P3": p3, "P4": p4, "P6": p6, "P7": p7, "P8": p8, "P9": p9, "P12": p12, "churn": churn, "sessions": sessions,
          "P10": p10, "backlog": backlog, "P11": p11, "Q1": q1, "Q2": q2, "Q3": q3, "Q4": q4, "Q5": q5,
          "I": lambda bench: instructions(bench, SLIP)}
+ON_RABBITMQ_4 = {"A1", "A2", "E1"}
 DEFAULT = ("P1", "P2", "P3", "P4", "P7")

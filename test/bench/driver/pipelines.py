@@ -34,7 +34,7 @@ def q1(bench):
 
         return measure
 
-    for queue_type in ("classic", "quorum"):
+    for queue_type in bench.queue_types:
         results = bench.interleaved({prefix: consume(prefix, queue_type) for prefix in ("retried", "plain")})
         for what, figure, unit, at_least in (("consume", "messages_per_s", "/s", 0.9),
                                              ("CPU time", "cpu_us_per_message", "us", None)):

@@ -1,6 +1,8 @@
 """Processes that the bench starts: each is known by its pid and ended by it, whatever way the bench ends."""
 
 import atexit
+import contextlib
+import ctypes
 import os
 import signal
 import socket
@@ -20,7 +22,7 @@ def start(command, log_path, stdin=subprocess.DEVNULL, **options):
     return process
 
 
-def stop(process, patience_s=15):
+def stop(process, patience_s=40):
     if process in _running:
         _running.remove(process)
     if process.poll() is not None:
@@ -36,6 +38,17 @@ def stop(process, patience_s=15):
 def stop_all():
     for process in reversed(list(_running)):
         stop(process)
+
+
+@contextlib.contextmanager
+def scope():
+    """Stops the processes that were started inside it."""
+    earlier = list(_running)
+    try:
+        yield
+    finally:
+        for process in reversed([each for each in _running if each not in earlier]):
+            stop(process)
 
 
 def stop_all_at_exit():
@@ -84,6 +97,13 @@ def accepts(endpoint):
         return False
     finally:
         connection.close()
+
+
+def cpu_s_of(pid):
+    clock = ctypes.c_int()
+    if ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)) != 0:
+        raise RuntimeError(f"no CPU clock of process {pid}")
+    return time.clock_gettime(clock.value)
 
 
 def thread_count(pid):

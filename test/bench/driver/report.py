@@ -14,6 +14,11 @@ def ratios(ours, theirs):
     return [a / b for a, b in zip(ours, theirs)]
 
 
+def picked(results, figure, *names):
+    """For each of the names, that figure of all its results."""
+    return [[each[figure] for each in results[name]] for name in names]
+
+
 def verdict(reached, target):
     return f"target {target}: {'reached' if reached else 'MISSED'}"
 

@@ -167,7 +167,7 @@ def q3(bench):
         return
     address = f"127.0.0.1:{bench.broker.port}"
     direct = confirming(address)
-    for queue_type in "classic", "quorum":
+    for queue_type in bench.queue_types:
         compare_hops(bench, direct, queue_type)
     config = os.path.join(bench.folder, "runs.yaml")
     with open(config, "w") as file:

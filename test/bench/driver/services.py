@@ -1,12 +1,17 @@
 """The broker and the two proxies that a run compares: each private to the run, on free loopback ports, in its own folder."""
 
+import atexit
 import os
 import shutil
+import subprocess
+import sys
+import tempfile
 import time
 
 from . import processes
 
 RABBITMQ_SERVER = "/usr/lib/rabbitmq/bin/rabbitmq-server"
+SUPPORT = os.path.join(os.path.dirname(__file__), "..", "..", "support")
 
 
 class Broker:
@@ -72,13 +77,37 @@ class Broker:
         return "?"
 
 
+class Broker4(Broker):
+    """RabbitMQ 4.3, in the tests' Debian root."""
+
+    def __init__(self):
+        if os.geteuid() != 0:
+            raise RuntimeError("RabbitMQ 4.3 runs in a Debian root of its own: use sudo")
+        root = subprocess.run([os.path.join(SUPPORT, "later_rabbitmq"), "4.3"], stdout=subprocess.PIPE, text=True,
+                              check=True).stdout.strip()
+        self.folder = tempfile.mkdtemp(prefix="bellhop-bench-", dir=os.path.join(root, "tmp"))
+        atexit.register(shutil.rmtree, self.folder, ignore_errors=True)
+        self.log_path, output_path = (os.path.join(self.folder, name) for name in ("console.log", "output"))
+
+        def port():
+            with open(output_path) as output:
+                address = output.readline()
+            return address.startswith("127.0.0.1:") and address.endswith("\n") and int(address.partition(":")[2])
+
+        self.process = processes.start([sys.executable, "-B", os.path.join(SUPPORT, "rabbitmq.py"), self.folder],
+                                       output_path, stdin=subprocess.PIPE,
+                                       env={**os.environ, "BELLHOP_TEST_RABBITMQ_ROOT": root})
+        processes.wait_until(port, "RabbitMQ 4.3", self.process, output_path, patience_s=120)
+        self.port = port()
+        self.endpoint = f"tcp:127.0.0.1:{self.port}"
+
+
 class Proxy:
     """A program in front of the broker, with a Unix socket and a TCP port."""
 
     def __init__(self, folder, name):
         self.name = name
-        self.folder = os.path.join(folder, name)
-        os.makedirs(self.folder)
+        self.folder = tempfile.mkdtemp(prefix=f"{name}-", dir=folder)
         self.log_path = os.path.join(self.folder, "log")
         self.unix = "unix:" + os.path.join(self.folder, "socket")
         self.tcp_port = processes.free_ports(1)[0]
@@ -173,9 +202,8 @@ broker:
         self.launch([*wrapper, binary, "run", "--config", path])
 
 
-def bellhop_with_store(bench):
-    """A fresh bellhop with a filesystem store, and the store's folder."""
-    store = os.path.join(bench.folder, "store")
-    os.mkdir(store)
+def bellhop_with_store(bench, store=None):
+    """The folder of a filesystem store, new unless it is given, and a fresh bellhop with that store."""
+    store = store or tempfile.mkdtemp(prefix="store-", dir=bench.folder)
     extra = f"stores:\n  claims: {{ type: filesystem, path: {store} }}\nclaim_check: {{ store: claims }}\n"
     return store, Bellhop(bench.folder, bench.broker, bench.bellhop_binary, "stamp", "bellhop-store", extra)

@@ -33,7 +33,7 @@ def q5(bench):
     if not bench.bellhop_binary:
         return
     direct = confirming(f"127.0.0.1:{bench.broker.port}")
-    for queue_type in "classic", "quorum":
+    for queue_type in bench.queue_types:
         port, = processes.free_ports(1)
         threading.Thread(target=take_spans, args=(socket.create_server(("127.0.0.1", port)),), daemon=True).start()
         extras = {f"traced-{queue_type}": f"traces: {{ endpoint: 'http://127.0.0.1:{port}' }}\n",

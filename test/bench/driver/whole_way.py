@@ -1,0 +1,59 @@
+"""E1: from the first publish to the last acknowledgement, with publisher and consumer at work at once."""
+
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+from . import directories, processes
+from .client import CPU, RATE, fresh_queue
+from .report import picked, ratio_line
+from .runs import confirming
+from .services import bellhop_with_store
+
+WORKS = {"1 KiB": {"size": 1 << 10, "count": 16384, "window": 500},
+         "16 KiB": {"size": 16 << 10, "count": 6144, "window": 256},
+         **{title: work | {"count": 2 * work["count"]} for title, work in directories.WORKS.items()}}
+TARGETS = {"64 KiB": 1.1, "256 KiB": 1.5, "1 MiB": 1.5, "10 MiB": 1.5}
+
+
+def two_sidecars(bench):
+    """A store's folder, the publisher's bellhop and the consumer's."""
+    store, publisher = bellhop_with_store(bench)
+    return store, publisher, bellhop_with_store(bench, store)[1]
+
+
+def whole_way(bench, store, publisher, consumer, queue_type, work):
+    """Direct if the sidecars are None. The CPU time is that of both."""
+    queue, direct = fresh_queue(), confirming(f"127.0.0.1:{bench.broker.port}")
+    direct.declare(queue, durable=True, arguments={"x-queue-type": queue_type})
+    messages = {"queue": queue, "queue_type": queue_type, "keep_queue": True, **work}
+    with ThreadPoolExecutor(1) as pool:
+        consuming = pool.submit(bench.client.run, "consume", bench.endpoint(consumer), cpu_of=consumer and consumer.pid,
+                                prefetch=max(directories.PREFETCH, work["window"]), **messages)
+        processes.wait_until(
+            lambda: consuming.done() or direct.call("queue.declare", queue=queue, passive=True).consumer_count,
+            "the consumer")
+        published = bench.client.publish(bench.endpoint(publisher), cpu_of=publisher and publisher.pid, no_broker=True,
+                                         **messages)
+        consumed = consuming.result()
+    direct.call("queue.delete", queue=queue)
+    direct.client.close()
+    directories.empty(store)
+    seconds = max(each["began_s"] + each["seconds"] for each in (published, consumed)) - published["began_s"]
+    return {RATE: work["count"] / seconds, CPU: published[CPU] + consumed[CPU]}
+
+
+def e1(bench):
+    if not bench.bellhop_binary:
+        return
+    store, *sidecars = two_sidecars(bench)
+    for queue_type in bench.queue_types:
+        for title, work in bench.chosen(WORKS).items():
+            results = bench.interleaved({name: partial(whole_way, bench, store, *ends, queue_type, work)
+                                         for name, ends in (("bellhop", sidecars), ("direct", (None, None)))})
+            ratio_line("E1", f"unix, window {work['window']}, {queue_type}", f"{title}, bellhop / direct",
+                       *picked(results, RATE, "bellhop", "direct"), "/s",
+                       at_least=TARGETS.get(title) if queue_type == "quorum" else None)
+    for each in sidecars:
+        each.stop()
+    shutil.rmtree(store)
