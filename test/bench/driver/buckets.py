@@ -23,17 +23,8 @@ MIB = 1 << 20
 USER, PASSWORD = "bench", "bench-password"
 
 
-def missing_for_buckets():
-    """What to install before C3 and C4 can run; None if they can."""
-    if shutil.which("minio") is None:
-        return "minio is not on the PATH: install MinIO's server, for example conda-forge's minio-server"
-    if subprocess.run([DEBIAN_PYTHON, "-c", "import boto3"], capture_output=True).returncode != 0:
-        return "boto3 is missing: apt-get install python3-boto3"
-    return None
-
-
 def missing_for_azure():
-    """The same for C3-azure."""
+    """What to install before C3-azure can run; None if it can."""
     if not os.path.isdir(AZURITE_MODULES):
         return "Azurite is missing: `test/run s3` installs it"
     if subprocess.run([DEBIAN_PYTHON, "-c", "import azure.storage.blob"], capture_output=True).returncode != 0:
@@ -159,13 +150,13 @@ def compare(bench, bellhop, bucket, count, size, window):
                         for at in (0, 1))
 
 
-def c3(bench, kind=Minio):
+def c3(bench, kind=Minio, sizes_mib=(40, 160)):
     """One large payload at a time, with 10 MB/s for each connection."""
     if not bench.bellhop_binary:
         return
     setting = "unix, one message, 10 MB/s each"
     with bellhop_with_bucket(bench, bytes_per_s=10_000_000, kind=kind) as (bellhop, bucket):
-        for mib in (40, 160):
+        for mib in sizes_mib:
             for action, seconds, requests in compare(bench, bellhop, bucket, 1, mib * MIB, 1):
                 ratio_line("C3", setting, f"time to {action} {mib} MiB, bellhop / {kind.sdk_name}", seconds["bellhop"],
                            seconds["sdk"], "s", at_most=0.8)
@@ -185,7 +176,7 @@ def c4(bench):
     """Many small payloads, with 20 ms for each round trip."""
     if not bench.bellhop_binary:
         return
-    setting, count = "unix, window 64, 20 ms away", 1000
+    setting, count = "unix, window 64, 20 ms away", bench.scaled(1000)
     with bellhop_with_bucket(bench, delay_s=0.02) as (bellhop, bucket):
         for action, seconds, requests in compare(bench, bellhop, bucket, count, 100_000, 64):
             ours, theirs = ([count / each for each in seconds[name]] for name in ("bellhop", "sdk"))

@@ -161,10 +161,10 @@ def consume_rates(bench, bellhop, floor, store, queue_type):
     for smaller, title in zip(works, list(works)[1:]):
         ratio_line("C6", setting, f"consume through bellhop, {title} / {smaller}", mb_per_s[title, bellhop],
                    mb_per_s[smaller, bellhop], "MB/s", at_least=0.96, named=" (no fall, within the noise)")
-    against_direct(bench, bellhop, store, queue_type)
+    against_direct(bench, store, bellhop, queue_type)
 
 
-def against_direct(bench, bellhop, store, queue_type):
+def against_direct(bench, store, bellhop, queue_type):
     for title, work in bench.chosen(WORKS).items():
         results = bench.interleaved({proxy: partial(consume_claims, bench, store, proxy, proxy, queue_type, work)
                                      for proxy in (bellhop, None)})

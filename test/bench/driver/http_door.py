@@ -3,12 +3,12 @@
 import os
 import shutil
 import subprocess
+import tempfile
 import time
-from statistics import median
 
 from . import processes
-from .client import fresh_queue
-from .report import line, ratio_line, verdict
+from .client import CPU, RATE, fresh_queue
+from .report import line, picked, ratio_line, verdict
 from .services import Bellhop, Broker
 
 CONFIG = """\
@@ -20,14 +20,18 @@ http: {{ enabled: true, publish: [""], consume: ["#"], confirm_timeout: 2m }}
 """
 
 
+def bellhop_with_http(bench, broker):
+    extra = CONFIG.format(store=tempfile.mkdtemp(dir=bench.folder))
+    return Bellhop(bench.folder, broker, bench.bellhop_binary, "stamp", extra=extra, logs_in=True)
+
+
 def p11(bench):
     if not bench.bellhop_binary:
         return
     # A broker of its own: the management plugin's statistics would slow the other lines.
     folder = os.path.join(bench.folder, "http")
-    os.makedirs(os.path.join(folder, "store"))
     broker = Broker(folder, management=True)
-    bellhop = Bellhop(folder, broker, bench.bellhop_binary, "stamp", extra=CONFIG.format(store=os.path.join(folder, "store")), logs_in=True)
+    bellhop = bellhop_with_http(bench, broker)
     small_bodies(bench, broker, bellhop)
     large_body(bench, bellhop, os.path.join(folder, "payload"))
     bellhop.stop()
@@ -37,17 +41,21 @@ def p11(bench):
 
 def small_bodies(bench, broker, bellhop):
     def publish(mode, endpoint, count):
-        return lambda: bench.client.run(mode, [endpoint, broker.endpoint], queue=fresh_queue(), channels=16, count=count, cpu_of=bellhop.pid)
+        return lambda: bench.client.run(mode, [endpoint, broker.endpoint], queue=fresh_queue(), channels=16,
+                                        count=bench.scaled(count), cpu_of=bellhop.pid)
 
-    results = bench.interleaved({"management": publish("management", broker.management, 1000), "http": publish("http", bellhop.unix, 10000),
-                                 "amqp": publish("channels", bellhop.unix, 10000), "direct": publish("channels", broker.endpoint, 10000)})
-    rates = {name: [each["messages_per_s"] for each in runs] for name, runs in results.items()}
-    cpu = {name: median(each["cpu_us_per_message"] for each in runs) for name, runs in results.items()}
+    measures = {"http": publish("http", bellhop.unix, 10000), "amqp": publish("channels", bellhop.unix, 10000)}
+    if broker.management:
+        measures |= {"management": publish("management", broker.management, 1000),
+                     "direct": publish("channels", broker.endpoint, 10000)}
+    results = bench.interleaved(measures)
     setting = "unix, 16 in flight, classic"
-    ratio_line("P11", setting, "HTTP / RabbitMQ's management API", rates["http"], rates["management"], "/s")
-    ratio_line("P11", setting, "direct AMQP / management API: the broker's limit", rates["direct"], rates["management"], "/s")
-    ratio_line("P11", setting, "HTTP / AMQP through bellhop, 16 channels", rates["http"], rates["amqp"], "/s", 0.5)
-    line("P11", setting, "bellhop's CPU a message", f"{cpu['http']:.1f} us; by AMQP {cpu['amqp']:.1f} us")
+    if broker.management:
+        ratio_line("P11", setting, "HTTP / RabbitMQ's management API", *picked(results, RATE, "http", "management"), "/s")
+        ratio_line("P11", setting, "direct AMQP / management API: the broker's limit",
+                   *picked(results, RATE, "direct", "management"), "/s")
+    ratio_line("P11", setting, "HTTP / AMQP through bellhop", *picked(results, RATE, "http", "amqp"), "/s", 0.5)
+    ratio_line("P11", setting, "CPU time, HTTP / AMQP", *picked(results, CPU, "http", "amqp"), "us")
 
 
 def large_body(bench, bellhop, path):

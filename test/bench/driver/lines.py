@@ -18,6 +18,7 @@ from .directories import c1, c6
 from .fleet import f1
 from .http_door import p11
 from .instructions import instructions
+from .memory import memory
 from .packing import c5
 from .pipelines import q1, q2
 from .report import line, number, ratio_line, verdict
@@ -99,7 +100,7 @@ def p2_queue_type(bench, queue_type):
     haproxy = show("tcp", "haproxy", "HAProxy / direct")
     if bench.bellhop_binary:
         show("unix", "unix", "bellhop / direct", at_least=0.96)
-        show("tcp", "tcp", "bellhop / direct", at_least=haproxy, named=" (HAProxy's)")
+        show("tcp", "tcp", "bellhop over TCP / direct", at_least=haproxy, named=" (HAProxy's)")
 
 
 def p3(bench):
@@ -342,6 +343,6 @@ LINES = {"A1": a1, "A2": a2,
          "C1": c1, "C3": c3, "C3-azure": c3_azure, "C4": c4, "C5": c5, "C6": c6, "E1": e1, "F1": f1,
          "P1": p1, "P2": p2, "P3": p3, "P4": p4, "P6": p6, "P7": p7, "P8": p8, "P9": p9, "P12": p12, "churn": churn, "sessions": sessions,
          "P10": p10, "backlog": backlog, "P11": p11, "Q1": q1, "Q2": q2, "Q3": q3, "Q4": q4, "Q5": q5,
-         "I": lambda bench: instructions(bench, SLIP)}
+         "memory": memory, "I": lambda bench: instructions(bench, SLIP)}
 ON_RABBITMQ_4 = {"A1", "A2", "E1"}
 DEFAULT = ("P1", "P2", "P3", "P4", "P7")

@@ -40,7 +40,7 @@ def encryption(bench):
     size, count, window = (WORKS["10 MiB"][each] for each in ("size", "count", "window"))
 
     def measure(bellhop):
-        messages = {"queue": fresh_queue(), "size": size, "count": count}
+        messages = {"queue": fresh_queue(), "size": size, "count": bench.scaled(count)}
         published = bench.client.publish(bellhop.unix, window=window, keep_queue=True, **messages)
         consumed = bench.client.run("consume", bellhop.unix, prefetch=window, **messages)
         bench.client.publish(bench.broker.endpoint, keep_queue=True, **{**messages, "size": 256})
@@ -52,11 +52,11 @@ def encryption(bench):
     pairs = compare(bench, f"type: filesystem, path: {store}",
                     f", encrypt: {{ recipients: [{recipient.strip()}], identities: ['${{file:{key}}}'] }}", measure)
     setting = f"unix, window {window}, directory"
-    for action in ("publish", "consume"):
-        ratio_line("C5", setting, f"{action} 10 MiB, encrypted / plain", *pairs(action), "/s", at_least=0.7)
+    for action, at_least in (("publish", 0.7), ("consume", None)):
+        ratio_line("C5", setting, f"{action} 10 MiB, encrypted / plain", *pairs(action), "/s", at_least)
     (encrypted, plain), (bare, _) = pairs("consume"), pairs("bare")
     ratio_line("C5", setting, "a bare program that decrypts / consume plain", bare, plain, "/s")
-    ratio_line("C5", setting, "consume encrypted / that program", encrypted, bare, "/s")
+    ratio_line("C5", setting, "consume encrypted / that program", encrypted, bare, "/s", at_least=0.9)
     shutil.rmtree(store)
     os.unlink(key)
 

@@ -28,7 +28,7 @@ def q1(bench):
     def consume(prefix, queue_type):
         def measure():
             # The same name each time, so that only the warm-up pays for creating the wait queues.
-            work = {"queue": f"{prefix}.{queue_type}", "queue_type": queue_type, "count": 20000}
+            work = {"queue": f"{prefix}.{queue_type}", "queue_type": queue_type, "count": bench.scaled(20000)}
             bench.client.publish(bench.broker.endpoint, keep_queue=True, **work)
             return bench.client.run("consume", bellhop.unix, prefetch=500, cpu_of=bellhop.pid, **work)
 

@@ -3,6 +3,9 @@ median counts."""
 
 from statistics import median
 
+# For the page: by what a line compares, our values and theirs.
+recorded = {}
+
 
 def number(value):
     if value >= 1000:
@@ -31,6 +34,7 @@ def line(identity, setting, what, figures, judged=""):
 
 def ratio_line(identity, setting, what, ours, theirs, unit, at_least=None, at_most=None, named=None):
     """Prints the median, least and greatest ratio of `ours` to `theirs`; returns the median."""
+    recorded[what] = [ours, theirs]
     values = ratios(ours, theirs)
     middle = median(values)
     judged = ""

@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", ".."))
 
 from support import amqp  # noqa: E402
 
-HOPS, PREFETCH = 20000, 256
+THOUSANDS_OF_HOPS, PREFETCH = 20, 256
 STREAM, EVENTS, EVENTS_IN_BATCH = "bellhop.runs", 1_000_000, 240
 METHOD, HEADER, BODY = 1, 2, 3
 DELIVER, ACK = struct.pack("!HH", 60, 60), struct.pack("!HH", 60, 80)
@@ -60,11 +60,11 @@ def publish_all(channel, batches):
             pass
 
 
-def hop_rate(path, pipeline):
+def hop_rate(path, pipeline, count):
     """Hops a second of a worker that sends each message back as it came."""
     channel = confirming(path)
     start = b"".join(channel.publish_frames(f"start-{pipeline}", "", b"x" * 1024))
-    publish_all(channel, [(start * 1000, 1000)] * (HOPS // 1000))
+    publish_all(channel, [(start * 1000, 1000)] * (count // 1000))
     channel.client.close()
     channel = confirming(path)
     channel.call("basic.qos", prefetch_count=PREFETCH)
@@ -85,9 +85,9 @@ def hop_rate(path, pipeline):
             elif payload[:4] == ACK:
                 confirmed = max(confirmed, struct.unpack_from("!Q", payload, 4)[0])
         channel.client.sock.sendall(b"".join(out))
-        if confirmed >= HOPS:
+        if confirmed >= count:
             break
-    rate = HOPS / (time.monotonic() - began)
+    rate = count / (time.monotonic() - began)
     channel.client.abort()
     return rate
 
@@ -106,22 +106,25 @@ def bellhop_for_hops(bench, direct, queue_type, names, extra=""):
                    f"pipelines:\n{pipelines}routes:\n{routes}{extra}", logs_in=True)
 
 
-def measure_hops(direct, bellhop, name):
+def measure_hops(bench, direct, bellhop, name):
+    count = 1000 * bench.scaled(THOUSANDS_OF_HOPS)
     # A quorum queue may miss the last acknowledgements of a connection that ends.
     direct.call("queue.purge", queue=f"{name}.one")
-    rate = hop_rate(bellhop.unix.removeprefix("unix:"), name)
+    rate = hop_rate(bellhop.unix.removeprefix("unix:"), name, count)
     arrived = direct.call("queue.purge", queue=f"{name}.two").message_count
-    if arrived < HOPS:
-        raise RuntimeError(f"{name}.two got {arrived} of {HOPS} hops")
+    if arrived < count:
+        raise RuntimeError(f"{name}.two got {arrived} of {count} hops")
     return rate
 
 
-def compare_hops(bench, direct, queue_type):
+def compare_hops(bench, queue_type):
+    direct = confirming(f"127.0.0.1:{bench.broker.port}")
     names = {f"{word}-{queue_type}": word == "tracked" for word in ("tracked", "plain")}
     bellhop = bellhop_for_hops(bench, direct, queue_type, names)
-    results = bench.interleaved({name: partial(measure_hops, direct, bellhop, name) for name in names})
+    results = bench.interleaved({name: partial(measure_hops, bench, direct, bellhop, name) for name in names})
     ratio_line("Q3", f"unix, batching, {queue_type}", "hops of 1 KiB, with track / without", *results.values(), "/s",
                at_least=0.85)
+    direct.client.close()
     bellhop.stop()
 
 
@@ -168,7 +171,7 @@ def q3(bench):
     address = f"127.0.0.1:{bench.broker.port}"
     direct = confirming(address)
     for queue_type in bench.queue_types:
-        compare_hops(bench, direct, queue_type)
+        compare_hops(bench, queue_type)
     config = os.path.join(bench.folder, "runs.yaml")
     with open(config, "w") as file:
         file.write(f"broker: {{ url: 'amqp://guest:guest@{address}' }}\n")

@@ -80,6 +80,8 @@ class Broker:
 class Broker4(Broker):
     """RabbitMQ 4.3, in the tests' Debian root."""
 
+    management = None
+
     def __init__(self):
         if os.geteuid() != 0:
             raise RuntimeError("RabbitMQ 4.3 runs in a Debian root of its own: use sudo")

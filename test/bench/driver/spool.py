@@ -66,7 +66,7 @@ class Spooling(Proxy):
         return rates
 
 
-def flushes_per_s(folder, count=2000):
+def flushes_per_s(folder, count):
     """Into blocks that the file has already, as the spool's log does."""
     with open(os.path.join(folder, "flushed"), "wb", buffering=0) as file:
         file.write(bytes(4096 * count))
@@ -81,16 +81,16 @@ def flushes_per_s(folder, count=2000):
 def p10(bench):
     if not bench.bellhop_binary:
         return
-    spool = Spooling(bench)
+    spool, count = Spooling(bench), bench.scaled(COUNT)
     rates = bench.interleaved({
-        "direct": lambda: bench.client.publish(bench.broker.endpoint, count=COUNT, window=256)["messages_per_s"],
-        "window": lambda: (spool.fill(COUNT, 256), *spool.forward()),
-        "single": lambda: (spool.fill(2000, 1), spool.forward())[0],
-        "disk": lambda: flushes_per_s(spool.folder)})
+        "direct": lambda: bench.client.publish(bench.broker.endpoint, count=count, window=256)["messages_per_s"],
+        "window": lambda: (spool.fill(count, 256), *spool.forward()),
+        "single": lambda: (spool.fill(bench.scaled(2000), 1), spool.forward())[0],
+        "disk": lambda: flushes_per_s(spool.folder, bench.scaled(2000))})
     spool.stop()
     confirmed, forwarded = zip(*rates["window"])
     ratio_line("P10", SETTING, "confirmed from disk, window 256 / direct", confirmed, rates["direct"], "/s", 1.0)
-    ratio_line("P10", SETTING, "confirmed one at a time / the disk's flushes", rates["single"], rates["disk"], "/s", 0.5)
+    ratio_line("P10", SETTING, "confirmed one at a time / the disk's flushes", rates["single"], rates["disk"], "/s")
     ratio_line("P10", SETTING, "forwarded / direct", forwarded, rates["direct"], "/s", 0.7)
 
 

@@ -40,7 +40,8 @@ def q5(bench):
                   f"silent-{queue_type}": ""}
         sidecars = {name: bellhop_for_hops(bench, direct, queue_type, {name: True}, extra)
                     for name, extra in extras.items()}
-        rates = bench.interleaved({name: partial(measure_hops, direct, each, name) for name, each in sidecars.items()})
+        rates = bench.interleaved({name: partial(measure_hops, bench, direct, each, name)
+                                   for name, each in sidecars.items()})
         setting = f"unix, batching, {queue_type}"
         ratio_line("Q5", setting, "tracked hops of 1 KiB, with traces / without", *rates.values(), "/s", at_least=0.9)
         counts = span_counts(bench, sidecars[f"traced-{queue_type}"])

@@ -1,0 +1,142 @@
+"""Writes saved results into the manual's page, its chart and the README.
+
+In a document, a block lies between <!--NAME--> and <!--end-->. In its text below, {PART: WHAT} is the median ratio of
+the bench's line WHAT. {PART ours: WHAT} and {PART theirs: WHAT} are the medians of its two sides, and
+{PART range: WHAT} is the least and the greatest ratio.
+"""
+
+import json
+import pathlib
+import re
+import textwrap
+from statistics import median
+
+from .chart import chart
+from .report import ratios
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+RESULTS = ROOT / "test/bench/results.json"
+SIZES = {"1 KiB": 1 << 10, "16 KiB": 16 << 10, "64 KiB": 64 << 10, "256 KiB": 256 << 10, "1 MiB": 1 << 20,
+         "10 MiB": 10 << 20}
+
+
+def table(head, *rows):
+    return "\n".join([f"| {head} |", "|---" * (head.count("|") + 1) + "|", *(f"| {row} |" for row in rows)])
+
+
+def each(row, *values):
+    """The row for each of the values, which takes the place of @."""
+    return [row.replace("@", str(value)) for value in values]
+
+
+BLOCKS = {
+    "headline": (
+        "With {cpus} processors, a quorum queue and a local directory as the store, messages go from publisher to "
+        "consumer at {E1: 1 KiB, bellhop / direct} times the direct rate at 1 KiB, {E1: 64 KiB, bellhop / direct} "
+        "times at 64 KiB, and {E1: 1 MiB, bellhop / direct} times at 1 MiB. Forwarding a 1 KiB publish takes "
+        "{P4 ours: bellhop forwarding / HAProxy} µs of CPU time, and an idle bellhop {memory ours: 1 idle} MiB."),
+    "machine": (
+        "Clients, bellhop and RabbitMQ {rabbitmq} share {cpus} processors ({processor}) and one disk ({file_system}). "
+        "Each ratio is the median of {pairs} alternating pairs."),
+    "whole-way": table(
+        "body | direct, messages/s | through bellhop | ratio | single pairs",
+        *each("@ | {E1 theirs: @, bellhop / direct} | {E1 ours: @, bellhop / direct} | {E1: @, bellhop / direct} | "
+              "{E1 range: @, bellhop / direct}", *SIZES)),
+    "each-way": table(
+        "rate, relative to direct | publish | consume",
+        "1 KiB | {P1: bellhop forwarding / direct} | {P2: bellhop / direct}",
+        "1 KiB through HAProxy | {P1: HAProxy / direct} | {P2: HAProxy / direct}",
+        *each("@ | {C6: publish @, bellhop / direct} | {C6: consume @, bellhop / direct}", *list(SIZES)[2:]),
+        "AMQP 1.0, 1 KiB | {A1: publish 1 KiB, bellhop / direct} | {A1: consume 1 KiB, bellhop / direct}",
+        "AMQP 1.0, 1 KiB through HAProxy | {A1: publish 1 KiB, HAProxy / direct} | "
+        "{A1: consume 1 KiB, HAProxy / direct}",
+        *each("AMQP 1.0, @ | {A2: publish @, bellhop / direct} | {A2: consume @, bellhop / direct}",
+              "1 MiB", "10 MiB")),
+    "cpu": table(
+        "µs per 1 KiB message | bellhop | HAProxy",
+        *each("forward a publish | {P4 ours: @} | {P4 theirs: @}", "bellhop forwarding / HAProxy"),
+        "the same, adding a slip | {P4 ours: bellhop stamping slip, id, mode / HAProxy} |",
+        "consume | {Q1 theirs: CPU time, with a retry rule / without} |",
+        *each("@ by AMQP 1.0 | {A1 ours: @ 1 KiB, CPU, bellhop / HAProxy} | "
+              "{A1 theirs: @ 1 KiB, CPU, bellhop / HAProxy}", "publish", "consume"),
+        "publish by HTTP† | {P11 ours: CPU time, HTTP / AMQP} |"),
+    "features": table(
+        "work | rate | relative to",
+        "consume with `retry`, no failures | {Q1: consume, with a retry rule / without} | no rule",
+        "hop with `track: true` | {Q3: hops of 1 KiB, with track / without} | no tracking",
+        "hop with `traces`, all sampled | {Q5: tracked hops of 1 KiB, with traces / without} | "
+        "tracking alone",
+        "hop by `advance: ack` | {Q4: hops of 1 KiB, read / direct} | a direct worker that republishes",
+        "the same | {Q4: hops of 1 KiB, read / floor} | that worker with a slip's headers",
+        *each("the same, 1 MiB, `payload: @` | {Q4: hops of 1 MiB, @ / direct} | the direct worker", "read", "none"),
+        "100 MiB through steps with `read`, `none`, `none` | {Q2: runs of 100 MiB, read, none, none / change} | "
+        "`change`",
+        *each("@ 10 MiB with `encrypt`† | {C5: @ 10 MiB, encrypted / plain} | no encryption", "publish", "consume"),
+        "publish by HTTP† | {P11: HTTP / AMQP through bellhop} | AMQP",
+        "spool, 256 in flight† | {P10: confirmed from disk, window 256 / direct} | direct",
+        "spool, one at a time | {P10: confirmed one at a time / the disk's flushes} | the disk's flushes",
+        "forward from the spool† | {P10: forwarded / direct} | direct"),
+    "buckets": table(
+        "work† | store | fetch",
+        "40 MiB: time, relative to boto3 | " + " | ".join(
+            each("{C3: time to @ 40 MiB, bellhop / boto3}", "store", "fetch")),
+        "40 MiB of JSON with `compress`: time, relative to without | " + " | ".join(
+            each("{C5: time to @ it, compressed / plain}", "store", "fetch")),
+        "the same: bytes | {C5: bytes of 40 MiB of JSON, compressed / plain} |",
+        "100 kB each: rate, relative to boto3 with 16 threads | " + " | ".join(
+            each("{C4: @ 100 kB, bellhop / boto3, 16 threads}", "store", "fetch"))),
+    "memory": table(
+        "connections | idle, MiB | peak while each publishes and consumes 4 MiB bodies†",
+        *each("@ | {memory ours: @ idle} | {memory ours: @ busy}", 1, 10, 50, 200)),
+}
+
+
+def load():
+    return json.loads(RESULTS.read_text()) if RESULTS.exists() else {"setting": {}, "parts": {}}
+
+
+def save(results):
+    """With one line for each side's values."""
+    text = re.sub(r'\[[^\[\]"]*\]', lambda found: json.dumps(json.loads(found[0])), json.dumps(results, indent=1))
+    RESULTS.write_text(text + "\n")
+
+
+def rounded(value):
+    """No more digits than the noise allows."""
+    if value >= 20:
+        return f"{float(f'{value:.3g}'):,.0f}"
+    return f"{value:.1f}" if value >= 2 else f"{value:.2f}"
+
+
+def render(results):
+    """The new text of each file, and the parts that lack a figure. A question mark stands for such a figure."""
+    missing = set()
+
+    def figure(found):
+        part, kind, what = found.groups()
+        if not what:
+            return str(results["setting"].get(part, "?"))
+        if not (sides := results["parts"].get(part, {}).get(what)):
+            missing.add(part)
+            return "?"
+        if kind == "range":
+            return f"{rounded(min(ratios(*sides)))} to {rounded(max(ratios(*sides)))}"
+        return rounded(median(sides[("ours", "theirs").index(kind)] if kind else ratios(*sides)))
+
+    def block(found):
+        text = re.sub(r"\{(\w+)(?: (\w+))?(?:: ([^}]+))?\}", figure, BLOCKS[found[1]])
+        return f"<!--{found[1]}-->\n\n{text if text.startswith('|') else textwrap.fill(text, 120)}\n\n<!--end-->"
+
+    files = {path: re.sub(r"<!--([\w-]+)-->.*?<!--end-->", block, path.read_text("utf-8"), flags=re.DOTALL)
+             for path in (ROOT / "docs/performance.md", ROOT / "README.md")}
+    rates = {title: results["parts"].get("E1", {}).get(f"{title}, bellhop / direct") for title in SIZES}
+    files[ROOT / "docs/performance.svg"] = chart(SIZES, {title: sides for title, sides in rates.items() if sides})
+    return files, sorted(missing)
+
+
+def write(results):
+    """Returns the parts that lack a figure."""
+    files, missing = render(results)
+    for path, text in files.items():
+        path.write_text(text, "utf-8")
+    return missing

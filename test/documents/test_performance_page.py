@@ -1,0 +1,37 @@
+"""The figures and the chart that `test/bench/run --page` writes. Nothing is timed here."""
+
+from xml.etree import ElementTree
+
+from bench.driver import page
+
+PAGE, CHART, README = (page.ROOT / name for name in ("docs/performance.md", "docs/performance.svg", "README.md"))
+SOME = {"setting": {"rabbitmq": "4.3.0"},
+        "parts": {"E1": {"1 MiB, bellhop / direct": [[300, 400, 900], [200, 100, 300]]}}}
+
+
+def test_the_documents_show_the_saved_results():
+    for path, text in page.render(page.load())[0].items():
+        assert path.read_text("utf-8") == text, "edit test/bench/driver/page.py, then run test/bench/run --render"
+
+
+def test_a_ratio_is_the_median_of_its_pairs():
+    files, _ = page.render(SOME)
+    assert "| 1 MiB | 200 | 400 | 3.0 | 1.50 to 4.0 |" in files[PAGE] and "RabbitMQ 4.3.0" in files[PAGE]
+    assert "3.0 times at 1 MiB" in " ".join(files[README].split())
+
+
+def test_a_missing_figure_is_marked_and_its_part_named():
+    files, missing = page.render(SOME)
+    assert "| 10 MiB | ? | ? | ? | ? |" in files[PAGE]
+    assert {"E1", "memory"} <= set(missing)
+
+
+def test_the_chart_draws_the_faster_series_higher():
+    ours, direct = ElementTree.fromstring(page.render(SOME)[0][CHART]).findall("{*}circle")
+    assert ours.get("cx") == direct.get("cx") and 0 < int(ours.get("cy")) < int(direct.get("cy"))
+
+
+def test_results_survive_saving(tmp_path, monkeypatch):
+    monkeypatch.setattr(page, "RESULTS", tmp_path / "results.json")
+    page.save(SOME)
+    assert page.load() == SOME
