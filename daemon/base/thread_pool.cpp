@@ -1,7 +1,6 @@
 // A sized pool with threads that come and go. What it promises is in the header.
 #include "daemon/base/thread_pool.h"
 
-#include <sched.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -76,14 +75,11 @@ bool ThreadPool::start_thread() {
 }
 
 void* ThreadPool::thread_main(void* pool) {
-  pthread_setname_np(pthread_self(), "claims");
   auto* const self = static_cast<ThreadPool*>(pool);
+  pthread_setname_np(pthread_self(), self->shares_.name);
   // Linux: of this thread alone. May be refused; then it is as the others are.
   if (self->shares_.niceness != 0)
     (void)setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), self->shares_.niceness);
-  // A thread inherits the policy of another pool's that starts it. One that the operator chose stays.
-  if (const sched_param none{}; sched_getscheduler(getpid()) == SCHED_OTHER)
-    (void)sched_setscheduler(0, self->shares_.is_batch ? SCHED_BATCH : SCHED_OTHER, &none);
   self->do_jobs();
   return nullptr;
 }

@@ -24,8 +24,8 @@ struct ThreadShares {
   size_t threads_max;
   size_t one_kind_max;
   size_t one_line_max;
-  int niceness = 0;       // of all of them: more gives way to everybody else's threads
-  bool is_batch = false;  // a thread that wakes up does not take the processor from one that runs
+  int niceness = 0;             // of all of them: more gives way to everybody else's threads
+  const char* name = "claims";  // in ps and top
 };
 
 class ThreadPool {

@@ -83,8 +83,6 @@ class LocalObject {
                     std::function<void(Result<Piece>)> done) = 0;
   // Before the first read, by a caller that looks at the bytes: no piece will be a mapped file's.
   virtual void never_map() {}
-  // The next pieces are likely to be pages of the page cache, which cost no memory.
-  virtual bool maps_cached_pages() const { return false; }
   // read(), for a caller that looks at the bytes. Nothing: it would have to wait for a disk or a network, so
   // call read().
   virtual std::optional<Result<Piece>> read_cached(uint64_t /*offset*/, size_t /*count*/) { return {}; }

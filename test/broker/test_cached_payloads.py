@@ -3,6 +3,7 @@
 import contextlib
 import errno
 import os
+import pathlib
 import sys
 
 import pytest
@@ -29,11 +30,10 @@ def send(side, key, payload):
 
 
 def cached_readers(daemon):
-    """Only the threads for cached payloads run as batch jobs."""
     count = 0
     for thread in os.listdir(f"/proc/{daemon.pid}/task"):
-        with contextlib.suppress(ProcessLookupError):  # it may end meanwhile
-            count += os.sched_getscheduler(int(thread)) == os.SCHED_BATCH
+        with contextlib.suppress(ProcessLookupError, FileNotFoundError):  # it may end meanwhile
+            count += pathlib.Path(f"/proc/{daemon.pid}/task/{thread}/comm").read_text() == "cached claims\n"
     return count
 
 
@@ -77,7 +77,7 @@ def test_payloads_that_wait_for_the_disk_hold_up_no_cached_one(bellhop, broker, 
         send(slow, put_object(daemon, payload), payload)
         slow.wait_count(0)
     assert_delivered(daemon, quick, quick_consumer, body_of(100 * KIB))
-    assert cached_readers(daemon) <= 4, "the threads that wait took over the policy of the one that started them"
+    assert cached_readers(daemon) <= 4
     gate.open()
     assert slow_consumer.bodies(len(payloads)) == payloads
 

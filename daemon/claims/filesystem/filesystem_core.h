@@ -30,8 +30,7 @@ struct FilesystemCore {
         wait("store '" + place.name + "'"),
         pool(threads, idle_max, [this] { buffers.drop_spares(); }),
         verifying(verifying_threads),
-        verifying_cached(for_cached(verifying_threads, verifying_threads.niceness)),
-        reading_cached(for_cached(verifying_threads, 0), idle_max, [this] { buffers.drop_spares(); }) {}
+        reading_cached(for_cached(verifying_threads), idle_max, [this] { buffers.drop_spares(); }) {}
 
   // Any thread. The place can be used: told if it was missing at the start.
   void is_there() {
@@ -51,7 +50,6 @@ struct FilesystemCore {
   Quota gathering{uint64_t{8} << 20};    // unfinished blocks of uploads, beside the sessions' budget
   ThreadPool pool;
   ThreadPool verifying;                    // large objects: work for the processors, and in nobody's way
-  ThreadPool verifying_cached;             // cached objects of up to 64 MiB
   ThreadPool reading_cached;               // small objects, while `is_cache_warm`
   std::atomic<bool> is_cache_warm{false};  // the last small object was in this host's page cache
 
@@ -59,14 +57,10 @@ struct FilesystemCore {
   static constexpr std::chrono::seconds idle_max{10};
 
   // Cached objects need no disk, so few threads are enough. One processor stays free to hand over what is
-  // verified, and the session that wakes one goes on running.
-  static ThreadShares for_cached(const ThreadShares& all, int niceness) {
+  // verified.
+  static ThreadShares for_cached(const ThreadShares& all) {
     const size_t count = std::clamp<size_t>(all.threads_max - 1, 1, 4);
-    return {.threads_max = count,
-            .one_kind_max = count,
-            .one_line_max = count,
-            .niceness = niceness,
-            .is_batch = true};
+    return {.threads_max = count, .one_kind_max = count, .one_line_max = count, .name = "cached claims"};
   }
 };
 

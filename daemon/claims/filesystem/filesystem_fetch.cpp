@@ -26,7 +26,6 @@ using Clock = std::chrono::steady_clock;
 // O_NONBLOCK: opening a fifo must not wait for its writer.
 constexpr int open_flags = O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC;
 constexpr size_t piece_bytes = 256 * 1024;
-constexpr uint64_t quick_bytes_max = 64 * 1024 * 1024;
 constexpr std::chrono::milliseconds part_max{5};
 
 //   start ─► open ─┬─ small: read whole ─────────────────────────────────┬─► done
@@ -67,8 +66,7 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
         if (request_.caller_verifies)
           return request_.answer(
               {std::make_shared<FileObject>(core_, std::move(file_), request_.key, before_), {}});
-        if (is_quick()) verifying_ = &core_->verifying_cached;
-        return run_on(*verifying_, Work::verify);
+        return run_on(core_->verifying, Work::verify);
       }
       if (!failure && is_name_cached && request_.is_wanted()) {
         const bool is_cached = read_cached();
@@ -79,8 +77,8 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
     }
     if (!failure) failure = verify_part();
     const bool has_more = !failure && offset_ < size_bytes_;
-    if (has_more && verifying_->go_on(request_.executor.get(), Work::verify,
-                                      [self = shared_from_this()] { self->run(); }))
+    if (has_more && core_->verifying.go_on(request_.executor.get(), Work::verify,
+                                           [self = shared_from_this()] { self->run(); }))
       return;
     // Without a thread for the rest it is done here.
     while (!failure && offset_ < size_bytes_) failure = verify_part();
@@ -215,10 +213,6 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
     return {kind, fmt::format("claim {}: store '{}': {}", request_.key, core_->place.name, why)};
   }
 
-  bool is_quick() const {
-    return size_bytes_ <= quick_bytes_max && is_local(file_->get()) &&
-           seems_cached(file_->get(), 0, static_cast<size_t>(size_bytes_));
-  }
   std::string path() const { return core_->place.path + "/" + request_.key; }
   bool is_said_to_be_small() const {
     return request_.expected.size_bytes && *request_.expected.size_bytes <= in_memory_bytes_max;
@@ -230,7 +224,6 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
 
   const std::shared_ptr<FilesystemCore> core_;
   FetchRequest request_;
-  ThreadPool* verifying_ = &core_->verifying;
   bool may_wait_ = true;  // false on `reading_cached`
 
   std::shared_ptr<FileDescriptor> file_;

@@ -13,9 +13,7 @@ namespace bellhop {
 
 namespace {
 
-// Mapped at a time. Pages that have to be read in count as bellhop's memory.
-constexpr size_t cached_pieces_mapped = 4;
-constexpr size_t uncached_bytes_mapped = 2 * 1024 * 1024;
+constexpr size_t pieces_mapped = 4;  // at a time
 
 Result<Piece> copy_piece(int fd, uint64_t offset, size_t count) {
   Buffer into(count);
@@ -89,11 +87,10 @@ void FileObject::read(uint64_t offset, size_t count, std::shared_ptr<Executor> e
     ahead_offset_ = offset;
     done(take_ahead(count));
   };
-  auto mapped_bytes =
-      static_cast<size_t>(std::min<uint64_t>(cached_pieces_mapped * count, size_bytes() - offset));
+  const auto mapped_bytes =
+      static_cast<size_t>(std::min<uint64_t>(pieces_mapped * count, size_bytes() - offset));
   is_cached_ =
       is_cached_ && may_map_ && mapped_bytes != 0 && seems_cached(file_->get(), offset, mapped_bytes);
-  if (!is_cached_) mapped_bytes = std::clamp(uncached_bytes_mapped, count, mapped_bytes);
   auto read_piece = [offset, count, mapped_bytes, is_last, may_map = may_map_, is_cached = is_cached_,
                      file = file_, verified = verified_]() -> Result<Piece> {
     if (is_last) return read_last_piece(file->get(), offset, count, verified);

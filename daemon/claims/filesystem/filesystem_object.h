@@ -30,7 +30,6 @@ class FileObject : public LocalObject {
   void read(uint64_t offset, size_t count, std::shared_ptr<Executor> executor,
             std::function<void(Result<Piece>)> done) override;
   void never_map() override { may_map_ = false; }
-  bool maps_cached_pages() const override { return may_map_ && is_cached_; }
   std::optional<Result<Piece>> read_cached(uint64_t offset, size_t count) override;
 
  private:

@@ -173,7 +173,6 @@ FilesystemStore::FilesystemStore(StorePlace place, proto::KeyRule keys, std::opt
 FilesystemStore::~FilesystemStore() {
   core_->reading_cached.stop();
   core_->verifying.stop();
-  core_->verifying_cached.stop();
   core_->pool.stop();
 }
 

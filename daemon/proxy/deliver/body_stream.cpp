@@ -14,8 +14,6 @@ namespace {
 constexpr size_t read_bytes = 512 * 1024;
 constexpr size_t widening_bytes_min = 32 * 1024;
 constexpr size_t outbox_bytes_max = 1024 * 1024;
-// Lent pages cost no memory, so pieces and outbox are this many times as large for them.
-constexpr size_t lending_factor = 4;
 constexpr uint64_t last_frame_bytes_max = 128 * 1024;
 
 uint64_t last_frame_bytes(uint64_t size_bytes, uint64_t frame_payload_bytes) {
@@ -102,17 +100,14 @@ void BodyStream::pump() {
     return;
   }
   LocalObject& object = *stream_->delivery->object;
-  const size_t factor =
-      stream_->offset < stream_->lent_bytes && object.maps_cached_pages() ? lending_factor : 1;
-  if (state_.client_gone || client_outbox_.pending() > factor * outbox_bytes_max) return;
+  if (state_.client_gone || !has_room()) return;
   // Whole frames, but for the last. That one is read when the socket has taken all before it, since an object
   // may change until then (LocalObject::read).
   const uint64_t frame_payload_bytes = state_.frame_bytes_max - proto::frame_overhead_bytes;
   const uint64_t last_bytes = last_frame_bytes(size, frame_payload_bytes);
   const uint64_t piece_bytes =
-      state_.is_translated
-          ? read_bytes
-          : std::max<uint64_t>(factor * read_bytes / frame_payload_bytes, 1) * frame_payload_bytes;
+      state_.is_translated ? read_bytes
+                           : std::max<uint64_t>(read_bytes / frame_payload_bytes, 1) * frame_payload_bytes;
   const uint64_t left = size - stream_->offset;
   stream_->is_at_last = left <= last_bytes;
   if (stream_->is_at_last && !client_outbox_.empty()) return;
