@@ -93,6 +93,7 @@ struct FetchResult {
   FetchFailure failure;
   std::string xxh128 = {};          // of the object, as it was read
   std::string payload_xxh128 = {};  // of a compressed or encrypted object, if the FetchWatch wants it
+  bool was_cached = false;          // a small object came from this host's page cache
 };
 
 // Who waits for a fetch. A store counts up with each piece that it has read, so that a slow store can be told

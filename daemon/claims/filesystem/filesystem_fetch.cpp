@@ -84,6 +84,7 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
     while (!failure && offset_ < size_bytes_) failure = verify_part();
     FetchResult result;
     result.xxh128 = hash_.hex();
+    result.was_cached = !may_wait_;
     if (!failure) failure = verify_end(result.xxh128);
     if (failure) {
       result.failure = std::move(*failure);

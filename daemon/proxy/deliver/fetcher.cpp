@@ -219,7 +219,7 @@ void Fetcher::note_found(const Delivery& delivery, Claim found) {
 void Fetcher::fetched(const std::shared_ptr<Delivery>& delivery, FetchResult result) {
   if (channels_.of(*delivery) == nullptr || !delivery->is(Delivery::State::fetching)) return;
   last_piece_at_ms_ = host_.now_ms();
-  read_ahead_.on_fetched(delivery->quiet_since_ms, last_piece_at_ms_);
+  read_ahead_.on_fetched(delivery->quiet_since_ms, last_piece_at_ms_, result.was_cached);
   if (result.object != nullptr) {
     const std::string& store = delivery->store->name();
     state_.shared.store_places.note_restored(*delivery->store, delivery->key);

@@ -11,8 +11,9 @@ namespace bellhop {
 
 class ReadAhead {
  public:
-  void on_fetched(uint64_t began_ms, uint64_t now_ms) {
-    const uint64_t took_ms = now_ms - began_ms;
+  // A cached payload is quick even if it took long: it waited for those ahead of it.
+  void on_fetched(uint64_t began_ms, uint64_t now_ms, bool was_cached = false) {
+    const uint64_t took_ms = was_cached ? 0 : now_ms - began_ms;
     if (took_ms <= quick_ms) quick_until_ms_ = now_ms + remembered_ms;
     if (took_ms >= slow_ms) slow_until_ms_ = now_ms + remembered_ms;
   }

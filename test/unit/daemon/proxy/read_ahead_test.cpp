@@ -15,6 +15,10 @@ TEST_CASE("4 MiB ahead are enough only while fetches are quick", "[session]") {
   CHECK(ahead.is_enough(four_mib, 1000));
   CHECK_FALSE(ahead.is_enough(four_mib - 1, 1000));
 
+  SECTION("a cached payload that waited for others is quick") {
+    ahead.on_fetched(1070, 1100, true);
+    CHECK(ahead.is_enough(four_mib, 1100));
+  }
   SECTION("a store that has fallen silent gets all transfers") {
     CHECK_FALSE(ahead.is_enough(four_mib, 1100));
   }
