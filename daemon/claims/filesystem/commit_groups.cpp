@@ -11,7 +11,7 @@ namespace {
 // The disk works on one group while the other's files are linked or closed. More would only be smaller.
 constexpr size_t committing_max = 2;
 constexpr size_t second_group_files_min = 12;
-constexpr uint64_t grouped_bytes_max = 512 * 1024;
+constexpr uint64_t grouped_bytes_max = 1024 * 1024;
 constexpr uint64_t group_bytes_max = 8 * 1024 * 1024;  // the longest that a file waits for others
 constexpr size_t group_files_max = fsyncs_at_once_max - 1;
 }  // namespace
