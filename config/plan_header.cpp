@@ -11,6 +11,7 @@ namespace bellhop::config {
 namespace {
 
 constexpr size_t plan_bytes_max = 16384;
+constexpr std::string_view reply_entry = ",=reply";
 
 // Whether the entries put the step on that queue. An undo step advances as its step does.
 bool is_planned(std::span<const std::string> entries, const std::string& pipeline, std::string_view step,
@@ -39,7 +40,14 @@ void put_plan_header(Buffer& fields, const Pipeline& pipeline) {
     if (pipeline.existing_queues.contains(step))
       text += "=" + proto::percent_encoded(pipeline.queue_of(step));
   }
-  if (text.size() != name_bytes && text.size() <= plan_bytes_max) proto::put_field(fields, plan_header, text);
+  if (text.size() + reply_entry.size() > plan_bytes_max) text.resize(name_bytes);
+  if (pipeline.answers) text += reply_entry;
+  if (text.size() != name_bytes) proto::put_field(fields, plan_header, text);
+}
+
+bool plans_reply(Bytes header_fields) {
+  const auto field = proto::find_field(header_fields, plan_header);
+  return field && proto::field_string(*field).value_or("").ends_with(reply_entry);
 }
 
 Result<std::optional<UnknownStep>> unknown_step_of(Bytes header_fields, std::string_view queue,
@@ -59,8 +67,8 @@ Result<std::optional<UnknownStep>> unknown_step_of(Bytes header_fields, std::str
       !is_planned(std::span(entries).subspan(1), name.value(), step, queue) ||
       proto::itinerary_text(header_fields))
     return std::optional<UnknownStep>{};
-  return std::optional(
-      UnknownStep{"step '" + std::string(step) + "' of pipeline '" + name.value() + "'", !slip->next()});
+  return std::optional(UnknownStep{"step '" + std::string(step) + "' of pipeline '" + name.value() + "'",
+                                   !slip->next() && !text.ends_with(reply_entry)});
 }
 
 }  // namespace bellhop::config

@@ -2,6 +2,7 @@
 // (docs/wire-format.md, "Plan"). Pure.
 //
 //     invoices,check,scan=legacy.scans       the pipeline, then steps; all percent-encoded
+//     invoices,check,=reply                  it was started under `result: reply`
 #pragma once
 
 #include <optional>
@@ -15,12 +16,14 @@ namespace bellhop::config {
 
 inline constexpr std::string_view plan_header = "x-bellhop-plan";
 
-// Appends the field for a new slip, unless all workers of the pipeline make their own hops.
+// Appends the field for a new slip, unless it would have only the pipeline's name.
 void put_plan_header(Buffer& fields, const Pipeline& pipeline);
+// Whether the run was started under `result: reply`.
+bool plans_reply(Bytes header_fields);
 
 struct UnknownStep {
-  std::string name;  // step 's' of pipeline 'p'
-  bool is_last = false;
+  std::string name;      // step 's' of pipeline 'p'
+  bool is_last = false;  // neither a step nor a reply follows
 };
 // Of a delivery from `queue`. Nothing: the header does not name that queue for the current step, or the
 // configuration has the step. An error: the header is damaged.

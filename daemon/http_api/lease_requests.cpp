@@ -96,6 +96,7 @@ void LeaseRequests::next(Call& call, Leases::Lease& lease, std::string pipeline,
   const Bytes input_fields = input.value().header_fields();
   auto reach =
       limits.reach.check_result(request.value().header_fields(), input_fields, lease.message().queue());
+  if (reach) reach = limits.reach.check_same_caller(request.value(), input.value());
   if (const auto result = proto::decode_content_header(header); reach && result)
     reach = limits.reach.check_pipeline(pipeline, result.value().header_fields(), input_fields,
                                         lease.message().queue(), lease.message().exchange());

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "config/plan_header.h"
 #include "config/topic.h"
 #include "config/yaml_string.h"
 #include "daemon/pipeline/caller.h"
@@ -52,8 +53,8 @@ std::string_view copy_header(Bytes fields) {
 
 // Which of the two a later reader takes depends on the broker.
 Result<void> check_no_slip_twice(Bytes fields) {
-  for (const std::string_view name :
-       {proto::itinerary_header, proto::slip_route_header, proto::slip_position_header}) {
+  for (const std::string_view name : {proto::itinerary_header, proto::slip_route_header,
+                                      proto::slip_position_header, config::plan_header}) {
     size_t count = 0;
     proto::TableCursor cursor(fields);
     while (const auto field = cursor.next()) {
@@ -108,6 +109,7 @@ Result<void> Reach::check_caller(std::string_view exchange, std::string_view rou
   const auto caller = caller_at(header.text(proto::reply_to));
   if (!caller || allows(caller->exchange)) return {};
   const Bytes fields = header.header_fields();
+  if (config::plans_reply(fields)) return forbidden("Amqp-Reply-To", caller->exchange);
   const bool by_name = exchange == route_exchange;
   const config::Plan* const plan =
       by_name ? routing_.by_name(routing_key) : &routing_.find(exchange, routing_key, fields);
@@ -124,6 +126,19 @@ Result<void> Reach::check_caller(std::string_view exchange, std::string_view rou
       return forbidden("Amqp-Reply-To", caller->exchange);
   }
   return {};
+}
+
+Result<void> Reach::check_same_caller(const proto::ContentHeader& request,
+                                      const proto::ContentHeader& input) const {
+  if (!config::plans_reply(input.header_fields())) {
+    if (!config::plans_reply(request.header_fields())) return {};
+    return Error{"header " + std::string(config::plan_header) +
+                 " asks for a reply that the run's start did not: leave the header out"};
+  }
+  const auto caller = caller_at(request.text(proto::reply_to));
+  if (!caller || allows(caller->exchange) || request.text(proto::reply_to) == input.text(proto::reply_to))
+    return {};
+  return forbidden("Amqp-Reply-To", caller->exchange);
 }
 
 Result<void> Reach::check_carried(Bytes fields, const config::Plan& plan, const proto::Stop& usual,

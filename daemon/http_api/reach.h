@@ -30,6 +30,9 @@ class Reach {
   // Of its reply_to, to which a pipeline with `result: reply` would publish.
   Result<void> check_caller(std::string_view exchange, std::string_view routing_key,
                             const proto::ContentHeader& header) const;
+  // Of a step's result, which a later sidecar may send to its reply_to, whatever this one's file says.
+  Result<void> check_same_caller(const proto::ContentHeader& request,
+                                 const proto::ContentHeader& input) const;
   // Of a step's result. `fields`: the request's own. It may also lead wherever its input from `queue` does.
   Result<void> check_result(Bytes fields, Bytes input_fields, std::string_view queue) const;
   // Of the pipeline that a result names by ?pipeline. `fields`: the result's whole table. A step's name does

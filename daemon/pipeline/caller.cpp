@@ -1,10 +1,12 @@
 #include "daemon/pipeline/caller.h"
 
+#include "config/plan_header.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/pipeline/sent_time.h"
+#include "daemon/pipeline/stamp.h"
 #include "daemon/pipeline/undo.h"
 #include "proto/amqp10/address.h"
 #include "proto/amqp10/carried_fields.h"
@@ -31,6 +33,10 @@ std::optional<Destination> caller_at(std::string_view reply_to) {
 
 bool is_direct(const Destination& caller) {
   return caller.exchange.empty() && caller.routing_key.starts_with("amq.rabbitmq.reply-to.");
+}
+
+bool is_call(Bytes header_fields) {
+  return config::plans_reply(header_fields) || !carries_slip(header_fields);
 }
 
 bool is_run_header(std::string_view name) {

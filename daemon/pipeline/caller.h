@@ -15,6 +15,10 @@ std::optional<Destination> caller_at(std::string_view reply_to);
 // By direct reply-to.
 bool is_direct(const Destination& caller);
 
+// Whether the message's reply_to may be answered. A sidecar that wrote its slip without `result: reply` has
+// not checked an HTTP client's.
+bool is_call(Bytes header_fields);
+
 // The headers of a run, which its caller does not get.
 bool is_run_header(std::string_view name);
 

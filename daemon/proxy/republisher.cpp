@@ -80,7 +80,9 @@ void Republisher::notify_caller(const ChannelTag& input, Bytes header_payload, s
   const FoundInput found = channels_.find_input(input);
   const auto header = proto::decode_content_header(header_payload);
   const auto caller = header ? caller_at(header.value().text(proto::reply_to)) : std::nullopt;
-  if (found.input == nullptr || !found.input->plan->answers || !caller || !is_available()) return then();
+  if (found.input == nullptr || !found.input->plan->answers || !caller ||
+      !is_call(header.value().header_fields()) || !is_available())
+    return then();
   Message notice{*caller, {}, {}};
   notice.is_copy = notice.is_for_caller = true;
   const uint16_t id = private_channel_->id();
@@ -178,13 +180,13 @@ void Republisher::redirect(Transaction& transaction, PrivateChannel::Item& item)
   item.routing_key = to.routing_key;
 }
 
-// For a message that its caller's queue has not taken. False: a result is refused for its size, or for a
-// permission that the operator can grant, so its input stays.
+// For a message that its caller's queue has not taken. False: a result is refused through no fault of its
+// address, so its input stays.
 bool Republisher::drops_reply(Transaction& transaction, const PrivateChannel::Outcome& answer) {
   const Destination& to = transaction.message->to;
-  if (answer.kind == Outcome::Kind::refused && !transaction.message->is_copy &&
-      (to.exchange.empty() || answer.code == proto::reply::precondition_failed))
-    return false;
+  const bool is_bad_address = !to.exchange.empty() && (answer.code == proto::reply::not_found ||
+                                                       answer.code == proto::reply::access_refused);
+  if (answer.kind == Outcome::Kind::refused && !transaction.message->is_copy && !is_bad_address) return false;
   const bool is_returned = answer.kind == Outcome::Kind::returned;
   // Before 4.2, RabbitMQ returns a direct reply even if it delivers it.
   if (!is_returned || !is_direct(to) || state_.broker_version >= std::pair(4, 2)) {

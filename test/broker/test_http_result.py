@@ -112,15 +112,23 @@ def test_an_http_clients_own_slip_reaches_no_forbidden_queue(answering, site):
 
 
 @pytest.mark.parametrize("advance", ["reply", "publish"])
-@pytest.mark.parametrize("step", ["a", "b"])
-def test_an_http_workers_reply_to_reaches_no_forbidden_queue(answering, site, advance, step):
+def test_an_http_workers_reply_to_reaches_no_forbidden_queue(answering, site, advance):
     line, forbidden = answering({}, {}, advance=advance), site.queue()
     line.start()
-    if step == "b":
-        line.serve("a")
-    status = settle(line, step, "next", b"result", {"Amqp-Reply-To": forbidden})
-    assert status in (204, 403)
-    if (step, status) == ("a", 204):
-        line.serve("b")
-    line.assert_silent(line.caller())
+    line.daemon.reconfigure(pipelines=line.without_result())
+    assert settle(line, "a", "next", b"result", {"Amqp-Reply-To": forbidden}) == 403
+
+
+@ADVANCES
+def test_a_start_at_a_sidecar_without_result_reaches_no_forbidden_queue(answering, site, advance):
+    line, forbidden = answering({}, advance=advance), site.queue()
+    door = Door(line.sidecar(pipelines=line.without_result()).socket)
+    marked = {"Amqp-Headers": json.dumps({"x-bellhop-plan": f"{line.name},=reply"})}
+    assert door.post("/v1/routes/orders", b"order", {"Amqp-Reply-To": forbidden, **marked}).status == 403
+    for _ in range(3):
+        assert door.post("/v1/routes/orders", b"order", {"Amqp-Reply-To": forbidden}).status == 204
+    assert settle(line, "a", "next", b"", marked) == 403
+    line.reject("a")
+    line.serve("a")
+    line.daemon.wait_log("the sidecar that started the run lacks result: reply")
     assert site.count(forbidden) == 0

@@ -51,7 +51,7 @@ constexpr const char* work_footer =
     "until http.lease_max is killed, and has failed.\n"
     "\n"
     "To set headers for later steps and undos, the command writes lines such as 'payment-id: 42' to the\n"
-    "file that BELLHOP_HEADERS_FILE names, up to 4 KiB.\n"
+    "file that BELLHOP_HEADERS_FILE names, up to 4 KiB. The line 'bellhop-end: true' finishes the run.\n"
     "\n"
     "If the step has `payload: read` or `payload: none`, the input goes on as it is and standard output is\n"
     "printed. With `none`, standard input is empty and BELLHOP_PAYLOAD_SIZE has the payload's size.\n"

@@ -2,6 +2,7 @@
 
 #include <tuple>
 
+#include "config/plan_header.h"
 #include "daemon/base/epoch.h"
 #include "daemon/pipeline/caller.h"
 #include "daemon/pipeline/fill_in.h"
@@ -12,6 +13,7 @@
 #include "daemon/pipeline/reply.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/stamp.h"
+#include "daemon/pipeline/undo.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
 #include "daemon/proxy/hop_input.h"
@@ -116,6 +118,23 @@ struct Hops::Request {
     if (parse_ticket(header.text(proto::reply_to)))
       return has_original ? taken->header() : proto::ContentHeader{};
     if (has_original && worked_on.input != nullptr && worked_on.input->plan->answers) return taken->header();
+    return {};
+  }
+  // Of a run that ends here. Both this sidecar and the one that started it must have `result: reply`.
+  std::optional<Destination> caller(const NextStop& next, const MessageEvents& events) const {
+    const proto::ContentHeader address = other_address().value_or(header);
+    const std::string_view reply_to = address.text(proto::reply_to);
+    if (reply_to.empty() || next.was_finished || is_undo(next.fields)) return {};
+    auto found =
+        caller_of(next, worked_on.input != nullptr ? worked_on.input->plan.get() : nullptr, reply_to);
+    if (found.has_value() ==
+        (config::plans_reply(next.fields) || config::plans_reply(address.header_fields())))
+      return found;
+    MessageFacts facts = read_facts(channel.id, job.header(), next.fields);
+    facts.address = {"", std::string(reply_to)};
+    events.report(event::CallerMissed{found ? "the sidecar that started the run lacks result: reply"
+                                            : "this sidecar lacks result: reply"},
+                  facts);
     return {};
   }
 };
@@ -263,9 +282,7 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
   }
   hop.mandatory = request.publish.mandatory;
   if (next.is_finished) {
-    const Input* const input = request.worked_on.input;
-    auto caller = caller_of(next, input != nullptr ? input->plan.get() : nullptr,
-                            request.other_address().value_or(request.header).text(proto::reply_to));
+    auto caller = request.caller(next, state_.events);
     if (!caller || (taken != nullptr && taken->is_last)) return {};
     next.to = std::move(*caller);
   }

@@ -302,7 +302,10 @@ void Retries::on_answer(Sending& sending, Channel* channel, const Republisher::O
                          sending.input);
     topology_.doubt(lane.queue);
     end(sending);
-    return pass_on(sending.entry, FailureOutcome::rejected);
+    const Entry& entry = sending.entry;
+    return republisher_.notify_caller({entry.batch->channel, entry.batch->generation, entry.tag},
+                                      sending.attempt.header, sending.disposal.reason,
+                                      [this, entry] { pass_on(entry, FailureOutcome::rejected); });
   }
   const bool is_missing = outcome.kind == Kind::returned || outcome.code == proto::reply::not_found;
   if (is_missing && is_of_this_round) {
