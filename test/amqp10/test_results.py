@@ -120,7 +120,7 @@ def test_the_caller_hears_of_a_failure(answering, site, begin, workers, undo):
 def test_an_answer_that_nobody_takes_holds_nothing_up(answering, site, begin, advance, workers):
     line, answers = answering({}, advance=advance), site.queue()
     session, full = begin(line.daemon), site.queue(word="full", **{"x-max-length": 0, "x-overflow": "reject-publish"})
-    for address in at("gone"), at(full), "/exchanges/gone/key", "/queues/%", None, at(answers):
+    for address in at("gone"), at(full), "/exchanges/gone/key", "/nowhere", None, at(answers):
         send(session, START, message(b"order", reply_to=address))
         serve(line, session, "a") if workers == "1.0" else line.serve("a")
     assert take(session, answers).body.startswith(b"order")

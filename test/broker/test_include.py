@@ -215,7 +215,7 @@ def test_the_hash_follows_the_rules_and_not_their_spelling(sidecar):
 
     daemon = sidecar(SHARED)
     different = [line(), line(steps=["b", "a"]), line(retry=["1m"]), line(retry=["2m"]), line(advance="ack"),
-                 line(payload="read"), line(dead_letter=False), line(envelope="acemq"),
+                 line(payload="read"), line(dead_letter=False), line(envelope="acemq"), line(result="reply"),
                  line(retry=["1m"], timeout="5s"), line(retry=["1m"], on_crash="requeue"),
                  *(line(steps=[{"name": "a", **keys}, "b"])
                    for keys in ({"undo": True}, {"retired": True}, {"queue": "old"}))]

@@ -72,7 +72,7 @@ def test_a_server_may_copy_its_headers_and_acknowledge_at_any_time(answering, ac
         line.worker.ack(delivery.delivery_tag)
     line.channel.expect("basic.ack")
     answer = caller.answer()
-    assert answer.body == LARGE and slips.ROUTE not in answer.headers
+    assert answer.body == LARGE and slips.ROUTE not in (answer.headers or {})
     line.assert_silent(caller)
     line.assert_settled()
 
@@ -180,6 +180,24 @@ def test_a_worker_gets_a_plain_confirm_for_a_dropped_answer(answering, site, adv
         line.channel.expect("basic.ack")
 
 
+@ADVANCES
+def test_answers_that_nobody_takes_cost_no_other_in_their_batch(answering, site, advance):
+    line = answering({}, advance=advance)
+    caller, full = line.caller(), site.queue(**{"x-max-length": 0, "x-overflow": "reject-publish"})
+    for number, nowhere in enumerate(["gone", "/exchanges/gone/key", full] * 3):
+        line.start(LARGE, reply_to=nowhere, message_id="same")
+        caller.call(LARGE, str(number), message_id="same")
+    for delivery in [line.take("a", line.worker) for _ in range(18)]:
+        line.finish("a", delivery, line.worker)
+    waiting = set("012345678")
+    while waiting:
+        answer = caller.channel.deliver()
+        assert answer.body.startswith(LARGE)
+        waiting.discard(answer.properties["correlation_id"])
+    line.wait_dropped(9)
+    line.assert_settled()
+
+
 def test_a_pipeline_answers_a_step_of_another_one_through_its_worker(answering, site):
     """The worker of the outer step copies its input's headers onto its call."""
     line = answering({})
@@ -207,7 +225,7 @@ def test_by_default_neither_result_nor_failure_is_sent(answering, site):
     assert site.count(answers) == 0
 
 
-@ADVANCES
+@pytest.mark.parametrize("advance", ["ack", "reply"])
 @WAYS
 def test_a_sidecar_without_result_may_serve_an_earlier_step(answering, site, advance, way):
     line = answering({}, {}, advance=advance)
@@ -216,6 +234,40 @@ def test_a_sidecar_without_result_may_serve_an_earlier_step(answering, site, adv
     line.serve("a", channel=site.channel(line.sidecar(pipelines=line.without_result()).socket))
     line.serve("b")
     assert caller.answer().body.startswith(b"order")
+
+
+@ADVANCES
+def test_a_last_sidecar_without_result_reports_the_dropped_answer(answering, site, advance):
+    line = answering({}, advance=advance)
+    line.caller().call()
+    line.daemon.reconfigure(pipelines=line.without_result())
+    line.serve("a")
+    line.daemon.wait_log("this sidecar lacks result: reply")
+    line.wait_dropped(1)
+
+
+def test_a_sidecar_that_lacks_the_last_step_holds_the_call(answering, site):
+    line = answering({}, advance="ack")
+    caller, behind = line.caller(), line.sidecar(pipelines={}, routes=[])
+    caller.call()
+    worker = site.worker(behind, line.queue("a"))
+    behind.wait_log("delivery held")
+    behind.reconfigure(pipelines=line.config["pipelines"])
+    worker.ack(worker.deliver().delivery_tag)
+    assert caller.answer().body == b"order"
+
+
+@ADVANCES
+def test_a_call_without_a_slip_starts_at_its_step(answering, site, advance):
+    line = answering({}, {}, advance=advance)
+    caller = line.caller()
+    for steps in "ab", "b":
+        site.put(line.queue(steps[0]), b"order", b"order", reply_to=caller.reply_to, correlation_id="c1",
+                 headers={"tenant": "acme"})
+        line.serve(*steps)
+        assert caller.answer().body.startswith(b"order")
+        line.reject(steps[0])
+        assert caller.answer().headers[FAILED_STEP] == steps[0]
 
 
 @ADVANCES
@@ -248,10 +300,11 @@ def test_doctor_asks_for_the_default_exchange(answering, narrow):
 
 def test_an_answer_that_the_worker_may_not_send_is_not_lost(answering, narrow, site):
     line = answering({}, advance="ack")
-    caller, worker = line.caller(), site.channel(line.daemon.socket, **narrow)
+    daemon = line.sidecar(broker=narrow)
+    caller, worker = line.caller(), site.channel(daemon.socket)
     caller.call()
     line.serve("a", channel=worker)
-    line.daemon.wait_log("amq.default")
+    daemon.wait_log("amq.default")
     worker.client.abort()
     line.serve("a")
     assert caller.answer().body == b"order"

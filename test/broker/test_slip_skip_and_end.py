@@ -74,7 +74,7 @@ def test_only_true_ends_a_run_and_that_result_is_the_answer(answering, advance):
         caller.call(LARGE)
         line.serve(*steps, headers={END: value})
         answer = caller.answer()
-        assert answer.body == LARGE + b" " + " ".join(steps).encode() and END not in answer.headers
+        assert answer.body == LARGE + b" " + " ".join(steps).encode() and END not in (answer.headers or {})
     line.assert_settled()
 
 

@@ -68,15 +68,18 @@ class Service(Tracked):
         channel = channel or self.worker
         for stop in stops:
             delivery = self.take(stop, channel)
-            step, _, undo = stop.partition(".")
-            result = delivery.body if undo else delivery.body + b" " + step.encode()
-            if self.steps[step]["advance"] == "publish":
-                slips.hop(channel, delivery, result, **properties)
-                continue
-            if self.steps[step]["advance"] == "reply" and not undo:
-                reply(channel, delivery, result, **properties)
-            channel.ack(delivery.delivery_tag)
+            self.finish(stop, delivery, channel, **properties)
         return delivery
+
+    def finish(self, stop, delivery, channel, **properties):
+        step, _, undo = stop.partition(".")
+        result = delivery.body if undo else delivery.body + b" " + step.encode()
+        if self.steps[step]["advance"] == "publish":
+            slips.hop(channel, delivery, result, **properties)
+            return
+        if self.steps[step]["advance"] == "reply" and not undo:
+            reply(channel, delivery, result, **properties)
+        channel.ack(delivery.delivery_tag)
 
     def reject(self, stop, channel=None):
         delivery = self.take(stop, channel or self.worker)
