@@ -35,7 +35,8 @@ void ClaimRenewal::start() {
 }
 
 uint64_t ClaimRenewal::silent_ms(uint64_t now_ms) {
-  const uint64_t progress = stores_.size() + next_store_ + (copy_ != nullptr ? 1 + copy_->progress() : 0);
+  const uint64_t progress =
+      stores_.size() + next_store_ + alive_->pieces + (copy_ != nullptr ? 1 + copy_->progress() : 0);
   if (std::exchange(progress_, progress) != progress) progress_at_ms_ = now_ms;
   return now_ms - progress_at_ms_;
 }
@@ -72,12 +73,38 @@ void ClaimRenewal::on_stat(const ObjectLook& look) {
   places_.note_restored(*store, key_);
   if (!proto::marks_of(key_).any()) known_.expected.size_bytes = look.size_bytes;
   if (known_.written_at_ms == 0) known_.written_at_ms = look.written_at_s.value_or(0) * 1000;
+  if (payload != nullptr) return fetch();
   // An object of unknown age counts as old.
   if (how(store->name()) == SendOn::as_it_is) return send_on(store);
   known_.written_at_ms = epoch_ms();
   if (target_ == nullptr) target_ = store;
   copy_ = store->copy(key_, {look.size_bytes, known_.expected.xxh128}, *target_, executor_,
                       [this](CopyResult result) { on_copied(std::move(result)); });
+}
+
+void ClaimRenewal::fetch() {
+  const auto fetched = [this, alive = std::weak_ptr(alive_)](FetchResult result) {
+    if (alive.expired()) return;
+    if (result.object == nullptr) return end({}, std::move(result.failure));
+    object_ = std::move(result.object);
+    object_->never_map();
+    payload->reserve(payload->size() + object_->size_bytes());
+    read(0);
+  };
+  stores_[next_store_]->fetch(key_, known_.expected, alive_, executor_, fetched);
+}
+
+void ClaimRenewal::read(uint64_t offset) {
+  constexpr uint64_t piece_bytes_max = uint64_t{1} << 20;
+  const uint64_t count = std::min(piece_bytes_max, object_->size_bytes() - offset);
+  if (count == 0) return send_on(stores_[next_store_]);
+  object_->read(offset, count, executor_, [this, offset, alive = std::weak_ptr(alive_)](Result<Piece> piece) {
+    if (alive.expired()) return;
+    if (!piece) return end({}, {FetchFailure::Kind::unavailable, piece.error()});
+    alive_->pieces++;
+    put(*payload, piece.value().bytes);
+    read(offset + piece.value().bytes.size());
+  });
 }
 
 void ClaimRenewal::on_copied(CopyResult result) {

@@ -29,7 +29,9 @@ class ClaimRenewal {
   ClaimRenewal(std::shared_ptr<const Snapshot> snapshot, StorePlaces& places, std::string key,
                ClaimHeaders known, std::shared_ptr<ClaimStore> target, std::shared_ptr<Executor> executor,
                uint64_t now_ms, Done done);
-  bool needs_store() const { return known_.store.empty() || how(known_.store) != SendOn::as_it_is; }
+  bool needs_store() const {
+    return payload != nullptr || known_.store.empty() || how(known_.store) != SendOn::as_it_is;
+  }
   // Calls `done` once, at once if no store is needed, and never after this is destroyed. `done` may destroy
   // it.
   void start();
@@ -39,10 +41,14 @@ class ClaimRenewal {
   void give_up();
 
   bool is_stalled = false;  // its store has been silent for so long that other hops may overtake
+  // Set before start(), and outlives this: the payload is appended here, and the object is never copied.
+  Buffer* payload = nullptr;
 
  private:
   void ask();
   void on_stat(const ObjectLook& look);
+  void fetch();
+  void read(uint64_t offset);
   void on_copied(CopyResult result);
   void try_next_store(FetchFailure failure);
   void send_on(const std::shared_ptr<ClaimStore>& store);
@@ -61,8 +67,9 @@ class ClaimRenewal {
   size_t next_store_ = 0;
   FetchFailure failure_{FetchFailure::Kind::missing, {}};  // the most telling so far
   std::unique_ptr<Copy> copy_;
+  std::shared_ptr<LocalObject> object_;
   uint64_t progress_ = 0, progress_at_ms_;
-  const std::shared_ptr<int> alive_ = std::make_shared<int>(0);  // for a late stat
+  const std::shared_ptr<FetchWatch> alive_ = std::make_shared<FetchWatch>();  // for a late answer
 };
 
 }  // namespace bellhop

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "daemon/base/quota.h"
 #include "daemon/claims/payload_hash.h"
 #include "daemon/proxy/copies.h"
 
@@ -31,6 +32,8 @@ struct HopInput {
   uint64_t body_bytes = 0;
   std::optional<PayloadHash> hash;  // of a body that must be the input again
   bool is_whole = false, is_loading = false;
+  Buffer fetched;                         // the input's claim as an inline frame, for a direct reply
+  QuotaShare reserved;                    // for that
   std::shared_ptr<ClaimRenewal> renewal;  // while it runs or waits
   bool is_pending() const { return is_loading || renewal != nullptr; }
 

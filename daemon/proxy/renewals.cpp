@@ -13,11 +13,12 @@ constexpr uint64_t silence_check_ms = 250;
 
 void Renewals::begin(std::shared_ptr<ClaimRenewal>& owner, std::shared_ptr<const Snapshot> snapshot,
                      std::string key, ClaimHeaders known, std::shared_ptr<ClaimStore> target,
-                     ClaimRenewal::Done done) {
+                     ClaimRenewal::Done done, Buffer* payload) {
   const auto renewal = std::make_shared<ClaimRenewal>(std::move(snapshot), state_.shared.store_places,
                                                       std::move(key), std::move(known), std::move(target),
                                                       executor_, host_.now_ms(), std::move(done));
   owner = renewal;
+  renewal->payload = payload;
   if (!renewal->needs_store()) return renewal->start();
   waiting_.emplace_back(renewal);
 }

@@ -18,7 +18,8 @@ class Renewals {
 
   // Puts the renewal into `owner`, which `done` must reset. `done` is called at once if no store is needed.
   void begin(std::shared_ptr<ClaimRenewal>& owner, std::shared_ptr<const Snapshot> snapshot, std::string key,
-             ClaimHeaders known, std::shared_ptr<ClaimStore> target, ClaimRenewal::Done done);
+             ClaimHeaders known, std::shared_ptr<ClaimStore> target, ClaimRenewal::Done done,
+             Buffer* payload = nullptr);
   // Starts those that waited for others to end, and gives up those whose store hangs. Once a turn.
   // True: it did either.
   bool pump();

@@ -7,6 +7,7 @@ import pytest
 from support import rabbitmq, slips
 from support.calls import DIRECT, FAILED_STEP
 from support.claims import CLAIM, body_of
+from support.fleet import directory
 from support.plain_steps import reply
 from support.retries import REASON, nack, publish
 from support.runs import path_of, run_of
@@ -134,13 +135,28 @@ def test_a_direct_answer_is_stored_only_with_claim_check_replies(answering, site
     site.put(gateway, b"", reply_to=DIRECT)
     line.start(LARGE, reply_to=line.channel.get_wait(gateway).properties["reply_to"])
     line.serve("a")
-    assert site.direct.deliver().body.startswith(CLAIM if replies or advance == "ack" else LARGE)  # the input's claim
+    assert site.direct.deliver().body.startswith(CLAIM if replies else LARGE)
 
 
-def test_a_direct_answer_above_the_brokers_limit_fails_the_step(answering):
+def test_a_direct_answer_is_unpacked_from_its_inputs_claim(answering, tmp_path):
+    line = answering({"payload": "none"}, advance="ack", config={
+        "stores": {"claims": {**directory(tmp_path / "claims"), "compress": "zstd"}},
+        "limits": {"inflight_bytes": "8MiB"}})
+    caller = line.caller("direct")
+    for body in bytes(3_000_000), CLAIM + LARGE:
+        caller.call(body)
+        line.serve("a")
+        assert caller.answer().body == body
+    caller.call(bytes(9 << 20))
+    line.serve("a")
+    assert "claim_check.replies" in caller.answer().headers[REASON]
+
+
+@pytest.mark.parametrize("advance", ["ack", "reply"])
+def test_a_direct_answer_above_the_brokers_limit_fails_the_step(answering, advance):
     if rabbitmq.version() < (4, 0):
         pytest.skip("RabbitMQ 3 takes 128 MiB")
-    line = answering({})
+    line = answering({}, advance=advance)
     caller = line.caller("direct")
     caller.call(body_of(17 << 20))
     line.serve("a")

@@ -393,6 +393,8 @@ def test_9ca5491_serves_an_earlier_step_of_a_call_that_skips_one(program_with_ad
     for way in "queue", "direct":
         caller = line.caller(way)
         caller.call(LARGE)
-        line.serve("a", channel=site.channel(old.socket))
+        worker = site.channel(old.socket)
+        delivery = line.take("a", worker)
+        line.finish("a", delivery, worker, reply_to=delivery.properties["reply_to"], correlation_id="c1")
         line.serve("c")
         assert caller.answer().body == LARGE + (b"" if advance == "ack" else b" a c")

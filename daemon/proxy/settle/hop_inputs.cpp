@@ -128,6 +128,8 @@ std::shared_ptr<HopInput> HopInputs::of_own_hop(const Input& delivery, Original 
   input->snapshot = state_.snapshot;
   input->found = delivery.found;
   input->is_last = delivery.run != nullptr && delivery.run->is_last && !delivery.run->has_caller;
+  input->is_direct = delivery.run != nullptr && delivery.run->is_last && delivery.run->has_direct_caller;
+  if (input->is_direct) input->routing_key = delivery.plan->pipeline;
   input->sends_input = sends_input;
   input->is_whole = true;
   keep(*input, std::move(original));
@@ -184,19 +186,37 @@ void HopInputs::prepare(HopInput& input) {
 
 void HopInputs::renew(HopInput& input, std::string key, ClaimHeaders known) {
   input.is_amqp10_claim = known.has_amqp10_type;
+  const config::RoutingTable& routing = *input.snapshot->routing;
+  const bool fetches =
+      input.is_direct &&
+      !routing.find(next_exchange, input.routing_key, input.header().header_fields()).claim_check.replies;
+  if (fetches) {
+    Quota& quota = *state_.shared.hop_bodies;
+    const uint64_t size_bytes = known.expected.size_bytes.value_or(0);
+    input.reserved = QuotaShare(quota, size_bytes);
+    if (!input.reserved)
+      return refuse_hop(
+          input,
+          size_bytes > quota.bytes_max() ? proto::reply::precondition_failed : proto::reply::internal_error,
+          "the direct reply does not fit limits.inflight_bytes: set claim_check.replies");
+    put(input.fetched, proto::claim_inline_prefix);
+  }
   // The input owns its renewal, which calls nothing once it is destroyed.
-  renewals_.begin(input.renewal, input.snapshot, std::move(key), std::move(known), nullptr,
-                  [&input](StoredClaim stored, FetchFailure failure) {
-                    input.renewal.reset();
-                    if (stored.claim()) {
-                      input.stored = std::move(stored);
-                    } else if (failure.kind == FetchFailure::Kind::unavailable) {
-                      refuse_hop(input, proto::reply::internal_error,
-                                 "INTERNAL_ERROR - the input's claim cannot be sent on: " + failure.reason);
-                    } else {
-                      input.lost = std::move(failure);
-                    }
-                  });
+  const auto done = [&input, fetches](StoredClaim stored, FetchFailure failure) {
+    input.renewal.reset();
+    if (stored.claim() && fetches) {
+      input.original->body = std::move(input.fetched);
+    } else if (stored.claim()) {
+      input.stored = std::move(stored);
+    } else if (failure.kind == FetchFailure::Kind::unavailable) {
+      refuse_hop(input, proto::reply::internal_error,
+                 "INTERNAL_ERROR - the input's claim cannot be sent on: " + failure.reason);
+    } else {
+      input.lost = std::move(failure);
+    }
+  };
+  renewals_.begin(input.renewal, input.snapshot, std::move(key), std::move(known), nullptr, done,
+                  fetches ? &input.fetched : nullptr);
 }
 
 }  // namespace bellhop

@@ -464,6 +464,10 @@ bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request&
   }
   Bytes sent_body =
       claim || frame_it ? Bytes(body) : Bytes(sent_on != nullptr ? sent_on->original->body : hop.body);
+  // The caller of a direct reply may have no bellhop to remove its input's inline frame.
+  if (sent_on != nullptr && is_result && is_direct(message.to) &&
+      proto::framing_of(inline_payload_of(sent_body)) == proto::Framing::raw)
+    sent_body = inline_payload_of(sent_body);
   edits.body_bytes = sent_body.size();
   edits.append = fields;
   edits.keep = is_result ? keep_in_result : keep_in_hop;
