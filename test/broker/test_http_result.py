@@ -19,7 +19,10 @@ def settle(line, step, action, *args):
     """Receives a message of the step, and returns the status of the action."""
     door = Door(line.daemon.socket)
     lease = door.post(f"/v1/queues/{line.queue(step)}/receive?wait=25s").headers["bellhop-lease"]
-    return door.post(f"/v1/leases/{lease}/{action}", *args).status
+    status = door.post(f"/v1/leases/{lease}/{action}", *args).status
+    if status == 403:  # an open lease would hold up the shutdown
+        door.post(f"/v1/leases/{lease}/reject")
+    return status
 
 
 def work(line, step, script):
@@ -125,10 +128,9 @@ def test_a_start_at_a_sidecar_without_result_reaches_no_forbidden_queue(answerin
     door = Door(line.sidecar(pipelines=line.without_result()).socket)
     marked = {"Amqp-Headers": json.dumps({"x-bellhop-plan": f"{line.name},=reply"})}
     assert door.post("/v1/routes/orders", b"order", {"Amqp-Reply-To": forbidden, **marked}).status == 403
-    for _ in range(3):
+    for _ in range(2):
         assert door.post("/v1/routes/orders", b"order", {"Amqp-Reply-To": forbidden}).status == 204
     assert settle(line, "a", "next", b"", marked) == 403
-    line.reject("a")
     line.serve("a")
     line.daemon.wait_log("the sidecar that started the run lacks result: reply")
     assert site.count(forbidden) == 0

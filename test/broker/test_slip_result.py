@@ -253,11 +253,11 @@ def test_a_sidecar_without_result_may_serve_an_earlier_step(answering, site, adv
 
 
 @ADVANCES
-def test_a_last_sidecar_without_result_reports_the_dropped_answer(answering, site, advance):
+def test_a_last_sidecar_without_result_reports_the_dropped_answer(answering, advance):
     line = answering({}, advance=advance)
-    line.caller().call()
+    line.start(reply_to="answers")
     line.daemon.reconfigure(pipelines=line.without_result())
-    line.serve("a")
+    line.serve("a", reply_to="answers")
     line.daemon.wait_log("this sidecar lacks result: reply")
     line.wait_dropped(1)
 

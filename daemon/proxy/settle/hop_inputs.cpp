@@ -157,6 +157,7 @@ void HopInputs::keep(HopInput& input, Original original) {
   if (!input.sends_input) Buffer().swap(input.original->body);
   input.memory = MemoryLease(memory_, input.is_whole ? MemoryUse::publish : MemoryUse::arriving_hop,
                              input.original->attempt.header.size() + input.original->body.size());
+  if (input.borrows_slip && input.plan->answers) input.reply_to = input.header().text(proto::reply_to);
   if (input.borrows_slip) find_end(input, input.header().header_fields());
   if (input.is_whole) prepare(input);
 }
