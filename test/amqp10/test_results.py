@@ -1,5 +1,6 @@
 """`result: reply` and `bellhop-end` where the caller, the workers or both speak AMQP 1.0."""
 
+import concurrent.futures
 import pathlib
 import subprocess
 import urllib.parse
@@ -138,3 +139,14 @@ def test_a_worker_ends_the_run(answering, begin, advance):
     assert caller.answer().body == b"order a"
     line.wait_written(2)
     assert [run["state"] for run in line.runs().values()] == ["finished"]
+
+
+def test_a_direct_answer_after_an_ack_step_keeps_its_value_body(answering, site):
+    if rabbitmq.version() < (4, 2):
+        pytest.skip("needs the dynamic sources of RabbitMQ 4.2")
+    line = answering({}, advance="ack")
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        answer = pool.submit(subprocess.check_output, [*PROTON, line.daemon.tcp, site.vhost, "call", "direct"],
+                             input=LARGE, timeout=TIMEOUT_S * rabbitmq.TIME_FACTOR)
+        line.serve("a")
+    assert answer.result() == LARGE
