@@ -118,15 +118,17 @@ def test_a_crash_that_costs_no_attempt_is_not_reported(answering, site):
     assert caller.answer().body == b"order a"
 
 
-def test_the_caller_hears_of_a_park(answering, site, tmp_path):
-    line = answering({})
+@pytest.mark.parametrize("undeliverable, kept", [("park", "a.parked"), ("reject", "a.dlq")])
+def test_the_caller_hears_of_a_damaged_payload(answering, site, tmp_path, undeliverable, kept):
+    line = answering({}, declare=True, config={"consume": {"undeliverable": undeliverable}})
+    line.daemon.wait_log("pipelines declared", timeout=120)
     caller = line.caller()
     caller.call(LARGE)
     [payload] = (tmp_path / "claims").glob("[!.]*")
     payload.write_bytes(b"damaged")
     site.worker(line.daemon, line.queue("a"))
     assert failure(caller, "a")
-    site.wait_count(line.queue("a.parked"), 1)
+    site.wait_count(line.queue(kept), 1)
 
 
 def test_a_services_other_callers_get_only_its_own_replies(answering, site):

@@ -21,7 +21,16 @@ std::optional<std::string_view> routing_key_to_keep(const Delivery& delivery) {
   return {};
 }
 
+const Buffer& original_header_of(const Delivery& delivery) {
+  return delivery.header_without_ticket.empty() ? delivery.header : delivery.header_without_ticket;
+}
+
 }  // namespace
+
+void Parker::notify_caller(const Delivery& delivery, std::function<void()> then) {
+  republisher_.notify_caller({delivery.channel, delivery.generation, delivery.tag},
+                             original_header_of(delivery), delivery.reason, std::move(then));
+}
 
 Result<Republisher::Message> Parker::message_for(const Delivery& delivery) {
   if (!republisher_.is_available()) {
@@ -34,8 +43,7 @@ Result<Republisher::Message> Parker::message_for(const Delivery& delivery) {
     refused_until_ms_.erase(refused);
   }
   Buffer frames;
-  const Buffer& header =
-      delivery.header_without_ticket.empty() ? delivery.header : delivery.header_without_ticket;
+  const Buffer& header = original_header_of(delivery);
   if (!put_park(frames, state_.private_channel_id, queue, header, delivery.body.size(), delivery.reason,
                 state_.broker_user, state_.broker_frame_bytes_max, routing_key_to_keep(delivery))) {
     return Error{"its headers do not fit the broker's frame_max (" +

@@ -25,6 +25,8 @@ class Parker {
   // `release_get` is called, perhaps at once, if a broker alarm holds up such a park: the get is not to wait.
   void park(Channel& channel, const Delivery& delivery, bool holds_get, Done done,
             std::function<void()> release_get);
+  // Republisher::notify_caller, for a delivery that is rejected instead.
+  void notify_caller(const Delivery& delivery, std::function<void()> then);
 
   bool is_parking() const { return parks_ != 0; }
   // Of a no_ack delivery: the broker has forgotten it, and would not requeue it.

@@ -55,7 +55,11 @@ void Undeliverable::take(const std::shared_ptr<Delivery>& delivery) {
       of_stream == Delivery::OfStream::no) {
     if (const Input* const input = channel->inputs.find(delivery->tag))
       report_reject(state_, *input, delivery->reason);
-    proxy_acks_.reject(*channel, delivery->tag, false);
+    parker_.notify_caller(*delivery, [this, delivery] {
+      Channel* const alive = channels_.of(*delivery);
+      if (alive != nullptr && alive->tags.owner(delivery->tag) == TagWindow::Owner::bellhop)
+        proxy_acks_.reject(*alive, delivery->tag, false);
+    });
     return finish(*channel, *delivery);
   }
   park(delivery);
