@@ -106,8 +106,9 @@ def test_fields_too_large_to_carry_close_no_consumer(course, sent):
 
 
 @pytest.mark.parametrize("verb", ["ack", "retry", "reject"])
-def test_properties_that_fit_no_0_9_1_frame_make_a_dead_letter(course, verb):
-    line = course("ack", declare=True)
+@pytest.mark.parametrize("declare", [True, False])
+def test_properties_that_fit_no_0_9_1_frame_make_a_dead_letter(course, verb, declare):
+    line = course("ack", declare=declare)
     line.start(letter(V1, application={"notes": "n" * 140_000}))
     line.move(f"0-9-1 {verb}")
     assert line.differences(V1, line.clients.look(V1, f"{line.queues[0]}.dlq")) == {}

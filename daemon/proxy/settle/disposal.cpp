@@ -128,11 +128,6 @@ Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input
       is_written = put_dead_letter(frames, on, attempt, disposal.reason);
     }
   }
-  if (!is_written && rejects == RejectsGo::to_dlq && failure.resend == nullptr) {
-    disposal.outcome = FailureOutcome::rejected;
-    disposal.reason = "its headers do not fit the broker's frame_max";
-    return disposal;
-  }
   if (!is_written) {
     return Error{"its headers are malformed, or do not fit the broker's frame_max (" +
                  std::to_string(on.frame_bytes_max) + " bytes)"};

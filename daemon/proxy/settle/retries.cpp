@@ -5,6 +5,7 @@
 
 #include "daemon/base/backoff.h"
 #include "daemon/broker/reply_texts.h"
+#include "daemon/log/log_line.h"
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
@@ -23,6 +24,12 @@ constexpr uint64_t queue_start_ms = 2000, queue_start_pause_ms = 50;
 std::string place_of(const Destination& to) {
   return to.exchange.empty() || to.exchange == dead_letters_exchange ? "queue '" + to.routing_key + "'"
                                                                      : "exchange '" + to.exchange + "'";
+}
+
+// AMQP 1.0 allows larger properties than a 0-9-1 frame. Only the broker can move such a run whole.
+bool may_fit_no_copy(const SessionState& state, const Input& input) {
+  return state.carries_headers() && !input.plan->step.empty() &&
+         input.copy.size_bytes > state.broker_frame_bytes_max / 4 * 3;
 }
 
 }  // namespace
@@ -181,10 +188,7 @@ bool Retries::prepare(const Input& input, const Failure& failure) {
   const config::QueuePlan& plan = *input.plan;
   if (failure.verdict == Verdict::park || failure.verdict == Verdict::resend) return true;
   topology_.on_failure(plan.queue);
-  // Its headers may be too large for any copy, and then only the broker can move it.
-  if (plan.is_declared_with_dead_letters && input.copy.size_bytes > state_.broker_frame_bytes_max / 2 &&
-      !topology_.prepare_rejects(plan))
-    return false;
+  if (may_fit_no_copy(state_, input) && !topology_.prepare_rejects(plan)) return false;
   if (failure.verdict == Verdict::retry) {
     if (!topology_.prepare_return(plan, input.consumer == 0)) return false;
     if (!topology_.has_retries(plan)) return true;
@@ -226,7 +230,17 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
   auto disposal = dispose(frames, state_, sending->input, original.value(), entry.batch->failure,
                           exchanges_.missing(), rejects_of(*sending->input.plan));
   sending->attempt = std::move(original.value().attempt);
-  if (!disposal) return set_aside(*sending, disposal.error());
+  if (!disposal) {
+    const config::QueuePlan& plan = *sending->input.plan;
+    if (!may_fit_no_copy(state_, sending->input) || entry.batch->failure.resend != nullptr ||
+        (rejects_of(plan) != RejectsGo::to_dlq && !topology_.has_dead_letter_exchange(plan.queue)))
+      return set_aside(*sending, disposal.error());
+    Disposal rejection;
+    rejection.reason = disposal.error();
+    log_warn("message rejected to its queue's dead-letter exchange",
+             state_.who().add({"queue", plan.queue}).add({"reason", rejection.reason}));
+    disposal = std::move(rejection);
+  }
   if (entry.batch->failure.verdict == Verdict::reject)
     advise_own_retries(sending->input, disposal.value().outcome);
   if (disposal.value().outcome == FailureOutcome::rejected) {

@@ -238,7 +238,7 @@ bool RetryTopology::prepare_rejects(const config::QueuePlan& plan) {
   if (known.questions != 0) return false;
   if (!known.rejects_checked_at_ms || host_.now_ms() >= *known.rejects_checked_at_ms + binding_age_ms) {
     known.rejects_checked_at_ms = host_.now_ms();
-    if (plan.is_existing_queue) {
+    if (!plan.is_declared_with_dead_letters) {
       ask_dead_letter_exchange(entry, ArgumentProbe::of_queue_type(queue));
     } else {
       ask_dead_letters(entry, ArgumentProbe(step_queue_declaration(queue)));
