@@ -51,6 +51,18 @@ struct EditedHead : Head {
 
 // --- annotations and application properties ---
 
+// JMS fails unless these are bytes, and pika and rhea widen the numbers that they copy.
+constexpr std::string_view jms_bytes[] = {"x-opt-jms-msg-type", "x-opt-jms-dest", "x-opt-jms-reply-to"};
+
+void restore_jms_bytes(EditedHead& message) {
+  constexpr uint8_t byte_code = 0x51;
+  for (const std::string_view name : jms_bytes) {
+    const Value value = find_in_map(message.annotations, name);
+    if ((value.as_signed() || value.as_unsigned()) && value.bits <= INT8_MAX)
+      put_value(message.edit(true, name), {byte_code, value.bits, {}});
+  }
+}
+
 // The broker and bellhop write these, and read them in both protocols.
 bool is_own_annotation(std::string_view name) {
   return name.starts_with("x-bellhop-") || name == deaths_header || name == type_annotation ||
@@ -80,7 +92,7 @@ void carry_entries(EditedHead& message, EditedHead& carried, bool is_annotation,
     const Damage damage = damage_of(value);
     const bool is_lost = is_lost_entry(is_annotation, name, value),
                moves = !is_annotation && name.starts_with("x-");
-    if (damage == Damage::none && !is_lost && !moves) continue;
+    if (damage == Damage::none && !is_lost && !moves && std::ranges::count(jms_bytes, name) == 0) continue;
     if (moves) stand_ins.erase(std::string(name));
     Value kept = value;
     if (value.as_text() && !is_lost) kept.content = as_bytes(value.text().substr(0, carried_text_bytes));
@@ -275,6 +287,7 @@ void restore_sections(Sections& sections) {
   if (!part.empty() && (!splitter.finish() || !carried.read(splitter.sections()))) return;
   restore_entries(message, carried);
   restore_type(message, carried);
+  restore_jms_bytes(message);
   for (size_t field = 0; field <= Properties::reply_to_group_id; ++field) {
     if (damage_of_property(field, carried.properties[field]) != Damage::none)
       restore_property(message, field, carried.properties[field]);

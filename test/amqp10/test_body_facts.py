@@ -4,7 +4,8 @@ import pytest
 
 from common import LARGE, send, take
 from journeys import RESULTS, Course
-from letters import V0, V1, letter
+from letters import V0, V1, fields_of, letter
+from support.amqp import Typed
 from support.amqp10 import Raw, message, section
 from support.runs import Tracked
 from workers import HTTP, WORK
@@ -46,6 +47,13 @@ def test_a_text_message_that_is_published_unchanged_stays_one(site, bellhop):
     line = Course(site, bellhop, "publish")
     for body in (TEXT_BODY, section("amqp-value", LARGE.hex())):
         assert line.travel(letter(V1, body, annotations=jms(TEXT)), ["0-9-1 forward"]) == {}
+
+
+def test_a_jms_type_that_a_worker_widened_is_a_byte_again(site, bellhop):
+    line = Course(site, bellhop, "publish")
+    line.start(letter(V1, annotations=jms(BYTES)))
+    line.worker(V0).forward(headers={JMS_TYPE: Typed("I", BYTES)})
+    assert fields_of(take(line.clients.session, line.queues[1]))[f"annotation:{JMS_TYPE}"] == ("byte", BYTES)
 
 
 def test_the_type_does_not_survive_in_copied_annotations(site, bellhop):
