@@ -9,6 +9,7 @@
 #include "daemon/pipeline/copied_slip.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/proxy/channel/publish_state.h"
+#include "proto/amqp10/carried_fields.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
 
@@ -66,6 +67,18 @@ Result<void> check_no_slip_twice(Bytes fields) {
   return {};
 }
 
+// A delivery restores reply_to from these, so in a call they must be its input's.
+Result<void> check_carried_fields(Bytes fields, Bytes input_fields) {
+  const auto own = proto::find_field(input_fields, proto::amqp10::carried_header);
+  for (proto::TableCursor cursor(fields); const auto field = cursor.next();) {
+    if (field->name == proto::amqp10::carried_header &&
+        (!own || proto::field_string(*own) != proto::field_string(*field)))
+      return Error{"header " + std::string(field->name) +
+                   " could redirect the pipeline's reply: leave it out"};
+  }
+  return {};
+}
+
 }  // namespace
 
 bool may_name(const std::vector<std::string>& patterns, std::string_view name) {
@@ -106,23 +119,19 @@ Result<void> Reach::check_publish(std::string_view exchange, std::string_view ro
 
 Result<void> Reach::check_caller(std::string_view exchange, std::string_view routing_key,
                                  const proto::ContentHeader& header) const {
+  const Bytes fields = header.header_fields();
+  if (auto checked = check_carried_fields(fields, {}); !checked && config::plans_reply(fields))
+    return checked;
   const auto caller = caller_at(header.text(proto::reply_to));
   if (!caller || allows(caller->exchange)) return {};
-  const Bytes fields = header.header_fields();
   if (config::plans_reply(fields)) return forbidden("Amqp-Reply-To", caller->exchange);
   const bool by_name = exchange == route_exchange;
   const config::Plan* const plan =
       by_name ? routing_.by_name(routing_key) : &routing_.find(exchange, routing_key, fields);
   if (plan == nullptr) return {};
-  const std::string to_exchange =
-      (by_name ? plan->named_exchange : plan->to_exchange).value_or(std::string(exchange));
-  const std::string to_key =
-      (by_name ? plan->named_routing_key : plan->to_routing_key).value_or(std::string(routing_key));
-  const config::Pipeline* const named =
-      to_exchange.empty() ? routing_.step_of_queue(to_key).pipeline : routing_.pipeline(to_exchange);
   for (const config::Pipeline& each : config_.pipelines) {
-    // A slip of the client's own may lead into any pipeline.
-    if (each.answers && (&each == plan->pipeline || &each == named || carries_slip(fields)))
+    // A binding, or a slip of the client's own, may lead into any pipeline.
+    if (each.answers && (&each == plan->pipeline || plan->pipeline == nullptr || carries_slip(fields)))
       return forbidden("Amqp-Reply-To", caller->exchange);
   }
   return {};
@@ -135,6 +144,8 @@ Result<void> Reach::check_same_caller(const proto::ContentHeader& request,
     return Error{"header " + std::string(config::plan_header) +
                  " asks for a reply that the run's start did not: leave the header out"};
   }
+  if (auto checked = check_carried_fields(request.header_fields(), input.header_fields()); !checked)
+    return checked;
   const auto caller = caller_at(request.text(proto::reply_to));
   if (!caller || allows(caller->exchange) || request.text(proto::reply_to) == input.text(proto::reply_to))
     return {};

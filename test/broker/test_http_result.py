@@ -134,3 +134,18 @@ def test_a_start_at_a_sidecar_without_result_reaches_no_forbidden_queue(answerin
     line.serve("a")
     line.daemon.wait_log("the sidecar that started the run lacks result: reply")
     assert site.count(forbidden) == 0
+
+
+def test_a_binding_reaches_no_forbidden_queue(answering, site):
+    line = answering({})
+    line.daemon.reconfigure(http={"publish": ["amq.direct"]})
+    site.direct.call("queue.bind", queue=line.queue("a"), exchange="amq.direct", routing_key=line.name)
+    door, target = Door(line.daemon.socket), f"/v1/exchanges/amq.direct/{line.name}"
+    assert door.post(target, b"order", {"Amqp-Reply-To": site.queue()}).status == 403
+    assert door.post(target, b"order").status == 204
+
+
+def test_an_http_worker_cannot_carry_a_reply_address(answering):
+    line = answering({}, {}, advance="publish")
+    line.start()
+    assert settle(line, "a", "next", b"", {"Amqp-Headers": json.dumps({"x-bellhop-fields": "%02%00%01a,"})}) == 403
