@@ -223,7 +223,8 @@ Stamped Stamper::write(Buffer& out, uint16_t channel, const StampInput& input, s
     proto::put_envelope(fields_, header,
                         {stamped.message_id, input.publish.routing_key, epoch_ms(), input.origin});
   }
-  if (facts.has_copied) edits.keep = keep_in_publish;
+  // A worker that advances its own slip passes the carried fields on.
+  if (facts.has_copied) edits.keep = facts.has_slip ? keep_foreign : keep_in_publish;
   if (facts.has_stale_run && is_start && !facts.has_slip) edits.keep = keep_in_start;
   edits.append = fields_;
   if (input.claim != nullptr) {

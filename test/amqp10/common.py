@@ -71,7 +71,7 @@ def assert_same_properties(delivery, sent):
     assert typed(delivery.annotations) == typed(sent.annotations)
 
 
-def chosen_seed():
-    seed = os.environ.get("BELLHOP_TEST_SEED") or str(time.time_ns())
+def chosen_seed(default=None):
+    seed = os.environ.get("BELLHOP_TEST_SEED") or default or str(time.time_ns())
     print("BELLHOP_TEST_SEED =", seed)
     return seed

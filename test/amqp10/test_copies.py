@@ -8,6 +8,7 @@ import pytest
 
 from journeys import Course
 from letters import V0, V1, letter
+from support import slips
 from support.amqp10 import Symbol, message
 from support.retries import LONG, wait_queue
 from workers import HTTP, NEXT
@@ -84,6 +85,16 @@ def test_a_change_by_a_0_9_1_worker_wins_over_the_original(course):
                       application={"state": Symbol("new"), "kept": Symbol("k")}))
     line.worker(V0).forward(reply_to=None, correlation_id="c2", headers={"state": "paid"})
     line.expected = letter(V1, subject="s", correlation_id="c2", application={"state": "paid", "kept": Symbol("k")})
+    assert line.finish() == {}
+
+
+def test_a_worker_that_advances_its_own_slip_loses_nothing(course):
+    line = course("publish")
+    line.start(letter(V1, subject="s"))
+    worker = line.worker(V0)
+    headers = {**worker.input.headers, slips.POSITION: 1}
+    letter(V0, headers=headers).send(line.clients, "", line.queues[1])
+    worker.ack()
     assert line.finish() == {}
 
 

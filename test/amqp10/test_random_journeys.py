@@ -14,7 +14,7 @@ JOURNEYS = 200 if FULL_SIZE else 12
 
 @pytest.mark.parametrize("first", [*STEPS, "plain queue"])
 def test_a_message_arrives_as_it_would_directly(site, bellhop, first):
-    seed = chosen_seed()
+    seed = chosen_seed(None if FULL_SIZE else "1")
     chance = random.Random(f"{seed} {first}")
     steps = [first, *chance.choices(list(STEPS), k=chance.randrange(3))] if first in STEPS else []
     declare = bool(steps) and chance.random() < 0.5
