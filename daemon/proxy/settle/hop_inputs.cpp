@@ -193,7 +193,7 @@ void HopInputs::renew(HopInput& input, std::string key, ClaimHeaders known) {
       !routing.find(next_exchange, input.routing_key, input.header().header_fields()).claim_check.replies;
   if (fetches) {
     Quota& quota = *state_.shared.hop_bodies;
-    const uint64_t size_bytes = known.expected.size_bytes.value_or(0);
+    const uint64_t size_bytes = known.expected.size_bytes.value_or(INT64_MAX);
     input.reserved = QuotaShare(quota, size_bytes);
     if (!input.reserved)
       return refuse_hop(
