@@ -35,3 +35,8 @@ def test_results_survive_saving(tmp_path, monkeypatch):
     monkeypatch.setattr(page, "RESULTS", tmp_path / "results.json")
     page.save(SOME)
     assert page.load() == SOME
+
+
+def test_the_saved_results_are_those_of_a_whole_run():
+    results = page.load()
+    assert not page.render(results)[1] and results["setting"]["pairs"] >= 5
