@@ -29,6 +29,7 @@ std::map<std::string, OptionCase> option_cases() {
       {"to.exchange", {moved}},
       {"to.routing_key", {"to: { routing_key: other }"}},
       {"slip.pipeline", {"slip: { pipeline: p }"}},
+      {"slip.skip", {"slip: { pipeline: p, skip: [ a ] }", "slip: { pipeline: p }"}},
       {"slip.itinerary.exchange", {stop + " } ] }"}},
       {"slip.itinerary.routing_key", {stop + "2 } ] }", stop + " } ] }"}},
       {"slip.itinerary.name", {stop + ", name: n } ] }", stop + " } ] }"}},
