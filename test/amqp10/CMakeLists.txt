@@ -29,8 +29,8 @@ bellhop_python_tests(long BELLHOP_TEST_FULL_SIZE=1 BELLHOP_TEST_RABBITMQ_ROOT=${
   VARIANT amqp10 ONLY faults)
 set(own_broker_4_3 BELLHOP_TEST_AMQP= BELLHOP_TEST_RABBITMQ_ROOT=${PROJECT_SOURCE_DIR}/build/rabbitmq-4.3)
 bellhop_python_tests(long BELLHOP_TEST_FULL_SIZE=1 ${own_broker_4_3} VARIANT amqp10 ONLY random_journeys)
-bellhop_python_tests(upgrade ${own_broker_4_3} VARIANT amqp10 ONLY old_in_the_middle)
-set_tests_properties(upgrade/amqp10/old_in_the_middle PROPERTIES TIMEOUT 3600 DEPENDS upgrade/old_sidecar)
+bellhop_python_tests(upgrade ${own_broker_4_3} ONLY old_in_the_middle)
+set_tests_properties(upgrade/old_in_the_middle PROPERTIES TIMEOUT 3600 DEPENDS upgrade/old_sidecar)
 # The main paths, for plain test/run. Where the host's broker is too old, they start a RabbitMQ 4.0 of their own.
 file(GLOB host_broker_4 /usr/lib/rabbitmq/lib/rabbitmq_server-4.*)
 if(NOT host_broker_4)
