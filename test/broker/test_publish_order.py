@@ -77,8 +77,8 @@ def test_an_ack_never_overtakes_the_result_it_stands_for(bellhop, broker, name, 
 
 def test_uploads_of_one_channel_run_in_parallel_and_are_released_in_order(held_up, gate):
     queue, direct, daemon, up = held_up()
-    gate.close(from_bytes=1 * MIB)
-    up.channel.publish("", queue, pattern(1 * MIB))
+    gate.close(from_bytes=2 * MIB)  # too large to share a flush with the others
+    up.channel.publish("", queue, pattern(2 * MIB))
     for i in range(8):
         up.channel.publish("", queue, pattern(70 * KIB, i))
     wait_until(lambda: len(daemon.objects()) == 9 and open_payloads(daemon, 70 * KIB) == 1,
@@ -86,7 +86,7 @@ def test_uploads_of_one_channel_run_in_parallel_and_are_released_in_order(held_u
     assert count(direct, queue) == 0
     gate.open()
     up.channel.confirms(9)
-    assert daemon.object(key_of(direct.get_wait(queue))) == pattern(1 * MIB)
+    assert daemon.object(key_of(direct.get_wait(queue))) == pattern(2 * MIB)
     for i in range(8):
         assert daemon.object(key_of(direct.get_wait(queue))) == pattern(70 * KIB, i)
 
