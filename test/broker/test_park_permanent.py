@@ -7,7 +7,7 @@ import pytest
 
 from support import amqp
 from support.claims import CLAIM, MISSING, Consumer, Side, body_of, claim, put_object
-from support.rabbitmq import wait_until
+from support.rabbitmq import version, wait_until
 
 
 @pytest.mark.parametrize("key", [b"", b"../../etc/passwd", b"/etc/passwd", b".hidden", b"a" * 200, b"nested/key", b"line\n", b"nul\0",
@@ -38,6 +38,7 @@ def test_a_missing_object_is_parked_with_its_bytes_properties_and_headers(bellho
     assert parked.body == claim(MISSING)
     reason = parked.headers.pop("x-acemq-error")
     assert MISSING in reason and "retention" in reason
+    assert parked.headers.pop("x-bellhop-fields", None) == ("%00%04%02cl" if version() >= (4, 0) else None)
     assert parked.headers == {"a": 5, "bellhop-claim-key": MISSING, "bellhop-claim-size": 9}
     expected = dict(content_type="a/b", content_encoding="gzip", priority=3, correlation_id="c", reply_to="r", message_id="m",
                     timestamp=1700000000, type="t", app_id="app", cluster_id="cl", delivery_mode=2)

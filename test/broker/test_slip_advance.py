@@ -3,12 +3,13 @@
 import datetime
 import json
 import re
+from urllib.parse import quote
 
 import pytest
 
 from support import amqp, slips
 from support.amqp import Typed, encode_table
-from support.rabbitmq import as_kept
+from support.rabbitmq import as_kept, version
 
 RUN = "0f8fad5b-d9cb-469f-a165-70867728950e"
 
@@ -34,6 +35,8 @@ def test_a_declared_route_moves_on_by_one_and_the_rest_stays_as_it_was(channel, 
     after = [("nested", {"a": [1, "x", None], "d": 1.5}), ("when", Typed("T", 1757434689))]
     advance(channel, before + list(slips.declared(line.steps, 0, RUN).items()) + after)
     here = broker.channel().get_wait(line.queue("reserve"))
+    if version() >= (4, 0):  # AMQP 1.0 would lose the table
+        after.append(("x-bellhop-fields", quote(b"\x20\0" + encode_table(after[:1]), safe="")))
     assert here.headers_raw == as_kept(encode_table(before + after + list(slips.declared(line.steps, 1, RUN).items())))
     assert (here.exchange, here.routing_key, here.body) == (line.name, "reserve", b"result")
 
@@ -92,6 +95,7 @@ def test_copies_and_a_foreign_user_are_kept_as_headers_only(channel, broker, lin
     spread = slips.short_lived(above, name("spread"))
     advance(channel, {"CC": [spread], "BCC": [spread, "x"], **slips.declared(line.steps, 0, RUN)}, user_id="somebody")
     here = above.get_wait(line.queue("reserve"))
+    assert ("bellhop-cc" in here.headers.pop("x-bellhop-fields", "")) == (version() >= (4, 0))
     assert here.headers == {slips.ROUTE: "validate,reserve,dispatch", slips.POSITION: 1, slips.RUN: RUN, "bellhop-cc": [spread],
                             "bellhop-bcc": [spread, "x"], "bellhop-user-id": "somebody"}
     assert "user_id" not in here.properties and above.get(spread) is None
