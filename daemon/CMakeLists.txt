@@ -8,8 +8,14 @@ if(CMAKE_UNITY_BUILD)  # file by file, the build shows a missing include
     <list> <map> <memory> <mutex> <optional> <ostream> <random> <set> <span> <string> <thread> <unordered_map> <variant> <vector>
     <fmt/format.h> <nlohmann/json.hpp> <spdlog/spdlog.h> <uv.h>)
 endif()
-target_compile_definitions(bellhop_daemon PRIVATE BELLHOP_VERSION="${PROJECT_VERSION}"
-  # Libraries that do not say their version themselves.
+file(CONFIGURE OUTPUT version_number.cpp @ONLY CONTENT [[
+#include "daemon/base/version_number.h"
+
+const char* bellhop::version_number() { return "@PROJECT_VERSION@"; }
+]])
+target_sources(bellhop_daemon PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/version_number.cpp)
+# Libraries that do not say their version themselves.
+target_compile_definitions(bellhop_daemon PRIVATE
   BELLHOP_YAML_CPP_VERSION="${yaml-cpp_VERSION}" BELLHOP_PROMETHEUS_CPP_VERSION="${PROMETHEUS_VERSION}")
 # xxHash chooses AVX2 or AVX-512 at run time only if it was built for that, as Debian's is on x86.
 include(CheckSymbolExists)

@@ -9,6 +9,7 @@
 #include "daemon/app/service_status.h"
 #include "daemon/app/warnings.h"
 #include "daemon/base/fixed_wait.h"
+#include "daemon/base/version_number.h"
 #include "daemon/listen/paths_json.h"
 #include "daemon/log/assert.h"
 #include "daemon/log/log.h"
@@ -175,7 +176,7 @@ Result<void> Daemon::open_admin(const config::Admin& where) {
   AdminSources sources;
   sources.config = [this] { return shared_.current.get()->config; };
   sources.paths = paths_json(*config_, &source_);
-  sources.version = BELLHOP_VERSION;
+  sources.version = version_number();
   sources.meter = shared_.meter.get();
   sources.reload = &reload_;
   sources.http_workers = [this] { return reception_->http_workers().counts(); };

@@ -6,6 +6,7 @@
 #include "daemon/app/daemon.h"
 #include "daemon/base/fixed_wait.h"
 #include "daemon/base/problem_lines.h"
+#include "daemon/base/version_number.h"
 #include "daemon/cli/folders.h"
 #include "daemon/cli/greeting.h"
 #include "daemon/cli/settings.h"
@@ -32,7 +33,7 @@ int run(const config::Source& source) {
   ignore_other_signals();
   raise_descriptor_limit();
   give_back_large_buffers();
-  log_info("starting", {{"version", BELLHOP_VERSION}, {"name", config->service}, {"config", source.name}});
+  log_info("starting", {{"version", version_number()}, {"name", config->service}, {"config", source.name}});
   for (const std::string& warning : loaded.warnings) log_warn(warning);
   if (!source.text && !variable_value("BELLHOP_CONFIG_YAML").empty())
     log_warn("BELLHOP_CONFIG_YAML is ignored, because there is a file", {{"config", source.name}});

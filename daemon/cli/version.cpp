@@ -10,6 +10,7 @@
 #include <nlohmann/json.hpp>
 
 #include <pugixml.hpp>
+#include "daemon/base/version_number.h"
 #include "daemon/claims/codec/zstd_library.h"
 #include "daemon/httpio/curl_library.h"
 #include "daemon/httpio/microhttpd_library.h"
@@ -64,7 +65,7 @@ std::string version_text(std::string_view commit) {
       "compiler: {}\n"
       "libraries: {}\n"
       "loaded when needed: {}, {}, {}, {}",
-      BELLHOP_VERSION, commit, compiler(), linked_libraries(),
+      version_number(), commit, compiler(), linked_libraries(),
       late_library("libcurl", CurlLibrary::file, "curl_version", "S3 stores need"),
       late_library("libmicrohttpd", MicrohttpdLibrary::file, "MHD_get_version", "the admin listeners need"),
       late_library("libsqlite3", SqliteLibrary::file, "sqlite3_libversion", "a spool needs"),

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/base/backoff.h"
+#include "daemon/base/version_number.h"
 #include "daemon/log/trouble.h"
 #include "daemon/os/random_bytes.h"
 #include "daemon/traces/run_spans.h"
@@ -45,7 +46,7 @@ void SpanSender::use(const std::optional<config::Traces>& traces) {
   traces_ = traces;
   follows_parent_ = !traces || traces->follows_parent;
   sample_ = traces ? traces->sample : -1;
-  if (traces) head_ = proto::otlp_head(traces->resource, BELLHOP_VERSION);
+  if (traces) head_ = proto::otlp_head(traces->resource, version_number());
   loop_->post([this] { timer_.start(0, send_every_ms); });
 }
 

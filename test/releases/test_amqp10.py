@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 from amqp10_scenario import BODIES, Site, receive, scan, send, take
+from fleet_scenario import PLAN
 from scenario import LARGE
 
 from support import slips
@@ -46,7 +47,7 @@ def assert_whole(delivery, kind, but=()):
     sent = Message(scan(kind))
     assert delivery.body_raw == sent.body_raw
     assert {key: typed(delivery).get(key) for key in typed(sent)} == typed(sent)
-    assert not [key for key in delivery.headers if key.startswith(("bellhop-claim", "x-bellhop-"))]
+    assert not [key for key in delivery.headers if key.startswith(("bellhop-claim", "x-bellhop-")) and key not in but]
 
 
 def test_the_first_release_with_amqp10_is_there():
@@ -90,9 +91,10 @@ def test_a_run_goes_on_by_a_reply_and_spans_keep_their_attributes(site, recorded
     run = recorded["messages"]["run"]
     site.put_back(run)
     read, filed = site.finish_run()
-    assert_whole(read, "value", but=["to"])
-    assert_whole(filed, "data", but=["to"])
-    assert filed.headers[slips.RUN] == Message(bytes.fromhex(run["sections"])).headers[slips.RUN]
+    then = Message(bytes.fromhex(run["sections"])).headers
+    for delivery, kind in ((read, "value"), (filed, "data")):
+        assert_whole(delivery, kind, but=["to", PLAN])
+        assert (delivery.headers[slips.RUN], delivery.headers.get(PLAN)) == (then[slips.RUN], then.get(PLAN))
 
     send(site.through, "/exchanges/scanner/new", scan("value"))
     take(site.through, "scans.check")

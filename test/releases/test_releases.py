@@ -57,7 +57,7 @@ def assert_whole(message, body):
 
 
 def test_the_releases_with_fixtures_are_there():
-    assert {HERE / "6cf83ea", HERE / "82f575b", HERE / "9ca5491"} <= set(RELEASES)
+    assert {HERE / "6cf83ea", HERE / "82f575b", HERE / "9ca5491", HERE / "6d508ee8"} <= set(RELEASES)
 
 
 def test_claims_and_inline_frames_are_restored(site, recorded):
@@ -106,8 +106,9 @@ def test_the_spool_is_forwarded_in_order_and_keeps_what_was_set_aside(site):
 
 
 def test_configuration_files_are_accepted(release, tmp_path):
-    files = list((release / "configurations").iterdir())
+    files = list((release / "configurations").glob("*.yaml"))
     assert files
+    (tmp_path / "shared").symlink_to(release / "configurations" / "shared")
     for secret in ("username", "password"):
         (tmp_path / secret).write_text("guest")
     for file in files:

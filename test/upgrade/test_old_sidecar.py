@@ -1,7 +1,8 @@
 """A pipeline in the middle of an upgrade: some of its steps still have a sidecar of an earlier release.
 
-6cf83ea, 82f575b and 9ca5491 are built from git's history (build_release), unless BELLHOP_TEST_OLD_BIN,
-BELLHOP_TEST_82F575B_BIN and BELLHOP_TEST_9CA5491_BIN name their programs.
+6cf83ea, 82f575b, 9ca5491 (0.4.0) and 6d508ee8 (0.5.0) are built from git's history (build_release), unless
+BELLHOP_TEST_OLD_BIN, BELLHOP_TEST_82F575B_BIN, BELLHOP_TEST_9CA5491_BIN and BELLHOP_TEST_6D508EE8_BIN name their
+programs.
 """
 
 import itertools
@@ -230,12 +231,14 @@ def test_82f575b_serves_a_publish_step_between_steps_without_code(
 
 @PAYLOADS
 @pytest.mark.parametrize("old_attempt", [1, 2])
-def test_9ca5491_shares_the_attempts_of_steps_without_code(program_with_advance, site, bellhop, payload, old_attempt):
+@pytest.mark.parametrize("release", ["9ca5491", "6d508ee8"])
+def test_a_release_shares_the_attempts_of_steps_without_code(release, site, bellhop, payload, old_attempt):
     """At each step one sidecar fails the first attempt, and the other serves the second."""
+    program = program_of(release, f"BELLHOP_TEST_{release.upper()}_BIN")
     ways = {"validate": "ack", "charge": "reply", "dispatch": "ack"}
     line = Tracked(site, bellhop, *({"name": step, "advance": way} for step, way in ways.items()), retry=["100ms"])
     stores = {"claims": {"type": "filesystem", "path": str(line.daemon.store_path)}}
-    old = bellhop({**line.config, "stores": stores}, program=program_with_advance)
+    old = bellhop({**line.config, "stores": stores}, program=program)
     daemons = (old, line.daemon) if old_attempt == 1 else (line.daemon, old)
     failing, serving = (site.channel(daemon.socket).client.channel() for daemon in daemons)
 
