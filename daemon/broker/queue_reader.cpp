@@ -1,5 +1,10 @@
 #include "daemon/broker/queue_reader.h"
 
+#include <algorithm>
+#include <chrono>
+#include <thread>
+
+#include "daemon/broker/existing.h"
 #include "proto/table.h"
 
 namespace bellhop {
@@ -11,6 +16,7 @@ constexpr uint64_t all_tags = 0;
 constexpr uint32_t answer_timeout_ms = 30000;
 // A stream does not say that it is at its end.
 constexpr uint32_t stream_silence_ms = 2000;
+constexpr std::chrono::milliseconds settling_stall_max{10000}, settling_poll{10};
 
 Buffer offset_field(const std::string& text) {
   Buffer field;
@@ -32,14 +38,14 @@ Result<Incoming> next_answer(BrokerClient& connection) {
 
 }  // namespace
 
-Result<QueueReader> QueueReader::open(BrokerClient& connection, std::string queue) {
+Result<QueueReader> QueueReader::open(BrokerClient& connection, std::string queue, uint64_t consumers) {
   if (auto opened = connection.open_channel(reading_channel); !opened) return Error{opened.error()};
-  return QueueReader(connection, std::move(queue));
+  return QueueReader(connection, std::move(queue), consumers);
 }
 
 Result<QueueReader> QueueReader::open_stream(BrokerClient& connection, std::string stream,
                                              const std::string& offset, uint16_t messages_max) {
-  auto reader = open(connection, std::move(stream));
+  auto reader = open(connection, std::move(stream), 0);
   if (!reader) return reader;
   reader.value().is_stream_ = true;
   proto::put_qos(connection.out().tail(), reading_channel, messages_max);
@@ -77,6 +83,7 @@ Result<std::vector<Incoming>> QueueReader::take(size_t count) {
     if (answer.kind == Incoming::Kind::none_left) ++answers;
     if (answer.kind != Incoming::Kind::message) continue;
     ++answers;
+    ++taken_;
     out.push_back(std::move(answer));
   }
   return out;
@@ -85,14 +92,40 @@ Result<std::vector<Incoming>> QueueReader::take(size_t count) {
 void QueueReader::acknowledge(uint64_t tag) {
   proto::put_ack(connection_->out().tail(), reading_channel, tag, false);
   connection_->flush();
+  ++acknowledged_;
 }
 
-void QueueReader::give_back_all(bool by_nack) {
-  if (by_nack && !is_stream_)
-    proto::put_nack(connection_->out().tail(), reading_channel, all_tags, true, true);
+bool QueueReader::give_back_all(bool by_nack) {
+  const uint64_t staying = taken_ - acknowledged_;
+  // Fewer consumers show a classic queue. It takes seconds for thousands of nacks, but no time for a close.
+  const bool nacks = by_nack && staying != 0 && count_consumers().value_or(0) >= staying;
+  if (nacks) proto::put_nack(connection_->out().tail(), reading_channel, all_tags, true, true);
+  const bool is_settled = (!nacks && acknowledged_ == 0) || await_unsettled(nacks ? 0 : staying);
   proto::put_close(connection_->out().tail(), proto::method::channel_close, reading_channel,
                    {proto::reply::success, "closed", 0, 0});
   connection_->await_reply(reading_channel, proto::method::channel_close_ok);
+  // The next command must find them in the queue, and not take them for other consumers.
+  if (is_settled && !nacks && staying != 0) await_unsettled(0);
+  return is_settled;
+}
+
+std::optional<uint64_t> QueueReader::count_consumers() {
+  const auto counts = await_counts_of_queue(*connection_, queue_);
+  if (!counts) return std::nullopt;
+  return counts.value() ? counts.value()->consumers : 0;
+}
+
+bool QueueReader::await_unsettled(uint64_t count_max) {
+  uint64_t lowest = UINT64_MAX;
+  for (std::chrono::steady_clock::time_point fell_at; const auto consumers = count_consumers();) {
+    if (*consumers <= other_consumers_ + count_max) return true;
+    const auto now = std::chrono::steady_clock::now();
+    if (*consumers < lowest) fell_at = now;
+    lowest = std::min(lowest, *consumers);
+    if (now - fell_at >= settling_stall_max) break;
+    std::this_thread::sleep_for(settling_poll);
+  }
+  return false;
 }
 
 }  // namespace bellhop

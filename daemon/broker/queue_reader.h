@@ -1,6 +1,10 @@
 // Takes messages off a queue one after another and keeps them unacknowledged, so that it can give them back:
 // then the queue holds what it held, in its order. A stream is read from an offset, and nothing is taken off
 // it. For a thread that may wait.
+//
+// A channel buffers acks and nacks while a quorum queue is busy, and its close drops them, with or without
+// `multiple`. AMQP confirms neither. But such a queue counts each unsettled basic.get as a consumer, so the
+// reader waits for that count to fall.
 #pragma once
 
 #include <string>
@@ -12,8 +16,8 @@ namespace bellhop {
 
 class QueueReader {
  public:
-  // `connection` must outlive it. The queue must be there.
-  static Result<QueueReader> open(BrokerClient& connection, std::string queue);
+  // `connection` must outlive it. The queue must be there, with so many `consumers`.
+  static Result<QueueReader> open(BrokerClient& connection, std::string queue, uint64_t consumers);
   // `offset`: first, last, next, or a number. At most `messages_max` come.
   static Result<QueueReader> open_stream(BrokerClient& connection, std::string stream,
                                          const std::string& offset, uint16_t messages_max);
@@ -28,14 +32,18 @@ class QueueReader {
   // Gives back all that was taken and not acknowledged; nothing can be read any more. `by_nack`: how. A
   // quorum queue of RabbitMQ 3.10 without a delivery limit puts to its end what is nacked, and to its front
   // what a closed channel leaves; one of 4.3 counts the second as a delivery, and the first not.
-  void give_back_all(bool by_nack);
+  // False: the queue has not shown that all took effect, so acknowledged messages may be in it again.
+  bool give_back_all(bool by_nack);
 
  private:
-  QueueReader(BrokerClient& connection, std::string queue)
-      : connection_(&connection), queue_(std::move(queue)) {}
+  QueueReader(BrokerClient& connection, std::string queue, uint64_t consumers)
+      : connection_(&connection), queue_(std::move(queue)), other_consumers_(consumers) {}
+  std::optional<uint64_t> count_consumers();
+  bool await_unsettled(uint64_t count_max);
 
   BrokerClient* connection_;
   std::string queue_;
+  uint64_t other_consumers_, taken_ = 0, acknowledged_ = 0;
   bool is_stream_ = false;
 };
 

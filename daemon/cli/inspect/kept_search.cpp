@@ -67,7 +67,7 @@ Searched search_queue(BrokerClient& connection, const std::string& queue, const 
     return Error{"a look may count towards a delivery limit, so that is left to `bellhop peek`"};
   if (cost.delays) return Error{"it has delayed retry, so a look would hide its messages"};
   if (kind.value().type == QueueType::stream) return Error{"it is a stream"};
-  auto reader = QueueReader::open(connection, queue);
+  auto reader = QueueReader::open(connection, queue, counts.value()->consumers);
   if (!reader) return Error{reader.error()};
   Searched searched = take_until_found(reader.value(), *counts.value(), run);
   reader.value().give_back_all(!cost.counts);

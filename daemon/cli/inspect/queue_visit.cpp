@@ -73,7 +73,7 @@ class Visit {
                       ? QueueReader::open_stream(
                             connection_, options_.queue, options_.offset.empty() ? "first" : options_.offset,
                             static_cast<uint16_t>(std::clamp<uint64_t>(options_.count, 1, 65535)))
-                      : QueueReader::open(connection_, options_.queue);
+                      : QueueReader::open(connection_, options_.queue, found.counts.consumers);
     if (!reader) return failed(reader.error());
     const uint64_t most =
         is_stream ? options_.count : std::min<uint64_t>(options_.count, found.counts.messages);

@@ -468,7 +468,7 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
     err << fmt::format(
         "bellhop: queue '{}' has delayed retry: what stays is hidden until its delay is over\n",
         printable(options.queue));
-  auto reader = QueueReader::open(connection, options.queue);
+  auto reader = QueueReader::open(connection, options.queue, counts.value()->consumers);
   if (!reader) return fail(options, reader.error(), err);
   for (const int each : {SIGINT, SIGTERM}) std::signal(each, interrupt);
   announce_alarm(connection, err, [] { return is_interrupted != 0; });
@@ -479,10 +479,8 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
                       events, err);
   const auto done = replaying.run(counts.value()->messages);
   report.show_progress(true);
-  if (done) {
-    reader.value().give_back_all(!cost.counts);
-    connection.close();
-  }
+  const bool is_settled = done && reader.value().give_back_all(!cost.counts);
+  if (done) connection.close();
   events.finish(err);
   if (options.json)
     out << json_output(report.json());
@@ -494,6 +492,11 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
                 err);
   if (!done)
     return fail(options, done.error() + "; what was not replayed is in the queue again, run it again", err);
+  if (!is_settled && !options.dry_run && report.sent() != 0 && kind.value().type != QueueType::classic)
+    return fail(options,
+                "the replayed messages may still be in it too: it does not answer, or has new consumers; "
+                "peek at it before you run this again",
+                err);
   if (replaying.has_stopped())
     return fail(options,
                 "stopped, since the broker closed the channel; the rest is in the queue. With --rate 10/s, "
