@@ -91,11 +91,25 @@ std::vector<std::string> hold_warnings(const Config& config) {
   constexpr uint32_t minute_ms = 60000;
   constexpr uint32_t consumer_timeout_ms = 30 * minute_ms;  // RabbitMQ's default
   constexpr uint32_t margin_ms = 5 * minute_ms;  // until it is asked for, handed over and worked on
-  if (config.hold_max_ms <= consumer_timeout_ms - margin_ms) return {};
-  return {"consume.hold_max is " + show_time(config.hold_max_ms) +
-          ", and RabbitMQ closes a channel whose delivery is not acknowledged within its consumer_timeout (" +
-          show_time(consumer_timeout_ms) + " by default): set hold_max to at most " +
-          show_time(consumer_timeout_ms - margin_ms) + ", or raise consumer_timeout at the broker"};
+  std::vector<std::string> warnings;
+  const auto check = [&](const std::string& what, const char* key, uint32_t time_ms, uint32_t time_ms_max) {
+    if (time_ms <= time_ms_max) return;
+    warnings.push_back(
+        what + " is " + show_time(time_ms) +
+        ", and RabbitMQ closes a channel whose delivery is not acknowledged within its consumer_timeout (" +
+        show_time(consumer_timeout_ms) + " by default): set " + key + " to at most " +
+        show_time(time_ms_max) + ", or raise consumer_timeout at the broker");
+  };
+  check("consume.hold_max", "hold_max", config.hold_max_ms, consumer_timeout_ms - margin_ms);
+  for (const Pipeline& pipeline : config.pipelines) {
+    for (size_t at = 0; at < pipeline.step_options.size(); ++at)
+      check("the timeout of step '" + pipeline.steps[at] + "' of pipeline '" + pipeline.name + "'", "timeout",
+            pipeline.step_options[at].timeout_ms.value_or(0), consumer_timeout_ms);
+  }
+  for (const QueueRule& rule : config.queues)
+    check("the timeout of queues '" + rule.match + "'", "timeout", rule.options.timeout_ms.value_or(0),
+          consumer_timeout_ms);
+  return warnings;
 }
 
 std::vector<std::string> store_warnings(const Config& config) {

@@ -21,7 +21,8 @@ std::vector<std::string> slip_warnings(const Config& config);
 
 // One sentence when bellhop may hold a delivery for longer than RabbitMQ waits for its acknowledgement (30
 // minutes, unless its consumer_timeout says otherwise), less what a delivery needs besides. The broker would
-// then close the channel, and count everything on it as delivered once more.
+// then close the channel, and count everything on it as delivered once more. Likewise one for each step and
+// each entry of `queues` whose `timeout` is above those 30 minutes.
 std::vector<std::string> hold_warnings(const Config& config);
 
 // One sentence for each store that can be read encrypted but gets a step's results in the clear, and for each

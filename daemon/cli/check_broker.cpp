@@ -31,7 +31,7 @@ class Comparison {
       if (!compare(item, "when it starts")) return false;
     }
     for (const config::Pipeline& pipeline : config_.pipelines) {
-      if (!check_existing_queues(pipeline)) return false;
+      if (!check_existing_queues(pipeline) || !check_delay_loops(pipeline)) return false;
       if (!pipeline.declare && (!look_for(pipeline) || !compare_undo(pipeline))) return false;
     }
     for (const config::QueuePlan& plan : config::plans_of_named_queues(config_)) {
@@ -138,6 +138,27 @@ class Comparison {
             " with key " + quoted(step) +
             ", which AMQP cannot see: look with `rabbitmqctl list_bindings`, or set pipelines." +
             pipeline.name + ".declare to true");
+    }
+    return true;
+  }
+
+  // `own_retries: dead_letter` leaves a reject to the broker, which drops it without a dead-letter exchange.
+  bool check_delay_loops(const config::Pipeline& pipeline) {
+    for (const std::string& step : pipeline.steps) {
+      const config::QueuePlan plan = config::plan_of_step(pipeline, step, {});
+      if (!plan.habits.retries_by_dead_letter || plan.is_declared_with_dead_letters) continue;
+      const Declaration queue = queue_named(plan.queue);
+      if (connection_.declare_passive(queue).code != proto::reply::not_found) {
+        const auto kind = kind_of_queue(connection_, plan.queue);
+        if (!kind) return lost(queue, kind.error());
+        if (kind.value().type == QueueType::unknown || kind.value().dead_letter_exchange) continue;
+      } else if (!pipeline.declare || plan.is_existing_queue) {
+        continue;  // a fault of its own
+      }
+      warnings_.push_back(queue.text() + ": no x-dead-letter-exchange, but step " + quoted(step) +
+                          " has `own_retries: dead_letter`: the broker drops each rejected run, unless a "
+                          "policy sets dead-letter-exchange; look with `rabbitmqctl list_policies`");
+      report_.line(warnings_.back());
     }
     return true;
   }
