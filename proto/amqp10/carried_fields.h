@@ -1,7 +1,8 @@
 // RabbitMQ converts a message for a worker of the other protocol, and bellhop can copy only what that worker
 // got. So a start or a copy carries the fields that conversion would damage in one header, and a delivery in
 // their own protocol restores those that no worker has changed (docs/wire-format.md, "Carried fields"). A
-// value that the broker cannot convert at all travels as its plain form (damage.h). Pure.
+// value that the broker cannot convert at all travels as its plain form (damage.h). In 0-9-1 that needs a
+// sign of AMQP 1.0 on the message, since a reader without a sidecar must get what was published. Pure.
 //
 //   x-bellhop-fields:  <0-9-1 properties> [ , <1.0 sections> ]      both percent-encoded
 //
@@ -15,6 +16,8 @@
 namespace bellhop::proto::amqp10 {
 
 inline constexpr std::string_view carried_header = "x-bellhop-fields";
+// With any value: AMQP 1.0 workers may read this message. A route or the publisher sets it.
+inline constexpr std::string_view amqp10_readers_header = "x-bellhop-amqp10";
 inline constexpr size_t carried_bytes_max = size_t{48} * 1024;  // of each part, encoded
 // Of a text that only changes its type, this much is carried to recognise it.
 inline constexpr size_t carried_text_bytes = 64;

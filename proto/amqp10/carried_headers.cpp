@@ -16,7 +16,7 @@ namespace bellhop::proto::amqp10 {
 
 namespace {
 
-constexpr size_t before_flags_bytes = header_fixed_bytes - 2;
+constexpr size_t before_flags_bytes = header_fixed_bytes - 2, printable_part_bytes_max = 1024;
 constexpr Property fragile_properties[] = {correlation_id, reply_to, message_id, cluster_id};
 
 Damage damage_of_field(const Field& field) {
@@ -30,7 +30,7 @@ Damage damage_of_field(const Field& field) {
   return worst;
 }
 
-// RabbitMQ decodes these as sections, and fails on anything else. So they travel only in the carried header.
+// RabbitMQ decodes these as sections, and fails on anything else. So they must be hidden from AMQP 1.0.
 bool is_hidden_header(const Field& field) {
   if (!field.name.starts_with("x-amqp-1.0-")) return false;
   Bytes rest = as_bytes(field_string(field).value_or(""));
@@ -85,6 +85,17 @@ bool put_with_table(Buffer& out, uint16_t channel, const ContentHeader& header, 
   return put_content_header(out, channel, header, edits, frame_bytes_max);
 }
 
+// Numbers and lengths are mostly zeros, which would triple a large table and push its header beyond the
+// frame_max of a reader that gets it unrestored. So a large part escapes only what it must to be UTF-8.
+std::string compact_part(std::string_view bytes) {
+  std::string part;
+  for (const char& each : bytes) {
+    const bool is_plain = each != '%' && each != ',' && static_cast<uint8_t>(each) < 0x80;
+    part += is_plain ? std::string(1, each) : percent_encoded({&each, 1});
+  }
+  return part;
+}
+
 // Leaves out the largest fields until the rest fits.
 std::string bounded_part(const ContentHeader& properties, Bytes fields) {
   for (size_t field_bytes_max = carried_bytes_max;; field_bytes_max /= 2) {
@@ -93,8 +104,10 @@ std::string bounded_part(const ContentHeader& properties, Bytes fields) {
       if (field->raw.size() <= field_bytes_max) put(kept, field->raw);
     }
     if (!put_with_table(frame, 0, properties, kept, carried_bytes_max)) continue;
-    std::string part = percent_encoded(as_text(whole_frame(frame).payload.subspan(before_flags_bytes)));
-    if (part.size() <= carried_bytes_max) return part;
+    const std::string_view bytes = as_text(whole_frame(frame).payload.subspan(before_flags_bytes));
+    const std::string part = percent_encoded(bytes);
+    if (part.size() <= carried_bytes_max)
+      return part.size() > printable_part_bytes_max ? compact_part(bytes) : part;
   }
 }
 
@@ -103,7 +116,9 @@ std::string bounded_part(const ContentHeader& properties, Bytes fields) {
 bool put_carrying_header(Buffer& out, uint16_t channel, const ContentHeader& header, size_t frame_bytes_max) {
   Buffer carried;
   std::string_view others_part;
+  bool may_replace = false;
   for (TableCursor cursor(header.header_fields()); const auto field = cursor.next();) {
+    may_replace = may_replace || field->name == carried_header || field->name == amqp10_readers_header;
     if (field->name == carried_header) {
       others_part = field_string(*field).value_or("");
       if (!others_part.starts_with(',')) return false;  // no sidecar has restored it, so it still holds
@@ -120,15 +135,15 @@ bool put_carrying_header(Buffer& out, uint16_t channel, const ContentHeader& hea
   if (carried.empty() && properties.flags == 0) return false;
   Buffer fields;
   for (TableCursor cursor(header.header_fields()); const auto field = cursor.next();) {
-    if (!is_lost_header(*field) && damage_of_field(*field) == Damage::fatal) {
+    if (may_replace && !is_lost_header(*field) && damage_of_field(*field) == Damage::fatal) {
       put_as_field(fields, field->name, encoded_value(plain_of_field(*field)));
-    } else if (field->name != carried_header && !is_hidden_header(*field)) {
+    } else if (!may_replace || (field->name != carried_header && !is_hidden_header(*field))) {
       put(fields, field->raw);
     }
   }
   put_field(fields, carried_header, bounded_part(properties, carried).append(others_part));
   ContentHeader shown = header;
-  if (has_hidden_reply_to(header)) copy_property(shown, {}, reply_to);
+  if (may_replace && has_hidden_reply_to(header)) copy_property(shown, {}, reply_to);
   return put_with_table(out, channel, shown, fields, frame_bytes_max);
 }
 

@@ -22,7 +22,7 @@ class Course:
     """A pipeline of these STEPS and a last one, or without any a plain queue. Each allows one retry. With `declare`
     the queues are bellhop's quorum queues; otherwise they are classic, and the broker dead-letters a reject."""
 
-    def __init__(self, site, bellhop, *steps, declare=False, delay="10ms", name="line", **options):
+    def __init__(self, site, bellhop, *steps, declare=False, delay="10ms", name="line", route=None, **options):
         self.site, self.steps, self.name = site, steps, site.name(name)
         names = [f"s{number}" for number in range(len(steps) + 1)]
         self.queues, self.twins = [f"{self.name}.{each}" for each in names], site.queue(word="twins")
@@ -35,7 +35,8 @@ class Course:
         if steps:
             keys = [{"name": each, **STEPS[step]} for each, step in zip(names, [*steps, "ack"])]
             self.config["pipelines"] = {self.name: {"steps": keys, "retry": [delay], "declare": declare}}
-            self.config["routes"] = [{"name": "all", "match": {"exchange": "orders"}, "slip": {"pipeline": self.name}}]
+            self.config["routes"] = [{"name": "all", "match": {"exchange": "orders"}, "slip": {"pipeline": self.name},
+                                      **(route or {})}]
         else:
             self.config["queues"] = [{"match": self.queues[0], "retry": [delay]}]
         self.daemon = bellhop(self.config, **options)
@@ -45,7 +46,8 @@ class Course:
 
     def start(self, sent, has_sidecar=True):
         self.position, self.expected, self.was_rejected, self.has_result = 0, sent, False, False
-        sent.send(self.clients if has_sidecar else self.direct, "orders" if self.steps else "", self.queues[0])
+        clients = self.clients if has_sidecar else self.direct
+        sent.for_any_reader().send(clients, "orders" if self.steps else "", self.queues[0])
 
     def worker(self, kind, position=0):
         return WORKERS[kind](self.clients, self.queues[position])

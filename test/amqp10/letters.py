@@ -43,6 +43,13 @@ class Letter:
         return dataclasses.replace(self, fields={name: kept(value) if isinstance(value, dict) else value
                                                  for name, value in kept(self.fields).items()})
 
+    def for_any_reader(self):
+        """With the header that a 0-9-1 message needs if it has a fatal one."""
+        headers = self.fields.get("headers", {})
+        if not headers.keys() & set(self.fatal):
+            return self
+        return dataclasses.replace(self, fields={**self.fields, "headers": {**headers, "x-bellhop-amqp10": "yes"}})
+
     def with_result(self, text):
         fields = {**self.without("content_encoding").fields, "content_type": "text/plain"}
         return dataclasses.replace(self, body=data(text) if self.protocol == V1 else text, fields=fields)

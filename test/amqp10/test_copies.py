@@ -32,6 +32,28 @@ def test_a_decimal_header_closes_no_worker(course):
     assert course("ack").travel(sent, ["1.0 ack"]) == {}
 
 
+def test_a_route_announces_1_0_workers_for_the_whole_run(course):
+    line = course("ack", "reply", "publish", "ack", route={"headers": {"x-bellhop-amqp10": "yes"}})
+    line.start(letter(V0, headers={"price": decimal.Decimal("1.50")}))
+    line.expected.fatal = ("price",)
+    for move in ("0-9-1 ack", "1.0 reply small", "0-9-1 retry", "0-9-1 forward", "1.0 ack"):
+        line.move(move)
+    assert line.finish() == {}
+
+
+def test_a_decimal_that_a_worker_adds_to_a_run_of_1_0_closes_no_worker(course):
+    line = course("publish", "ack")
+    line.start(letter(V1, subject="s"))
+    line.worker(V0).forward(headers={"price": decimal.Decimal("1.50")})
+    line.worker(V1, 1).ack()
+    assert line.clients.look(V0, line.queues[2]).headers["price"] == decimal.Decimal("1.50")
+
+
+def test_a_large_table_passes_a_1_0_worker(course):
+    sent = letter(V0, headers={"items": {f"n,%{number}": [number, b"\xff\0"] for number in range(110)}})
+    assert course("ack", "publish").travel(sent, ["1.0 ack", "1.0 forward"]) == {}
+
+
 @pytest.mark.parametrize("sent", [
     letter(V0, headers={"x-amqp-1.0-properties": "no section"}, fatal=("x-amqp-1.0-properties",)),
     letter(V1, annotations={"x-basic-type": 7}, fatal=("x-basic-type",))], ids=["section", "type"])
