@@ -38,7 +38,9 @@ def test_ci_begins_with_the_command_of_the_readme_and_does_not_repeat_it(ci):
 def test_the_weekly_run_has_exactly_the_labels_that_ci_leaves_out(ci):
     full = (ROOT / "test" / "run").read_text().partition("\nfull=(")[2].partition(")")[0].split()
     left_out = set(known_labels()).difference(full, *ci("run").calls)
-    assert sorted(ci("weekly").calls) == [[label] for label in sorted(left_out)]
+    *labels, sanitized = ci("weekly").calls
+    assert sorted(labels) == [[label] for label in sorted(left_out)]
+    assert sanitized == ["--tsan", "-k", "broker/slip_resends"] and run("--packages", *sanitized).returncode == 0
 
 
 def test_the_weekly_run_goes_on_after_a_failure_and_names_it(ci):
