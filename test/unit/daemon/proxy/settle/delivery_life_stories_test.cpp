@@ -1,0 +1,497 @@
+// Seeded stories of a few runs at one step: random keys, one or two sidecars, workers with random habits, and
+// incidents. After each, every run is in one place that its workers' deeds explain, and nothing waits.
+//
+//   BELLHOP_TEST_SEED=N          only this story, with bellhop's log
+//   BELLHOP_TEST_STORIES=N       the seeds 1 to N
+//   BELLHOP_TEST_WITHOUT='a|b'   skip the stories that have a trait with one of these texts in its name
+#include <spdlog/spdlog.h>
+
+#include <cstdlib>
+#include <sstream>
+#include <variant>
+
+#include "config/plan_header.h"
+#include "test/unit/daemon/proxy/settle/model_worker.h"
+
+namespace bellhop::test::model {
+
+// What a story is like, as far as a trait may depend on it.
+enum Fact : uint16_t {
+  by_ack = 1U << 0U,
+  by_reply = 1U << 1U,
+  by_hop = 1U << 2U,
+  changes = 1U << 3U,   // payload: change
+  withheld = 1U << 4U,  // payload: none
+  retried = 1U << 5U,
+  timed = 1U << 6U,
+  celery = 1U << 7U,      // messages have the headers task and id
+  delays = 1U << 8U,      // own_retries.exchanges
+  loops = 1U << 9U,       // own_retries: dead_letter
+  existing = 1U << 10U,   // the step has a queue of its own
+  ends = 1U << 11U,       // neither a step nor a caller follows
+  disagrees = 1U << 12U,  // the first sidecar has another file
+};
+
+// A sidecar's pipelines. Runs have passed the step `zero`, and the workers serve `one`.
+struct File {
+  std::string advance, payload, retry, timeout, own_retries, queue, result;
+  std::string before, after, other_pipeline;
+
+  std::string yaml() const {
+    const auto key = [](const std::string& name, const std::string& value) {
+      return value.empty() ? "" : ", " + name + ": " + value;
+    };
+    return "{ p: { declare: true" + key("result", result) + ", steps: [" + before + "{ name: one" +
+           key("advance", advance) + key("payload", payload) + key("retry", retry) + key("timeout", timeout) +
+           key("own_retries", own_retries) + key("queue", queue) + " }" + after + "] }" + other_pipeline +
+           " }";
+  }
+};
+
+class Story {
+ public:
+  explicit Story(uint64_t seed);
+  // Empty: all is well.
+  std::string play();
+  const std::string& record() const { return clock_.record; }
+
+  std::set<std::string_view> trait_names;
+
+  // --- disagreements: they write the first sidecar's file ---
+  void lacks_pipeline() { hold_with("{ q: { steps: [other] } }"); }
+  void lacks_pipeline_for_many_connections() {
+    lacks_pipeline();
+    may_reload_ = false;
+    for (uint64_t round = 1; round <= 25; ++round)
+      incident(round * 300, "worker 1 connects again", [this] { workers_.front().leave(true); });
+  }
+  void has_other_queue() { hold_with(edited(&File::queue, has(existing) ? "" : "elsewhere")); }
+  void has_advance_publish() {
+    hold_with(edited(&File::advance, "publish"));
+    may_fail_ = has(by_reply);  // after a reload, it has acknowledged without a reply
+  }
+  void has_ack_or_reply_swapped() {
+    File other = file_;
+    other.advance = has(by_ack) ? "reply" : "ack";
+    other.payload.clear();
+    first_file_ = other.yaml();
+    may_fail_ = has(by_ack);
+  }
+  void has_fitting_pipeline() {
+    File other = file_;
+    other.before.clear();
+    other.other_pipeline = ", q: { steps: [zero, one, two] }";
+    first_file_ = other.yaml();
+  }
+  void has_longer_retry() { first_file_ = edited(&File::retry, "[2s, 2s, 2s]"); }
+
+  // --- incidents ---
+  void fills_next_queue() { fill({"p.two"}, 4000); }
+  void fills_next_queue_for_long() { fill({"p.two"}, 45'000); }
+  void fills_other_queues() { fill({"wait", ".dlq", ".parked", ".undo"}, 4000); }
+  void slows_broker() {
+    broker_.latency_ms_max = 120;
+    work_.is_prompt = false;
+  }
+  void cuts_connections() { lose_connections("loses its broker", &Sidecar::cut_connections); }
+  void kills_sidecar() { lose_connections("is killed", &Sidecar::restart); }
+  void reloads_same_file() {
+    incident(some_time_ms(), "the last sidecar reloads", [this] {
+      if (sidecars_.size() > 1 || !has(disagrees)) sidecars_.back().reload(config_of(file_.yaml()));
+    });
+  }
+
+ private:
+  static constexpr uint64_t story_ms_max = 600'000, events_max = 100'000;
+
+  bool has(unsigned facts) const { return (facts_ & facts) != 0; }
+  std::string any_of(std::initializer_list<const char*> values) {
+    return std::data(values)[clock_.below(values.size())];
+  }
+  std::string edited(std::string File::*key, const std::string& value) const {
+    File other = file_;
+    other.*key = value;
+    return other.yaml();
+  }
+  void hold_with(std::string yaml) {
+    first_file_ = std::move(yaml);
+    may_park_ = true;
+  }
+  uint64_t some_time_ms() { return clock_.below(clock_.one_in(4) ? 4000 : 250); }
+  void incident(uint64_t after_ms, const std::string& what, const Clock::Event& event) {
+    clock_.after(after_ms, [this, what, event] {
+      clock_.note(what);
+      event();
+    });
+  }
+  void fill(const std::set<std::string>& queues, uint64_t ms_max) {
+    work_.is_prompt = false;
+    may_repeat_ = true;
+    broker_.full.insert(queues.begin(), queues.end());
+    incident(ms_max / 20 + clock_.below(ms_max), "full queues have room again",
+             [this] { broker_.full.clear(); });
+  }
+  void lose_connections(const std::string& how, void (Sidecar::*lose)()) {
+    may_repeat_ = true;
+    incident(some_time_ms(), "sidecar 1 " + how, [this, lose] {
+      (sidecars_.front().*lose)();
+      for (Worker& worker : workers_) {
+        if (&worker.sidecar == &sidecars_.front()) worker.leave(false);
+      }
+    });
+  }
+
+  void choose_keys();
+  void choose_traits();
+  template <typename Action>
+  std::optional<Action> choose(const std::function<bool(const Action&)>& is_wanted = {});
+  void start();
+  void start_run(const std::string& job, const config::Pipeline& pipeline);
+  std::string what_waits() const;
+  void judge(const std::string& name, const Job& job);
+
+  Clock clock_;
+  Broker broker_{clock_};
+  Work work_;
+  std::list<Sidecar> sidecars_;
+  std::list<Worker> workers_;
+  File file_;
+  std::string first_file_;
+  unsigned facts_ = 0;
+  bool may_reload_ = true;
+  // What the traits excuse in a healthy run.
+  bool may_park_ = false, may_fail_ = false, may_repeat_ = false;
+};
+
+struct Stop {
+  void (Worker::*act)();
+};
+struct Disagreement {
+  void (Story::*act)();
+};
+struct Incident {
+  void (Story::*act)();
+};
+struct Trait {
+  std::string_view name;
+  std::variant<Habit, Stop, Disagreement, Incident> action;
+  unsigned needs = 0, shuns = 0;  // all of these facts, and none of those
+};
+
+// Any line can be left out, as long as each `advance` has a habit that succeeds.
+// clang-format off
+const std::vector<Trait> traits{
+  {"acks", Habit{Habit::succeeds, &Worker::acks}, by_ack},
+  {"acks with multiple", Habit{Habit::succeeds, &Worker::acks_multiple}, by_ack},
+  {"queues a next page", Habit{Habit::succeeds, &Worker::queues_next_page}, by_ack, withheld | celery | disagrees},
+  {"replies and acks", Habit{Habit::succeeds, &Worker::replies_and_acks}, by_reply},
+  {"replies on another channel", Habit{Habit::succeeds, &Worker::replies_on_another_channel}, by_reply},
+  {"acks before it replies", Habit{Habit::succeeds, &Worker::acks_and_replies}, by_reply, celery | delays},
+  {"acks first, with own_retries", Habit{Habit::succeeds, &Worker::acks_and_replies}, by_reply | delays},
+  {"acks first, with task and id", Habit{Habit::succeeds, &Worker::acks_and_replies}, by_reply | celery},
+  {"hops with bellhop-ack", Habit{Habit::succeeds, &Worker::hops}, by_hop},
+  {"hops, and acks at the confirm", Habit{Habit::succeeds, &Worker::hops_and_acks_when_confirmed}, by_hop | changes},
+  {"hops and acks at once", Habit{Habit::succeeds, &Worker::hops_and_acks}, by_hop | changes},
+  {"hops on another channel", Habit{Habit::succeeds, &Worker::hops_on_another_channel}, by_hop | changes},
+  {"hops on another connection", Habit{Habit::succeeds, &Worker::hops_on_another_connection}, by_hop | changes},
+  {"names its tag on another channel", Habit{Habit::succeeds, &Worker::hops_with_tag_on_another_channel}, by_hop},
+  {"names its tag on another connection", Habit{Habit::succeeds, &Worker::hops_with_tag_on_another_connection}, by_hop},
+  {"adds an offset to bellhop-ack", Habit{Habit::succeeds, &Worker::hops_with_offset}, by_hop},
+  {"first hops for a lost delivery", Habit{Habit::succeeds, &Worker::hops_for_a_lost_delivery}, by_hop},
+
+  {"resends and acks", Habit{Habit::resends, &Worker::resends}, 0, by_hop | disagrees},
+  {"resends on another connection", Habit{Habit::resends, &Worker::resends_on_another_connection}, celery, by_hop | disagrees},
+  {"resends with a delay and rejects", Habit{Habit::resends, &Worker::resends_with_delay}, delays, by_hop | disagrees},
+  {"rejects into its delay loop", Habit{Habit::resends, &Worker::rejects}, loops, disagrees},
+  {"nacks", Habit{Habit::fails, &Worker::nacks}},
+  {"rejects with requeue", Habit{Habit::fails, &Worker::requeues}},
+  {"publishes to bellhop.retry", Habit{Habit::fails, &Worker::asks_for_retry}, retried, disagrees},
+  {"dies", Habit{Habit::fails, &Worker::dies}},
+  {"closes its channel", Habit{Habit::fails, &Worker::closes_channel}},
+  {"hangs", Habit{Habit::fails, &Worker::hangs}, timed, disagrees},
+  {"acks and never replies", Habit{Habit::fails, &Worker::acks_without_reply}, by_reply, disagrees},
+  {"replies with an error", Habit{Habit::fails, &Worker::replies_with_error}, by_reply, disagrees},
+  {"dies in its reply", Habit{Habit::fails, &Worker::dies_in_its_reply}, by_reply, disagrees},
+  {"changes a payload that it may not", Habit{Habit::fails, &Worker::hops_with_changed_payload}, by_hop, changes},
+  {"rejects for good", Habit{Habit::gives_up, &Worker::rejects}, 0, loops},
+  {"publishes to bellhop.fail", Habit{Habit::gives_up, &Worker::asks_to_fail}, retried, disagrees},
+  {"acks without a hop", Habit{Habit::ends_run, &Worker::acks}, by_hop},
+
+  {"stop: nacks, cancel, close", Stop{&Worker::stops_with_nacks_first}},
+  {"stop: rejects, cancel, close", Stop{&Worker::stops_with_rejects_first}},
+  {"stop: cancel, nacks, close", Stop{&Worker::stops_with_nacks_last}},
+  {"stop: cancel, rejects, close", Stop{&Worker::stops_with_rejects_last}},
+
+  {"file lacks the pipeline", Disagreement{&Story::lacks_pipeline}, 0, by_hop},
+  {"file lacks it for 25 connections", Disagreement{&Story::lacks_pipeline_for_many_connections}, 0, by_hop | ends},
+  {"file has another queue", Disagreement{&Story::has_other_queue}, 0, by_hop},
+  {"file has advance: publish", Disagreement{&Story::has_advance_publish}, 0, by_hop},
+  {"file swaps ack and reply", Disagreement{&Story::has_ack_or_reply_swapped}, 0, by_hop},
+  {"file has another pipeline that fits", Disagreement{&Story::has_fitting_pipeline}, existing, by_hop},
+  {"file has a longer retry", Disagreement{&Story::has_longer_retry}, retried},
+
+  {"the next queue is full", Incident{&Story::fills_next_queue}},
+  {"the next queue outlasts hold_max", Incident{&Story::fills_next_queue_for_long}, 0, by_hop},
+  {"the queues for failures are full", Incident{&Story::fills_other_queues}},
+  {"the broker is slow", Incident{&Story::slows_broker}},
+  {"connections are cut", Incident{&Story::cuts_connections}},
+  {"a sidecar is killed", Incident{&Story::kills_sidecar}},
+  {"a sidecar reloads", Incident{&Story::reloads_same_file}},
+};
+// clang-format on
+
+Story::Story(uint64_t seed) : clock_(seed) {
+  choose_keys();
+  choose_traits();
+}
+
+void Story::choose_keys() {
+  file_.advance = any_of({"ack", "reply", "publish"});
+  if (file_.advance == "ack") file_.payload = any_of({"", "", "none"});
+  if (file_.advance == "publish") file_.payload = any_of({"", "", "read", "none"});
+  file_.retry = any_of({"", "[1s]", "[1s, 3s]"});
+  file_.timeout = any_of({"", "", "20s"});
+  file_.queue = any_of({"", "legacy"});
+  file_.own_retries = any_of({"", "", "{ exchanges: [delays] }", file_.queue.empty() ? "" : "dead_letter"});
+  file_.result = any_of({"", "", "reply"});
+  file_.before = any_of({"zero, ", "{ name: zero, undo: true }, "});
+  file_.after = any_of({", two", ", two", ", two", ""});
+  const std::map<Fact, bool> facts{{by_ack, file_.advance == "ack"},
+                                   {by_reply, file_.advance == "reply"},
+                                   {by_hop, file_.advance == "publish"},
+                                   {changes, file_.advance != "ack" && file_.payload.empty()},
+                                   {withheld, file_.payload == "none"},
+                                   {retried, !file_.retry.empty()},
+                                   {timed, !file_.timeout.empty()},
+                                   {celery, clock_.one_in(4)},
+                                   {delays, file_.own_retries.starts_with("{")},
+                                   {loops, file_.own_retries == "dead_letter"},
+                                   {existing, !file_.queue.empty()},
+                                   {ends, file_.after.empty() && file_.result.empty()}};
+  for (const auto& [fact, holds] : facts) facts_ |= holds ? unsigned{fact} : 0U;
+
+  broker_.version = std::array<std::pair<int, int>, 3>{{{3, 10}, {4, 0}, {4, 3}}}.at(clock_.below(3));
+  broker_.is_quorum = !has(existing) || clock_.one_in(2);
+  broker_.queue = work_.queue = has(existing) ? file_.queue : "p.one";
+  if (!has(existing)) broker_.rejects = Broker::Rejects::dead_lettered;
+  if (has(loops)) broker_.rejects = Broker::Rejects::delayed;
+  work_.changes_payload = has(changes);
+}
+
+// One of the table's lines of this kind that fit the story.
+template <typename Action>
+std::optional<Action> Story::choose(const std::function<bool(const Action&)>& is_wanted) {
+  std::vector<const Trait*> fitting;
+  for (const Trait& trait : traits) {
+    const Action* const action = std::get_if<Action>(&trait.action);
+    if (action != nullptr && (facts_ & trait.needs) == trait.needs && !has(trait.shuns) &&
+        (!is_wanted || is_wanted(*action)))
+      fitting.push_back(&trait);
+  }
+  if (fitting.empty()) return {};
+  const Trait& chosen = *fitting[clock_.below(fitting.size())];
+  trait_names.insert(chosen.name);
+  Action action = std::get<Action>(chosen.action);
+  if constexpr (std::is_same_v<Action, Habit>) action.name = chosen.name;
+  return action;
+}
+
+void Story::choose_traits() {
+  if (const auto disagreement = clock_.one_in(3) ? choose<Disagreement>() : std::nullopt) {
+    (this->*disagreement->act)();
+    facts_ |= disagrees;
+    work_.is_prompt = false;
+    may_repeat_ = true;
+  }
+  for (uint64_t count = clock_.below(3); count > 0; --count) {
+    if (const auto chosen = choose<Incident>()) (this->*chosen->act)();
+  }
+  if (const auto stop = clock_.one_in(4) ? choose<Stop>() : std::nullopt) {
+    work_.stop = stop->act;
+    work_.stops_left = 6;
+  }
+  const Habit success =
+      choose<Habit>([](const Habit& each) { return each.effect == Habit::succeeds; }).value();
+  uint64_t mishaps_left = clock_.below(5);
+  for (uint64_t number = 1 + clock_.below(5); number > 0; --number) {
+    std::deque<Habit>& script = work_.jobs["job " + std::to_string(number)].script;
+    for (; mishaps_left > 0 && clock_.one_in(2); --mishaps_left) {
+      if (const auto mishap = choose<Habit>([](const Habit& each) { return each.effect != Habit::succeeds; }))
+        script.push_back(*mishap);
+    }
+    // Only `retry` ends a run that fails every time.
+    const bool is_poison = !script.empty() && script.back().effect == Habit::fails && has(retried) &&
+                           !has(disagrees) && clock_.one_in(3);
+    if (!is_poison) script.push_back(success);
+  }
+}
+
+void Story::start() {
+  const auto file = config_of(file_.yaml());
+  clock_.note("RabbitMQ " + std::to_string(broker_.version.first) + "." +
+              std::to_string(broker_.version.second) +
+              (broker_.is_quorum ? ", quorum queue" : ", classic queue") +
+              (has(celery) ? ", task and id" : "") + ", pipelines: " + file_.yaml());
+  if (has(disagrees)) clock_.note("but sidecar 1 has " + first_file_);
+  sidecars_.emplace_back(clock_, broker_, has(disagrees) ? config_of(first_file_) : file);
+  if (clock_.one_in(2)) sidecars_.emplace_back(clock_, broker_, file);
+  for (Sidecar& sidecar : sidecars_)
+    workers_.emplace_back(clock_, sidecar, work_, "worker " + std::to_string(workers_.size() + 1));
+  if (may_reload_ && !may_park_ && clock_.one_in(4))
+    workers_.emplace_back(clock_, sidecars_.front(), work_, "another worker at sidecar 1");
+  if (has(disagrees) && may_reload_ && !clock_.one_in(3)) {
+    const bool is_in_time = clock_.one_in(2);
+    if (is_in_time) may_park_ = false;
+    incident(clock_.below(10'000) + (is_in_time ? 0 : 25'000), "sidecar 1 gets the right file",
+             [this, file] { sidecars_.front().reload(file); });
+  }
+  // A hop on another channel may be unconfirmed whenever the input's channel ends.
+  broker_.on_taken_back = [this](const Message& message, bool is_cut) {
+    const auto job = work_.jobs.find(message.job());
+    if (job != work_.jobs.end() && (is_cut || job->second.hops_elsewhere)) job->second.spare_copies++;
+  };
+  for (const auto& each : work_.jobs) {
+    clock_.after(clock_.one_in(4) ? some_time_ms() : 0,
+                 [this, job = each.first, file] { start_run(job, file->pipelines.front()); });
+  }
+}
+
+void Story::start_run(const std::string& job, const config::Pipeline& pipeline) {
+  Buffer fields, correlation_id, reply_to;
+  proto::RoutingSlip slip = proto::RoutingSlip::start_of(pipeline.steps, "run of " + job).value();
+  slip.advance();
+  slip.to_headers(fields);
+  config::put_plan_header(fields, pipeline);
+  if (has(celery)) proto::put_field(fields, "task", "work");
+  if (has(celery)) proto::put_field(fields, "id", job);
+  const Buffer frame = header_frame(1, job.size(), clock_.one_in(3) ? "" : job, fields);
+  proto::ContentHeader header = proto::decode_content_header(proto::whole_frame(frame).payload).value();
+  set_property(header, proto::correlation_id, job, correlation_id);
+  if (pipeline.answers) set_property(header, proto::reply_to, "caller", reply_to);
+  broker_.enqueue({"p", "one", edited_header(header, {}, 4096).value(), job});
+}
+
+std::string Story::what_waits() const {
+  std::string what = broker_.what_waits();
+  for (const Worker& worker : workers_) what = what.empty() ? worker.what_waits() : what;
+  for (const Sidecar& sidecar : sidecars_) what = what.empty() ? sidecar.what_waits() : what;
+  return what;
+}
+
+std::string Story::play() {
+  start();
+  for (uint64_t events = 0; clock_.fault.empty() && !(clock_.has_only_timers() && what_waits().empty());) {
+    if (++events > events_max || clock_.now_ms() > Clock::start_ms + story_ms_max || !clock_.advance())
+      return "the story does not end: " + what_waits();
+  }
+  // A caller is told of a failure by an empty message.
+  std::erase_if(broker_.kept,
+                [](const auto& each) { return each.first == "caller" && each.second.body.empty(); });
+  for (const auto& [queue, message] : broker_.kept) {
+    clock_.expect(work_.jobs.contains(message.job()) &&
+                      message.job().starts_with(message.properties().text(proto::correlation_id)),
+                  queue + " has '" + message.body + "' with the properties of another run");
+  }
+  for (const auto& [name, job] : work_.jobs) judge(name, job);
+  return clock_.fault;
+}
+
+void Story::judge(const std::string& name, const Job& job) {
+  const int64_t retries = std::ranges::count(file_.retry, 's');
+  const bool may_be_dead = may_fail_ || job.is_given_up || job.failures > retries;
+  const bool has_undo = file_.before.find("undo") != std::string::npos;
+  size_t copies = 0;
+  for (const auto& [queue, message] : broker_.kept) {
+    if (message.job() != name) continue;
+    copies++;
+    const std::string is_there = name + " is in " + queue;
+    const bool is_next = queue == (file_.after.empty() ? "caller" : "p.two");
+    if (is_next) {
+      clock_.expect(job.successes != 0 || (has(disagrees) && job.is_ended),
+                    is_there + ", but no worker did it");
+    } else if (queue == work_.queue + ".parked") {
+      clock_.expect(may_park_ || (has(disagrees) && may_be_dead), is_there + " without a reason");
+    } else {
+      clock_.expect(may_be_dead, is_there + ", but had attempts left");
+      clock_.expect(queue == (has_undo ? "p.zero.undo" : work_.queue + ".dlq") ||
+                        (has(disagrees) && queue == work_.queue + ".dlq"),
+                    is_there + ", which is not where a failed run goes");
+    }
+    clock_.expect(has(disagrees) || message.body.ends_with(" done") == (is_next && has(changes)),
+                  is_there + " with the body '" + message.body + "'");
+  }
+  const bool has_ended = job.is_ended || (has(ends) && job.successes != 0);
+  clock_.expect(copies != 0 || has_ended, name + " is lost");
+  clock_.expect(copies <= 1 + job.spare_copies, name + " has " + std::to_string(copies) + " messages");
+  clock_.expect(may_fail_ || job.attempt <= 1 + job.failures, name + " came to attempt " +
+                                                                  std::to_string(job.attempt) + " after " +
+                                                                  std::to_string(job.failures) + " failures");
+  clock_.expect(may_repeat_ || job.successes <= 1 + static_cast<int64_t>(job.spare_copies),
+                name + " was done " + std::to_string(job.successes) + " times");
+}
+
+std::string setting(const char* name, const char* otherwise) {
+  const char* const value = std::getenv(name);
+  return value != nullptr ? value : otherwise;
+}
+
+bool is_left_out(const Story& story) {
+  std::istringstream texts(setting("BELLHOP_TEST_WITHOUT", ""));
+  for (std::string text; std::getline(texts, text, '|');) {
+    for (const std::string_view name : story.trait_names) {
+      if (name.find(text) != std::string_view::npos) return true;
+    }
+  }
+  return false;
+}
+
+TEST_CASE("in any story each run ends in one place, and nothing still waits", "[retry]") {
+  const std::string given = setting("BELLHOP_TEST_SEED", "");
+  const uint64_t first = given.empty() ? 1 : std::stoull(given);
+  const uint64_t count = given.empty() ? std::stoull(setting("BELLHOP_TEST_STORIES", "2000")) : 1;
+  const struct LogLevel {
+    ~LogLevel() { spdlog::set_level(before); }
+    spdlog::level::level_enum before = spdlog::get_level();
+  } restored;
+  if (given.empty()) spdlog::set_level(spdlog::level::off);
+
+  struct Tally {
+    size_t played = 0, failed = 0;
+    std::string shortest_fault;
+    size_t shortest_bytes = SIZE_MAX;
+  };
+  std::map<std::string_view, Tally> tallies;
+  std::map<size_t, std::string> failures;  // by the length of their record
+  for (uint64_t seed = first; seed - first < count; ++seed) {
+    INFO("BELLHOP_TEST_SEED=" << seed);
+    Story story(seed);
+    if (is_left_out(story)) continue;
+    const std::string fault = story.play(),
+                      summary = "BELLHOP_TEST_SEED=" + std::to_string(seed) + ": " + fault;
+    for (const std::string_view name : story.trait_names) {
+      Tally& tally = tallies[name];
+      tally.played++;
+      if (fault.empty()) continue;
+      tally.failed++;
+      if (story.record().size() < tally.shortest_bytes)
+        tally = {tally.played, tally.failed, summary, story.record().size()};
+    }
+    if (!fault.empty()) failures[story.record().size()] = summary + "\n" + story.record();
+  }
+
+  // The traits that fail most often come first: they are the likely causes.
+  std::multimap<size_t, std::string, std::greater<>> lines;
+  for (const auto& [name, tally] : tallies) {
+    if (tally.failed != 0)
+      lines.emplace(1000 * tally.failed / tally.played,
+                    std::to_string(tally.failed) + " of " + std::to_string(tally.played) + " with '" +
+                        std::string(name) + "'\n    " + tally.shortest_fault + "\n");
+  }
+  std::string report = failures.empty() ? "" : "The shortest story that fails:\n" + failures.begin()->second;
+  if (given.empty()) report += "\nStories that fail:\n";
+  for (const auto& line : lines) report += given.empty() ? line.second : "";
+  INFO(report);
+  CHECK(failures.size() == 0);
+}
+
+}  // namespace bellhop::test::model
