@@ -461,7 +461,7 @@ TEST_CASE("in any story each run ends in one place, and nothing still waits", "[
     size_t shortest_bytes = SIZE_MAX;
   };
   std::map<std::string_view, Tally> tallies;
-  std::map<size_t, std::string> failures;  // by the length of their record
+  std::multimap<size_t, std::string> failures;  // by the length of their record
   for (uint64_t seed = first; seed - first < count; ++seed) {
     INFO("BELLHOP_TEST_SEED=" << seed);
     Story story(seed);
@@ -476,7 +476,7 @@ TEST_CASE("in any story each run ends in one place, and nothing still waits", "[
       if (story.record().size() < tally.shortest_bytes)
         tally = {tally.played, tally.failed, summary, story.record().size()};
     }
-    if (!fault.empty()) failures[story.record().size()] = summary + "\n" + story.record();
+    if (!fault.empty()) failures.emplace(story.record().size(), summary + "\n" + story.record());
   }
 
   // The traits that fail most often come first: they are the likely causes.
@@ -487,11 +487,12 @@ TEST_CASE("in any story each run ends in one place, and nothing still waits", "[
                     std::to_string(tally.failed) + " of " + std::to_string(tally.played) + " with '" +
                         std::string(name) + "'\n    " + tally.shortest_fault + "\n");
   }
-  std::string report = failures.empty() ? "" : "The shortest story that fails:\n" + failures.begin()->second;
-  if (given.empty()) report += "\nStories that fail:\n";
-  for (const auto& line : lines) report += given.empty() ? line.second : "";
+  std::string report = std::to_string(failures.size()) + " stories fail. The shortest:\n";
+  if (!failures.empty()) report += failures.begin()->second + "\n";
+  lines.erase(std::ranges::next(lines.begin(), given.empty() ? 20 : 0, lines.end()), lines.end());
+  for (const auto& line : lines) report += line.second;
   INFO(report);
-  CHECK(failures.size() == 0);
+  CHECK(failures.empty());
 }
 
 }  // namespace bellhop::test::model
