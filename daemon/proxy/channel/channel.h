@@ -109,8 +109,8 @@ struct Channel {
   std::list<proto::Get> gets_awaited;
   uint64_t get_asked_at_ms = 0;        // of the latest get
   std::weak_ptr<Delivery> queued_get;  // the latest get-ok that could not be relayed at once
-  std::list<bool> declares_awaited;    // queue.declare: exclusive
-  std::string last_queue;              // what an empty queue name stands for
+  std::list<proto::QueueDeclare> declares_awaited;
+  std::string last_queue;         // what an empty queue name stands for
   std::list<bool> flows_awaited;  // channel.flow: it stands for a passive declaration of a virtual exchange
 };
 

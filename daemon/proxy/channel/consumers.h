@@ -21,6 +21,7 @@ struct Consumer {
   std::shared_ptr<const config::QueuePlan> plan = {};  // its queue's; may be null
   bool reads_stream = false;                           // it named an offset
   uint32_t serial = 0;  // tells the channel's consumers apart; ask() counts from 1
+  std::shared_ptr<const uint64_t> exclusive_queue = {};  // keeps it in SessionState::exclusive_queues
 };
 
 class Consumers {

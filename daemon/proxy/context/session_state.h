@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -67,11 +68,19 @@ struct SessionState {
   std::string broker_user;     // empty: not known (another mechanism than PLAIN or AMQPLAIN was passed on)
   bool has_own_login = false;  // bellhop is that user; else the client is, and the broker decides what it may
 
-  // That this connection declared, under names of the client's. A queue that the broker named is parked like
-  // an exclusive one by its name: a client may make any number of those.
-  std::set<std::string> exclusive_queues;
+  // That the broker has let this connection declare, under names of the client's. A queue that the broker
+  // named is parked like an exclusive one by its name. Nothing tells of an auto-delete queue's end, so old
+  // ones are forgotten unless a consumer shares their value, which is their number.
+  std::map<std::string, std::shared_ptr<const uint64_t>> exclusive_queues;
+  uint64_t exclusive_count = 0;
   void note_exclusive(const std::string& queue) {
-    if (!queue.starts_with("amq.")) exclusive_queues.insert(queue);
+    constexpr uint64_t recent_count = 1024;
+    if (queue.starts_with("amq.") || exclusive_queues.contains(queue)) return;
+    exclusive_queues[queue] = std::make_shared<uint64_t>(++exclusive_count);
+    if (exclusive_count % recent_count != 0) return;
+    std::erase_if(exclusive_queues, [this](const auto& each) {
+      return each.second.use_count() == 1 && *each.second + recent_count <= exclusive_count;
+    });
   }
   // Steps with `payload: read` or `none` whose payload went to a client that cannot name it by bellhop-ack.
   std::set<std::string> queues_read_without_ack;

@@ -72,12 +72,12 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
       if (end_consumer(channel, frame, number == method::basic_cancel_ok)) return true;
       break;
     case method::queue_declare_ok:
-      if (auto queue = decode_queue_declare_ok(frame.payload)) {
+      if (auto queue = decode_queue_declare_ok(frame.payload); queue && !channel.declares_awaited.empty()) {
+        const QueueDeclare asked = std::move(channel.declares_awaited.front());
+        channel.declares_awaited.pop_front();
+        if (asked.exclusive) state_.note_exclusive(queue.value());
+        if (asked.nowait) return true;
         channel.last_queue = queue.value();
-        if (!channel.declares_awaited.empty()) {
-          if (channel.declares_awaited.front()) state_.note_exclusive(channel.last_queue);
-          channel.declares_awaited.pop_front();
-        }
       }
       break;
     default:

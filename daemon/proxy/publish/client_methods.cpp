@@ -120,7 +120,7 @@ void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_b
       end_transaction(channel, false);
       break;
     case method::queue_declare:
-      declare(channel, frame);
+      if (!declare(channel, frame)) return;
       break;
     case method::channel_flow:
       channel.flows_awaited.push_back(false);
@@ -212,6 +212,8 @@ bool ClientMethods::consume(Channel& channel, const proto::Frame& frame) {
   if (refuse_if_unfit(channel, consumer.plan.get(), asked.no_ack, channel.tx, proto::method::basic_consume))
     return false;
   consumer.reads_stream = asked.has_stream_offset;
+  if (const auto own = state_.exclusive_queues.find(consumer.queue); own != state_.exclusive_queues.end())
+    consumer.exclusive_queue = own->second;
   if (asked.nowait) topology_.on_consumer(consumer);
   // A delivery may come before consume-ok is looked at, so a named consumer is known from now on.
   channel.consumers.ask(asked.consumer_tag, std::move(consumer), !asked.nowait);
@@ -239,15 +241,21 @@ bool ClientMethods::get(Channel& channel, const proto::Frame& frame) {
   return false;
 }
 
-void ClientMethods::declare(Channel& channel, const proto::Frame& frame) {
-  auto declare = proto::decode_queue_declare(frame.payload);
-  if (!declare) return;
-  if (declare.value().exclusive) state_.note_exclusive(declare.value().queue);
-  if (declare.value().nowait) {
-    channel.last_queue = declare.value().queue;
-  } else {
-    channel.declares_awaited.push_back(declare.value().exclusive);
-  }
+// True: relay the client's frame as it is. Only an answer proves a queue exclusive, so such a declaration
+// goes up without no-wait.
+bool ClientMethods::declare(Channel& channel, const proto::Frame& frame) {
+  constexpr unsigned nowait_bit = 16;
+  proto::QueueDeclare asked = proto::decode_queue_declare(frame.payload).value();
+  // AMQP 0-9-1, queue.declare: a passive one ignores its other fields. Java's client sets them.
+  if (asked.passive) asked.exclusive = false;
+  if (asked.nowait) channel.last_queue = asked.queue;
+  if (!asked.nowait || asked.exclusive) channel.declares_awaited.push_back(asked);
+  if (!asked.nowait || !asked.exclusive) return true;
+  Buffer& out = to_broker_.own(channel);
+  const size_t bits_at = out.size() + proto::frame_head_bytes + 4 + 2 + 1 + asked.queue.size();
+  put(out, frame.raw);
+  out[bits_at] = static_cast<uint8_t>(out[bits_at] & ~nowait_bit);
+  return false;
 }
 
 // True: answered here. A virtual exchange exists only in bellhop.

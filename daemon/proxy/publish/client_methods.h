@@ -40,7 +40,7 @@ class ClientMethods {
   void cancel(Channel& channel, const proto::Frame& frame);
   bool consume(Channel& channel, const proto::Frame& frame);
   bool get(Channel& channel, const proto::Frame& frame);
-  void declare(Channel& channel, const proto::Frame& frame);
+  bool declare(Channel& channel, const proto::Frame& frame);
 
   SessionState& state_;
   SessionHost& host_;
