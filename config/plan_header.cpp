@@ -1,6 +1,7 @@
 #include "config/plan_header.h"
 
 #include <algorithm>
+#include "config/routing_table.h"
 #include "proto/itinerary.h"
 #include "proto/percent.h"
 #include "proto/routing_slip.h"
@@ -13,17 +14,18 @@ namespace {
 constexpr size_t plan_bytes_max = 16384;
 constexpr std::string_view reply_entry = ",=reply";
 
-// Whether the entries put the step on that queue. An undo step advances as its step does.
+// Whether the entries after the first put the step on that queue. An undo step advances as its step does.
 bool is_planned(std::span<const std::string> entries, const std::string& pipeline, std::string_view step,
                 std::string_view queue) {
   const std::string name = proto::percent_encoded(step),
                     on_queue = name + "=" + proto::percent_encoded(queue);
   const bool is_default_queue = queue == pipeline + "." + std::string(step);
-  return std::ranges::any_of(entries, [&](const std::string& entry) {
-    return entry == on_queue ||
-           (is_default_queue &&
-            (entry == name || entry.substr(0, entry.find('=')).append(undo_suffix) == name));
-  });
+  return std::ranges::any_of(
+      entries.subspan(std::min<size_t>(1, entries.size())), [&](const std::string& entry) {
+        return entry == on_queue ||
+               (is_default_queue &&
+                (entry == name || entry.substr(0, entry.find('=')).append(undo_suffix) == name));
+      });
 }
 
 }  // namespace
@@ -50,25 +52,36 @@ bool plans_reply(Bytes header_fields) {
   return field && proto::field_string(*field).value_or("").ends_with(reply_entry);
 }
 
+std::string planned_pipeline(Bytes header_fields) {
+  const auto field = proto::find_field(header_fields, plan_header);
+  const std::string_view text = field ? proto::field_string(*field).value_or("") : "";
+  const size_t name_bytes = text.find(',');
+  if (name_bytes >= text.size() || text.size() > plan_bytes_max || !proto::is_plain_header(text)) return {};
+  auto name = proto::percent_decoded(text.substr(0, name_bytes));
+  return name && name.value().size() <= UINT8_MAX ? std::move(name.value()) : std::string();
+}
+
 Result<std::optional<UnknownStep>> unknown_step_of(Bytes header_fields, std::string_view queue,
-                                                   const Config& config) {
+                                                   const RoutingTable& routing) {
   const auto field = proto::find_field(header_fields, plan_header);
   const auto slip = field ? proto::RoutingSlip::from(header_fields, {}) : std::nullopt;
   if (!slip || slip->is_finished()) return std::optional<UnknownStep>{};
-  const std::string_view text = proto::field_string(*field).value_or(""), step = *slip->current();
-  if (text.size() > plan_bytes_max || !proto::is_plain_header(text)) return Error{};
+  const std::string pipeline = planned_pipeline(header_fields);
+  if (pipeline.empty()) return Error{};
+  const std::string_view text = *proto::field_string(*field), step = *slip->current();
   const std::vector<std::string> entries = proto::split_route(text);
-  if (entries.size() < 2) return Error{};
-  const auto name = proto::percent_decoded(entries.front());
-  if (!name || name.value().size() > UINT8_MAX) return Error{};
 
-  const auto known = std::ranges::find(config.pipelines, name.value(), &Pipeline::name);
-  if ((known != config.pipelines.end() && known->find_step(step) != nullptr) || step.size() > UINT8_MAX ||
-      !is_planned(std::span(entries).subspan(1), name.value(), step, queue) ||
-      proto::itinerary_text(header_fields))
+  // On a step's existing queue, a run that stands at another step is an ordinary delivery.
+  const PipelineStep here = routing.step_of_queue(queue);
+  const bool is_taken =
+      here.step != nullptr && (*here.step == step || !here.pipeline->existing_queues.contains(*here.step));
+  const bool is_unknown =
+      is_taken ? here.pipeline->name != pipeline : is_planned(entries, pipeline, step, queue);
+  if (!is_unknown || step.size() > UINT8_MAX || proto::itinerary_text(header_fields))
     return std::optional<UnknownStep>{};
-  return std::optional(UnknownStep{"step '" + std::string(step) + "' of pipeline '" + name.value() + "'",
-                                   !slip->next() && !text.ends_with(reply_entry)});
+  return std::optional(UnknownStep{
+      "step '" + std::string(step) + "' of pipeline '" + pipeline + "' on queue '" + std::string(queue) + "'",
+      !slip->next() && !text.ends_with(reply_entry)});
 }
 
 }  // namespace bellhop::config

@@ -14,6 +14,8 @@
 
 namespace bellhop::config {
 
+class RoutingTable;
+
 inline constexpr std::string_view plan_header = "x-bellhop-plan";
 
 // Appends the field for a new slip, unless it would have only the pipeline's name.
@@ -21,13 +23,16 @@ void put_plan_header(Buffer& fields, const Pipeline& pipeline);
 // Whether the run was started under `result: reply`.
 bool plans_reply(Bytes header_fields);
 
+// The pipeline that the run was started in. Empty: the header is missing or damaged.
+std::string planned_pipeline(Bytes header_fields);
+
 struct UnknownStep {
-  std::string name;      // step 's' of pipeline 'p'
+  std::string name;      // step 's' of pipeline 'p' on queue 'q'
   bool is_last = false;  // neither a step nor a reply follows
 };
-// Of a delivery from `queue`. Nothing: the header does not name that queue for the current step, or the
-// configuration has the step. An error: the header is damaged.
+// Of a delivery from `queue`: its step, if the file does not have it there, although the header does or the
+// file would take the run for another pipeline's. An error: the header is damaged.
 Result<std::optional<UnknownStep>> unknown_step_of(Bytes header_fields, std::string_view queue,
-                                                   const Config& config);
+                                                   const RoutingTable& routing);
 
 }  // namespace bellhop::config

@@ -169,3 +169,53 @@ def test_a_held_get_without_acknowledgement_is_refused_at_the_reload(fleet, site
     line.teach(late)
     assert "needs a consumer that acknowledges" in channel.wait_for("channel.close").reply_text
     assert line.raw("a").body == b"order"
+
+
+def assert_kept(line, late, other_pipelines):
+    worker = line.worker(late)
+    wait_held(late)
+    late.wait_log(f"delivery held .*lacks step 'a' of pipeline '{line.name}' on queue '{line.queue('a')}'")
+    late.reconfigure(pipelines={line.name: line.pipeline, **other_pipelines})
+    finish(worker, worker.deliver())
+    assert line.take("b").body == b"order"
+
+
+@pytest.mark.parametrize("has_queue, files_has_queue", [(True, True), (True, False), (False, True)])
+def test_a_run_is_held_where_the_file_has_its_step_on_another_queue(fleet, name, has_queue, files_has_queue):
+    line = fleet({"queue": name("scans")} if has_queue else {}, {})
+    moved = {"name": "a", **({"queue": name("other")} if files_has_queue else {})}
+    late = line.sidecar(pipelines={line.name: {**line.pipeline, "steps": [moved, "b"]}})
+    line.start(b"order")
+    assert_kept(line, late, {})
+
+
+def test_a_file_with_the_step_on_this_queue_wins_over_a_plan_that_names_another(fleet, site):
+    line, moved = fleet({}, {}), site.queue()
+    site.direct.call("queue.bind", queue=moved, exchange=line.name, routing_key="a")
+    newer = line.sidecar(pipelines={line.name: {**line.pipeline, "steps": [{"name": "a", "queue": moved}, "b"]}})
+    line.start(b"order")
+    worker = site.worker(newer, moved)
+    finish(worker, worker.deliver())
+    assert line.take("b").body == b"order"
+
+
+def test_the_plan_decides_although_only_another_pipeline_fits_the_slip(fleet, name):
+    line = fleet({"queue": name("scans")}, {})
+    late = line.sidecar(pipelines={line.name: {**line.pipeline, "steps": line.steps[:1]},
+                                   name("other"): {"steps": ["a", "b"]}})
+    line.start(b"order")
+    worker = line.worker(late)
+    finish(worker, worker.deliver())
+    assert line.take("b").body == b"order"
+
+
+@pytest.mark.parametrize("advance", ["ack", "publish"])
+@pytest.mark.parametrize("queue", ["scans", "other.a"])
+def test_a_run_never_enters_the_pipeline_that_the_file_has_on_its_queue(fleet, name, queue, advance):
+    other = name("other")
+    line = fleet({"queue": name("scans") if queue == "scans" else f"{other}.a", "advance": advance}, {})
+    step = {"name": "a", **({"queue": name("scans")} if queue == "scans" else {})}
+    late = line.sidecar(pipelines={other: {"advance": "ack", "steps": [step, "b"]}})
+    line.start(b"order")
+    line.steps[0]["advance"] = "ack"
+    assert_kept(line, late, {other: {"steps": ["z"]}})

@@ -120,11 +120,14 @@ GetRule rule_of_get(const DeliveryAssembly& out, const Attempt& attempt,
           plan.timeout_ms};
 }
 
-// A slip does not name its pipeline, and may have steps that were removed since. So it counts as this one's
-// unless its steps fit only another.
+// Only the plan header names a slip's pipeline. Without one, a slip counts as this pipeline's unless its
+// steps fit only another: it may have steps that were removed since.
 bool has_slip_for(const config::QueuePlan& plan, Bytes header_payload, const config::Config& config) {
-  const auto slip = proto::RoutingSlip::from(table_of(header_payload), {});
+  const Bytes fields = table_of(header_payload);
+  const auto slip = proto::RoutingSlip::from(fields, {});
   if (!slip || slip->is_finished() || *slip->current() != plan.step) return false;
+  if (const std::string named = config::planned_pipeline(fields); !named.empty())
+    return named == plan.pipeline;
   bool fits_another = false;
   for (const config::Pipeline& pipeline : config.pipelines) {
     if (!std::ranges::all_of(slip->steps(), [&](const auto& step) { return pipeline.has_stop(step); }))
@@ -150,10 +153,13 @@ bool Arrivals::may_be_of_stream(const Channel& channel) const {
 
 bool Arrivals::awaits_step(Channel& channel) const {
   DeliveryAssembly& out = channel.out;
-  if (out.plan != nullptr && !out.plan->step.empty() && !out.plan->is_existing_queue) return false;
+  const Bytes fields = table_of(out.header.payload());
+  const bool is_of_step = out.plan != nullptr && !out.plan->step.empty();
+  if (is_of_step && !out.plan->is_existing_queue && config::planned_pipeline(fields) == out.plan->pipeline)
+    return false;
   const std::string_view queue = origin_of(channel).queue;
   const auto facts = [&channel] { return facts_of_arrival(channel); };
-  const auto found = config::unknown_step_of(table_of(out.header.payload()), queue, state_.config());
+  const auto found = config::unknown_step_of(fields, queue, *state_.snapshot->routing);
   if (!found) state_.events.report(event::DamagedHeader{config::plan_header}, facts);
   if (!found || !found.value()) return false;
   const auto& [name, is_last] = *found.value();
@@ -162,7 +168,7 @@ bool Arrivals::awaits_step(Channel& channel) const {
     return true;
   }
   state_.events.report(event::UnknownLastStep{name}, facts);
-  const auto& plain = out.plan != nullptr && out.plan->is_existing_queue ? out.plan->without_slip : out.plan;
+  const auto& plain = is_of_step ? out.plan->without_slip : out.plan;
   auto plan = std::make_shared<config::QueuePlan>(plain != nullptr ? *plain : config::QueuePlan{});
   plan->queue = queue;
   plan->unknown_step = name;

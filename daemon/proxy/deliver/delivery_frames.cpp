@@ -43,9 +43,9 @@ void restore_carried_fields(Channel& channel) {
     channel.out.header.replace(std::move(frame));
 }
 
-bool is_known_now(const Delivery& held, const config::Config& config) {
+bool is_known_now(const Delivery& held, const Snapshot& snapshot) {
   return !held.unknown_step.empty() && held.is(Delivery::State::waiting) &&
-         !config::unknown_step_of(table_of(held.header), held.queue, config).value();
+         !config::unknown_step_of(table_of(held.header), held.queue, *snapshot.routing).value();
 }
 
 bool is_late(const Channel& channel) {
@@ -460,7 +460,7 @@ void DeliveryFrames::finish_claim(Channel& channel) {
     out.match.reset();
   }
   fetcher_.accept(channel, delivery);
-  if (is_known_now(*delivery, state_.config())) release_known_steps(channel);  // it straddled a reload
+  if (is_known_now(*delivery, *state_.snapshot)) release_known_steps(channel);  // it straddled a reload
 }
 
 // What is arriving, as an entry for its queue. Its tag is bellhop's until the client is handed it.
@@ -493,7 +493,7 @@ std::shared_ptr<Delivery> DeliveryFrames::new_delivery(Channel& channel) {
 
 void DeliveryFrames::release_known_steps(Channel& channel) {
   const auto is_released = [this](const std::shared_ptr<Delivery>& each) {
-    return is_known_now(*each, state_.config());
+    return is_known_now(*each, *state_.snapshot);
   };
   if (!channel.end.is_open() || std::ranges::none_of(channel.deliveries, is_released)) return;
   // The broker may not be read just now, so a content that is half received is set aside.
