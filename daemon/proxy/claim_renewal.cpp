@@ -70,7 +70,7 @@ void ClaimRenewal::on_stat(const ObjectLook& look) {
   if (auto failure = failure_of(look, key_, store->name(), known_.expected))
     return try_next_store(std::move(*failure));
   known_.store = store->name();
-  places_.note_restored(*store, key_);
+  places_.note_restored({}, {});
   if (!proto::marks_of(key_).any()) known_.expected.size_bytes = look.size_bytes;
   if (known_.written_at_ms == 0) known_.written_at_ms = look.written_at_s.value_or(0) * 1000;
   if (payload != nullptr) return fetch();
@@ -113,7 +113,6 @@ void ClaimRenewal::on_copied(CopyResult result) {
   copied.key = std::move(result.key);
   copied.store = target_->name();
   copied.place = target_->place_id();
-  places_.note_written(copied.key);
   if (!result.xxh128.empty()) copied.xxh128 = std::move(result.xxh128);
   StoredClaim stored;
   stored.stored(target_, std::move(copied));
@@ -146,8 +145,12 @@ Claim ClaimRenewal::claim() const {
 }
 
 void ClaimRenewal::end(StoredClaim stored, FetchFailure failure) {
-  if (failure.kind == FetchFailure::Kind::missing)
-    failure = places_.mismatch(*snapshot_, key_, known_.store, known_.place).value_or(failure);
+  const bool is_missing = failure.kind == FetchFailure::Kind::missing;
+  if (auto why = is_missing ? place_mismatch(*snapshot_, key_, known_.store, known_.place) : std::nullopt) {
+    failure.reason = std::move(*why);
+    if (target_ == nullptr && places_.wait_or_park({}, {}, progress_at_ms_, progress_at_ms_) != 0)
+      failure.kind = FetchFailure::Kind::unavailable;
+  }
   std::exchange(done_, nullptr)(std::move(stored), std::move(failure));
 }
 

@@ -5,6 +5,7 @@ import datetime
 import pytest
 
 from support.amqp import Typed
+from support.bellhop import short_waits
 from support.claims import body_of
 from support.fleet import status_of, wait_held
 from support.http import Door
@@ -116,11 +117,11 @@ def test_a_task_before_its_eta_is_no_suspect_and_does_not_time_out(fleet):
         worker.close()
 
 
-def test_the_count_does_not_end_a_hold_for_the_wrong_store(fleet):
+def test_the_count_does_not_end_a_hold_for_the_wrong_store(fleet, bellhop):
     line = fleet({}, {}, retry=[LONG], arguments=QUORUM)
     line.start(body_of(200_000))
     line.wear(7)
-    odd = line.sidecar(stores={"claims": line.store("other")})
+    odd = bellhop({**line.config, "stores": {"claims": line.store("other")}}, env=short_waits(wrong_store=600_000))
     line.worker(odd)
     wait_held(odd)
 

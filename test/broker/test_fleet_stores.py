@@ -8,12 +8,13 @@ import pytest
 
 from support import packing
 from support.admin import Admin
-from support.bellhop import run_cli
+from support.bellhop import run_cli, short_waits
 from support.claims import MISSING, body_of, claim, put_object
 from support.fleet import directory, status_of, wait_held
 from support.payloads import DAY_S, claim_headers
 from support.publishing import key_of
-from support.retries import ERROR, publish
+from support.rabbitmq import wait_until
+from support.retries import ERROR, TIMEOUT_S, publish
 
 LARGE = body_of(200_000)
 MARKER, PLACE = ".bellhop-store", "bellhop-claim-place"
@@ -22,8 +23,9 @@ DIFFERENT = "writer and reader use different stores"
 
 @pytest.fixture
 def sidecar(bellhop, tmp_path):
-    def start(folder="claims", service="shop", start=True, **keys):
-        return bellhop({"service": service, "stores": {"claims": directory(tmp_path / folder, **keys)}}, start=start)
+    def start(folder="claims", service="shop", start=True, first_wait_ms=600_000, **keys):
+        return bellhop({"service": service, "stores": {"claims": directory(tmp_path / folder, **keys)}}, start=start,
+                       env=short_waits(wrong_store=first_wait_ms))
     return start
 
 
@@ -85,6 +87,46 @@ def test_a_hop_that_must_copy_a_payload_from_the_wrong_store_is_held(fleet, site
     worker = line.worker(odd)
     worker.ack(worker.deliver().delivery_tag)
     odd.wait_log(f"a hop is held.*{DIFFERENT}")
+
+
+def test_a_restarted_sidecar_on_the_wrong_folder_parks_ever_more_slowly(sidecar, site):
+    queue, good, odd = site.queue(), sidecar(), sidecar("empty")
+    send(site, odd, queue)
+    odd.stop()
+    for _ in range(30):
+        send(site, good, queue)
+    odd = sidecar("empty", first_wait_ms=50)
+    began_at = time.monotonic()
+    worker = site.worker(odd, queue)
+    assert worker.deliver().body == LARGE
+    worker.ack(1)
+    wait_until(lambda: (site.count(f"{queue}.parked") or 0) >= 5, TIMEOUT_S, "five parks")
+    worker.close()
+    parked = site.count(f"{queue}.parked")
+    assert 0.045 * (2 ** parked - 1) <= time.monotonic() - began_at, "a slow machine only adds to the time"
+    assert DIFFERENT in site.direct.get_wait(f"{queue}.parked").headers[ERROR]
+    worker = site.worker(good, queue)
+    assert [worker.deliver().body for _ in range(30 - parked)] == [LARGE] * (30 - parked)
+
+
+def test_a_right_sidecar_gets_past_stray_claims_and_each_payload_resets_its_wait(sidecar, site):
+    queue, good, odd = site.queue(), sidecar(first_wait_ms=50), sidecar("empty")
+    for _ in range(20):  # without the resets, the last would wait for consume.hold_max
+        send(site, odd, queue), send(site, good, queue)
+    worker = site.worker(good, queue, prefetch=1)
+    for _ in range(20):
+        worker.ack(worker.deliver().delivery_tag)
+    site.wait_count(f"{queue}.parked", 20)
+
+
+def test_a_hop_whose_payload_is_in_another_store_is_parked_in_the_end(fleet, site):
+    line = fleet({"payload": "none"}, {})
+    line.start(LARGE)
+    sent = line.raw("a")
+    site.put(line.queue("a"), sent.body, headers={**sent.headers, "bellhop-claim-time": 1})
+    worker = line.worker(line.sidecar(stores={"claims": line.store("other")}))
+    worker.ack(worker.deliver().delivery_tag)
+    assert DIFFERENT in line.raw("a.parked").headers[ERROR]
 
 
 def test_with_marker_existing_a_pod_without_its_volume_confirms_nothing(sidecar, site, tmp_path):

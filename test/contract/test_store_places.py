@@ -2,6 +2,7 @@
 
 import pytest
 
+from support.bellhop import short_waits
 from support.claims import body_of
 from support.fleet import directory, wait_held
 from support.retries import ERROR, publish, rule, verdict
@@ -11,8 +12,8 @@ LARGE = body_of(1_500_000)
 
 def test_the_odd_reader_holds_and_the_odd_writers_message_is_parked(store, bellhop, site, tmp_path):
     elsewhere = {"prefix": store.prefix + "other/"} if store.prefix else directory(tmp_path / "other")
-    writer, reader, odd = (bellhop({"stores": {"claims": {**store.config(), **keys}}}, env=store.env)
-                           for keys in ({}, {}, elsewhere))
+    writer, reader, odd = (bellhop({"stores": {"claims": {**store.config(), **keys}}}, env={**store.env, **waits})
+                           for keys, waits in (({}, {}), ({}, {}), (elsewhere, short_waits(wrong_store=600_000))))
     queue = site.queue()
     assert publish(site.channel(writer.socket), "", queue, LARGE) == "ack"
     worker = site.worker(odd, queue)

@@ -1,32 +1,34 @@
-// StorePlaces: when a payload is missing and its claim names another directory or bucket, guesses whether the
-// reader or the writer is set up wrongly (docs/stores.md, "A sidecar on the wrong store"). A reader that has
-// restored another sidecar's payload is in the right place. Any thread.
+// StorePlaces: paces the parks of claims that name another directory or bucket than this sidecar's
+// (docs/stores.md, "A sidecar on the wrong store"). Nobody can tell whether writer or reader is wrong. So
+// each park of a queue waits twice as long as the one before, until a payload of that queue is restored. Any
+// thread.
 #pragma once
 
-#include <array>
-#include <atomic>
+#include <mutex>
 #include <optional>
 #include <string>
-#include "daemon/proxy/context/recent_hashes.h"
+#include <unordered_map>
 #include "daemon/proxy/context/snapshot.h"
 
 namespace bellhop {
 
+// Why a payload would be missing here. Nothing: its claim names no place, or that of a store here.
+std::optional<std::string> place_mismatch(const Snapshot& snapshot, const std::string& key,
+                                          const std::string& named_store, const std::string& place);
+
 class StorePlaces {
  public:
-  void note_written(std::string_view key);
-  void note_restored(const ClaimStore& store, std::string_view key);
-
-  // Why the payload would be missing here: `unavailable` if this sidecar is probably the odd one. Nothing:
-  // the claim names no place, or that of a store here.
-  std::optional<FetchFailure> mismatch(const Snapshot& snapshot, const std::string& key,
-                                       const std::string& named_store, const std::string& place) const;
+  // How long a claim that is held since `since_ms` has yet to wait. 0: it is to be parked, and that counts.
+  // Hops pass two empty names, and so share one pace.
+  uint64_t wait_or_park(std::string_view vhost, std::string_view queue, uint64_t since_ms, uint64_t now_ms);
+  void note_restored(std::string_view vhost, std::string_view queue);
 
  private:
-  // A Bloom filter of this process's keys. Its errors only delay the proof, and deliveries are held until
-  // then.
-  std::array<std::atomic<uint64_t>, 4096> own_keys_{};
-  RecentHashes shared_stores_;
+  struct Pace {
+    uint64_t since_ms, wait_ms;
+  };
+  std::mutex mutex_;
+  std::unordered_map<size_t, Pace> paces_;  // by a hash of the names
 };
 
 }  // namespace bellhop

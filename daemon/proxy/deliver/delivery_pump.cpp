@@ -79,6 +79,7 @@ void DeliveryPump::pump_stream() {
 void DeliveryPump::take_handed(Channel& channel, DeliveryQueue& queue) {
   const std::shared_ptr<Delivery> front = queue.front();
   queue.pop_front();
+  if (!front->is_withheld) state_.shared.store_places.note_restored(state_.vhost, front->queue);
   handover_.handed(channel, front->is_withheld ? DeliveryPath::relayed : DeliveryPath::restored, *front,
                    front->facts);
 }
@@ -163,6 +164,7 @@ bool DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
         body_stream_.begin(front);
         break;
       default:
+        if (front->is(State::waiting)) fetcher_.review_hold(queue);
         if (state_.local != nullptr) report_progress(*state_.local, *front);
         return true;
     }

@@ -185,14 +185,12 @@ void Fetcher::ask(const std::shared_ptr<Delivery>& delivery) {
 
 // Every store has said no.
 void Fetcher::on_missing(const std::shared_ptr<Delivery>& delivery) {
-  const auto mismatch = delivery->counted_as == ParkReason::missing
-                            ? state_.shared.store_places.mismatch(*state_.snapshot, delivery->key,
-                                                                  delivery->named_store, delivery->place)
-                            : std::nullopt;
-  if (!mismatch) return fail(delivery, std::string(delivery->reason));
-  if (mismatch->kind == FetchFailure::Kind::missing) return fail(delivery, mismatch->reason);
+  const auto mismatch =
+      place_mismatch(*state_.snapshot, delivery->key, delivery->named_store, delivery->place);
+  if (!mismatch || delivery->counted_as != ParkReason::missing)
+    return fail(delivery, std::string(delivery->reason));
   await(*delivery, "the store with id " + delivery->place + ": writer and reader use different stores");
-  hold(delivery, mismatch->reason);
+  hold(delivery, *mismatch);
 }
 
 void Fetcher::stat(const std::shared_ptr<Delivery>& delivery) {
@@ -222,7 +220,6 @@ void Fetcher::fetched(const std::shared_ptr<Delivery>& delivery, FetchResult res
   read_ahead_.on_fetched(delivery->quiet_since_ms, last_piece_at_ms_, result.was_cached);
   if (result.object != nullptr) {
     const std::string& store = delivery->store->name();
-    state_.shared.store_places.note_restored(*delivery->store, delivery->key);
     event::Restored restored{store, {}, delivery->was_held};
     if (!delivery->is_withheld) restored.size_bytes = result.object->size_bytes();
     state_.events.report(restored, *delivery);
@@ -275,6 +272,7 @@ void Fetcher::hold(const std::shared_ptr<Delivery>& delivery, const std::string&
   const uint64_t now = host_.now_ms();
   delivery->wait_for_store(why);
   if (delivery->give_up_at_ms == 0) {
+    delivery->held_since_ms = now;
     delivery->give_up_at_ms = delivery->quiet_since_ms + state_.config().hold_max_ms;
     if (may_not_wait(*delivery)) {
       give_up(delivery);
@@ -290,6 +288,14 @@ void Fetcher::hold(const std::shared_ptr<Delivery>& delivery, const std::string&
       std::min(now + backoff.wait_ms(++delivery->failures, jitter_), delivery->give_up_at_ms);
   waiting_.emplace_back(delivery);
   host_.wake_within(delivery->retry_at_ms - now);
+}
+
+void Fetcher::review_hold(const DeliveryQueue& queue) {
+  const std::shared_ptr<Delivery>& front = queue.front();
+  if (front->awaited == nullptr || !front->unknown_step.empty()) return;
+  const uint64_t wait_ms = state_.shared.store_places.wait_or_park(state_.vhost, front->queue,
+                                                                   front->held_since_ms, host_.now_ms());
+  wait_ms == 0 ? give_up(front) : host_.wake_within(wait_ms);
 }
 
 void Fetcher::give_up(const std::shared_ptr<Delivery>& delivery) {

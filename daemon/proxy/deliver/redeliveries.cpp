@@ -17,8 +17,7 @@ constexpr size_t older_deliveries_max = 256;
 
 bool is_held_for_its_store(const SessionState& state, Bytes fields) {
   const ClaimHeaders claim = claim_headers_of(fields, header_text(fields, claim_key_header));
-  const auto mismatch = state.shared.store_places.mismatch(*state.snapshot, {}, claim.store, claim.place);
-  return mismatch && mismatch->kind == FetchFailure::Kind::unavailable;
+  return place_mismatch(*state.snapshot, {}, claim.store, claim.place).has_value();
 }
 
 }  // namespace

@@ -138,7 +138,6 @@ void UploadJobs::uploaded(PublishJob& job, Result<Claim> result) {
     result.value().upload_began_ms = job.upload_began_ms;
     result.value().written_at_ms = epoch_ms();
     result.value().place = job.store->place_id();
-    state_.shared.store_places.note_written(result.value().key);
     job.stored.stored(job.store, std::move(result.value()));
     if (has_trouble()) {
       const std::string store = "store '" + job.store->name() + "'";
