@@ -5,6 +5,7 @@ namespace bellhop {
 void DeliveryQueue::push(Entry delivery) {
   delivery->memory = MemoryLease(memory_, MemoryUse::delivery, delivery->held_bytes());
   if (delivery->kind == DeliveryKind::notice) notices_++;
+  if (delivery->is_near_limit) near_limit_++;
   entries_.push_back(std::move(delivery));
 }
 
@@ -40,6 +41,7 @@ void DeliveryQueue::clear() {
 void DeliveryQueue::uncount(Delivery& delivery) {
   delivery.memory.end();
   if (delivery.kind == DeliveryKind::notice) notices_--;
+  if (delivery.is_near_limit) near_limit_--;
 }
 
 }  // namespace bellhop

@@ -36,6 +36,7 @@ class DeliveryQueue {
   bool contains(const Entry& delivery) const { return std::find(begin(), end(), delivery) != end(); }
   // Entries that are no content, see push_frames().
   size_t notices() const { return notices_; }
+  bool has_one_near_limit() const { return near_limit_ != 0; }
 
   void push(Entry delivery);
   // Whole frames that are no content: a reply that must not overtake what stands before it. `kind` says of
@@ -63,7 +64,7 @@ class DeliveryQueue {
 
   SessionMemory& memory_;
   std::list<Entry> entries_;
-  size_t notices_ = 0;
+  size_t notices_ = 0, near_limit_ = 0;
 };
 
 }  // namespace bellhop

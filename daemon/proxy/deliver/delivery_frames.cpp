@@ -9,6 +9,7 @@
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/proxy/channel/read_facts.h"
+#include "daemon/proxy/deliver/redeliveries.h"
 #include "proto/amqp10/carried_fields.h"
 #include "proto/claim_frame.h"
 
@@ -485,6 +486,9 @@ std::shared_ptr<Delivery> DeliveryFrames::new_delivery(Channel& channel) {
     channel.queued_get = delivery;
   }
   if (out.kind != DeliveryKind::returned && !out.no_ack) {
+    delivery->is_near_limit =
+        delivery->redelivered &&
+        wear_count_of(table_of(out.header.payload()), out.kind == DeliveryKind::deliver) >= held_wear_max;
     channel.tags.add(out.tag, TagWindow::Owner::bellhop);
     out.tagged = true;
   }

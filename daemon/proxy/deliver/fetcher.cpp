@@ -42,12 +42,13 @@ void await(Delivery& delivery, std::string what) {
 
 // Each end of its channel counts as one more delivery, and a queue may drop it after few. Out of a parked
 // queue, and forgotten by the broker, it is handed over as it stands: it could only be parked again. A fault
-// of this sidecar's set-up says nothing about the message, so there the count is ignored.
+// of this sidecar's set-up says nothing about the message, so there only a count near the limit matters.
 bool may_not_wait(const Delivery& delivery) {
   auto header = proto::decode_content_header(delivery.header);
   const bool is_worn =
       header && delivery_count_of(header.value().header_fields(), delivery.redelivered) >= worn_from;
-  return (is_worn && delivery.awaited == nullptr) || (delivery.no_ack && is_parked_queue(delivery.queue));
+  return delivery.is_near_limit || (is_worn && delivery.awaited == nullptr) ||
+         (delivery.no_ack && is_parked_queue(delivery.queue));
 }
 
 }  // namespace
@@ -292,6 +293,7 @@ void Fetcher::hold(const std::shared_ptr<Delivery>& delivery, const std::string&
 
 void Fetcher::review_hold(const DeliveryQueue& queue) {
   const std::shared_ptr<Delivery>& front = queue.front();
+  if (queue.has_one_near_limit()) return give_up(front);
   if (front->awaited == nullptr || !front->unknown_step.empty()) return;
   const uint64_t wait_ms = state_.shared.store_places.wait_or_park(state_.vhost, front->queue,
                                                                    front->held_since_ms, host_.now_ms());

@@ -47,8 +47,9 @@ class Fetcher {
   // Asks the stores from the first on; queued while the session's transfers are all taken, or it has read
   // enough ahead.
   void start(const std::shared_ptr<Delivery>& delivery);
-  // Ends the hold of the queue's front before consume.hold_max, if its claim is another store's and its turn
-  // has come. Precondition: the front is waiting.
+  // Ends the hold of the queue's front before consume.hold_max, if it keeps a delivery waiting that is near
+  // the broker's limit, or if its claim is another store's and its turn has come. Precondition: the front is
+  // waiting.
   void review_hold(const DeliveryQueue& queue);
   // Begins with what is queued as far as there are places, and lends memory. Once a turn.
   void pump();

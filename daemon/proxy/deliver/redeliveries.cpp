@@ -15,6 +15,12 @@ constexpr int64_t alone_from = 3, lost_from = 7;
 constexpr int64_t acquisitions_max = 20;
 constexpr size_t older_deliveries_max = 256;
 
+std::optional<int64_t> acquisitions_of(Bytes fields) {
+  const auto field = proto::find_field(fields, "x-acquired-count");
+  if (!field) return {};
+  return std::max<int64_t>(proto::field_integer(*field).value_or(0), 0);
+}
+
 bool is_held_for_its_store(const SessionState& state, Bytes fields) {
   const ClaimHeaders claim = claim_headers_of(fields, header_text(fields, claim_key_header));
   return place_mismatch(*state.snapshot, {}, claim.store, claim.place).has_value();
@@ -22,16 +28,18 @@ bool is_held_for_its_store(const SessionState& state, Bytes fields) {
 
 }  // namespace
 
+int64_t wear_count_of(Bytes header_fields, bool is_consumers) {
+  const int64_t acquisitions = is_consumers ? acquisitions_of(header_fields).value_or(0) : 0;
+  return std::max(delivery_count_of(header_fields, true), acquisitions - (acquisitions_max - lost_from));
+}
+
 std::optional<Wear> wear_of(const SessionState& state, const Input& input, Bytes header_fields,
                             bool digests_body) {
   if (input.eta_in_ms != 0 || (input.consumer == 0 && state.local == nullptr)) return {};
   if (!input.is_redelivered) return Wear{};
-  const auto acquired = proto::find_field(header_fields, "x-acquired-count");
+  const auto acquired = acquisitions_of(header_fields);
   const int64_t deliveries = delivery_count_of(header_fields, true);
-  const int64_t acquisitions =
-      acquired && input.consumer != 0 ? proto::field_integer(*acquired).value_or(0) : 0;
-  const int64_t count =
-      std::max(deliveries, std::max<int64_t>(acquisitions, 0) - (acquisitions_max - lost_from));
+  const int64_t count = wear_count_of(header_fields, input.consumer != 0);
   if (count >= alone_from && is_held_for_its_store(state, header_fields)) return Wear{};
   // Since 4.3 only quorum queues time out. A classic queue cancels its consumers for other reasons.
   const RecentHashes& timed_out = state.shared.timed_out;

@@ -12,6 +12,12 @@
 
 namespace bellhop {
 
+// From this wear on, bellhop holds nothing: RabbitMQ 4 drops a message after 20 deliveries.
+inline constexpr int64_t held_wear_max = 10;
+
+// How often a redelivery came back to its quorum queue, for whatever reason.
+int64_t wear_count_of(Bytes header_fields, bool is_consumers);
+
 struct Redelivery {
   std::optional<Failure> failure = {};  // if set, no worker sees it
   uint32_t alone_ms = 0;                // how long it may keep later deliveries waiting
