@@ -45,3 +45,38 @@ def test_a_hold_ends_before_a_message_behind_it_meets_the_limit(fleet, site):
     job = run_jobs(line, line.sidecar(pipelines={}), [line.queue("a"), behind],
                    lambda: site.count(line.queue("a.parked")))
     assert job.deliver().body == b"healthy"
+
+
+@pytest.mark.parametrize("end", ["reload", "hold_max", "cancel", "reload and cancel"])
+def test_runs_that_wait_for_their_step_do_not_stall_the_connection(fleet, site, end):
+    line = fleet({}, {})
+    bodies = [body_of(60_000, number) if number % 10 else b"small %d" % number for number in range(600)]
+    line.start(*bodies)
+    late = line.sidecar(pipelines={}, consume={"hold_max": "3s" if end == "hold_max" else "10m"})
+    worker = line.worker(late)
+    if end == "hold_max":
+        line.wait("a.parked", len(bodies))
+        assert sorted(site.direct.get(line.queue("a.parked")).body for _ in bodies) == sorted(bodies)
+        return
+    wait_held(late, len(bodies))
+    worker.client.channel().declare("", exclusive=True)
+    if end == "cancel":
+        worker.call("basic.cancel", consumer_tag="worker")
+        line.wait("a", len(bodies))
+    elif end == "reload and cancel":
+        line.teach(late)
+        worker.send("basic.cancel", consumer_tag="worker")
+        done = 0
+        while (got := worker.wait_for(("basic.deliver", "basic.cancel-ok"))).name == "basic.deliver":
+            worker.ack(got.delivery_tag)
+            done += 1
+        line.wait("b", done)
+        line.wait("a", len(bodies) - done)
+    else:
+        line.teach(late)
+        for body in bodies:
+            got = worker.deliver()
+            assert (got.body, got.redelivered) == (body, False)
+            finish(worker, got)
+        line.wait("b", len(bodies))
+    wait_held(late, 0)

@@ -65,13 +65,23 @@ void Delivery::fail(std::string why) {
 }
 
 Buffer Delivery::spill(std::shared_ptr<SpillFile> file, uint64_t offset) {
-  BELLHOP_ASSERT(is(State::plain) && !open, "a delivery is spilled when it is whole");
+  Buffer* const bytes = spillable();
+  BELLHOP_ASSERT(bytes != nullptr && !open, "a delivery is spilled when it is whole");
   spilled_offset_header_ = has_offset_header();
   state_ = State::spilled;
   spilled_in = std::move(file);
   spilled_at = offset;
-  spilled_bytes = spilling_bytes_ = frames.size();
-  return std::exchange(frames, {});
+  spilled_bytes = spilling_bytes_ = bytes->size();
+  return std::exchange(*bytes, {});
+}
+
+void Delivery::unspill(Buffer given) {
+  if (!resume) return make_plain(std::move(given));
+  state_ = State::waiting;
+  spilled_in.reset();
+  spilling_bytes_ = 0;
+  body = std::move(given);
+  grow();
 }
 
 void Delivery::take_returned(StoredClaim claim, bool no_queue_has_it) {
@@ -119,6 +129,7 @@ void Delivery::make_plain(Buffer given) {
   spilled_in.reset();
   spilling_bytes_ = 0;
   frames = std::move(given);
+  resume = nullptr;
   method = header = header_without_ticket = body = {};
   if (memory.is_active()) memory.resize(held_bytes());
 }

@@ -3,7 +3,7 @@
 // payload is. Its channel's delivery queue owns it.
 //
 //   plain ──────────────────────────────► handed over as its frames
-//   plain ─► spilled ─► returning ──────► plain (deliver/spill.h)
+//   plain ─► spilled ─► returning ──────► plain (deliver/spill.h); one that waits for its step, waiting again
 //   queued ─► fetching ─► ready ────────► handed (deliver/fetcher.h, deliver/body_stream.h)
 //               │ ▲  waiting (no store can be reached)
 //               ▼ ┘
@@ -14,6 +14,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -31,6 +32,7 @@
 namespace bellhop {
 
 class SpillFile;
+struct Channel;
 
 // notice: no content, a method that must not overtake the deliveries before it (a consumer's cancel-ok).
 enum class DeliveryKind : uint8_t { deliver, get_ok, returned, notice };
@@ -76,14 +78,17 @@ class Delivery : public Settlement {
   void take_object(std::shared_ptr<LocalObject> given);
   // No store gives it, or never will. The transfer's place is given back. Not from parking, handed, ended.
   void fail(std::string why);
-  // Its frames go to a file: given back to be written. They count as held until the file has them. From
-  // plain.
+  // What would go to a file: its frames, or the body of one that waits for its step. Null: nothing can.
+  Buffer* spillable() { return is(State::plain) ? &frames : is(State::waiting) && resume ? &body : nullptr; }
+  // Gives spillable() up to be written. It counts as held until the file has it.
   Buffer spill(std::shared_ptr<SpillFile> file, uint64_t offset);
   // The frames are in the file. From spilled or later.
   void spilled();
   // From spilled.
   void bring_back();
-  // These are its frames. From spilled, returning, or when it is handed over as it stands: failed, parking.
+  // It gets back what spill() gave up. From spilled or returning.
+  void unspill(Buffer given);
+  // These are its frames: it is handed over as it stands. From failed or parking.
   void make_plain(Buffer given);
   // From any but handed: also again after it could not be parked.
   void park();
@@ -135,15 +140,19 @@ class Delivery : public Settlement {
   Buffer header_without_ticket;  // for a park; empty: `header` has no ticket
   std::string key;
   std::string unknown_step;  // not empty: it waits for a configuration that has this, and need not be a claim
-  std::string named_store;   // header bellhop-claim-store, when the header's key is the body's
-  std::string place;         // header bellhop-claim-place, likewise
+  // With unknown_step: goes on with its hold, or ends it, when it is back from a file.
+  std::function<void(Channel&, const std::shared_ptr<Delivery>&)> resume;
+  std::string named_store;  // header bellhop-claim-store, when the header's key is the body's
+  std::string place;        // header bellhop-claim-place, likewise
   Expected expected;
   bool strip_claim_headers = false;
   bool restore_amqp10_type = false;
   bool is_sent_on = false;   // a hop may send its claim on
   bool is_withheld = false;  // payload: none. `object` is empty, and `expected` has the payload's size
   // For how long nobody can say.
-  bool waits_for_store() const { return is(State::waiting) || (is(State::fetching) && is_stalled); }
+  bool waits_for_store() const {
+    return is(State::waiting) || (is(State::fetching) && is_stalled) || (resume && spilled_in != nullptr);
+  }
 
   size_t next_store = 0;    // position in the order of stores to ask
   uint64_t asked_by = 0;    // that order is of this generation of the configuration

@@ -44,6 +44,9 @@ class DeliveryQueue {
   void push_frames(uint16_t channel, uint64_t generation, DeliveryKind kind, Bytes frames,
                    const std::string& consumer_tag = {});
   void pop_front();
+  void move_back_before(const Entry& delivery) {
+    entries_.splice(std::find(begin(), end(), delivery), entries_, std::prev(end()));
+  }
   // Nothing when it is not here.
   void take_out(const Entry& delivery);
   // Takes out all that `leaves` says, and returns them in their order.

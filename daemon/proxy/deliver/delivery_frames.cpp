@@ -44,11 +44,6 @@ void restore_carried_fields(Channel& channel) {
     channel.out.header.replace(std::move(frame));
 }
 
-bool is_known_now(const Delivery& held, const Snapshot& snapshot) {
-  return !held.unknown_step.empty() && held.is(Delivery::State::waiting) &&
-         !config::unknown_step_of(table_of(held.header), held.queue, *snapshot.routing).value();
-}
-
 bool is_late(const Channel& channel) {
   return channel.parks_late_deliveries && channel.out.no_ack && channel.out.kind == DeliveryKind::deliver;
 }
@@ -440,9 +435,14 @@ void DeliveryFrames::finish_claim(Channel& channel) {
   if (out.kind == DeliveryKind::get_ok && !channel.gets_awaited.empty()) channel.gets_awaited.pop_front();
   delivery->unknown_step = std::exchange(out.unknown_step, {});
   // A body that is far too long for a claim is hostile or broken: its start says enough, a key it is not.
-  if (delivery->unknown_step.empty())
+  if (delivery->unknown_step.empty()) {
     delivery->key =
         as_text(Bytes(delivery->body).subspan(claim_prefix_bytes)).substr(0, 2 * claim_key_bytes_max);
+  } else {
+    delivery->resume = [this](Channel& its, const std::shared_ptr<Delivery>& held) {
+      if (!release_if_known(its, held)) fetcher_.start(held);
+    };
+  }
   delivery->method.assign(method_payload.begin(), method_payload.end());
   Bytes header_payload = out.header.payload();
   delivery->header.assign(header_payload.begin(), header_payload.end());
@@ -461,7 +461,7 @@ void DeliveryFrames::finish_claim(Channel& channel) {
     out.match.reset();
   }
   fetcher_.accept(channel, delivery);
-  if (is_known_now(*delivery, *state_.snapshot)) release_known_steps(channel);  // it straddled a reload
+  release_if_known(channel, delivery);  // it straddled a reload
 }
 
 // What is arriving, as an entry for its queue. Its tag is bellhop's until the client is handed it.
@@ -496,23 +496,25 @@ std::shared_ptr<Delivery> DeliveryFrames::new_delivery(Channel& channel) {
 }
 
 void DeliveryFrames::release_known_steps(Channel& channel) {
-  const auto is_released = [this](const std::shared_ptr<Delivery>& each) {
-    return is_known_now(*each, *state_.snapshot);
-  };
-  if (!channel.end.is_open() || std::ranges::none_of(channel.deliveries, is_released)) return;
+  for (const auto& each : std::vector(channel.deliveries.begin(), channel.deliveries.end()))
+    release_if_known(channel, each);
+}
+
+bool DeliveryFrames::release_if_known(Channel& channel, const std::shared_ptr<Delivery>& held) {
+  if (held->unknown_step.empty() || !held->is(Delivery::State::waiting) || !channel.end.is_open() ||
+      config::unknown_step_of(table_of(held->header), held->queue, *state_.snapshot->routing).value())
+    return false;
   // The broker may not be read just now, so a content that is half received is set aside.
   DeliveryAssembly arriving = std::exchange(channel.out, {});
   const std::vector<uint16_t> borrowing = borrowing_;
-  for (const auto& each : channel.deliveries.take_out_if([](const auto&) { return true; })) {
-    if (is_released(each)) {
-      each->end();
-      arrive_again(channel, *each);
-    } else {
-      channel.deliveries.push(each);
-    }
-  }
+  const size_t count = channel.deliveries.size();
+  held->end();
+  arrive_again(channel, *held);
+  if (channel.deliveries.size() > count) channel.deliveries.move_back_before(held);
+  channel.deliveries.take_out(held);
   channel.out = std::move(arriving);
   borrowing_ = borrowing;
+  return true;
 }
 
 void DeliveryFrames::arrive_again(Channel& channel, const Delivery& held) {

@@ -49,6 +49,7 @@ class DeliveryFrames {
 
  private:
   void drop(Channel& channel);
+  bool release_if_known(Channel& channel, const std::shared_ptr<Delivery>& held);
   void arrive_again(Channel& channel, const Delivery& held);
   config::PayloadMode payload_mode(const Channel& channel);
   bool must_queue(const Channel& channel) const;

@@ -152,6 +152,8 @@ bool DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
         fetcher_.start(front);
         return true;
       case State::spilled:
+        // Held ones may all be due, and parks have only so much memory.
+        if (front->resume && undeliverable_.is_parking()) return true;
         if (!state_.client_gone && body_stream_.has_room()) spill_.bring_back(queue);
         return true;
       case State::plain:

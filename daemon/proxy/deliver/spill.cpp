@@ -16,14 +16,19 @@ constexpr uint64_t file_bytes = 16 << 20;
 constexpr size_t ahead_bytes = 1 << 20;
 constexpr uint64_t pause_ms = 1000;  // after a failure
 
+void restore(Channel& channel, const std::shared_ptr<Delivery>& delivery, Buffer bytes) {
+  delivery->unspill(std::move(bytes));
+  if (delivery->resume) delivery->resume(channel, delivery);
+}
+
 }  // namespace
 
 void Spill::consider(const std::shared_ptr<Delivery>& delivery) {
-  const size_t bytes = delivery->frames.size();
+  const size_t bytes = delivery->spillable() != nullptr ? delivery->spillable()->size() : 0;
   if (bytes < spilled_bytes_min ||
       (memory_.held_for_client_bytes() < spill_from_bytes && !memory_.spills_early()))
     return;
-  if (!delivery->is(Delivery::State::plain) || delivery->kind != DeliveryKind::deliver) return;
+  if (delivery->kind != DeliveryKind::deliver) return;
   if (delivery->open || delivery->no_ack || host_.now_ms() < try_again_at_ms_) return;
   auto file = current_.lock();
   auto offset = file == nullptr ? std::nullopt : file->place(bytes);
@@ -45,7 +50,8 @@ void Spill::consider(const std::shared_ptr<Delivery>& delivery) {
 }
 
 void Spill::written(const std::shared_ptr<Delivery>& delivery, const Result<void>& outcome, Buffer frames) {
-  if (channels_.of(*delivery) == nullptr) return;
+  Channel* const channel = channels_.of(*delivery);
+  if (channel == nullptr) return;
   if (outcome) {
     delivery->spilled();
     return;
@@ -54,7 +60,7 @@ void Spill::written(const std::shared_ptr<Delivery>& delivery, const Result<void
     tell_trouble("spill", subject_of_reason(outcome.error()), "held deliveries stay in memory",
                  state_.who({{"reason", outcome.error()}}));
   try_again_at_ms_ = host_.now_ms() + pause_ms;
-  delivery->make_plain(std::move(frames));
+  restore(*channel, delivery, std::move(frames));
 }
 
 void Spill::bring_back(const DeliveryQueue& queue) {
@@ -88,7 +94,7 @@ void Spill::returned(const std::shared_ptr<Delivery>& delivery, Result<Buffer> f
                    "INTERNAL_ERROR - cannot read a held delivery from its scratch file: " + frames.error());
     return;
   }
-  delivery->make_plain(std::move(frames.value()));
+  restore(*channel, delivery, std::move(frames.value()));
 }
 
 }  // namespace bellhop

@@ -3,6 +3,8 @@
 //
 //   plain ─► spilled (its frames are written, then freed) ─► returning ─► plain, when the queue comes to it
 //
+// Of one that waits for its step, the body goes; its hold goes on when it is back.
+//
 // Only whole deliveries that their consumer has yet to acknowledge: what becomes of them without being handed
 // over needs no more than their tags. A disk that fails is as if there were none: they stay in memory, and
 // the broker is not read when that is full.

@@ -55,6 +55,7 @@ class Undeliverable {
   void park_unhanded(Channel& channel, const std::shared_ptr<Delivery>& delivery);
   // The channel ends: parks what no_ack consumers were not handed.
   void park_all_unhanded(Channel& channel);
+  bool is_parking() const { return parker_.is_parking(); }
   // Tries again what could not be parked. Milliseconds until something waits for its turn, or nothing.
   std::optional<uint64_t> tick();
 
