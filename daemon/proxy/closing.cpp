@@ -49,7 +49,7 @@ bool Closing::waits_for_republishes(Channel& channel) {
 
 bool Closing::may_wait_on(uint64_t& until_ms) {
   if (until_ms == 0) until_ms = host_.now_ms() + republish_wait_ms;
-  if (host_.now_ms() >= until_ms) return false;
+  if (host_.now_ms() >= until_ms) return state_.is_copying_payload;
   host_.wake_within(until_ms - host_.now_ms());
   return true;
 }

@@ -7,7 +7,8 @@
 //                                                              ─► its close-ok ─────────► forgotten
 //
 // Before a close goes up it waits for the confirms of the channel's hops and copies, so that their inputs are
-// acknowledged and not requeued. After republish_wait_ms it goes up all the same.
+// acknowledged and not requeued. After republish_wait_ms it goes up all the same, unless a payload is being
+// copied.
 //
 // One thread (the session's).
 #pragma once

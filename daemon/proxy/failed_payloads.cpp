@@ -92,9 +92,11 @@ bool FailedPayloads::pump() {
   for (auto each = moves_.begin(); each != moves_.end();) {
     Move& move = *each;
     const Channel* const channel = channels_.find(move.input.channel, move.input.generation);
-    // A close waits only so long, and a message that kills its worker must still reach its queue.
-    if (channel == nullptr || channel->have_consumers_ended || state_.deliveries_stopped)
+    const bool is_closing = channel == nullptr || channel->have_consumers_ended || state_.deliveries_stopped;
+    if (channel == nullptr || state_.is_draining || (is_closing && move.input.tag == 0))
       move.due_ms = std::min(move.due_ms, host_.now_ms() + Closing::republish_wait_ms / 2);
+    // Afterwards, the publish needs its time too.
+    if (move.due_ms == UINT64_MAX) extends_waits_until_ms_ = host_.now_ms() + Closing::republish_wait_ms;
     if (move.renewal != nullptr) {
       if (!move.renewal->is_stalled && host_.now_ms() < move.due_ms && !state_.ending) {
         ++each;
@@ -107,7 +109,9 @@ bool FailedPayloads::pump() {
     done();
     has_ended = true;
   }
-  return has_ended;
+  const bool is_copying = host_.now_ms() < extends_waits_until_ms_;
+  if (is_copying) host_.wake_within(extends_waits_until_ms_ - host_.now_ms());
+  return std::exchange(state_.is_copying_payload, is_copying) != is_copying || has_ended;
 }
 
 }  // namespace bellhop

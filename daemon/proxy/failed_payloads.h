@@ -1,5 +1,6 @@
 // FailedPayloads: copies a claim's object to claim_check.failed_store before its message goes to a
-// dead-letter, parked or failed queue. If that fails or takes too long, the message goes with its old claim.
+// dead-letter, parked or failed queue. If that fails or stalls, the message goes with its old claim. A close
+// waits for a copy that makes progress, unless bellhop shuts down or the broker has forgotten the message.
 // One thread (the session's).
 #pragma once
 
@@ -21,7 +22,7 @@ class FailedPayloads {
   // is called by a later pump(), with the new claim in `frames`, which must live until then. Precondition:
   // the configuration has a failed_store.
   bool begin(const ChannelTag& input, const Destination& to, Buffer& frames, std::function<void()> done);
-  // Once a turn. True: one has ended.
+  // Once a turn. True: one has ended, or SessionState::is_copying_payload has changed.
   bool pump();
   bool is_idle() const { return moves_.empty(); }
 
@@ -43,6 +44,7 @@ class FailedPayloads {
   const Channels& channels_;
   Renewals& renewals_;
   std::list<Move> moves_;
+  uint64_t extends_waits_until_ms_ = 0;
   // By old key. A queue that refuses gets the same message again and again, which must not fill the store.
   std::map<std::string, Claim> recent_;
 };

@@ -8,7 +8,8 @@ from support.claims import body_of
 from support.fleet import directory, status_of
 from support.http import Door
 from support.plain_steps import FULL
-from support.retries import nack, verdict
+from support.rabbitmq import wait_until
+from support.retries import TIMEOUT_S, nack, verdict
 
 LARGE = body_of(2_500_000)
 STORE = "bellhop-claim-store"
@@ -85,6 +86,23 @@ def test_a_copy_that_fails_leaves_the_old_claim(fleet, bellhop, gate, tmp_path, 
     gate.open()
     assert line.raw("a.dlq").headers[STORE] == "claims"
     daemon.wait_log("payload not copied")
+
+
+@pytest.mark.parametrize("end", ["crash", "channel.close", "connection.close"])
+def test_a_slow_copy_outlasts_its_worker(fleet, bellhop, gate, site, tmp_path, end):
+    line = fleet({}, {}, retry=["1h"], config=two_stores(tmp_path))
+    line.start(LARGE)
+    daemon = bellhop(line.config, env={**gate.env, **short_waits(silent_store=80_000)})
+    worker = line.worker(daemon)
+    tag = worker.deliver().delivery_tag
+    line.wait("a.dlq", 0)
+    gate.delay("fsync", 6000)  # longer than a close waits
+    worker.publish("bellhop.fail", "", headers={"bellhop-ack": tag})
+    {"crash": worker.client.abort, "channel.close": worker.close, "connection.close": worker.client.close}[end]()
+    assert line.raw("a.dlq").headers[STORE] == "failed"
+    worker.client.abort()
+    wait_until(lambda: not status_of(daemon)["sessions"], TIMEOUT_S, "the end of the session")
+    assert site.count(line.queue("a")) == 0
 
 
 def test_a_full_queue_causes_one_copy_and_a_reload_turns_copies_on(fleet, site, tmp_path):

@@ -90,6 +90,8 @@ struct SessionState {
   bool deliveries_stopped =
       false;                 // no new delivery is begun: the session drains, closes or has lost its client
   bool is_draining = false;  // the process is shutting down
+  // A payload is on its way to failed_store, or has just arrived: the waits of a close do not run out.
+  mutable bool is_copying_payload = false;
   bool client_gone = false;  // the client's socket ended: nothing more goes there
   bool ending = false;       // a connection.close is on its way down or up: client frames are dropped
   bool closing = false;      // the connection's close waits for the returns that are being restored

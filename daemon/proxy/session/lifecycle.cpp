@@ -253,7 +253,8 @@ void Lifecycle::advance() {
     }
   }
   if (session_.client_gone && is_open() &&
-      ((input_ended_ && is_settled()) || deadlines_.is_due(Deadline::linger)))
+      ((input_ended_ && is_settled()) ||
+       (deadlines_.is_due(Deadline::linger) && !session_.is_copying_payload)))
     close_client();
   if (deadlines_.is_due(Deadline::client)) {
     if (is_opening()) {
