@@ -131,7 +131,7 @@ std::optional<uint64_t> Relay::tick() {
 
 bool Relay::is_settled() const {
   // What an alarm holds up on the second connection is requeued rather than keep a close waiting.
-  const bool awaits_copies = host_.now_ms() < copies_awaited_until_ms_ &&
+  const bool awaits_copies = (host_.now_ms() < copies_awaited_until_ms_ || state_.is_copying_payload) &&
                              (parker_.is_parking() || !retries_.is_settled() || !resends_.is_idle());
   return publish_pump_.is_idle() && (state_.client_gone || !closing_.has_untold()) && !awaits_copies &&
          failed_payloads_.is_idle() && !parker_.is_parking_forgotten() &&
