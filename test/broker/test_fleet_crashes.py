@@ -126,6 +126,31 @@ def test_the_count_does_not_end_a_hold_for_the_wrong_store(fleet, bellhop):
     wait_held(odd)
 
 
+def test_crashes_count_after_the_stores_id_has_changed(fleet):
+    line = fleet({}, {}, retry=["10ms"], arguments=QUORUM)
+    line.start(body_of(200_000))
+    line.wear(11)
+    (line.folder / "claims" / ".bellhop-store").write_text("0123456789ab\n")
+    got = line.worker(line.sidecar()).deliver()
+    assert (got.body, got.headers[ATTEMPT], got.headers.get(REASON)) == (body_of(200_000), 2, "worker lost")
+
+
+@pytest.mark.parametrize("method", ["basic.reject", "basic.nack"])
+def test_the_rounds_of_a_dead_letter_loop_are_no_crashes(site, bellhop, name, method):
+    def dead_letters_to(word):
+        return {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": name(word)}
+
+    queue = site.queue("quorum", **dead_letters_to("pause"))
+    site.queue(word="pause", **dead_letters_to("jobs"), **{"x-message-ttl": 1})
+    daemon = bellhop(rule(queue, "10ms"))
+    site.put(queue, b"job")
+    worker = site.worker(daemon, queue)
+    for _ in range(25):
+        got = worker.deliver()
+        assert got.headers[ATTEMPT] == 1
+        worker.send(method, delivery_tag=got.delivery_tag, requeue=False)
+
+
 @pytest.mark.parametrize("properties", [{}, {"message_id": "m"}], ids=["without id", "with id"])
 def test_the_brokers_consumer_timeout_fails_the_oldest_delivery(own_rabbit, bellhop, name, properties):
     site = Site(own_rabbit, "/", name)

@@ -21,7 +21,17 @@ std::optional<int64_t> acquisitions_of(Bytes fields) {
   return std::max<int64_t>(proto::field_integer(*field).value_or(0), 0);
 }
 
-bool is_held_for_its_store(const SessionState& state, Bytes fields) {
+// RabbitMQ 4 carries a message's count through a dead-letter loop, and a round's reject may add to it. A
+// count below the rejects has started anew.
+int64_t rounds_in(int64_t deliveries, Bytes fields, std::string_view queue) {
+  for (const Death& death : deaths_of(fields)) {
+    if (death.queue == queue && death.reason == "rejected")
+      return death.count <= deliveries ? std::max<int64_t>(death.count, 0) : 0;
+  }
+  return 0;
+}
+
+bool names_another_store(const SessionState& state, Bytes fields) {
   const ClaimHeaders claim = claim_headers_of(fields, header_text(fields, claim_key_header));
   return place_mismatch(*state.snapshot, {}, claim.store, claim.place).has_value();
 }
@@ -38,9 +48,16 @@ std::optional<Wear> wear_of(const SessionState& state, const Input& input, Bytes
   if (input.eta_in_ms != 0 || (input.consumer == 0 && state.local == nullptr)) return {};
   if (!input.is_redelivered) return Wear{};
   const auto acquired = acquisitions_of(header_fields);
-  const int64_t deliveries = delivery_count_of(header_fields, true);
-  const int64_t count = wear_count_of(header_fields, input.consumer != 0);
-  if (count >= alone_from && is_held_for_its_store(state, header_fields)) return Wear{};
+  const int64_t counted = std::max<int64_t>(delivery_count_of(header_fields, true), 0);
+  const int64_t rounds =
+      state.broker_version.first >= 4 ? rounds_in(counted, header_fields, input.plan->queue) : 0;
+  // Acquisitions start anew at a round's first requeue.
+  const int64_t deliveries = std::min(counted - rounds, acquired.value_or(INT64_MAX));
+  const int64_t acquisitions = input.consumer != 0 ? acquired.value_or(0) - rounds : 0;
+  int64_t count = std::max(deliveries, std::max<int64_t>(acquisitions, 0) - (acquisitions_max - lost_from));
+  // Holds for the wrong store may explain a count, but only up to where they end.
+  if (count >= lost_from - 1 && count <= held_wear_max && names_another_store(state, header_fields))
+    count = lost_from - 2;
   // Since 4.3 only quorum queues time out. A classic queue cancels its consumers for other reasons.
   const RecentHashes& timed_out = state.shared.timed_out;
   const bool may_have_timed_out = (acquired || state.broker_version < std::pair(4, 3)) &&
