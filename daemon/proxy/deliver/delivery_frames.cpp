@@ -6,6 +6,7 @@
 
 #include "config/plan_header.h"
 #include "config/queue_names.h"
+#include "daemon/pipeline/deaths.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/proxy/channel/read_facts.h"
@@ -487,8 +488,7 @@ std::shared_ptr<Delivery> DeliveryFrames::new_delivery(Channel& channel) {
   }
   if (out.kind != DeliveryKind::returned && !out.no_ack) {
     delivery->is_near_limit =
-        delivery->redelivered &&
-        wear_count_of(table_of(out.header.payload()), out.kind == DeliveryKind::deliver) >= held_wear_max;
+        delivery->redelivered && delivery_count_of(table_of(out.header.payload()), true) >= near_limit_from;
     channel.tags.add(out.tag, TagWindow::Owner::bellhop);
     out.tagged = true;
   }

@@ -15,18 +15,12 @@ constexpr int64_t alone_from = 3, lost_from = 7;
 constexpr int64_t acquisitions_max = 20;
 constexpr size_t older_deliveries_max = 256;
 
-std::optional<int64_t> acquisitions_of(Bytes fields) {
-  const auto field = proto::find_field(fields, "x-acquired-count");
-  if (!field) return {};
-  return std::max<int64_t>(proto::field_integer(*field).value_or(0), 0);
-}
-
 // RabbitMQ 4 carries a message's count through a dead-letter loop, and a round's reject may add to it. A
 // count below the rejects has started anew.
-int64_t rounds_in(int64_t deliveries, Bytes fields, std::string_view queue) {
-  for (const Death& death : deaths_of(fields)) {
-    if (death.queue == queue && death.reason == "rejected")
-      return death.count <= deliveries ? std::max<int64_t>(death.count, 0) : 0;
+int64_t rounds_in(int64_t count, Bytes fields, const config::QueuePlan& plan) {
+  for (const Death& each : deaths_of(fields)) {
+    if (each.queue == plan.queue && each.reason == "rejected" && each.count > 0 && each.count <= count)
+      return each.count;
   }
   return 0;
 }
@@ -38,25 +32,22 @@ bool names_another_store(const SessionState& state, Bytes fields) {
 
 }  // namespace
 
-int64_t wear_count_of(Bytes header_fields, bool is_consumers) {
-  const int64_t acquisitions = is_consumers ? acquisitions_of(header_fields).value_or(0) : 0;
-  return std::max(delivery_count_of(header_fields, true), acquisitions - (acquisitions_max - lost_from));
-}
-
 std::optional<Wear> wear_of(const SessionState& state, const Input& input, Bytes header_fields,
                             bool digests_body) {
   if (input.eta_in_ms != 0 || (input.consumer == 0 && state.local == nullptr)) return {};
   if (!input.is_redelivered) return Wear{};
-  const auto acquired = acquisitions_of(header_fields);
+  const auto acquired = proto::find_field(header_fields, "x-acquired-count");
   const int64_t counted = std::max<int64_t>(delivery_count_of(header_fields, true), 0);
-  const int64_t rounds =
-      state.broker_version.first >= 4 ? rounds_in(counted, header_fields, input.plan->queue) : 0;
+  const int64_t taken =
+      acquired ? std::max<int64_t>(proto::field_integer(*acquired).value_or(0), 0) : counted;
+  const int64_t rounds = state.broker_version.first >= 4 ? rounds_in(counted, header_fields, *input.plan) : 0;
   // Acquisitions start anew at a round's first requeue.
-  const int64_t deliveries = std::min(counted - rounds, acquired.value_or(INT64_MAX));
-  const int64_t acquisitions = input.consumer != 0 ? acquired.value_or(0) - rounds : 0;
-  int64_t count = std::max(deliveries, std::max<int64_t>(acquisitions, 0) - (acquisitions_max - lost_from));
+  const int64_t deliveries = std::min(counted - rounds, taken);
+  int64_t count = deliveries;
+  if (input.consumer != 0)
+    count = std::max(count, std::max<int64_t>(taken - rounds, 0) - (acquisitions_max - lost_from));
   // Holds for the wrong store may explain a count, but only up to where they end.
-  if (count >= lost_from - 1 && count <= held_wear_max && names_another_store(state, header_fields))
+  if (count >= lost_from - 1 && count <= near_limit_from && names_another_store(state, header_fields))
     count = lost_from - 2;
   // Since 4.3 only quorum queues time out. A classic queue cancels its consumers for other reasons.
   const RecentHashes& timed_out = state.shared.timed_out;

@@ -12,11 +12,8 @@
 
 namespace bellhop {
 
-// From this wear on, bellhop holds nothing: RabbitMQ 4 drops a message after 20 deliveries.
-inline constexpr int64_t held_wear_max = 10;
-
-// How often a redelivery came back to its quorum queue, for whatever reason.
-int64_t wear_count_of(Bytes header_fields, bool is_consumers);
+// From this delivery count on, bellhop holds nothing: RabbitMQ 4 drops a message after 20.
+inline constexpr int64_t near_limit_from = 10;
 
 struct Redelivery {
   std::optional<Failure> failure = {};  // if set, no worker sees it
