@@ -17,7 +17,8 @@ void read_retry_exchanges(const Value& value, Habits& out) {
   if (!items) return;
   if (items->empty()) exchanges->error("is empty, allowed: one or more exchanges");
   for (const Value& item : *items) {
-    if (auto name = item.text(); name && check_name(item, *name) && check_exchange(item, *name))
+    if (auto name = item.text();
+        name && (name->empty() || check_name(item, *name)) && check_exchange(item, *name))
       out.retry_exchanges.push_back(std::move(*name));
   }
 }

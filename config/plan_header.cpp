@@ -61,6 +61,17 @@ std::string planned_pipeline(Bytes header_fields) {
   return name && name.value().size() <= UINT8_MAX ? std::move(name.value()) : std::string();
 }
 
+bool plans_step(std::string_view text, std::string_view pipeline, std::string_view step) {
+  if (text.size() > plan_bytes_max || step.empty()) return false;
+  const std::vector<std::string> entries = proto::split_route(text);
+  const std::string name = proto::percent_encoded(step);
+  return !entries.empty() && entries.front() == proto::percent_encoded(pipeline) &&
+         std::any_of(entries.begin() + 1, entries.end(), [&name](const std::string& entry) {
+           std::string planned = entry.substr(0, entry.find('='));
+           return planned == name || planned.append(undo_suffix) == name;
+         });
+}
+
 Result<std::optional<UnknownStep>> unknown_step_of(Bytes header_fields, std::string_view queue,
                                                    const RoutingTable& routing) {
   const auto field = proto::find_field(header_fields, plan_header);

@@ -22,6 +22,8 @@ inline constexpr std::string_view plan_header = "x-bellhop-plan";
 void put_plan_header(Buffer& fields, const Pipeline& pipeline);
 // Whether the run was started under `result: reply`.
 bool plans_reply(Bytes header_fields);
+// Whether the header's text gives that step `advance: ack` or `reply`, on whichever queue.
+bool plans_step(std::string_view text, std::string_view pipeline, std::string_view step);
 
 // The pipeline that the run was started in. Empty: the header is missing or damaged.
 std::string planned_pipeline(Bytes header_fields);

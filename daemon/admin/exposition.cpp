@@ -148,6 +148,9 @@ void add_runs(Families& out, const Meter& meter, const MetricNames& names, const
   for (size_t i = 1; i < names.steps.size(); ++i) out.add(totals.times[i].work, labels_of(names.steps[i]));
   out.counter("bellhop_replies_dropped_total", "Results and failures that did not reach a pipeline's caller.",
               meter.dropped_replies());
+  out.counter("bellhop_runs_ended_early_total", "Runs that left their route before its end, by why.");
+  for (size_t i = 0; i < early_end_names.size(); ++i)
+    out.add(meter.early_ends(i), {{"reason", early_end_names[i]}});
   out.counter("bellhop_run_events_total", "Events of tracked runs, by whether they reached their stream.");
   out.add(meter.written_events(), {{"result", "written"}});
   out.add(meter.dropped_events(), {{"result", "dropped"}});

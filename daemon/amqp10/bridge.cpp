@@ -43,8 +43,8 @@ void Bridge::watch(AmqpLink& link) {
 void Bridge::cancel(AmqpLink& link) {
   if (!link.receiver || !link.receiver->is_consuming || !is_open(link)) return;
   Channel& channel = *channel_of(link);
-  for (const uint64_t tag : std::exchange(link.receiver->undecided, {})) {
-    if (channel.tags.owner(tag) == TagWindow::Owner::client) relay.requeue(channel, tag);
+  for (const uint64_t tag : channel.inputs.waiting()) {
+    if (channel.inputs.find(tag)->state == InputState::awaits_credit) relay.requeue(channel, tag);
   }
   Buffer frame;
   proto::put_cancel(frame, link.channel, viewed_consumer);

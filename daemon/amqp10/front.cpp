@@ -187,7 +187,7 @@ void Front::on_flow(AmqpSession& session, AmqpLink* link, Composite& flow) {
   if (!bridge_.is_open(*link) || link->end.is_asked) return;
   if (link->receiver && flow.has(Flow::link_credit)) {
     set_link_flow(flow, link->handle, link->receiver->credit.on_client_flow(link_flow_of(flow)));
-    if (link->receiver->credit.left() != 0) Outcomes::decide(*link);
+    if (link->receiver->credit.left() != 0) outcomes_.decide(*link);
     bridge_.watch(*link);
   } else if (const auto count = optional_u32(flow, Flow::delivery_count)) {
     flow[Flow::delivery_count] =

@@ -92,11 +92,8 @@ struct Receiver {
   bool is_attached = false, is_presettled = false, is_consuming = false, reads_stream = false;
   uint64_t client_bytes_max = 0;  // its max-message-size; 0: none
   IdMap<Delivering> deliveries;
-  size_t unhanded = 0;  // of these
-  // The tags of releases that may be a closing consumer's prefetch (outcomes.h).
-  std::vector<uint64_t> undecided;
-  uint64_t undecided_until_ms = 0;
-  uint64_t last_answered_tag = 0;  // the highest with any other outcome
+  size_t unhanded = 0;             // of these
+  uint64_t last_answered_tag = 0;  // the highest with an outcome that is not undecided (outcomes.h)
   bool awaits_marker = false;
   bool discards = false;  // the client is leaving with a closed window
   Buffer method;          // the basic.deliver whose content is next

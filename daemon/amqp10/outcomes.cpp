@@ -81,17 +81,18 @@ bool Outcomes::postpone(AmqpLink& link, uint64_t tag, uint64_t first_id) {
   Input* const input = channel != nullptr ? channel->inputs.find(tag) : nullptr;
   const auto is_of_link = [&link](const AmqpSession::Place& each) { return each.channel == link.channel; };
   if (receiver.credit.left() != 0 || receiver.credit.is_stopped() || input == nullptr ||
-      input->plan->retry_ms.empty() || input->refused_hop() != RefusedHop::no ||
-      !link.session.handed.has_before(first_id, is_of_link))
+      input->state != InputState::with_worker || input->plan->retry_ms.empty() ||
+      input->refused_hop() != RefusedHop::no || !link.session.handed.has_before(first_id, is_of_link))
     return false;
   input->has_queued_outcome = true;
-  receiver.undecided.push_back(tag);
-  receiver.undecided_until_ms = bridge_.host.now_ms() + undecided_ms_max;
-  undecided_.insert(link.channel);
+  input->word = Word::hand_back;
+  channel->move(*input, InputState::awaits_credit, bridge_.host.now_ms() + undecided_ms_max);
   return true;
 }
 
 void Outcomes::decide(AmqpLink& link) {
+  Channel* const channel = bridge_.channel_of(link);
+  if (channel == nullptr || channel->inputs.count_of(InputState::awaits_credit) == 0) return;
   Receiver& receiver = *link.receiver;
   uint64_t last_in_hand = 0;
   if (receiver.credit.left() == 0) {
@@ -100,7 +101,9 @@ void Outcomes::decide(AmqpLink& link) {
       return false;
     });
   }
-  for (const uint64_t tag : std::exchange(receiver.undecided, {})) {
+  for (const uint64_t tag : channel->inputs.waiting()) {
+    if (channel->inputs.find(tag)->state != InputState::awaits_credit) continue;
+    channel->give_to_client(tag);
     Delivering* const delivery = receiver.deliveries.find(tag);
     if (delivery != nullptr && last_in_hand != 0 && tag > std::max(last_in_hand, receiver.last_answered_tag))
       delivery->wish = Wish::requeue;
@@ -109,15 +112,13 @@ void Outcomes::decide(AmqpLink& link) {
 }
 
 void Outcomes::decide_due() {
-  std::erase_if(undecided_, [this](uint16_t channel) {
-    AmqpLink* const link = bridge_.links.at(channel);
-    if (link == nullptr || !link->receiver || link->receiver->undecided.empty() || link->end.is_asked ||
-        link->session.is_ending())
-      return true;
-    const uint64_t now_ms = bridge_.host.now_ms(), until_ms = link->receiver->undecided_until_ms;
-    now_ms < until_ms ? bridge_.host.wake_within(until_ms - now_ms) : decide(*link);
-    return false;
-  });
+  for (const auto& channel : bridge_.relay.channels().all()) {
+    if (channel == nullptr || channel->inputs.next_due_ms() > bridge_.host.now_ms() ||
+        channel->inputs.next_due().state != InputState::awaits_credit)
+      continue;
+    AmqpLink* const link = bridge_.links.at(channel->id);
+    if (link != nullptr && link->receiver && !link->end.is_asked && !link->session.is_ending()) decide(*link);
+  }
 }
 
 void Outcomes::give_frames() {

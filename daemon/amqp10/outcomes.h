@@ -9,14 +9,13 @@
 //   modified with x-bellhop-reason             a publish to bellhop.retry or bellhop.fail
 //
 // Qpid JMS closes a consumer that has no credit by releasing its prefetch, and detaches only when the message
-// in hand is settled. So a release without credit, behind an unsettled delivery, is *undecided*:
+// in hand is settled. So a release without credit, behind an unsettled delivery, is *undecided*
+// (InputState::awaits_credit):
 //
 // 1. New credit shows that the worker goes on, and the release counts.
 // 2. At the link's end it does not count (Bridge::cancel).
 // 3. After a second, it is free only if a delivery is still in hand and all later ones were released too.
 #pragma once
-
-#include <set>
 
 #include "daemon/amqp10/endings.h"
 
@@ -28,7 +27,7 @@ class Outcomes {
 
   void on_disposition(AmqpSession& session, const Composite& disposition);
   // Put undecided releases into their session's order: a link's, and all whose time is over.
-  static void decide(AmqpLink& link);
+  void decide(AmqpLink& link);
   void decide_due();
   // Runs the steps that no publish stands before. True: there was one.
   // Precondition: no publish is being given to the relay.
@@ -46,7 +45,6 @@ class Outcomes {
   Endings& endings_;
   Buffer frames_;  // for the relay
   std::vector<AmqpSession::Place> places_;
-  std::set<uint16_t> undecided_;  // the channels of links that may have such releases
 };
 
 }  // namespace bellhop::amqp10

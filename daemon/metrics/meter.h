@@ -17,6 +17,7 @@
 #include "daemon/metrics/metric_names.h"
 #include "daemon/metrics/session_meter.h"
 #include "daemon/metrics/store_meter.h"
+#include "daemon/metrics/whereabouts.h"
 
 namespace bellhop {
 
@@ -46,6 +47,9 @@ class Meter {
   // For a pipeline's caller.
   void dropped_reply() { dropped_replies_.fetch_add(1); }
   uint64_t dropped_replies() const { return dropped_replies_.load(); }
+  // Precondition: ends_early(where).
+  void ended_early(Whereabouts where) { early_ends_.at(static_cast<size_t>(where)).fetch_add(1); }
+  uint64_t early_ends(size_t reason) const { return early_ends_.at(reason).load(); }
 
   // The events of tracked runs: those that the broker took, and those that bellhop gave up.
   void events_written(uint64_t count) { written_events_.fetch_add(count); }
@@ -97,6 +101,7 @@ class Meter {
   SpanCounts spans_;
   std::atomic<uint64_t> connects_{0}, failed_connects_{0}, unroutable_{0}, dropped_replies_{0};
   std::atomic<uint64_t> written_events_{0}, dropped_events_{0};
+  std::array<std::atomic<uint64_t>, early_end_names.size()> early_ends_{};
   mutable std::mutex mutex_;
   mutable std::condition_variable saw_;
   // All under the mutex.

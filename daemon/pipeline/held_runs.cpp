@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <utility>
 #include "config/plan_header.h"
 #include "daemon/pipeline/celery.h"
 #include "daemon/pipeline/start_key.h"
@@ -23,26 +24,41 @@ uint64_t key_of_place(const HeldRuns::Place& place) {
 
 HeldRuns::Hop::Hop(HeldRuns& runs, const Place& place, std::string_view message_id)
     : runs_(runs), key_(key_of_place(place)), message_hash_(std::hash<std::string_view>{}(message_id)) {
-  set(HopState::under_way);
+  set(HopState::arriving);
 }
 
 HeldRuns::Hop::~Hop() {
-  if (state_ == HopState::under_way) set(HopState::none);
+  if (is_running(state_)) set(HopState::none);
 }
 
-void HeldRuns::Hop::refuse_for_now() {
-  set(HopState::refused_for_now);
-}
-
-void HeldRuns::Hop::set(HopState state) {
+void HeldRuns::Hop::set(HopState state, bool is_told) {
   state_ = state;
   const std::lock_guard lock(runs_.mutex_);
   const auto [begin, end] = runs_.holds_.equal_range(key_);
   const auto has_its_id = [this](const auto& each) { return each.second->message_hash_ == message_hash_; };
   const bool is_of_all = std::none_of(begin, end, has_its_id);
   for (auto each = begin; each != end; ++each) {
-    if (is_of_all || has_its_id(*each)) each->second->hop_state_ = state;
+    Hold& hold = *each->second;
+    if (!is_of_all && !has_its_id(*each) && hold.running_hop_ != this) continue;
+    if (state == HopState::arriving) {
+      hold.running_hop_ = this;
+      hold.is_hop_unheard_ = false;
+    } else if (state == HopState::confirmed) {
+      hold.has_hopped_ = true;
+    } else if (!is_running(state) && !is_told) {
+      hold.is_hop_unheard_ = true;
+    }
+    if (hold.running_hop_ != this && hold.running_hop_ != nullptr) continue;
+    hold.hop_state_ = state;
+    hold.running_hop_ = is_running(state) ? this : nullptr;
+    if (!is_running(state) && hold.hop_ended_) std::exchange(hold.hop_ended_, nullptr)();
   }
+}
+
+bool HeldRuns::Hold::await_hop(std::function<void()> ended) {
+  const std::lock_guard lock(runs_.mutex_);
+  hop_ended_ = std::move(ended);
+  return is_running(hop_state_);
 }
 
 HeldRuns::Hold::Hold(HeldRuns& runs, const Place& place, std::string_view message_id)
@@ -105,7 +121,10 @@ std::unique_ptr<ArrivingResend> HeldRuns::begin_resend(std::string_view exchange
     const config::QueuePlan& plan = *source.plan;
     const bool is_direct = (exchange.empty() && routing_key == plan.queue) ||
                            destination_hash(exchange, routing_key) == source.address_hash;
-    const bool is_delayed = std::ranges::count(plan.habits.retry_exchanges, exchange) != 0;
+    const auto is_listed = [&plan](std::string_view name) {
+      return std::ranges::count(plan.habits.retry_exchanges, name) != 0;
+    };
+    const bool is_delayed = !exchange.empty() && is_listed(exchange);
     if (!is_direct && !is_delayed) hold.was_copied_ = true;
     // A publisher may write one run id into all its slips, so the slip alone proves no copy.
     const bool is_copy = task_hash != 0 || (!id.empty() && hold.message_hash_ == hash(id)) ||
@@ -115,6 +134,7 @@ std::unique_ptr<ArrivingResend> HeldRuns::begin_resend(std::string_view exchange
         !hold.resend_state_.compare_exchange_strong(state, ResendState::arriving))
       continue;
     auto arriving = std::make_unique<ArrivingResend>(source.inbox, plan.pipeline);
+    arriving->needs_inputs_body = !is_delayed && task_hash == 0 && !is_listed("");
     Resend& resend = *arriving->resend;
     std::tie(resend.channel, resend.generation, resend.tag) =
         std::tie(source.channel, source.generation, source.tag);
@@ -131,12 +151,6 @@ bool HeldRuns::holds_only_others(const Place& place, std::string_view message_id
   const auto [begin, end] = holds_.equal_range(key_of_place(place));
   return begin != end &&
          std::none_of(begin, end, [hash](const auto& each) { return each.second->message_hash_ == hash; });
-}
-
-void HeldRuns::note_hop(const Place& place) {
-  const std::lock_guard lock(mutex_);
-  const auto [begin, end] = holds_.equal_range(key_of_place(place));
-  for (auto each = begin; each != end; ++each) each->second->has_hopped_ = true;
 }
 
 }  // namespace bellhop

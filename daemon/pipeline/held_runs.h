@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <mutex>
 #include <string_view>
 #include <unordered_map>
@@ -21,7 +22,11 @@ class HeldRuns {
     uint64_t position = 0;
   };
 
-  enum class HopState : uint8_t { none, under_way, refused_for_now };
+  // Of a delivery's latest hop. none: also after one that was cut off.
+  enum class HopState : uint8_t { none, arriving, under_way, confirmed, refused_for_now, refused_for_good };
+  static bool is_running(HopState state) {
+    return state == HopState::arriving || state == HopState::under_way;
+  }
   enum class ResendState : uint8_t { possible, arriving, closed };
 
   // Where a delivery came from, and where its resend has to go.
@@ -35,7 +40,7 @@ class HeldRuns {
     uint64_t vhost_hash = 0;
   };
 
-  // A hop that does not name its input is under way from a place while this lives. The HeldRuns outlives it.
+  // A hop that has not taken its input by its tag, from its first frames on. The HeldRuns outlives it.
   class Hop {
    public:
     // It stands for the deliveries there that have its message id, or for all if none has.
@@ -44,12 +49,11 @@ class HeldRuns {
     Hop(const Hop&) = delete;
     Hop& operator=(const Hop&) = delete;
 
-    // Its deliveries remember it, until the next hop.
-    void refuse_for_now();
+    // Its deliveries remember an outcome until the next hop. `is_told`: a nack tells its publisher of a
+    // refusal.
+    void set(HopState state, bool is_told = false);
 
    private:
-    void set(HopState state);
-
     HeldRuns& runs_;
     const uint64_t key_, message_hash_;
     HopState state_ = HopState::none;
@@ -65,13 +69,18 @@ class HeldRuns {
 
     bool has_hopped() const { return has_hopped_; }
     HopState hop_state() const { return hop_state_; }
+    // Its hop has failed, and the worker may take it for sent.
+    bool is_hop_unheard() const { return is_hop_unheard_; }
+    // `ended` is called once, on any thread and under the mutex, when the next hop has its outcome. True: one
+    // is running now.
+    bool await_hop(std::function<void()> ended);
 
     // Once. From now on a publish may be its resend.
     void expect_resend(Source source);
     ResendState resend_state() const { return resend_state_; }
     // No later publish is its resend. False: one is arriving.
     bool close();
-    // The resend that was arriving belongs to an earlier delivery.
+    // What was arriving is no resend, or one of an earlier delivery.
     void reopen() { resend_state_ = ResendState::possible; }
     bool is_celery_task() const { return source_.task_hash != 0; }
     // A publish with its run has gone to another place than its queue.
@@ -81,7 +90,9 @@ class HeldRuns {
     friend class HeldRuns;
     HeldRuns& runs_;
     const uint64_t key_, message_hash_;
-    std::atomic<bool> has_hopped_{false};
+    const Hop* running_hop_ = nullptr;  // the latest; these two are under the mutex
+    std::function<void()> hop_ended_;
+    std::atomic<bool> has_hopped_{false}, is_hop_unheard_{false};
     std::atomic<HopState> hop_state_{HopState::none};
     Source source_;  // under the mutex, which its own session need not take to read it
     std::atomic<ResendState> resend_state_{ResendState::closed};
@@ -90,8 +101,6 @@ class HeldRuns {
 
   // A delivery is held there, and none with this message id.
   bool holds_only_others(const Place& place, std::string_view message_id) const;
-  // A hop has left that place without naming its input.
-  void note_hop(const Place& place);
   // Cheap. False: a publish with this content header is no resend.
   bool may_be_resend(Bytes content_header) const {
     return resendable_count_.load(std::memory_order_relaxed) != 0 && names_run_or_task(content_header);

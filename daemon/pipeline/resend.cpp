@@ -1,6 +1,7 @@
 #include "daemon/pipeline/resend.h"
 
 #include "daemon/base/epoch.h"
+#include "daemon/pipeline/carried_expiration.h"
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
@@ -43,7 +44,7 @@ Buffer merged_fields(Bytes own, Bytes input, bool with_inputs_claim, bool is_vie
 }  // namespace
 
 bool put_resend(Buffer& out, const RepublishOn& on, const Attempt& attempt, const Resend& resend,
-                const Buffer* withheld_body, bool is_view) {
+                const Buffer* withheld_body, bool is_view, bool carries_expiration) {
   const proto::ContentHeader input = proto::decode_content_header(attempt.header).value();
   proto::ContentHeader header = proto::decode_content_header(resend.header).value();
   if (parse_ticket(header.text(proto::reply_to))) restore_reply_address(header, input);
@@ -57,6 +58,7 @@ bool put_resend(Buffer& out, const RepublishOn& on, const Attempt& attempt, cons
   if (attempt.number > 1) proto::put_field(fields, resent_attempt_header, attempt.number);
   proto::HeaderEdits edits;
   edits.drop_user_id = put_renamed_fields(fields, header, on.broker_user);
+  if (carries_expiration) carry_expiration(fields, edits, header);
 
   Buffer framed;
   if (withheld_body != nullptr) {

@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <tuple>
 #include "daemon/claims/claim_store.h"
 #include "daemon/pipeline/next_stop.h"
 #include "daemon/pipeline/retry.h"
@@ -25,6 +26,9 @@ struct Resend {
   Buffer header, body;                     // the worker's
   std::optional<Claim> claim;              // in place of the body
   std::string refusal = "it was cut off";  // empty: it is whole
+  // Only a question: whether a body of this size and hash is its input's. `is_confirmed` is the answer.
+  std::optional<Expected> compared;
+  bool is_new_message = false;  // so its input stays as it is
   bool is_confirmed = false;
   std::function<void(bool is_confirmed)> answer;  // any thread
 };
@@ -41,17 +45,29 @@ class ArrivingResend {
   ArrivingResend(const ArrivingResend&) = delete;
   ArrivingResend& operator=(const ArrivingResend&) = delete;
 
+  // Asks the input's session whether that is the input's body. `answer` is called once, on any thread.
+  void compare(Expected body, std::function<void(bool is_same)> answer) const {
+    auto question = std::make_shared<Resend>();
+    std::tie(question->channel, question->generation, question->tag) =
+        std::tie(resend->channel, resend->generation, resend->tag);
+    question->compared = std::move(body);
+    question->answer = std::move(answer);
+    (*inbox_)(std::move(question));
+  }
+
   std::shared_ptr<Resend> resend = std::make_shared<Resend>();
   const std::string pipeline;
+  bool needs_inputs_body = false;  // with another one it is a new message; false once that is known
 
  private:
   const std::shared_ptr<const ResendInbox> inbox_;
 };
 
 // Appends the whole publish, with what the worker lost of its input. `withheld_body`: the input's, if the
-// worker never saw it. `is_view`: the input's session speaks AMQP 1.0. False: the header is malformed or too
+// worker never saw it. `is_view`: the input's session speaks AMQP 1.0. For the last, see
+// carried_expiration.h. False: the header is malformed or too
 // large.
 bool put_resend(Buffer& out, const RepublishOn& on, const Attempt& attempt, const Resend& resend,
-                const Buffer* withheld_body, bool is_view);
+                const Buffer* withheld_body, bool is_view, bool carries_expiration);
 
 }  // namespace bellhop

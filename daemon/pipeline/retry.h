@@ -21,10 +21,11 @@ inline constexpr std::string_view fail_exchange = "bellhop.fail";
 
 // What a wait carries besides its attempt. Times are since 1970; 0: not said.
 struct WaitFacts {
-  int64_t due_at_ms = 0;      // when the wait should end
-  int64_t expires_at_ms = 0;  // the message's expiration, counted from its first delivery
-  bool follows_loss = false;  // the attempt before it lost its worker
-  bool is_suspect = false;    // this attempt has lost a worker once
+  int64_t due_at_ms = 0;         // when the wait should end
+  int64_t expires_at_ms = 0;     // the message's expiration, counted from its first delivery
+  bool follows_loss = false;     // the attempt before it lost its worker
+  bool is_suspect = false;       // this attempt has lost a worker once
+  int64_t unstored_replies = 0;  // of this attempt, in a row
 };
 
 // The table bellhop-retry, as views into the header.

@@ -44,7 +44,13 @@ bool Closing::holds_client_close(Channel& channel) {
 }
 
 bool Closing::waits_for_republishes(Channel& channel) {
-  return channel.awaits_republishes() && may_wait_on(channel.end.waits_until_ms_);
+  return (channel.awaits_republishes() || is_settling(channel)) && may_wait_on(channel.end.waits_until_ms_);
+}
+
+bool Closing::is_settling(const Channel& channel) const {
+  const uint32_t left_ms = channel.settled.left_ms(state_.meter.now_ms);
+  if (left_ms != 0) host_.wake_within(left_ms);
+  return left_ms != 0;
 }
 
 bool Closing::may_wait_on(uint64_t& until_ms) {

@@ -51,6 +51,9 @@ class Closing {
 
   // The client's channel.close is next in its channel's order. True: it has to wait.
   bool holds_client_close(Channel& channel);
+  // A close would be too early for what the channel has settled (settled_burst.h). Asks for a turn after
+  // that.
+  bool is_settling(const Channel& channel) const;
   // False once a wait for republishes has lasted too long. `until_ms` is 0 at its first call.
   bool may_wait_on(uint64_t& until_ms);
   // The client's channel.close is about to go up.

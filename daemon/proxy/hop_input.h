@@ -18,10 +18,12 @@ struct HopInput {
   std::shared_ptr<const Snapshot> snapshot;
   std::string routing_key;                        // the hop's
   std::shared_ptr<const config::QueuePlan> plan;  // the input's; null: it has none
+  ChannelTag place;                               // likewise
   std::shared_ptr<const Claim> found;             // Input::found
   bool is_park = false;                           // the HTTP door asks for one
   bool is_last = false;                           // the route ends here: nothing will be sent
   bool is_direct = false;                         // it ends here too, and the result goes by direct reply-to
+  bool is_too_large = false;                      // for that: it is a claim, and is parked
   bool ends_early = false;                        // it has bellhop-end
   std::string reply_to;                           // its own
   bool has_caller = false;                        // its input has one, which counts instead

@@ -3,11 +3,21 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/proxy/channel/way_out.h"
 #include "proto/method.h"
 
 namespace bellhop {
 
-void ProxyAcks::settle(Channel& channel, const Channel::ProxyAck& said) {
+void ProxyAcks::settle(Channel& channel, Channel::ProxyAck said, Whereabouts where) {
+  if (!channel.end.is_open_at_broker()) return;
+  const Input* const input = channel.inputs.find(said.tag);
+  const bool may_merge = input != nullptr && (input->plan->advance != config::Advance::publish ||
+                                              input->state != InputState::in_hop);
+  if (!let_go(events_, channel, said.tag, where)) return requeue(channel, said.tag);
+  say(channel, said, may_merge);
+}
+
+void ProxyAcks::say(Channel& channel, const Channel::ProxyAck& said, bool may_merge) {
   // The channel's close has gone up or come down: the broker requeues the delivery, and closes the connection
   // for any frame that comes behind.
   if (!channel.end.is_open_at_broker()) return;
@@ -24,10 +34,9 @@ void ProxyAcks::settle(Channel& channel, const Channel::ProxyAck& said) {
   } else if (said.kind == Kind::nack) {
     proto::put_nack(out, channel.id, said.tag, false, said.requeue);
   } else {
-    put_ack(channel, said.tag);
+    put_ack(channel, said.tag, may_merge);
   }
   channel.tags.settle_own(said.tag);
-  channel.inputs.remove(said.tag);
   if (!channel.tx) return;
   channel.proxy_acks.push_back(said);
   commit(channel);
@@ -35,12 +44,11 @@ void ProxyAcks::settle(Channel& channel, const Channel::ProxyAck& said) {
 
 // One confirm ends many of bellhop's own hops, and one frame with `multiple` costs the broker much less than
 // a frame for each.
-void ProxyAcks::put_ack(Channel& channel, uint64_t tag) {
+void ProxyAcks::put_ack(Channel& channel, uint64_t tag, bool may_merge) {
   constexpr size_t frame_bytes = proto::frame_overhead_bytes + 4 + 8 + 1;
   Buffer& out = to_broker_.own(channel);
-  const Input* const input = channel.inputs.find(tag);
-  const bool may_cover_older = input != nullptr && input->plan->advance != config::Advance::publish &&
-                               !channel.tx && !channel.is_half_sent() && channel.tags.is_oldest(tag);
+  const bool may_cover_older =
+      may_merge && !channel.tx && !channel.is_half_sent() && channel.tags.is_oldest(tag);
   const bool merges = may_cover_older && mergeable_.generation == channel.generation &&
                       mergeable_.tail_bytes == out.size() && to_broker_.open_bytes() >= frame_bytes &&
                       load_u64(out.data() + out.size() - 10) == mergeable_.tag;
@@ -50,11 +58,11 @@ void ProxyAcks::put_ack(Channel& channel, uint64_t tag) {
 }
 
 void ProxyAcks::say_again(Channel& channel) {
-  for (const Channel::ProxyAck& said : std::exchange(channel.proxy_acks, {})) settle(channel, said);
+  for (const Channel::ProxyAck& said : std::exchange(channel.proxy_acks, {})) say(channel, said);
 }
 
 void ProxyAcks::on_tx_ok(Channel& channel) {
-  for (const Channel::ProxyAck& held : std::exchange(channel.after_commit, {})) settle(channel, held);
+  for (const Channel::ProxyAck& held : std::exchange(channel.after_commit, {})) say(channel, held);
 }
 
 // bellhop commits a transaction itself if it holds nothing of the client's.

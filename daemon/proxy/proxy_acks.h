@@ -8,18 +8,29 @@
 #pragma once
 
 #include "daemon/proxy/channel/broker_writer.h"
+#include "daemon/proxy/events/message_events.h"
 
 namespace bellhop {
 
 class ProxyAcks {
  public:
-  explicit ProxyAcks(BrokerWriter& to_broker) : to_broker_(to_broker) {}
+  ProxyAcks(const MessageEvents& events, BrokerWriter& to_broker) : events_(events), to_broker_(to_broker) {}
 
-  // Each settles a tag that is bellhop's own.
-  void ack(Channel& channel, uint64_t tag) { settle(channel, {tag, Kind::ack, false}); }
-  void reject(Channel& channel, uint64_t tag, bool requeue) { settle(channel, {tag, Kind::reject, requeue}); }
+  // Each settles a tag that is bellhop's own. A run whose whereabouts are unknown is requeued instead.
+  void ack(Channel& channel, uint64_t tag, Whereabouts where) {
+    settle(channel, {tag, Kind::ack, false}, where);
+  }
+  void reject(Channel& channel, uint64_t tag, Whereabouts where) {
+    settle(channel, {tag, Kind::reject, false}, where);
+  }
   // By basic.nack, which RabbitMQ 4.3 does not count towards a queue's delivery limit.
-  void requeue(Channel& channel, uint64_t tag) { settle(channel, {tag, Kind::nack, true}); }
+  void requeue(Channel& channel, uint64_t tag) {
+    settle(channel, {tag, Kind::nack, true}, Whereabouts::waiting);
+  }
+  // By basic.reject, which it counts.
+  void hand_back(Channel& channel, uint64_t tag) {
+    settle(channel, {tag, Kind::reject, true}, Whereabouts::waiting);
+  }
   // tx: what a rollback of the client took back.
   void say_again(Channel& channel);
   // tx: the broker has answered the client. Sends what waited for that.
@@ -29,10 +40,12 @@ class ProxyAcks {
 
  private:
   using Kind = Channel::ProxyAck::Kind;
-  void settle(Channel& channel, const Channel::ProxyAck& said);
-  void put_ack(Channel& channel, uint64_t tag);
+  void settle(Channel& channel, Channel::ProxyAck said, Whereabouts where);
+  void say(Channel& channel, const Channel::ProxyAck& said, bool may_merge = false);
+  void put_ack(Channel& channel, uint64_t tag, bool may_merge);
   void commit(Channel& channel);
 
+  const MessageEvents& events_;
   BrokerWriter& to_broker_;
   // The latest ack of this turn that left nothing older unsettled, and where it ends in the outbox.
   struct {

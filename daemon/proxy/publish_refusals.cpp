@@ -1,7 +1,7 @@
 #include "daemon/proxy/publish_refusals.h"
 
+#include "daemon/proxy/channel/named_input.h"
 #include "daemon/proxy/channel/read_facts.h"
-#include "daemon/proxy/channel/run_tracking.h"
 #include "daemon/proxy/hop_input.h"
 
 namespace bellhop {
@@ -11,9 +11,13 @@ void PublishRefusals::refuse(Channel& channel, const PublishJob& job, uint16_t c
   const auto facts = [&] { return facts_of(channel.id, job); };
   const bool is_park = job.input != nullptr && job.input->is_park;
   const bool may_pass = job.may_pass(code) || is_park;
-  if (may_pass && job.ackless != nullptr) job.ackless->refuse_for_now();
+  if (job.running != nullptr)
+    job.running->set(may_pass ? HeldRuns::HopState::refused_for_now : HeldRuns::HopState::refused_for_good,
+                     channel.confirm && !closes);
   const auto [holder, input] =
-      job.hop ? input_of_hop(channels_, channel, table_of(job.header())) : FoundInput{};
+      job.hop ? FoundInput(input_named_by(state_, channels_, channel,
+                                          proto::decode_content_header(job.header()).value()))
+              : FoundInput{};
   if (input != nullptr) {
     holder->inputs.note_refused_hop(input->tag, may_pass ? RefusedHop::for_now : RefusedHop::for_good, text);
     if (!input->plan->step.empty() && !is_park)

@@ -54,7 +54,7 @@ void Republisher::begin(Channel& channel, uint64_t input_tag, std::optional<Mess
   transaction->message = std::move(message);
   transaction->pending = Pending(channel.pending);
   transaction->done = std::move(done);
-  if (transaction->input_was_clients) channel.tags.give(input_tag, TagWindow::Owner::bellhop);
+  if (transaction->input_was_clients) channel.take_from_client(input_tag, InputState::in_hop);
   if (transaction->input_was_clients || (transaction->message && transaction->message->is_own)) {
     if (const std::string* queue = channel.revoked.queue_of(input_tag))
       return check_input(transaction, *queue);
@@ -141,6 +141,9 @@ void Republisher::post(const Handle& transaction) {
   const bool was_checked = transaction->step == Transaction::Step::checking_input;
   transaction->move_to(Transaction::Step::publishing);
   Message& message = *transaction->message;
+  if (!message.unsendable.empty())
+    return on_answer(transaction, {Outcome::Kind::refused, proto::reply::precondition_failed,
+                                   std::string(message.unsendable)});
   PrivateChannel::Item item;
   item.exchange = message.to.exchange;
   item.routing_key = message.to.routing_key;
@@ -182,8 +185,17 @@ void Republisher::redirect(Transaction& transaction, PrivateChannel::Item& item)
 
 // For a message that its caller's queue has not taken. False: a result is refused through no fault of its
 // address, so its input stays.
-bool Republisher::drops_reply(Transaction& transaction, const PrivateChannel::Outcome& answer) {
+bool Republisher::drops_reply(const Handle& handle, const PrivateChannel::Outcome& answer) {
+  Transaction& transaction = *handle;
   const Destination& to = transaction.message->to;
+  const bool is_full = answer.kind == Outcome::Kind::nacked;
+  if (transaction.message->rescue && (is_full || answer.code == proto::reply::precondition_failed)) {
+    transaction.move_to(Transaction::Step::securing);
+    std::exchange(transaction.message->rescue, nullptr)(
+        is_full ? "its queue is full or down" : answer.text,
+        [this, handle](const PrivateChannel::Outcome& outcome) { end(*handle, outcome); });
+    return true;
+  }
   const bool is_bad_address = !to.exchange.empty() && (answer.code == proto::reply::not_found ||
                                                        answer.code == proto::reply::access_refused);
   if (answer.kind == Outcome::Kind::refused && !transaction.message->is_copy && !is_bad_address) return false;
@@ -192,9 +204,9 @@ bool Republisher::drops_reply(Transaction& transaction, const PrivateChannel::Ou
   if (!is_returned || !is_direct(to) || state_.broker_version >= std::pair(4, 2)) {
     MessageFacts facts{.channel = transaction.channel};
     facts.address = {to.exchange, to.routing_key};
-    const std::string_view reason = is_returned                            ? "the caller has gone"
-                                    : answer.kind == Outcome::Kind::nacked ? "its queue is full or down"
-                                                                           : std::string_view(answer.text);
+    const std::string_view reason = is_returned ? "the caller has gone"
+                                    : is_full   ? "its queue is full or down"
+                                                : std::string_view(answer.text);
     state_.events.report(event::CallerMissed{reason}, facts);
   }
   end(transaction, {}, is_returned && to.exchange.empty() && !is_direct(to));
@@ -203,7 +215,7 @@ bool Republisher::drops_reply(Transaction& transaction, const PrivateChannel::Ou
 
 void Republisher::on_answer(const Handle& transaction, const PrivateChannel::Outcome& answer) {
   if (transaction->message->is_for_caller && answer.kind != Outcome::Kind::acked &&
-      drops_reply(*transaction, answer))
+      drops_reply(transaction, answer))
     return;
   using Keeps = BrokerExchanges::Keeps;
   const Destination& to = transaction->message->to;
@@ -241,12 +253,16 @@ void Republisher::end(Transaction& transaction, const PrivateChannel::Outcome& a
   // A recover, or the channel's close, may have given the input back to the broker.
   if (channel != nullptr && (!channel->end.is_local() || channel->end.is_held()) &&
       channel->tags.owner(transaction.input_tag) == TagWindow::Owner::bellhop) {
-    if (outcome.is_confirmed() && transaction.message && transaction.message->rejects_input) {
-      proxy_acks_.reject(*channel, transaction.input_tag, false);
+    const std::optional<Message>& sent = transaction.message;
+    const Whereabouts where = !sent                  ? Whereabouts::next_step
+                              : sent->declares_queue ? Whereabouts::kept
+                                                     : sent->where;
+    if (outcome.is_confirmed() && sent && sent->rejects_input) {
+      proxy_acks_.reject(*channel, transaction.input_tag, where);
     } else if (outcome.is_confirmed()) {
-      proxy_acks_.ack(*channel, transaction.input_tag);
+      proxy_acks_.ack(*channel, transaction.input_tag, where);
     } else if (transaction.input_was_clients) {
-      channel->tags.give(transaction.input_tag, TagWindow::Owner::client);
+      channel->give_to_client(transaction.input_tag);
     }
   }
   transaction.done(channel, outcome);

@@ -38,9 +38,14 @@ class Republisher {
     std::function<void(Secured)> secure = {};
     // If set, it is called at most once, perhaps before begin() returns: a broker alarm holds the message up.
     std::function<void()> blocked = {};
-    bool rejects_input = false;  // after the confirm, in place of the acknowledgement
-    // It counts as confirmed if the caller has gone, or its queue is full.
+    bool rejects_input = false;                  // after the confirm, in place of the acknowledgement
+    Whereabouts where = Whereabouts::next_step;  // is the input's run then; a park's is kept
+    // It counts as confirmed if the caller has gone, and without `rescue` if it is not taken.
     bool is_for_caller = false;
+    // Keeps a result that its caller's queue or the broker has not taken, for this reason. What it passes to
+    // its last argument is the outcome.
+    std::function<void(std::string reason, Secured)> rescue = {};
+    std::string_view unsendable = {};  // a literal. Not empty: `rescue` gets it for this reason, unsent
     // Why the input's step has failed for good, for its caller. A park has that in its header.
     std::string failure = {};
   };
@@ -87,7 +92,7 @@ class Republisher {
   void publish(const Handle& transaction);
   void post(const Handle& transaction);
   void redirect(Transaction& transaction, PrivateChannel::Item& item) const;
-  bool drops_reply(Transaction& transaction, const PrivateChannel::Outcome& answer);
+  bool drops_reply(const Handle& transaction, const PrivateChannel::Outcome& answer);
   void on_answer(const Handle& transaction, const PrivateChannel::Outcome& answer);
   void end(Transaction& transaction, const PrivateChannel::Outcome& answer, bool no_queue_has_it = false);
 

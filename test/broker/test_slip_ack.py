@@ -121,7 +121,7 @@ def test_a_message_got_with_basic_get_is_an_input_as_well(daemon, above):
 def test_a_tag_that_is_no_unacknowledged_delivery_of_the_channel_closes_it_and_sends_nothing(daemon, above, tag):
     feed(above, "out")
     channel, (delivery,) = work(daemon)
-    channel.publish("bellhop.next", "", b"x", headers={**slips.declared(["in", "out"], 0), "bellhop-ack": tag})
+    channel.publish("bellhop.next", "", b"x", headers={slips.ROUTE: "in,out", slips.POSITION: 0, "bellhop-ack": tag})
     closed = channel.expect_close(406)
     assert "bellhop-ack" in closed.reply_text and (closed.class_id, closed.method_id) == (60, 40)
     assert left(above, channel) == [b"1"] and drain(above, "out") == []
@@ -131,10 +131,11 @@ def test_a_tag_of_another_channel_or_one_that_is_settled_is_unknown(daemon, abov
     feed(above, "out", 2)
     channel, (one, two) = work(daemon, 2)
     other = slips.confirming(channel.client)
-    slips.hop(other, one, b"x")
+    without_run = {slips.ROUTE: "in,out", slips.POSITION: 0}  # test_slip_named_input.py has those that name one
+    slips.hop(other, one, b"x", headers=without_run)
     other.expect_close(406)
     channel.ack(1)
-    slips.hop(channel, one, b"x")
+    slips.hop(channel, one, b"x", headers=without_run)
     channel.expect_close(406)
     assert left(above, channel) == [b"2"] and drain(above, "out") == []
 
@@ -143,9 +144,8 @@ def test_one_input_pays_for_one_hop(daemon, above):
     feed(above, "out")
     channel, (delivery,) = work(daemon)
     channel.client.send_raw(hop_frames(channel, delivery) + hop_frames(channel, delivery))
-    channel.wait_for("channel.close", reply_code=406)
-    channel.send("channel.close-ok")
-    slips.wait_until(lambda: drain(above, "out") == [b"result"], what="the first hop")
+    assert channel.confirms(2) == {1: "ack", 2: "nack"}
+    assert left(above, channel) == [] and drain(above, "out") == [b"result"]
 
 
 @pytest.mark.parametrize("settle", ["basic.ack", "basic.nack", "basic.reject"])
@@ -189,7 +189,7 @@ def test_a_hop_that_was_not_taken_can_be_tried_again(daemon, above):
     channel, (delivery,) = work(daemon)
     slips.hop(channel, delivery, b"first")
     channel.expect("basic.nack", delivery_tag=1)
-    slips.hop(channel, delivery, b"second", headers=slips.declared(["in", "out"], 0))
+    slips.hop(channel, delivery, b"second", headers=slips.declared(["in", "out"], 0, delivery.headers[slips.RUN]))
     channel.expect("basic.ack", delivery_tag=2)
     assert left(above, channel) == [] and drain(above, "out") == [b"second"]
 
@@ -198,7 +198,7 @@ def test_a_hop_that_was_not_taken_can_be_tried_again(daemon, above):
 def test_an_unroutable_mandatory_hop_comes_back_as_it_was_published(daemon, above, size):
     feed(above, "nowhere")
     channel, (delivery,) = work(daemon)
-    body, headers = b"r" * size, {"bellhop-ack": Typed("l", 1), "mine": [1], **slips.declared(["in", "nowhere"], 0)}
+    body, headers = b"r" * size, {"bellhop-ack": Typed("l", 1), "mine": [1], **slips.declared(["in", "nowhere"], 0, delivery.headers[slips.RUN])}
     channel.publish("bellhop.next", LINE, body, mandatory=True, headers=headers, message_id="m", type="t")
     back = channel.expect("basic.return", reply_code=312, reply_text="NO_ROUTE", exchange="bellhop.next", routing_key=LINE)
     assert back.body == body and back.headers_raw == amqp.encode_table(headers)

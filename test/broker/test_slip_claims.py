@@ -116,7 +116,7 @@ def test_a_store_that_takes_nothing_is_a_nack_and_the_input_stays(daemon, channe
 
 def test_an_unknown_tag_of_a_large_hop_leaves_no_object(daemon, channel, line):
     channel.publish("bellhop.next", "", LARGE, headers={"bellhop-ack": 5, **slips.declared(line.steps, 0)})
-    channel.expect_close(406)
+    channel.expect("basic.nack", delivery_tag=1)
     slips.wait_until(lambda: daemon.objects() == [], what="an empty store")
 
 

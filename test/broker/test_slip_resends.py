@@ -2,7 +2,7 @@
 
 import pytest
 
-from support import slips
+from support import amqp, slips
 from support.claims import body_of
 from support.fleet import PLAN
 from support.plain_steps import finish, round_trip
@@ -133,3 +133,42 @@ def test_a_worker_that_counts_in_the_attempt_header_keeps_its_count(fleet, failu
     assert resend(worker, got, headers={**got.headers, ATTEMPT: 5}) == "ack"
     worker.ack(got.delivery_tag)
     assert worker.deliver().headers[ATTEMPT] == 5
+
+
+@pytest.mark.parametrize("first, second", [(b"page 1", b"page 2"), (b"page 1", b""), (b"page 1", b"\xac\x01\x01 2"),
+                                           (LARGE[:60_000], LARGE[:59_999] + b"!"), (LARGE, LARGE[:-1] + b"!")],
+                         ids=["same size", "empty", "framed", "last byte", "last byte of a claim"])
+@pytest.mark.parametrize("elsewhere", [False, True], ids=["same channel", "another connection"])
+def test_a_next_page_with_the_inputs_properties_is_a_new_message(fleet, first, second, elsewhere):
+    line = fleet({}, {})
+    line.start(first)
+    worker = line.worker()
+    got = worker.deliver()
+    assert publish(line.channel if elsewhere else worker, "", line.queue("a"), second, **got.properties) == "ack"
+    worker.ack(got.delivery_tag)
+    worker.ack(worker.deliver().delivery_tag)
+    assert [line.take("b").body for _ in range(2)] == [first, second]
+
+
+def test_the_default_exchange_among_own_retries_lets_a_resend_change_the_body(fleet, site):
+    line, audit = fleet({"own_retries": {"exchanges": [""]}}, {}), site.queue()
+    line.start(b"try 1")
+    worker = line.worker()
+    got = worker.deliver()
+    for queue in audit, line.queue("a"):
+        assert publish(worker, "", queue, b"try 2", **got.properties) == "ack"
+    worker.ack(got.delivery_tag)
+    assert_goes_on_once(line, worker, worker.deliver(), b"try 2")
+    assert site.count(audit) == 1
+
+
+@pytest.mark.parametrize("product, goes_on", [("py-amqp", b"again"), ("Pika Python Client Library", b"order")])
+def test_only_a_library_of_celery_has_its_ack_wait_for_a_resend(fleet, site, product, goes_on):
+    line = fleet({}, {})
+    line.start(b"order", headers=TASK)
+    worker = site.worker(line.daemon, line.queue("a"), client_properties={"product": product})
+    got = worker.deliver()
+    worker.client.send_raw(amqp.method_frame(worker.number, "basic.ack", delivery_tag=got.delivery_tag) +
+                           b"".join(worker.publish_frames("", line.queue("a"), b"again", headers=TASK)))
+    worker.ack(worker.deliver().delivery_tag)
+    assert line.raw("b").body == goes_on

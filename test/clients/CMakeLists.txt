@@ -35,8 +35,8 @@ find_program(JAVA_COMPILER javac)
 set(java_library /usr/share/java/amqp-client.jar)
 if(JAVA_COMPILER AND EXISTS ${java_library})
   set(java_sources ${CMAKE_CURRENT_SOURCE_DIR}/java_amqp_client/Client.java ${CMAKE_CURRENT_SOURCE_DIR}/java_amqp_client/UnixSocketFactory.java
-    ${CMAKE_CURRENT_SOURCE_DIR}/crashing/Worker.java ${CMAKE_CURRENT_SOURCE_DIR}/plain/Batches.java
-    ${CMAKE_CURRENT_SOURCE_DIR}/crashing/Listener.java)
+    ${CMAKE_CURRENT_SOURCE_DIR}/crashing/Worker.java ${CMAKE_CURRENT_SOURCE_DIR}/crashing/RecoveringWorker.java
+    ${CMAKE_CURRENT_SOURCE_DIR}/crashing/Listener.java ${CMAKE_CURRENT_SOURCE_DIR}/plain/Batches.java)
   add_custom_command(OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/java_amqp_client/Client.class DEPENDS ${java_sources}
     COMMAND ${JAVA_COMPILER} -Xlint:all -cp ${java_library} -encoding UTF-8 -d ${CMAKE_CURRENT_BINARY_DIR}/java_amqp_client ${java_sources})
   add_custom_target(java_amqp ALL DEPENDS ${CMAKE_CURRENT_BINARY_DIR}/java_amqp_client/Client.class)

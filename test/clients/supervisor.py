@@ -12,6 +12,7 @@ PIKA = ["/usr/bin/python3", "-B", HERE / "crashing" / "worker.py"]
 AMQPLIB = ["node", HERE / "crashing" / "worker.js"]
 BUNNY = ["ruby", HERE / "crashing" / "worker.rb"]
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-cp", JAVA_CLASSES, "Worker"]
+RECOVERING_JAVA = [*JAVA[:-1], "RecoveringWorker"]
 
 
 class Supervisor:

@@ -13,9 +13,7 @@ from support.runs import Tracked, path_of, run_of
 LOST = "worker lost"
 JOBS = [b"job"] * 60 + [b"poison"] + [b"job"] * 139
 CRASHES = 4  # two for each of the two attempts
-# In each attempt, the nine other jobs of a concurrent worker can be the suspect first.
-CRASHES_MAX = 2 * (9 + 3)
-UNCOUNTED = ("its worker ended", "redelivered too often")
+CRASHES_MAX = 15  # below the delivery limit of RabbitMQ 4
 
 
 class Worker(NamedTuple):
@@ -79,8 +77,6 @@ def test_a_message_that_kills_its_worker_fails_and_the_others_finish(site, bellh
     assert LOST in end.headers[REASON if is_undone else ERROR]
 
     history = history_in(line, poison, state)
-    if worker.is_concurrent:  # after a crash with another suspect, it goes to the back of its queue at no cost
-        history["events"] = [event for event in history["events"] if event.get("reason") not in UNCOUNTED]
     assert path_of(history) == path
     assert all(LOST in event["reason"] for event in history["events"][2:4]), history
     assert LOST in line.cli("runs", poison).stdout

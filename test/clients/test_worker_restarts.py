@@ -12,7 +12,7 @@ import subprocess
 
 import pytest
 from programs import HERE
-from supervisor import PIKA, Starter, Supervisor
+from supervisor import PIKA, RECOVERING_JAVA, Starter, Supervisor
 
 from support import amqp
 from support.rabbitmq import TIME_FACTOR, wait_until
@@ -109,6 +109,29 @@ def test_rolling_restarts_with_a_new_sidecar_each_time_fail_no_run(site, bellhop
     print(len(shipped), "runs")
 
 
+@pytest.mark.parametrize("payload", ["change", "read"])
+def test_a_java_worker_hops_each_order_after_its_automatic_recovery(site, bellhop, payload):
+    """The client then adds the last tag of its former channel to every tag."""
+    line = Tracked(site, bellhop, {"name": "charge", "payload": payload}, "ship", track=False)
+    sidecar = line.sidecar("billing")
+
+    def start(orders):
+        for order in orders:
+            line.start(order.encode(), message_id=order)
+
+    def shipped(count):
+        site.wait_count(line.queue("ship"), count)
+        return sorted((each.properties["message_id"], each.body.decode()) for each in take_all(line, "ship").values())
+
+    with Supervisor(*RECOVERING_JAVA, sidecar.socket, line.queue("charge"), payload):
+        start("abc")
+        shipped(3)
+        sidecar.stop()
+        start("0123456789")
+        sidecar.restart()
+        assert shipped(10) == [(order, order) for order in "0123456789"]
+
+
 def serve_one(line, prefetch, is_over):
     """A new pod does one job and exits, or its worker dies of it. Returns the delivery, if there was one."""
     sidecar = line.sidecar("job")
@@ -170,6 +193,4 @@ def test_a_consumer_that_takes_ten_and_exits_costs_no_attempt(site, bellhop, kin
             ["/usr/bin/python3", "-B", HERE / "crashing" / "take_ten.py", daemon.socket, queue, str(prefetch), library],
             text=True, timeout=TIMEOUT_S * TIME_FACTOR).splitlines()
     assert sorted(int(line.split()[0]) for line in taken) == list(range(count))
-    # What arrives after a cancel goes to the back too, and can push a marked suspect to the place of another stop.
-    losses_max = 1 if (kind, prefetch) == ("quorum", 10) else 0
-    assert sum(int(line.split()[1]) - 1 for line in taken) <= losses_max, taken
+    assert [line for line in taken if not line.endswith(" 1")] == []

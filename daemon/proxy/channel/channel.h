@@ -23,6 +23,7 @@
 #include "daemon/proxy/channel/publish_state.h"
 #include "daemon/proxy/channel/replied_tags.h"
 #include "daemon/proxy/channel/revoked_tags.h"
+#include "daemon/proxy/channel/settled_burst.h"
 #include "daemon/proxy/channel/start_book.h"
 #include "proto/method.h"
 
@@ -57,7 +58,8 @@ struct Channel {
   const Pending::Count pending = std::make_shared<size_t>(0);
   // Deliveries that bellhop is about to republish: the channel's end and a recover wait for them.
   const Pending::Count failures = std::make_shared<size_t>(0);
-  bool awaits_republishes() const { return *pending != 0 || *failures != 0; }
+  bool awaits_failures() const { return *failures != 0 || has_open_words(); }
+  bool awaits_republishes() const { return *pending != 0 || awaits_failures(); }
   ConfirmWindow confirms;
   std::list<Sent> sent;
   StartBook starts;
@@ -88,12 +90,30 @@ struct Channel {
   std::vector<ProxyAck> after_commit;  // not sent yet: they wait for the answer to the client's commit
   Consumers consumers;
   Inputs inputs;
+  SettledBurst settled;  // of inputs
+  // `due_ms` is the deadline of a state that waits.
+  void move(const Input& input, InputState to, uint64_t due_ms = 0) {
+    inputs.move(tags, input.tag, to, due_ms);
+  }
+  // These two are for a delivery that need not be an input.
+  void take_from_client(uint64_t tag, InputState to) {
+    inputs.find(tag) != nullptr ? inputs.move(tags, tag, to, 0) : tags.give(tag, TagWindow::Owner::bellhop);
+  }
+  void give_to_client(uint64_t tag) {
+    inputs.find(tag) != nullptr ? inputs.move(tags, tag, InputState::with_worker, 0)
+                                : tags.give(tag, TagWindow::Owner::client);
+  }
+  // What follows a worker's word will show shortly what the word means.
+  bool has_open_words() const {
+    using enum InputState;
+    return inputs.count_of(awaits_hop) + inputs.count_of(awaits_resend) + inputs.count_of(awaits_cancel) != 0;
+  }
   std::string ticket_stem;  // pipeline/reply.h; empty before its first ticket
   RepliedTags replied;
   uint64_t last_tag_with_credit = UINT64_MAX;  // AMQP 1.0: later deliveries stay in their queue
   // Of settle/lost_workers.h.
   OneAtATime one_at_a_time;
-  std::vector<uint32_t> ended_consumers;  // the latest that have had their suspect
+  uint64_t first_hand_back_ms = 0, last_hand_back_ms = 0;  // of those that await a cancel
   bool have_consumers_ended = false;
 
   // --- what was asked of the broker, its answers awaited ---

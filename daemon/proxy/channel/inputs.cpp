@@ -12,6 +12,31 @@
 
 namespace bellhop {
 
+namespace {
+
+bool may_move(const Input& input, InputState to) {
+  using enum InputState;
+  const InputState from = input.state;
+  switch (to) {
+    case arriving:
+      return false;
+    case with_worker:
+      return from != with_worker && from != in_lane;
+    case awaits_store:
+      return from == in_reply;
+    case in_hop:
+      return from == with_worker;
+    case in_reply:
+      return input.takes_result();
+    case in_lane:
+      return from != in_hop;
+    default:
+      return input.word != Word::none && (from == with_worker || is_waiting(from));
+  }
+}
+
+}  // namespace
+
 RefusedHop Input::refused_hop() const {
   const bool is_for_now = run != nullptr && run->hold.hop_state() == HeldRuns::HopState::refused_for_now;
   return noted_refusal == RefusedHop::no && is_for_now ? RefusedHop::for_now : noted_refusal;
@@ -47,6 +72,33 @@ Input* Inputs::find(uint64_t tag) {
   return found != all.end() && found->tag == tag && found->plan != nullptr ? &*found : nullptr;
 }
 
+void Inputs::move(TagWindow& tags, uint64_t tag, InputState to, uint64_t due_ms) {
+  Input* const input = find(tag);
+  BELLHOP_ASSERT(input != nullptr && may_move(*input, to), "an input moves as input_state.h draws it");
+  if (input->state == InputState::with_worker) tags.give(tag, TagWindow::Owner::bellhop);
+  if (to == InputState::with_worker) tags.give(tag, TagWindow::Owner::client);
+  end_wait(*input);
+  if (std::exchange(input->state, to) != to) input->is_overdue = false;
+  if (!is_waiting(to)) return;
+  input->due_ms = due_ms;
+  deadlines_.emplace(due_ms, tag);
+  waiting_counts_[static_cast<size_t>(to)]++;
+}
+
+void Inputs::end_wait(const Input& input) {
+  if (!is_waiting(input.state)) return;
+  deadlines_.erase({input.due_ms, input.tag});
+  waiting_counts_[static_cast<size_t>(input.state)]--;
+}
+
+std::vector<uint64_t> Inputs::waiting() const {
+  std::vector<uint64_t> tags;
+  tags.reserve(deadlines_.size());
+  for (const auto& [due_ms, tag] : deadlines_) tags.push_back(tag);
+  std::ranges::sort(tags);
+  return tags;
+}
+
 void Inputs::note_refused_hop(uint64_t tag, RefusedHop how, std::string_view text) {
   constexpr size_t refusals_max = 1024;
   constexpr std::string_view code_name = "PRECONDITION_FAILED - ";
@@ -75,6 +127,7 @@ void Inputs::end_work(uint64_t tag, const MessageEvents& events) {
 void Inputs::remove(uint64_t tag) {
   Input* const input = find(tag);
   if (input == nullptr) return;
+  end_wait(*input);
   *input = {};
   input->tag = tag;
   count_--;
@@ -85,16 +138,15 @@ void Inputs::remove(uint64_t tag) {
 void Inputs::remove_settled(const TagWindow& tags) {
   if (empty()) return;
   std::erase_if(*entries_, [&tags](const Input& each) {
-    return each.plan == nullptr || tags.owner(each.tag) == TagWindow::Owner::settled;
+    return each.plan == nullptr ||
+           (!is_waiting(each.state) && tags.owner(each.tag) == TagWindow::Owner::settled);
   });
   count_ = entries_->size();
   std::erase_if(refusals_, [this](const auto& each) { return find(each.first) == nullptr; });
 }
 
 void Inputs::clear() {
-  entries_.reset();
-  count_ = 0;
-  refusals_.clear();
+  *this = {};
 }
 
 // One old delivery that stays unsettled must not keep the entries behind it.
@@ -109,6 +161,7 @@ void Inputs::compact() {
 void clear_suspicion(Shared& shared, const Input& input) {
   if (!input.is_redelivered) return;
   shared.suspects.remove(input.identity);
+  shared.bystanders.remove(input.identity);
   shared.witnesses.remove(input.identity);
 }
 

@@ -3,15 +3,18 @@
 // One thread (the session's).
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "config/queue_plan.h"
 #include "daemon/broker/tag_window.h"
+#include "daemon/proxy/channel/input_state.h"
 #include "proto/bytes.h"
 
 namespace bellhop {
@@ -41,21 +44,32 @@ struct Input {
   uint32_t consumer = 0;                          // Consumer::serial; 0: it came by basic.get
   uint16_t attempt = 1;
   RefusedHop noted_refusal = RefusedHop::no;  // by this session
-  bool is_answered : 1 = false;               // its work is counted
-  bool has_queued_outcome : 1 = false;        // AMQP 1.0: it waits behind a publish of another link
-  bool is_redelivered : 1 = false;            // by the broker, within this attempt
-  bool follows_loss : 1 = false;              // its previous attempt lost its worker
-  bool is_marked : 1 = false;                 // this attempt has lost a worker at some sidecar
-  bool is_worn : 1 = false;                   // the broker has delivered it several times before
-  bool has_waited : 1 = false;                // so its worker sees it as redelivered
-  std::shared_ptr<const Claim> found = {};    // what a store said of a claim to send on, beyond its headers
-  uint32_t arrived_ms = 0;                    // SessionMeter::now_ms
-  uint32_t expires_in_ms = never_expires;     // from its arrival on
-  uint32_t eta_in_ms = 0;                     // likewise: of a Celery task
-  uint32_t identity = 0;                      // the same for each delivery of this attempt, if crashes count
-  std::shared_ptr<const RunInput> run = {};   // run_tracking.h; null: it is at no run's step
+  InputState state = InputState::arriving;    // Channel::move changes it
+  Word word = Word::none;
+  uint8_t unstored_replies = 0;              // in a row, before this delivery
+  bool is_overdue : 1 = false;               // its present wait has been extended once
+  bool has_lost_hop : 1 = false;             // the hop that its word waited for has failed
+  bool is_answered : 1 = false;              // its work is counted
+  bool has_queued_outcome : 1 = false;       // AMQP 1.0: it waits behind a publish of another link
+  bool is_redelivered : 1 = false;           // by the broker, within this attempt
+  bool follows_loss : 1 = false;             // its previous attempt lost its worker
+  bool is_marked : 1 = false;                // this attempt has lost a worker at some sidecar
+  bool is_worn : 1 = false;                  // the broker has delivered it several times before
+  bool has_waited : 1 = false;               // so its worker sees it as redelivered
+  std::shared_ptr<const Claim> found = {};   // what a store said of a claim to send on, beyond its headers
+  uint64_t due_ms = 0;                       // while it waits; SessionHost::now_ms
+  uint32_t arrived_ms = 0;                   // SessionMeter::now_ms
+  uint32_t expires_in_ms = never_expires;    // from its arrival on
+  uint32_t eta_in_ms = 0;                    // likewise: of a Celery task
+  uint32_t identity = 0;                     // the same for each delivery of this attempt, if crashes count
+  std::shared_ptr<const RunInput> run = {};  // run_tracking.h; null: it is at no run's step
 
   bool awaits_eta(uint32_t now_ms) const { return now_ms - arrived_ms < eta_in_ms; }
+  // A reply or a hop may take it.
+  bool takes_result() const {
+    return state == InputState::with_worker ||
+           (word == Word::ack && is_waiting(state) && state <= InputState::awaits_reload);
+  }
   // Of its latest hop. From another connection, only a refusal for now is known.
   RefusedHop refused_hop() const;
   // Its hop or outcome has reached this sidecar, and waits for a store or the broker.
@@ -87,6 +101,17 @@ class Inputs {
       return false;
     });
   }
+  // For Channel::move.
+  void move(TagWindow& tags, uint64_t tag, InputState to, uint64_t due_ms);
+  // Precondition: is_waiting(state).
+  size_t count_of(InputState state) const { return waiting_counts_[static_cast<size_t>(state)]; }
+  // Of the waits, the earliest. UINT64_MAX: there is none.
+  uint64_t next_due_ms() const { return deadlines_.empty() ? UINT64_MAX : deadlines_.begin()->first; }
+  // Precondition: there is one.
+  Input& next_due() { return *find(deadlines_.begin()->second); }
+  // The tags of those that wait, rising.
+  std::vector<uint64_t> waiting() const;
+
   // `text` is the refusal's, as a reply text.
   void note_refused_hop(uint64_t tag, RefusedHop how, std::string_view text);
   bool has_refusals() const { return !refusals_.empty(); }  // for good
@@ -95,17 +120,22 @@ class Inputs {
   // The worker has answered. Its first answer ends the time that counts as the step's work.
   void end_work(uint64_t tag, const MessageEvents& events);
 
+  // For let_go().
   void remove(uint64_t tag);
   void remove_settled(const TagWindow& tags);
   void clear();
 
  private:
   void compact();
+  void end_wait(const Input& input);
 
   // By tag. A removed entry has no plan. Optional, because an empty deque allocates.
   std::optional<std::deque<Input>> entries_;
   size_t count_ = 0;
   std::map<uint64_t, std::string> refusals_;
+  // Both are derived from the entries.
+  std::set<std::pair<uint64_t, uint64_t>> deadlines_;  // due_ms and tag
+  std::array<uint32_t, static_cast<size_t>(InputState::in_hop)> waiting_counts_{};
 };
 
 // The worker has answered this delivery, so it has not died of it (settle/lost_workers.h).

@@ -72,7 +72,7 @@ struct PublishJob {
   bool refusal_may_pass = false;  // the same publish may succeed later, as after any 541
   bool may_pass(uint16_t code) const { return code == proto::reply::internal_error || refusal_may_pass; }
   StoredClaim stored;
-  std::unique_ptr<HeldRuns::Hop> ackless;  // of a whole hop with a slip and without bellhop-ack
+  std::unique_ptr<HeldRuns::Hop> running;  // named_input.h; may be null
 
   TransferSlot slot;    // of its upload
   QuotaShare reserved;  // of what hops may collect, until `body` is whole

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/claims/payload_hash.h"
 #include "daemon/claims/stored_claim.h"
 #include "daemon/pipeline/resend.h"
 #include "daemon/proxy/channel/pending.h"
@@ -51,6 +52,8 @@ struct Reply : ReplyEnd {
   std::unique_ptr<ArrivingResend> resend;
   // For `error_reply`: the body once more, since it may be dropped or stored.
   std::optional<Buffer> inspected;
+  std::optional<PayloadHash> hash;  // of a resend that needs its input's body, until they are compared
+  bool is_too_large = false;        // HopInput::is_too_large
 
   // Once it is whole.
   Buffer header_frame, body;

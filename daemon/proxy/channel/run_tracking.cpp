@@ -21,7 +21,6 @@ namespace {
 using proto::RunEvent;
 
 constexpr size_t tracked_inputs_max = 65536;  // of a channel: the largest prefetch
-constexpr size_t searched_inputs_max = 256;
 constexpr size_t remembered_plan_bytes_max = 512;
 
 proto::SpanFacts* spans_of(const Input* input) {
@@ -35,13 +34,6 @@ void add_input_facts(RunEvent& event, const SessionState& state, const Input& in
   event.replays = input.run->replays;
   if (event.message_id.empty()) event.message_id = input.run->message_id;
   if (input.run->spans != nullptr) event.spans = *input.run->spans;
-}
-
-const Input* input_at(const Channel& channel, const proto::RoutingSlip& slip) {
-  return channel.inputs.find_oldest(searched_inputs_max, [&](const Input& each) {
-    return each.run != nullptr && each.run->id == slip.run_id() && each.run->position == slip.position() &&
-           channel.tags.owner(each.tag) == TagWindow::Owner::client;
-  });
 }
 
 }  // namespace
@@ -65,6 +57,9 @@ std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const 
   }
   const std::string_view planned = header_text(header.value().header_fields(), config::plan_header);
   if (planned.size() <= remembered_plan_bytes_max) run->plan_header = planned;
+  run->is_planned = plan.advance == config::Advance::publish && !planned.empty() &&
+                    (!is_last || config::plans_reply(header.value().header_fields())) &&
+                    config::plans_step(planned, plan.pipeline, plan.step);
   if (plan.is_tracked && state.config().traces) {
     run->spans = std::make_unique<proto::SpanFacts>(std::move(spans));
     run->spans->queue = plan.queue;
@@ -105,30 +100,6 @@ void keep_run_headers(Buffer& hop_fields, const Input* input, const proto::Conte
   if (spans == nullptr || !spans->parent || proto::traceparent_in(hop_header.header_fields())) return;
   proto::put_field(hop_fields, proto::traceparent_header, proto::encode_traceparent(*spans->parent));
   if (!spans->trace_state.empty()) proto::put_field(hop_fields, proto::tracestate_header, spans->trace_state);
-}
-
-FoundInput input_of_hop(const Channels& channels, Channel& channel, Bytes header_fields) {
-  if (const auto tag = input_tag_of(channel.tags, header_fields); tag != 0)
-    return {&channel, channel.inputs.find(tag.value_or(0))};
-  const auto slip = proto::RoutingSlip::from(header_fields, {});
-  if (!slip) return {};
-  if (const Input* const input = input_at(channel, *slip)) return {&channel, input};
-  for (const auto& other : channels.all()) {
-    if (other == nullptr || other.get() == &channel) continue;
-    if (const Input* const input = input_at(*other, *slip)) return {other.get(), input};
-  }
-  return {};
-}
-
-std::unique_ptr<HeldRuns::Hop> begin_ackless_hop(const SessionState& state, const PublishJob& job) {
-  if (!job.hop || job.reply != nullptr) return nullptr;
-  const Bytes fields = table_of(job.header());
-  const auto slip =
-      proto::find_field(fields, ack_header) ? std::nullopt : proto::RoutingSlip::from(fields, {});
-  if (!slip) return nullptr;
-  return std::make_unique<HeldRuns::Hop>(
-      state.shared.held_runs, HeldRuns::Place{slip->run_id(), slip->position()},
-      proto::decode_content_header(job.header()).value().text(proto::message_id));
 }
 
 RunPlace place_in_run(const SessionState& state, const std::string& pipeline,
@@ -191,14 +162,15 @@ HopPlaces places_of_hop(const SessionState& state, const Input* input, const pro
   return places;
 }
 
-void report_reject(const SessionState& state, const Input& input, std::string_view reason,
-                   bool may_reach_dlq) {
+Whereabouts report_reject(const SessionState& state, const Input& input, std::string_view reason,
+                          bool may_reach_dlq) {
   event::Rejected rejected{reason.empty() ? "rejected by its worker" : reason, {}};
   // Only of a queue that it declares does bellhop know where the broker puts a rejected message.
   if (may_reach_dlq && input.plan->is_declared_with_dead_letters)
     rejected.dead_letter_queue = config::dead_letter_queue_of(input.plan->queue);
   rejected.is_retry = input.plan->habits.retries_by_dead_letter && rejected.dead_letter_queue.empty();
   state.events.report(rejected, input, place_in_run(state, input));
+  return rejected.is_retry ? Whereabouts::waiting : Whereabouts::dead_letter_exchange;
 }
 
 }  // namespace bellhop

@@ -34,6 +34,8 @@ struct RunInput {
   uint32_t position, replays;
   bool is_undoing, is_last;
   bool has_caller = false, has_direct_caller = false;  // under `result: reply`
+  // Its starter expects the run to go on without a hop of the worker's, and this sidecar does not.
+  bool is_planned = false;
   mutable HeldRuns::Hold hold;
   std::unique_ptr<proto::SpanFacts> spans;  // null without `traces`
 };
@@ -53,12 +55,6 @@ void note_result(proto::SpanFacts& spans, const proto::ContentHeader& hop_header
 // A hop gets back its input's plan and traceparent if the worker has dropped them.
 void keep_run_headers(Buffer& hop_fields, const Input* input, const proto::ContentHeader& hop_header);
 
-// The input of a hop with these header fields: the one that bellhop-ack names on the hop's channel, else one
-// of the client's at the same place of the same run, on any channel.
-FoundInput input_of_hop(const Channels& channels, Channel& channel, Bytes header_fields);
-// PublishJob::ackless, or null.
-std::unique_ptr<HeldRuns::Hop> begin_ackless_hop(const SessionState& state, const PublishJob& job);
-
 // Of the message with this content header, at this moment. `input` may be null. Precondition: the pipeline is
 // tracked.
 RunPlace place_in_run(const SessionState& state, const std::string& pipeline,
@@ -77,8 +73,9 @@ HopPlaces places_of_hop(const SessionState& state, const Input* input, const pro
                         const NextStop& next);
 
 // The input goes to the broker as rejected without requeue. Without a reason, its worker did that.
-// `may_reach_dlq`: false if its queue is known to lack bellhop's dead-letter arguments.
-void report_reject(const SessionState& state, const Input& input, std::string_view reason,
-                   bool may_reach_dlq = true);
+// `may_reach_dlq`: false if its queue is known to lack bellhop's dead-letter arguments. Returns where that
+// leaves its run.
+Whereabouts report_reject(const SessionState& state, const Input& input, std::string_view reason,
+                          bool may_reach_dlq = true);
 
 }  // namespace bellhop

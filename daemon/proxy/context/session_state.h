@@ -62,6 +62,7 @@ struct SessionState {
   uint16_t client_channel_max = 0;
   uint16_t private_channel_id = 0;  // 0: there is none
   std::string vhost;                // at the broker
+  bool may_be_celery = false;       // by the library that the client announces
   std::pair<int, int> broker_version{0, 0};
   // Its starts and copies may reach an AMQP 1.0 worker (proto/amqp10/carried_fields.h).
   bool carries_headers() const { return !is_translated && broker_version.first >= 4; }

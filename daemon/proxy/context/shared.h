@@ -28,7 +28,7 @@ struct Shared : MessageOutlets {
   std::unique_ptr<Quota> budget;
   SpillSpace spill;
   CopyTotals copies;
-  RecentHashes suspects, witnesses, timed_out;  // by Input::identity; see settle/lost_workers.h
+  RecentHashes suspects, bystanders, witnesses, timed_out;  // by Input::identity; see settle/lost_workers.h
   RecentHashes acknowledged_steps;  // the queues of which the log has said that an ack ended a run
   RecentHashes retrying_steps;      // likewise, that their workers may need own_retries
   HeldRuns held_runs;

@@ -6,6 +6,7 @@
 #include "config/plan_header.h"
 #include "daemon/base/epoch.h"
 #include "daemon/log/trouble.h"
+#include "daemon/pipeline/carried_expiration.h"
 #include "daemon/pipeline/celery.h"
 #include "daemon/pipeline/identity.h"
 #include "daemon/pipeline/reply.h"
@@ -196,6 +197,11 @@ bool Arrivals::on_header(Channel& channel) {
     out.plan = std::shared_ptr(out.plan->without_slip);
   if (out.plan != nullptr && out.plan->habits.routing_key)
     readdress(channel, attempt, *out.plan->habits.routing_key);
+  bool is_late = false;
+  if (out.plan != nullptr && (out.plan->may_start_undo || out.plan->answers)) {
+    if (const auto restored = with_carried_expiration(out.header.payload(), epoch_ms(), is_late))
+      out.header.replace(frame_of(proto::frame_header, channel.id, *restored));
+  }
   if (is_input && out.plan != nullptr) {
     input.run = run_of_arrival(state_, channel);
     // The worker of a step that was removed may still leave the payload out.
@@ -217,7 +223,7 @@ bool Arrivals::on_header(Channel& channel) {
   const bool has_past = input.is_redelivered || attempt.wait.is_suspect;
   add_input(channel, std::move(input), attempt);
   // The step of a redelivery may be done, and its hop made or only refused for now.
-  out.is_expired = out.has_copy && !is_repeated && has_expired(attempt);
+  out.is_expired = out.has_copy && !is_repeated && (is_late || has_expired(attempt));
   if (out.is_expired) keep_from_client(channel);
   const Input* const redelivery = has_past ? channel.inputs.find(out.tag) : nullptr;
   if (redelivery != nullptr && out.has_copy && !out.is_expired && out.plan->counts_crashes() &&
@@ -237,6 +243,7 @@ void Arrivals::add_input(Channel& channel, Input input, const Attempt& attempt) 
   input.has_waited = attempt.has_waited;
   input.follows_loss = attempt.wait.follows_loss;
   input.is_marked = attempt.wait.is_suspect;
+  input.unstored_replies = static_cast<uint8_t>(std::min<int64_t>(attempt.wait.unstored_replies, UINT8_MAX));
   input.arrived_ms = state_.meter.now_ms;
   out.digests_body = false;
   if (!out.plan->retry_ms.empty() || out.plan->timeout_ms != 0) {

@@ -428,7 +428,8 @@ void DeliveryFrames::finish_claim(Channel& channel) {
   out.memory.end();  // its queue counts it
   if (out.wear && !arrivals_.admit(channel)) return;
   auto delivery = new_delivery(channel);
-  delivery->is_sent_on = out.payload != config::PayloadMode::change;
+  delivery->is_sent_on =
+      out.payload != config::PayloadMode::change || (out.has_copy && out.plan->takes_resends());
   delivery->is_withheld = out.payload == config::PayloadMode::none;
   delivery->body = std::move(out.start);
   out.start = {};

@@ -29,6 +29,7 @@ void count_event(const MessageEvent& event) {
         if (!e.is_returned) dropped();
       },
       [&](const event::CallerMissed&) { event.session.outlets.meter->dropped_reply(); },
+      [&](const event::EndedEarly& e) { event.session.outlets.meter->ended_early(e.where); },
       [&](const event::ClaimArrived& e) {
         event.session.outlets.meter->store(e.store_number).claim_arrived(e.age_thousandths);
       },

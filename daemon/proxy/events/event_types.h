@@ -8,6 +8,7 @@
 
 #include "config/queue_plan.h"
 #include "daemon/metrics/session_meter.h"
+#include "daemon/metrics/whereabouts.h"
 
 namespace bellhop {
 
@@ -133,6 +134,12 @@ struct AckedWithoutHop {
   bool is_last_step;
   bool is_first_of_step;  // in this process, for a step before the last
 };
+// Its plan header says that the step needs no hop, and the configuration says otherwise.
+struct AwaitsReload {};
+// Its delivery is settled, and the run is neither finished nor on its way.
+struct EndedEarly {
+  Whereabouts where;
+};
 // It goes to the broker as rejected without requeue.
 struct Rejected {
   std::string_view reason;
@@ -183,7 +190,7 @@ struct FailureRequeued {
 struct ResendDropped {
   std::string_view reason;
 };
-// A reject has ended a run, and looked like a framework's own retry. Once for each queue.
+// A reject looked like a framework's own retry. Once for each queue.
 struct LikelyOwnRetry {
   std::string_view value;  // for own_retries
 };
@@ -207,6 +214,7 @@ using AnyEvent =
                  event::AckedWithoutHop, event::Rejected, event::Hopped, event::HopFailed, event::HopRefused,
                  event::Failed, event::FailureHeld, event::FailureRequeued, event::ReplyUnroutable,
                  event::DamagedHeader, event::PayloadNotCopied, event::ClaimArrived, event::UnknownLastStep,
-                 event::RejectNotKept, event::ResendDropped, event::LikelyOwnRetry, event::CallerMissed>;
+                 event::RejectNotKept, event::ResendDropped, event::LikelyOwnRetry, event::CallerMissed,
+                 event::AwaitsReload, event::EndedEarly>;
 
 }  // namespace bellhop

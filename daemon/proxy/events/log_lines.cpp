@@ -217,6 +217,13 @@ void write_log(const MessageEvent& event, const event::AckedWithoutHop& acked) {
       event.session.who({{"queue", event.message().queue}, {"run", event.message().run}}));
 }
 
+void write_log(const MessageEvent& event, const event::AwaitsReload&) {
+  tell_trouble("run held for a reload", event.message().queue,
+               "a worker acknowledged without a hop, and the run's starter gives the step `advance: ack` or "
+               "`reply`: the run is held until a reload does so too, and parked after consume.hold_max",
+               about_delivery(event));
+}
+
 // Each one is logged: the line may be all that is left of it.
 void write_log(const MessageEvent& event, const event::RejectNotKept& reject) {
   log_error(

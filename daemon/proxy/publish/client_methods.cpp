@@ -65,7 +65,7 @@ bool ClientMethods::holds(Channel& channel, Bytes payload) {
   const uint32_t number = proto::method_number(payload);
   if (number == channel_close) return closing_.holds_client_close(channel);
   if (number != basic_recover && number != basic_recover_async) return false;
-  return *channel.failures != 0 && closing_.may_wait_on(channel.recover_waits_until_ms);
+  return channel.awaits_failures() && closing_.may_wait_on(channel.recover_waits_until_ms);
 }
 
 void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_borrowed) {

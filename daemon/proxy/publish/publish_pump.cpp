@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "daemon/pipeline/fill_in.h"
 #include "daemon/proxy/hop_input.h"
 #include "proto/method.h"
 #include "proto/reply_codes.h"
@@ -22,7 +23,8 @@ bool PublishPump::waits(Channel& channel, Bytes method) {
 
 bool PublishPump::waits(Channel& channel, const PublishQueue::Entry& front) {
   if (front.kind == Kind::job)
-    return !front.job->is_done || (front.job->input != nullptr && front.job->input->is_pending());
+    return !front.job->is_done || (front.job->input != nullptr && front.job->input->is_pending()) ||
+           resends_.is_comparing(front.job);
   if (front.kind == Kind::get) return gets_.holds_all(channel);
   return front.kind == Kind::method && waits(channel, proto::whole_frame(front.frames).payload);
 }
@@ -79,7 +81,7 @@ void PublishPump::release_job(Channel& channel, PublishJob& job) {
     refusals_.refuse(channel, job, job.refused_code, job.refused_text, job.refusal_closes);
     return;
   }
-  if (job.is_verdict) return settler_.on_verdict(channel, job);
+  if (job.is_verdict) return verdicts_.release(channel, job);
   if (job.hop) {
     if (channel.tx) {
       refusals_.refuse(channel, job, proto::reply::not_implemented,
@@ -92,11 +94,22 @@ void PublishPump::release_job(Channel& channel, PublishJob& job) {
   const proto::Publish publish = proto::decode_publish(job.method()).value();
   const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
   PublishRecord record;
+  // A body is in memory only if it was collected as a resend, and is none.
+  const StoredClaim* const stored = job.stored.claim() ? &job.stored : nullptr;
+  const bool needs_prefix =
+      stored == nullptr &&
+      needs_inline_prefix(job.plan->claim_check, proto::framing_of(job.body), has_amqp10_body(header));
+  Buffer frames;
   const Stamped stamped = writer_.write(
-      channel, {*job.snapshot, *job.plan, job.method_frame, job.header_frame, publish, header, &job.stored},
-      nullptr, record);
+      channel,
+      {*job.snapshot, *job.plan, job.method_frame, job.header_frame, publish, header, stored, needs_prefix},
+      stored != nullptr ? nullptr : &frames, record);
   if (stamped.refused_code != 0)
     return refusals_.refuse(channel, job, stamped.refused_code, stamped.refused_text);
+  if (stored == nullptr) {
+    proto::put_body_frames(frames, channel.id, job.body, state_.frame_bytes_max);
+    to_broker_.append(frames);
+  }
   if (!channel.tx) job.stored.sent();
   if (record.sent != nullptr) record.sent->stored = std::move(job.stored);
   record.mark = job.mark;

@@ -8,14 +8,15 @@
 #include "daemon/proxy/publish/get_order.h"
 #include "daemon/proxy/publish/publish_writer.h"
 #include "daemon/proxy/settle/hops.h"
+#include "daemon/proxy/settle/verdicts.h"
 
 namespace bellhop {
 
 class PublishPump {
  public:
   PublishPump(const SessionState& state, Channels& channels, SessionMemory& memory, BrokerWriter& to_broker,
-              PublishWriter& writer, PublishRefusals& refusals, Hops& hops, Settler& settler,
-              Replies& replies, ClientMethods& methods, GetOrder& gets)
+              PublishWriter& writer, PublishRefusals& refusals, Hops& hops, Verdicts& verdicts,
+              Resends& resends, Replies& replies, ClientMethods& methods, GetOrder& gets)
       : state_(state),
         channels_(channels),
         memory_(memory),
@@ -23,7 +24,8 @@ class PublishPump {
         writer_(writer),
         refusals_(refusals),
         hops_(hops),
-        settler_(settler),
+        verdicts_(verdicts),
+        resends_(resends),
         replies_(replies),
         methods_(methods),
         gets_(gets) {}
@@ -50,7 +52,8 @@ class PublishPump {
   PublishWriter& writer_;
   PublishRefusals& refusals_;
   Hops& hops_;
-  Settler& settler_;
+  Verdicts& verdicts_;
+  Resends& resends_;
   Replies& replies_;
   ClientMethods& methods_;
   GetOrder& gets_;

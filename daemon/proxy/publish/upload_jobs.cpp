@@ -6,7 +6,6 @@
 #include "daemon/base/epoch.h"
 #include "daemon/log/trouble.h"
 #include "daemon/pipeline/body_facts.h"
-#include "daemon/proxy/channel/run_tracking.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -47,7 +46,11 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
   PublishAssembly& in = channel.in;
   auto input = in.hop ? hop_inputs_.begin(channel, store != nullptr) : nullptr;
   const bool drops_body = input != nullptr && input->drops_body();
-  if (drops_body || (input != nullptr && input->is_direct && !plan.claim_check.replies)) store = nullptr;
+  if (input != nullptr && input->is_direct && !drops_body && !plan.claim_check.replies) {
+    input->is_too_large = store != nullptr && in.body_bytes > state_.shared.hop_bodies->bytes_max();
+    if (!input->is_too_large) store = nullptr;
+  }
+  if (drops_body) store = nullptr;
   QuotaShare reserved;
   // What is collected in memory is freed only when its client completes it, so there must be a place for the
   // whole of it from the beginning.
@@ -58,6 +61,7 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
   job->plan = &plan;
   job->hop = in.hop;
   job->input = std::move(input);
+  job->running = hop_inputs_.announce(channel);
   if (in.hop && !drops_body && BodyFacts::are_in(in.content)) job->body_facts = std::make_shared<BodyFacts>();
   if (!in.hop) job->mark = state_.meter.begin_publish(plan.counter, in.body_bytes);
   job->memory = MemoryLease(memory_, store == nullptr ? MemoryUse::arriving_hop : MemoryUse::publish, 0);
@@ -86,8 +90,8 @@ void UploadJobs::refuse(Channel& channel, const config::Plan* plan, uint16_t cod
   job->refused_code = code;
   job->refused_text = std::move(text);
   job->refusal_closes = closes;
-  push(channel, job);
-  job->ackless = begin_ackless_hop(state_, *job);
+  job->running = hop_inputs_.announce(channel);
+  push(channel, std::move(job));
 }
 
 void UploadJobs::push_verdict(Channel& channel) {
@@ -100,6 +104,7 @@ void UploadJobs::push_verdict(Channel& channel) {
 void UploadJobs::add(const std::shared_ptr<PublishJob>& job, Bytes payload) {
   if (job->body_facts != nullptr) job->body_facts->add(payload);
   if (job->reply != nullptr && job->reply->inspected) put(*job->reply->inspected, payload);
+  if (job->reply != nullptr && job->reply->hash) job->reply->hash->update(payload);
   // A hop may turn out to be the last only when its input's copy is loaded. An upload needs all its bytes.
   if (job->upload == nullptr && job->input != nullptr && job->input->drops_body()) {
     if (job->input->hash) job->input->hash->update(payload);
@@ -119,7 +124,7 @@ void UploadJobs::add(const std::shared_ptr<PublishJob>& job, Bytes payload) {
 
 void UploadJobs::finish(const std::shared_ptr<PublishJob>& job) {
   if (const auto facts = std::exchange(job->body_facts, nullptr)) facts->correct(job->header_frame);
-  job->ackless = begin_ackless_hop(state_, *job);
+  if (job->running != nullptr) job->running->set(HeldRuns::HopState::under_way);
   if (job->input != nullptr) hop_inputs_.finish(job->input);
   if (job->upload == nullptr) {
     job->reserved = {};

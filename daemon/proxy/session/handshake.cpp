@@ -35,6 +35,13 @@ std::string_view client_name(Bytes properties) {
   return product;
 }
 
+// Celery uses py-amqp, or librabbitmq, which announces the C library inside it.
+bool is_library_of_celery(Bytes properties) {
+  const auto product = properties.size() < 4 ? std::nullopt : find_field(properties.subspan(4), "product");
+  const std::string_view name = product ? field_string(*product).value_or("") : "";
+  return name == "py-amqp" || name == "librabbitmq" || name == "rabbitmq-c";
+}
+
 bool has_capability(Bytes properties, std::string_view name) {
   const auto all = properties.size() < 4 ? std::nullopt : find_field(properties.subspan(4), "capabilities");
   const auto one = all && all->type == 'F' ? find_field(all->value.subspan(4), name) : std::nullopt;
@@ -143,6 +150,7 @@ void Handshake::on_start_ok(const Frame& frame) {
   }
   StartOk& start_ok = decoded.value();
   state_.meter.set_client(client_name(start_ok.client_properties));
+  state_.may_be_celery = is_library_of_celery(start_ok.client_properties);
   SaslLogin login = login_of(start_ok.mechanism, start_ok.response);
   client_user_ = login.user;
   if (const auto checked = check_login(state_, tcp_, start_ok.mechanism, login); !checked)

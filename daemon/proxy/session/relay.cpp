@@ -34,7 +34,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       private_channel_(state.private_channel_id == 0
                            ? nullptr
                            : std::make_unique<PrivateChannel>(state.private_channel_id, broker_outbox)),
-      proxy_acks_(to_broker_),
+      proxy_acks_(state.events, to_broker_),
       tracker_(state, to_client_),
       closing_(state, host, channels_, to_client_, to_broker_, *this, *this),
       refusals_(state, channels_, tracker_, closing_),
@@ -44,18 +44,21 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       republisher_(state, host, channels_, private_channel_.get(), exchanges_, proxy_acks_, failed_payloads_),
       copies_(state, host, memory, executor),
       returned_starts_(state, channels_, to_client_, tracker_, exchanges_, closing_),
-      hops_(state, channels_, memory, republisher_, exchanges_, tracker_, closing_, refusals_, *this),
+      unsent_results_(state, memory, channels_, republisher_, executor),
+      hops_(state, channels_, memory, republisher_, exchanges_, tracker_, closing_, refusals_,
+            unsent_results_, *this),
       hop_inputs_(state, channels_, memory, tracker_, copies_, renewals_),
       own_hops_(state, channels_, hop_inputs_, hops_),
       topology_(state, host, private_channel_.get(), exchanges_),
       retries_(state, host, memory, channels_, copies_, topology_, exchanges_, republisher_, proxy_acks_,
                own_hops_),
-      resends_(state, host, memory, channels_, tracker_, retries_, executor),
+      resends_(state, host, memory, channels_, copies_, tracker_, retries_, executor),
       replies_(state, host, memory, channels_, tracker_, closing_, hops_, retries_, resends_),
-      lost_workers_(state, host, channels_, topology_, retries_, proxy_acks_),
+      lost_workers_(state, host, topology_, retries_, proxy_acks_),
       hung_workers_(state, host, memory, channels_, retries_, closing_),
-      settler_(state, to_broker_, proxy_acks_, tracker_, closing_, refusals_, topology_, retries_, replies_,
-               lost_workers_, resends_),
+      settler_(state, host, memory, channels_, to_broker_, proxy_acks_, closing_, topology_, retries_,
+               replies_, lost_workers_, resends_, executor),
+      verdicts_(state, channels_, proxy_acks_, tracker_, refusals_, topology_, retries_, lost_workers_),
       handover_(tracker_, proxy_acks_, state.events),
       arrivals_(state, host, channels_, to_client_, proxy_acks_, copies_, topology_, retries_, resends_),
       fetcher_(state, host, channels_, memory, slots_, executor),
@@ -76,8 +79,8 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       publish_frames_(state, host, channels_, to_broker_, publish_writer_, jobs_, replies_),
       methods_(state, host, to_broker_, proxy_acks_, closing_, topology_, settler_, *this),
       get_order_(state, host, *this),
-      publish_pump_(state, channels_, memory, to_broker_, publish_writer_, refusals_, hops_, settler_,
-                    replies_, methods_, get_order_),
+      publish_pump_(state, channels_, memory, to_broker_, publish_writer_, refusals_, hops_, verdicts_,
+                    resends_, replies_, methods_, get_order_),
       client_frames_(state, host, channels_, to_broker_, closing_, publish_frames_, publish_pump_) {}
 
 Relay::~Relay() {
@@ -90,15 +93,14 @@ void Relay::pump() {
   // A channel that ends gives transfers and memory back; a get that is answered frees what stands behind it.
   for (bool again = true; again;) {
     delivery_pump_.pump();
-    settler_.pump();
     replies_.pump();
-    lost_workers_.pump();
     retries_.pump();
     again = closing_.pump();
     if (replies_.has_ends() || publish_pump_.pump()) again = true;
     if (renewals_.pump()) again = true;
     if (failed_payloads_.pump()) again = true;
     if (own_hops_.pump()) again = true;
+    if (settler_.pump()) again = true;
   }
   if (host_.now_ms() >= copies_awaited_until_ms_) {
     topology_.drop_background();
@@ -120,6 +122,7 @@ void Relay::use(std::shared_ptr<const Snapshot> snapshot) {
     channel->consumers.update_plans(*state_.snapshot->routing);
     methods_.refuse_unfit_consumers(*channel, channel->tx);
     delivery_frames_.release_known_steps(*channel);
+    settler_.on_reload(*channel);
   }
 }
 
@@ -131,22 +134,25 @@ std::optional<uint64_t> Relay::tick() {
 
 bool Relay::is_settled() const {
   // What an alarm holds up on the second connection is requeued rather than keep a close waiting.
+  const auto is_unsettled = [this](const auto& channel) {
+    return channel != nullptr && channel->end.is_open_at_broker() &&
+           (channel->has_open_words() || closing_.is_settling(*channel));
+  };
   const bool awaits_copies = (host_.now_ms() < copies_awaited_until_ms_ || state_.is_copying_payload) &&
-                             (parker_.is_parking() || !retries_.is_settled() || !resends_.is_idle());
+                             (parker_.is_parking() || !retries_.is_settled() || !resends_.is_idle() ||
+                              std::ranges::any_of(channels_.all(), is_unsettled));
   return publish_pump_.is_idle() && (state_.client_gone || !closing_.has_untold()) && !awaits_copies &&
          failed_payloads_.is_idle() && !parker_.is_parking_forgotten() &&
          (private_channel_ == nullptr || private_channel_->is_idle());
 }
 
 bool Relay::is_drained() const {
-  if (!is_settled() || !replies_.is_idle() ||
-      memory_.leases(MemoryUse::delivery) > count_stuck_no_ack(channels_))
-    return false;
+  if (!is_settled() || memory_.leases(MemoryUse::delivery) > count_stuck_no_ack(channels_)) return false;
   return std::all_of(channels_.all().begin(), channels_.all().end(), [](const auto& channel) {
     return channel == nullptr ||
            (channel->confirms.unsettled() == 0 && channel->tags.client_unsettled() == 0 &&
-            !channel->tx_dirty && channel->tx_ends_awaited.empty() &&
-            channel->in.stage == PublishAssembly::Stage::idle);
+            channel->inputs.count_of(InputState::awaits_reply) == 0 && !channel->tx_dirty &&
+            channel->tx_ends_awaited.empty() && channel->in.stage == PublishAssembly::Stage::idle);
   });
 }
 
@@ -168,11 +174,11 @@ void Relay::end_of_client_frames() {
     if (Channel* const channel = channels_.of(streamed);
         channel != nullptr && !streamed.no_ack &&
         channel->tags.owner(streamed.tag) != TagWindow::Owner::settled)
-      channel->tags.give(streamed.tag, TagWindow::Owner::client);
+      channel->give_to_client(streamed.tag);
     body_stream_.cancel();  // or a read that is under way could hand it over once more
   }
   replies_.on_client_end();
-  lost_workers_.on_client_end();
+  settler_.on_client_end();
   host_.wake_within(Closing::republish_wait_ms);
 }
 

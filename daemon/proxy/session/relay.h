@@ -111,8 +111,7 @@ class Relay final : private UpperHalf, private LowerHalf {
 
   void abandon_publishes(Channel& channel) override { publish_frames_.abandon(channel); }
   void end_consumers(Channel& channel, bool is_clients_doing) override {
-    replies_.on_channel_end(channel);
-    lost_workers_.on_channel_end(channel, is_clients_doing);
+    settler_.on_channel_end(channel, is_clients_doing);
   }
   void park_unhanded(Channel& channel) override { undeliverable_.park_all_unhanded(channel); }
   void abandon_deliveries(Channel& channel) override;
@@ -139,6 +138,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   Copies copies_;
   ReturnedStarts returned_starts_;
 
+  UnsentResults unsent_results_;
   Hops hops_;
   HopInputs hop_inputs_;
   OwnHops own_hops_;
@@ -149,6 +149,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   LostWorkers lost_workers_;
   HungWorkers hung_workers_;
   Settler settler_;
+  Verdicts verdicts_;
 
   Handover handover_;
   Arrivals arrivals_;

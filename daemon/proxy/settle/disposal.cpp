@@ -10,6 +10,7 @@
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/undo.h"
 #include "daemon/proxy/channel/read_facts.h"
+#include "daemon/proxy/channel/run_tracking.h"
 
 namespace bellhop {
 
@@ -24,7 +25,8 @@ WaitFacts wait_facts_of(const SessionState& state, const Input& input, const Fai
   const auto left_ms = failure.cause != RetryReason::hop_refused ? life_left_ms(state, input) : std::nullopt;
   const int64_t now_ms = epoch_ms(),
                 expires_at_ms = left_ms ? now_ms + std::max<int64_t>(*left_ms, delay_ms) : 0;
-  return {now_ms + delay_ms, expires_at_ms, failure.cause == RetryReason::worker_lost};
+  return {now_ms + delay_ms, expires_at_ms, failure.cause == RetryReason::worker_lost, false,
+          failure.is_unstored_reply ? input.unstored_replies + 1 : 0};
 }
 
 Disposal failed_for_good(const Attempt& attempt, const Failure& failure) {
@@ -51,7 +53,10 @@ std::optional<uint32_t> delay_of(const Input& input, const Failure& failure) {
   if (failure.verdict != Verdict::retry) return {};
   if (failure.cause == RetryReason::redelivered) return 0;
   const config::QueuePlan& plan = *input.plan;
-  const auto delay_ms = plan.delay_after(failure.cause == RetryReason::hop_refused ? 1 : input.attempt);
+  const int64_t free_round = failure.is_unstored_reply ? input.unstored_replies + 1 : 1;
+  const auto delay_ms = plan.delay_after(failure.cause == RetryReason::hop_refused
+                                             ? std::min(free_round, std::ssize(plan.retry_ms))
+                                             : input.attempt);
   // The suspect may be innocent, so one loss is never the end.
   const bool is_first_loss = failure.cause == RetryReason::worker_lost && !input.follows_loss;
   return delay_ms || !is_first_loss ? delay_ms : plan.delay_after(std::ssize(plan.retry_ms));
@@ -68,6 +73,7 @@ Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input
   const RepublishOn on{state.private_channel_id, state.broker_user, state.broker_frame_bytes_max};
   Disposal disposal;
   if (is_rejection(failure.verdict) && input.plan->habits.retries_by_dead_letter) return disposal;
+  const bool is_at_unknown_step = is_rejection(failure.verdict) && !input.plan->unknown_step.empty();
   bool is_written = false;
   if (const auto delay_ms = delay_of(input, failure)) {
     disposal.outcome = FailureOutcome::retried;
@@ -85,14 +91,21 @@ Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input
     disposal.reason = "resent by its worker";
     disposal.retry = failure.cause;
     const bool is_withheld = input.plan->payload == config::PayloadMode::none;
+    // For a delay exchange the expiration is the delay.
+    const bool carries = (input.plan->may_start_undo || input.plan->answers) &&
+                         disposal.to.exchange.empty() && input.run->position != 0;
     if (put_resend(frames, on, attempt, *failure.resend, is_withheld ? &original.body : nullptr,
-                   state.is_translated))
+                   state.is_translated, carries))
       return disposal;
-  } else if (failure.verdict == Verdict::park) {
+  } else if (failure.verdict == Verdict::park || is_at_unknown_step) {
+    // The step's own rules might have started an undo, so the run is kept for a replay.
+    if (is_at_unknown_step && rejects == RejectsGo::elsewhere) return disposal;
+    disposal.passes_reject = is_at_unknown_step && rejects == RejectsGo::perhaps_nowhere;
     disposal.outcome = FailureOutcome::parked;
     disposal.to = {"", parked_queue_of(attempt.queue, state.exclusive_queues.contains(attempt.queue))};
-    disposal.reason =
-        "rejected by its worker, and the sidecar's configuration lacks " + input.plan->unknown_step;
+    disposal.reason = !is_at_unknown_step ? failure.reason
+                                          : "rejected by its worker, and the sidecar's configuration lacks " +
+                                                input.plan->unknown_step;
     is_written = put_park(frames, on.channel, disposal.to.routing_key, attempt.header, original.body.size(),
                           disposal.reason, on.broker_user, on.frame_bytes_max, attempt.routing_key);
   } else {
@@ -133,6 +146,21 @@ Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input
                  std::to_string(on.frame_bytes_max) + " bytes)"};
   }
   proto::put_body_frames(frames, on.channel, original.body, on.frame_bytes_max);
+  return disposal;
+}
+
+Result<Disposal> dispose_of_oversized(Buffer& frames, const SessionState& state, const Original& original,
+                                      const std::string& error, bool rejects_reach_dlq) {
+  Disposal disposal;
+  disposal.reason = error;
+  if (rejects_reach_dlq) return disposal;
+  const RepublishOn on{state.private_channel_id, state.broker_user, state.broker_frame_bytes_max};
+  frames.clear();
+  if (!put_dead_letter(frames, on, original.attempt, error)) return Error{error};
+  proto::put_body_frames(frames, on.channel, original.body, on.frame_bytes_max);
+  disposal.outcome = FailureOutcome::dead_lettered;
+  disposal.failure = FailureReason::failed;
+  disposal.to = {"", config::dead_letter_queue_of(original.attempt.queue)};
   return disposal;
 }
 

@@ -12,15 +12,13 @@
 
 namespace bellhop {
 
-struct Channel;
-
 enum class Verdict : uint8_t {
   retry,        // a nack or reject with requeue, or bellhop.retry
   fail,         // bellhop.fail
   reject,       // a nack or reject without requeue
   dead_letter,  // the same after a refused hop: the step is done, so no undo starts
   expire,       // a retry that would come, or has come, after the message's expiration
-  park,         // a reject at a last step that the configuration lacks
+  park,         // the configuration cannot take the run on
   resend,       // the worker's own retry
 };
 
@@ -28,9 +26,10 @@ struct Failure {
   Verdict verdict = Verdict::retry;
   std::string reason = {};  // the worker's or bellhop's; may be empty
   RetryReason cause = RetryReason::attempt_failed;
-  // If set, it is called once the input is settled, unless the channel has ended.
-  std::function<void(Channel& channel, FailureOutcome outcome)> done = {};
+  // If set, it is called once the input is settled, or the broker has it back.
+  std::function<void(FailureOutcome outcome)> done = {};
   bool marks_suspect = false;
+  bool is_unstored_reply = false;  // each of these in a row takes the next delay
   std::shared_ptr<Resend> resend = {};
 };
 

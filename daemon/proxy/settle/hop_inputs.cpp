@@ -8,6 +8,8 @@
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/pipeline/reply.h"
 #include "daemon/pipeline/stamp.h"
+#include "daemon/proxy/channel/named_input.h"
+#include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
 #include "daemon/proxy/claim_renewal.h"
 #include "proto/reply_codes.h"
@@ -40,16 +42,10 @@ void refuse_hop(HopInput& input, uint16_t code, std::string text) {
   input.refused_text = std::move(text);
 }
 
-Expected size_and_hash_of(Bytes payload) {
-  PayloadHash hash;
-  hash.update(payload);
-  return {payload.size(), hash.hex()};
-}
-
 // What the input's headers say of its claim, and what its delivery found out.
-ClaimHeaders known_claim(const HopInput& input, const std::string& key) {
-  ClaimHeaders known = claim_headers_of(input.header().header_fields(), key);
-  if (const Claim* const found = input.found.get()) {
+ClaimHeaders known_claim(const Original& original, const Claim* found, const std::string& key) {
+  ClaimHeaders known = claim_headers_of(table_of(original.attempt.header), key);
+  if (found != nullptr) {
     known.store = found->store;
     known.expected.size_bytes = found->size_bytes;
     if (!found->xxh128.empty()) known.expected.xxh128 = found->xxh128;
@@ -59,6 +55,23 @@ ClaimHeaders known_claim(const HopInput& input, const std::string& key) {
 }
 
 }  // namespace
+
+Expected payload_of(const Original& original, const Claim* found) {
+  if (const auto key = claim_key_of(original.body)) {
+    Expected payload = known_claim(original, found, *key).expected;
+    if (found != nullptr && !found->payload_xxh128.empty()) payload.xxh128 = found->payload_xxh128;
+    return payload;
+  }
+  const Bytes payload = inline_payload_of(original.body);
+  PayloadHash hash;
+  hash.update(payload);
+  return {payload.size(), hash.hex()};
+}
+
+std::unique_ptr<HeldRuns::Hop> HopInputs::announce(Channel& channel) const {
+  const PublishAssembly& in = channel.in;
+  return in.hop && in.reply == nullptr ? begin_running_hop(state_, channels_, channel, in.content) : nullptr;
+}
 
 std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) {
   const PublishAssembly& in = channel.in;
@@ -71,8 +84,13 @@ std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) 
   // The HTTP door has one publish at a time on a channel, so the next tag is this one's.
   const bool is_park = tracker_.take_intent(channel) == PublishIntent::park;
   const bool is_large = is_offloaded || in.body_bytes >= large_hop_bytes;
-  const Input* const delivery =
-      channel.inputs.empty() ? nullptr : channel.inputs.find(input_tag_of(channel.tags, fields).value_or(0));
+  const bool is_ticketed = parse_ticket(in.content.text(proto::reply_to)).has_value();
+  const bool may_take_address =
+      is_ticketed || std::ranges::any_of(state_.config().pipelines, &config::Pipeline::answers);
+  const NamedInput named = may_take_address || proto::find_field(fields, ack_header)
+                               ? input_named_by(state_, channels_, channel, in.content)
+                               : NamedInput{};
+  const Input* const delivery = named.tag != 0 ? named.input : nullptr;
   const bool has_copy = delivery != nullptr && delivery->copy;
   const config::PayloadMode mode = has_copy ? delivery->plan->payload : config::PayloadMode::change;
   const bool sends_input =
@@ -81,11 +99,7 @@ std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) 
   const bool borrows_slip =
       has_copy && (delivery->plan->has_rule || sends_input) && !is_park && !carries_slip(fields);
   // A hop gets its input's own reply_to if it has copied a ticket, or if a caller may wait there.
-  const bool is_ticketed = parse_ticket(in.content.text(proto::reply_to)).has_value();
-  const Input* const addressed =
-      is_ticketed || std::ranges::any_of(state_.config().pipelines, &config::Pipeline::answers)
-          ? input_of_hop(channels_, channel, fields).input
-          : nullptr;
+  const Input* const addressed = may_take_address ? named.input : nullptr;
   const bool takes_address =
       addressed != nullptr && addressed->copy && (is_ticketed || addressed->plan->answers);
   if (!is_park && !is_large && !sends_input && !borrows_slip && !takes_address) return nullptr;
@@ -94,6 +108,7 @@ std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) 
   input->snapshot = state_.snapshot;
   input->routing_key = in.publish.routing_key;
   if (delivery != nullptr) {
+    input->place = named.place();
     input->plan = delivery->plan;
     input->found = delivery->found;
   }
@@ -172,34 +187,29 @@ void HopInputs::finish(const std::shared_ptr<HopInput>& input) {
 // The hop is whole, and the input's copy is loaded.
 void HopInputs::prepare(HopInput& input) {
   if (!input.sends_input || input.is_park) return;
-  std::optional<std::string> key = claim_key_of(input.original->body);
-  ClaimHeaders known = key ? known_claim(input, *key) : ClaimHeaders{};
   if (input.hash) {
-    Expected payload = key ? known.expected : size_and_hash_of(inline_payload_of(input.original->body));
-    if (key && input.found != nullptr && !input.found->payload_xxh128.empty())
-      payload.xxh128 = input.found->payload_xxh128;
+    const Expected payload = payload_of(*input.original, input.found.get());
     if (payload.size_bytes != input.body_bytes || payload.xxh128 != input.hash->hex())
       return refuse_hop(input, proto::reply::precondition_failed,
                         changed_body_error(input.plan->queue, input.plan->payload));
   }
-  if (key && !input.is_last) renew(input, std::move(*key), std::move(known));
+  if (const auto key = claim_key_of(input.original->body); key && !input.is_last)
+    renew(input, *key, known_claim(*input.original, input.found.get(), *key));
 }
 
 void HopInputs::renew(HopInput& input, std::string key, ClaimHeaders known) {
   input.is_amqp10_claim = known.has_amqp10_type;
   const config::RoutingTable& routing = *input.snapshot->routing;
-  const bool fetches =
+  const bool is_inline =
       input.is_direct &&
       !routing.find(next_exchange, input.routing_key, input.header().header_fields()).claim_check.replies;
+  Quota& quota = *state_.shared.hop_bodies;
+  const uint64_t size_bytes = known.expected.size_bytes.value_or(INT64_MAX);
+  input.is_too_large = is_inline && size_bytes > quota.bytes_max();
+  const bool fetches = is_inline && !input.is_too_large;
   if (fetches) {
-    Quota& quota = *state_.shared.hop_bodies;
-    const uint64_t size_bytes = known.expected.size_bytes.value_or(INT64_MAX);
     input.reserved = QuotaShare(quota, size_bytes);
-    if (!input.reserved)
-      return refuse_hop(
-          input,
-          size_bytes > quota.bytes_max() ? proto::reply::precondition_failed : proto::reply::internal_error,
-          "the direct reply does not fit limits.inflight_bytes: set claim_check.replies");
+    if (!input.reserved) return refuse_hop(input, proto::reply::internal_error, direct_reply_error);
     put(input.fetched, proto::claim_inline_prefix);
   }
   // The input owns its renewal, which calls nothing once it is destroyed.

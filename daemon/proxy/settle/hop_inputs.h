@@ -23,12 +23,17 @@
 
 namespace bellhop {
 
+inline constexpr const char* direct_reply_error =
+    "the direct reply does not fit limits.inflight_bytes: set claim_check.replies";
+
+// Size and hash of the payload of an input with this copy, as far as they are known. `found` is Input::found.
+Expected payload_of(const Original& original, const Claim* found);
+
 class HopInputs {
  public:
   HopInputs(const SessionState& state, const Channels& channels, SessionMemory& memory,
             PublishTracker& tracker, Copies& copies, Renewals& renewals)
       : state_(state),
-
         channels_(channels),
         memory_(memory),
         tracker_(tracker),
@@ -38,6 +43,8 @@ class HopInputs {
   // Once for the hop that is arriving on the channel. Null: its body is kept, and it needs nothing of its
   // input.
   std::shared_ptr<HopInput> begin(Channel& channel, bool is_offloaded);
+  // PublishJob::running for the publish that is arriving: acknowledgements of its run wait for it.
+  std::unique_ptr<HeldRuns::Hop> announce(Channel& channel) const;
   // For a hop that bellhop makes for a worker. `sends_input`: it has no reply.
   std::shared_ptr<HopInput> of_own_hop(const Input& delivery, Original original, bool sends_input);
   // Its last byte came.

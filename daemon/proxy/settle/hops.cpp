@@ -5,6 +5,7 @@
 #include "config/plan_header.h"
 #include "daemon/base/epoch.h"
 #include "daemon/pipeline/caller.h"
+#include "daemon/pipeline/carried_expiration.h"
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/next_stop.h"
@@ -14,9 +15,11 @@
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/pipeline/undo.h"
+#include "daemon/proxy/channel/named_input.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
 #include "daemon/proxy/hop_input.h"
+#include "daemon/proxy/settle/hop_inputs.h"
 #include "proto/claim_frame.h"
 #include "proto/reply_codes.h"
 #include "proto/routing_slip.h"
@@ -33,6 +36,10 @@ constexpr const char* one_channel_error =
 // `context`: the fields of the slip as it is now, which replace those that were read.
 bool keep_in_hop(const void* context, std::string_view name) {
   return !is_dropped_by_hop(name) && !proto::find_field(*static_cast<const Buffer*>(context), name);
+}
+
+bool keep_beside_carried(const void* context, std::string_view name) {
+  return name != expiration_header && keep_in_hop(context, name);
 }
 
 bool keep_in_result(const void* context, std::string_view name) {
@@ -106,7 +113,7 @@ struct Hops::Request {
   proto::ContentHeader header;
   uint64_t input_tag;                 // that bellhop-ack names; 0 without that header
   const Input* input;                 // of that tag; may be null
-  FoundInput worked_on;               // the same, or without a tag the one that the slip leads to
+  NamedInput worked_on;               // the same, or without a tag the one that the slip leads to
   HopInput* taken;                    // job.input
   Republisher::Done* done = nullptr;  // null: the hop is the client's
 
@@ -142,6 +149,7 @@ struct Hops::Request {
 // What is kept of it until the broker's outcome.
 struct Hops::Hop {
   uint16_t channel = 0;
+  uint64_t generation = 0;
   NextStop next;            // but its `pipeline`, which a reload may end
   std::string pipeline;     // the name of that one
   uint64_t client_tag = 0;  // 0 without confirms
@@ -156,7 +164,9 @@ struct Hops::Hop {
   MemoryLease memory;
   HopPlaces places;
   ChannelTag input;
-  std::unique_ptr<HeldRuns::Hop> ackless;
+  bool is_input_by_slip = false;
+  Pending pending;  // of its channel, if that is not its input's
+  std::unique_ptr<HeldRuns::Hop> running;
   Republisher::Done done;  // of one that is bellhop's own
 };
 
@@ -169,22 +179,23 @@ void Hops::release(Channel& channel, PublishJob& job) {
   if (!republisher_.is_available())
     return refusals_.refuse(channel, job, proto::reply::internal_error, one_channel_error);
   const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
-  const std::optional<uint64_t> input_tag = input_tag_of(channel.tags, header.header_fields());
-  if (!input_tag) {
-    return closing_.close(
-        channel, proto::reply::precondition_failed,
+  const NamedInput worked_on = input_named_by(state_, channels_, channel, header);
+  if (worked_on.how == NamedInput::How::gone)
+    return refusals_.refuse(channel, job, proto::reply::precondition_failed, NamedInput::gone_error);
+  if (worked_on.how == NamedInput::How::wrongly) {
+    return refusals_.refuse(
+        channel, job, proto::reply::precondition_failed,
         "PRECONDITION_FAILED - bellhop-ack is not the tag of an unacknowledged delivery on this "
         "channel; set it to the input's delivery tag, as an integer",
-        proto::method::basic_publish);
+        true);
   }
-  const FoundInput worked_on = input_of_hop(channels_, channel, header.header_fields());
-  const Input* const input = *input_tag != 0 ? worked_on.input : nullptr;
-  channel.inputs.end_work(*input_tag, state_.events);
+  const Input* const input = worked_on.tag != 0 ? worked_on.input : nullptr;
+  if (input != nullptr) worked_on.channel->inputs.end_work(input->tag, state_.events);
   if (input != nullptr) clear_suspicion(state_.shared, *input);
 
   const proto::Publish publish = proto::decode_publish(job.method()).value();
   if (const auto refusal =
-          start({channel, job, publish, header, *input_tag, input, worked_on, job.input.get()}))
+          start({channel, job, publish, header, worked_on.tag, input, worked_on, job.input.get()}))
     refusals_.refuse(channel, job, refusal->code, refusal->text);
 }
 
@@ -199,7 +210,7 @@ void Hops::release_own(Channel& channel, PublishJob& job, const Input& input, Re
                                                             header,
                                                             input.tag,
                                                             &input,
-                                                            {&channel, &input},
+                                                            {{&channel, &input}},
                                                             job.input.get(),
                                                             &done})
                                                    : Refusal{proto::reply::internal_error, one_channel_error};
@@ -234,7 +245,11 @@ std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next
   // The tag was not the client's when the hop arrived, so its body was treated as another input's.
   const bool needs_input =
       input != nullptr && input->plan->payload != config::PayloadMode::change && !request.sends_input();
-  if ((needs_input && input->copy) || (taken != nullptr && taken->is_last && !next.is_finished)) {
+  const bool is_anothers =
+      done == nullptr && taken != nullptr && taken->place.tag != 0 &&
+      (taken->place.tag != input_tag || taken->place.generation != worked_on.place().generation);
+  if ((needs_input && input->copy) || is_anothers ||
+      (taken != nullptr && taken->is_last && !next.is_finished)) {
     job.refusal_may_pass = true;
     return Refusal{proto::reply::precondition_failed,
                    "PRECONDITION_FAILED - the hop came while an earlier one held its input: send it again"};
@@ -254,9 +269,6 @@ std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next
       return Refusal{proto::reply::precondition_failed, "PRECONDITION_FAILED - " + error};
     }
   }
-  if (input_tag == 0 && !next.result_of.empty())
-    state_.shared.held_runs.note_hop(
-        {next.run_id, proto::RoutingSlip::from(next.fields, {})->position() - 1});
   return {};
 }
 
@@ -266,7 +278,8 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
   NextStop& next = hop.next;
   HopInput* const taken = request.taken;
   hop.is_park = request.is_park();
-  if (measures_waits(next.pipeline)) proto::put_field(next.fields, sent_at_header, epoch_ms());
+  const bool may_expire = carries_expiration(next.pipeline) && request.header.has(proto::expiration);
+  if (measures_waits(next.pipeline) || may_expire) proto::put_field(next.fields, sent_at_header, epoch_ms());
   if (request.sends_input() && (hop.is_park || taken->lost)) {
     const std::string& queue = taken->original->attempt.queue;
     auto park = hop.is_park
@@ -319,8 +332,10 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
     note_result(place->spans, header, hop->stored.claim());
   if (const auto* pipeline = std::exchange(next.pipeline, nullptr)) hop->pipeline = pipeline->name;
   hop->channel = channel.id;
+  hop->generation = channel.generation;
   hop->input = worked_on.place();
-  hop->ackless = std::move(job.ackless);
+  hop->is_input_by_slip = worked_on.how == NamedInput::How::by_slip;
+  hop->running = std::move(job.running);
   hop->size_bytes = header.body_bytes;
   hop->routing_key = publish.routing_key;
   hop->route = job.plan->name;
@@ -335,8 +350,13 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
     hop->done = std::move(*done);
   }
   if (channel.confirm && done == nullptr) hop->client_tag = tracker_.take_local_tag(channel);
-  republisher_.begin(channel, input_tag, std::move(message),
-                     [this, hop](Channel* alive, const Republisher::Outcome& outcome) {
+  Channel& holder = input_tag != 0 ? *worked_on.channel : channel;
+  if (&holder != &channel) hop->pending = Pending(channel.pending);
+  take_from_worker(worked_on);
+  republisher_.begin(holder, input_tag, std::move(message),
+                     [this, hop](Channel*, const Republisher::Outcome& outcome) {
+                       Channel* const alive = channels_.find(hop->channel, hop->generation);
+                       hop->pending.end();
                        hop->memory.end();
                        report(*hop, outcome);
                        if (hop->done) {
@@ -351,11 +371,22 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
 
 // The worker's settlement of the input is judged by its latest hop.
 void Hops::note_outcome(Hop& hop, const Republisher::Outcome& outcome) const {
+  using HopState = HeldRuns::HopState;
   const RefusedHop refusal = refusal_of(outcome, hop.is_park);
-  if (const auto [holder, input] = channels_.find_input(hop.input); input != nullptr)
-    holder->inputs.note_refused_hop(input->tag, refusal, outcome.text);
-  if (hop.ackless != nullptr && refusal == RefusedHop::for_now) hop.ackless->refuse_for_now();
-  hop.ackless.reset();
+  if (hop.running != nullptr) {
+    hop.running->set(refusal == RefusedHop::no        ? HopState::confirmed
+                     : refusal == RefusedHop::for_now ? HopState::refused_for_now
+                                                      : HopState::refused_for_good,
+                     hop.client_tag != 0);
+  }
+  const auto [holder, input] = channels_.find_input(hop.input);
+  if (input == nullptr) return;
+  holder->inputs.note_refused_hop(input->tag, refusal, outcome.text);
+  // The tag is the client's again, but a worker that has settled it meanwhile will not do so twice.
+  if (hop.is_input_by_slip && (input->word != Word::none || !holder->replied.settle(input->tag, false))) {
+    holder->inputs.find(input->tag)->word = Word::ack;
+    holder->move(*input, InputState::awaits_hop, 0);
+  }
 }
 
 // Under `payload: read` and `none` only bellhop-ack finds the payload. Empty: this hop does not need it.
@@ -446,6 +477,9 @@ bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request&
   edits.drop_user_id = put_renamed_fields(fields, header, state_.broker_user);
   if (!is_result && proto::find_field(header.header_fields(), attempt_header))
     proto::put_field(fields, attempt_header, int64_t{1});
+  const bool may_carry =
+      !is_result && !hop.is_park && carries_expiration(hop.next.pipeline) && !is_undo(fields);
+  if (may_carry) carry_expiration(fields, edits, header);
   const std::optional<Claim>& claim = hop.stored.claim();
   proto::UuidGenerator::Text fresh_id{};
   message.message_id = fill_in(edits, plan, header, state_.uuids, fresh_id);
@@ -470,7 +504,7 @@ bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request&
     sent_body = inline_payload_of(sent_body);
   edits.body_bytes = sent_body.size();
   edits.append = fields;
-  edits.keep = is_result ? keep_in_result : keep_in_hop;
+  edits.keep = is_result ? keep_in_result : may_carry ? keep_beside_carried : keep_in_hop;
   edits.keep_context = &hop.next.fields;
   const uint16_t id = state_.private_channel_id;
   Buffer& frames = message.frames;
@@ -486,6 +520,13 @@ bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request&
     if (!proto::put_content_header(frames, id, header, edits, state_.broker_frame_bytes_max)) return false;
   }
   proto::put_body_frames(frames, id, sent_body, state_.broker_frame_bytes_max);
+  if (is_result) {
+    const std::string_view reply_to = request.other_address().value_or(request.header).text(proto::reply_to);
+    const bool is_too_large = request.taken != nullptr && request.taken->is_too_large;
+    message.rescue = results_.rescue_of(request.channel, request.worked_on.place(), reply_to,
+                                        header_in(frames), sent_body, request.job.snapshot, plan.claim_check);
+    if (is_too_large) message.unsendable = direct_reply_error;
+  }
   return true;
 }
 

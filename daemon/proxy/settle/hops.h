@@ -9,7 +9,7 @@
 
 #include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/publish_refusals.h"
-#include "daemon/proxy/republisher.h"
+#include "daemon/proxy/settle/unsent_results.h"
 
 namespace bellhop {
 
@@ -17,7 +17,7 @@ class Hops {
  public:
   Hops(SessionState& state, const Channels& channels, SessionMemory& memory, Republisher& republisher,
        const BrokerExchanges& exchanges, PublishTracker& tracker, Closing& closing, PublishRefusals& refusals,
-       LowerHalf& lower)
+       UnsentResults& results, LowerHalf& lower)
       : state_(state),
         channels_(channels),
         memory_(memory),
@@ -26,6 +26,7 @@ class Hops {
         tracker_(tracker),
         closing_(closing),
         refusals_(refusals),
+        results_(results),
         lower_(lower) {}
   // A hop's turn in its channel's order; its payload is in memory or in a store. Takes what it needs out of
   // the job.
@@ -64,6 +65,7 @@ class Hops {
   PublishTracker& tracker_;
   Closing& closing_;
   PublishRefusals& refusals_;
+  UnsentResults& results_;
   LowerHalf& lower_;
 };
 

@@ -55,6 +55,7 @@ void OwnHops::send(Waiting hop) {
     if (!header) return refuse(proto::reply::precondition_failed, "the reply's headers are malformed");
     proto::put_frame(job.header_frame, proto::frame_header, channel->id, *header);
     job.body = reply->body;
+    hop.taken->is_too_large = reply->is_too_large;
     if (reply->stored.claim()) job.stored.borrowed(reply->stored.store(), *reply->stored.claim());
     reply->hops_maybe_queued++;
     hop.done = [reply, done = std::move(hop.done)](Channel* alive, const Republisher::Outcome& outcome) {

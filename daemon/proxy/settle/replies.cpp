@@ -5,14 +5,14 @@
 #include "daemon/pipeline/caller.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
+#include "daemon/proxy/hop_input.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
 
 namespace {
 
-constexpr uint64_t awaited_pause_ms = 50;  // between two looks, since each goes through all
-constexpr uint64_t awaited_entry_bytes = 96;
+constexpr uint64_t held_up_pause_ms = 50, unstored_pause_ms_max = 30000;
 
 // The worker has answered the delivery otherwise, and that still waits for its turn.
 bool has_queued_answer(const Channel& channel, uint64_t tag) {
@@ -52,6 +52,7 @@ std::shared_ptr<Reply> Replies::begin_resend(const Channel& channel) {
   if (resend == nullptr) return nullptr;
   auto reply = new_reply();
   reply->pipeline = resend->pipeline;
+  if (resend->needs_inputs_body) reply->hash.emplace();
   reply->resend = std::move(resend);
   return reply;
 }
@@ -68,9 +69,8 @@ std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& tick
   const ChannelTag place{issuer->id, issuer->generation, ticket.tag};
   const Input* const input = channels_.find_input(place).input;
   const bool is_with_worker = issuer->tags.owner(ticket.tag) == TagWindow::Owner::client;
-  const auto awaited = awaited_.find({place.generation, place.tag});
   if (input == nullptr || !input->copy || input->plan->advance != config::Advance::reply ||
-      (is_with_worker ? has_queued_answer(*issuer, ticket.tag) : awaited == awaited_.end())) {
+      !input->takes_result() || (is_with_worker && has_queued_answer(*issuer, ticket.tag))) {
     reply->unroutable = "it is a second reply, or its input has failed or was requeued meanwhile";
     return reply;
   }
@@ -79,12 +79,8 @@ std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& tick
   reply->is_direct = reply->ends_run && input->run->has_direct_caller;
   reply->drops_body = channel.tx || (reply->ends_run && !input->run->has_caller);
   if (channel.tx) return reply;
-  if (is_with_worker) {
-    issuer->tags.give(ticket.tag, TagWindow::Owner::bellhop);
-    issuer->replied.add(ticket.tag);
-  } else {
-    awaited_.erase(awaited);
-  }
+  if (is_with_worker) issuer->replied.add(ticket.tag);
+  issuer->move(*input, InputState::in_reply);
   reply->input = place;
   reply->pipeline = input->plan->pipeline;
   using Sign = config::ErrorReply::Kind;
@@ -117,8 +113,9 @@ void Replies::release(Channel& channel, PublishJob& job) {
     issuer->inputs.note_refused_hop(
         input->tag, job.may_pass(job.refused_code) ? RefusedHop::for_now : RefusedHop::for_good,
         job.refused_text);
-    return retries_.take(*issuer, *input, {});
+    return job.store != nullptr ? retry_unstored(*issuer, *input) : retries_.take(*issuer, *input, {});
   }
+  if (job.stored.claim()) unstored_since_ms_.reset();
   if (input == nullptr) {
     const bool is_returned = !reply->drops_body && proto::decode_publish(job.method()).value().mandatory;
     state_.events.report(
@@ -140,6 +137,7 @@ void Replies::release(Channel& channel, PublishJob& job) {
       MemoryLease(memory_, MemoryUse::publish, sizeof(Reply) + job.header_frame.size() + job.body.size());
   reply->header_frame = std::move(job.header_frame);
   reply->body = std::move(job.body);
+  reply->is_too_large = job.input != nullptr && job.input->is_too_large;
   reply->stored = std::move(job.stored);
   reply->stored.sent();  // Reply::hops_maybe_queued decides whether it stays
   reply->pending.end();
@@ -153,34 +151,35 @@ void Replies::on_end(const ReplyEnd& end) {
   const auto [issuer, input] = channels_.find_input(end.input);
   if (input == nullptr) return;
   // The reply was cut off. A worker that dies over it is judged like any other that dies.
-  if (has_client_ended_) return issuer->tags.give(input->tag, TagWindow::Owner::client);
+  if (has_client_ended_) return issuer->move(*input, InputState::with_worker);
   issuer->inputs.note_refused_hop(input->tag, RefusedHop::for_now, {});
   retries_.take(*issuer, *input, {});
 }
 
+// The job runs again at no cost, so each wait is longer: first the step's delays, one after the other. Beyond
+// them the input stays here for as long as the store has been refusing.
+void Replies::retry_unstored(Channel& channel, const Input& input) {
+  const uint64_t now_ms = host_.now_ms();
+  if (!unstored_since_ms_) unstored_since_ms_ = now_ms;
+  const uint64_t pause_ms = input.unstored_replies < input.plan->retry_ms.size()
+                                ? 0
+                                : std::min<uint64_t>({now_ms - *unstored_since_ms_, unstored_pause_ms_max,
+                                                      state_.config().hold_max_ms});
+  channel.inputs.end_work(input.tag, state_.events);
+  channel.move(input, InputState::awaits_store, now_ms + pause_ms);
+}
+
 void Replies::await(Channel& channel, const Input& input) {
-  channel.tags.give(input.tag, TagWindow::Owner::bellhop);
   const uint64_t timeout_ms = input.plan->timeout_ms;
-  const uint64_t due_ms = host_.now_ms() + (timeout_ms != 0 ? timeout_ms : state_.config().hold_max_ms);
-  awaited_[{channel.generation, input.tag}] = {
-      channel.id, due_ms, {memory_, MemoryUse::copy_index, awaited_entry_bytes}};
-  next_check_ms_ = std::min(next_check_ms_, due_ms);
+  channel.move(input, InputState::awaits_reply,
+               host_.now_ms() + (timeout_ms != 0 ? timeout_ms : state_.config().hold_max_ms));
 }
 
-Replies::AwaitedByTag::iterator Replies::give_up(AwaitedByTag::iterator awaited) {
-  const auto [issuer, input] =
-      channels_.find_input({awaited->second.channel, awaited->first.first, awaited->first.second});
-  // bellhop's own shutdown costs no attempt: the broker requeues the input.
-  if (input != nullptr && !state_.is_draining) {
-    retries_.take(*issuer, *input, {.reason = "acknowledged without a reply"});
-    host_.wake_within(0);
-  }
-  return awaited_.erase(awaited);
-}
-
-void Replies::on_channel_end(const Channel& channel) {
-  auto each = awaited_.lower_bound({channel.generation, 0});
-  while (each != awaited_.end() && each->first.first == channel.generation) each = give_up(each);
+void Replies::end_wait(Channel& channel, const Input& input, bool is_channel_end) {
+  // The reply may be among frames that are not read just now.
+  if (!is_channel_end && (state_.is_blocked || memory_.over_budget()))
+    return channel.move(input, input.state, host_.now_ms() + held_up_pause_ms);
+  retries_.take(channel, input, {.reason = "acknowledged without a reply"});
 }
 
 void Replies::on_client_end() {
@@ -189,23 +188,8 @@ void Replies::on_client_end() {
 }
 
 void Replies::pump() {
-  if (ends_ != nullptr) {
-    for (const ReplyEnd& end : std::exchange(*ends_, {})) on_end(end);
-  }
-  if (awaited_.empty()) return;
-  const uint64_t now_ms = host_.now_ms();
-  if (has_client_ended_ || now_ms >= next_check_ms_) {
-    next_check_ms_ = UINT64_MAX;
-    // The reply may be among frames that are not read just now.
-    const bool is_held_up = state_.is_blocked || memory_.over_budget();
-    for (auto each = awaited_.begin(); each != awaited_.end();) {
-      const bool is_due = has_client_ended_ || (now_ms >= each->second.due_ms && !is_held_up);
-      if (!is_due)
-        next_check_ms_ = std::min(next_check_ms_, std::max(each->second.due_ms, now_ms + awaited_pause_ms));
-      each = is_due ? give_up(each) : std::next(each);
-    }
-  }
-  if (!awaited_.empty()) host_.wake_within(next_check_ms_ - now_ms);
+  if (ends_ == nullptr) return;
+  for (const ReplyEnd& end : std::exchange(*ends_, {})) on_end(end);
 }
 
 }  // namespace bellhop

@@ -1,16 +1,9 @@
 // Replies: `advance: reply`. Finds the input of a publish to a ticket, and owns that input until the reply is
 // whole (docs/internals/decisions.md, "bellhop hops for a worker that does not know it").
-//
-//   with its worker ─ack─► awaited ─no reply in time─► failed
-//          │ reply            │ reply
-//          └───► arriving ◄───┘ ─whole─► its hop (settle/retries.h)
-//                    └─not stored, or cut off─► retried without counting
-//
 // One thread (the session's).
 #pragma once
 
-#include <map>
-#include <utility>
+#include <optional>
 
 #include "daemon/pipeline/reply.h"
 #include "daemon/proxy/channel/reply.h"
@@ -43,27 +36,19 @@ class Replies {
   std::shared_ptr<Reply> begin_resend(const Channel& channel);
   // The reply's turn in its channel's order. Takes what it needs out of the job.
   void release(Channel& channel, PublishJob& job);
-  // The worker has acknowledged the input before it replied. Takes the tag.
+  // The worker has acknowledged the input before it replied.
   void await(Channel& channel, const Input& input);
-  // The channel is about to close: no reply will come for what is awaited.
-  void on_channel_end(const Channel& channel);
+  // The deadline of that wait, or the channel's end.
+  void end_wait(Channel& channel, const Input& input, bool is_channel_end);
   // Nothing more comes from the client, and replies that were cut off have been dropped.
   void on_client_end();
   void pump();
   bool has_ends() const { return ends_ != nullptr && !ends_->empty(); }  // that pump() has yet to see
-  bool is_idle() const { return awaited_.empty(); }
 
  private:
-  struct Awaited {
-    uint16_t channel;
-    uint64_t due_ms;
-    MemoryLease memory;
-  };
-  using AwaitedByTag = std::map<std::pair<uint64_t, uint64_t>, Awaited>;  // by generation and tag
-
   std::shared_ptr<Reply> new_reply();
   void on_end(const ReplyEnd& end);
-  AwaitedByTag::iterator give_up(AwaitedByTag::iterator awaited);
+  void retry_unstored(Channel& channel, const Input& input);
 
   const SessionState& state_;
   SessionHost& host_;
@@ -74,9 +59,8 @@ class Replies {
   Hops& hops_;
   Retries& retries_;
   Resends& resends_;
-  Reply::Ends ends_;  // null before the first reply
-  AwaitedByTag awaited_;
-  uint64_t next_check_ms_ = UINT64_MAX;  // at `awaited_`
+  Reply::Ends ends_;                           // null before the first reply
+  std::optional<uint64_t> unstored_since_ms_;  // no reply could be stored since then
   bool has_client_ended_ = false;
 };
 

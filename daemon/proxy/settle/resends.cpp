@@ -5,6 +5,7 @@
 #include "daemon/pipeline/start_key.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
+#include "daemon/proxy/settle/hop_inputs.h"
 
 namespace bellhop {
 
@@ -14,27 +15,67 @@ namespace {
 // queue before it publishes.
 constexpr uint64_t overtaken_ms = 25, announced_ms = 4000;
 
-uint64_t resend_wait_ms(const Input& input, Resends::Said said) {
-  if (said == Resends::Said::requeue) return 0;
-  if (input.plan->habits.retry_exchanges.empty()) return input.run->hold.is_celery_task() ? overtaken_ms : 0;
-  return said == Resends::Said::reject && (input.is_redelivered || input.has_waited) ? announced_ms
-                                                                                     : overtaken_ms;
+uint64_t resend_wait_ms(const SessionState& state, const Input& input) {
+  if (input.word == Word::requeue || input.word == Word::hand_back) return 0;
+  if (std::ranges::all_of(input.plan->habits.retry_exchanges, &std::string::empty))
+    return state.may_be_celery && input.run->hold.is_celery_task() ? overtaken_ms : 0;
+  return input.word == Word::reject && (input.is_redelivered || input.has_waited) ? announced_ms
+                                                                                  : overtaken_ms;
 }
 
 }  // namespace
 
 Resends::Resends(const SessionState& state, SessionHost& host, SessionMemory& memory, Channels& channels,
-                 PublishTracker& tracker, Retries& retries, std::shared_ptr<Executor> executor)
+                 Copies& copies, PublishTracker& tracker, Retries& retries,
+                 std::shared_ptr<Executor> executor)
     : state_(state),
       host_(host),
       memory_(memory),
       channels_(channels),
+      copies_(copies),
       tracker_(tracker),
       retries_(retries),
       executor_(std::move(executor)),
       inbox_(std::make_shared<const ResendInbox>([this, own = executor_](std::shared_ptr<Resend> resend) {
-        own->post([this, resend = std::move(resend)] { take(resend); });
+        own->post([this, resend = std::move(resend)] { resend->compared ? compare(resend) : take(resend); });
       })) {}
+
+bool Resends::is_comparing(const std::shared_ptr<PublishJob>& job) {
+  Reply* const reply = job->reply.get();
+  if (reply == nullptr || reply->resend == nullptr || !reply->resend->needs_inputs_body) return false;
+  if (!reply->hash) return true;
+  const uint64_t body_bytes = proto::decode_content_header(job->header()).value().body_bytes;
+  const auto on_answer = [this, weak = std::weak_ptr(job), body_bytes](bool is_same) {
+    const auto alive = weak.lock();
+    if (alive == nullptr) return;
+    alive->reply->resend->needs_inputs_body = false;
+    if (is_same) return;
+    alive->reply->resend->resend->is_new_message = true;
+    alive->reply.reset();
+    alive->hop = false;
+    alive->mark = state_.meter.begin_publish(alive->plan != nullptr ? alive->plan->counter : 0, body_bytes);
+  };
+  reply->resend->compare({body_bytes, reply->hash->hex()}, [own = executor_, on_answer](bool is_same) {
+    own->post([on_answer, is_same] { on_answer(is_same); });
+  });
+  reply->hash.reset();
+  return true;
+}
+
+void Resends::compare(const std::shared_ptr<Resend>& question) {
+  const Input* const input =
+      channels_.find_input({question->channel, question->generation, question->tag}).input;
+  if (input == nullptr || !input->copy) return;
+  if (input->plan->payload == config::PayloadMode::none) {
+    question->is_confirmed = question->compared->size_bytes == 0;  // that is what its worker got
+    return;
+  }
+  copies_.load(input->copy, [question, found = input->found](Result<Original> original) {
+    const Expected payload = original ? payload_of(original.value(), found.get()) : Expected{};
+    question->is_confirmed =
+        payload.size_bytes == question->compared->size_bytes && payload.xxh128 == question->compared->xxh128;
+  });
+}
 
 void Resends::release(Channel& channel, PublishJob& job) {
   const auto place = unanswered_.insert(unanswered_.end(), std::move(job.reply));
@@ -71,51 +112,41 @@ void Resends::expect(const Channel& channel, const Input& input, const Attempt& 
                                  std::hash<std::string_view>{}(state_.vhost)});
 }
 
-bool Resends::defers(Channel& channel, const Input& input, Said said) {
-  if (input.run == nullptr || input.run->hold.resend_state() == HeldRuns::ResendState::closed) return false;
-  const uint64_t wait_ms = resend_wait_ms(input, said);
+bool Resends::defers(Channel& channel, const Input& input) {
+  if (input.run->hold.resend_state() == HeldRuns::ResendState::closed) return false;
+  const uint64_t wait_ms = resend_wait_ms(state_, input);
   if (wait_ms == 0 && input.run->hold.close()) return false;
-  channel.tags.give(input.tag, TagWindow::Owner::bellhop);
-  channel.inputs.end_work(input.tag, state_.events);
-  deferred_.emplace(host_.now_ms() + wait_ms,
-                    Deferred{{channel.id, channel.generation, input.tag}, said, Pending(channel.failures)});
+  if (input.plan->advance != config::Advance::reply) channel.inputs.end_work(input.tag, state_.events);
+  channel.move(input, InputState::awaits_resend, host_.now_ms() + wait_ms);
   return true;
 }
 
-std::optional<Resends::Due> Resends::take_due() {
-  while (!deferred_.empty() && deferred_.begin()->first <= host_.now_ms()) {
-    Deferred first = std::move(deferred_.extract(deferred_.begin()).mapped());
-    const auto [channel, input] = channels_.find_input(first.input);
-    if (input == nullptr) continue;
-    if (input->run->hold.close()) {
-      channel->tags.give(input->tag, TagWindow::Owner::client);
-      return Due{channel, input->tag, first.said};
-    }
-    if (std::exchange(first.is_overdue, true)) {
-      retries_.take_refused_resend(*channel, *input, "it was not whole within consume.hold_max");
-    } else {
-      deferred_.emplace(host_.now_ms() + std::max<uint64_t>(state_.config().hold_max_ms, announced_ms),
-                        std::move(first));
-    }
+bool Resends::end_wait(Channel& channel, Input& input) {
+  if (input.run->hold.close()) return true;
+  if (input.is_overdue) {
+    retries_.take_refused_resend(channel, input, "it was not whole within consume.hold_max");
+    return false;
   }
-  if (!deferred_.empty()) host_.wake_within(deferred_.begin()->first - host_.now_ms());
-  return {};
+  input.is_overdue = true;
+  channel.move(input, input.state,
+               host_.now_ms() + std::max<uint64_t>(state_.config().hold_max_ms, announced_ms));
+  return false;
 }
 
 void Resends::take(const std::shared_ptr<Resend>& resend) {
-  const auto deferred = std::ranges::find_if(deferred_, [&resend](const auto& each) {
-    return each.second.input.generation == resend->generation && each.second.input.tag == resend->tag;
-  });
-  const bool is_settled = deferred != deferred_.end();
-  if (is_settled) deferred_.erase(deferred);
   const auto [channel, input] = channels_.find_input({resend->channel, resend->generation, resend->tag});
-  if (input == nullptr || !input->copy ||
-      (!is_settled && channel->tags.owner(input->tag) != TagWindow::Owner::client)) {
+  const bool is_awaited = input != nullptr && (input->state == InputState::awaits_resend ||
+                                               input->state == InputState::awaits_hop);
+  if (resend->is_new_message || input == nullptr || !input->copy ||
+      (!is_awaited && channel->tags.owner(input->tag) != TagWindow::Owner::client)) {
     if (input != nullptr) input->run->hold.reopen();
+    if (is_awaited && input->state == InputState::awaits_resend)
+      channel->move(*input, input->state, host_.now_ms());
+    if (resend->is_new_message) return;
     return state_.events.report(event::ResendDropped{"its input has failed or was requeued meanwhile"},
                                 read_facts(resend->channel, resend->header));
   }
-  if (!is_settled) channel->replied.add(input->tag);
+  if (!is_awaited) channel->replied.add(input->tag);
   if (!resend->refusal.empty()) return retries_.take_refused_resend(*channel, *input, resend->refusal);
   retries_.take(*channel, *input,
                 {.verdict = Verdict::resend, .cause = RetryReason::resent, .resend = resend});

@@ -7,6 +7,7 @@
 #include "daemon/broker/reply_texts.h"
 #include "daemon/log/log_line.h"
 #include "daemon/log/trouble.h"
+#include "daemon/pipeline/deaths.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
 #include "proto/reply_codes.h"
@@ -30,6 +31,13 @@ std::string place_of(const Destination& to) {
 bool may_fit_no_copy(const SessionState& state, const Input& input) {
   return state.carries_headers() && !input.plan->step.empty() &&
          input.copy.size_bytes > state.broker_frame_bytes_max / 4 * 3;
+}
+
+// The broker has dead-lettered it from this queue before, by an argument or by a policy that no client sees.
+bool has_looped(const Attempt& attempt) {
+  return std::ranges::any_of(deaths_of(table_of(attempt.header)), [&attempt](const Death& each) {
+    return each.queue == attempt.queue && each.reason == "rejected";
+  });
 }
 
 }  // namespace
@@ -92,13 +100,12 @@ void Retries::take_refused_resend(Channel& channel, const Input& input, const st
 
 void Retries::add(Channel& channel, const Input& input, Lane& lane, Batch task) {
   BELLHOP_ASSERT(input.copy, "a delivery that is republished has a copy");
-  if (channel.tags.owner(input.tag) != TagWindow::Owner::bellhop)
-    channel.tags.give(input.tag, TagWindow::Owner::bellhop);
+  channel.move(input, InputState::in_lane);
   channel.inputs.end_work(input.tag, state_.events);
   clear_suspicion(state_.shared, input);
   const auto is_bare = [](const Batch& each) {
-    return each.failure.reason.empty() && !each.failure.marks_suspect && !each.failure.done &&
-           each.failure.resend == nullptr && each.reply == nullptr;
+    return each.failure.reason.empty() && !each.failure.marks_suspect && !each.failure.is_unstored_reply &&
+           !each.failure.done && each.failure.resend == nullptr && each.reply == nullptr;
   };
   std::shared_ptr<Batch> batch = lane.entries.empty() ? nullptr : lane.entries.back().batch;
   if (batch == nullptr || batch->generation != channel.generation || !is_bare(task) || !is_bare(*batch) ||
@@ -188,7 +195,10 @@ bool Retries::prepare(const Input& input, const Failure& failure) {
   const config::QueuePlan& plan = *input.plan;
   if (failure.verdict == Verdict::park || failure.verdict == Verdict::resend) return true;
   topology_.on_failure(plan.queue);
-  if (may_fit_no_copy(state_, input) && !topology_.prepare_rejects(plan)) return false;
+  if (is_rejection(failure.verdict) && !plan.unknown_step.empty()) return topology_.prepare_rejects(plan);
+  if (may_fit_no_copy(state_, input) &&
+      (!topology_.prepare_rejects(plan) || !topology_.prepare_dead_letters(plan.queue)))
+    return false;
   if (failure.verdict == Verdict::retry) {
     if (!topology_.prepare_return(plan, input.consumer == 0)) return false;
     if (!topology_.has_retries(plan)) return true;
@@ -206,8 +216,9 @@ bool Retries::prepare(const Input& input, const Failure& failure) {
 
 RejectsGo Retries::rejects_of(const config::QueuePlan& plan) const {
   if (!republisher_.is_available()) return RejectsGo::elsewhere;
-  if (plan.is_existing_queue && !topology_.has_dead_letter_exchange(plan.queue))
-    return RejectsGo::perhaps_nowhere;
+  const std::optional<std::string> exchange = topology_.dead_letter_exchange(plan.queue);
+  if ((plan.is_existing_queue || !plan.unknown_step.empty()) && !exchange) return RejectsGo::perhaps_nowhere;
+  if (!plan.unknown_step.empty() && exchange == dead_letters_exchange) return RejectsGo::to_dlq;
   return topology_.has_own_dead_letters(plan) ? RejectsGo::to_dlq : RejectsGo::elsewhere;
 }
 
@@ -227,22 +238,22 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
                            });
   }
   Buffer frames;
-  auto disposal = dispose(frames, state_, sending->input, original.value(), entry.batch->failure,
-                          exchanges_.missing(), rejects_of(*sending->input.plan));
-  sending->attempt = std::move(original.value().attempt);
-  if (!disposal) {
-    const config::QueuePlan& plan = *sending->input.plan;
-    if (!may_fit_no_copy(state_, sending->input) || entry.batch->failure.resend != nullptr ||
-        (rejects_of(plan) != RejectsGo::to_dlq && !topology_.has_dead_letter_exchange(plan.queue)))
-      return set_aside(*sending, disposal.error());
-    Disposal rejection;
-    rejection.reason = disposal.error();
-    log_warn("message rejected to its queue's dead-letter exchange",
-             state_.who().add({"queue", plan.queue}).add({"reason", rejection.reason}));
-    disposal = std::move(rejection);
+  const config::QueuePlan& plan = *sending->input.plan;
+  const Failure& failure = entry.batch->failure;
+  const bool is_in_loop = is_rejection(failure.verdict) && rejects_of(plan) == RejectsGo::perhaps_nowhere &&
+                          has_looped(original.value().attempt);
+  auto disposal = dispose(frames, state_, sending->input, original.value(), failure, exchanges_.missing(),
+                          is_in_loop ? RejectsGo::elsewhere : rejects_of(plan));
+  if (!disposal && may_fit_no_copy(state_, sending->input) && failure.resend == nullptr) {
+    log_warn("a run fits no retry and no undo",
+             state_.who({{"queue", plan.queue}, {"reason", disposal.error()}}));
+    disposal = dispose_of_oversized(frames, state_, original.value(), disposal.error(),
+                                    topology_.rejects_reach_dlq(plan));
   }
-  if (entry.batch->failure.verdict == Verdict::reject)
-    advise_own_retries(sending->input, disposal.value().outcome);
+  sending->attempt = std::move(original.value().attempt);
+  if (!disposal) return set_aside(*sending, disposal.error());
+  if (failure.verdict == Verdict::reject)
+    advise_own_retries(sending->input, disposal.value().outcome, is_in_loop);
   if (disposal.value().outcome == FailureOutcome::rejected) {
     const auto reject = [this, sending] {
       end(*sending);
@@ -265,6 +276,9 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
   message.is_copy = !message.is_own;
   if (sending->disposal.outcome != FailureOutcome::retried) message.failure = sending->disposal.reason;
   message.rejects_input = sending->disposal.passes_reject;
+  message.where = sending->disposal.outcome == FailureOutcome::retried  ? Whereabouts::waiting
+                  : sending->disposal.outcome == FailureOutcome::undone ? Whereabouts::being_undone
+                                                                        : Whereabouts::kept;
   message.declares_queue = sending->disposal.outcome == FailureOutcome::parked;
   if (sending->disposal.delay_ms != 0) {
     topology_.keeper().before_copy(sending->lane->queue, sending->disposal.delay_ms);
@@ -274,10 +288,9 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
       topology_.keeper().after_copy(sending->lane->queue, sending->disposal.delay_ms, std::move(secured));
     };
   }
-  republisher_.begin(*channels_.find(entry.batch->channel), entry.tag, std::move(message),
-                     [this, sending](Channel* channel, const Republisher::Outcome& outcome) {
-                       on_answer(*sending, channel, outcome);
-                     });
+  republisher_.begin(
+      *channels_.find(entry.batch->channel), entry.tag, std::move(message),
+      [this, sending](Channel*, const Republisher::Outcome& outcome) { on_answer(*sending, outcome); });
 }
 
 void Retries::end(Sending& sending) {
@@ -288,7 +301,7 @@ void Retries::end(Sending& sending) {
   sending.memory = {};
 }
 
-void Retries::on_answer(Sending& sending, Channel* channel, const Republisher::Outcome& outcome) {
+void Retries::on_answer(Sending& sending, const Republisher::Outcome& outcome) {
   using Kind = Republisher::Outcome::Kind;
   Lane& lane = *sending.lane;
   const bool is_of_this_round = sending.round == lane.round;
@@ -297,7 +310,7 @@ void Retries::on_answer(Sending& sending, Channel* channel, const Republisher::O
     if (sending.disposal.delay_ms == 0) report_confirmed(sending);
     const Batch& batch = *sending.entry.batch;
     if (batch.failure.resend != nullptr) batch.failure.resend->is_confirmed = true;
-    if (channel != nullptr && batch.failure.done) batch.failure.done(*channel, sending.disposal.outcome);
+    if (batch.failure.done) batch.failure.done(sending.disposal.outcome);
     return;
   }
   const std::string place = place_of(outcome.to);
@@ -345,13 +358,13 @@ void Retries::on_refused_resend(Sending& sending, const std::string& why) {
   take_refused_resend(*channels_.find(sending.entry.batch->channel), *input, why);
 }
 
-void Retries::advise_own_retries(const Input& input, FailureOutcome outcome) const {
+void Retries::advise_own_retries(const Input& input, FailureOutcome outcome, bool is_in_loop) const {
   const config::QueuePlan& plan = *input.plan;
   if (input.run == nullptr || !plan.habits.retry_exchanges.empty() || plan.habits.retries_by_dead_letter)
     return;
   const bool was_copied = input.run->hold.was_copied();
-  const bool is_likely =
-      was_copied || (outcome == FailureOutcome::undone && topology_.has_dead_letter_exchange(plan.queue));
+  const bool is_likely = was_copied || is_in_loop ||
+                         (outcome == FailureOutcome::undone && topology_.dead_letter_exchange(plan.queue));
   if (is_likely && state_.shared.retrying_steps.add(std::hash<std::string>{}(plan.queue)))
     state_.events.report(event::LikelyOwnRetry{was_copied ? "{ exchanges: [NAME] }" : "dead_letter"}, input);
 }
@@ -505,17 +518,17 @@ void Retries::give_up(const Entry& entry) {
 void Retries::pass_on(const Entry& entry, FailureOutcome outcome) {
   const Batch& batch = *entry.batch;
   Channel* const channel = channels_.find(batch.channel, batch.generation);
-  if (channel == nullptr) return;
-  if (channel->tags.owner(entry.tag) == TagWindow::Owner::bellhop) {
+  if (channel != nullptr && channel->tags.owner(entry.tag) == TagWindow::Owner::bellhop) {
     if (outcome == FailureOutcome::rejected) {
-      if (const Input* const input = input_of(entry))
-        report_reject(state_, *input, batch.failure.reason, false);
-      proxy_acks_.reject(*channel, entry.tag, false);
+      const Input* const input = input_of(entry);
+      proxy_acks_.reject(*channel, entry.tag,
+                         input != nullptr ? report_reject(state_, *input, batch.failure.reason, false)
+                                          : Whereabouts::waiting);
     } else {
       proxy_acks_.requeue(*channel, entry.tag);
     }
   }
-  if (batch.failure.done) batch.failure.done(*channel, outcome);
+  if (batch.failure.done) batch.failure.done(outcome);
 }
 
 }  // namespace bellhop

@@ -48,7 +48,7 @@ class Retries {
         own_hops_(own_hops),
         jitter_(static_cast<uint32_t>(state.session_id * 2654435761U + 3)) {}
 
-  // Takes the input's tag, unless bellhop has it already. Nothing else happens before pump(). Precondition:
+  // Moves the input into its lane. Nothing else happens before pump(). Precondition:
   // it has a copy. On a queue without retries, a retry with a reason fails for good, and one without is
   // requeued.
   void take(Channel& channel, const Input& input, Failure failure);
@@ -99,10 +99,10 @@ class Retries {
   void complete(const Channel& channel, const Input& input, Failure& failure);
   bool prepare(const Input& input, const Failure& failure);
   RejectsGo rejects_of(const config::QueuePlan& plan) const;
-  void advise_own_retries(const Input& input, FailureOutcome outcome) const;
+  void advise_own_retries(const Input& input, FailureOutcome outcome, bool is_in_loop) const;
   void on_refused_resend(Sending& sending, const std::string& why);
   void on_loaded(const std::shared_ptr<Sending>& sending, Result<Original> original);
-  void on_answer(Sending& sending, Channel* channel, const Republisher::Outcome& outcome);
+  void on_answer(Sending& sending, const Republisher::Outcome& outcome);
   void on_hop_answer(Sending& sending, Channel* channel, const Republisher::Outcome& outcome);
   void on_confirmed(Sending& sending);
   void report_confirmed(const Sending& sending);

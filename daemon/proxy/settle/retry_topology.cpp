@@ -38,6 +38,7 @@ bool RetryTopology::has_broker() const {
 
 void RetryTopology::on_consumer(const Consumer& consumer) {
   if (consumer.plan != nullptr && consumer.plan->is_existing_queue && has_broker()) bind_step(*consumer.plan);
+  if (consumer.plan != nullptr) check_own_retries(*consumer.plan);
   if (consumer.plan == nullptr || !has_retries(*consumer.plan)) return;
   if (consumer.reads_stream) return set_unfit(entry_of(consumer.queue), "it is a stream");
   to_bind_[consumer.queue] = consumer.plan;
@@ -70,6 +71,7 @@ void RetryTopology::on_get(const std::string& queue) {
   const config::RoutingTable& routing = *state_.snapshot->routing;
   if (!routing.has_queue_plans() || !has_broker()) return;
   const auto plan = routing.plan_for_queue(queue);
+  if (plan != nullptr) check_own_retries(*plan);
   if (plan != nullptr && has_retries(*plan)) bind_if_older(*plan, binding_age_ms);
 }
 
@@ -269,22 +271,52 @@ void RetryTopology::ask_dead_letters(Entry& entry, const ArgumentProbe& probe) {
   });
 }
 
-// RabbitMQ compares that argument before the queue's type.
+// RabbitMQ compares the exchange, then the key, and later the queue's type.
 void RetryTopology::ask_dead_letter_exchange(Entry& entry, const ArgumentProbe& probe) {
   ask(entry, probe.question(), [this, &entry, next = probe](const Answer& answer) mutable {
     Queue& queue = entry.second;
     queue.rejects_checked_at_ms = host_.now_ms();
+    if (next.differences().empty()) {
+      queue.dead_letter_exchange.reset();
+      queue.dead_letter_key.clear();
+    }
     const Difference* const difference = next.on_refusal(answer.text);
-    queue.has_dead_letter_exchange = difference != nullptr && difference->what == "x-dead-letter-exchange";
-    if (difference != nullptr && !queue.has_dead_letter_exchange && difference->what != "x-queue-type" &&
-        next.advance())
-      ask_dead_letter_exchange(entry, next);
+    if (difference == nullptr) return;
+    if (difference->what == "x-dead-letter-routing-key") queue.dead_letter_key = difference->current;
+    if (difference->what == "x-dead-letter-exchange") {
+      queue.dead_letter_exchange = difference->current;
+      if (!difference->current.empty()) return;
+    } else if (queue.dead_letter_exchange) {
+      return;
+    }
+    if (difference->what != "x-queue-type") {
+      if (next.advance()) ask_dead_letter_exchange(entry, next);
+    } else if (queue.needs_dead_letter_exchange) {
+      tell_trouble(
+          "own retries without dead-lettering", entry.first,
+          "a step has `own_retries: dead_letter`, and its queue has no x-dead-letter-exchange: unless a "
+          "policy sets one, each rejected run is lost",
+          state_.who({{"queue", entry.first}}));
+    }
   });
 }
 
-bool RetryTopology::has_dead_letter_exchange(const std::string& queue) const {
+void RetryTopology::check_own_retries(const config::QueuePlan& plan) {
+  if (!plan.habits.retries_by_dead_letter || plan.is_declared_with_dead_letters || !has_broker()) return;
+  Entry& entry = entry_of(plan.queue);
+  if (!std::exchange(entry.second.needs_dead_letter_exchange, true))
+    ask_dead_letter_exchange(entry, ArgumentProbe::of_queue_type(plan.queue));
+}
+
+std::optional<std::string> RetryTopology::dead_letter_exchange(const std::string& queue) const {
   const auto found = queues_.find(queue);
-  return found != queues_.end() && found->second.has_dead_letter_exchange;
+  return found != queues_.end() ? found->second.dead_letter_exchange : std::nullopt;
+}
+
+bool RetryTopology::rejects_reach_dlq(const config::QueuePlan& plan) const {
+  return has_own_dead_letters(plan) ||
+         (dead_letter_exchange(plan.queue) == "" &&
+          queues_.at(plan.queue).dead_letter_key == config::dead_letter_queue_of(plan.queue));
 }
 
 bool RetryTopology::has_own_dead_letters(const config::QueuePlan& plan) const {

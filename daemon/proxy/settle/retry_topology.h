@@ -69,7 +69,9 @@ class RetryTopology {
   // Of a step that is declared with dead-lettering, or has the key `queue`.
   bool prepare_rejects(const config::QueuePlan& plan);
   // By its arguments: no client sees a policy. After prepare_rejects.
-  bool has_dead_letter_exchange(const std::string& queue) const;
+  std::optional<std::string> dead_letter_exchange(const std::string& queue) const;
+  // Its arguments lead to its own dead-letter queue. After prepare_rejects and prepare_dead_letters.
+  bool rejects_reach_dlq(const config::QueuePlan& plan) const;
   // The step's queue has bellhop's own dead-letter arguments, not an operator's. After prepare_rejects.
   bool has_own_dead_letters(const config::QueuePlan& plan) const;
   WaitQueueKeeper& keeper() { return keeper_; }
@@ -87,7 +89,10 @@ class RetryTopology {
     bool is_urgent = false;  // a failure waits for its questions
     bool has_failed = false, awaits_failure = false;
     std::optional<uint64_t> rejects_checked_at_ms;
-    bool has_dead_letter_exchange = false, has_own_dead_letters = false, has_dead_letter_binding = false;
+    std::optional<std::string> dead_letter_exchange;
+    std::string dead_letter_key;              // asked for only with the default exchange
+    bool needs_dead_letter_exchange = false;  // for own_retries: dead_letter
+    bool has_own_dead_letters = false, has_dead_letter_binding = false;
     std::set<uint32_t> declared_delays_ms;
     bool has_dead_letters = false, has_undo = false;
     std::string unfit_reason, refusal;
@@ -98,6 +103,7 @@ class RetryTopology {
 
   Entry& entry_of(const std::string& queue);
   bool has_broker() const;
+  void check_own_retries(const config::QueuePlan& plan);
   void bind_step(const config::QueuePlan& plan);
   void bind_if_older(const config::QueuePlan& plan, uint64_t age_ms);
   void ask_kind(Entry& entry, const ArgumentProbe& probe);

@@ -2,15 +2,14 @@
 
 #include <utility>
 
-#include "daemon/pipeline/header_edits.h"
-#include "daemon/pipeline/park.h"
-#include "daemon/proxy/channel/read_facts.h"
-#include "daemon/proxy/channel/run_tracking.h"
+#include "daemon/proxy/channel/way_out.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
 
 namespace {
+
+constexpr uint64_t credit_pause_ms = 10, hop_pause_ms = 1000;
 
 // Offers `take` each of the client's tags that `settle` covers. Returns what is left for the broker.
 std::optional<proto::Settle> take_tags(const TagWindow& tags, proto::Settle settle, const auto& take) {
@@ -33,6 +32,18 @@ std::optional<proto::Settle> take_tags(const TagWindow& tags, proto::Settle sett
   return settle;
 }
 
+Word word_of(uint32_t method, bool requeue) {
+  if (method == proto::method::basic_ack) return Word::ack;
+  if (!requeue) return Word::reject;
+  return method == proto::method::basic_reject ? Word::hand_back : Word::requeue;
+}
+
+// The worker has acknowledged, or would, in the belief that its hop was sent.
+bool has_lost_hop(const Input& input) {
+  return input.run != nullptr && (input.has_lost_hop || input.run->hold.is_hop_unheard() ||
+                                  (input.has_queued_outcome && input.refused_hop() != RefusedHop::no));
+}
+
 }  // namespace
 
 bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t number) {
@@ -53,19 +64,14 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
     settle.delivery_tag = others.back();
   }
   if (!channel.inputs.empty() && !channel.tx) {
-    using Said = Resends::Said;
-    const Said said = number == method::basic_ack ? Said::ack : settle.requeue ? Said::requeue : Said::reject;
     const auto left = take_tags(channel.tags, settle, [&](uint64_t tag) {
-      if (const Input* const input = channel.inputs.find(tag);
-          input != nullptr && resends_.defers(channel, *input, said))
-        return true;
-      return number == method::basic_ack
-                 ? take_acked(channel, tag)
-                 : take_nacked(channel, tag, settle.requeue, number == method::basic_reject);
+      Input* const input = channel.inputs.find(tag);
+      if (input == nullptr) return false;
+      input->word = word_of(number, settle.requeue);
+      return take(channel, *input);
     });
     if (!left) return false;
     settle = *left;
-    remove_inputs(channel, settle, number == method::basic_ack);
   }
   // A standby may hold it back until the commit, when "all" would cover later deliveries too.
   if (channel.tx && state_.shared.spool != nullptr && settle.multiple && settle.delivery_tag == 0) {
@@ -98,86 +104,85 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
   return false;
 }
 
-void Settler::pump() {
-  while (const auto due = resends_.take_due()) {
-    Channel& channel = *due->channel;
-    Buffer raw;
-    if (due->said == Resends::Said::ack) {
-      proto::put_ack(raw, channel.id, due->tag, false);
-    } else {
-      proto::put_nack(raw, channel.id, due->tag, false, due->said == Resends::Said::requeue);
-    }
-    const proto::Frame frame = proto::whole_frame(raw);
-    if (on_settle(channel, frame, proto::method_number(frame.payload))) put(to_broker_.own(channel), raw);
+// True: bellhop has the input. False: it is forgotten, and the word is to go to the broker.
+bool Settler::take(Channel& channel, Input& input) {
+  const bool is_ack = input.word == Word::ack;
+  if (input.run != nullptr && input.copy) {
+    if (is_ack && HeldRuns::is_running(input.run->hold.hop_state()) &&
+        await_hop(channel, input, InputState::awaits_hop, host_.now_ms() + state_.config().hold_max_ms))
+      return true;
+    if (resends_.defers(channel, input)) return true;
   }
-}
-
-// The worker acknowledges. True: that completes its step, or a reply will, and bellhop has taken the tag.
-bool Settler::take_acked(Channel& channel, uint64_t tag) {
-  const Input* const input = channel.inputs.find(tag);
-  if (input == nullptr || input->plan->advance == config::Advance::publish || !input->copy) return false;
-  if (input->plan->advance == config::Advance::ack) {
-    retries_.take_hop(channel, *input, nullptr);
-    return true;
-  }
-  // A hop without bellhop-ack has taken the reply's place.
-  if (input->run != nullptr && input->run->hold.has_hopped() && input->refused_hop() == RefusedHop::no)
-    return false;
-  replies_.await(channel, *input);
+  if (is_ack ? take_acked(channel, input) : take_nacked(channel, input)) return true;
+  channel.inputs.end_work(input.tag, state_.events);
+  if (is_ack) clear_suspicion(state_.shared, input);
+  if (let_go(state_.events, channel, input.tag, whereabouts_after_word(channel, input))) return false;
+  keep(channel, input);
   return true;
 }
 
-void Settler::remove_inputs(Channel& channel, const proto::Settle& settle, bool is_ack) {
-  const auto remove = [&](uint64_t tag) {
-    const Input* const input = channel.inputs.find(tag);
-    if (input == nullptr) return;
-    if (is_ack) note_plain_ack(channel, *input);
-    channel.inputs.end_work(tag, state_.events);
-    channel.inputs.remove(tag);
+// The wait also ends when a hop of the input's run has its outcome. False: for awaits_hop, it has one by now.
+bool Settler::await_hop(Channel& channel, const Input& input, InputState state, uint64_t due_ms) {
+  const auto wake = [this, place = ChannelTag{channel.id, channel.generation, input.tag}] {
+    const auto [alive, waiting] = channels_.find_input(place);
+    if (waiting != nullptr &&
+        (waiting->state == InputState::awaits_hop || waiting->state == InputState::awaits_reload))
+      judge_again(*alive, *alive->inputs.find(place.tag));
   };
-  if (settle.multiple) {
-    for (const uint64_t tag : channel.tags.covered_by_multiple(settle.delivery_tag)) remove(tag);
-  } else if (channel.tags.owner(settle.delivery_tag) == TagWindow::Owner::client) {
-    remove(settle.delivery_tag);
-  }
+  if (!input.run->hold.await_hop([own = executor_, wake] { own->post(wake); }) &&
+      state == InputState::awaits_hop)
+    return false;
+  channel.inputs.end_work(input.tag, state_.events);
+  channel.move(input, state, due_ms);
+  return true;
 }
 
-// A nack or reject covers this tag of the client's. True: a rule applies, and bellhop has taken the tag.
-bool Settler::take_nacked(Channel& channel, uint64_t tag, bool requeue, bool is_reject) {
-  const Input* const input = channel.inputs.find(tag);
-  if (input == nullptr) return false;
+// True: the ack completes the step, or a reply will.
+bool Settler::take_acked(Channel& channel, const Input& input) {
+  if (input.plan->advance == config::Advance::publish || !input.copy) return false;
+  if (input.plan->advance == config::Advance::ack) {
+    retries_.take_hop(channel, input, nullptr);
+    return true;
+  }
+  // A hop without bellhop-ack has taken the reply's place.
+  if (has_lost_hop(input) ||
+      (input.run != nullptr && input.run->hold.has_hopped() && input.refused_hop() == RefusedHop::no))
+    return false;
+  replies_.await(channel, input);
+  return true;
+}
+
+// True: a rule applies to the nack or reject.
+bool Settler::take_nacked(Channel& channel, const Input& input) {
   lost_workers_.read_doors_refusal(channel);
-  const config::QueuePlan& plan = *input->plan;
-  const bool has_hopped = input->refused_hop() != RefusedHop::no;
-  if (input->copy && (requeue || !plan.habits.retries_by_dead_letter)) {
-    if (has_hopped) topology_.on_refused_hop(input->plan);
-    // After a refused hop the step's work is done, however the worker's library words its nack. An HTTP
-    // client has no such library: its reject is meant.
-    const bool is_retry = requeue || (has_hopped && state_.local == nullptr);
-    if (is_retry && take_for_retry(channel, *input, is_reject && !has_hopped)) return true;
-    if (!requeue && !plan.unknown_step.empty()) {
-      retries_.take(channel, *input, {Verdict::park});
-      return true;
-    }
-    const bool is_undos = !is_retry && (plan.may_start_undo || plan.is_undo_step);
-    if (is_undos ||
-        (!requeue && (plan.is_declared_with_dead_letters || plan.is_existing_queue || plan.answers))) {
-      retries_.take(channel, *input, {is_retry ? Verdict::dead_letter : Verdict::reject});
-      return true;
-    }
+  const config::QueuePlan& plan = *input.plan;
+  const bool requeue = input.word != Word::reject, has_hopped = input.refused_hop() != RefusedHop::no;
+  if (!input.copy || (!requeue && plan.habits.retries_by_dead_letter)) return false;
+  if (has_hopped) topology_.on_refused_hop(input.plan);
+  // After a refused hop the step's work is done, however the worker's library words its nack. An HTTP
+  // client has no such library: its reject is meant.
+  const bool is_retry = requeue || (has_hopped && state_.local == nullptr);
+  if (is_retry && take_for_retry(channel, input)) return true;
+  if (!requeue && !plan.unknown_step.empty()) {
+    retries_.take(channel, input, {Verdict::reject});
+    return true;
   }
-  if (!requeue && channel.revoked.queue_of(tag) == nullptr) report_reject(state_, *input, {});
-  return false;
+  const bool is_undos = !is_retry && (plan.may_start_undo || plan.is_undo_step);
+  if (!is_undos &&
+      (requeue || !(plan.is_declared_with_dead_letters || plan.is_existing_queue || plan.answers)))
+    return false;
+  retries_.take(channel, input, {is_retry ? Verdict::dead_letter : Verdict::reject});
+  return true;
 }
 
-bool Settler::take_for_retry(Channel& channel, const Input& input, bool may_precede_cancel) {
+bool Settler::take_for_retry(Channel& channel, const Input& input) {
   if (input.refused_hop() != RefusedHop::for_good) {
     // The HTTP door retries by bellhop.retry, and requeues only what is to cost no attempt.
     if (state_.local != nullptr || !topology_.has_retries(*input.plan)) return false;
     if (input.consumer != 0 && !channel.consumers.is_consuming(input.consumer))
       return lost_workers_.on_requeue_after_cancel(channel, input);
-    if (input.consumer != 0 && may_precede_cancel) {
-      lost_workers_.on_reject(channel, input);
+    if (input.consumer != 0 && input.word == Word::hand_back && input.refused_hop() == RefusedHop::no) {
+      lost_workers_.await_cancel(channel, input);
       return true;
     }
   }
@@ -185,70 +190,149 @@ bool Settler::take_for_retry(Channel& channel, const Input& input, bool may_prec
   return true;
 }
 
+// Of a word that no rule has taken. Reports a run that it ends.
+Whereabouts Settler::whereabouts_after_word(const Channel& channel, const Input& input) const {
+  if (input.word == Word::requeue || input.word == Word::hand_back ||
+      channel.revoked.queue_of(input.tag) != nullptr)
+    return Whereabouts::waiting;
+  if (input.word == Word::reject) return report_reject(state_, input, {});
+  const RunInput* const run = input.run.get();
+  if (run == nullptr) return Whereabouts::next_step;
+  if (input.copy && has_lost_hop(input)) return Whereabouts::unknown;
+  if (run->hold.has_hopped()) return Whereabouts::next_step;
+  if (input.copy && run->is_planned) return Whereabouts::unknown;
+  if (!input.plan->step.empty()) {
+    const bool is_first =
+        !run->is_last && state_.shared.acknowledged_steps.add(std::hash<std::string>{}(input.plan->queue));
+    state_.events.report(event::AckedWithoutHop{run->is_last, is_first}, input, place_in_run(state_, input));
+  }
+  return run->is_last ? Whereabouts::next_step : Whereabouts::ended_by_worker;
+}
+
+// For an ack that would end a run, although nobody has asked for that.
+void Settler::keep(Channel& channel, const Input& input) {
+  if (has_lost_hop(input)) {
+    const bool is_for_good = input.run->hold.hop_state() == HeldRuns::HopState::refused_for_good;
+    if (input.refused_hop() == RefusedHop::no)
+      channel.inputs.note_refused_hop(input.tag, is_for_good ? RefusedHop::for_good : RefusedHop::for_now,
+                                      "the log of its sidecar says why");
+    topology_.on_refused_hop(input.plan);
+    return retries_.take(channel, input, {});
+  }
+  if (follow_reload(channel, *channel.inputs.find(input.tag))) return;
+  state_.events.report(event::AwaitsReload{}, input);
+  await_hop(channel, input, InputState::awaits_reload, host_.now_ms() + state_.config().hold_max_ms);
+}
+
+// For an input that was acknowledged under `advance: publish`. True: its step has another `advance` now.
+bool Settler::follow_reload(Channel& channel, Input& input) {
+  auto plan = state_.snapshot->routing->plan_for_queue(input.plan->queue);
+  if (plan == nullptr || plan->pipeline != input.plan->pipeline || plan->step != input.plan->step ||
+      plan->advance == config::Advance::publish)
+    return false;
+  // A server has had no ticket to reply to, and a caller was not noted.
+  if (plan->advance == config::Advance::reply || (input.run->is_last && !input.plan->answers)) {
+    requeue(channel, input.tag);
+  } else {
+    input.plan = std::move(plan);
+    retries_.take_hop(channel, input, nullptr);
+  }
+  return true;
+}
+
 void Settler::requeue(Channel& channel, uint64_t tag) {
-  channel.tags.give(tag, TagWindow::Owner::bellhop);
+  if (channel.tags.owner(tag) == TagWindow::Owner::client) channel.take_from_client(tag, InputState::in_lane);
   proxy_acks_.requeue(channel, tag);
 }
 
-// An ack that goes to the broker. Without a hop before it, it ends the input's run.
-void Settler::note_plain_ack(const Channel& channel, const Input& input) {
-  clear_suspicion(state_.shared, input);
-  if (input.run == nullptr || input.plan->step.empty() || input.run->hold.has_hopped() ||
-      channel.revoked.queue_of(input.tag) != nullptr)
-    return;
-  const bool is_first = !input.run->is_last &&
-                        state_.shared.acknowledged_steps.add(std::hash<std::string>{}(input.plan->queue));
-  state_.events.report(event::AckedWithoutHop{input.run->is_last, is_first}, input,
-                       place_in_run(state_, input));
+void Settler::judge_again(Channel& channel, Input& input) {
+  if (input.state == InputState::awaits_hop || input.state == InputState::awaits_reload) {
+    const HeldRuns::HopState hop = input.run->hold.hop_state();
+    input.has_lost_hop = hop != HeldRuns::HopState::confirmed && !HeldRuns::is_running(hop);
+  }
+  const auto [tag, word] = std::pair(input.tag, input.word);
+  if (take(channel, input)) return;
+  // It has passed the way out.
+  if (word == Word::ack) return proxy_acks_.ack(channel, tag, Whereabouts::unknown);
+  word == Word::reject ? proxy_acks_.reject(channel, tag, Whereabouts::unknown)
+                       : proxy_acks_.requeue(channel, tag);
 }
 
-void Settler::on_verdict(Channel& channel, const PublishJob& job) {
-  const std::string exchange(proto::decode_publish(job.method()).value().exchange);
-  if (channel.tx) {
-    return refusals_.refuse(channel, job, proto::reply::not_implemented,
-                            "NOT_IMPLEMENTED - " + exchange + " cannot be used on a transactional channel",
-                            true);
+// The input's deadline has come, or its channel's end. Afterwards it has a later deadline, or another state.
+void Settler::end_wait(Channel& channel, Input& input, bool is_channel_end) {
+  const uint64_t now_ms = host_.now_ms();
+  switch (input.state) {
+    case InputState::awaits_hop:
+      if (!HeldRuns::is_running(input.run->hold.hop_state())) return judge_again(channel, input);
+      // A store or the broker has its own time limits, but a publisher may stall for ever.
+      if (input.run->hold.hop_state() == HeldRuns::HopState::under_way)
+        return channel.move(input, input.state, now_ms + hop_pause_ms);
+      input.has_lost_hop = true;
+      return keep(channel, input);
+    case InputState::awaits_resend:
+      if (resends_.end_wait(channel, input)) judge_again(channel, input);
+      return;
+    case InputState::awaits_reply:
+    case InputState::awaits_reload:
+      // bellhop's own shutdown costs no attempt.
+      if (state_.is_draining) return proxy_acks_.requeue(channel, input.tag);
+      if (input.state == InputState::awaits_reply) return replies_.end_wait(channel, input, is_channel_end);
+      return retries_.take(
+          channel, input,
+          {Verdict::park, "acknowledged without a hop: the run's starter gives step '" + input.plan->step +
+                              "' of pipeline '" + input.plan->pipeline +
+                              "' `advance: ack` or `reply`, and the worker's sidecar does not"});
+    case InputState::awaits_cancel:
+      return lost_workers_.end_wait(channel, input, is_channel_end);
+    case InputState::awaits_credit:  // its link decides, before the relay's next turn
+      if (!is_channel_end) return channel.move(input, input.state, now_ms + credit_pause_ms);
+      return proxy_acks_.requeue(channel, input.tag);
+    case InputState::awaits_store:
+      return retries_.take(channel, input, {.is_unstored_reply = true});
+    default:
+      return proxy_acks_.requeue(channel, input.tag);
   }
-  const Bytes fields = table_of(job.header());
-  const uint64_t tag = input_tag_of(channel.tags, fields).value_or(0);
-  if (tag == 0) {
-    return refusals_.refuse(
-        channel, job, proto::reply::precondition_failed,
-        "PRECONDITION_FAILED - " + exchange +
-            " needs the header bellhop-ack: set it to the delivery tag of an unacknowledged "
-            "delivery of this channel, as an integer",
-        true);
+}
+
+void Settler::on_reload(Channel& channel) {
+  if (channel.inputs.count_of(InputState::awaits_reload) == 0 || !channel.end.is_open_at_broker()) return;
+  for (const uint64_t tag : channel.inputs.waiting()) {
+    Input& input = *channel.inputs.find(tag);
+    if (input.state == InputState::awaits_reload) follow_reload(channel, input);
   }
-  const Input* const input = channel.inputs.find(tag);
-  if (input == nullptr || !input->copy || !input->plan->takes_verdicts()) {
-    return refusals_.refuse(
-        channel, job, proto::reply::precondition_failed,
-        "PRECONDITION_FAILED - " + exchange +
-            " works only on a queue with a rule under `queues`, or on the step of a pipeline "
-            "with `retry`, `payload`, `undo` or `track`");
+}
+
+// The close waits for hops and resends, and does itself what awaits_close waits for.
+void Settler::on_channel_end(Channel& channel, bool is_clients_doing) {
+  using enum InputState;
+  for (const uint64_t tag : channel.inputs.waiting()) {
+    Input& input = *channel.inputs.find(tag);
+    if (input.state == awaits_hop || input.state == awaits_resend || input.state == awaits_close) continue;
+    end_wait(channel, input, true);
+    host_.wake_within(0);  // the turn's pump may be over, and a client that has ended brings no other
   }
-  lost_workers_.read_doors_refusal(channel);
-  if (input->refused_hop() != RefusedHop::no) topology_.on_refused_hop(input->plan);
-  const bool is_reject = tracker_.take_intent(channel) == PublishIntent::reject;
-  const uint64_t client_tag = channel.confirm ? tracker_.take_local_tag(channel) : 0;
-  Failure failure{exchange == retry_exchange ? Verdict::retry
-                  : is_reject                ? Verdict::reject
-                                             : Verdict::fail,
-                  std::string(cut_text(header_text(fields, reason_header), error_reason_bytes_max))};
-  if (state_.local != nullptr && failure.reason == "timeout") failure.cause = RetryReason::timeout;
-  if (client_tag != 0) {
-    failure.done = [this, client_tag](Channel& alive, FailureOutcome outcome) {
-      if (alive.end.is_local() || alive.end.is_broker_closing()) return;
-      if (state_.local != nullptr)
-        state_.local->report(alive.id, client_tag, Published::confirmed, 0, name_of(outcome));
-      tracker_.settle_local(alive, client_tag, false);
-    };
+  lost_workers_.on_channel_end(channel, is_clients_doing);
+}
+
+void Settler::on_client_end() {
+  has_client_ended_ = true;
+  if (pump()) host_.wake_within(0);
+}
+
+bool Settler::pump() {
+  if (!has_client_ended_ && memory_.copy_index_bytes() == 0) return false;
+  const uint64_t now_ms = host_.now_ms();
+  bool has_ended_wait = false;
+  for (const auto& channel : channels_.all()) {
+    if (channel == nullptr || !channel->end.is_open_at_broker()) continue;
+    for (; channel->inputs.next_due_ms() <= now_ms; has_ended_wait = true)
+      end_wait(*channel, channel->inputs.next_due(), false);
+    if (has_client_ended_ && channel->end.is_open() && channel->publishes.empty())
+      on_channel_end(*channel, true);
+    if (const uint64_t due_ms = channel->inputs.next_due_ms(); due_ms != UINT64_MAX)
+      host_.wake_within(due_ms - now_ms);
   }
-  if (failure.verdict != Verdict::retry || input->refused_hop() == RefusedHop::for_good ||
-      topology_.has_retries(*input->plan))
-    return retries_.take(channel, *input, std::move(failure));
-  requeue(channel, tag);
-  if (failure.done) failure.done(channel, FailureOutcome::requeued);
+  return has_ended_wait;
 }
 
 }  // namespace bellhop

@@ -1,33 +1,11 @@
-// Settler: reads a client's acks, nacks, rejects and verdicts (publishes to bellhop.retry and bellhop.fail),
-// and decides which are bellhop's to carry out and which the broker's (ARCHITECTURE.md, "One
-// acknowledgement"). An input's life, by the owner of its tag:
+// Settler: hears a worker's word on each input, and carries it out or lets it wait (ARCHITECTURE.md, "One
+// acknowledgement"; channel/input_state.h draws the states). A word is judged in these steps, and again from
+// the first whenever a wait ends:
 //
-//   bellhop                        the client                        settled at the broker
-//
-//   arriving ───handed over──────► with its worker ─no rule applies─► as the client said
-//     ├─cannot be restored or copied─│──────────────────────────────► parked or requeued
-//     └─expired: to a lane, below    │
-//                                    │
-//   in a client's hop ◄─bellhop-ack──┤
-//     ├─refused─────────────────────►│
-//     └─confirmed────────────────────│──────────────────────────────► acknowledged
-//                                    │
-//   awaits a resend ◄─ack, reject────┤  (resends.h)
-//     ├─none came───────────────────►│
-//     ▼ one came: to a lane          │
-//   awaits its reply ◄─ack, reply────┤  (replies.h)
-//     ├─its client is gone──────────►│
-//     │                              │
-//     │  awaits a cancel ◄─reject────┤  (lost_workers.h)
-//     │    ├─cancelled──────────────►│
-//     ▼    ▼                         │
-//   in a lane ◄─ack, nack, verdict,──┘  (retries.h)
-//     │         crash, timeout
-//     ├─its hop or copy is confirmed────────────────────────────────► acknowledged
-//     └─no copy is due, or it was held for too long─────────────────► rejected or requeued
-//
-// TagWindow::give asserts each step between the first two columns. A recover or the channel's end gives the
-// input back to the broker from any state, so whoever waits looks it up again (Channels::find_input).
+// 1. An ack waits for a hop of its run that is under way, and any word for a resend that may come.
+// 2. A rule of the queue takes the input: for a hop, a reply, a retry, an undo or a dead letter.
+// 3. Otherwise the word goes to the broker, if it is clear where that leaves the run.
+// 4. Otherwise the run is kept.
 //
 // One thread (the session's).
 #pragma once
@@ -40,50 +18,65 @@ namespace bellhop {
 
 class Settler {
  public:
-  Settler(const SessionState& state, BrokerWriter& to_broker, ProxyAcks& proxy_acks, PublishTracker& tracker,
-          Closing& closing, PublishRefusals& refusals, RetryTopology& topology, Retries& retries,
-          Replies& replies, LostWorkers& lost_workers, Resends& resends)
+  Settler(const SessionState& state, SessionHost& host, const SessionMemory& memory, Channels& channels,
+          BrokerWriter& to_broker, ProxyAcks& proxy_acks, Closing& closing, RetryTopology& topology,
+          Retries& retries, Replies& replies, LostWorkers& lost_workers, Resends& resends,
+          std::shared_ptr<Executor> executor)
       : state_(state),
+        host_(host),
+        memory_(memory),
+        channels_(channels),
         to_broker_(to_broker),
         proxy_acks_(proxy_acks),
-        tracker_(tracker),
         closing_(closing),
-        refusals_(refusals),
         topology_(topology),
         retries_(retries),
         replies_(replies),
         lost_workers_(lost_workers),
-        resends_(resends) {}
+        resends_(resends),
+        executor_(std::move(executor)) {}
 
   // The turn of an ack, nack or reject in its channel's order. True: relay the frame as it is.
   bool on_settle(Channel& channel, const proto::Frame& frame, uint32_t number);
-  // A verdict's turn. Its confirm says that the input is settled; after a refusal the input is still the
-  // client's.
-  void on_verdict(Channel& channel, const PublishJob& job);
   void on_cancel(Channel& channel, uint32_t consumer) { lost_workers_.on_cancel(channel, consumer); }
   // Gives a delivery of the client's back to the broker, and counts no attempt.
   void requeue(Channel& channel, uint64_t tag);
-  // Carries out the settlements that have waited for a resend in vain. Once a turn.
-  void pump();
+  // The configuration is another now.
+  void on_reload(Channel& channel);
+  // The channel is about to close, and all that the client sent before has been applied. Called in each turn
+  // while the close waits.
+  void on_channel_end(Channel& channel, bool is_clients_doing);
+  // Nothing more comes from the client. Each channel ends once its last frames are applied.
+  void on_client_end();
+  // Ends the waits that are due. Last in a turn. True: there was one.
+  bool pump();
 
  private:
-  bool take_acked(Channel& channel, uint64_t tag);
-  bool take_nacked(Channel& channel, uint64_t tag, bool requeue, bool is_reject);
-  bool take_for_retry(Channel& channel, const Input& input, bool may_precede_cancel);
-  void remove_inputs(Channel& channel, const proto::Settle& settle, bool is_ack);
-  void note_plain_ack(const Channel& channel, const Input& input);
+  bool take(Channel& channel, Input& input);
+  bool await_hop(Channel& channel, const Input& input, InputState state, uint64_t due_ms);
+  bool take_acked(Channel& channel, const Input& input);
+  bool take_nacked(Channel& channel, const Input& input);
+  bool take_for_retry(Channel& channel, const Input& input);
+  Whereabouts whereabouts_after_word(const Channel& channel, const Input& input) const;
+  void keep(Channel& channel, const Input& input);
+  bool follow_reload(Channel& channel, Input& input);
+  void end_wait(Channel& channel, Input& input, bool is_channel_end);
+  void judge_again(Channel& channel, Input& input);
 
   const SessionState& state_;
+  SessionHost& host_;
+  const SessionMemory& memory_;
+  Channels& channels_;
   BrokerWriter& to_broker_;
   ProxyAcks& proxy_acks_;
-  PublishTracker& tracker_;
   Closing& closing_;
-  PublishRefusals& refusals_;
   RetryTopology& topology_;
   Retries& retries_;
   Replies& replies_;
   LostWorkers& lost_workers_;
   Resends& resends_;
+  const std::shared_ptr<Executor> executor_;
+  bool has_client_ended_ = false;
 };
 
 }  // namespace bellhop

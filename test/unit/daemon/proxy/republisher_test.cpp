@@ -58,7 +58,7 @@ struct Republishing {
   Channel& channel = channels.open(1);
   PrivateChannel private_channel{own_id, outbox};
   BrokerExchanges exchanges{*rig.state, &private_channel};
-  ProxyAcks proxy_acks{to_broker};
+  ProxyAcks proxy_acks{rig.state->events, to_broker};
   Renewals renewals{*rig.state, rig.host(), rig.tasks};
   FailedPayloads failed_payloads{*rig.state, rig.host(), channels, renewals};
   Republisher republisher{*rig.state, rig.host(), channels,       &private_channel,

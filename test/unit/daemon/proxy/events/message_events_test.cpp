@@ -17,7 +17,8 @@ constexpr std::array event_names{"Published",        "PublishRefused",  "Unrouta
                                  "Hopped",           "HopFailed",       "HopRefused",      "Failed",
                                  "FailureHeld",      "FailureRequeued", "ReplyUnroutable", "DamagedHeader",
                                  "PayloadNotCopied", "ClaimArrived",    "UnknownLastStep", "RejectNotKept",
-                                 "ResendDropped",    "LikelyOwnRetry",  "CallerMissed"};
+                                 "ResendDropped",    "LikelyOwnRetry",  "CallerMissed",    "AwaitsReload",
+                                 "EndedEarly"};
 static_assert(event_names.size() == std::variant_size_v<AnyEvent>);
 
 // A listener of the test's own.

@@ -1,0 +1,54 @@
+// The life of an *input*, which is an unsettled delivery from a step or a queue with a rule. It has one
+// state, at most one word of its worker, and while it waits one deadline. Channel::move makes every
+// transition, and gives the tag to the client in `with_worker` and to bellhop in every other state.
+//
+//   arriving ─► with_worker ─a word that no rule takes──────────────────────► the way out
+//      │         ▲  │  │  └─bellhop-ack─► in_hop ─confirmed─────────────────► the way out
+//      │         └──│──│──────refused───────┘
+//      │            │  └─a word─► awaits_… ─what it waits for, or its deadline: the word is judged again
+//      │            ▼                │
+//      │         in_reply ◄─a reply──┘
+//      │            ▼
+//      └───────► in_lane ◄─a failure, or a hop that bellhop makes; from any state but in_hop
+//                   └─its hop or copy is confirmed, or it was held for too long─► the way out
+//
+// A recover or the channel's end gives an input back to the broker from any state, so whoever refers to one
+// looks it up again (Channels::find_input). The way out is way_out.h. Plain state.
+#pragma once
+
+#include <cstdint>
+
+namespace bellhop {
+
+enum class InputState : uint8_t {
+  arriving,  // its worker does not have it yet
+  with_worker,
+  // Acknowledged, or about to be overruled by a resend. A result may still come.
+  awaits_hop,     // of its run, which is under way on any channel or connection
+  awaits_resend,  // which is arriving or may come (settle/resends.h)
+  awaits_reply,   // settle/replies.h
+  awaits_reload,  // its plan header has the step advance by itself, and the file does not
+  // Given back, or to be tried again.
+  awaits_cancel,  // which makes its reject free (settle/lost_workers.h)
+  awaits_credit,  // AMQP 1.0: which shows that its worker goes on (amqp10/outcomes.h)
+  awaits_close,   // which requeues it at its place
+  awaits_store,   // which has refused its reply
+  in_hop,         // of the client's
+  in_reply,       // which is arriving
+  in_lane,        // settle/retries.h
+};
+
+constexpr bool is_waiting(InputState state) {
+  return state >= InputState::awaits_hop && state <= InputState::awaits_store;
+}
+
+// How a worker has settled a delivery.
+enum class Word : uint8_t {
+  none,
+  ack,
+  requeue,    // basic.nack with requeue
+  hand_back,  // basic.reject with requeue, which some libraries send just before they cancel
+  reject,     // either of them without requeue
+};
+
+}  // namespace bellhop

@@ -1,0 +1,133 @@
+#include "daemon/proxy/settle/unsent_results.h"
+
+#include <utility>
+
+#include "daemon/base/epoch.h"
+#include "daemon/pipeline/caller.h"
+#include "daemon/pipeline/claim_headers.h"
+#include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/park.h"
+#include "daemon/pipeline/payload_modes.h"
+#include "daemon/pipeline/stamp.h"
+#include "daemon/proxy/channel/read_facts.h"
+#include "proto/claim_frame.h"
+#include "proto/reply_codes.h"
+
+namespace bellhop {
+
+struct UnsentResults::Unsent {
+  ChannelTag channel, input;
+  std::string reply_to;
+  Buffer header, body;
+  MemoryLease memory;
+  std::shared_ptr<ClaimStore> store;  // null: its body stays as it is
+  StoredClaim stored = {};
+  std::string reason = {};
+  Republisher::Secured done = {};
+
+  // A replay from there takes it to its caller, not to the last step.
+  std::string parked_queue() const {
+    const Destination caller = *caller_at(reply_to);
+    return parked_queue_of(caller.routing_key, !caller.exchange.empty());
+  }
+  void fail(const std::string& why) const {
+    done({Republisher::Outcome::Kind::refused, proto::reply::internal_error,
+          "INTERNAL_ERROR - the caller cannot get the result, and it cannot be parked now: " + why});
+  }
+};
+
+std::function<void(std::string, Republisher::Secured)> UnsentResults::rescue_of(
+    const Channel& channel, const ChannelTag& input, std::string_view reply_to, Bytes header_payload,
+    Bytes body, const std::shared_ptr<const Snapshot>& snapshot, const config::ClaimCheck& rule) {
+  const bool is_large = rule.offloads() && body.size() >= rule.threshold_bytes && !claim_key_of(body);
+  const auto result = std::make_shared<Unsent>(
+      Unsent{{channel.id, channel.generation},
+             input,
+             std::string(reply_to),
+             {header_payload.begin(), header_payload.end()},
+             {body.begin(), body.end()},
+             MemoryLease(memory_, MemoryUse::publish, header_payload.size() + body.size()),
+             is_large ? snapshot->stores->find(rule.store) : nullptr});
+  return [this, result](const std::string& why, Republisher::Secured done) {
+    result->reason = "the run is finished, but its caller cannot get the result: " + why;
+    result->done = std::move(done);
+    result->store != nullptr ? store(result) : park(result, result->parked_queue());
+  };
+}
+
+void UnsentResults::store(const std::shared_ptr<Unsent>& result) {
+  constexpr size_t piece_bytes = size_t{128} << 10;
+  const Bytes payload = inline_payload_of(result->body);
+  const auto upload = uploads_.insert(uploads_.end(), result->store->begin(payload.size(), executor_));
+  for (size_t at = 0; at < payload.size(); at += piece_bytes) {
+    const Bytes piece = payload.subspan(at, std::min(piece_bytes, payload.size() - at));
+    (*upload)->write({piece.begin(), piece.end()}, [](size_t) {});
+  }
+  (*upload)->finish([this, upload, result](Result<Claim> claim) {
+    executor_->post([this, upload] { uploads_.erase(upload); });
+    if (!claim) return result->fail(claim.error());
+    claim.value().written_at_ms = epoch_ms();
+    claim.value().place = result->store->place_id();
+    result->stored.stored(result->store, std::move(claim.value()));
+    park(result, result->parked_queue());
+  });
+}
+
+void UnsentResults::park(const std::shared_ptr<Unsent>& result, const std::string& queue) {
+  Channel* const channel = channels_.find(result->channel.channel, result->channel.generation);
+  if (channel == nullptr || state_.ending) return result->fail("its channel has ended");
+  const proto::ContentHeader header = proto::decode_content_header(result->header).value();
+  Buffer fields, claim_body;
+  proto::HeaderEdits edits;
+  if (const auto& claim = result->stored.claim()) {
+    put_claim_headers(fields, *claim, true);
+    move_payload_type(fields, edits, header);
+    put(claim_body, proto::claim_check_prefix);
+    put(claim_body, as_bytes(claim->key));
+  }
+  edits.append = fields;
+  const Buffer& body = claim_body.empty() ? result->body : claim_body;
+  const auto parked = edited_header(header, edits, proto::broker_header_frame_bytes_max);
+  Republisher::Message message{{"", queue}, std::string(header.text(proto::message_id)), {}, true};
+  if (!parked || !put_park(message.frames, state_.private_channel_id, queue, *parked, body.size(),
+                           result->reason, state_.broker_user, state_.broker_frame_bytes_max))
+    return finish(result, {});
+  proto::put_body_frames(message.frames, state_.private_channel_id, body, state_.broker_frame_bytes_max);
+  result->stored.sent();
+  republisher_.begin(
+      *channel, 0, std::move(message), [this, result, queue](Channel*, const Republisher::Outcome& outcome) {
+        if (outcome.is_confirmed()) return finish(result, queue);
+        if (outcome.kind != Republisher::Outcome::Kind::refused ||
+            outcome.code == proto::reply::internal_error)
+          return result->fail(outcome.text);
+        const Input* const input = channels_.find_input(result->input).input;
+        if (const std::string own = parked_queue_of(input != nullptr ? input->plan->queue : "", false);
+            queue == result->parked_queue() && queue != own) {
+          result->reason += "; a replay needs --to, or the step runs again";
+          return park(result, own);
+        }
+        result->stored.undo();
+        finish(result, {});
+      });
+}
+
+// Without a queue: no park would ever succeed.
+void UnsentResults::finish(const std::shared_ptr<Unsent>& result, const std::string& parked_queue) {
+  MessageFacts facts = read_facts(result->channel.channel, result->header);
+  facts.address = {"", result->reply_to};
+  facts.queue = parked_queue;
+  if (parked_queue.empty()) {
+    state_.events.report(event::CallerMissed{result->reason + "; it cannot be parked either"}, facts);
+  } else {
+    state_.events.report(
+        event::Parked{event::Parked::delivery, ParkReason::other, result->reason, parked_queue}, facts);
+  }
+  proto::ContentHeader header = proto::decode_content_header(result->header).value();
+  Buffer reply_to;
+  set_property(header, proto::reply_to, result->reply_to, reply_to);
+  republisher_.notify_caller(
+      result->input, edited_header(header, {}, proto::broker_header_frame_bytes_max).value_or(Buffer{}),
+      result->reason, [result] { result->done({}); });
+}
+
+}  // namespace bellhop

@@ -1,0 +1,47 @@
+// UnsentResults: keeps a run's result that its caller cannot get, because the caller's queue is full or the
+// result is too large for a direct reply. The run is finished all the same: its last step must not run again.
+//
+//   not taken ─► stored, if it is large ─► parked beside the caller's queue ─► the caller is told
+//                                            └─refused─► beside the step's ─refused─► dropped
+//
+// One thread (the session's).
+#pragma once
+
+#include <list>
+
+#include "daemon/base/executor.h"
+#include "daemon/proxy/republisher.h"
+
+namespace bellhop {
+
+class UnsentResults {
+ public:
+  UnsentResults(const SessionState& state, SessionMemory& memory, const Channels& channels,
+                Republisher& republisher, std::shared_ptr<Executor> executor)
+      : state_(state),
+        memory_(memory),
+        channels_(channels),
+        republisher_(republisher),
+        executor_(std::move(executor)) {}
+
+  // Republisher::Message::rescue for the result with this header and body, as they are sent. `input` is the
+  // last step's, and `rule` the claim check of the result's route in `snapshot`.
+  std::function<void(std::string, Republisher::Secured)> rescue_of(
+      const Channel& channel, const ChannelTag& input, std::string_view reply_to, Bytes header_payload,
+      Bytes body, const std::shared_ptr<const Snapshot>& snapshot, const config::ClaimCheck& rule);
+
+ private:
+  struct Unsent;
+  void store(const std::shared_ptr<Unsent>& result);
+  void park(const std::shared_ptr<Unsent>& result, const std::string& queue);
+  void finish(const std::shared_ptr<Unsent>& result, const std::string& parked_queue);
+
+  const SessionState& state_;
+  SessionMemory& memory_;
+  const Channels& channels_;
+  Republisher& republisher_;
+  const std::shared_ptr<Executor> executor_;
+  std::list<std::unique_ptr<Upload>> uploads_;
+};
+
+}  // namespace bellhop

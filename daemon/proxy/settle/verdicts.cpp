@@ -1,0 +1,69 @@
+#include "daemon/proxy/settle/verdicts.h"
+
+#include <utility>
+
+#include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/park.h"
+#include "daemon/proxy/channel/named_input.h"
+#include "proto/reply_codes.h"
+
+namespace bellhop {
+
+void Verdicts::release(Channel& channel, const PublishJob& job) {
+  const std::string exchange(proto::decode_publish(job.method()).value().exchange);
+  if (channel.tx) {
+    return refusals_.refuse(channel, job, proto::reply::not_implemented,
+                            "NOT_IMPLEMENTED - " + exchange + " cannot be used on a transactional channel",
+                            true);
+  }
+  const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
+  const NamedInput named = input_named_by(state_, channels_, channel, header);
+  if (named.how == NamedInput::How::gone)
+    return refusals_.refuse(channel, job, proto::reply::precondition_failed, NamedInput::gone_error);
+  if (named.tag == 0) {
+    return refusals_.refuse(
+        channel, job, proto::reply::precondition_failed,
+        "PRECONDITION_FAILED - " + exchange +
+            " needs the header bellhop-ack: set it to the delivery tag of an unacknowledged "
+            "delivery of this channel, as an integer",
+        true);
+  }
+  const Input* const input = named.input;
+  if (input == nullptr || !input->copy || !input->plan->takes_verdicts()) {
+    return refusals_.refuse(
+        channel, job, proto::reply::precondition_failed,
+        "PRECONDITION_FAILED - " + exchange +
+            " works only on a queue with a rule under `queues`, or on the step of a pipeline "
+            "with `retry`, `payload`, `undo` or `track`");
+  }
+  Channel& holder = *named.channel;
+  take_from_worker(named);
+  lost_workers_.read_doors_refusal(holder);
+  if (input->refused_hop() != RefusedHop::no) topology_.on_refused_hop(input->plan);
+  const bool is_reject = tracker_.take_intent(channel) == PublishIntent::reject;
+  const uint64_t client_tag = channel.confirm ? tracker_.take_local_tag(channel) : 0;
+  Failure failure{
+      exchange == retry_exchange ? Verdict::retry
+      : is_reject                ? Verdict::reject
+                                 : Verdict::fail,
+      std::string(cut_text(header_text(header.header_fields(), reason_header), error_reason_bytes_max))};
+  if (state_.local != nullptr && failure.reason == "timeout") failure.cause = RetryReason::timeout;
+  if (client_tag != 0) {
+    failure.done = [this, id = channel.id, generation = channel.generation,
+                    client_tag](FailureOutcome outcome) {
+      Channel* const alive = channels_.find(id, generation);
+      if (alive == nullptr || alive->end.is_local() || alive->end.is_broker_closing()) return;
+      if (state_.local != nullptr)
+        state_.local->report(id, client_tag, Published::confirmed, 0, name_of(outcome));
+      tracker_.settle_local(*alive, client_tag, false);
+    };
+  }
+  if (failure.verdict != Verdict::retry || input->refused_hop() == RefusedHop::for_good ||
+      topology_.has_retries(*input->plan))
+    return retries_.take(holder, *input, std::move(failure));
+  holder.move(*input, InputState::in_lane);
+  proxy_acks_.requeue(holder, named.tag);
+  if (failure.done) failure.done(FailureOutcome::requeued);
+}
+
+}  // namespace bellhop

@@ -1,0 +1,38 @@
+// Verdicts: a worker's publishes to bellhop.retry and bellhop.fail. One thread (the session's).
+#pragma once
+
+#include "daemon/proxy/publish_refusals.h"
+#include "daemon/proxy/settle/lost_workers.h"
+
+namespace bellhop {
+
+class Verdicts {
+ public:
+  Verdicts(const SessionState& state, const Channels& channels, ProxyAcks& proxy_acks,
+           PublishTracker& tracker, PublishRefusals& refusals, RetryTopology& topology, Retries& retries,
+           const LostWorkers& lost_workers)
+      : state_(state),
+        channels_(channels),
+        proxy_acks_(proxy_acks),
+        tracker_(tracker),
+        refusals_(refusals),
+        topology_(topology),
+        retries_(retries),
+        lost_workers_(lost_workers) {}
+
+  // A verdict's turn in its channel's order. Its confirm says that the input is settled; after a refusal the
+  // input is still the client's.
+  void release(Channel& channel, const PublishJob& job);
+
+ private:
+  const SessionState& state_;
+  const Channels& channels_;
+  ProxyAcks& proxy_acks_;
+  PublishTracker& tracker_;
+  PublishRefusals& refusals_;
+  RetryTopology& topology_;
+  Retries& retries_;
+  const LostWorkers& lost_workers_;
+};
+
+}  // namespace bellhop
