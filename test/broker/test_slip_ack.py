@@ -131,7 +131,7 @@ def test_a_tag_of_another_channel_or_one_that_is_settled_is_unknown(daemon, abov
     feed(above, "out", 2)
     channel, (one, two) = work(daemon, 2)
     other = slips.confirming(channel.client)
-    without_run = {slips.ROUTE: "in,out", slips.POSITION: 0}  # test_slip_named_input.py has those that name one
+    without_run = {slips.RUN: ""}  # test_slip_named_input.py has those that name one
     slips.hop(other, one, b"x", headers=without_run)
     other.expect_close(406)
     channel.ack(1)

@@ -147,6 +147,10 @@ class Worker {
   }
   void asks_for_retry() { send_verdict("bellhop.retry"); }
   void asks_to_fail() { send_verdict("bellhop.fail"); }
+  void nacks_and_exits() {
+    say(requeue(tag_, false));
+    stop(true, true);
+  }
   void hangs() {}
   void dies() { leave(false); }
   void closes_channel() {
@@ -155,7 +159,6 @@ class Worker {
   }
 
   // --- orderly stops, between two jobs ---
-  void stops_with_nacks_first() { stop(true, false); }
   void stops_with_rejects_first() { stop(true, true); }
   void stops_with_nacks_last() { stop(false, false); }
   void stops_with_rejects_last() { stop(false, true); }
