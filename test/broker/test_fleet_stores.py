@@ -13,8 +13,7 @@ from support.claims import MISSING, body_of, claim, put_object
 from support.fleet import directory, status_of, wait_held
 from support.payloads import DAY_S, claim_headers
 from support.publishing import key_of
-from support.rabbitmq import wait_until
-from support.retries import ERROR, TIMEOUT_S, publish
+from support.retries import ERROR, publish
 
 LARGE = body_of(200_000)
 MARKER, PLACE = ".bellhop-store", "bellhop-claim-place"
@@ -89,24 +88,19 @@ def test_a_hop_that_must_copy_a_payload_from_the_wrong_store_is_held(fleet, site
     odd.wait_log(f"a hop is held.*{DIFFERENT}")
 
 
-def test_a_restarted_sidecar_on_the_wrong_folder_parks_ever_more_slowly(sidecar, site):
+def test_a_payload_from_before_its_restart_proves_nothing_to_a_sidecar_on_the_wrong_folder(sidecar, site):
     queue, good, odd = site.queue(), sidecar(), sidecar("empty")
     send(site, odd, queue)
     odd.stop()
+    odd = sidecar("empty")
+    worker = site.worker(odd, queue)
+    worker.ack(worker.deliver().delivery_tag)
     for _ in range(30):
         send(site, good, queue)
-    odd = sidecar("empty", first_wait_ms=50)
-    began_at = time.monotonic()
-    worker = site.worker(odd, queue)
-    assert worker.deliver().body == LARGE
-    worker.ack(1)
-    wait_until(lambda: (site.count(f"{queue}.parked") or 0) >= 5, TIMEOUT_S, "five parks")
+    wait_held(odd, 30)
     worker.close()
-    parked = site.count(f"{queue}.parked")
-    assert 0.045 * (2 ** parked - 1) <= time.monotonic() - began_at, "a slow machine only adds to the time"
-    assert DIFFERENT in site.direct.get_wait(f"{queue}.parked").headers[ERROR]
     worker = site.worker(good, queue)
-    assert [worker.deliver().body for _ in range(30 - parked)] == [LARGE] * (30 - parked)
+    assert [worker.deliver().body for _ in range(30)] == [LARGE] * 30
 
 
 def test_a_right_sidecar_gets_past_stray_claims_and_each_payload_resets_its_wait(sidecar, site):

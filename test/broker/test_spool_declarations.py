@@ -204,3 +204,17 @@ def test_messages_that_look_alike_do_not_wait_for_each_others_confirms(spooling,
     it.proxy.stall("down")
     assert [each.body for each in first + it.take(3, name())] == numbered(4)
     it.proxy.resume()
+
+
+def test_the_flags_of_a_passive_declaration_do_not_matter_during_an_outage(spooling, name):
+    it = spooling(ALL)
+    up = it.publisher()
+    as_java_does = {"queue": name(), "passive": True, "exclusive": True, "auto_delete": True}
+    up.channel.declare(name(), durable=True)
+    up.channel.call("queue.declare", **as_java_does)
+    up.channel.call("queue.bind", queue=name(), exchange="amq.direct", routing_key=name())
+    it.broker_leaves()
+    up.channel.call("queue.declare", **as_java_does)
+    spool(up, "amq.direct", name(), [b"x"])
+    it.broker_returns()
+    assert [each.body for each in it.take(1, name())] == [b"x"]
