@@ -27,6 +27,10 @@ bool plans_step(std::string_view text, std::string_view pipeline, std::string_vi
 
 // The pipeline that the run was started in. Empty: the header is missing or damaged.
 std::string planned_pipeline(Bytes header_fields);
+inline bool plans_another(Bytes header_fields, std::string_view pipeline) {
+  const std::string planned = planned_pipeline(header_fields);
+  return !planned.empty() && planned != pipeline;
+}
 
 struct UnknownStep {
   std::string name;      // step 's' of pipeline 'p' on queue 'q'

@@ -145,7 +145,13 @@ Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
   }
   std::string_view step = *slip->current();
   next.step = step;
-  if (next.pipeline == nullptr) next.pipeline = routing.only_pipeline_with(step);
+  if (next.pipeline == nullptr) {
+    next.pipeline = routing.only_pipeline_with(step);
+    if (next.pipeline != nullptr && config::plans_another(header_fields, next.pipeline->name))
+      return Error{"routing slip: the run belongs to pipeline '" + config::planned_pipeline(header_fields) +
+                   "', and only '" + next.pipeline->name + "' has the step '" + next.step +
+                   "': add the pipeline, or name the other in the routing key"};
+  }
   auto to = destination_of(step, next.pipeline);
   if (!to) return Error{to.error()};
   next.to = to.value();

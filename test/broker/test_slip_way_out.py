@@ -87,6 +87,19 @@ def test_a_worker_that_hops_itself_still_follows_its_own_file(fleet, acks_first)
     assert not line.site.count(line.queue("a.parked"))
 
 
+@pytest.mark.parametrize("is_named", [False, True])
+def test_a_hop_enters_another_pipeline_only_by_its_routing_key(fleet, site, is_named):
+    line, other = fleet({}, {}), slips.Line(site.direct, site.name("other"), "b", "c")
+    line.start(b"order")
+    got = line.raw("a")
+    daemon = line.sidecar(pipelines={other.name: {"steps": ["b", "c"], "advance": "ack"}})
+    channel = site.channel(daemon.socket)
+    confirm = publish(channel, "bellhop.next", other.name * is_named, b"result", headers=got.headers)
+    assert confirm == ("ack" if is_named else "nack")
+    if is_named:
+        assert channel.get_wait(other.queue("b")).headers["x-bellhop-plan"].startswith(other.name)
+
+
 # --- rejects
 
 def loop_by_policy(site, queue):

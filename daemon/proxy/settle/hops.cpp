@@ -302,6 +302,14 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
   if (const auto address = request.other_address(); address && request.done == nullptr)
     keep_correlation_type(next.fields, request.header, *address);
   if (!hop.is_park) keep_run_headers(next.fields, request.worked_on.input, request.header);
+  // A worker that names another pipeline in its routing key takes the run there.
+  if (next.pipeline != nullptr && request.done == nullptr &&
+      request.publish.routing_key == next.pipeline->name &&
+      config::plans_another(next.fields, next.pipeline->name)) {
+    next.fields =
+        fields_named(next.fields, [](std::string_view name) { return name != config::plan_header; });
+    config::put_plan_header(next.fields, *next.pipeline);
+  }
   if (next.pipeline != nullptr && next.pipeline->envelope)
     renew_envelope_id(next, taken != nullptr && taken->original ? taken->header() : request.header);
   hop.stored = std::move(request.sends_input() ? taken->stored : request.job.stored);
