@@ -492,7 +492,11 @@ void Retries::hold(Lane& lane) {
   std::erase_if(lane.entries, [&](const Entry& entry) {
     entry.batch->pending.end();
     const uint64_t give_up_at_ms = entry.batch->began_ms + state_.config().hold_max_ms;
-    if (now_ms < give_up_at_ms && !state_.deliveries_stopped && input_of(entry) != nullptr) {
+    const Input* const input = input_of(entry);
+    // The close that passes it would count as one more delivery.
+    const bool is_worn_out = input != nullptr && entry.batch->is_hop && input->is_worn &&
+                             channels_.find(entry.batch->channel)->have_consumers_ended;
+    if (now_ms < give_up_at_ms && !state_.deliveries_stopped && input != nullptr && !is_worn_out) {
       lane.again_at_ms = std::min(lane.again_at_ms, give_up_at_ms);
       return false;
     }
@@ -507,7 +511,7 @@ void Retries::give_up(const Entry& entry) {
     facts.channel = entry.batch->channel;
     state_.events.report(event::FailureRequeued{*input->plan, entry.batch->is_hop}, facts);
     // One requeue after another would look like a message that kills its sidecars.
-    if (entry.batch->is_hop && input->is_worn && !state_.deliveries_stopped) {
+    if (entry.batch->is_hop && input->is_worn && !state_.is_draining) {
       host_.wake_within(0);
       return take(*channels_.find(entry.batch->channel), *input, fresh_copy());
     }

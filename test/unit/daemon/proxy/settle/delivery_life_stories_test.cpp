@@ -62,12 +62,14 @@ class Story {
   void lacks_pipeline_for_many_connections() {
     lacks_pipeline();
     may_reload_ = false;
+    may_fail_ = true;  // another sidecar cannot tell these deliveries from crashes
     for (uint64_t round = 1; round <= 25; ++round)
       incident(round * 300, "worker 1 connects again", [this] { workers_.front().leave(true); });
   }
   void has_other_queue() { hold_with(edited(&File::queue, has(existing) ? "" : "elsewhere")); }
   void has_advance_publish() {
     hold_with(edited(&File::advance, "publish"));
+    parks_at_close_ = true;
     may_fail_ = has(by_reply);  // after a reload, it has acknowledged without a reply
   }
   void has_ack_or_reply_swapped() {
@@ -160,7 +162,7 @@ class Story {
   unsigned facts_ = 0;
   bool may_reload_ = true;
   // What the traits excuse in a healthy run.
-  bool may_park_ = false, may_fail_ = false, may_repeat_ = false;
+  bool may_park_ = false, parks_at_close_ = false, may_fail_ = false, may_repeat_ = false;
 };
 
 struct Stop {
@@ -410,7 +412,8 @@ void Story::judge(const std::string& name, const Job& job) {
       clock_.expect(job.successes != 0 || (has(disagrees) && job.is_ended),
                     is_there + ", but no worker did it");
     } else if (queue == work_.queue + ".parked") {
-      clock_.expect(may_park_ || (has(disagrees) && may_be_dead), is_there + " without a reason");
+      clock_.expect(may_park_ || (parks_at_close_ && work_.ends != 0) || (has(disagrees) && may_be_dead),
+                    is_there + " without a reason");
     } else {
       clock_.expect(may_be_dead, is_there + ", but had attempts left");
       clock_.expect(queue == (has_undo ? "p.zero.undo" : work_.queue + ".dlq") ||

@@ -57,7 +57,7 @@ class Broker {
     std::map<uint64_t, std::pair<uint64_t, Message>> unsettled;  // by tag, with its place in the queue
     uint64_t last_tag = 0, last_publish = 0;
     size_t prefetch = 0;
-    bool confirms = false, consumes = false;
+    bool confirms = false, consumes = false, is_closing = false;
     Message arriving;
   };
   struct Peer {  // a connection
@@ -133,6 +133,7 @@ class Broker {
     if (peer.channels.contains(id) == (number == method::channel_open))
       return clock_.expect(false, "the broker got '" + shown(frame.raw) + "' out of turn");
     Channel& channel = peer.channels[id];
+    if (channel.is_closing && number != method::channel_close_ok) return;
     const auto answer_ok = [&](size_t argument_bytes) {
       Buffer ok;
       proto::put_empty_method(ok, number + (number == method::basic_get ? 2 : 1), id, argument_bytes);
@@ -173,8 +174,21 @@ class Broker {
         return answer_ok(0);
       case method::channel_open:
         return answer_ok(4);
+      case method::channel_close_ok:
+        peer.channels.erase(id);
+        return;
       case method::queue_declare:
-        return answer_ok(9);
+        if (rejects != Rejects::dead_lettered ||
+            as_text(frame.payload).find("bellhop-asks") == std::string::npos ||
+            as_text(frame.payload).find("x-dead-letter-exchange") != std::string::npos)
+          return answer_ok(9);
+        channel.is_closing = true;
+        return answer(
+            peer,
+            close(
+                id, 406,
+                "PRECONDITION_FAILED - inequivalent arg 'x-dead-letter-exchange' for queue '" + queue +
+                    "' in vhost '/': received none but current is the value 'acemq.dlx' of type 'longstr'"));
       default:
         return answer_ok(number == method::basic_get ? 1 : 0);
     }

@@ -39,7 +39,7 @@ struct Work {
   std::string queue;
   bool changes_payload = false;
   bool is_prompt = true;  // nothing gives bellhop a reason to hold a delivery
-  size_t stops_left = 0;
+  size_t stops_left = 0, ends = 0;
   void (Worker::*stop)() = nullptr;
 };
 
@@ -165,6 +165,7 @@ class Worker {
 
   // Its process ends, and another one starts.
   void leave(bool is_orderly) {
+    work_.ends++;
     flush();
     for (Connection* connection : {std::exchange(first_, nullptr), std::exchange(second_, nullptr)}) {
       if (connection != nullptr) connection->leave(is_orderly);
