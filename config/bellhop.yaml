@@ -127,6 +127,8 @@ pipelines:
         timeout: 5m
         on_crash: retry
         retired: false              # default; true leaves it out of new slips
+        fails_to:                   # optional; a copy of the input that its worker sends there fails the attempt
+          - { exchange: "", routing_key: "dispatch.#", id: { json: task_id } }   # only exchange is required
         own_retries: { exchanges: [delays] }   # optional; where the worker's framework sends retries; or dead_letter
         routing_key: order.new      # optional; the key that the worker sees
         error_reply: { json: err }  # optional; which replies fail the attempt. Or { header: NAME }, or { type: NAME }

@@ -206,6 +206,15 @@ enum class OnCrash : uint8_t { retry, requeue };
 // The type of the dead-letter, parked and failed queues that bellhop declares.
 enum class KeptQueues : uint8_t { classic, quorum };
 
+// Where a worker's framework sends the copy of a message that has failed.
+struct FailsTo {
+  std::string exchange;  // may end in *
+  std::optional<std::string> routing_key;
+  std::vector<std::string> routing_key_words;  // as topic_matches takes them
+  std::string id_member;                       // of a JSON body; empty: none
+  bool operator==(const FailsTo&) const = default;
+};
+
 // How a `reply` step's server reports an error: by a JSON member, a header or a type of this name.
 struct ErrorReply {
   enum class Kind : uint8_t { none, json, header, type } kind = Kind::none;
@@ -215,6 +224,7 @@ struct ErrorReply {
 
 // What a step says of its worker's framework.
 struct Habits {
+  std::vector<FailsTo> fails_to;
   std::vector<std::string> retry_exchanges;  // own_retries.exchanges
   bool retries_by_dead_letter = false;       // own_retries: dead_letter
   std::optional<std::string> routing_key;

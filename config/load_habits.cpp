@@ -2,6 +2,7 @@
 
 #include "config/names.h"
 #include "config/spelling.h"
+#include "config/topic.h"
 
 namespace bellhop::config {
 
@@ -21,6 +22,46 @@ void read_retry_exchanges(const Value& value, Habits& out) {
         name && (name->empty() || check_name(item, *name)) && check_exchange(item, *name))
       out.retry_exchanges.push_back(std::move(*name));
   }
+}
+
+std::string read_id_member(const Value& value) {
+  Section section(value);
+  if (!section.ok()) return {};
+  const auto json = section.find("json");
+  section.finish();
+  if (!json) section.missing("json", "is missing, allowed: the member of a JSON body that has the id");
+  const auto name = json ? json->text() : std::nullopt;
+  return name && check_name(*json, *name) ? *name : "";
+}
+
+FailsTo read_failure_destination(const Value& value) {
+  FailsTo out;
+  Section section(value);
+  if (!section.ok()) return out;
+  const auto exchange = section.find("exchange");
+  if (!exchange) {
+    section.missing("exchange", "is missing, allowed: an exchange, or \"\" for the default one");
+  } else if (auto name = exchange->text(); name && check_exchange(*exchange, *name)) {
+    if (name->find('*') < name->size() - 1)
+      exchange->error_with_value("has a * inside, allowed: one at its end");
+    out.exchange = std::move(*name);
+  }
+  if (const auto key = section.find("routing_key")) {
+    out.routing_key = key->text();
+    if (out.routing_key && check_short_string(*key, *out.routing_key))
+      warn_of_wildcard(*key, *out.routing_key);
+    out.routing_key_words = topic_words(out.routing_key.value_or(""));
+  }
+  if (const auto id = section.find("id")) out.id_member = read_id_member(*id);
+  section.finish();
+  return out;
+}
+
+void read_fails_to(const Value& value, Habits& out) {
+  const auto items = value.sequence("destinations, as in [{ exchange: errors }]");
+  if (!items) return;
+  if (items->empty()) value.error("is empty, allowed: one or more destinations");
+  for (const Value& item : *items) out.fails_to.push_back(read_failure_destination(item));
 }
 
 void read_own_retries(const Value& value, Habits& out) {
@@ -55,6 +96,7 @@ void read_error_reply(const Value& value, Advance advance, ErrorReply& out) {
 
 Habits read_habits(Section& step, Advance advance) {
   Habits habits;
+  if (const auto value = step.find("fails_to")) read_fails_to(*value, habits);
   if (const auto value = step.find("own_retries")) read_own_retries(*value, habits);
   if (const auto value = step.find("routing_key")) {
     habits.routing_key = value->text();

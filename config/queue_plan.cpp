@@ -81,6 +81,7 @@ QueuePlan plan_of_step(const Pipeline& pipeline, std::string_view step, const st
   plan.answers = pipeline.answers && !is_undo;
   plan.is_undo_step = is_undo;
   if (!is_undo) plan.habits = own.habits;
+  plan.habits.fails_to = own.habits.fails_to;
   plan.habits.retry_exchanges = own.habits.retry_exchanges;
   plan.is_existing_queue = pipeline.existing_queues.contains(step);
   if (plan.is_existing_queue) {

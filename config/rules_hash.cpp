@@ -18,13 +18,15 @@ std::string rules_hash(const Pipeline& pipeline, const Config& config) {
   for (const auto* steps : {&pipeline.steps, &pipeline.undo_steps}) {
     for (const std::string& step : *steps) {
       const QueuePlan plan = plan_of_step(pipeline, step, config.queues);
-      const auto& [exchanges, by_dead_letter, routing_key, error_reply] = plan.habits;
+      const auto& [fails_to, exchanges, by_dead_letter, routing_key, error_reply] = plan.habits;
       for (const std::string& text : {step, plan.queue, routing_key.value_or(step), error_reply.name})
         add(text);
       add_numbers(pipeline.is_retired(step), plan.advance, plan.payload, plan.on_crash, plan.timeout_ms,
                   by_dead_letter, error_reply.kind);
       for (const uint32_t delay_ms : plan.retry_ms) add_numbers(delay_ms);
       for (const std::string& exchange : std::set(exchanges.begin(), exchanges.end())) add(exchange);
+      for (const FailsTo& each : fails_to)
+        add("fails_to\n" + each.exchange + "\n" + each.routing_key.value_or("#") + "\n" + each.id_member);
     }
   }
   uint8_t bytes[4];

@@ -5,6 +5,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "config/queue_plan.h"
 #include "config/rules_hash.h"
 #include "daemon/admin/process_numbers.h"
 #include "daemon/base/json_output.h"
@@ -82,6 +83,18 @@ Json steps(const MetricNames& names, const Totals& totals) {
                    {"works", totals.times[i].work.count()},
                    {"work_ms", totals.times[i].work.sum_ms},
                    {"oldest_unsettled_ms", totals.oldest_unsettled_ms[i]}});
+  return out;
+}
+
+// Without those of steps that have got the key since.
+Json acked_copies(const Meter& meter, const config::Config& config) {
+  Json out = Json::array();
+  for (const auto& [name, step, line] : meter.acked_copies()) {
+    const auto pipeline = std::ranges::find(config.pipelines, name, &config::Pipeline::name);
+    if (pipeline != config.pipelines.end() && pipeline->find_step(step) &&
+        config::plan_of_step(*pipeline, step, config.queues).habits.fails_to.empty())
+      out.push_back({{"pipeline", name}, {"step", step}, {"line", line}});
+  }
   return out;
 }
 
@@ -183,6 +196,7 @@ std::string status_json(const AdminSources& sources, const nlohmann::ordered_jso
   for (const config::Pipeline& each : config->pipelines)
     out["rules"][each.name] = config::rules_hash(each, *config);
   out["steps"] = steps(names, totals);
+  out["acked_copies"] = acked_copies(meter, *config);
   out["slips_finished"] = by_name(totals.slips_finished, names.pipelines);
   if (depths != nullptr) out["depths"] = *depths;
   out["run_events"] = {{"tracked", sources.config()->tracks_runs()},

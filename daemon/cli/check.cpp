@@ -263,6 +263,12 @@ std::string describe_work(const config::QueuePlan& plan, bool is_last) {
 std::string describe(const config::Habits& habits) {
   constexpr std::array signs{"", "JSON member ", "header ", "type "};
   std::string out;
+  for (const config::FailsTo& each : habits.fails_to) {
+    out += "; a copy to " + show_exchange(each.exchange) +
+           (each.routing_key ? " with the routing key " + quoted(*each.routing_key) : "") +
+           (each.id_member.empty() ? "" : ", known by the JSON member " + quoted(each.id_member) + ",") +
+           " fails the attempt";
+  }
   for (const std::string& exchange : habits.retry_exchanges)
     out += "; its worker retries through " + show_exchange(exchange);
   if (habits.retries_by_dead_letter) out += "; a reject is its worker's own retry";

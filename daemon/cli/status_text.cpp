@@ -50,6 +50,11 @@ std::string pipeline_rules(const Json& status) {
   const Json rules = status.value("rules", Json::object());
   for (const auto& each : rules.items())
     out += fmt::format("pipeline      {}, rules {}\n", each.key(), each.value().get<std::string>());
+  for (const Json& each : status.value("acked_copies", Json::array()))
+    out +=
+        fmt::format("copy, ack     {}.{} acknowledged after a copy; if that went to an error queue, add {}\n",
+                    each.at("pipeline").get<std::string>(), each.at("step").get<std::string>(),
+                    each.at("line").get<std::string>());
   return out;
 }
 

@@ -45,6 +45,24 @@ void Meter::ends(SessionMeter& session) {
   ++ended_.sessions_ended[static_cast<size_t>(session.door_)][static_cast<size_t>(session.end_)];
 }
 
+bool Meter::note_acked_copy(AckedCopy copy) {
+  constexpr int64_t of_step_max = 8;  // a routing key may differ for each message
+  const auto is_of_step = [&copy](const AckedCopy& each) {
+    return each.pipeline == copy.pipeline && each.step == copy.step;
+  };
+  const std::lock_guard lock(mutex_);
+  if (std::ranges::count(acked_copies_, copy) != 0 ||
+      std::ranges::count_if(acked_copies_, is_of_step) >= of_step_max)
+    return false;
+  acked_copies_.push_back(std::move(copy));
+  return true;
+}
+
+std::vector<Meter::AckedCopy> Meter::acked_copies() const {
+  const std::lock_guard lock(mutex_);
+  return acked_copies_;
+}
+
 void Meter::note_holding_queue(QueueName queue) {
   const std::lock_guard<std::mutex> lock(mutex_);
   std::erase(holding_queues_, queue);

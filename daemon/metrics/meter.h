@@ -66,6 +66,15 @@ class Meter {
   void note_holding_queue(QueueName queue);
   std::vector<QueueName> holding_queues() const;
 
+  // A step whose worker acknowledged after it had sent a copy of its input, and the `fails_to` for that.
+  struct AckedCopy {
+    std::string pipeline, step, line;
+    bool operator==(const AckedCopy&) const = default;
+  };
+  // False: it is known, or its step has too many.
+  bool note_acked_copy(AckedCopy copy);
+  std::vector<AckedCopy> acked_copies() const;
+
   // A session reached a broker, or gave up.
   void connected_to_broker(bool reached) {
     (reached ? connects_ : failed_connects_).fetch_add(1);
@@ -111,6 +120,7 @@ class Meter {
   std::deque<StoreMeter> stores_;
   std::unordered_set<SessionMeter*> live_;
   std::vector<QueueName> holding_queues_;
+  std::vector<AckedCopy> acked_copies_;
   Totals ended_;
 };
 

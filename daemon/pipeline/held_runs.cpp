@@ -88,6 +88,11 @@ bool HeldRuns::Hold::close() {
   return resend_state_.compare_exchange_strong(state, ResendState::closed) || state == ResendState::closed;
 }
 
+std::optional<Destination> HeldRuns::Hold::copied_to() const {
+  const std::lock_guard lock(runs_.mutex_);
+  return copied_to_ != nullptr ? std::optional(*copied_to_) : std::nullopt;
+}
+
 void HeldRuns::erase(uint64_t key, const Hold* hold) {
   const auto [begin, end] = holds_.equal_range(key);
   const auto own = std::find_if(begin, end, [hold](const auto& each) { return each.second == hold; });
@@ -124,11 +129,18 @@ std::unique_ptr<ArrivingResend> HeldRuns::begin_resend(std::string_view exchange
     const auto is_listed = [&plan](std::string_view name) {
       return std::ranges::count(plan.habits.retry_exchanges, name) != 0;
     };
-    const bool is_delayed = !exchange.empty() && is_listed(exchange);
-    if (!is_direct && !is_delayed) hold.was_copied_ = true;
+    // With quorum queues, Celery delays a task in a chain of exchanges of its own.
+    const bool is_delayed = (!exchange.empty() && is_listed(exchange)) ||
+                            (task_hash != 0 && exchange.starts_with("celery_delayed_"));
+    const bool has_id = task_hash != 0 || (!id.empty() && hold.message_hash_ == hash(id));
+    if (!is_direct && !is_delayed) {
+      hold.was_copied_ = true;
+      if (has_id || (header.body_bytes != 0 && header.body_bytes == source.size_bytes))
+        hold.copied_to_ =
+            std::make_unique<Destination>(Destination{std::string(exchange), std::string(routing_key)});
+    }
     // A publisher may write one run id into all its slips, so the slip alone proves no copy.
-    const bool is_copy = task_hash != 0 || (!id.empty() && hold.message_hash_ == hash(id)) ||
-                         proto::find_field(header.header_fields(), config::plan_header);
+    const bool is_copy = has_id || proto::find_field(header.header_fields(), config::plan_header);
     ResendState state = ResendState::possible;
     if (!(is_delayed || (is_direct && is_copy)) ||
         !hold.resend_state_.compare_exchange_strong(state, ResendState::arriving))

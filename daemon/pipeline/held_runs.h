@@ -38,6 +38,7 @@ class HeldRuns {
     uint16_t channel = 0;
     uint64_t generation = 0, tag = 0;
     uint64_t vhost_hash = 0;
+    uint64_t size_bytes = 0;  // of its payload
   };
 
   // A hop that has not taken its input by its tag, from its first frames on. The HeldRuns outlives it.
@@ -85,6 +86,8 @@ class HeldRuns {
     bool is_celery_task() const { return source_.task_hash != 0; }
     // A publish with its run has gone to another place than its queue.
     bool was_copied() const { return was_copied_; }
+    // Where the latest of them went that had its message id, its task or its size.
+    std::optional<Destination> copied_to() const;
 
    private:
     friend class HeldRuns;
@@ -97,6 +100,7 @@ class HeldRuns {
     Source source_;  // under the mutex, which its own session need not take to read it
     std::atomic<ResendState> resend_state_{ResendState::closed};
     std::atomic<bool> was_copied_{false};
+    std::unique_ptr<Destination> copied_to_;  // under the mutex
   };
 
   // A delivery is held there, and none with this message id.

@@ -73,6 +73,7 @@ def test_the_loader_knows_the_keys_of_the_schema_and_no_others(tmp_path):
         config = with_every_section(store)
         # Only here: error_reply would keep the test of defaults from changing `advance`.
         config["pipelines"]["NAME"]["steps"][0].update(own_retries={}, error_reply={})
+        config["pipelines"]["NAME"]["steps"][0]["fails_to"] = [{"exchange": "e", "id": {"json": "id"}}]
         for _, section in sections(config):
             section["nonsense"] = 1
         errors = check(tmp_path, config).stderr

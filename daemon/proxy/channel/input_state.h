@@ -25,7 +25,7 @@ enum class InputState : uint8_t {
   with_worker,
   // Acknowledged, or about to be overruled by a resend. A result may still come.
   awaits_hop,     // of its run, which is under way on any channel or connection
-  awaits_resend,  // which is arriving or may come (settle/resends.h)
+  awaits_resend,  // or a failure's copy, which is arriving or may come (settle/resends.h)
   awaits_reply,   // settle/replies.h
   awaits_reload,  // its plan header has the step advance by itself, and the file does not
   // Given back, or to be tried again.
@@ -40,6 +40,11 @@ enum class InputState : uint8_t {
 
 constexpr bool is_waiting(InputState state) {
   return state >= InputState::awaits_hop && state <= InputState::awaits_store;
+}
+
+// Nothing has decided the attempt yet, so a copy to the step's `fails_to` does.
+constexpr bool has_failure_copies(InputState state) {
+  return state >= InputState::with_worker && state <= InputState::awaits_resend;
 }
 
 // How a worker has settled a delivery.

@@ -79,6 +79,8 @@ void Inputs::move(TagWindow& tags, uint64_t tag, InputState to, uint64_t due_ms)
   if (to == InputState::with_worker) tags.give(tag, TagWindow::Owner::client);
   end_wait(*input);
   if (std::exchange(input->state, to) != to) input->is_overdue = false;
+  if (input->run != nullptr && input->run->watch != nullptr)
+    input->run->watch->set_open(has_failure_copies(to));
   if (!is_waiting(to)) return;
   input->due_ms = due_ms;
   deadlines_.emplace(due_ms, tag);

@@ -11,6 +11,7 @@
 #include "daemon/base/quota.h"
 #include "daemon/claims/stored_claim.h"
 #include "daemon/metrics/session_meter.h"
+#include "daemon/pipeline/failure_copies.h"
 #include "daemon/pipeline/held_runs.h"
 #include "daemon/pipeline/retry.h"
 #include "daemon/proxy/channel/borrowed_frame.h"
@@ -72,7 +73,8 @@ struct PublishJob {
   bool refusal_may_pass = false;  // the same publish may succeed later, as after any 541
   bool may_pass(uint16_t code) const { return code == proto::reply::internal_error || refusal_may_pass; }
   StoredClaim stored;
-  std::unique_ptr<HeldRuns::Hop> running;  // named_input.h; may be null
+  std::unique_ptr<HeldRuns::Hop> running;                 // named_input.h; may be null
+  std::unique_ptr<FailureCopies::Arriving> failure_copy;  // not null: it is confirmed and dropped
 
   TransferSlot slot;    // of its upload
   QuotaShare reserved;  // of what hops may collect, until `body` is whole
@@ -128,7 +130,8 @@ struct PublishAssembly {
   proto::Publish publish;
   proto::ContentHeader content;
   bool hop = false;
-  std::shared_ptr<Reply> reply;  // until its job has it
+  std::shared_ptr<Reply> reply;                           // until its job has it
+  std::unique_ptr<FailureCopies::Arriving> failure_copy;  // which it may be
   uint64_t body_bytes = 0, received_bytes = 0;
   Buffer start;  // raw body frames that came before the third body byte
   std::shared_ptr<PublishJob> job;

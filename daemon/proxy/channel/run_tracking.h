@@ -37,7 +37,8 @@ struct RunInput {
   // Its starter expects the run to go on without a hop of the worker's, and this sidecar does not.
   bool is_planned = false;
   mutable HeldRuns::Hold hold;
-  std::unique_ptr<proto::SpanFacts> spans;  // null without `traces`
+  mutable std::unique_ptr<FailureCopies::Watch> watch;  // null without `fails_to`
+  std::unique_ptr<proto::SpanFacts> spans;              // null without `traces`
 };
 
 // For the delivery that is arriving from a pipeline's queue, tracked or not. Null: it is not at that queue's

@@ -9,6 +9,7 @@
 #include "daemon/base/quota.h"
 #include "daemon/broker/broker_nodes.h"
 #include "daemon/broker/current_control.h"
+#include "daemon/pipeline/failure_copies.h"
 #include "daemon/pipeline/held_runs.h"
 #include "daemon/proxy/context/kept_body.h"
 #include "daemon/proxy/context/recent_hashes.h"
@@ -32,6 +33,7 @@ struct Shared : MessageOutlets {
   RecentHashes acknowledged_steps;  // the queues of which the log has said that an ack ended a run
   RecentHashes retrying_steps;      // likewise, that their workers may need own_retries
   HeldRuns held_runs;
+  FailureCopies failure_copies;
   StorePlaces store_places;
   BrokerNodes nodes;
   std::shared_ptr<Spool> spool;               // null: none is configured

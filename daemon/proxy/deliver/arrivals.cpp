@@ -9,6 +9,7 @@
 #include "daemon/pipeline/carried_expiration.h"
 #include "daemon/pipeline/celery.h"
 #include "daemon/pipeline/identity.h"
+#include "daemon/pipeline/payload_modes.h"
 #include "daemon/pipeline/reply.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/undo.h"
@@ -287,6 +288,8 @@ void Arrivals::on_body(Channel& channel, Bytes payload, bool is_last) {
   CopyPlace place = is_last ? copies_.finish(out.copy) : CopyPlace{};
   Input* const input = channel.inputs.find(out.tag);
   if (input == nullptr) return;  // a recover has come meanwhile
+  if (input->run != nullptr && input->run->watch != nullptr && out.payload != config::PayloadMode::none)
+    input->run->watch->add(out.received_bytes == payload.size() ? inline_payload_of(payload) : payload);
   if (out.digests_body) input->identity = static_cast<uint32_t>(identity_with(input->identity, payload));
   if (!is_last) return;
   input->copy = std::move(place);

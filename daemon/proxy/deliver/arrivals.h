@@ -24,8 +24,7 @@ namespace bellhop {
 class Arrivals {
  public:
   Arrivals(SessionState& state, SessionHost& host, Channels& channels, ClientWriter& to_client,
-           ProxyAcks& proxy_acks, Copies& copies, RetryTopology& topology, Retries& retries,
-           const Resends& resends)
+           ProxyAcks& proxy_acks, Copies& copies, RetryTopology& topology, Retries& retries, Resends& resends)
       : state_(state),
         host_(host),
         channels_(channels),
@@ -74,7 +73,7 @@ class Arrivals {
   Copies& copies_;
   RetryTopology& topology_;
   Retries& retries_;
-  const Resends& resends_;
+  Resends& resends_;
   std::optional<uint64_t> full_since_ms_;
   bool reads_on_ = false;
   std::list<Deferred> deferred_;

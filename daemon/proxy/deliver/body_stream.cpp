@@ -6,6 +6,7 @@
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/proxy/channel/read_facts.h"
+#include "daemon/proxy/channel/run_tracking.h"
 
 namespace bellhop {
 
@@ -27,7 +28,7 @@ bool BodyStream::has_room() const {
   return client_outbox_.pending() <= outbox_bytes_max;
 }
 
-void BodyStream::begin(const std::shared_ptr<Delivery>& delivery) {
+void BodyStream::begin(const std::shared_ptr<Delivery>& delivery, const Input* input) {
   const uint16_t channel = delivery->channel;
   if (state_.events.is_watched() && delivery->kind != DeliveryKind::returned)
     delivery->facts = std::make_unique<MessageFacts>(facts_of(*delivery));
@@ -55,13 +56,18 @@ void BodyStream::begin(const std::shared_ptr<Delivery>& delivery) {
     proto::put_frame(out, proto::frame_header, channel, patched);
   }
   stream_ = Stream{delivery};
+  if (input != nullptr && input->run != nullptr && input->run->watch != nullptr) {
+    stream_->watched = input->run;
+    input->run->watch->begin_body();
+  }
   if (const Buffer* whole = delivery->object->in_memory()) {
+    if (stream_->watched != nullptr) stream_->watched->watch->add(*whole);
     if (whole->size() >= widening_bytes_min) client_unread_bytes_max();
     to_client_.body(channel, {*whole, delivery->object}, state_.frame_bytes_max);
     end();
     return;
   }
-  if (state_.is_translated) delivery->object->never_map();
+  if (state_.is_translated || stream_->watched != nullptr) delivery->object->never_map();
   stream_->lent_bytes = bytes_to_lend(delivery->object->size_bytes());
   pump();
 }
@@ -84,6 +90,7 @@ uint64_t BodyStream::bytes_to_lend(uint64_t size_bytes) {
 
 void BodyStream::write(Piece piece) {
   const uint16_t channel = stream_->delivery->channel;
+  if (stream_->watched != nullptr) stream_->watched->watch->add(piece.bytes);
   const uint64_t begin = std::exchange(stream_->offset, stream_->offset + piece.bytes.size());
   const auto lent_bytes =
       static_cast<size_t>(std::clamp(stream_->lent_bytes, begin, stream_->offset) - begin);

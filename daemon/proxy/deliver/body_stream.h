@@ -11,6 +11,7 @@
 
 #include "daemon/base/executor.h"
 #include "daemon/proxy/channel/client_writer.h"
+#include "daemon/proxy/channel/inputs.h"
 #include "daemon/proxy/context/session_host.h"
 #include "daemon/proxy/context/session_state.h"
 
@@ -31,8 +32,8 @@ class BodyStream {
   // would gather in its outbox.
   bool has_room() const;
   // The delivery is ready, at the front of its queue, the writer is free, and there is room. It is handed
-  // when its last byte is written.
-  void begin(const std::shared_ptr<Delivery>& delivery);
+  // when its last byte is written. `input` may be null.
+  void begin(const std::shared_ptr<Delivery>& delivery, const Input* input);
   // Goes on, if a stream is under way and the client's socket has taken what it was handed. Once a turn.
   void pump();
   // The socket has taken all but the last frame: pump() is to be called, and no event of the socket's
@@ -61,7 +62,8 @@ class BodyStream {
     uint64_t offset = 0;
     uint64_t lent_bytes = 0;  // from the start, in whole frames: the socket may get the file's own pages
     bool reading = false;
-    bool is_at_last = false;  // only the last frame is left
+    bool is_at_last = false;                       // only the last frame is left
+    std::shared_ptr<const RunInput> watched = {};  // its watch reads the payload
   };
 
   std::optional<size_t> client_unread_bytes_max();

@@ -163,7 +163,8 @@ bool DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
       case State::ready:
         if (body_stream_.is_yielding() || !body_stream_.has_room()) return false;
         next_channel_ = size_t{channel.id} + 1;
-        body_stream_.begin(front);
+        body_stream_.begin(front,
+                           front->kind == DeliveryKind::returned ? nullptr : channel.inputs.find(front->tag));
         break;
       default:
         if (front->is(State::waiting)) fetcher_.review_hold(queue);

@@ -194,6 +194,10 @@ struct ResendDropped {
 struct LikelyOwnRetry {
   std::string_view value;  // for own_retries
 };
+// An ack has completed a step after a copy of its input went elsewhere. Once for each destination.
+struct AckedAfterCopy {
+  std::string_view line;  // for the step
+};
 // A run's result, or the notice of its failure, is dropped.
 struct CallerMissed {
   std::string_view reason;
@@ -215,6 +219,6 @@ using AnyEvent =
                  event::Failed, event::FailureHeld, event::FailureRequeued, event::ReplyUnroutable,
                  event::DamagedHeader, event::PayloadNotCopied, event::ClaimArrived, event::UnknownLastStep,
                  event::RejectNotKept, event::ResendDropped, event::LikelyOwnRetry, event::CallerMissed,
-                 event::AwaitsReload, event::EndedEarly>;
+                 event::AwaitsReload, event::EndedEarly, event::AckedAfterCopy>;
 
 }  // namespace bellhop

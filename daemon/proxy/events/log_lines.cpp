@@ -293,6 +293,14 @@ void write_log(const MessageEvent& event, const event::LikelyOwnRetry& retry) {
       event.session.who({{"queue", event.message().queue}}));
 }
 
+void write_log(const MessageEvent& event, const event::AckedAfterCopy& acked) {
+  log_warn(
+      "a worker sent a copy of its input and then acknowledged, so the run went on: if that is an error "
+      "queue, give the step `" +
+          std::string(acked.line) + "`",
+      event.session.who({{"queue", event.message().queue}, {"run", event.message().run}}));
+}
+
 void write_log(const MessageEvent& event, const event::CallerMissed& missed) {
   tell_trouble("caller missed", subject_of(missed.reason), "the reply to a pipeline's caller is dropped",
                about_publish(event).add({"reason", missed.reason}));

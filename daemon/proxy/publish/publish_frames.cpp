@@ -100,8 +100,14 @@ bool PublishFrames::on_header(Channel& channel, const proto::Frame& frame) {
   in.is_decoded = true;
   in.body_bytes = in.content.body_bytes;
   // A header that had to wait comes again.
-  if (const auto ticket = ticket_of(in.publish, state_.config()); ticket && in.reply == nullptr)
-    in.reply = replies_.begin(channel, *ticket);
+  if (const auto ticket = ticket_of(in.publish, state_.config())) {
+    if (in.reply == nullptr) in.reply = replies_.begin(channel, *ticket);
+  } else if (FailureCopies& copies = state_.shared.failure_copies;
+             copies.may_be_copy(in.publish) && in.failure_copy == nullptr && !channel.tx &&
+             state_.local == nullptr && !is_virtual_exchange(in.publish.exchange)) {
+    in.failure_copy = copies.begin(in.publish, in.content,
+                                   {state_.vhost, state_.broker_user, state_.session_id, channel.id});
+  }
   if (in.reply == nullptr && state_.shared.held_runs.may_be_resend(frame.payload))
     in.reply = replies_.begin_resend(channel);
   in.hop = in.publish.exchange == next_exchange || in.reply != nullptr;
@@ -151,6 +157,7 @@ bool PublishFrames::on_body(Channel& channel, const proto::Frame& frame) {
     if (start.size() < 3) {
       put(in.start, frame.raw);
       in.received_bytes += frame.payload.size();
+      if (in.failure_copy != nullptr) in.failure_copy->add(frame.payload);
       return true;
     }
     if (!in.is_decoded) {
@@ -161,6 +168,7 @@ bool PublishFrames::on_body(Channel& channel, const proto::Frame& frame) {
     if (!begin(channel, proto::framing_of(start))) return false;
   }
   in.received_bytes += frame.payload.size();
+  if (in.failure_copy != nullptr) in.failure_copy->add(frame.payload);
   if (in.stage == Stage::relaying) {
     if (channel.publishes.empty()) {
       to_broker_.relay(frame.raw);
@@ -193,7 +201,8 @@ bool PublishFrames::begin(Channel& channel, proto::Framing framing) {
   std::erase(borrowing_, channel.id);
   if (offloaded || in.hop) {
     begin_job(channel, *plan, offloaded);
-  } else {
+  } else if (in.failure_copy == nullptr || !jobs_.begin(channel, *plan, nullptr)) {
+    // A failure's copy that is too large to be collected goes to the broker, and still fails its attempt.
     const bool must_stay_raw = is_direct_reply(in.publish) || has_amqp10_body(in.content);
     begin_relay(channel, *plan, needs_inline_prefix(plan->claim_check, framing, must_stay_raw));
   }
@@ -250,7 +259,11 @@ void PublishFrames::finish(Channel& channel) {
     to_broker_.append(channel.after_publish);
     channel.after_publish.clear();
   }
-  if (stage == PublishAssembly::Stage::job) jobs_.finish(std::exchange(in.job, nullptr));
+  auto copy = std::move(in.failure_copy);
+  const bool is_copy = copy != nullptr && copy->end_body();
+  if (stage != PublishAssembly::Stage::job) return;
+  const auto job = std::exchange(in.job, nullptr);
+  is_copy ? UploadJobs::drop(*job, std::move(copy)) : jobs_.finish(job);
 }
 
 void PublishFrames::detach_borrowed() {
@@ -273,6 +286,7 @@ void PublishFrames::drop_incomplete(Channel& channel) {
     in.job.reset();
   }
   in.reply.reset();
+  in.failure_copy.reset();
   in.stage = PublishAssembly::Stage::idle;
   std::erase(borrowing_, channel.id);
 }
@@ -283,6 +297,7 @@ void PublishFrames::abandon(Channel& channel) {
   channel.publishes.clear();
   channel.in.job.reset();
   channel.in.reply.reset();
+  channel.in.failure_copy.reset();
   if (!half_sent) channel.in.stage = PublishAssembly::Stage::idle;
   channel.after_publish.clear();
   std::erase(borrowing_, channel.id);

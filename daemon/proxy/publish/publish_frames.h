@@ -1,6 +1,6 @@
 // PublishFrames: the frames of a publish as they come from the client. Decides, once the first three body
 // bytes are known, what becomes of it: relayed as its frames come (stamped, escaped), stored while it
-// arrives, or collected for a hop.
+// arrives, or collected for a hop or as a possible copy of a failure.
 //
 //   idle ─publish─► header ─content header─► start ─3 bytes─► relaying ─┐
 //                      │ (body < 3 bytes) ───────────────────► job ──────┤ last byte

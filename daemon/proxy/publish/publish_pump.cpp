@@ -76,6 +76,7 @@ bool PublishPump::pump(Channel& channel) {
 
 void PublishPump::release_job(Channel& channel, PublishJob& job) {
   job.end_transfer();
+  if (job.failure_copy != nullptr) return resends_.release_failure_copy(channel, job);
   if (job.reply != nullptr) return replies_.release(channel, job);
   if (job.refused_code != 0) {
     refusals_.refuse(channel, job, job.refused_code, job.refused_text, job.refusal_closes);
@@ -94,11 +95,11 @@ void PublishPump::release_job(Channel& channel, PublishJob& job) {
   const proto::Publish publish = proto::decode_publish(job.method()).value();
   const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
   PublishRecord record;
-  // A body is in memory only if it was collected as a resend, and is none.
+  // A body is in memory only if it was collected as a resend or a failure's copy, and is none.
   const StoredClaim* const stored = job.stored.claim() ? &job.stored : nullptr;
   const bool needs_prefix =
-      stored == nullptr &&
-      needs_inline_prefix(job.plan->claim_check, proto::framing_of(job.body), has_amqp10_body(header));
+      stored == nullptr && needs_inline_prefix(job.plan->claim_check, proto::framing_of(job.body),
+                                               is_direct_reply(publish) || has_amqp10_body(header));
   Buffer frames;
   const Stamped stamped = writer_.write(
       channel,

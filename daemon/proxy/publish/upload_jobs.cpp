@@ -138,6 +138,15 @@ void UploadJobs::finish(const std::shared_ptr<PublishJob>& job) {
   });
 }
 
+void UploadJobs::drop(PublishJob& job, std::unique_ptr<FailureCopies::Arriving> copy) {
+  if (job.reply != nullptr) job.reply->resend->resend->is_new_message = true;
+  job.reply.reset();
+  job.end_transfer();
+  Buffer().swap(job.body);
+  job.failure_copy = std::move(copy);
+  job.is_done = true;
+}
+
 void UploadJobs::uploaded(PublishJob& job, Result<Claim> result) {
   if (result) {
     result.value().upload_began_ms = job.upload_began_ms;

@@ -41,6 +41,8 @@ class UploadJobs {
   // The arriving publish is for bellhop.retry or bellhop.fail: its header takes its turn, its body is
   // dropped.
   static void push_verdict(Channel& channel);
+  // In place of finish(), for the copy of a failure. It is no resend then, and nothing is stored.
+  static void drop(PublishJob& job, std::unique_ptr<FailureCopies::Arriving> copy);
 
  private:
   static std::shared_ptr<PublishJob> job_of(const PublishAssembly& in);

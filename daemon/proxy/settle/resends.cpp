@@ -6,6 +6,7 @@
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
 #include "daemon/proxy/settle/hop_inputs.h"
+#include "proto/json_members.h"
 
 namespace bellhop {
 
@@ -18,9 +19,16 @@ constexpr uint64_t overtaken_ms = 25, announced_ms = 4000;
 uint64_t resend_wait_ms(const SessionState& state, const Input& input) {
   if (input.word == Word::requeue || input.word == Word::hand_back) return 0;
   if (std::ranges::all_of(input.plan->habits.retry_exchanges, &std::string::empty))
-    return state.may_be_celery && input.run->hold.is_celery_task() ? overtaken_ms : 0;
+    return input.run->watch != nullptr || (state.may_be_celery && input.run->hold.is_celery_task())
+               ? overtaken_ms
+               : 0;
   return input.word == Word::reject && (input.is_redelivered || input.has_waited) ? announced_ms
                                                                                   : overtaken_ms;
+}
+
+// False: a resend or a failure's copy may be arriving.
+bool close_run(const RunInput& run) {
+  return (run.watch == nullptr || run.watch->close()) && run.hold.close();
 }
 
 }  // namespace
@@ -99,30 +107,85 @@ void Resends::release(Channel& channel, PublishJob& job) {
   };
 }
 
+void Resends::release_failure_copy(Channel& channel, PublishJob& job) {
+  job.failure_copy.reset();
+  state_.meter.settle(job.mark, channel.confirm ? PublishOutcome::confirmed : PublishOutcome::unconfirmed);
+  // Its input is unacknowledged until the broker has the retry or the dead letter, so nothing can be lost.
+  if (channel.confirm) tracker_.settle_local(channel, tracker_.take_local_tag(channel), false);
+}
+
+void Resends::watch(const Channel& channel, const Input& input, Bytes header_payload) {
+  const auto on_wake = [this, place = ChannelTag{channel.id, channel.generation, input.tag}] {
+    const auto [alive, found] = channels_.find_input(place);
+    if (found != nullptr && !take_failure(*alive, *found, false)) wake(*alive, *found);
+  };
+  input.run->watch = std::make_unique<FailureCopies::Watch>(
+      state_.shared.failure_copies, input.plan,
+      FailureCopies::Sender{state_.vhost, state_.broker_user, state_.session_id, channel.id},
+      proto::decode_content_header(header_payload).value(),
+      [own = executor_, on_wake] { own->post(on_wake); });
+}
+
+// True: a copy has failed the attempt.
+bool Resends::take_failure(Channel& channel, const Input& input, bool is_settled) {
+  if (input.run->watch == nullptr || !input.copy || !has_failure_copies(input.state)) return false;
+  std::string reason = input.run->watch->take_failure(is_settled);
+  if (reason.empty()) return false;
+  if (!is_settled && input.state == InputState::with_worker) channel.replied.add(input.tag);
+  input.run->hold.close();
+  retries_.take(channel, input, {.reason = std::move(reason)});
+  host_.wake_within(0);
+  return true;
+}
+
+// What was arriving has ended. A failure's copy may still come within the first wait.
+void Resends::wake(Channel& channel, const Input& input) {
+  if (input.state != InputState::awaits_resend || (input.run->watch != nullptr && !input.is_overdue)) return;
+  channel.inputs.find(input.tag)->is_overdue = false;
+  channel.move(input, input.state, host_.now_ms());
+}
+
+void Resends::advise_fails_to(const Input& input) const {
+  if (input.run == nullptr || !input.run->hold.was_copied() || !input.plan->habits.fails_to.empty()) return;
+  const std::optional<Destination> to = input.run->hold.copied_to();
+  if (!to) return;
+  const std::string line =
+      "fails_to: [{ exchange: " + proto::json_quoted(to->exchange) +
+      (to->routing_key.empty() ? "" : ", routing_key: " + proto::json_quoted(to->routing_key)) + " }]";
+  if (state_.shared.meter->note_acked_copy({input.plan->pipeline, input.plan->step, line}))
+    state_.events.report(event::AckedAfterCopy{line}, input);
+}
+
 void Resends::expect(const Channel& channel, const Input& input, const Attempt& attempt,
-                     Bytes header_payload) const {
+                     Bytes header_payload) {
   const config::QueuePlan& plan = *input.plan;
   // An HTTP client retries through its lease.
-  if (input.run == nullptr || !plan.takes_resends() || state_.local != nullptr) return;
+  if (input.run == nullptr || state_.local != nullptr) return;
+  if (!plan.habits.fails_to.empty()) watch(channel, input, header_payload);
+  if (!plan.takes_resends()) return;
   const std::string& key = plan.habits.routing_key ? *plan.habits.routing_key : attempt.routing_key;
   const uint64_t task_hash =
       may_be_celery_task(header_payload) ? celery_task_of(table_of(header_payload)).hash : 0;
   input.run->hold.expect_resend({input.plan, inbox_, destination_hash(attempt.exchange, key), task_hash,
                                  channel.id, channel.generation, input.tag,
-                                 std::hash<std::string_view>{}(state_.vhost)});
+                                 std::hash<std::string_view>{}(state_.vhost), input.run->size_bytes});
 }
 
 bool Resends::defers(Channel& channel, const Input& input) {
-  if (input.run->hold.resend_state() == HeldRuns::ResendState::closed) return false;
+  if (take_failure(channel, input, true)) return true;
+  if (input.run->hold.resend_state() == HeldRuns::ResendState::closed &&
+      (input.run->watch == nullptr || input.run->watch->is_closing()))
+    return false;
   const uint64_t wait_ms = resend_wait_ms(state_, input);
-  if (wait_ms == 0 && input.run->hold.close()) return false;
+  if (wait_ms == 0 && close_run(*input.run)) return false;
   if (input.plan->advance != config::Advance::reply) channel.inputs.end_work(input.tag, state_.events);
   channel.move(input, InputState::awaits_resend, host_.now_ms() + wait_ms);
   return true;
 }
 
 bool Resends::end_wait(Channel& channel, Input& input) {
-  if (input.run->hold.close()) return true;
+  if (take_failure(channel, input, true)) return false;
+  if (close_run(*input.run)) return true;
   if (input.is_overdue) {
     retries_.take_refused_resend(channel, input, "it was not whole within consume.hold_max");
     return false;
@@ -140,8 +203,7 @@ void Resends::take(const std::shared_ptr<Resend>& resend) {
   if (resend->is_new_message || input == nullptr || !input->copy ||
       (!is_awaited && channel->tags.owner(input->tag) != TagWindow::Owner::client)) {
     if (input != nullptr) input->run->hold.reopen();
-    if (is_awaited && input->state == InputState::awaits_resend)
-      channel->move(*input, input->state, host_.now_ms());
+    if (input != nullptr) wake(*channel, *input);
     if (resend->is_new_message) return;
     return state_.events.report(event::ResendDropped{"its input has failed or was requeued meanwhile"},
                                 read_facts(resend->channel, resend->header));

@@ -4,6 +4,8 @@
 //   its session:   begin ─► compare ─► release ──┐                ┌─► confirm or nack
 //   the input's:   expect ─► (settlement waits) ─┴─► retries.h ───┘
 //
+// The copy of a failure (pipeline/failure_copies.h) shares that wait, but nothing of it is sent.
+//
 // One thread (the session's). A Resend belongs to one thread at a time.
 #pragma once
 
@@ -24,18 +26,26 @@ class Resends {
   bool is_comparing(const std::shared_ptr<PublishJob>& job);
   // A resend's turn in its channel's order. Takes what it needs out of the job.
   void release(Channel& channel, PublishJob& job);
+  // The same for the copy of a failure.
+  void release_failure_copy(Channel& channel, PublishJob& job);
 
   // The input has arrived, and its worker sees this address.
-  void expect(const Channel& channel, const Input& input, const Attempt& attempt, Bytes header_payload) const;
-  // True: a resend is arriving or may come, so the worker's word waits.
+  void expect(const Channel& channel, const Input& input, const Attempt& attempt, Bytes header_payload);
+  // True: a resend or a failure's copy is arriving or may come, so the worker's word waits. Or such a copy
+  // has failed the attempt.
   bool defers(Channel& channel, const Input& input);
   // The deadline of that wait. True: none has come, so the word counts.
   bool end_wait(Channel& channel, Input& input);
+  // For an ack that completes the step. Names the key, if a copy of the input went elsewhere before.
+  void advise_fails_to(const Input& input) const;
   bool is_idle() const { return unanswered_.empty(); }
 
  private:
   void compare(const std::shared_ptr<Resend>& question);
   void take(const std::shared_ptr<Resend>& resend);
+  void watch(const Channel& channel, const Input& input, Bytes header_payload);
+  bool take_failure(Channel& channel, const Input& input, bool is_settled);
+  void wake(Channel& channel, const Input& input);
 
   const SessionState& state_;
   SessionHost& host_;

@@ -141,6 +141,7 @@ bool Settler::await_hop(Channel& channel, const Input& input, InputState state, 
 bool Settler::take_acked(Channel& channel, const Input& input) {
   if (input.plan->advance == config::Advance::publish || !input.copy) return false;
   if (input.plan->advance == config::Advance::ack) {
+    resends_.advise_fails_to(input);
     retries_.take_hop(channel, input, nullptr);
     return true;
   }

@@ -2,7 +2,7 @@
 // acknowledgement"; channel/input_state.h draws the states). A word is judged in these steps, and again from
 // the first whenever a wait ends:
 //
-// 1. An ack waits for a hop of its run that is under way, and any word for a resend that may come.
+// 1. An ack waits for a hop of its run that is under way, and any word for a resend or a failure's copy.
 // 2. A rule of the queue takes the input: for a hop, a reply, a retry, an undo or a dead letter.
 // 3. Otherwise the word goes to the broker, if it is clear where that leaves the run.
 // 4. Otherwise the run is kept.

@@ -18,7 +18,7 @@ constexpr std::array event_names{"Published",        "PublishRefused",  "Unrouta
                                  "FailureHeld",      "FailureRequeued", "ReplyUnroutable", "DamagedHeader",
                                  "PayloadNotCopied", "ClaimArrived",    "UnknownLastStep", "RejectNotKept",
                                  "ResendDropped",    "LikelyOwnRetry",  "CallerMissed",    "AwaitsReload",
-                                 "EndedEarly"};
+                                 "EndedEarly",       "AckedAfterCopy"};
 static_assert(event_names.size() == std::variant_size_v<AnyEvent>);
 
 // A listener of the test's own.
