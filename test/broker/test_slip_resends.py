@@ -172,3 +172,17 @@ def test_only_a_library_of_celery_has_its_ack_wait_for_a_resend(fleet, site, pro
                            b"".join(worker.publish_frames("", line.queue("a"), b"again", headers=TASK)))
     worker.ack(worker.deliver().delivery_tag)
     assert line.raw("b").body == goes_on
+
+
+def test_a_celery_task_keeps_the_run_through_celerys_delay_exchanges(fleet, site):
+    line, delay, key = fleet({}, {}), site.queue(word="delay"), "0.0.1.billing"
+    site.direct.call("exchange.declare", exchange="celery_delayed_27", type="topic")
+    site.direct.call("queue.bind", queue=delay, exchange="celery_delayed_27", routing_key=key)
+    line.start(b"order", headers=TASK)
+    worker = line.worker()
+    got = worker.deliver()
+    assert publish(line.channel, "celery_delayed_27", key, b"again", headers=TASK) == "ack"
+    worker.ack(got.delivery_tag)
+    worker.close()
+    assert site.direct.get_wait(delay).headers[slips.RUN] == got.headers[slips.RUN]
+    assert [site.count(line.queue(stop)) for stop in "ab"] == [0, 0]
