@@ -125,6 +125,8 @@ pipelines:
       - name: dispatch
         advance: reply
         timeout: 5m
+        on_timeout: close_connection
+        text_headers: false
         on_crash: retry
         retired: false              # default; true leaves it out of new slips
         fails_to:                   # optional; a copy of the input that its worker sends there fails the attempt
@@ -136,6 +138,8 @@ pipelines:
     payload: change                 # default, but read with advance: ack; likewise
     on_crash: retry                 # default; likewise
     timeout: off                    # default; likewise
+    on_timeout: close_channel       # default; likewise
+    text_headers: false             # default; likewise
     advance: publish                # default: a step is done when its worker publishes to bellhop.next;
                                     # ack: when it acknowledges; reply: when it publishes to the reply_to
     undo: false                     # default; true: if a later step fails for good, step s is undone by the
@@ -145,7 +149,9 @@ pipelines:
     dead_letter: true               # default; false: step queues without x-dead-letter arguments, as the AceMQ
                                     # Pipelines of Java, Go, Ruby and .NET declare them
     envelope: none                  # default; acemq: each hop gets a new x-acemq-id
-    result: discard                 # default; reply: the last step's result goes to the start's reply_to
+    result: reply                   # default: discard; the last step's result goes to the start's reply_to
+    reply_address: queue            # default; exchange_and_key: a reply_to may also be exchange/key
+    failure_reply: { json: err }    # optional; the form of a final failure. Or { header: NAME }, or { type: NAME }
     track: true                     # default: false; what happens to each run is written to the stream
                                     # bellhop.runs, with the broker's credentials from this file
 
@@ -190,6 +196,8 @@ queues:
                                     # and then goes to the queue <queue>.dlq
     on_crash: retry                 # default; requeue: a message that ends its worker never counts as failed
     timeout: 5m                     # default: off; a consumer's oldest delivery fails after this time
+    on_timeout: close_channel       # default; close_connection: for libraries that recover only connections
+    text_headers: false             # default; true: consumers get every header as text
   - match: audit
     payload: none                   # default: change; read: a hop sends the input's payload on; none: so does
                                     # it, and the worker gets an empty body

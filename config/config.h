@@ -203,6 +203,9 @@ enum class Advance : uint8_t { publish, ack, reply };
 // What becomes of a delivery that ends its worker twice: a counted attempt, or the broker's plain requeue.
 enum class OnCrash : uint8_t { retry, requeue };
 
+// What bellhop closes when a delivery times out.
+enum class OnTimeout : uint8_t { close_channel, close_connection };
+
 // The type of the dead-letter, parked and failed queues that bellhop declares.
 enum class KeptQueues : uint8_t { classic, quorum };
 
@@ -240,8 +243,11 @@ struct QueueOptions {
   std::optional<uint32_t> timeout_ms = {};  // 0: turned off
   std::optional<Advance> advance = {};      // never of an entry of `queues`
   Habits habits = {};                       // only of a step
+  std::optional<OnTimeout> on_timeout = {};
+  std::optional<bool> text_headers = {};
   bool has_any() const {
-    return retry_ms || payload || on_crash || timeout_ms || advance || habits != Habits{};
+    return retry_ms || payload || on_crash || timeout_ms || advance || habits != Habits{} || on_timeout ||
+           text_headers;
   }
   bool operator==(const QueueOptions&) const = default;
 };
@@ -270,6 +276,8 @@ struct Pipeline {
   std::map<std::string, std::string, std::less<>> existing_queues = {};  // the key `queue`, by step
   bool envelope = false;                                                 // each hop gets a new x-acemq-id
   bool answers = false;                                                  // result: reply
+  ErrorReply failure_reply = {};     // the form of the notice of a final failure
+  bool replies_by_exchange = false;  // reply_address: exchange_and_key
 
   // The step's `queue`, else P.step, whether or not the pipeline has that step.
   std::string queue_of(std::string_view step) const {

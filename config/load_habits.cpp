@@ -73,7 +73,9 @@ void read_own_retries(const Value& value, Habits& out) {
     value.error_with_value("is not a known habit, allowed: " + allowed);
 }
 
-void read_error_reply(const Value& value, Advance advance, ErrorReply& out) {
+}  // namespace
+
+void read_reply_form(const Value& value, ErrorReply& out) {
   using Kind = ErrorReply::Kind;
   Section section(value);
   if (!section.ok()) return;
@@ -88,11 +90,7 @@ void read_error_reply(const Value& value, Advance advance, ErrorReply& out) {
   section.finish();
   if (count != 1)
     value.error("has " + std::to_string(count) + " of json, header and type, allowed: exactly one");
-  if (advance != Advance::reply)
-    value.error("has no reply to look at, allowed: on a step with advance: reply");
 }
-
-}  // namespace
 
 Habits read_habits(Section& step, Advance advance) {
   Habits habits;
@@ -102,7 +100,11 @@ Habits read_habits(Section& step, Advance advance) {
     habits.routing_key = value->text();
     if (!habits.routing_key.value_or("").empty()) check_name(*value, *habits.routing_key);
   }
-  if (const auto value = step.find("error_reply")) read_error_reply(*value, advance, habits.error_reply);
+  if (const auto value = step.find("error_reply")) {
+    read_reply_form(*value, habits.error_reply);
+    if (value->is_mapping() && advance != Advance::reply)
+      value->error("has no reply to look at, allowed: on a step with advance: reply");
+  }
   return habits;
 }
 

@@ -7,5 +7,7 @@
 namespace bellhop::config {
 
 Habits read_habits(Section& step, Advance advance);
+// A step's error_reply, or a pipeline's failure_reply.
+void read_reply_form(const Value& value, ErrorReply& out);
 
 }  // namespace bellhop::config

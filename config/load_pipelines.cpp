@@ -210,6 +210,17 @@ void read_track(Section& section, const Config& config, Pipeline& pipeline) {
       "broker.username and broker.password, user:password in broker.url, or broker.tls.cert");
 }
 
+void read_result(Section& section, Pipeline& pipeline) {
+  section.read_choice<bool>("result", pipeline.answers, {{"discard", false}, {"reply", true}});
+  section.read_choice<bool>("reply_address", pipeline.replies_by_exchange,
+                            {{"queue", false}, {"exchange_and_key", true}});
+  if (const auto form = section.find("failure_reply")) read_reply_form(*form, pipeline.failure_reply);
+  if (pipeline.answers) return;
+  constexpr const char* idle = "has no effect without result: reply";
+  if (pipeline.replies_by_exchange) section.find("reply_address")->warning(idle);
+  if (pipeline.failure_reply.kind != ErrorReply::Kind::none) section.find("failure_reply")->warning(idle);
+}
+
 }  // namespace
 
 void load_runs(Section& root, Config& config) {
@@ -242,7 +253,7 @@ void load_pipelines(Section& root, Config& config) {
       StepKeys defaults;
       read_step_keys(section, config, defaults);
       section.read_choice<bool>("envelope", pipeline.envelope, {{"none", false}, {"acemq", true}});
-      section.read_choice<bool>("result", pipeline.answers, {{"discard", false}, {"reply", true}});
+      read_result(section, pipeline);
       if (steps)
         read_steps(*steps, defaults, config, seen, pipeline);
       else

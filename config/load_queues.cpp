@@ -125,6 +125,10 @@ void read_queue_options(Section& section, const Config& config, QueueOptions& ou
   section.read_choice<std::optional<OnCrash>>("on_crash", out.on_crash,
                                               {{"retry", OnCrash::retry}, {"requeue", OnCrash::requeue}});
   if (const auto timeout = section.find("timeout")) out.timeout_ms = read_timeout(*timeout);
+  section.read_choice<std::optional<OnTimeout>>(
+      "on_timeout", out.on_timeout,
+      {{"close_channel", OnTimeout::close_channel}, {"close_connection", OnTimeout::close_connection}});
+  if (const auto as_text = section.find("text_headers")) out.text_headers = as_text->boolean();
 }
 
 const char* payloads_allowed(Advance advance) {

@@ -12,7 +12,7 @@ namespace bellhop::config {
 namespace {
 
 constexpr size_t plan_bytes_max = 16384;
-constexpr std::string_view reply_entry = ",=reply";
+constexpr std::string_view reply_entry = ",=reply", exchange_entries = ",=exchange_and_key,=reply";
 
 // Whether the entries after the first put the step on that queue. An undo step advances as its step does.
 bool is_planned(std::span<const std::string> entries, const std::string& pipeline, std::string_view step,
@@ -42,14 +42,20 @@ void put_plan_header(Buffer& fields, const Pipeline& pipeline) {
     if (pipeline.existing_queues.contains(step))
       text += "=" + proto::percent_encoded(pipeline.queue_of(step));
   }
-  if (text.size() + reply_entry.size() > plan_bytes_max) text.resize(name_bytes);
-  if (pipeline.answers) text += reply_entry;
+  const std::string_view ending = pipeline.replies_by_exchange ? exchange_entries : reply_entry;
+  if (text.size() + ending.size() > plan_bytes_max) text.resize(name_bytes);
+  if (pipeline.answers) text += ending;
   if (text.size() != name_bytes) proto::put_field(fields, plan_header, text);
 }
 
 bool plans_reply(Bytes header_fields) {
   const auto field = proto::find_field(header_fields, plan_header);
   return field && proto::field_string(*field).value_or("").ends_with(reply_entry);
+}
+
+bool plans_reply_by_exchange(Bytes header_fields) {
+  const auto field = proto::find_field(header_fields, plan_header);
+  return field && proto::field_string(*field).value_or("").ends_with(exchange_entries);
 }
 
 std::string planned_pipeline(Bytes header_fields) {

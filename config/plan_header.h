@@ -3,6 +3,7 @@
 //
 //     invoices,check,scan=legacy.scans       the pipeline, then steps; all percent-encoded
 //     invoices,check,=reply                  it was started under `result: reply`
+//     invoices,=exchange_and_key,=reply      and under `reply_address: exchange_and_key`
 #pragma once
 
 #include <optional>
@@ -22,6 +23,8 @@ inline constexpr std::string_view plan_header = "x-bellhop-plan";
 void put_plan_header(Buffer& fields, const Pipeline& pipeline);
 // Whether the run was started under `result: reply`.
 bool plans_reply(Bytes header_fields);
+// Whether it was also started under `reply_address: exchange_and_key`.
+bool plans_reply_by_exchange(Bytes header_fields);
 // Whether the header's text gives that step `advance: ack` or `reply`, on whichever queue.
 bool plans_step(std::string_view text, std::string_view pipeline, std::string_view step);
 

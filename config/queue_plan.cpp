@@ -24,6 +24,8 @@ QueueOptions with_defaults(QueueOptions options, const QueueOptions& defaults) {
   if (!options.payload) options.payload = defaults.payload;
   if (!options.on_crash) options.on_crash = defaults.on_crash;
   if (!options.timeout_ms) options.timeout_ms = defaults.timeout_ms;
+  if (!options.on_timeout) options.on_timeout = defaults.on_timeout;
+  if (!options.text_headers) options.text_headers = defaults.text_headers;
   return options;
 }
 
@@ -43,6 +45,8 @@ QueuePlan plan_with(std::string_view queue, const QueueOptions& options) {
   plan.has_rule = options.has_any();
   plan.on_crash = options.on_crash.value_or(OnCrash::retry);
   plan.timeout_ms = options.timeout_ms.value_or(0);
+  plan.on_timeout = options.on_timeout.value_or(OnTimeout::close_channel);
+  plan.text_headers = options.text_headers.value_or(false);
   plan.advance = options.advance.value_or(Advance::publish);
   plan.payload =
       options.payload.value_or(plan.advance == Advance::ack ? PayloadMode::read : PayloadMode::change);
@@ -78,6 +82,8 @@ QueuePlan plan_of_step(const Pipeline& pipeline, std::string_view step, const st
   plan.pipeline = pipeline.name;
   plan.step = step;
   plan.has_rule = plan.has_rule || !pipeline.step_options.empty() || pipeline.answers;
+  plan.failure_reply = pipeline.failure_reply;
+  plan.replies_by_exchange = pipeline.replies_by_exchange;
   plan.answers = pipeline.answers && !is_undo;
   plan.is_undo_step = is_undo;
   if (!is_undo) plan.habits = own.habits;

@@ -37,7 +37,11 @@ struct QueuePlan {
   // Of one delivery at a last step that this file lacks: UnknownStep::name. A reject then parks it.
   std::string unknown_step = {};
   Habits habits = {};
-  bool answers = false;  // it is a step, but no undo step, of a pipeline with `result: reply`
+  bool answers = false;              // it is a step, but no undo step, of a pipeline with `result: reply`
+  ErrorReply failure_reply = {};     // its pipeline's
+  bool replies_by_exchange = false;  // likewise
+  OnTimeout on_timeout = OnTimeout::close_channel;
+  bool text_headers = false;
 
   // bellhop keeps a copy of each unsettled delivery.
   bool keeps_copies() const { return has_rule || !step.empty() || !unknown_step.empty(); }
@@ -45,6 +49,8 @@ struct QueuePlan {
   bool takes_verdicts() const { return has_rule || is_tracked; }
   // A publish of the input to its queue is the worker's own retry.
   bool takes_resends() const { return advance != Advance::publish || !habits.retry_exchanges.empty(); }
+  // Some frameworks answer any reply_to, and the caller would take that for the run's result.
+  bool hides_reply_to() const { return answers && advance == Advance::ack; }
   bool counts_crashes() const { return !retry_ms.empty() && on_crash == OnCrash::retry; }
   // How long a message waits after its attempt of this number, counted from 1. Nothing: that was the last.
   std::optional<uint32_t> delay_after(int64_t attempt) const {

@@ -15,10 +15,18 @@ std::string rules_hash(const Pipeline& pipeline, const Config& config) {
     (add(std::to_string(static_cast<uint64_t>(numbers))), ...);
   };
   add_numbers(pipeline.dead_letter, pipeline.track, pipeline.envelope, pipeline.answers);
+  // Keys that an earlier release lacks count only where they are set, so that its hashes stay comparable.
+  if (const auto& [kind, name] = pipeline.failure_reply; kind != ErrorReply::Kind::none) {
+    add("failure_reply " + name);
+    add_numbers(kind);
+  }
+  if (pipeline.replies_by_exchange) add("reply_address");
   for (const auto* steps : {&pipeline.steps, &pipeline.undo_steps}) {
     for (const std::string& step : *steps) {
       const QueuePlan plan = plan_of_step(pipeline, step, config.queues);
       const auto& [fails_to, exchanges, by_dead_letter, routing_key, error_reply] = plan.habits;
+      if (plan.on_timeout != OnTimeout::close_channel) add("on_timeout");
+      if (plan.text_headers) add("text_headers");
       for (const std::string& text : {step, plan.queue, routing_key.value_or(step), error_reply.name})
         add(text);
       add_numbers(pipeline.is_retired(step), plan.advance, plan.payload, plan.on_crash, plan.timeout_ms,

@@ -221,12 +221,14 @@ std::string describe_retry(const std::vector<uint32_t>& delays_ms, const std::st
 
 // Only with delays does a lost worker cost an attempt.
 std::string describe_worker_rules(const std::vector<uint32_t>& delays_ms, config::OnCrash on_crash,
-                                  uint32_t timeout_ms) {
+                                  uint32_t timeout_ms, config::OnTimeout on_timeout, bool text_headers) {
   std::string out;
   if (!delays_ms.empty())
     out = on_crash == config::OnCrash::retry ? "; two crashes on one message count as a failed attempt"
                                              : "; a message that ends its worker is only requeued";
   if (timeout_ms != 0) out += "; a delivery times out after " + show_time(timeout_ms);
+  if (on_timeout == config::OnTimeout::close_connection) out += "; a timeout closes its connection";
+  if (text_headers) out += "; headers are delivered as text";
   return out;
 }
 
@@ -260,8 +262,12 @@ std::string describe_work(const config::QueuePlan& plan, bool is_last) {
                    : " is the next step's payload");
 }
 
+std::string describe(const config::ErrorReply& form) {
+  constexpr std::array signs{"", "the JSON member ", "the header ", "the type "};
+  return signs.at(static_cast<size_t>(form.kind)) + quoted(form.name);
+}
+
 std::string describe(const config::Habits& habits) {
-  constexpr std::array signs{"", "JSON member ", "header ", "type "};
   std::string out;
   for (const config::FailsTo& each : habits.fails_to) {
     out += "; a copy to " + show_exchange(each.exchange) +
@@ -273,9 +279,8 @@ std::string describe(const config::Habits& habits) {
     out += "; its worker retries through " + show_exchange(exchange);
   if (habits.retries_by_dead_letter) out += "; a reject is its worker's own retry";
   if (habits.routing_key) out += "; its worker sees the routing key " + quoted(*habits.routing_key);
-  if (const auto& [kind, name] = habits.error_reply; kind != config::ErrorReply::Kind::none)
-    out += std::string("; a reply with the ") + signs.at(static_cast<size_t>(kind)) + quoted(name) +
-           " is an error";
+  if (habits.error_reply.kind != config::ErrorReply::Kind::none)
+    out += "; a reply with " + describe(habits.error_reply) + " is an error";
   return out;
 }
 
@@ -297,7 +302,8 @@ void print_steps(const config::Pipeline& pipeline, const config::Config& config,
       report.line("  " + step + ": " + describe_work(plan, is_last) + "; " +
                   describe_retry(plan.retry_ms, in_the_end) +
                   (plan.no_retry_reason.empty() ? "" : ", because " + plan.no_retry_reason) +
-                  describe_worker_rules(plan.retry_ms, plan.on_crash, plan.timeout_ms) +
+                  describe_worker_rules(plan.retry_ms, plan.on_crash, plan.timeout_ms, plan.on_timeout,
+                                        plan.text_headers) +
                   describe(plan.habits));
       follows_undo = follows_undo || pipeline.undo_step_of(step) != nullptr;
     }
@@ -306,6 +312,10 @@ void print_steps(const config::Pipeline& pipeline, const config::Config& config,
     report.line(
         "  the last result, or a final failure, goes to the start's reply_to; that needs write permission on "
         "amq.default");
+  if (pipeline.answers && pipeline.replies_by_exchange)
+    report.line("  a reply_to may be exchange/key; that needs write permission on the exchange");
+  if (pipeline.answers && pipeline.failure_reply.kind != config::ErrorReply::Kind::none)
+    report.line("  a final failure is a reply with " + describe(pipeline.failure_reply));
   if (pipeline.envelope) report.line("  each hop gets a new x-acemq-id");
   if (hops_for_workers && !config.broker.can_log_in())
     report.line(
@@ -326,7 +336,9 @@ void print_queues(const config::Config& config, Report& report) {
     report.line(quoted(match) + ": " + describe(options.payload.value_or(config::PayloadMode::change)) +
                 "; " + describe_retry(delays_ms, "goes to the queue's .dlq") +
                 describe_worker_rules(delays_ms, options.on_crash.value_or(config::OnCrash::retry),
-                                      options.timeout_ms.value_or(0)));
+                                      options.timeout_ms.value_or(0),
+                                      options.on_timeout.value_or(config::OnTimeout::close_channel),
+                                      options.text_headers.value_or(false)));
   }
   report.line(std::string("missing dead-letter, parked and failed queues are declared as ") +
               (config.kept_queues == config::KeptQueues::quorum ? "quorum" : "classic") + " queues");

@@ -74,6 +74,7 @@ def test_the_loader_knows_the_keys_of_the_schema_and_no_others(tmp_path):
         # Only here: error_reply would keep the test of defaults from changing `advance`.
         config["pipelines"]["NAME"]["steps"][0].update(own_retries={}, error_reply={})
         config["pipelines"]["NAME"]["steps"][0]["fails_to"] = [{"exchange": "e", "id": {"json": "id"}}]
+        config["pipelines"]["NAME"]["failure_reply"] = {}
         for _, section in sections(config):
             section["nonsense"] = 1
         errors = check(tmp_path, config).stderr
@@ -104,9 +105,10 @@ def test_the_sample_shows_every_key():
 
     sample = (ROOT / "config" / "bellhop.yaml").read_text()
     walk(yaml.safe_load(sample), "")
-    # error_reply takes only one of its keys, so its comment shows the others.
-    for form in re.findall(r"\{.*?\}", re.search(r"error_reply:.*", sample).group()):
-        walk(yaml.safe_load(form), "pipelines.NAME.steps[].error_reply")
+    # These take only one of their keys, so their comments show the others.
+    for path in "pipelines.NAME.steps[].error_reply", "pipelines.NAME.failure_reply":
+        for form in re.findall(r"\{.*?\}", re.search(path.rpartition(".")[2] + ":.*", sample).group()):
+            walk(yaml.safe_load(form), path)
     assert known - shown == set()
 
 
