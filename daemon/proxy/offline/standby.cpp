@@ -106,6 +106,7 @@ bool Standby::run(Command& command) {
     channels_.on_relay_close_ok(channel, command.frames);
   } else if (channel.phase == StandbyChannel::Phase::open) {
     if (command.kind == Kind::method) return run_method(channel, command);
+    has_published_ = has_published_ || !state_.is_private(channel);
     return command.kind == Kind::spoolable ? publishes_.run_spoolable(channel, command)
                                            : publishes_.run_publish(channel, command);
   }
@@ -186,9 +187,8 @@ bool Standby::run_without_broker(StandbyChannel& channel, const Command& command
       channel.promised.promise(frame, channel.qos, memory_, state_.to_relay))
     return true;
   // Client libraries bring their consumers back after a lost connection, but not after a closed channel.
-  const bool is_of_consumer =
-      number == method::basic_consume || (topology && topology->number == method::queue_declare &&
-                                          (topology->exclusive || topology->name.empty()));
+  const bool is_of_consumer = number == method::basic_consume ||
+                              (topology && may_precede_consumer(channel, *topology, frame.payload));
   if (is_of_consumer && state_.session.local == nullptr && !state_.is_private(channel)) {
     reason_to_leave_ = "CONNECTION_FORCED - " + state_.away_text("a consumer needs one");
     return false;
@@ -206,6 +206,20 @@ bool Standby::run_without_broker(StandbyChannel& channel, const Command& command
                     "INTERNAL_ERROR - " + state_.away_text("only a broker can answer this method"), number);
   }
   return true;
+}
+
+// Spring takes a refused passive declaration for a missing queue, and stops its listener for good. A
+// publisher that asks for a queue's depth keeps its connection, unless it is Java's client: Spring's
+// listeners share theirs with publishers. That client sets `exclusive` in a passive declaration, where it
+// means nothing.
+bool Standby::may_precede_consumer(const StandbyChannel& channel, const TopologyMethod& declaration,
+                                   Bytes payload) const {
+  if (declaration.number != method::queue_declare) return false;
+  if (declaration.exclusive || declaration.name.empty()) return true;
+  constexpr size_t name_at = 7;
+  constexpr uint8_t exclusive_bit = 4;
+  const bool is_javas = (payload[name_at + declaration.name.size()] & exclusive_bit) != 0;
+  return declaration.passive && (is_javas || !(has_published_ || channel.confirm));
 }
 
 // False: only the broker knows the answer.

@@ -69,6 +69,8 @@ class Standby {
   std::optional<proto::Frame> on_side_frame(const proto::Frame& frame, uint32_t number);
   bool on_broker_method(StandbyChannel& channel, const proto::Frame& frame, uint32_t number);
   bool on_reply(StandbyChannel& channel);
+  bool may_precede_consumer(const StandbyChannel& channel, const proto::TopologyMethod& declaration,
+                            Bytes payload) const;
   BrokerMemory& remembered() const { return state_.session.shared.spool->broker_memory(); }
 
   StandbyState state_;
@@ -79,6 +81,7 @@ class Standby {
   std::map<uint16_t, std::list<Command>> queues_;  // of the channels on which something waits
   std::vector<Buffer> taken_answers_;
   std::string reason_to_leave_;
+  bool has_published_ = false;
   bool is_in_content_ = false;  // of the broker
   uint64_t content_bytes_left_ = 0;
 
