@@ -207,6 +207,7 @@ std::string status_json(const AdminSources& sources, const nlohmann::ordered_jso
   out["deliveries"] = by_name(totals.deliveries, delivery_path_names);
   out["held"] = totals.held;
   out["waits_for"] = what_is_waited_for();
+  out["timed_out_consumers"] = what_is_waited_for(Wait::For::consumer);
   out["parked"] = by_name(totals.parked, park_reason_names);
   out["http"] = http(sources.config()->http, meter.http(), sources.http_workers());
   if (sources.spool) out["spool"] = spool(sources.spool());

@@ -81,6 +81,11 @@ std::string trouble(const Json& status) {
   for (const Json& each : status.value("waits_for", Json::array())) {
     if (status.at("held") != 0) out += "              this sidecar lacks " + each.get<std::string>() + "\n";
   }
+  for (const Json& queue : status.value("timed_out_consumers", Json::array()))
+    out += fmt::format(
+        "TIMED OUT     a consumer of {} has not come back since bellhop closed its channel; if its library\n"
+        "              recovers only connections, set on_timeout: close_connection\n",
+        queue.get<std::string>());
   if (status.contains("spool")) {
     const Json& spool = status.at("spool");
     if (spool.at("waiting") != 0)

@@ -9,7 +9,8 @@ namespace {
 
 struct All {
   std::mutex mutex;
-  std::multiset<std::string> whats;  // under the mutex; a store's former and its present self may both wait
+  // Under the mutex. A store's former and its present self may both wait.
+  std::multiset<std::pair<Wait::For, std::string>> whats;
 };
 
 All& all() {
@@ -32,9 +33,12 @@ bool Wait::over() {
   return true;
 }
 
-std::vector<std::string> what_is_waited_for() {
+std::vector<std::string> what_is_waited_for(Wait::For kind) {
   const std::lock_guard<std::mutex> lock(all().mutex);
-  const std::set<std::string> distinct(all().whats.begin(), all().whats.end());
+  std::set<std::string> distinct;
+  for (const auto& [its_kind, what] : all().whats) {
+    if (its_kind == kind) distinct.insert(what);
+  }
   return {distinct.begin(), distinct.end()};
 }
 

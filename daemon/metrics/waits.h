@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,7 +13,9 @@ namespace bellhop {
 // One thing that may have to be waited for. Any thread, but for its making and its end.
 class Wait {
  public:
-  explicit Wait(std::string what) : what_(std::move(what)) {}  // as it is shown: `store 'claims'`
+  // setting: a step or a store, as it is shown: `store 'claims'`. consumer: of this queue, after a timeout.
+  enum class For : uint8_t { setting, consumer };
+  explicit Wait(std::string what, For kind = For::setting) : what_(kind, std::move(what)) {}
   ~Wait() { over(); }
   Wait(const Wait&) = delete;
   Wait& operator=(const Wait&) = delete;
@@ -23,11 +26,11 @@ class Wait {
   bool over();
 
  private:
-  const std::string what_;
+  const std::pair<For, std::string> what_;
   std::atomic<bool> is_on_{false};
 };
 
 // All that is waited for now, each once, sorted.
-std::vector<std::string> what_is_waited_for();
+std::vector<std::string> what_is_waited_for(Wait::For kind = Wait::For::setting);
 
 }  // namespace bellhop

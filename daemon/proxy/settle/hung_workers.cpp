@@ -16,7 +16,12 @@ constexpr uint64_t checks_per_timeout = 10;
 }  // namespace
 
 void HungWorkers::pump() {
-  if (state_.ending || (memory_.copy_index_bytes() == 0 && oldest_.empty())) return;
+  std::erase_if(missed_, [this](const auto& each) {
+    return state_.ending || channels_consuming(each.first) >= each.second.channel_count;
+  });
+  if (state_.ending) return;
+  if (!close_text_.empty()) return close_connection_when_settled();
+  if (memory_.copy_index_bytes() == 0 && oldest_.empty()) return;
   const uint64_t now_ms = host_.now_ms();
   if (now_ms >= due_ms_ || memory_.copy_index_bytes() == 0) {
     for (Counter* const age : shown_) age->set(0);
@@ -40,6 +45,7 @@ void HungWorkers::check_channel(Channel& channel, const OldestOfConsumers& befor
   const bool is_held_up = state_.is_blocked || memory_.over_budget() ||
                           (!channel.publishes.empty() && channel.in.stage == PublishAssembly::Stage::idle);
   std::shared_ptr<const config::QueuePlan> timed_out;
+  bool has_consumer = false;
   channel.inputs.for_each([&](const Input& input) {
     const std::pair key{channel.generation, input.consumer};
     if (oldest_.contains(key) || !input.copy || input.awaits_eta(state_.meter.now_ms) ||
@@ -59,7 +65,9 @@ void HungWorkers::check_channel(Channel& channel, const OldestOfConsumers& befor
           {due_ms_, since_ms + timeout_ms, now_ms + std::max(timeout_ms / checks_per_timeout, check_ms_min)});
       return;
     }
-    timed_out = input.plan;
+    if (timed_out == nullptr || timed_out->on_timeout == config::OnTimeout::close_channel)
+      timed_out = input.plan;
+    has_consumer = has_consumer || input.consumer != 0;
     // After a refusal for now the step is done, so no attempt counts. Without retries the close requeues it.
     if (input.refused_hop() != RefusedHop::for_now) {
       retries_.take(channel, input, {.reason = "timeout", .cause = RetryReason::timeout});
@@ -67,11 +75,38 @@ void HungWorkers::check_channel(Channel& channel, const OldestOfConsumers& befor
       retries_.take(channel, input, {});
     }
   });
-  if (timed_out == nullptr) return;
-  closing_.close(channel, proto::reply::precondition_failed,
-                 "PRECONDITION_FAILED - delivery acknowledgement on channel " + std::to_string(channel.id) +
-                     " timed out: bellhop's `timeout` is " + config::show_time(timed_out->timeout_ms) +
-                     " for queue '" + timed_out->queue + "'");
+  if (timed_out != nullptr) close(channel, *timed_out, has_consumer);
+}
+
+void HungWorkers::close(Channel& channel, const config::QueuePlan& plan, bool has_consumer) {
+  const std::string text = "delivery acknowledgement on channel " + std::to_string(channel.id) +
+                           " timed out: bellhop's `timeout` is " + config::show_time(plan.timeout_ms) +
+                           " for queue '" + plan.queue + "'";
+  // HTTP clients share their connections.
+  if (plan.on_timeout == config::OnTimeout::close_connection && state_.local == nullptr) {
+    close_text_ = "CONNECTION_FORCED - " + text;
+    return host_.wake_within(0);
+  }
+  if (has_consumer) missed_.try_emplace(plan.queue, plan.queue, channels_consuming(plan.queue));
+  closing_.close(channel, proto::reply::precondition_failed, "PRECONDITION_FAILED - " + text);
+}
+
+// As a channel's close does, it waits for the copies, so that their inputs are acknowledged and not requeued.
+// The channel stays open meanwhile, since a library might not recover a closed one.
+void HungWorkers::close_connection_when_settled() {
+  const bool is_busy = std::ranges::any_of(channels_.all(), [this](const auto& channel) {
+    return channel != nullptr && (channel->awaits_republishes() || closing_.is_settling(*channel));
+  });
+  if (is_busy && closing_.may_wait_on(close_until_ms_)) return host_.wake_within(check_ms_min);
+  host_.close_connection(proto::reply::connection_forced, close_text_);
+}
+
+size_t HungWorkers::channels_consuming(const std::string& queue) const {
+  return static_cast<size_t>(std::ranges::count_if(channels_.all(), [&queue](const auto& channel) {
+    return channel != nullptr && channel->end.is_open() &&
+           channel->consumers.find_if([&queue](const Consumer& each) { return each.queue == queue; }) !=
+               nullptr;
+  }));
 }
 
 void HungWorkers::show_age(const Input& input) {
