@@ -122,34 +122,49 @@ Result<void> Reach::check_caller(std::string_view exchange, std::string_view rou
   const Bytes fields = header.header_fields();
   if (auto checked = check_carried_fields(fields, {}); !checked && config::plans_reply(fields))
     return checked;
-  const auto caller = caller_at(header.text(proto::reply_to));
-  if (!caller || allows(caller->exchange)) return {};
-  if (config::plans_reply(fields)) return forbidden("Amqp-Reply-To", caller->exchange);
+  if (!header.has(proto::reply_to)) return {};
+  // The last sidecar's file decides how the address of a client's own plan is read, so both ways count.
+  for (const bool by_exchange : {false, config::plans_reply_by_exchange(fields)}) {
+    if (auto checked = check_reply_to(header, by_exchange); !checked && config::plans_reply(fields))
+      return checked;
+  }
   const bool by_name = exchange == route_exchange;
   const config::Plan* const plan =
       by_name ? routing_.by_name(routing_key) : &routing_.find(exchange, routing_key, fields);
   if (plan == nullptr) return {};
   for (const config::Pipeline& each : config_.pipelines) {
     // A binding, or a slip of the client's own, may lead into any pipeline.
-    if (each.answers && (&each == plan->pipeline || plan->pipeline == nullptr || carries_slip(fields)))
-      return forbidden("Amqp-Reply-To", caller->exchange);
+    if (!each.answers || (&each != plan->pipeline && plan->pipeline != nullptr && !carries_slip(fields)))
+      continue;
+    // Only a start by this very route surely says that the address has an exchange.
+    for (const bool by_exchange :
+         {each.replies_by_exchange,
+          each.replies_by_exchange && &each == plan->pipeline && !carries_slip(fields)}) {
+      if (auto checked = check_reply_to(header, by_exchange); !checked) return checked;
+    }
   }
   return {};
 }
 
+Result<void> Reach::check_reply_to(const proto::ContentHeader& header, bool by_exchange) const {
+  const auto caller = caller_at(header.text(proto::reply_to), by_exchange);
+  if (!caller || allows(caller->exchange)) return {};
+  return forbidden("Amqp-Reply-To", caller->exchange);
+}
+
 Result<void> Reach::check_same_caller(const proto::ContentHeader& request,
                                       const proto::ContentHeader& input) const {
-  if (!config::plans_reply(input.header_fields())) {
+  const bool by_exchange = config::plans_reply_by_exchange(input.header_fields());
+  if (!config::plans_reply(input.header_fields()) ||
+      (!by_exchange && config::plans_reply_by_exchange(request.header_fields()))) {
     if (!config::plans_reply(request.header_fields())) return {};
     return Error{"header " + std::string(config::plan_header) +
                  " asks for a reply that the run's start did not: leave the header out"};
   }
   if (auto checked = check_carried_fields(request.header_fields(), input.header_fields()); !checked)
     return checked;
-  const auto caller = caller_at(request.text(proto::reply_to));
-  if (!caller || allows(caller->exchange) || request.text(proto::reply_to) == input.text(proto::reply_to))
-    return {};
-  return forbidden("Amqp-Reply-To", caller->exchange);
+  if (request.text(proto::reply_to) == input.text(proto::reply_to)) return {};
+  return check_reply_to(request, by_exchange);
 }
 
 Result<void> Reach::check_carried(Bytes fields, const config::Plan& plan, const proto::Stop& usual,

@@ -46,6 +46,7 @@ class Reach {
     std::vector<proto::Stop> stops;
     std::vector<std::string> steps;
   };
+  Result<void> check_reply_to(const proto::ContentHeader& header, bool by_exchange) const;
   Result<void> check_carried(Bytes fields, const config::Plan& plan, const proto::Stop& usual,
                              const CarriedSlip& carried) const;
   Result<void> check_slips(Bytes fields, const Granted& granted, const config::Pipeline* preferred) const;

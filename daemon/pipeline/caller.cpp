@@ -5,6 +5,7 @@
 #include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
+#include "daemon/pipeline/reply.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/pipeline/undo.h"
@@ -12,11 +13,32 @@
 #include "proto/amqp10/carried_fields.h"
 #include "proto/amqp10/head.h"
 #include "proto/amqp10/view.h"
+#include "proto/claim_frame.h"
+#include "proto/frame.h"
+#include "proto/json_members.h"
 #include "proto/routing_slip.h"
 #include "proto/text.h"
 #include "proto/trace_context.h"
 
 namespace bellhop {
+
+namespace {
+
+bool keep_in_small_notice(const void*, std::string_view name) {
+  return name == proto::traceparent_header || name == proto::amqp10::correlation_id_header ||
+         name == proto::amqp10::carried_header || name == proto::amqp10::original_header;
+}
+
+// Spring's correlationKey and golevelup's X-Request-ID match an answer by a header. But Spring's converters
+// would read the notice as the input's class (__TypeId__), and kombu would inflate it.
+bool keep_in_notice(const void* written, std::string_view name) {
+  return keep_in_small_notice(written, name) ||
+         !(is_run_header(name) || is_dropped_by_hop(name) || name.starts_with("bellhop-") ||
+           name.starts_with("x-bellhop-") || describes_body(name) || name.ends_with("TypeId__") ||
+           name == "compression" || proto::find_field(*static_cast<const Buffer*>(written), name));
+}
+
+}  // namespace
 
 bool asks_to_end(Bytes header_fields) {
   const auto field = proto::find_field(header_fields, end_header);
@@ -24,11 +46,19 @@ bool asks_to_end(Bytes header_fields) {
                    equals_ignoring_case(proto::field_string(*field).value_or(""), "true"));
 }
 
-std::optional<Destination> caller_at(std::string_view reply_to) {
+std::optional<Destination> caller_at(std::string_view reply_to, bool by_exchange) {
   if (reply_to.empty()) return {};
   const auto address = reply_to.starts_with('/') ? proto::amqp10::parse_address(reply_to) : std::nullopt;
-  return address ? Destination{address->exchange, address->routing_key}
-                 : Destination{"", std::string(reply_to)};
+  if (address) return Destination{address->exchange, address->routing_key};
+  Destination queue{"", std::string(reply_to)};
+  // A direct reply's address is in base64, which has slashes.
+  if (!by_exchange || is_direct(queue) || reply_to.find('/') == std::string_view::npos) return queue;
+  // Spring's older form begins with the exchange's type, as in direct://exchange/key.
+  if (const size_t end = reply_to.rfind("://"); end != std::string_view::npos)
+    reply_to.remove_prefix(end + 3);
+  const size_t slash = std::min(reply_to.find('/'), reply_to.size());
+  return Destination{std::string(reply_to.substr(0, slash)),
+                     std::string(reply_to.substr(std::min(slash + 1, reply_to.size())))};
 }
 
 bool is_direct(const Destination& caller) {
@@ -43,35 +73,77 @@ bool is_run_header(std::string_view name) {
   return name.starts_with(proto::slip_route_header) || is_slip_companion(name) || name == sent_at_header;
 }
 
-void keep_correlation_type(Buffer& fields, const proto::ContentHeader& hop,
-                           const proto::ContentHeader& input) {
+void keep_address_fields(Buffer& fields, const proto::ContentHeader& hop, const proto::ContentHeader& input) {
+  const auto own = proto::find_field(hop.header_fields(), acemq_reply_to_header),
+             inputs = proto::find_field(input.header_fields(), acemq_reply_to_header);
+  if (inputs && (!own || is_ticket_field(*own))) put(fields, inputs->raw);
   if (hop.has(proto::correlation_id)) return;
   if (const auto carried = proto::find_field(input.header_fields(), proto::amqp10::carried_header))
     put(fields, carried->raw);
 }
 
-bool put_failure_notice(Buffer& out, uint16_t channel, const proto::ContentHeader& input,
-                        std::string_view step, std::string_view reason, size_t frame_bytes_max) {
-  proto::ContentHeader notice;
-  for (const proto::Property which : {proto::headers, proto::delivery_mode, proto::correlation_id})
-    set_encoded(notice, which, input.property[which]);
+std::optional<Buffer> with_hidden_reply_to(Bytes header_payload) {
+  auto decoded = proto::decode_content_header(header_payload);
+  if (!decoded || !is_call(decoded.value().header_fields())) return {};
+  proto::ContentHeader& header = decoded.value();
   Buffer fields;
-  proto::put_field(fields, failed_step_header, step);
-  proto::put_field(fields, reason_header, cut_text(reason, error_reason_bytes_max));
+  if (header.has(proto::reply_to))
+    proto::put_field(fields, hidden_reply_to_header, header.text(proto::reply_to));
+  set_encoded(header, proto::reply_to, {});
   proto::HeaderEdits edits;
   edits.append = fields;
   edits.keep = [](const void*, std::string_view name) {
-    return name == proto::traceparent_header || name == proto::amqp10::correlation_id_header ||
-           name == proto::amqp10::carried_header || name == proto::amqp10::original_header;
+    return name != hidden_reply_to_header && name != acemq_reply_to_header;
   };
-  return proto::put_content_header(out, channel, notice, edits, frame_bytes_max);
+  return edited_header(header, edits, proto::broker_header_frame_bytes_max);
+}
+
+bool put_failure_notice(Buffer& out, uint16_t channel, const proto::ContentHeader& input,
+                        const config::QueuePlan& plan, std::string_view reason, size_t frame_bytes_max) {
+  using Kind = config::ErrorReply::Kind;
+  const auto& [kind, name] = plan.failure_reply;
+  reason = cut_text(reason, error_reason_bytes_max);
+  // Callers take an empty error for none, and a body must not look like a claim.
+  const std::string_view error =
+      reason.empty() || proto::framing_of(as_bytes(reason)) != proto::Framing::raw ? "failed" : reason;
+  proto::ContentHeader notice;
+  for (const proto::Property which : {proto::headers, proto::delivery_mode, proto::correlation_id})
+    set_encoded(notice, which, input.property[which]);
+  Buffer fields, content_type;
+  proto::put_field(fields, failed_step_header, plan.step);
+  proto::put_field(fields, reason_header, reason);
+  proto::put_field(fields, acemq_error_header, error);
+  if (kind == Kind::header && !proto::find_field(fields, name)) proto::put_field(fields, name, error);
+  proto::HeaderEdits edits;
+  std::string body;
+  if (kind == Kind::json) {
+    body = "{" + proto::json_quoted(name) + ":" + proto::json_quoted(error) + "}";
+    set_property(notice, proto::content_type, "application/json", content_type);
+  } else if (kind == Kind::type) {
+    body = error;
+    edits.type = name;
+    set_property(notice, proto::content_type, "text/plain", content_type);
+  }
+  edits.body_bytes = body.size();
+  edits.append = fields;
+  edits.keep_context = &fields;
+  // A notice without the caller's own headers is better than none.
+  for (const auto keep : {keep_in_notice, keep_in_small_notice}) {
+    edits.keep = keep;
+    if (!proto::put_content_header(out, channel, notice, edits, frame_bytes_max)) continue;
+    proto::put_body_frames(out, channel, as_bytes(body), frame_bytes_max);
+    return true;
+  }
+  return false;
 }
 
 std::optional<Destination> caller_of(const NextStop& next, const config::QueuePlan* input,
-                                     std::string_view reply_to) {
+                                     std::string_view reply_to, bool by_exchange) {
   if (!next.is_finished || next.was_finished || next.pipeline == nullptr || is_undo(next.fields)) return {};
-  const bool answers = input != nullptr && !input->step.empty() ? input->answers : next.pipeline->answers;
-  return answers ? caller_at(reply_to) : std::nullopt;
+  const auto caller_under = [&](const auto& rules) {
+    return rules.answers ? caller_at(reply_to, by_exchange && rules.replies_by_exchange) : std::nullopt;
+  };
+  return input != nullptr && !input->step.empty() ? caller_under(*input) : caller_under(*next.pipeline);
 }
 
 }  // namespace bellhop

@@ -10,8 +10,9 @@ namespace bellhop {
 // Whether a reply or a hop has bellhop-end.
 bool asks_to_end(Bytes header_fields);
 
-// Where a reply-to leads: to a queue, or to an AMQP 1.0 address. Nothing: nobody waits.
-std::optional<Destination> caller_at(std::string_view reply_to);
+// Where a reply-to leads: to a queue, or to an AMQP 1.0 address, or with `by_exchange` to Spring's
+// exchange/key. Nothing: nobody waits.
+std::optional<Destination> caller_at(std::string_view reply_to, bool by_exchange = false);
 // By direct reply-to.
 bool is_direct(const Destination& caller);
 
@@ -22,18 +23,23 @@ bool is_call(Bytes header_fields);
 // The headers of a run, which its caller does not get.
 bool is_run_header(std::string_view name);
 
-// Appends the input's carried fields for a hop that has dropped its correlation id, since they hold that id's
+// For a hop that gets its input's address. Appends the input's acemq-reply-to, unless the hop has one of its
+// own. Appends its carried fields if the hop has dropped the correlation id, since they hold that id's
 // AMQP 1.0 type.
-void keep_correlation_type(Buffer& fields, const proto::ContentHeader& hop,
-                           const proto::ContentHeader& input);
+void keep_address_fields(Buffer& fields, const proto::ContentHeader& hop, const proto::ContentHeader& input);
 
-// Appends the header frame of the empty message that tells the input's caller of a final failure. False: it
-// is too large.
+// A call's header for a step that hides_reply_to(): the address is in bellhop-reply-to, and nowhere else.
+// Nothing: it stays as it is.
+std::optional<Buffer> with_hidden_reply_to(Bytes header_payload);
+
+// Appends the content of the message that tells the input's caller of a final failure at the step of `plan`.
+// False: its header is too large.
 bool put_failure_notice(Buffer& out, uint16_t channel, const proto::ContentHeader& input,
-                        std::string_view step, std::string_view reason, size_t frame_bytes_max);
+                        const config::QueuePlan& plan, std::string_view reason, size_t frame_bytes_max);
 
 // Of a hop that `next` was made of. `input`: the plan of its input, which outlasts a reload; may be null.
+// `by_exchange`: the run was started under `reply_address: exchange_and_key`.
 std::optional<Destination> caller_of(const NextStop& next, const config::QueuePlan* input,
-                                     std::string_view reply_to);
+                                     std::string_view reply_to, bool by_exchange = false);
 
 }  // namespace bellhop

@@ -2,6 +2,7 @@
 
 #include "proto/amqp10/carried_fields.h"
 #include "proto/frame.h"
+#include "proto/header_json.h"
 
 namespace bellhop {
 
@@ -49,6 +50,30 @@ void add_carried_fields(Buffer& frames, size_t at, size_t frame_bytes_max) {
     return;
   const auto begin = frames.begin() + static_cast<ptrdiff_t>(at);
   frames.insert(frames.erase(begin, begin + std::ssize(old.raw)), frame.begin(), frame.end());
+}
+
+void make_headers_text(Buffer& frames, size_t at, size_t frame_bytes_max) {
+  const proto::Frame old = proto::whole_frame(Bytes(frames).subspan(at));
+  const auto header = proto::decode_content_header(old.payload);
+  if (!header) return;
+  Buffer fields, frame;
+  for (proto::TableCursor cursor(header.value().header_fields()); const auto field = cursor.next();) {
+    auto text = proto::field_text(*field);
+    if (!text) {
+      constexpr size_t opening_bytes = std::string_view(R"({"v":)").size();
+      Buffer alone;
+      put_renamed(alone, "v", *field);
+      text = proto::json_of_header_fields(alone).substr(opening_bytes);
+      text->pop_back();
+    }
+    proto::put_field(fields, field->name, *text);
+  }
+  proto::HeaderEdits edits;
+  edits.append = fields;
+  edits.keep = [](const void*, std::string_view) { return false; };
+  if (!proto::put_content_header(frame, old.channel, header.value(), edits, frame_bytes_max)) return;
+  frames.resize(at);
+  put(frames, frame);
 }
 
 Buffer fields_named(Bytes fields, bool (*is_wanted)(std::string_view name)) {

@@ -27,6 +27,10 @@ std::optional<Buffer> edited_header(const proto::ContentHeader& header, const pr
 // any.
 void add_carried_fields(Buffer& frames, size_t at, size_t frame_bytes_max);
 
+// Makes text of each header of the frame that begins at `at` and ends `frames`: numbers and booleans as they
+// are written, anything else as JSON. The frame stays as it is if it is malformed, or would be too large.
+void make_headers_text(Buffer& frames, size_t at, size_t frame_bytes_max);
+
 // Those of the fields whose names are wanted.
 Buffer fields_named(Bytes fields, bool (*is_wanted)(std::string_view name));
 

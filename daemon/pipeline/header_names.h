@@ -24,6 +24,11 @@ inline constexpr std::string_view parent_run_header = "bellhop-parent-run";
 inline constexpr std::string_view replay_count_header = "acemq-replay-count";
 inline constexpr std::string_view replayed_from_header = "acemq-replayed-from";
 inline constexpr std::string_view replayed_at_header = "acemq-replayed-at";
+// AceMQ's RPC. A responder prefers the first to the reply_to property, and reports an error in the second.
+inline constexpr std::string_view acemq_reply_to_header = "acemq-reply-to";
+inline constexpr std::string_view acemq_error_header = "acemq-error";
+// On a delivery only: the reply_to that its step does not show.
+inline constexpr std::string_view hidden_reply_to_header = "bellhop-reply-to";
 
 // These stand in for what would make a republished message vanish, spread or fail.
 inline constexpr std::string_view routing_key_header = "bellhop-routing-key";

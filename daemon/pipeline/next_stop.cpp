@@ -162,7 +162,7 @@ bool is_dropped_by_hop(std::string_view name) {
   return is_death_header(name) || is_delivery_header(name) || is_claim_header(name) ||
          is_slip_companion(name) || name == error_header || name == ack_header || name == end_header ||
          name == attempt_header || is_retry_header(name) || name == payload_size_header ||
-         name == sent_at_header || name == "CC" || name == "BCC";
+         name == sent_at_header || name == hidden_reply_to_header || name == "CC" || name == "BCC";
 }
 
 void renew_envelope_id(NextStop& next, const proto::ContentHeader& header) {

@@ -20,6 +20,7 @@ namespace bellhop {
 namespace {
 
 constexpr size_t ticket_uuid_bytes = 36;
+constexpr std::string_view batch_format_header = "springBatchFormat";
 
 // Of an AMQP 1.0 body, the content of its one string or binary value.
 std::string_view text_of_reply(const proto::ContentHeader& reply, Bytes body) {
@@ -69,7 +70,24 @@ std::optional<Buffer> with_ticket(Bytes header_payload, std::string_view ticket)
   const std::string_view run = header_text(header.header_fields(), proto::slip_id_header);
   if (header.text(proto::correlation_id).empty() && !run.empty())
     set_property(header, proto::correlation_id, cut_text(run, UINT8_MAX), correlation_id);
-  return edited_header(header, {}, proto::broker_header_frame_bytes_max);
+  Buffer fields;
+  proto::HeaderEdits edits;
+  if (proto::find_field(header.header_fields(), acemq_reply_to_header)) {
+    proto::put_field(fields, acemq_reply_to_header, ticket);
+    edits.append = fields;
+    edits.keep = [](const void*, std::string_view name) { return name != acemq_reply_to_header; };
+  }
+  return edited_header(header, edits, proto::broker_header_frame_bytes_max);
+}
+
+bool is_ticket_field(const proto::Field& field) {
+  return field.name == acemq_reply_to_header && parse_ticket(proto::field_string(field).value_or(""));
+}
+
+bool has_ticket(const proto::ContentHeader& hop) {
+  return parse_ticket(hop.has(proto::reply_to) ? hop.text(proto::reply_to)
+                                               : header_text(hop.header_fields(), acemq_reply_to_header))
+      .has_value();
 }
 
 void restore_reply_address(proto::ContentHeader& hop, const proto::ContentHeader& input) {
@@ -77,12 +95,21 @@ void restore_reply_address(proto::ContentHeader& hop, const proto::ContentHeader
   set_encoded(hop, proto::correlation_id, input.property[proto::correlation_id]);
 }
 
+bool is_packed(Bytes header_fields) {
+  return header_text(header_fields, batch_format_header) == "lengthHeader4";
+}
+
+bool describes_body(std::string_view name) {
+  return name == jms_type_header || name == batch_format_header || name == "amqp_batchSize";
+}
+
 std::optional<Buffer> header_of_reply(const proto::ContentHeader& input, const proto::ContentHeader& reply,
                                       bool is_result) {
   Buffer fields;
   proto::TableCursor cursor(reply.header_fields());
   while (const auto field = cursor.next()) {
-    if (may_come_from_reply(field->name) || field->name == end_header) put(fields, field->raw);
+    if ((may_come_from_reply(field->name) && !is_ticket_field(*field)) || field->name == end_header)
+      put(fields, field->raw);
   }
   if (!cursor.ok()) return {};
   proto::ContentHeader header = input;
@@ -93,7 +120,7 @@ std::optional<Buffer> header_of_reply(const proto::ContentHeader& input, const p
   edits.body_bytes = reply.body_bytes;
   edits.append = fields;
   edits.keep = [](const void* replaced, std::string_view name) {
-    return name != jms_type_header && name != end_header &&
+    return !describes_body(name) && name != end_header &&
            !proto::find_field(*static_cast<const Buffer*>(replaced), name);
   };
   edits.keep_context = &fields;
@@ -102,7 +129,7 @@ std::optional<Buffer> header_of_reply(const proto::ContentHeader& input, const p
 
 std::string error_in_reply(const config::ErrorReply& sign, const proto::ContentHeader& reply, Bytes body) {
   using Kind = config::ErrorReply::Kind;
-  auto field = proto::find_field(reply.header_fields(), "acemq-error");
+  auto field = proto::find_field(reply.header_fields(), acemq_error_header);
   if (!field && sign.kind == Kind::header) field = proto::find_field(reply.header_fields(), sign.name);
   std::optional<std::string> error;
   if (field) {

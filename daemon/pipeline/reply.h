@@ -10,6 +10,7 @@
 
 #include "config/config.h"
 #include "proto/content_header.h"
+#include "proto/table.h"
 
 namespace bellhop {
 
@@ -25,11 +26,20 @@ std::string ticket_stem(std::string_view uuid, uint16_t channel);
 // Borrows from `text`. Nothing: it has another form, and may be a queue's name.
 std::optional<Ticket> parse_ticket(std::string_view text);
 
-// A delivery's header with the ticket as its reply_to, and the run id for a missing correlation_id. Nothing:
-// it cannot be read.
+// A delivery's header with the ticket as its reply_to and in place of an acemq-reply-to, and the run id for a
+// missing correlation_id. Nothing: it cannot be read.
 std::optional<Buffer> with_ticket(Bytes header_payload, std::string_view ticket);
+// Whether it is an acemq-reply-to that a worker has copied from such a delivery.
+bool is_ticket_field(const proto::Field& field);
+// Whether the address of a hop is a copied ticket, in either place.
+bool has_ticket(const proto::ContentHeader& hop);
 // Gives a hop that has copied a ticket the reply_to and correlation_id of its input, from which it borrows.
 void restore_reply_address(proto::ContentHeader& hop, const proto::ContentHeader& input);
+
+// Spring packs several messages into one body, and its listeners reply to each of them.
+bool is_packed(Bytes header_fields);
+// The headers that say how a body is packed or typed, and so are wrong for any other.
+bool describes_body(std::string_view name);
 
 // The header of the hop that a reply stands for: the input's, with the reply's size, content type, encoding
 // and headers, but for those of slips and of bellhop. A run's result has the reply's type too. Nothing: a

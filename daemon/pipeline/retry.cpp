@@ -42,6 +42,7 @@ void put_retry_note(Buffer& fields, const RetryNote& note, bool with_annotation)
   if (note.wait.follows_loss) proto::put_field(table, "lost", int64_t{1});
   if (note.wait.is_suspect) proto::put_field(table, "suspect", int64_t{1});
   if (note.wait.unstored_replies != 0) proto::put_field(table, "unstored", note.wait.unstored_replies);
+  if (note.wait.is_from_batch) proto::put_field(table, "batch", int64_t{1});
   if (!note.reason.empty()) proto::put_field(table, "reason", note.reason);
   if (!note.set_aside.empty()) proto::put_table_field(table, "headers", note.set_aside);
   proto::put_table_field(fields, retry_header, table);
@@ -129,6 +130,7 @@ std::optional<RetryNote> retry_note_in(Bytes fields) {
     if (field->name == "lost") note.wait.follows_loss = proto::field_integer(*field).value_or(0) != 0;
     if (field->name == "suspect") note.wait.is_suspect = proto::field_integer(*field).value_or(0) != 0;
     if (field->name == "unstored") note.wait.unstored_replies = time_in(*field);
+    if (field->name == "batch") note.wait.is_from_batch = proto::field_integer(*field).value_or(0) != 0;
     if (field->name == "headers" && field->type == 'F') note.set_aside = field->value.subspan(4);
   }
   if (note.attempt < 1 || note.attempt > attempt_max || note.exchange.size() > name_bytes_max ||

@@ -26,6 +26,7 @@ struct WaitFacts {
   bool follows_loss = false;     // the attempt before it lost its worker
   bool is_suspect = false;       // this attempt has lost a worker once
   int64_t unstored_replies = 0;  // of this attempt, in a row
+  bool is_from_batch = false;    // it has once been nacked together with others
 };
 
 // The table bellhop-retry, as views into the header.

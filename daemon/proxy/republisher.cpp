@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "config/plan_header.h"
 #include "config/queue_names.h"
 #include "daemon/broker/reply_texts.h"
 #include "daemon/pipeline/caller.h"
@@ -76,19 +77,23 @@ void Republisher::add_notice(Channel& channel, uint64_t input_tag, Message& mess
 }
 
 void Republisher::notify_caller(const ChannelTag& input, Bytes header_payload, std::string_view reason,
-                                std::function<void()> then) {
+                                std::function<void()> then, std::optional<Destination> caller) {
   const FoundInput found = channels_.find_input(input);
   const auto header = proto::decode_content_header(header_payload);
-  const auto caller = header ? caller_at(header.value().text(proto::reply_to)) : std::nullopt;
-  if (found.input == nullptr || !found.input->plan->answers || !caller ||
+  if (found.input == nullptr || !found.input->plan->answers || !header ||
       !is_call(header.value().header_fields()) || !is_available())
     return then();
+  const config::QueuePlan& plan = *found.input->plan;
+  if (!caller)
+    caller = caller_at(
+        header.value().text(proto::reply_to),
+        plan.replies_by_exchange && config::plans_reply_by_exchange(header.value().header_fields()));
+  if (!caller) return then();
   Message notice{*caller, {}, {}};
   notice.is_copy = notice.is_for_caller = true;
   const uint16_t id = private_channel_->id();
   proto::put_publish(notice.frames, id, {caller->exchange, caller->routing_key, true, false});
-  if (!put_failure_notice(notice.frames, id, header.value(), found.input->plan->step, reason,
-                          state_.broker_frame_bytes_max))
+  if (!put_failure_notice(notice.frames, id, header.value(), plan, reason, state_.broker_frame_bytes_max))
     return then();
   begin(*found.channel, 0, std::move(notice), [done = std::move(then)](Channel*, const Outcome&) { done(); });
 }

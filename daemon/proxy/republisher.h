@@ -77,9 +77,10 @@ class Republisher {
   void begin(Channel& channel, uint64_t input_tag, std::optional<Message> message, Done done);
 
   // Under `result: reply`, tells the caller of the input, whose header this is, that its step has failed for
-  // good. Calls `then` once that has succeeded or failed, or at once if nobody waits.
+  // good. Calls `then` once that has succeeded or failed, or at once if nobody waits. `caller` replaces the
+  // header's reply_to.
   void notify_caller(const ChannelTag& input, Bytes header_payload, std::string_view reason,
-                     std::function<void()> then);
+                     std::function<void()> then, std::optional<Destination> caller = {});
   // A queue keeps nacking. RabbitMQ 3.10 never tells a channel that a quorum queue's limit was removed, so
   // the next copy gets a new channel. Precondition: is_available().
   void renew_channel();

@@ -43,6 +43,7 @@ struct Settlement {
   uint64_t tag = 0;                 // the broker's delivery tag; 0 for a return
   bool no_ack = false;              // the broker has forgotten it already
   bool settle_when_handed = false;  // bellhop acknowledges it after its last byte (basic.get with no_ack)
+  bool has_text_headers = false;    // the client gets each header as text
   uint64_t client_tag = 0;          // a return: the publish whose confirm waits for it; 0 for none
 };
 

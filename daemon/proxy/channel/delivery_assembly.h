@@ -52,6 +52,7 @@ struct DeliveryAssembly : Settlement {
   CopyDraft copy;
   bool has_copy = false;     // also once it is whole
   bool is_expired = false;   // with a copy: it fails once that is whole
+  bool is_packed = false;    // likewise, it is parked: one reply cannot stand for it
   std::optional<Wear> wear;  // with a copy: it is judged once that is whole
   bool may_fail() const { return wear && wear->may_fail; }
   bool digests_body = false;            // it has no message id, so its body is part of Input::identity

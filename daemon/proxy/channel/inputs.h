@@ -55,6 +55,7 @@ struct Input {
   bool follows_loss : 1 = false;             // its previous attempt lost its worker
   bool is_marked : 1 = false;                // this attempt has lost a worker at some sidecar
   bool is_worn : 1 = false;                  // the broker has delivered it several times before
+  bool is_from_batch : 1 = false;            // this or an earlier attempt was nacked together with others
   bool has_waited : 1 = false;               // so its worker sees it as redelivered
   std::shared_ptr<const Claim> found = {};   // what a store said of a claim to send on, beyond its headers
   uint64_t due_ms = 0;                       // while it waits; SessionHost::now_ms

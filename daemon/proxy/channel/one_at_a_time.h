@@ -1,6 +1,7 @@
 // OneAtATime: the deliveries of a channel that its worker gets alone, because one of them has ended a worker
-// before (settle/lost_workers.h). Later deliveries wait until such a one is answered. A worker that is slow,
-// or acknowledges in batches, is held up once and then gets everything. One thread (the session's).
+// before (settle/lost_workers.h), or has failed a whole batch. Later deliveries wait until such a one is
+// answered. A worker that is slow, or acknowledges in batches, is held up once and then gets everything. One
+// thread (the session's).
 #pragma once
 
 #include <cstdint>
@@ -13,6 +14,10 @@ namespace bellhop {
 class OneAtATime {
  public:
   static constexpr uint32_t wait_ms_min = 2000;
+  // A worker that collects batches waits for more before it begins: Spring for a second.
+  static constexpr uint32_t batch_wait_ms = 10000;
+  // At a second each, the retries of a larger batch would hold up the queue for minutes.
+  static constexpr size_t batch_count_max = 100;
 
   bool empty() const { return tags_.empty(); }
   void add(uint64_t tag, uint32_t now_ms, uint32_t wait_ms) {
@@ -30,7 +35,7 @@ class OneAtATime {
       if (input != nullptr && (!input->is_answered || input->is_worn)) break;
     }
     if (tags_.empty()) return false;
-    if (tag <= tags_.begin()->first) {
+    if (tag < tags_.begin()->first || (tag == tags_.begin()->first && !would_join_batch(tag, inputs))) {
       since_ms_ = now_ms;  // the worker has not got it yet
       return false;
     }
@@ -40,6 +45,14 @@ class OneAtATime {
   }
 
  private:
+  static bool would_join_batch(uint64_t tag, Inputs& inputs) {
+    const Input& input = *inputs.find(tag);
+    const auto is_collected = [&input](const Input& each) {
+      return each.consumer == input.consumer && each.state == InputState::with_worker && !each.is_answered;
+    };
+    return input.is_from_batch && inputs.find_oldest(UINT16_MAX, is_collected) != nullptr;
+  }
+
   std::map<uint64_t, uint32_t> tags_;  // with how long each may hold up the others
   uint32_t since_ms_ = 0;
   bool has_given_up_ = false;

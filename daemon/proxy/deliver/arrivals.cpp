@@ -6,6 +6,7 @@
 #include "config/plan_header.h"
 #include "daemon/base/epoch.h"
 #include "daemon/log/trouble.h"
+#include "daemon/pipeline/caller.h"
 #include "daemon/pipeline/carried_expiration.h"
 #include "daemon/pipeline/celery.h"
 #include "daemon/pipeline/identity.h"
@@ -25,6 +26,10 @@ namespace {
 
 constexpr uint64_t unread_ms_max = 5000;
 constexpr uint64_t batch_pause_ms = 100, batch_count_max = 1000, batch_bytes_max = uint64_t{4} << 20;
+
+constexpr const char* packed_error =
+    "it packs several messages (springBatchFormat), and a step with advance: reply takes one reply: "
+    "publish them one by one, or use advance: ack";
 
 // Views into the method and the channel's books.
 struct Origin {
@@ -225,15 +230,22 @@ bool Arrivals::on_header(Channel& channel) {
   add_input(channel, std::move(input), attempt);
   // The step of a redelivery may be done, and its hop made or only refused for now.
   out.is_expired = out.has_copy && !is_repeated && (is_late || has_expired(attempt));
-  if (out.is_expired) keep_from_client(channel);
+  // An HTTP client has no connection to reply on.
+  const bool gets_ticket = out.plan->advance == config::Advance::reply && state_.local == nullptr;
+  out.is_packed = out.has_copy && gets_ticket && is_packed(table_of(out.header.payload()));
+  const bool is_kept = out.is_expired || out.is_packed;
+  if (is_kept) keep_from_client(channel);
   const Input* const redelivery = has_past ? channel.inputs.find(out.tag) : nullptr;
-  if (redelivery != nullptr && out.has_copy && !out.is_expired && out.plan->counts_crashes() &&
+  if (redelivery != nullptr && out.has_copy && !is_kept && out.plan->counts_crashes() &&
       topology_.has_retries(*out.plan))
     out.wear = wear_of(state_, *redelivery, table_of(out.header.payload()), out.digests_body);
   if (out.has_copy) begin_copy(channel, attempt);
-  if (out.is_expired) return false;
-  // An HTTP client has no connection to reply on.
-  if (out.plan->advance == config::Advance::reply && state_.local == nullptr) add_ticket(channel);
+  if (is_kept) return false;
+  if (attempt.wait.is_from_batch && origin_of(channel).consumer != 0)
+    channel.one_at_a_time.add(out.tag, state_.meter.now_ms, OneAtATime::batch_wait_ms);
+  if (gets_ticket ||
+      (out.has_copy && out.plan->hides_reply_to() && state_.local == nullptr && !state_.is_translated))
+    set_reply_address(channel);
   return true;
 }
 
@@ -244,6 +256,7 @@ void Arrivals::add_input(Channel& channel, Input input, const Attempt& attempt) 
   input.has_waited = attempt.has_waited;
   input.follows_loss = attempt.wait.follows_loss;
   input.is_marked = attempt.wait.is_suspect;
+  input.is_from_batch = attempt.wait.is_from_batch;
   input.unstored_replies = static_cast<uint8_t>(std::min<int64_t>(attempt.wait.unstored_replies, UINT8_MAX));
   input.arrived_ms = state_.meter.now_ms;
   out.digests_body = false;
@@ -272,11 +285,14 @@ void Arrivals::begin_copy(Channel& channel, const Attempt& attempt) {
     out.header.replace(frame_of(proto::frame_header, channel.id, *counted));
 }
 
-void Arrivals::add_ticket(Channel& channel) {
+// A `reply` step gets a ticket, and an `ack` step no address.
+void Arrivals::set_reply_address(Channel& channel) {
   DeliveryAssembly& out = channel.out;
   if (channel.ticket_stem.empty())
     channel.ticket_stem = ticket_stem(proto::view(state_.uuids.next()), channel.id);
-  const auto header = with_ticket(out.header.payload(), channel.ticket_stem + std::to_string(out.tag));
+  const auto header = out.plan->hides_reply_to()
+                          ? with_hidden_reply_to(out.header.payload())
+                          : with_ticket(out.header.payload(), channel.ticket_stem + std::to_string(out.tag));
   if (!header) return;
   put(out.header_without_ticket, out.header.payload());
   out.header.replace(frame_of(proto::frame_header, channel.id, *header));
@@ -293,9 +309,11 @@ void Arrivals::on_body(Channel& channel, Bytes payload, bool is_last) {
   if (out.digests_body) input->identity = static_cast<uint32_t>(identity_with(input->identity, payload));
   if (!is_last) return;
   input->copy = std::move(place);
-  if (out.is_expired && channel.tags.owner(out.tag) == TagWindow::Owner::bellhop) {
+  if ((out.is_expired || out.is_packed) && channel.tags.owner(out.tag) == TagWindow::Owner::bellhop) {
     input->is_answered = true;  // no worker has spent time on it
-    return retries_.take(channel, *input, {Verdict::expire});
+    if (out.is_expired) return retries_.take(channel, *input, {Verdict::expire});
+    retries_.take(channel, *input,
+                  {.verdict = Verdict::park, .reason = packed_error, .parked_as = ParkReason::other});
   }
 }
 

@@ -60,7 +60,7 @@ class Arrivals {
   bool may_be_of_stream(const Channel& channel) const;
   void add_input(Channel& channel, Input input, const Attempt& attempt) const;
   void begin_copy(Channel& channel, const Attempt& attempt);
-  void add_ticket(Channel& channel);
+  void set_reply_address(Channel& channel);
   void defer(Channel& channel);
   void keep_from_client(Channel& channel);
   void requeue_batch();

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "daemon/pipeline/fill_in.h"
+#include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/proxy/channel/read_facts.h"
@@ -46,6 +47,7 @@ void BodyStream::begin(const std::shared_ptr<Delivery>& delivery, const Input* i
   const auto emptied = delivery->is_withheld
                            ? header_without_payload(delivery->header, *delivery->expected.size_bytes)
                            : std::nullopt;
+  const size_t header_at = out.size();
   if (emptied) {
     proto::put_frame(out, proto::frame_header, channel, *emptied);
   } else if (!header || !proto::put_content_header(out, channel, header.value(), edits,
@@ -55,6 +57,7 @@ void BodyStream::begin(const std::shared_ptr<Delivery>& delivery, const Input* i
     store_u64(patched.data() + 4, delivery->object->size_bytes());
     proto::put_frame(out, proto::frame_header, channel, patched);
   }
+  if (delivery->has_text_headers) make_headers_text(out, header_at, state_.frame_bytes_max);
   stream_ = Stream{delivery};
   if (input != nullptr && input->run != nullptr && input->run->watch != nullptr) {
     stream_->watched = input->run;

@@ -7,6 +7,7 @@
 #include "config/plan_header.h"
 #include "config/queue_names.h"
 #include "daemon/pipeline/deaths.h"
+#include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/proxy/channel/read_facts.h"
@@ -147,6 +148,8 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
     drop(channel);
     return true;
   }
+  out.has_text_headers =
+      out.plan != nullptr && out.plan->text_headers && state_.local == nullptr && !state_.is_translated;
   out.payload = out.plan != nullptr ? payload_mode(channel) : config::PayloadMode::change;
   if (out.body_bytes >= claim_prefix_bytes) {
     out.stage = DeliveryAssembly::Stage::start;
@@ -306,12 +309,17 @@ void DeliveryFrames::start_body(Channel& channel, const Frame& frame, bool whole
   relay_body(channel, frame, whole);
 }
 
-// Writes method and content header (which has no more than it came with, and so keeps its size) as the client
-// is to see them, to the client or into the channel's queue behind what is held.
+// Writes method and content header as the client is to see them, to the client or into the channel's queue
+// behind what is held.
 void DeliveryFrames::begin_plain(Channel& channel, size_t strip_bytes) {
   DeliveryAssembly& out = channel.out;
   DeliveryQueue& queue = channel.queue_of(out.kind);
   std::erase(borrowing_, channel.id);
+  if (out.has_text_headers) {
+    Buffer frame(out.header.view().begin(), out.header.view().end());
+    make_headers_text(frame, 0, state_.frame_bytes_max);
+    out.header.replace(std::move(frame));
+  }
   auto header =
       strip_bytes == 0 ? Result<ContentHeader>(Error{}) : decode_content_header(out.header.payload());
   // bellhop relays a header that it cannot decode, byte for byte.

@@ -20,13 +20,17 @@ WaitFacts wait_facts_of(const SessionState& state, const Input& input, const Fai
                         uint32_t delay_ms) {
   // It stands for a redelivery, which does not expire: its work may be done.
   if (failure.cause == RetryReason::redelivered)
-    return {0, 0, input.follows_loss, failure.marks_suspect || input.is_marked};
+    return {0, 0, input.follows_loss, failure.marks_suspect || input.is_marked, 0, input.is_from_batch};
   // After a refused hop the step was done in time, so the expiration starts anew with the next delivery.
   const auto left_ms = failure.cause != RetryReason::hop_refused ? life_left_ms(state, input) : std::nullopt;
   const int64_t now_ms = epoch_ms(),
                 expires_at_ms = left_ms ? now_ms + std::max<int64_t>(*left_ms, delay_ms) : 0;
-  return {now_ms + delay_ms, expires_at_ms, failure.cause == RetryReason::worker_lost, false,
-          failure.is_unstored_reply ? input.unstored_replies + 1 : 0};
+  return {now_ms + delay_ms,
+          expires_at_ms,
+          failure.cause == RetryReason::worker_lost,
+          false,
+          failure.is_unstored_reply ? input.unstored_replies + 1 : 0,
+          input.is_from_batch};
 }
 
 Disposal failed_for_good(const Attempt& attempt, const Failure& failure) {

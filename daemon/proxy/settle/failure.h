@@ -31,6 +31,7 @@ struct Failure {
   bool marks_suspect = false;
   bool is_unstored_reply = false;  // each of these in a row takes the next delay
   std::shared_ptr<Resend> resend = {};
+  ParkReason parked_as = ParkReason::unknown_step;
 };
 
 // Sends a delivery to the back of its queue at no cost, where the broker counts its deliveries anew.

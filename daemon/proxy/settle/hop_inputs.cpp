@@ -84,7 +84,7 @@ std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) 
   // The HTTP door has one publish at a time on a channel, so the next tag is this one's.
   const bool is_park = tracker_.take_intent(channel) == PublishIntent::park;
   const bool is_large = is_offloaded || in.body_bytes >= large_hop_bytes;
-  const bool is_ticketed = parse_ticket(in.content.text(proto::reply_to)).has_value();
+  const bool is_ticketed = has_ticket(in.content);
   const bool may_take_address =
       is_ticketed || std::ranges::any_of(state_.config().pipelines, &config::Pipeline::answers);
   const NamedInput named = may_take_address || proto::find_field(fields, ack_header)

@@ -122,8 +122,7 @@ struct Hops::Request {
   // The header that counts for reply_to and correlation_id, unless that is the hop's own.
   std::optional<proto::ContentHeader> other_address() const {
     const bool has_original = taken != nullptr && taken->original;
-    if (parse_ticket(header.text(proto::reply_to)))
-      return has_original ? taken->header() : proto::ContentHeader{};
+    if (has_ticket(header)) return has_original ? taken->header() : proto::ContentHeader{};
     if (has_original && worked_on.input != nullptr && worked_on.input->plan->answers) return taken->header();
     return {};
   }
@@ -132,8 +131,9 @@ struct Hops::Request {
     const proto::ContentHeader address = other_address().value_or(header);
     const std::string_view reply_to = address.text(proto::reply_to);
     if (reply_to.empty() || next.was_finished || is_undo(next.fields)) return {};
-    auto found =
-        caller_of(next, worked_on.input != nullptr ? worked_on.input->plan.get() : nullptr, reply_to);
+    auto found = caller_of(next, worked_on.input != nullptr ? worked_on.input->plan.get() : nullptr, reply_to,
+                           config::plans_reply_by_exchange(next.fields) ||
+                               config::plans_reply_by_exchange(address.header_fields()));
     if (found.has_value() ==
         (config::plans_reply(next.fields) || config::plans_reply(address.header_fields())))
       return found;
@@ -300,7 +300,7 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
     next.to = std::move(*caller);
   }
   if (const auto address = request.other_address(); address && request.done == nullptr)
-    keep_correlation_type(next.fields, request.header, *address);
+    keep_address_fields(next.fields, request.header, *address);
   if (!hop.is_park) keep_run_headers(next.fields, request.worked_on.input, request.header);
   // A worker that names another pipeline in its routing key takes the run there.
   if (next.pipeline != nullptr && request.done == nullptr &&
@@ -529,9 +529,8 @@ bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request&
   }
   proto::put_body_frames(frames, id, sent_body, state_.broker_frame_bytes_max);
   if (is_result) {
-    const std::string_view reply_to = request.other_address().value_or(request.header).text(proto::reply_to);
     const bool is_too_large = request.taken != nullptr && request.taken->is_too_large;
-    message.rescue = results_.rescue_of(request.channel, request.worked_on.place(), reply_to,
+    message.rescue = results_.rescue_of(request.channel, request.worked_on.place(), message.to,
                                         header_in(frames), sent_body, request.job.snapshot, plan.claim_check);
     if (is_too_large) message.unsendable = direct_reply_error;
   }

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "daemon/base/epoch.h"
-#include "daemon/pipeline/caller.h"
 #include "daemon/pipeline/claim_headers.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/park.h"
@@ -17,7 +16,7 @@ namespace bellhop {
 
 struct UnsentResults::Unsent {
   ChannelTag channel, input;
-  std::string reply_to;
+  Destination caller;
   Buffer header, body;
   MemoryLease memory;
   std::shared_ptr<ClaimStore> store;  // null: its body stays as it is
@@ -26,10 +25,7 @@ struct UnsentResults::Unsent {
   Republisher::Secured done = {};
 
   // A replay from there takes it to its caller, not to the last step.
-  std::string parked_queue() const {
-    const Destination caller = *caller_at(reply_to);
-    return parked_queue_of(caller.routing_key, !caller.exchange.empty());
-  }
+  std::string parked_queue() const { return parked_queue_of(caller.routing_key, !caller.exchange.empty()); }
   void fail(const std::string& why) const {
     done({Republisher::Outcome::Kind::refused, proto::reply::internal_error,
           "INTERNAL_ERROR - the caller cannot get the result, and it cannot be parked now: " + why});
@@ -37,13 +33,13 @@ struct UnsentResults::Unsent {
 };
 
 std::function<void(std::string, Republisher::Secured)> UnsentResults::rescue_of(
-    const Channel& channel, const ChannelTag& input, std::string_view reply_to, Bytes header_payload,
+    const Channel& channel, const ChannelTag& input, const Destination& caller, Bytes header_payload,
     Bytes body, const std::shared_ptr<const Snapshot>& snapshot, const config::ClaimCheck& rule) {
   const bool is_large = rule.offloads() && body.size() >= rule.threshold_bytes && !claim_key_of(body);
   const auto result = std::make_shared<Unsent>(
       Unsent{{channel.id, channel.generation},
              input,
-             std::string(reply_to),
+             caller,
              {header_payload.begin(), header_payload.end()},
              {body.begin(), body.end()},
              MemoryLease(memory_, MemoryUse::publish, header_payload.size() + body.size()),
@@ -114,7 +110,7 @@ void UnsentResults::park(const std::shared_ptr<Unsent>& result, const std::strin
 // Without a queue: no park would ever succeed.
 void UnsentResults::finish(const std::shared_ptr<Unsent>& result, const std::string& parked_queue) {
   MessageFacts facts = read_facts(result->channel.channel, result->header);
-  facts.address = {"", result->reply_to};
+  facts.address = {result->caller.exchange, result->caller.routing_key};
   facts.queue = parked_queue;
   if (parked_queue.empty()) {
     state_.events.report(event::CallerMissed{result->reason + "; it cannot be parked either"}, facts);
@@ -122,12 +118,8 @@ void UnsentResults::finish(const std::shared_ptr<Unsent>& result, const std::str
     state_.events.report(
         event::Parked{event::Parked::delivery, ParkReason::other, result->reason, parked_queue}, facts);
   }
-  proto::ContentHeader header = proto::decode_content_header(result->header).value();
-  Buffer reply_to;
-  set_property(header, proto::reply_to, result->reply_to, reply_to);
   republisher_.notify_caller(
-      result->input, edited_header(header, {}, proto::broker_header_frame_bytes_max).value_or(Buffer{}),
-      result->reason, [result] { result->done({}); });
+      result->input, result->header, result->reason, [result] { result->done({}); }, result->caller);
 }
 
 }  // namespace bellhop
