@@ -28,14 +28,15 @@ Buffer merged_fields(Bytes own, Bytes input, bool with_inputs_claim, bool is_vie
   for (proto::TableCursor cursor(own); const auto field = cursor.next();) {
     const std::string_view name = field->name;
     const bool is_count = is_death_header(name) || name == attempt_header || name == error_header;
-    if (!belongs_to_slip(name) && (!is_dropped_by_hop(name) || is_count) &&
+    if (!belongs_to_slip(name) && !is_ticket_field(*field) && (!is_dropped_by_hop(name) || is_count) &&
         (is_view || name != proto::amqp10::original_header))
       put(fields, field->raw);
   }
   for (proto::TableCursor cursor(input); const auto field = cursor.next();) {
     const std::string_view name = field->name;
+    const auto workers = proto::find_field(own, name);
     if (belongs_to_slip(name) || (with_inputs_claim && is_claim_header(name)) ||
-        (!is_dropped_by_hop(name) && !proto::find_field(own, name)))
+        (!is_dropped_by_hop(name) && (!workers || is_ticket_field(*workers))))
       put(fields, field->raw);
   }
   return fields;

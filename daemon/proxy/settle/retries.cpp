@@ -419,7 +419,7 @@ void Retries::report_confirmed(const Sending& sending) {
   const config::QueuePlan& plan = *sending.input.plan;
   if (const Disposal& park = sending.disposal; park.outcome == FailureOutcome::parked)
     return state_.events.report(
-        event::Parked{event::Parked::delivery, ParkReason::unknown_step, park.reason, park.to.routing_key},
+        event::Parked{event::Parked::delivery, batch.failure.parked_as, park.reason, park.to.routing_key},
         facts_of(batch.channel, sending.attempt),
         place_of_park(state_, &sending.input, proto::decode_content_header(sending.attempt.header).value(),
                       park.to.routing_key));

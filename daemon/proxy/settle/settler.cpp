@@ -64,10 +64,14 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
     settle.delivery_tag = others.back();
   }
   if (!channel.inputs.empty() && !channel.tx) {
+    const size_t nacked_count = number == method::basic_nack && settle.multiple
+                                    ? channel.tags.covered_by_multiple(settle.delivery_tag).size()
+                                    : 0;
     const auto left = take_tags(channel.tags, settle, [&](uint64_t tag) {
       Input* const input = channel.inputs.find(tag);
       if (input == nullptr) return false;
       input->word = word_of(number, settle.requeue);
+      if (nacked_count > 1 && nacked_count <= OneAtATime::batch_count_max) input->is_from_batch = true;
       return take(channel, *input);
     });
     if (!left) return false;
