@@ -22,6 +22,11 @@ if(GO_COMPILER AND EXISTS ${go_library})
       ${GO_COMPILER} build -o ${CMAKE_CURRENT_BINARY_DIR}/go_amqp091_client ${CMAKE_CURRENT_SOURCE_DIR}/go_amqp091/client.go)
   add_custom_target(go_amqp091 ALL DEPENDS ${CMAKE_CURRENT_BINARY_DIR}/go_amqp091_client)
   add_dependencies(client_programs go_amqp091)
+  add_custom_command(OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/go_text_only DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/habits/text_only.go
+    COMMAND ${CMAKE_COMMAND} -E env GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE=${CMAKE_CURRENT_BINARY_DIR}/go-cache
+      ${GO_COMPILER} build -o ${CMAKE_CURRENT_BINARY_DIR}/go_text_only ${CMAKE_CURRENT_SOURCE_DIR}/habits/text_only.go)
+  add_custom_target(go_habits ALL DEPENDS ${CMAKE_CURRENT_BINARY_DIR}/go_text_only)
+  add_dependencies(client_programs go_habits)
 endif()
 if(GO_COMPILER)
   add_custom_command(OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/go_http_client DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/http_programs/client.go
@@ -35,6 +40,7 @@ find_program(JAVA_COMPILER javac)
 set(java_library /usr/share/java/amqp-client.jar)
 if(JAVA_COMPILER AND EXISTS ${java_library})
   set(java_sources ${CMAKE_CURRENT_SOURCE_DIR}/java_amqp_client/Client.java ${CMAKE_CURRENT_SOURCE_DIR}/java_amqp_client/UnixSocketFactory.java
+    ${CMAKE_CURRENT_SOURCE_DIR}/habits/Container.java ${CMAKE_CURRENT_SOURCE_DIR}/habits/Forgetful.java
     ${CMAKE_CURRENT_SOURCE_DIR}/crashing/Worker.java ${CMAKE_CURRENT_SOURCE_DIR}/crashing/RecoveringWorker.java
     ${CMAKE_CURRENT_SOURCE_DIR}/crashing/Listener.java ${CMAKE_CURRENT_SOURCE_DIR}/plain/Batches.java)
   add_custom_command(OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/java_amqp_client/Client.class DEPENDS ${java_sources}
