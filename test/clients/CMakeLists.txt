@@ -5,7 +5,10 @@ set(CMAKE_UNITY_BUILD OFF)
 add_executable(c_librabbitmq_client c_librabbitmq/client.c c_librabbitmq/connection.c c_librabbitmq/show.c)
 target_link_libraries(c_librabbitmq_client PRIVATE rabbitmq::rabbitmq OpenSSL::Crypto)
 target_compile_options(c_librabbitmq_client PRIVATE -Wall -Wextra -Wpedantic)
-add_custom_target(client_programs DEPENDS c_librabbitmq_client)
+add_executable(c_librabbitmq_worker c_librabbitmq/worker.c c_librabbitmq/connection.c)
+target_link_libraries(c_librabbitmq_worker PRIVATE rabbitmq::rabbitmq)
+target_compile_options(c_librabbitmq_worker PRIVATE -Wall -Wextra -Wpedantic)
+add_custom_target(client_programs DEPENDS c_librabbitmq_client c_librabbitmq_worker)
 
 # For test/fault: a body larger than memory.
 add_executable(c_librabbitmq_large_body c_librabbitmq/large_body.c c_librabbitmq/connection.c)
@@ -17,10 +20,15 @@ find_program(GO_COMPILER go)
 set(go_library /usr/share/gocode/src/github.com/rabbitmq/amqp091-go)
 if(GO_COMPILER AND EXISTS ${go_library})
   # Debian keeps the sources of Go's packages in one GOPATH.
-  add_custom_command(OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/go_amqp091_client DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/go_amqp091/client.go
-    COMMAND ${CMAKE_COMMAND} -E env GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE=${CMAKE_CURRENT_BINARY_DIR}/go-cache
-      ${GO_COMPILER} build -o ${CMAKE_CURRENT_BINARY_DIR}/go_amqp091_client ${CMAKE_CURRENT_SOURCE_DIR}/go_amqp091/client.go)
-  add_custom_target(go_amqp091 ALL DEPENDS ${CMAKE_CURRENT_BINARY_DIR}/go_amqp091_client)
+  foreach(program client worker)
+    set(source ${CMAKE_CURRENT_SOURCE_DIR}/go_amqp091/${program}.go)
+    set(output ${CMAKE_CURRENT_BINARY_DIR}/go_amqp091_${program})
+    add_custom_command(OUTPUT ${output} DEPENDS ${source}
+      COMMAND ${CMAKE_COMMAND} -E env GO111MODULE=off GOPATH=/usr/share/gocode
+        GOCACHE=${CMAKE_CURRENT_BINARY_DIR}/go-cache ${GO_COMPILER} build -o ${output} ${source})
+    list(APPEND go_programs ${output})
+  endforeach()
+  add_custom_target(go_amqp091 ALL DEPENDS ${go_programs})
   add_dependencies(client_programs go_amqp091)
   add_custom_command(OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/go_text_only DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/habits/text_only.go
     COMMAND ${CMAKE_COMMAND} -E env GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE=${CMAKE_CURRENT_BINARY_DIR}/go-cache
@@ -41,6 +49,8 @@ set(java_library /usr/share/java/amqp-client.jar)
 if(JAVA_COMPILER AND EXISTS ${java_library})
   set(java_sources ${CMAKE_CURRENT_SOURCE_DIR}/java_amqp_client/Client.java ${CMAKE_CURRENT_SOURCE_DIR}/java_amqp_client/UnixSocketFactory.java
     ${CMAKE_CURRENT_SOURCE_DIR}/habits/Container.java ${CMAKE_CURRENT_SOURCE_DIR}/habits/Forgetful.java
+    ${CMAKE_CURRENT_SOURCE_DIR}/java_amqp_client/StepWorker.java
+    ${CMAKE_CURRENT_SOURCE_DIR}/frameworks/SpringWorker.java
     ${CMAKE_CURRENT_SOURCE_DIR}/crashing/Worker.java ${CMAKE_CURRENT_SOURCE_DIR}/crashing/RecoveringWorker.java
     ${CMAKE_CURRENT_SOURCE_DIR}/crashing/Listener.java ${CMAKE_CURRENT_SOURCE_DIR}/plain/Batches.java)
   add_custom_command(OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/java_amqp_client/Client.class DEPENDS ${java_sources}

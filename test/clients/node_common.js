@@ -32,6 +32,14 @@ function input() {
   return { next: () => lines.next(), end: () => process.stdin.destroy() };
 }
 
+// For the workers: prints a body, and returns the next line of standard input.
+let acts;
+async function ask(body) {
+  acts ??= input();
+  console.log(`${body}`);
+  return (await acts.next()).value;
+}
+
 function run(main) {
   main().catch((error) => {
     console.error(error);
@@ -39,4 +47,4 @@ function run(main) {
   });
 }
 
-module.exports = { SMALL, BINARY, LARGE, seen, yes, show, deadline, later, input, run };
+module.exports = { SMALL, BINARY, LARGE, seen, yes, show, deadline, later, input, ask, run };
