@@ -1,6 +1,7 @@
-"""Real frameworks as the step charge of reserve, charge and ship, by the recipes of docs/frameworks.md.
+"""Frameworks as the step charge of reserve, charge and ship, by the recipes of docs/frameworks.md.
 
-An order lists what its handler does at each try, and the workers in frameworks/ note each try in a ledger.
+An order lists what its handler does at each try, and the workers in frameworks/ note each try in a ledger. Spring
+and nameko are imitated with their client libraries; the others are real.
 """
 
 import contextlib
@@ -15,7 +16,7 @@ from typing import Callable, NamedTuple
 import pytest
 import yaml
 from programs import HERE
-from supervisor import Supervisor
+from supervisor import JAVA, Supervisor
 
 from support.documents import ROOT, text_of
 from support.rabbitmq import TIME_FACTOR, free_port, wait_until
@@ -34,8 +35,9 @@ def json_message(value, **properties):
 
 def celery_message(order):
     task = str(uuid.uuid4())
+    limits = [order.get("time_limit"), None]
     return json_message([[order], {}, {}], content_encoding="utf-8", correlation_id=task,
-                        headers={"lang": "py", "task": "charge", "id": task})
+                        headers={"lang": "py", "task": "charge", "id": task, "timelimit": limits})
 
 
 def symfony_message(order):
@@ -70,7 +72,9 @@ SPAWNING = {"spawning": Order(["spawn"])}
 # By their headings in the manual.
 FRAMEWORKS = {
     "Celery": Framework([CELERY_PYTHON, "-B", WORKERS / "celery_worker.py"], celery_message,
-                        {**SPAWNING, "orphaned": Order(["lose-child", "charge"])}),
+                        {**SPAWNING, "orphaned": Order(["lose-child", "charge"], retries=1),
+                         # As Celery 5.6 does after a time limit.
+                         "requeued": Order(["requeue"] * 3, "undone", retries=2)}),
     # It does not handle a redelivery, but rejects it and then resends it.
     "Symfony Messenger": Framework(["php", WORKERS / "symfony_worker.php"], symfony_message,
                                    {**SPAWNING, "killed": Order(["die", "charge"], retries=1),
@@ -80,7 +84,13 @@ FRAMEWORKS = {
     "NestJS": Framework(["node", WORKERS / "nest_worker.js"], nest_message),
     "golevelup": Framework(["node", WORKERS / "golevelup_worker.js"]),
     "aio-pika": Framework([PYTHON, "-B", WORKERS / "aio_pika_worker.py"]),
+    "Spring AMQP": Framework([*JAVA[:-1], "SpringWorker"], orders={"refused": Order(["raise"], "undone")}),
+    "nameko": Framework([PYTHON, "-B", WORKERS / "nameko_worker.py"]),
 }
+# A worker's option changes how it retries.
+VARIANTS = {"--no-delay": ("Symfony Messenger", {name: ORDERS[name] for name in ("late", "never")}),
+            "--retry": ("Spring AMQP", {"late": Order(["fail", "fail", "charge"]),
+                                        "never": Order(["fail"] * 3, "undone")})}
 
 
 def examples(heading, language):
@@ -93,6 +103,12 @@ def recipe(heading, **changes):
     return {**step, **changes}
 
 
+def with_own_names(step, site):
+    """Symfony's transport names its exchange as its queue."""
+    text = json.dumps(step).replace(json.dumps(step["queue"]), json.dumps(site.name(step["queue"])))
+    return json.loads(text)
+
+
 class Shop(contextlib.ExitStack):
     """A pipeline with a framework's steps between reserve and ship. `seen` has the deliveries of the test's steps."""
 
@@ -100,7 +116,7 @@ class Shop(contextlib.ExitStack):
         super().__init__()
         self.site, self.framework, self.workers = site, FRAMEWORKS[framework], {}
         self.line = Tracked(site, bellhop, {"name": "reserve", "advance": "ack", "undo": undo},
-                            *({**step, "queue": site.name(step["queue"])} for step in steps),
+                            *(with_own_names(step, site) for step in steps),
                             {"name": "ship", "advance": "ack"}, declare=True,
                             config={"listen": [{"unix": "{socket}"},
                                                {"tcp": f"127.0.0.1:{free_port()}", "anonymous": True}]})
@@ -168,7 +184,7 @@ class Shop(contextlib.ExitStack):
         assert sorted(event["outcome"] for event in history["events"]) == sorted(outcomes), name
 
 
-@pytest.mark.parametrize("heading, framework", [*zip(FRAMEWORKS, FRAMEWORKS),
+@pytest.mark.parametrize("heading, framework", [*((each, each) for each in FRAMEWORKS if each != "Spring AMQP"),
                                                 ("Envelopes that do not chain", "NestJS")])
 def test_a_worker_has_the_manuals_settings_and_knows_nothing_of_bellhop(heading, framework):
     source = text_of(FRAMEWORKS[framework].command[-1])
@@ -199,6 +215,36 @@ def test_an_order_ships_once_if_charged_and_is_otherwise_undone_once(site, bellh
         for suffix, count in shop.framework.copies.items():
             site.wait_count(f"{queue}.{suffix}", count)
     assert not [each for each in (queue, f"{queue}.dlq", *map(shop.line.queue, shop.seen)) if site.count(each)]
+
+
+@pytest.mark.parametrize("option", VARIANTS)
+def test_an_order_ships_only_if_charged_with_other_retries_too(site, bellhop, option):
+    framework, orders = VARIANTS[option]
+    with Shop(site, bellhop, framework, recipe(framework)) as shop:
+        shop.start_worker("billing", option)
+        runs = {name: shop.place(name, order.acts) for name, order in orders.items()}
+        for run in runs.values():
+            shop.wait_for_end(run)
+        for name, order in orders.items():
+            shop.check(name, order, runs[name])
+
+
+def test_a_celery_task_that_passes_its_time_limit_is_undone(site, bellhop):
+    with Shop(site, bellhop, "Celery", recipe("Celery")) as shop:
+        shop.start_worker("billing")
+        run = shop.place("slow", ["hang"], time_limit=1)
+        shop.wait_for_end(run)
+        assert not shop.seen["ship"]
+        # Celery 5.2 rejects the task, and 5.6 requeues it.
+        assert shop.deliveries("reserve.undo", run)[0].headers[REASON] in ("rejected by its worker",
+                                                                           "exhausted 3 attempts")
+
+
+def test_the_manuals_table_has_each_recipes_line():
+    rows = re.findall(r"^\| \[([^]]+)\]\(#[^|]*\| `([^|]*)` \|", text_of(ROOT / "docs/frameworks.md"), flags=re.M)
+    lines = {heading: yaml.safe_load(f"{{{keys}}}") for heading, keys in rows}
+    for heading in FRAMEWORKS:
+        assert {"name": "charge", "queue": "billing", **lines[heading]} == recipe(heading)
 
 
 def test_celery_tasks_that_raise_with_nothing_to_undo_are_kept(site, bellhop):

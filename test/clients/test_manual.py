@@ -1,5 +1,6 @@
 """The programs in the manual do what the manual says: README.md's publisher and worker, and the workers and
-the caller of docs/pipelines.md. They are cut out and run as they are, but for names and addresses."""
+the caller of docs/pipelines.md, and the Java worker of docs/clients.md.
+They are cut out and run as they are, but for names and addresses."""
 
 import contextlib
 import os
@@ -8,6 +9,7 @@ import sys
 
 import pytest
 from programs import NODE_MODULES
+from supervisor import JAVA
 
 from support import slips
 from support.bellhop import binary
@@ -131,7 +133,13 @@ def test_unchanged_workers_do_not_name_bellhop():
 
 
 @pytest.fixture
-def invoices(bellhop, rabbit, broker, name, request):
+def signer():
+    """The language of the third worker."""
+    return "python"
+
+
+@pytest.fixture
+def invoices(bellhop, rabbit, broker, name, request, signer, tmp_path):
     """The first configuration of docs/pipelines.md with its three workers running: the daemon and the pipeline's name."""
     pipeline, address = name("invoices"), f"127.0.0.1:{free_port()}"
     text = blocks(PIPELINES, "yaml")[0]
@@ -145,10 +153,14 @@ def invoices(bellhop, rabbit, broker, name, request):
     daemon = bellhop(text)
     daemon.tcp = address
     daemon.wait_log("pipelines declared", timeout=120)
+    commands = [[sys.executable, "-c", source.replace("invoices", pipeline)]
+                for source in blocks(PIPELINES, "python")[:CALLER]]
+    if signer == "java":
+        (tmp_path / "Sign.java").write_text(blocks(ROOT / "docs/clients.md", "java")[0].replace("invoices", pipeline))
+        commands[-1] = [*JAVA[:-1], tmp_path / "Sign.java"]
     with contextlib.ExitStack() as workers:
-        for source in blocks(PIPELINES, "python")[:CALLER]:
-            workers.enter_context(Worker(["env", f"AMQP_URL=amqp://app:secret@{address}", sys.executable, "-c",
-                                          source.replace("invoices", pipeline)]))
+        for command in commands:
+            workers.enter_context(Worker(["env", f"AMQP_URL=amqp://app:secret@{address}", *command]))
         yield daemon, pipeline
     remove(broker, pipeline, ("check", "render", "sign", "mail"))
 
@@ -160,11 +172,13 @@ def typed(line, daemon, pipeline):
                           env={**os.environ, "BELLHOP_CONFIG": str(daemon.config_path)}).stdout
 
 
+@pytest.mark.parametrize("signer", ["python", "java"])
 def test_an_invoice_passes_a_worker_of_each_kind(invoices):
     typed(0, *invoices)
     assert typed(1, *invoices) == "INVOICE 42, signed" == blocks(PIPELINES, "sh")[0].split("# ")[1].strip()
 
 
+@pytest.mark.parametrize("signer", ["python", "java"])
 def test_the_publishing_worker_puts_its_input_back_when_the_hop_is_nacked(invoices, broker):
     daemon, pipeline = invoices
     direct = broker.channel()

@@ -2,9 +2,11 @@
 
 import os
 import signal
+import threading
 
 from bank import attempt, queue, url
 from celery import Celery
+from celery.exceptions import Reject
 
 app = Celery(broker=url)
 app.conf.task_acks_late = True
@@ -23,6 +25,10 @@ def charge(self, order):
         raise ValueError("no such card")
     if act == "lose-child":
         os.kill(os.getpid(), signal.SIGKILL)
+    if act == "hang":
+        threading.Event().wait()
+    if act == "requeue":
+        raise Reject(requeue=True)
     if act == "postpone":
         raise self.retry(countdown=order["countdown"])
     if act == "spawn":

@@ -53,7 +53,7 @@ $bus = new MessageBus([
 ]);
 
 $events = new EventDispatcher();
-$strategy = new MultiplierRetryStrategy(2, 100, 2);
+$strategy = new MultiplierRetryStrategy(2, in_array('--no-delay', $argv) ? 0 : 100, 2);
 $events->addSubscriber(new EventListener\SendFailedMessageForRetryListener(new Only($transport), new Only($strategy)));
 $events->addSubscriber(new EventListener\SendFailedMessageToFailureTransportListener(new Only($failures)));
 // It polls, so the broker shows no consumer.
