@@ -31,7 +31,7 @@ HeldRuns::Hop::~Hop() {
   if (is_running(state_)) set(HopState::none);
 }
 
-void HeldRuns::Hop::set(HopState state, bool is_told) {
+void HeldRuns::Hop::set(HopState state) {
   state_ = state;
   const std::lock_guard lock(runs_.mutex_);
   const auto [begin, end] = runs_.holds_.equal_range(key_);
@@ -42,11 +42,11 @@ void HeldRuns::Hop::set(HopState state, bool is_told) {
     if (!is_of_all && !has_its_id(*each) && hold.running_hop_ != this) continue;
     if (state == HopState::arriving) {
       hold.running_hop_ = this;
-      hold.is_hop_unheard_ = false;
+      hold.has_lost_hop_ = false;
     } else if (state == HopState::confirmed) {
       hold.has_hopped_ = true;
-    } else if (!is_running(state) && !is_told) {
-      hold.is_hop_unheard_ = true;
+    } else if (!is_running(state)) {
+      hold.has_lost_hop_ = true;
     }
     if (hold.running_hop_ != this && hold.running_hop_ != nullptr) continue;
     hold.hop_state_ = state;

@@ -50,9 +50,8 @@ class HeldRuns {
     Hop(const Hop&) = delete;
     Hop& operator=(const Hop&) = delete;
 
-    // Its deliveries remember an outcome until the next hop. `is_told`: a nack tells its publisher of a
-    // refusal.
-    void set(HopState state, bool is_told = false);
+    // Its deliveries remember an outcome until the next hop.
+    void set(HopState state);
 
    private:
     HeldRuns& runs_;
@@ -70,8 +69,8 @@ class HeldRuns {
 
     bool has_hopped() const { return has_hopped_; }
     HopState hop_state() const { return hop_state_; }
-    // Its hop has failed, and the worker may take it for sent.
-    bool is_hop_unheard() const { return is_hop_unheard_; }
+    // One has failed since the latest began.
+    bool has_lost_hop() const { return has_lost_hop_; }
     // `ended` is called once, on any thread and under the mutex, when the next hop has its outcome. True: one
     // is running now.
     bool await_hop(std::function<void()> ended);
@@ -95,7 +94,7 @@ class HeldRuns {
     const uint64_t key_, message_hash_;
     const Hop* running_hop_ = nullptr;  // the latest; these two are under the mutex
     std::function<void()> hop_ended_;
-    std::atomic<bool> has_hopped_{false}, is_hop_unheard_{false};
+    std::atomic<bool> has_hopped_{false}, has_lost_hop_{false};
     std::atomic<HopState> hop_state_{HopState::none};
     Source source_;  // under the mutex, which its own session need not take to read it
     std::atomic<ResendState> resend_state_{ResendState::closed};

@@ -6,7 +6,7 @@ from support import slips
 from support.amqp import Typed
 from support.claims import body_of
 from support.plain_steps import Steps, round_trip
-from support.retries import ATTEMPT, REASON, nack, publish
+from support.retries import ATTEMPT, nack, publish
 
 LARGE = body_of(200_000)
 
@@ -99,7 +99,8 @@ def test_a_hop_on_another_channel_and_an_ack_are_one_step(site, bellhop, names_t
 
 @pytest.mark.parametrize("retry", [["50ms"], []], ids=["retry", "no retry"])
 @pytest.mark.parametrize("is_late", [False, True], ids=["ack at once", "ack after the refusal"])
-@pytest.mark.parametrize("place, names_tag", [("channel", False), ("channel", True), ("connection", False)])
+@pytest.mark.parametrize("place, names_tag", [(place, names_tag) for place in ("channel", "connection")
+                                              for names_tag in (False, True)])
 def test_an_ack_does_not_end_a_run_whose_unconfirmed_hop_is_refused(site, bellhop, place, names_tag, is_late, retry):
     line = Steps(site, bellhop, {}, {}, retry=retry)
     mend = line.obstruct("b", "full")
@@ -120,16 +121,42 @@ def test_an_ack_does_not_end_a_run_whose_unconfirmed_hop_is_refused(site, bellho
     line.assert_left(worker, b=1)
 
 
-def test_a_tag_on_another_connection_fails_the_attempt_and_keeps_the_run(site, bellhop):
+def test_a_hop_on_a_channel_that_is_closing_does_not_end_its_run(site, bellhop):
     line = Steps(site, bellhop, {}, {}, retry=["50ms"])
+    line.obstruct("b", "full")
+    orders(site, line, 2)
+    worker = line.worker()
+    template, first, second = template_of(line, worker, "channel"), worker.deliver(), worker.deliver()
+    slips.hop(template, first, b"result", ack=False)
+    template.client.wait_for("channel.close", template.number)
+    slips.hop(template, second, b"result", ack=False)
+    worker.ack(second.delivery_tag, multiple=True)
+    assert {worker.deliver().body for _ in range(2)} == {first.body, second.body}
+
+
+@pytest.mark.parametrize("names_tag", [False, True])
+def test_an_ack_after_a_nack_that_nobody_awaited_does_not_end_the_run(site, bellhop, names_tag):
+    line = Steps(site, bellhop, {}, {}, retry=["50ms"])
+    line.obstruct("b", "full")
     orders(site, line, 1)
-    worker, template = line.worker(), line.channel()
-    got = worker.deliver()
-    slips.hop(template, got, b"result")
-    assert "another connection" in template.expect_close(406).reply_text
+    worker = line.worker()
+    template, got = slips.confirming(worker.client), worker.deliver()
+    slips.hop(template, got, b"result", ack=names_tag)
+    template.expect("basic.nack")
     worker.ack(got.delivery_tag)
-    again = worker.deliver()
-    assert again.headers[ATTEMPT] == 2 and again.headers[REASON].startswith("hop refused")
+    assert worker.deliver().body == got.body
+
+
+@pytest.mark.parametrize("names_tag", [False, True])
+def test_hops_on_a_publishers_connection_arrive_once_whichever_is_read_first(site, bellhop, names_tag):
+    line = Steps(site, bellhop, {}, {})
+    orders(site, line, 20)
+    worker, template = line.worker(), line.channel()
+    for got in [worker.deliver() for _ in range(20)]:
+        slips.hop(template, got, b"result", ack=names_tag)
+        worker.ack(got.delivery_tag)
+    site.wait_count(line.queue("b"), 20)
+    line.assert_left(worker, b=20)
 
 
 def test_an_ack_does_not_end_a_run_whose_hop_is_cut_off(site, bellhop):

@@ -284,7 +284,7 @@ def test_each_reply_that_cannot_be_stored_takes_the_next_delay_and_no_attempt(fl
 # --- orderly stops
 
 @pytest.mark.parametrize("kind", ["classic", "quorum"])
-@pytest.mark.parametrize("way", ["reject, cancel", "cancel, nack"])
+@pytest.mark.parametrize("way", ["reject, cancel", "nack of all, cancel", "cancel, nack"])
 def test_requeues_around_a_cancel_never_cost_an_attempt(site, bellhop, kind, way):
     queue = site.queue(kind)
     daemon = bellhop(rule(queue, LONG))
@@ -294,6 +294,8 @@ def test_requeues_around_a_cancel_never_cost_an_attempt(site, bellhop, kind, way
         got = worker.deliver()
         assert got.headers[ATTEMPT] == 1
         frames = {"cancel": amqp.method_frame(worker.number, "basic.cancel", consumer_tag="worker"),
+                  "nack of all": amqp.method_frame(worker.number, "basic.nack", delivery_tag=0, multiple=True,
+                                                   requeue=True),
                   **{word: amqp.method_frame(worker.number, f"basic.{word}", delivery_tag=got.delivery_tag,
                                              requeue=True) for word in ("nack", "reject")}}
         worker.client.send_raw(b"".join(frames[word] for word in way.split(", ")))

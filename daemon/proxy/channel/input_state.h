@@ -25,7 +25,7 @@ enum class InputState : uint8_t {
   with_worker,
   // Acknowledged, or about to be overruled by a resend. A result may still come.
   awaits_hop,     // of its run, which is under way on any channel or connection
-  awaits_resend,  // or a failure's copy, which is arriving or may come (settle/resends.h)
+  awaits_resend,  // or another publish that is arriving or may come (settle/resends.h)
   awaits_reply,   // settle/replies.h
   awaits_reload,  // its plan header has the step advance by itself, and the file does not
   // Given back, or to be tried again.
@@ -52,7 +52,7 @@ enum class Word : uint8_t {
   none,
   ack,
   requeue,    // basic.nack with requeue
-  hand_back,  // basic.reject with requeue, which some libraries send just before they cancel
+  hand_back,  // basic.reject with requeue, or a nack of all, which workers send just before they cancel
   reject,     // either of them without requeue
 };
 

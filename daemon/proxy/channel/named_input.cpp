@@ -1,5 +1,7 @@
 #include "daemon/proxy/channel/named_input.h"
 
+#include <algorithm>
+
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/header_names.h"
 #include "daemon/proxy/channel/run_tracking.h"
@@ -69,6 +71,10 @@ NamedInput input_named_by(const SessionState& state, const Channels& channels, C
   if (found.input != nullptr) return {found, How::by_slip, found.input->tag};
   if (tag && (tagged == nullptr || tagged->run == nullptr || is_workers_own(*slip, channel, *tagged)))
     return as_tagged;
+  // The tag cannot be meant for this channel, and no nack could tell the worker. Its ack will follow.
+  if (!channel.confirm && channel.consumers.size() == 0 && channel.inputs.empty() &&
+      channel.tags.client_unsettled() == 0)
+    return {};
   return {{}, How::gone};
 }
 
@@ -86,9 +92,23 @@ std::unique_ptr<HeldRuns::Hop> begin_running_hop(const SessionState& state, cons
     return nullptr;
   const auto slip = proto::RoutingSlip::from(fields, {});
   if (!slip) return nullptr;
+  if (!slip->is_finished() && channel.inputs.empty() &&
+      std::ranges::all_of(channels.all(), [](const auto& each) {
+        return each == nullptr || (each->consumers.size() == 0 && each->inputs.empty());
+      }))
+    state.shared.steps_hopping_apart.add(std::hash<std::string_view>{}(*slip->current()));
   return std::make_unique<HeldRuns::Hop>(state.shared.held_runs,
                                          HeldRuns::Place{slip->run_id(), slip->position()},
                                          header.text(proto::message_id));
+}
+
+void note_dropped_publish(const SessionState& state, Bytes header_payload) {
+  const auto header = proto::decode_content_header(header_payload);
+  const auto slip = header ? proto::RoutingSlip::from(header.value().header_fields(), {}) : std::nullopt;
+  if (!slip) return;
+  HeldRuns::Hop(state.shared.held_runs, {slip->run_id(), slip->position()},
+                header.value().text(proto::message_id))
+      .set(HeldRuns::HopState::refused_for_now);
 }
 
 }  // namespace bellhop

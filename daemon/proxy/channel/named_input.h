@@ -11,7 +11,7 @@ namespace bellhop {
 // `input` may be null although `tag` is set: not every delivery is an input.
 struct NamedInput : FoundInput {
   enum class How : uint8_t {
-    unnamed,  // no bellhop-ack; `input` is one at the slip's place, on any channel
+    unnamed,  // no bellhop-ack that counts; `input` is one at the slip's place, on any channel
     by_tag,
     by_slip,  // bellhop-ack has not led to the run's delivery
     gone,     // and this connection has none
@@ -34,5 +34,7 @@ void take_from_worker(const NamedInput& named);
 // PublishJob::running, for a hop with this header. Null: it has no slip, or takes its input by its tag.
 std::unique_ptr<HeldRuns::Hop> begin_running_hop(const SessionState& state, const Channels& channels,
                                                  Channel& channel, const proto::ContentHeader& header);
+// Its channel is closing, which its worker may not know yet. If it has a slip, it counts as a refused hop.
+void note_dropped_publish(const SessionState& state, Bytes header_payload);
 
 }  // namespace bellhop

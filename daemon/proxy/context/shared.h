@@ -30,8 +30,9 @@ struct Shared : MessageOutlets {
   SpillSpace spill;
   CopyTotals copies;
   RecentHashes suspects, bystanders, witnesses, timed_out;  // by Input::identity; see settle/lost_workers.h
-  RecentHashes acknowledged_steps;  // the queues of which the log has said that an ack ended a run
-  RecentHashes retrying_steps;      // likewise, that their workers may need own_retries
+  RecentHashes acknowledged_steps;   // the queues of which the log has said that an ack ended a run
+  RecentHashes retrying_steps;       // likewise, that their workers may need own_retries
+  RecentHashes steps_hopping_apart;  // the names of steps whose hops come on connections without their inputs
   HeldRuns held_runs;
   FailureCopies failure_copies;
   StorePlaces store_places;

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "daemon/proxy/channel/named_input.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -40,6 +41,7 @@ bool ClientFrames::on_channel_frame(Channel& channel, const Frame& frame) {
     // The broker has the first frames of this publish, and cannot read anything else before the last one.
     if (frame.type == frame_body && !channel.end.is_local() && channel.is_half_sent())
       return publishes_.on_body(channel, frame);
+    if (frame.type == frame_header) note_dropped_publish(state_, frame.payload);
     return closing_.on_client_frame(channel, frame) ? on_frame(frame) : true;
   }
   if (frame.type == frame_header || frame.type == frame_body) return on_publish_frame(channel, frame);

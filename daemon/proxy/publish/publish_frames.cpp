@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/pipeline/fill_in.h"
+#include "daemon/proxy/channel/named_input.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -294,6 +295,8 @@ void PublishFrames::drop_incomplete(Channel& channel) {
 void PublishFrames::abandon(Channel& channel) {
   // The rest of a publish that the broker has half of still goes there.
   const bool half_sent = channel.is_half_sent();
+  if (channel.in.stage == PublishAssembly::Stage::start && channel.in.hop)
+    note_dropped_publish(state_, channel.in.header.payload());
   channel.publishes.clear();
   channel.in.job.reset();
   channel.in.reply.reset();

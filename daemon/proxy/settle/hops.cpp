@@ -384,8 +384,7 @@ void Hops::note_outcome(Hop& hop, const Republisher::Outcome& outcome) const {
   if (hop.running != nullptr) {
     hop.running->set(refusal == RefusedHop::no        ? HopState::confirmed
                      : refusal == RefusedHop::for_now ? HopState::refused_for_now
-                                                      : HopState::refused_for_good,
-                     hop.client_tag != 0);
+                                                      : HopState::refused_for_good);
   }
   const auto [holder, input] = channels_.find_input(hop.input);
   if (input == nullptr) return;

@@ -14,7 +14,7 @@ namespace {
 
 // Celery publishes first, but on another connection. Symfony rejects a redelivery, and then declares a delay
 // queue before it publishes.
-constexpr uint64_t overtaken_ms = 25, announced_ms = 4000;
+constexpr uint64_t overtaken_ms = Resends::overtaken_ms, announced_ms = 4000;
 
 uint64_t resend_wait_ms(const SessionState& state, const Input& input) {
   if (input.word == Word::requeue || input.word == Word::hand_back) return 0;

@@ -18,6 +18,9 @@ namespace bellhop {
 
 class Resends {
  public:
+  // How far a settlement may be ahead of a publish that was sent before it, on another connection.
+  static constexpr uint64_t overtaken_ms = 25;
+
   Resends(const SessionState& state, SessionHost& host, SessionMemory& memory, Channels& channels,
           Copies& copies, PublishTracker& tracker, Retries& retries, std::shared_ptr<Executor> executor);
 

@@ -32,16 +32,22 @@ std::optional<proto::Settle> take_tags(const TagWindow& tags, proto::Settle sett
   return settle;
 }
 
-Word word_of(uint32_t method, bool requeue) {
+Word word_of(uint32_t method, const proto::Settle& settle) {
   if (method == proto::method::basic_ack) return Word::ack;
-  if (!requeue) return Word::reject;
-  return method == proto::method::basic_reject ? Word::hand_back : Word::requeue;
+  if (!settle.requeue) return Word::reject;
+  return method == proto::method::basic_reject || settle.delivery_tag == 0 ? Word::hand_back : Word::requeue;
 }
 
-// The worker has acknowledged, or would, in the belief that its hop was sent.
+// Few workers wait for the nack, so an ack does not say that they have heard of it.
 bool has_lost_hop(const Input& input) {
-  return input.run != nullptr && (input.has_lost_hop || input.run->hold.is_hop_unheard() ||
-                                  (input.has_queued_outcome && input.refused_hop() != RefusedHop::no));
+  return input.run != nullptr && (input.has_lost_hop || input.run->hold.has_lost_hop());
+}
+
+// The step's workers publish on another connection, so this ack may have overtaken its hop.
+bool may_precede_hop(const SessionState& state, const Input& input) {
+  return input.state == InputState::with_worker && input.plan->advance == config::Advance::publish &&
+         input.run->hold.hop_state() == HeldRuns::HopState::none &&
+         state.shared.steps_hopping_apart.has(std::hash<std::string>{}(input.plan->step));
 }
 
 }  // namespace
@@ -70,7 +76,7 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
     const auto left = take_tags(channel.tags, settle, [&](uint64_t tag) {
       Input* const input = channel.inputs.find(tag);
       if (input == nullptr) return false;
-      input->word = word_of(number, settle.requeue);
+      input->word = word_of(number, settle);
       if (nacked_count > 1 && nacked_count <= OneAtATime::batch_count_max) input->is_from_batch = true;
       return take(channel, *input);
     });
@@ -116,6 +122,10 @@ bool Settler::take(Channel& channel, Input& input) {
         await_hop(channel, input, InputState::awaits_hop, host_.now_ms() + state_.config().hold_max_ms))
       return true;
     if (resends_.defers(channel, input)) return true;
+    if (is_ack && may_precede_hop(state_, input)) {
+      channel.move(input, InputState::awaits_resend, host_.now_ms() + Resends::overtaken_ms);
+      return true;
+    }
   }
   if (is_ack ? take_acked(channel, input) : take_nacked(channel, input)) return true;
   channel.inputs.end_work(input.tag, state_.events);

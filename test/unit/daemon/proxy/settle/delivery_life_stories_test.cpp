@@ -197,6 +197,7 @@ const std::vector<Trait> traits{
   {"hops on another channel", Habit{Habit::succeeds, &Worker::hops_on_another_channel}, by_hop | changes},
   {"hops on another connection", Habit{Habit::succeeds, &Worker::hops_on_another_connection}, by_hop | changes},
   {"names its tag on another channel", Habit{Habit::succeeds, &Worker::hops_with_tag_on_another_channel}, by_hop},
+  {"names its tag on another connection", Habit{Habit::succeeds, &Worker::hops_with_tag_on_another_connection}, by_hop | changes},
   {"adds an offset to bellhop-ack", Habit{Habit::succeeds, &Worker::hops_with_offset}, by_hop},
   {"first hops for a lost delivery", Habit{Habit::succeeds, &Worker::hops_for_a_lost_delivery}, by_hop},
 
@@ -214,7 +215,6 @@ const std::vector<Trait> traits{
   {"replies with an error", Habit{Habit::fails, &Worker::replies_with_error}, by_reply, disagrees},
   {"dies in its reply", Habit{Habit::fails, &Worker::dies_in_its_reply}, by_reply, disagrees},
   {"changes a payload that it may not", Habit{Habit::fails, &Worker::hops_with_changed_payload}, by_hop, changes},
-  {"names its tag on another connection", Habit{Habit::fails, &Worker::hops_with_tag_on_another_connection}, by_hop},
   {"nacks and exits", Habit{Habit::fails, &Worker::nacks_and_exits}},
   {"rejects for good", Habit{Habit::gives_up, &Worker::rejects}, 0, loops},
   {"publishes to bellhop.fail", Habit{Habit::gives_up, &Worker::asks_to_fail}, retried, disagrees},
