@@ -104,6 +104,7 @@ class EventParser {
     if (name == "queue") return &event_.queue;
     if (name == "service") return &event_.service;
     if (name == "message_id") return &event_.message_id;
+    if (name == "correlation_id") return &event_.correlation_id;
     if (name == "new_run") return &event_.new_run;
     if (name == "trace_id") return &event_.trace_id;
     return name == "reason" ? &event_.reason : nullptr;
@@ -122,6 +123,10 @@ class EventParser {
   bool* flag_named(std::string_view name) {
     if (name == "undoing") return &event_.is_undoing;
     if (name == "uncounted") return &event_.is_uncounted;
+    if (name == "discarded") return &event_.is_discarded;
+    if (name == "moved") return &event_.is_moved;
+    if (name == "edited_body") return &event_.has_edited_body;
+    if (name == "edited_headers") return &event_.has_edited_headers;
     return name == "unconfirmed" ? &event_.is_unconfirmed : nullptr;
   }
 
@@ -164,11 +169,16 @@ void put_run_event(std::string& out, const RunEvent& event) {
   put_number(out, "delay_ms", event.delay_ms);
   put_number(out, "size", event.size_bytes);
   put_text(out, "message_id", event.message_id);
+  put_text(out, "correlation_id", event.correlation_id);
   put_text(out, "trace_id", event.trace_id);
   put_text(out, "reason", event.reason, reason_bytes_max);
   if (event.is_undoing) out += R"(,"undoing":true)";
   if (event.is_uncounted) out += R"(,"uncounted":true)";
   if (event.is_unconfirmed) out += R"(,"unconfirmed":true)";
+  if (event.is_discarded) out += R"(,"discarded":true)";
+  if (event.is_moved) out += R"(,"moved":true)";
+  if (event.has_edited_body) out += R"(,"edited_body":true)";
+  if (event.has_edited_headers) out += R"(,"edited_headers":true)";
   out += "}\n";
 }
 

@@ -71,7 +71,14 @@ struct RunEvent {
   bool is_undoing = false;           // the slip is an undo's
   bool is_unconfirmed = false;       // a start that the broker has neither confirmed nor refused
   bool is_uncounted = false;         // a retry after a refused hop: the attempt comes again
+  // A command took the message off its queue. Both are marks on a `failure` without a queue, because older
+  // readers skip an outcome that they do not know.
+  bool is_discarded = false, is_moved = false;
+  bool has_edited_body = false, has_edited_headers = false;  // by a replay
   SpanFacts spans;
+  std::string correlation_id = {};
+
+  bool is_removal() const { return is_discarded || is_moved; }
   bool operator==(const RunEvent&) const = default;
 };
 

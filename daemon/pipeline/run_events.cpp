@@ -31,6 +31,7 @@ std::optional<proto::RunEvent> run_event_at(const proto::ContentHeader& header) 
   event.step = *slip->current();
   event.position = static_cast<uint32_t>(slip->position());
   event.message_id = header.text(proto::message_id);
+  event.correlation_id = header.text(proto::correlation_id);
   event.size_bytes = header.body_bytes;
   std::optional<int64_t> claim_bytes;
   bool is_claim = false, is_traced = false;

@@ -35,8 +35,8 @@ void PendingStarts::add(const SessionState& state, Channel& channel, TrackedStar
     return state.events.report(
         event::Started{}, [&event] { return facts_of_start(event); }, event);
   }
-  QuotaShare room(state.shared.tracked_starts,
-                  sizeof(TrackedStart) + event.run.size() + event.step.size() + event.message_id.size());
+  QuotaShare room(state.shared.tracked_starts, sizeof(TrackedStart) + event.run.size() + event.step.size() +
+                                                   event.message_id.size() + event.correlation_id.size());
   if (room) {
     channel.tracked_starts->entries_.push_back(
         {channel.tx ? channel.tx_number : channel.confirms.last_client_tag(),

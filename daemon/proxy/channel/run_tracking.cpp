@@ -149,6 +149,7 @@ HopPlaces places_of_hop(const SessionState& state, const Input* input, const pro
     start.step = next.result_of;
     start.position = static_cast<uint32_t>(proto::RoutingSlip::from(next.fields, {})->position() - 1);
     start.message_id = header.text(proto::message_id);
+    start.correlation_id = header.text(proto::correlation_id);
     start.replays = replays_of(header.header_fields());
     start.spans.parent = proto::traceparent_in(header.header_fields());
     start.time_ms = epoch_ms();

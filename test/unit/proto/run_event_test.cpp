@@ -43,6 +43,14 @@ TEST_CASE("a run event is one line of JSON, and is read back", "[run_event]") {
   for (size_t size = 0; size < line.size(); ++size) REQUIRE(!decode_run_event(line.substr(0, size)));
 }
 
+TEST_CASE("removals and edits are fields beside an outcome that every release knows", "[run_event]") {
+  RunEvent event = retry_event();
+  event.outcome = RunOutcome::failure;
+  event.correlation_id = "c1";
+  event.is_discarded = event.is_moved = event.has_edited_body = event.has_edited_headers = true;
+  REQUIRE(decode_run_event(line_of(event)) == event);
+}
+
 TEST_CASE("a run event with the longest and worst texts is still readable", "[run_event]") {
   RunEvent event = retry_event();
   for (std::string* text : {&event.run, &event.pipeline, &event.service, &event.message_id, &event.step,
