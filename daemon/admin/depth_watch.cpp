@@ -64,6 +64,9 @@ nlohmann::ordered_json DepthWatch::json(bool with_reasons) const {
   if (!*found_) return unknown(with_reasons ? found_->error() : "the broker cannot be asked");
   nlohmann::ordered_json out = depths_json(found_->value(), steps_at_sidecar(*sources_.meter));
   out["age_ms"] = age.count();
+  if (found_->value().empty()) return out;
+  const size_t in_use = sources_.vhosts().size();
+  if (in_use > vhosts_to_ask(sources_).size()) out["vhosts_in_use"] = in_use;
   return out;
 }
 

@@ -18,6 +18,7 @@ using Json = nlohmann::ordered_json;
 
 // An answer is kept for this many times as long as it took to read.
 constexpr int fresh_factor = 10;
+constexpr size_t run_groups_max = 50;  // of a virtual host
 
 std::string body_of(const Json& json) {
   return json_output(json, -1);
@@ -29,13 +30,34 @@ bool is_own_run_id(const std::string& run) {
          std::ranges::all_of(run, [](unsigned char each) { return each == '-' || std::isxdigit(each) != 0; });
 }
 
-std::string failed_runs_body(const RunList& list, bool with_texts) {
+Json group_json(const RunGroup& group, const std::string& vhost) {
+  const std::string id = group_id_of(group.reason);
+  Json json{{"group", id},
+            {"vhost", vhost},
+            {"queue", group.queue},
+            {"reason", group.reason},
+            {"count", group.totals.count},
+            {"oldest_ms", group.totals.oldest_ms},
+            {"newest_ms", group.totals.newest_ms},
+            {"payload_bytes", group.totals.payload_bytes}};
+  if (group.queue.empty()) return json;
+  json["command"] = "bellhop replay " + shell_word(group.queue) + " --group " + id +
+                    (group.is_undone ? " --step STEP" : "") +
+                    (vhost == "/" ? "" : " --vhost " + shell_word(vhost));
+  return json;
+}
+
+std::string failed_runs_body(const RunList& list, std::vector<Json> groups, bool with_texts) {
+  for (Json& group : groups) {
+    if (!with_texts) group.erase("reason");
+  }
   Json runs = Json::array();
   for (const RunSummary& summary : list.runs) {
     runs.push_back(to_json(summary, with_texts));
     if (!with_texts && !is_own_run_id(summary.run)) runs.back()["run"] = nullptr;
   }
   return body_of({{"runs", runs},
+                  {"groups", groups},
                   {"matched", list.matched},
                   {"unreadable_events", list.notes.unreadable},
                   {"dropped_events", list.notes.dropped},
@@ -86,20 +108,26 @@ RunReports::Answer RunReports::read_failed(const config::Config& config, uint64_
   filter.since_ms = epoch_ms() - static_cast<int64_t>(since_ms);
   filter.failed = true;
   filter.limit = runs_max;
+  filter.groups_max = run_groups_max;
   filter.reads_back = false;
   filter.memory_bytes = size_t{16} << 20;
   RunList all;
+  std::vector<Json> groups;
   for (const std::string& vhost : vhosts_to_ask(sources_)) {
     const auto list = list_runs(source_of(config, vhost), filter);
     if (!list) return unread(list.error());
     all.runs.insert(all.runs.end(), list.value().runs.begin(), list.value().runs.end());
+    for (const RunGroup& group : list.value().groups)
+      groups.push_back(group_json(group, list.value().notes.vhost));
     all.matched += list.value().matched;
     all.notes.unreadable += list.value().notes.unreadable;
     all.notes.dropped += list.value().notes.dropped;
   }
   std::ranges::stable_sort(all.runs, std::ranges::greater{}, &RunSummary::last_ms);
   all.runs.resize(std::min(all.runs.size(), runs_max));
-  return {failed_runs_body(all, true), failed_runs_body(all, false), {}};
+  std::ranges::stable_sort(groups, std::ranges::greater{},
+                           [](const Json& group) { return group.at("count").get<uint64_t>(); });
+  return {failed_runs_body(all, groups, true), failed_runs_body(all, groups, false), {}};
 }
 
 RunReports::Answer RunReports::read_run(const config::Config& config, const std::string& run) const {

@@ -58,6 +58,8 @@ class EventSource {
   // The events that were there at find_end(), from a time by the broker's clock or from the first. Only the
   // lines of runs that it `wants` are parsed.
   Result<void> read(std::optional<int64_t> since_ms, const Wants& wants, const Each& each);
+  // Lines of runs are parsed only if they have this text.
+  void skip_lines_without(std::string_view text) { needle_ = text; }
   // From the `each` of read(), once: before the messages after this one are read, `skim` gets the run of each
   // of their events. That parses next to nothing.
   void skim_rest(Skim skim);
@@ -86,6 +88,7 @@ class EventSource {
   StreamEnd end_;
   std::optional<uint64_t> first_offset_;  // of the latest read()
   uint64_t next_offset_ = 0;
+  std::string needle_;
   Skim skim_;
   uint64_t skims_from_ = 0;
   StreamNotes notes_;

@@ -63,6 +63,10 @@ RunAdvice advice_for(const RunSummary& run, int64_t now_ms, std::optional<QueueC
           fmt::format("ended at step '{}': its worker acknowledged it without a hop, so no later step ran",
                       run.step),
           {}};
+    case RunState::discarded:
+      return {fmt::format("discarded at step '{}'", run.step), {}};
+    case RunState::moved:
+      return {fmt::format("moved out of its pipeline at step '{}', by a replay", run.step), {}};
     case RunState::failed:
       return {
           fmt::format("failed at step '{}': the broker has dropped it, unless the step's queue has a "

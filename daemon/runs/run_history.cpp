@@ -29,10 +29,10 @@ uint32_t attempt_after(const RunEvent& event) {
   return event.attempt + (event.outcome == RunOutcome::retry && !event.is_uncounted ? 1 : 0);
 }
 
-// Within an attempt, refused hops come before the retry that counts.
+// Within an attempt, refused hops come before the retry that counts. A removal ends all attempts.
 auto place_of(const RunEvent& event) {
-  return std::tuple(event.is_undoing, event.position, event.replays, event.attempt, event.outcome,
-                    !event.is_uncounted, event.is_unconfirmed, event.time_ms);
+  return std::tuple(event.is_undoing, event.position, event.replays, event.is_removal(), event.attempt,
+                    event.outcome, !event.is_uncounted, event.is_unconfirmed, event.time_ms);
 }
 
 // A batch that was sent twice repeats its events, and a spooled start may be told by the session and by the
@@ -87,7 +87,9 @@ void drop_overruled_acks(std::vector<RunEvent>& events) {
 
 // Whether `event` is what comes after `before`, with nothing missing between them.
 bool follows(const RunEvent& event, const RunEvent& before) {
-  if (event.replays > before.replays + (event.outcome == RunOutcome::replay ? 1 : 0)) return false;
+  const uint32_t replays = (event.outcome == RunOutcome::replay ? 1u : 0u) + (before.is_moved ? 1u : 0u);
+  if (event.replays > before.replays + replays) return false;
+  if (event.is_removal() && before.outcome == RunOutcome::end) return before.is_undoing;
   if (event.outcome == RunOutcome::restart)
     return before.is_undoing && (before.outcome == RunOutcome::end || before.outcome == RunOutcome::ack);
   // Its worker has advanced the slip by itself.
@@ -104,7 +106,7 @@ bool follows(const RunEvent& event, const RunEvent& before) {
 
 void add_wait(RunEntry& entry, const RunEvent& before, RunHistory& history) {
   const RunEvent& event = entry.event;
-  if (is_arrival(event) || entry.follows_gap) return;
+  if (is_arrival(event) || event.is_removal() || entry.follows_gap) return;
   const int64_t wait_ms = event.time_ms - static_cast<int64_t>(event.work_ms.value_or(0)) - before.time_ms;
   if (wait_ms > -skew_ms_min) {
     // Without the time at the worker, wait and work cannot be told apart.
@@ -148,7 +150,9 @@ void locate(RunSummary& run, const RunEvent& last) {
   run.attempt = last.attempt;
   run.queue = last.queue;
   run.due_ms = last.time_ms + static_cast<int64_t>(last.delay_ms.value_or(0));
-  if (last.outcome == RunOutcome::end || last.outcome == RunOutcome::restart) {
+  if (last.is_removal()) {
+    run.state = last.is_discarded ? RunState::discarded : RunState::moved;
+  } else if (last.outcome == RunOutcome::end || last.outcome == RunOutcome::restart) {
     run.state = is_undoing ? RunState::undone : run.has_gap ? RunState::incomplete : RunState::finished;
   } else if (last.outcome == RunOutcome::ack) {
     run.state = RunState::ended;
@@ -171,8 +175,8 @@ void locate(RunSummary& run, const RunEvent& last) {
 
 const char* name_of(RunState state) {
   constexpr std::array<const char*, run_state_count> names{
-      "waiting", "retrying", "undoing",       "finished", "incomplete",
-      "ended",   "undone",   "dead-lettered", "parked",   "failed"};
+      "waiting",   "retrying", "undoing", "finished",      "incomplete", "ended",
+      "discarded", "moved",    "undone",  "dead-lettered", "parked",     "failed"};
   return names[static_cast<size_t>(state)];
 }
 
@@ -197,6 +201,7 @@ RunHistory history_of(std::vector<RunEvent> events, bool is_cut) {
     if (!event.trace_id.empty() &&
         std::count(history.trace_ids.begin(), history.trace_ids.end(), event.trace_id) == 0)
       history.trace_ids.push_back(event.trace_id);
+    if (!entry.is_duplicate) run.size_bytes = event.size_bytes.value_or(run.size_bytes);
     run.last_ms = std::max(run.last_ms, event.time_ms);
     if (event.outcome == RunOutcome::restart) run.new_run = event.new_run;
     run.has_gap = run.has_gap || entry.follows_gap;

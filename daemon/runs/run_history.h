@@ -15,7 +15,8 @@ namespace bellhop {
 
 // incomplete: it reached its end, but its history has a gap. ended: a worker acknowledged it before its end,
 // without a hop. failed: rejected or returned, and in no queue
-// that bellhop knows.
+// that bellhop knows. discarded, moved: by `bellhop discard`, and by a replay to a place outside the
+// pipeline.
 enum class RunState : uint8_t {
   waiting,
   retrying,
@@ -23,12 +24,14 @@ enum class RunState : uint8_t {
   finished,
   incomplete,
   ended,
+  discarded,
+  moved,
   undone,
   dead_lettered,
   parked,
   failed
 };
-inline constexpr size_t run_state_count = 10;
+inline constexpr size_t run_state_count = 12;
 const char* name_of(RunState state);
 
 struct RunSummary {
@@ -44,6 +47,7 @@ struct RunSummary {
   int64_t began_ms = 0, last_ms = 0;
   int64_t due_ms = 0;       // since when its step's worker can have it: after a retry, the delay's end
   uint32_t duplicates = 0;  // events of further copies of its message
+  uint64_t size_bytes = 0;  // of its latest payload
   bool has_gap = false;
   bool lacks_start = false;     // the gap is at the beginning
   bool is_unconfirmed = false;  // nothing but an unconfirmed start is known of it

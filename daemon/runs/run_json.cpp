@@ -33,6 +33,10 @@ Json entry_json(const RunEntry& entry, bool with_texts) {
   add_if_known(json, "size", event.size_bytes);
   if (with_texts) add_if_known(json, "reason", event.reason);
   if (event.is_unconfirmed) json["unconfirmed"] = true;
+  if (event.is_discarded) json["discarded"] = true;
+  if (event.is_moved) json["moved"] = true;
+  if (event.has_edited_body) json["edited_body"] = true;
+  if (event.has_edited_headers) json["edited_headers"] = true;
   json["follows_gap"] = entry.follows_gap;
   json["duplicate"] = entry.is_duplicate;
   return json;

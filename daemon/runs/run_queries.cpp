@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <memory>
 #include <set>
 #include <tuple>
@@ -62,6 +63,11 @@ class Listing {
         list.by_state[state] += bucket[state];
         list.matched += bucket[state];
       }
+    }
+    for (const auto& [key, by_bucket] : groups_) {
+      RunGroup group{std::get<0>(key), std::get<1>(key), std::get<2>(key), {}};
+      for (const auto& [bucket, totals] : by_bucket) group.totals.add(totals);
+      if (group.totals.count != 0) list.groups.push_back(std::move(group));
     }
     list.notes = events_.notes();
     is_listed_ = true;
@@ -131,6 +137,7 @@ class Listing {
     table_->forget_from(end_);
     if (last_offsets_) last_offsets_->forget_from(end_);
     std::fill(counts_.begin() + static_cast<ptrdiff_t>(end_), counts_.end(), Counts{});
+    for (auto& [key, by_bucket] : groups_) by_bucket.erase(by_bucket.lower_bound(end_), by_bucket.end());
     std::erase_if(latest_, [this](const RunSummary& run) { return RunTable::bucket_of(run.run) >= end_; });
     std::make_heap(latest_.begin(), latest_.end(), is_later);
   }
@@ -139,6 +146,7 @@ class Listing {
     if (is_listed_ || !filter_.matches(run, now_ms_)) return;
     counts_[RunTable::bucket_of(run.run)][static_cast<size_t>(run.state)]++;
     add_step_queue(run, events_);
+    add_to_group(run);
     latest_.push_back(std::move(run));
     std::push_heap(latest_.begin(), latest_.end(), is_later);
     if (latest_.size() <= filter_.limit) return;
@@ -146,6 +154,14 @@ class Listing {
     latest_.pop_back();
   }
 
+  void add_to_group(const RunSummary& run) {
+    if (filter_.groups_max == 0 || !run.has_failed() || run.is_under_way() || !run.new_run.empty()) return;
+    const GroupKey key{run.queue, masked_reason(run.reason), run.state == RunState::undone};
+    if (groups_.size() < filter_.groups_max || groups_.contains(key))
+      groups_[key][RunTable::bucket_of(run.run)].add({1, run.size_bytes, run.last_ms, run.last_ms});
+  }
+
+  using GroupKey = std::tuple<std::string, std::string, bool>;  // as RunGroup begins
   using Counts = std::array<uint64_t, run_state_count>;
   EventSource& events_;
   const RunFilter& filter_;
@@ -155,7 +171,8 @@ class Listing {
   std::optional<LastOffsets> last_offsets_;
   uint64_t full_at_ = 0;  // the offset at which the table was first full
   std::vector<Counts> counts_ = std::vector<Counts>(RunTable::buckets);
-  std::vector<RunSummary> latest_;  // a heap with the oldest on top
+  std::vector<RunSummary> latest_;                            // a heap with the oldest on top
+  std::map<GroupKey, std::map<size_t, GroupTotals>> groups_;  // by bucket, for narrow()
   bool is_listed_ = false;
 };
 
@@ -219,6 +236,28 @@ Result<FoundRun> find_run(const RunSource& source, const std::string& run, std::
   OneRun one(events, run);
   if (auto read = one.read(since_ms); !read) return Error{read.error()};
   return one.result(true);
+}
+
+Result<std::vector<std::string>> runs_named(const RunSource& source, const std::string& id,
+                                            std::optional<int64_t> since_ms) {
+  constexpr size_t named_max = 20;
+  EventSource events(source);
+  if (auto end = events.find_end(); !end) return Error{end.error()};
+  // JSON has several ways to write the other characters.
+  if (std::ranges::all_of(id,
+                          [](char c) { return c >= ' ' && c <= '~' && c != '"' && c != '\\' && c != '/'; }))
+    events.skip_lines_without(id);
+  std::vector<std::string> runs;
+  const auto add = [&](RunEvent event) {
+    if (event.run != id && event.message_id != id && event.correlation_id != id) return;
+    if (std::ranges::find(runs, event.run) != runs.end()) return;
+    if (runs.size() == named_max) runs.erase(runs.begin());
+    runs.push_back(std::move(event.run));
+  };
+  const auto read = events.read(
+      with_lead(since_ms), [&id](std::string_view) { return !id.empty(); }, add);
+  if (!read) return Error{read.error()};
+  return runs;
 }
 
 Result<void> follow_runs(const RunSource& source, const RunFilter& filter,

@@ -12,6 +12,7 @@
 
 #include "daemon/broker/existing.h"
 #include "daemon/runs/event_source.h"
+#include "daemon/runs/reason_groups.h"
 #include "daemon/runs/run_history.h"
 
 namespace bellhop {
@@ -23,6 +24,7 @@ struct RunFilter {
   bool failed = false;
   std::optional<uint64_t> stuck_ms;  // under way, and due at a worker for so long
   size_t limit = 100;
+  size_t groups_max = 0;  // of RunList::groups; runs of further ones are left out
   // False: the beginnings of runs are not looked for long before `since_ms`, so such runs show a gap.
   bool reads_back = true;
   size_t memory_bytes = size_t{48} << 20;  // for events; half as much again for skimming
@@ -30,7 +32,16 @@ struct RunFilter {
   bool matches(const RunSummary& run, int64_t now_ms) const;
 };
 
+// Runs that have stopped in one queue for one masked reason.
+struct RunGroup {
+  std::string queue;  // empty: in none that bellhop knows
+  std::string reason;
+  bool is_undone = false;
+  GroupTotals totals;
+};
+
 struct RunList {
+  std::vector<RunGroup> groups;  // of all failed runs that match
   std::vector<RunSummary> runs;  // the `limit` latest that match, by their last event, the oldest first
   uint64_t matched = 0;
   std::array<uint64_t, run_state_count> by_state{};  // of those that match
@@ -47,6 +58,11 @@ Result<RunList> list_runs(const RunSource& source, const RunFilter& filter);
 // With `since_ms`, earlier events are read only if the run is found without its start.
 Result<FoundRun> find_run(const RunSource& source, const std::string& run,
                           std::optional<int64_t> since_ms = {});
+
+// The runs that have this id, or a message with it as message or correlation id: the 20 latest, in the order
+// of their first such event.
+Result<std::vector<std::string>> runs_named(const RunSource& source, const std::string& id,
+                                            std::optional<int64_t> since_ms);
 
 // Gives the list, and then each run that changes, or becomes stuck, and matches. `goes_on` is called several
 // times a second.
