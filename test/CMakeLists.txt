@@ -25,7 +25,7 @@ set(BELLHOP_QUICK_TESTS "unit/.*"
 
 # The tests that .ci/run repeats with RabbitMQ 4.3 under the address sanitizer. They have the label core too.
 set(BELLHOP_CORE_TESTS
-  "broker/(journey|check_broker|peek|replay|where|park_.*|slip_.*|step_queue|fleet_.*)"
+  "broker/(journey|check_broker|peek|replay|where|selectors|park_.*|slip_.*|step_queue|fleet_.*)"
   "broker/(publish_(bytes|confirms|ends|order|returns|routes|stamp|tx)|consume_(restore|no_ack|transactions))"
   "broker/same_(consuming|direct_reply|exclusive|methods|publishing|tables|transactions)"
   "broker/(http_(publish|receive)|spool_(sessions|new_clients))"

@@ -13,6 +13,7 @@ namespace {
 
 constexpr uint16_t reading_channel = 2;
 constexpr uint64_t all_tags = 0;
+constexpr uint64_t window_bytes_max = uint64_t{16} << 20;
 constexpr uint32_t answer_timeout_ms = 30000;
 // A stream does not say that it is at its end.
 constexpr uint32_t stream_silence_ms = 2000;
@@ -76,6 +77,7 @@ Result<std::vector<Incoming>> QueueReader::take(size_t count) {
   for (size_t i = 0; i < count; ++i)
     proto::put_get(connection_->out().tail(), reading_channel, {queue_, false});
   std::vector<Incoming> out;
+  uint64_t bytes = 0;
   for (size_t answers = 0; answers < count;) {
     auto came = next_answer(*connection_);
     if (!came) return Error{came.error()};
@@ -84,8 +86,12 @@ Result<std::vector<Incoming>> QueueReader::take(size_t count) {
     if (answer.kind != Incoming::Kind::message) continue;
     ++answers;
     ++taken_;
+    bytes += answer.header.size() + answer.body.size();
     out.push_back(std::move(answer));
   }
+  if (!out.empty())
+    window_ =
+        static_cast<size_t>(std::clamp<uint64_t>(window_bytes_max / (bytes / out.size() + 1), 1, window_max));
   return out;
 }
 

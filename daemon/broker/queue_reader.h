@@ -16,6 +16,8 @@ namespace bellhop {
 
 class QueueReader {
  public:
+  static constexpr size_t window_max = 256;
+
   // `connection` must outlive it. The queue must be there, with so many `consumers`.
   static Result<QueueReader> open(BrokerClient& connection, std::string queue, uint64_t consumers);
   // `offset`: first, last, next, or a number. At most `messages_max` come.
@@ -27,6 +29,8 @@ class QueueReader {
   Result<std::optional<Incoming>> next();
   // The next `count` messages, or those that are left: asked for in one go. Not of a stream.
   Result<std::vector<Incoming>> take(size_t count);
+  // A `count` for take() that keeps about 16 MiB in memory, going by the messages that came last.
+  size_t window() const { return window_; }
   // Takes it off the queue for good.
   void acknowledge(uint64_t tag);
   // Gives back all that was taken and not acknowledged; nothing can be read any more. `by_nack`: how. A
@@ -44,6 +48,7 @@ class QueueReader {
   BrokerClient* connection_;
   std::string queue_;
   uint64_t other_consumers_, taken_ = 0, acknowledged_ = 0;
+  size_t window_ = 16;
   bool is_stream_ = false;
 };
 

@@ -6,6 +6,8 @@
 #include <iostream>
 #include <memory>
 
+#include "daemon/base/problem_lines.h"
+#include "daemon/cli/inspect/discard.h"
 #include "daemon/cli/inspect/peek.h"
 #include "daemon/cli/inspect/replay.h"
 #include "daemon/cli/inspect/runs.h"
@@ -85,6 +87,16 @@ constexpr const char* replay_footer =
     "usage or\n"
     "configuration.";
 
+constexpr const char* discard_footer =
+    "Needs a selector or --all. On a terminal it shows what is selected and asks; elsewhere it needs --yes.\n"
+    "The other messages stay, and the queue is looked at as `bellhop peek` does. Payloads stay in their "
+    "store\n"
+    "until retention removes them. With --save a message goes only once it and its payload are on the disk.\n"
+    "\n"
+    "Exit codes: 0 every selected message is gone, 1 one stays, none has the reason, group or id, or "
+    "something\n"
+    "went wrong, 2 wrong usage or configuration.";
+
 constexpr const char* runs_footer =
     "Reads the stream bellhop.runs, to which pipelines with `track: true` write what happens to each run.\n"
     "Without an ID it lists runs, the latest last. With one it draws that run: each step with its wait "
@@ -103,43 +115,79 @@ std::ostream* terminal_for_progress() {
   return ::isatty(2) == 1 ? &std::cerr : nullptr;
 }
 
+// The parser would take an empty text for no option at all, and `--id "$UNSET"` would select every message.
+void add_text(CLI::App& command, const char* name, std::optional<std::string>& text, const char* type,
+              const char* help) {
+  command
+      .add_option_function<std::string>(
+          name, [&text](const std::string& given) { text = given; }, help)
+      ->type_name(type);
+}
+
+// Adds a command with the selector's options. `selector` is set when `run` is called.
+CLI::App& add_selecting(Commands& commands, const char* name, const char* summary, Selector& selector,
+                        std::function<int(const config::Source&)> run) {
+  const auto given = std::make_shared<SelectorOptions>();
+  CLI::App& command = commands.add_with_config(
+      name, summary, [given, &selector, run = std::move(run)](const config::Source& source) {
+        auto parsed = Selector::of(*given);
+        if (!parsed) return fail_with(2, std::cerr, parsed.error());
+        selector = std::move(parsed.value());
+        return run(source);
+      });
+  add_text(command, "--reason", given->reason, "TEXT", "Only messages whose reason has this text");
+  add_text(command, "--group", given->group, "ID", "Only this group of peek --summary or the status page");
+  add_text(command, "--id", given->id, "ID", "Only messages with this message, correlation or run id");
+  add_text(command, "--older-than", given->older_than, "TIME",
+           "Only messages of at least this age, such as 2h");
+  add_text(command, "--match", given->match, "HEADER=TEXT", "Only messages with this header");
+  return command;
+}
+
 void add_visit(CLI::App& command, VisitOptions& visit) {
+  visit.progress = terminal_for_progress();
   add_limit(command, visit.count, "At most so many messages", 1000000);
   command.add_option("--vhost", visit.vhost, "Another virtual host than the configuration leads to")
       ->type_name("NAME");
+  command.add_flag("--force", visit.force,
+                   "Also what is close to its queue's delivery limit, or would be delayed");
+}
+
+void add_offset(CLI::App& command, VisitOptions& visit) {
   command
       .add_option("--offset", visit.offset,
                   "Where to begin in a stream: first (the default), last, next, or a number")
       ->transform(CLI::IsMember({"first", "last", "next"}, CLI::ignore_case) | CLI::Number)
       ->type_name("OFFSET");
-  command.add_flag("--force", visit.force,
-                   "Also what is close to its queue's delivery limit, or would be delayed");
 }
 
 void add_peek(Commands& commands) {
   const auto to = std::make_shared<PeekOptions>();
-  CLI::App& command = commands.add_with_config(
-      "peek", "Show the messages in front of a queue (peek QUEUE)",
+  CLI::App& command = add_selecting(
+      commands, "peek", "Show the messages in front of a queue (peek QUEUE)", to->visit.selector,
       [to](const config::Source& source) { return peek(source, *to, std::cout, std::cerr); });
   command.footer(peek_footer);
   command.add_option("QUEUE", to->visit.queue, "A queue's or stream's name")->required()->type_name("");
   add_visit(command, to->visit);
+  add_offset(command, to->visit);
   command.add_flag("--body", to->body, "Also the first 4 KiB of the payload");
   command
       .add_option("--save", to->save_dir,
                   "Keep each payload, and what is said of its message, as new files in this folder")
       ->type_name("DIR");
+  command.add_flag("--summary", to->summary, "Count all messages by reason, and print each group's selector")
+      ->excludes("--limit")
+      ->excludes("--body")
+      ->excludes("--save");
   add_json(command, to->json);
 }
 
 void add_where(Commands& commands) {
   const auto to = std::make_shared<WhereOptions>();
   CLI::App& command =
-      commands.add_with_config("where", "Say where payloads or runs are (where KEY | RUN | --queue QUEUE)",
-                               [to](const config::Source& source) {
-                                 to->progress = terminal_for_progress();
-                                 return where(source, *to, std::cout, std::cerr);
-                               });
+      add_selecting(commands, "where", "Say where payloads or runs are (where KEY | RUN | --queue QUEUE)",
+                    to->visit.selector,
+                    [to](const config::Source& source) { return where(source, *to, std::cout, std::cerr); });
   command.footer(where_footer);
   command.add_option("KEY", to->key, "A claim's key, its object's name, or the id of a tracked run")
       ->type_name("");
@@ -147,10 +195,31 @@ void add_where(Commands& commands) {
       ->type_name("QUEUE");
   to->visit.count = 100;
   add_visit(command, to->visit);
+  add_offset(command, to->visit);
   command
       .add_option("--xxh128", to->xxh128,
                   "The checksum that KEY's payload should have (header bellhop-claim-xxh128)")
       ->type_name("HEX");
+  add_json(command, to->json);
+}
+
+void add_discard(Commands& commands) {
+  const auto to = std::make_shared<DiscardOptions>();
+  CLI::App& command =
+      add_selecting(commands, "discard", "Take messages off a queue for good (discard QUEUE)",
+                    to->visit.selector, [to](const config::Source& source) {
+                      return discard(source, *to, ::isatty(0) == 1 && ::isatty(2) == 1 ? &std::cin : nullptr,
+                                     std::cout, std::cerr);
+                    });
+  command.footer(discard_footer);
+  command.add_option("QUEUE", to->visit.queue, "A queue's name")->required()->type_name("");
+  command.add_flag("--all", to->all, "Every message, instead of a selector");
+  to->visit.count = 0;
+  add_visit(command, to->visit);
+  add_text(command, "--save", to->save_dir, "DIR",
+           "First keep each message and its payload as new files in this folder");
+  command.add_flag("--dry-run", to->dry_run, "Only say what would go");
+  command.add_flag("--yes", to->yes, "Do not ask");
   add_json(command, to->json);
 }
 
@@ -164,7 +233,8 @@ void add_runs(Commands& commands) {
                                  return runs(source, *to, std::cout, std::cerr);
                                });
   command.footer(runs_footer);
-  command.add_option("ID", to->run, "A run's id (header x-acemq-route-id)")->type_name("");
+  command.add_option("ID", to->run, "A run's id (header x-acemq-route-id), or a message or correlation id")
+      ->type_name("");
   command.add_option("--pipeline", to->pipeline, "Only runs of this pipeline")->type_name("NAME");
   command.add_option("--since", to->since, "Only runs with an event in this time, such as 1h")
       ->type_name("TIME");
@@ -182,9 +252,9 @@ void add_runs(Commands& commands) {
 
 void add_replay(Commands& commands) {
   const auto to = std::make_shared<ReplayOptions>();
-  CLI::App& command = commands.add_with_config(
-      "replay", "Send parked or dead messages back to where they came from (replay QUEUE)",
-      [to](const config::Source& source) {
+  CLI::App& command = add_selecting(
+      commands, "replay", "Send parked or dead messages back to where they came from (replay QUEUE)",
+      to->selector, [to](const config::Source& source) {
         return replay(source, *to, std::cout, std::cerr, terminal_for_progress());
       });
   command.footer(replay_footer);
@@ -196,8 +266,10 @@ void add_replay(Commands& commands) {
       ->excludes("--to")
       ->type_name("NAME");
   add_limit(command, to->limit, "At most so many");
-  command.add_option("--match", to->match, "Only messages with this header; the others stay")
-      ->type_name("HEADER=TEXT");
+  add_text(command, "--body", to->body, "FILE", "A new payload for the one message that is selected");
+  command.add_option("--header", to->headers, "Set this header; may be repeated")
+      ->allow_extra_args(false)
+      ->type_name("NAME=VALUE");
   command.add_option("--rate", to->rate, "No faster than this")->type_name("N/s");
   command.add_flag("--dry-run", to->dry_run, "Only say where each would go");
   command.add_flag("--without-cc", to->without_cc,
@@ -213,6 +285,7 @@ void add_inspect_commands(Commands& commands) {
   add_peek(commands);
   add_where(commands);
   add_replay(commands);
+  add_discard(commands);
   add_runs(commands);
 }
 

@@ -10,8 +10,6 @@
 #include "daemon/broker/queue_reader.h"
 #include "daemon/cli/inspect/message_view.h"
 #include "daemon/cli/inspect/return_cost.h"
-#include "daemon/pipeline/deaths.h"
-#include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/run_events.h"
 
@@ -29,13 +27,6 @@ struct Sighting {
 };
 using Searched = Result<std::optional<Sighting>>;
 
-std::string reason_in(const MessageView& view) {
-  const std::vector<Death> deaths = deaths_of(view.fields());
-  if (const auto error = view.text_of(error_header)) return *error;
-  return deaths.empty() ? "it names no reason"
-                        : "dead-lettered by the broker (" + deaths.front().reason + ")";
-}
-
 Searched take_until_found(QueueReader& reader, QueueCounts counts, const RunSummary& run) {
   uint64_t seen = 0, bytes = 0;
   while (seen < counts.messages) {
@@ -48,7 +39,7 @@ Searched take_until_found(QueueReader& reader, QueueCounts counts, const RunSumm
       const MessageView view(message);
       const auto at = run_event_at(view.header());
       if (at && at->run == run.run && at->step == run.step)
-        return std::optional(Sighting{reason_in(view), counts});
+        return std::optional(Sighting{view.reason(), counts});
       ++seen;
       bytes += message.header.size() + message.body.size();
     }

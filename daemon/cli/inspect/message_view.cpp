@@ -2,12 +2,16 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+#include <ctime>
+
 #include "config/queue_names.h"
 #include "daemon/cli/inspect/field_json.h"
 #include "daemon/cli/inspect/words.h"
 #include "daemon/pipeline/deaths.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/park.h"
+#include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/slip_view.h"
 #include "daemon/pipeline/undo.h"
 #include "proto/claim_frame.h"
@@ -153,6 +157,38 @@ int64_t MessageView::delivery_count() const {
 Bytes MessageView::own_payload() const {
   const Bytes body = message_.body;
   return proto::framing_of(body) == proto::Framing::inlined ? body.subspan(proto::claim_prefix_bytes) : body;
+}
+
+uint64_t MessageView::payload_bytes() const {
+  return claim_ ? claim_->headers.expected.size_bytes.value_or(0) : own_payload().size();
+}
+
+std::string MessageView::reason() const {
+  if (const auto error = text_of(error_header)) return *error;
+  if (const auto why = text_of(reason_header); why && is_undo(fields())) return *why;
+  const std::vector<Death> deaths = deaths_of(fields());
+  if (deaths.empty()) return "it names no reason";
+  const std::string& why = deaths.front().reason;
+  return why == "rejected" ? "rejected by its worker" : "dead-lettered by the broker (" + why + ")";
+}
+
+int64_t MessageView::time_ms(int64_t now_ms) const {
+  constexpr int64_t skew_ms_max = int64_t{24} * 3600 * 1000;
+  int64_t latest_ms = 0;
+  // A time far ahead is in another unit.
+  const auto add = [&](int64_t time, int64_t unit_ms) {
+    if (time > 0 && time <= (now_ms + skew_ms_max) / unit_ms) latest_ms = std::max(latest_ms, time * unit_ms);
+  };
+  for (const Death& death : deaths_of(fields())) add(death.first_at_s, 1000);
+  add(sent_at_ms_of(message_.header), 1);
+  if (claim_) add(claim_->headers.written_at_ms, 1);
+  if (header_.has(proto::timestamp))
+    add(static_cast<int64_t>(load_u64(header_.property[proto::timestamp].data())), 1000);
+  std::tm replayed{};
+  if (const auto at = text_of(replayed_at_header);
+      at && ::strptime(at->c_str(), "%FT%T", &replayed) != nullptr)
+    add(::timegm(&replayed), 1000);
+  return latest_ms;
 }
 
 std::string MessageView::name(uint64_t number) const {

@@ -27,6 +27,12 @@ class MessageView {
   const std::optional<WantedObject>& claim() const { return claim_; }
   // The payload when the message has it itself.
   Bytes own_payload() const;
+  // Of the message's own payload, or of its claim's if a header says it.
+  uint64_t payload_bytes() const;
+  // Why it failed, in the words of its run's event where the message has them.
+  std::string reason() const;
+  // The latest time that it carries, since 1970: no header says when it was parked. 0: it has none.
+  int64_t time_ms(int64_t now_ms) const;
   // "message 3, message-id 8d0f...": how lines about it begin.
   std::string name(uint64_t number) const;
 

@@ -67,6 +67,12 @@ std::vector<const InspectedStore*> ObjectSearch::order(const std::string& named)
   return out;
 }
 
+StoreBackend* ObjectSearch::store_named(const std::string& name) const {
+  const auto store =
+      std::ranges::find(stores_, name, [](const InspectedStore& each) { return each.backend->name(); });
+  return store == stores_.end() ? nullptr : store->backend.get();
+}
+
 std::vector<FoundObject> ObjectSearch::everywhere(const std::string& key) {
   std::vector<const InspectedStore*> stores = order({});
   for (const auto& store : stores_) {

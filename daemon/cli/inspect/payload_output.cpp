@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -150,6 +151,18 @@ Result<void> save_payload(const MessageView& message, const FoundObject* object,
     offset += count;
   }
   return {};
+}
+
+Result<void> make_save_folder(const std::string& path) {
+  if (::mkdir(path.c_str(), 0700) != 0 && errno != EEXIST)
+    return Error{"--save: " + path + ": " + errno_text(errno)};
+  return {};
+}
+
+std::optional<ClaimReport> claim_report_of(const MessageView& message, ObjectSearch& search) {
+  const auto& claim = message.claim();
+  if (!claim) return std::nullopt;
+  return ClaimReport{claim->key, search.find({*claim}).front(), claim->headers.expected, {}};
 }
 
 Result<void> save_text(const std::string& text, const std::string& path) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <nlohmann/json_fwd.hpp>
+#include <optional>
 #include <string>
 
 #include "daemon/cli/inspect/message_view.h"
@@ -28,5 +29,10 @@ Result<void> save_payload(const MessageView& message, const FoundObject* object,
                           const std::string& path);
 // Writes a text to a new file.
 Result<void> save_text(const std::string& text, const std::string& path);
+// For --save. It may be there already.
+Result<void> make_save_folder(const std::string& path);
+
+// Nothing: the message is no claim. Waits.
+std::optional<ClaimReport> claim_report_of(const MessageView& message, ObjectSearch& search);
 
 }  // namespace bellhop

@@ -1,9 +1,7 @@
 #include "daemon/cli/inspect/peek.h"
 
 #include <fmt/format.h>
-#include <sys/stat.h>
 
-#include <cerrno>
 #include <ctime>
 #include <nlohmann/json.hpp>
 
@@ -11,8 +9,8 @@
 #include "daemon/base/problem_lines.h"
 #include "daemon/cli/inspect/message_view.h"
 #include "daemon/cli/inspect/payload_output.h"
+#include "daemon/cli/inspect/queue_summary.h"
 #include "daemon/cli/inspect/words.h"
-#include "daemon/os/errno_text.h"
 
 namespace bellhop {
 
@@ -41,14 +39,10 @@ class Peek {
     out_ << counted(found.counts.consumers, "consumer") << '\n';
   }
 
-  bool show(const Incoming& message, uint64_t number) {
+  void show(const MessageView& view, uint64_t number) {
+    if (options_.summary) return summary_.add(view);
     ++shown_;
-    const MessageView view(message);
-    std::optional<ClaimReport> report;
-    if (view.claim()) {
-      report = ClaimReport{
-          view.claim()->key, search_.find({*view.claim()}).front(), view.claim()->headers.expected, {}};
-    }
+    const auto report = claim_report_of(view, search_);
     const ClaimReport* const claim = report ? &*report : nullptr;
     const FoundObject* const object = report ? &report->object : nullptr;
     const int64_t now_s = std::time(nullptr);
@@ -60,13 +54,17 @@ class Peek {
     else
       out_ << words << std::flush;
     if (options_.save_dir) save(view, number, object, json);
-    return true;
   }
 
   int end(int code) {
+    if (json_.is_null()) return code;  // no such queue
+    const bool may_have_more = options_.visit.selector.takes_all() || shown_ == options_.visit.count;
     if (options_.json) {
-      if (!json_.is_null()) out_ << json_output(json_);
-    } else if (shown_ > 0 && !is_stream_ && total_ > shown_) {
+      if (options_.summary) summary_.add_to(json_);
+      out_ << json_output(json_);
+    } else if (options_.summary) {
+      out_ << summary_.text();
+    } else if (shown_ > 0 && !is_stream_ && total_ > shown_ && may_have_more) {
       out_ << fmt::format("\n{} of {}; -n shows more\n", shown_, counted(total_, "message"));
     }
     return code != 0 ? code : code_;
@@ -101,6 +99,7 @@ class Peek {
   std::ostream& out_;
   std::ostream& err_;
   Json json_;
+  QueueSummary summary_{options_.visit.selector.options()};
   uint64_t total_ = 0, shown_ = 0;
   bool is_stream_ = false;
   int code_ = 0;
@@ -111,17 +110,26 @@ class Peek {
 int peek(const config::Source& source, const PeekOptions& options, std::ostream& out, std::ostream& err) {
   const config::Loaded loaded = config::load(source);
   if (print_errors(err, loaded.errors)) return 2;
-  if (options.save_dir && ::mkdir(options.save_dir->c_str(), 0700) != 0 && errno != EEXIST)
-    return fail_with(2, err, fmt::format("--save: {}: {}", *options.save_dir, errno_text(errno)));
+  if (const auto made = options.save_dir ? make_save_folder(*options.save_dir) : Result<void>{}; !made)
+    return fail_with(2, err, made.error());
   const auto search = ObjectSearch::open(loaded.config);
   if (!search) {
     err << search.error() << '\n';
     return 1;
   }
+  VisitOptions visit = options.visit;
+  if (options.summary) {
+    visit.count = UINT64_MAX;
+    visit.prints_each = false;
+    visit.needs_queue = true;
+  }
   Peek peek(options, *search.value(), out, err);
   return peek.end(visit_queue(
-      loaded.config, options.visit, err, [&](const VisitedQueue& found) { peek.begin(found); },
-      [&](const Incoming& message, uint64_t number) { return peek.show(message, number); }));
+      loaded.config, visit, err, [&](const VisitedQueue& found) { peek.begin(found); },
+      [&](const MessageView& view, uint64_t number) {
+        peek.show(view, number);
+        return Visited::stays;
+      }));
 }
 
 }  // namespace bellhop

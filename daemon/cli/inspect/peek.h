@@ -14,6 +14,7 @@ struct PeekOptions {
   VisitOptions visit;
   bool body = false;                    // also the payload's first bytes
   std::optional<std::string> save_dir;  // a folder for the payloads and all that is said of them
+  bool summary = false;                 // the groups of all messages instead
   bool json = false;
 };
 

@@ -6,12 +6,14 @@
 #include <chrono>
 #include <thread>
 
+#include "daemon/base/epoch.h"
 #include "daemon/base/problem_lines.h"
-#include "daemon/broker/broker_login.h"
 #include "daemon/broker/queue_reader.h"
 #include "daemon/broker/reply_texts.h"
+#include "daemon/cli/inspect/interruption.h"
 #include "daemon/cli/inspect/kept_copy.h"
 #include "daemon/cli/inspect/message_view.h"
+#include "daemon/cli/inspect/progress_line.h"
 #include "daemon/cli/inspect/return_cost.h"
 #include "daemon/cli/inspect/words.h"
 
@@ -67,40 +69,93 @@ class Visit {
     return false;
   }
 
-  int look(const VisitedQueue& found, const std::function<bool(const Incoming&, uint64_t)>& each) {
+  int look(const VisitedQueue& found, const VisitEach& each) {
     const bool is_stream = found.kind.type == QueueType::stream;
+    if (is_stream && (options_.needs_queue || !options_.selector.takes_all()))
+      return failed("is a stream: it cannot be searched, and nothing can be taken off it");
     auto reader = is_stream
                       ? QueueReader::open_stream(
                             connection_, options_.queue, options_.offset.empty() ? "first" : options_.offset,
                             static_cast<uint16_t>(std::clamp<uint64_t>(options_.count, 1, 65535)))
                       : QueueReader::open(connection_, options_.queue, found.counts.consumers);
     if (!reader) return failed(reader.error());
-    const uint64_t most =
-        is_stream ? options_.count : std::min<uint64_t>(options_.count, found.counts.messages);
-    int code = 0;
-    for (uint64_t number = 1; number <= most; ++number) {
-      const auto message = reader.value().next();
-      if (!message)
-        return failed(message.error() +
-                      (says_is_stream(message.error()) ? "; --offset first reads it as a stream" : ""));
-      if (!message.value()) break;
-      const Risk risk =
-          is_stream ? Risk::fine : risk_of(cost_, MessageView(*message.value()).delivery_count());
-      const bool is_shown = risk == Risk::fine || options_.force;
-      const bool goes_on = is_shown && each(*message.value(), number);
-      if (risk == Risk::last) keep(reader.value(), *message.value(), number);
-      if (!is_shown) code = refuse(*message.value(), number, risk);
-      if (!goes_on) break;
+    const uint64_t most = is_stream ? options_.count : found.counts.messages;
+    while (number_ < most && goes_on()) {
+      const auto taken = take(reader.value(), is_stream ? 1 : batch_size(reader.value(), most - number_));
+      if (!taken) {
+        return failed(taken.error() +
+                      (says_is_stream(taken.error()) ? "; --offset first reads it as a stream" : "") +
+                      (removed_ != 0 ? "; the last messages that were removed may be in it again" : ""));
+      }
+      if (taken.value().empty()) break;
+      for (const Incoming& message : taken.value()) {
+        if (goes_on()) show(reader.value(), message, is_stream, each);
+      }
+      progress_.show(
+          [&] { return fmt::format("{} of {} looked at, {} selected", number_, most, selected_); });
     }
-    reader.value().give_back_all(!cost_.counts);
-    const bool may_be_quorum = found.kind.type == QueueType::quorum || found.kind.type == QueueType::unknown;
-    if (may_be_quorum && !cost_.delays) wait_until_back(found.counts);
-    connection_.close();
-    return code;
+    return leave(reader.value(), found);
   }
 
  private:
+  bool goes_on() const { return !is_stopped_ && is_interrupted == 0 && selected_ < options_.count; }
+
+  // A message is taken ahead of need only where its return costs nothing.
+  size_t batch_size(const QueueReader& reader, uint64_t left) const {
+    if (number_ == 0 || (cost_.wears() && cost_.limit)) return 1;
+    const bool reads_ahead = !options_.selector.takes_all() && !cost_.wears() && !cost_.delays;
+    return static_cast<size_t>(
+        std::min<uint64_t>({left, reader.window(), reads_ahead ? left : options_.count - selected_}));
+  }
+
+  static Result<std::vector<Incoming>> take(QueueReader& reader, size_t count) {
+    if (count > 1) return reader.take(count);
+    auto next = reader.next();
+    if (!next) return Error{next.error()};
+    std::vector<Incoming> taken;
+    if (next.value()) taken.push_back(std::move(*next.value()));
+    return taken;
+  }
+
+  void show(QueueReader& reader, const Incoming& message, bool is_stream, const VisitEach& each) {
+    ++number_;
+    const MessageView view(message);
+    const Risk risk = is_stream ? Risk::fine : risk_of(cost_, view.delivery_count());
+    const bool is_refused = risk != Risk::fine && !options_.force;
+    const bool is_selected = !is_refused && options_.selector.takes(view);
+    if (risk != Risk::fine || (is_selected && options_.prints_each)) progress_.clear();
+    const Visited fate = is_selected ? each(view, number_) : Visited::stays;
+    selected_ += is_selected ? 1 : 0;
+    if (options_.selector.options().older_than && view.time_ms(began_ms_) == 0) ++ageless_;
+    if (fate == Visited::goes) {
+      reader.acknowledge(message.tag);
+      ++removed_;
+    } else if (risk == Risk::last) {
+      keep(reader, message, number_);
+    }
+    if (is_refused) code_ = refuse(message, number_, risk);
+    is_stopped_ = is_refused;
+  }
+
+  int leave(QueueReader& reader, const VisitedQueue& found) {
+    const bool is_settled = reader.give_back_all(!cost_.counts);
+    const bool may_be_quorum = found.kind.type == QueueType::quorum || found.kind.type == QueueType::unknown;
+    if (may_be_quorum && !cost_.delays)
+      wait_until_back({found.counts.messages - static_cast<decltype(found.counts.messages)>(removed_),
+                       found.counts.consumers});
+    connection_.close();
+    progress_.clear();
+    if (ageless_ != 0) say("--older-than passed over " + counted(ageless_, "message") + " without a time");
+    if (removed_ != 0 && !is_settled)
+      return failed("the removed messages may still be in it: it does not answer, or has new consumers");
+    if (is_interrupted != 0) return failed("stopped; the rest is in the queue");
+    if (selected_ == 0 && !is_stopped_ && options_.selector.options().expects_some())
+      return failed("no message matches " + options_.selector.options().words());
+    return code_;
+  }
+
   bool say(const std::string& why) {
+    progress_.clear();
     err_ << fmt::format("bellhop: queue '{}': {}\n", printable(options_.queue), printable(why, 1000));
     return false;
   }
@@ -150,8 +205,7 @@ class Visit {
   // To give it back would be its end, so a copy takes its place.
   void keep(QueueReader& reader, const Incoming& message, uint64_t number) {
     const std::string name = MessageView(message).name(number);
-    ConfirmedPublisher publisher(connection_);
-    const auto kept = put_to_the_end(connection_, publisher, reader, options_.queue, message);
+    const auto kept = put_to_the_end(connection_, publisher_, reader, options_.queue, message);
     if (kept)
       err_ << fmt::format(
           "bellhop: {}: the broker would have dropped or dead-lettered it when it came back once more, so "
@@ -169,6 +223,12 @@ class Visit {
   const VisitOptions& options_;
   std::ostream& err_;
   ReturnCost cost_;
+  ConfirmedPublisher publisher_{connection_};  // only one: its channel cannot be opened twice
+  ProgressLine progress_{options_.progress};
+  const int64_t began_ms_ = epoch_ms();
+  uint64_t number_ = 0, selected_ = 0, removed_ = 0, ageless_ = 0;
+  bool is_stopped_ = false;
+  int code_ = 0;
 };
 
 }  // namespace
@@ -188,14 +248,13 @@ std::string name_of(QueueType type) {
 }
 
 int visit_queue(const config::Config& config, const VisitOptions& options, std::ostream& err,
-                const std::function<void(const VisitedQueue&)>& begin,
-                const std::function<bool(const Incoming&, uint64_t number)>& each) {
+                const std::function<void(const VisitedQueue&)>& begin, const VisitEach& each) {
   const BrokerLogin login = log_in_to_broker(config.broker, options.vhost);
   for (const std::string& problem : login.problems) print_problem(err, "broker " + problem);
   if (login.connection == nullptr) return login.has_no_credentials ? 2 : 1;
   announce_alarm(*login.connection, err);
   Visit visit(*login.connection, options, err);
-  VisitedQueue found{login.connection->url().shown, login.connection->vhost(), {}, {}};
+  VisitedQueue found{login.connection->url().shown, login.connection->vhost(), {}, {}, login};
   if (!visit.find(found)) return 1;
   begin(found);
   if (!visit.warn(found)) return 1;

@@ -1,5 +1,6 @@
-// A look at the messages in front of a queue, for commands that change nothing: each is taken, shown, and in
-// the end given back, so that the queue holds what it held, in its order.
+// A look at the messages in front of a queue, in bounded memory: each is taken, shown if it is selected, and
+// in the end given back unless the command removes it. So the queue holds the others as before, in their
+// order.
 #pragma once
 
 #include <functional>
@@ -7,8 +8,10 @@
 #include <string>
 
 #include "config/config.h"
+#include "daemon/broker/broker_login.h"
 #include "daemon/broker/existing.h"
 #include "daemon/broker/incoming.h"
+#include "daemon/cli/inspect/selector.h"
 
 namespace bellhop {
 
@@ -16,25 +19,34 @@ struct VisitOptions {
   std::string queue;
   std::string vhost;   // empty: the one that the configuration leads to
   std::string offset;  // of a stream: where to begin; empty: at its first message
-  uint64_t count = 1;  // at most so many messages, and no more than were there at the start
+  uint64_t count = 1;  // at most so many selected messages, of those that were there at the start
   bool force = false;  // also those whose next return is close to be their last, or is delayed
+  Selector selector;
+  std::ostream* progress = nullptr;  // a terminal; may be null
+  bool prints_each = true;           // so the line of progress has to make room
+  bool needs_queue = false;          // a stream is refused, as it is with a selector
 };
 
 struct VisitedQueue {
   std::string broker, vhost;
   QueueCounts counts;
   QueueKind kind;
+  const BrokerLogin& login;
 };
+
+// What becomes of a selected message.
+enum class Visited { stays, goes };
+using VisitEach = std::function<Visited(const MessageView&, uint64_t number)>;
 
 // What it does, as words for a person: "classic queue", "quorum queue", "stream", "queue".
 std::string name_of(QueueType type);
 
-// Calls `begin` once the queue is found, then `each` for every message, numbered from 1, until it returns
-// false. Warnings and what went wrong go to `err`. Returns the exit code: 0, 1 when the broker or the queue
-// cannot be looked at or a message was not shown for what a return costs it, 2 when the configuration has no
+// Calls `begin` once the queue is found, then `each` for every selected message, with its place in the queue
+// from 1. Warnings and what went wrong go to `err`. Returns the exit code: 0; 1 when the broker or the queue
+// cannot be looked at, a message was not shown for what a return costs it, the selector expected a message in
+// vain, it was interrupted (interruption.h), or a removal is in doubt; 2 when the configuration has no
 // credentials.
 int visit_queue(const config::Config& config, const VisitOptions& options, std::ostream& err,
-                const std::function<void(const VisitedQueue&)>& begin,
-                const std::function<bool(const Incoming&, uint64_t number)>& each);
+                const std::function<void(const VisitedQueue&)>& begin, const VisitEach& each);
 
 }  // namespace bellhop

@@ -3,9 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <atomic>
 #include <chrono>
-#include <csignal>
 #include <ctime>
 #include <nlohmann/json.hpp>
 #include <set>
@@ -19,7 +17,10 @@
 #include "daemon/base/json_output.h"
 #include "daemon/base/problem_lines.h"
 #include "daemon/broker/broker_login.h"
+#include "daemon/cli/inspect/command_events.h"
+#include "daemon/cli/inspect/correction.h"
 #include "daemon/cli/inspect/destinations.h"
+#include "daemon/cli/inspect/interruption.h"
 #include "daemon/cli/inspect/kept_copy.h"
 #include "daemon/cli/inspect/message_view.h"
 #include "daemon/cli/inspect/replay_report.h"
@@ -28,11 +29,9 @@
 #include "daemon/cli/inspect/ways_back.h"
 #include "daemon/cli/inspect/words.h"
 #include "daemon/os/random_bytes.h"
+#include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/replayed.h"
-#include "daemon/pipeline/run_events.h"
 #include "daemon/pipeline/undo.h"
-#include "daemon/runs/event_sender.h"
-#include "daemon/traces/span_sender.h"
 #include "proto/itinerary.h"
 #include "proto/uuid.h"
 
@@ -43,19 +42,9 @@ namespace {
 using Clock = std::chrono::steady_clock;
 using Fate = Outcome::Fate;
 
-// What is sent and not yet acknowledged: as much may come twice when the program is killed.
-constexpr size_t window_max = 256;
-constexpr uint64_t window_bytes_max = uint64_t{16} << 20;
-
-volatile std::sig_atomic_t is_interrupted = 0;
-
-void interrupt(int) {
-  is_interrupted = 1;
-}
-
 struct Wishes {
   std::optional<ReplayTarget> to;
-  std::optional<HeaderMatch> match;
+  Correction correction;
   uint64_t per_second = 0;
   std::string pipeline;                    // whose runs --step starts again
   std::vector<std::string> retired_steps;  // of that pipeline
@@ -77,73 +66,15 @@ bool is_undone_run(const MessageView& view, std::string_view queue) {
   return queue.ends_with(config::failed_queue_of("")) && is_undo(view.fields());
 }
 
-// The events of replayed runs. They go by a connection of their own, as a sidecar's do.
-class ReplayEvents {
- public:
-  ReplayEvents(const std::shared_ptr<const config::Config>& config, const config::RoutingTable& routing,
-               const BrokerLogin& login)
-      : routing_(routing),
-        vhost_(login.connection->vhost()),
-        service_(config->service),
-        sender_({[config, tls = login.tls] {
-                   return EventOutlet::Access{config, tls};
-                 },
-                 [](uint64_t) {}, [this](uint64_t events) { dropped_ += events; }}) {
-    spans_.use(config->traces);
-  }
-
-  // The broker has confirmed the item at its new place.
-  void record(const Item& item, bool is_new_run) {
-    const auto* const pipeline = tracked_pipeline_at(routing_, item.way.to.exchange, item.way.to.routing_key);
-    const auto header = proto::decode_content_header(item.header);
-    auto event = pipeline != nullptr && header ? run_event_at(header.value()) : std::nullopt;
-    if (!event) return;
-    event->outcome = is_new_run ? proto::RunOutcome::start : proto::RunOutcome::replay;
-    event->time_ms = item.sent_at_ms;
-    event->pipeline = pipeline->name;
-    event->service = service_;
-    event->attempt = 1;
-    event->spans.queue = pipeline->queue_of(event->step);
-    spans_.sample(*event);
-    spans_.add(*event);
-    sender_.send(vhost_, *event);
-    auto undone = is_new_run ? run_event_at(MessageView(item.message).header()) : std::nullopt;
-    if (!undone) return;
-    undone->outcome = proto::RunOutcome::restart;
-    undone->time_ms = event->time_ms;
-    undone->pipeline = event->pipeline;
-    undone->service = service_;
-    undone->queue = config::failed_queue_of(pipeline->name);
-    undone->new_run = event->run;
-    sender_.send(vhost_, *undone);
-  }
-  void finish(std::ostream& err) {
-    sender_.finish(std::chrono::seconds(30));
-    spans_.finish();
-    if (span_counts_.dropped != 0)
-      err << "bellhop: " << counted(span_counts_.dropped, "span") << " not sent to the collector\n";
-    if (dropped_ != 0)
-      err << "bellhop: " << counted(dropped_, "event")
-          << " not written to bellhop.runs: histories may have gaps\n";
-  }
-
- private:
-  const config::RoutingTable& routing_;
-  const std::string vhost_, service_;
-  std::atomic<uint64_t> dropped_{0};
-  EventSender sender_;
-  SpanCounts span_counts_;
-  SpanSender spans_{span_counts_};
-};
-
 class Replaying {
  public:
   Replaying(BrokerClient& connection, QueueReader& reader, ObjectSearch& search,
-            const config::RoutingTable& routing, const ReplayOptions& options, const Wishes& wishes,
-            const ReturnCost& cost, ReplayReport& report, ReplayEvents& events, std::ostream& err)
+            const config::RoutingTable& routing, const ReplayOptions& options, Wishes& wishes,
+            const ReturnCost& cost, ReplayReport& report, CommandEvents& events, std::ostream& err)
       : connection_(connection),
         reader_(reader),
         search_(search),
+        routing_(routing),
         options_(options),
         wishes_(wishes),
         cost_(cost),
@@ -159,9 +90,9 @@ class Replaying {
     const Pace pace(options_.dry_run ? 0 : wishes_.per_second);
     const auto began = Clock::now();
     uint64_t left = at_start;
-    size_t window = 16;  // grows when messages are small
     while (left > 0 && is_interrupted == 0 && !stop_) {
-      auto count = std::min<uint64_t>({left, window, pace.batch_max(window_max)});
+      // A batch is sent before it is acknowledged, so as many may come twice when the program is killed.
+      auto count = std::min<uint64_t>({left, pace.batch_max(reader_.window())});
       if (options_.limit != 0) count = std::min(count, options_.limit - std::min(options_.limit, chosen_));
       if (count == 0) break;
       const auto elapsed = std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - began);
@@ -170,18 +101,17 @@ class Replaying {
       auto taken = reader_.take(static_cast<size_t>(count));
       if (!taken) return Error{taken.error()};
       left -= taken.value().size();
-      uint64_t bytes = 0;
-      for (const Incoming& each : taken.value()) bytes += each.header.size() + each.body.size();
-      if (!taken.value().empty())
-        window = static_cast<size_t>(
-            std::clamp<uint64_t>(window_bytes_max / (bytes / taken.value().size() + 1), 1, window_max));
       const bool is_last = taken.value().size() < count;
       if (auto done = batch(std::move(taken.value())); !done) return done;
       report_.show_progress(false);
       if (is_last) break;
     }
+    if (held_.empty()) return {};
+    if (chosen_ == 1 && is_interrupted == 0) return forward(held_);
+    come_back(held_.front().message);
     return {};
   }
+  uint64_t chosen() const { return chosen_; }
   // The broker closed the channel on a batch, so the fate of its messages is unknown.
   bool has_stopped() const { return stop_; }
 
@@ -193,10 +123,19 @@ class Replaying {
       item.message = std::move(message);
       item.number = ++number_;
       if (!is_chosen(item)) continue;
-      address(item);
-      items.push_back(std::move(item));
+      if (!wishes_.correction.has_body())
+        items.push_back(std::move(item));
+      else if (held_.empty())
+        held_.push_back(std::move(item));
+      else
+        come_back(item.message);
     }
-    look_for_objects(items);
+    return forward(items);
+  }
+
+  Result<void> forward(std::vector<Item>& items) {
+    for (Item& item : items) address(item);
+    if (!wishes_.correction.has_body()) look_for_objects(items);
     if (destinations_.is_lost()) return Error{"the connection to the broker is lost"};
     if (options_.dry_run) {
       for (const Item& item : items) {
@@ -209,7 +148,7 @@ class Replaying {
   }
 
   bool is_chosen(const Item& item) {
-    if (wishes_.match && !wishes_.match->matches(MessageView(item.message).fields())) {
+    if (!options_.selector.takes(MessageView(item.message))) {
       report_.passes_over();
       come_back(item.message);
       return false;
@@ -242,6 +181,23 @@ class Replaying {
                         connection_.frame_bytes_max());
     if (!header) return stay(item, "its headers cannot be read, or are too large for this broker");
     item.header = *header;
+    if (wishes_.correction.has_body() || wishes_.correction.has_headers()) correct(item, view);
+  }
+
+  void correct(Item& item, const MessageView& view) {
+    Correction& correction = wishes_.correction;
+    if (correction.has_body()) {
+      // The broker decodes such a body, and a wrong one costs its consumer the connection.
+      if (has_amqp10_body(view.header()) || (view.claim() && view.claim()->headers.has_amqp10_type))
+        return stay(item, "its body is AMQP 1.0 sections, which --body cannot replace");
+      const config::Plan& plan = routing_.find(item.way.to.exchange, item.way.to.routing_key, view.fields());
+      if (auto loaded = options_.dry_run ? Result<void>{} : correction.load_body(plan.claim_check, search_);
+          !loaded)
+        return stay(item, loaded.error());
+    }
+    auto header = correction.corrected(item.header, connection_.frame_bytes_max());
+    if (!header) return stay(item, "its corrected headers are too large for this broker");
+    item.header = std::move(*header);
   }
 
   // Without its object a message would only be parked again.
@@ -296,7 +252,8 @@ class Replaying {
     outgoing.reserve(items.size());
     for (const Item* item : items)
       outgoing.push_back(
-          {item->way.via.exchange, item->way.via.routing_key, item->header, item->message.body});
+          {item->way.via.exchange, item->way.via.routing_key, item->header,
+           wishes_.correction.has_body() ? wishes_.correction.body() : Bytes(item->message.body)});
     for (Item* item : items) item->sent_at_ms = epoch_ms();
     const auto outcomes = publisher_.publish(outgoing);
     if (!outcomes) return Error{outcomes.error()};
@@ -309,7 +266,9 @@ class Replaying {
       case Fate::confirmed:
         destinations_.prove(item.way.via);
         reader_.acknowledge(item.message.tag);
-        events_.record(item, options_.step.has_value());
+        events_.replayed(MessageView(item.message),
+                         {item.way.to, item.header, item.sent_at_ms, options_.step.has_value(),
+                          wishes_.correction.has_body(), wishes_.correction.has_headers()});
         report_.sent(item.way.to);
         item.goes = false;
         return;
@@ -359,11 +318,12 @@ class Replaying {
   BrokerClient& connection_;
   QueueReader& reader_;
   ObjectSearch& search_;
+  const config::RoutingTable& routing_;
   const ReplayOptions& options_;
-  const Wishes& wishes_;
+  Wishes& wishes_;
   const ReturnCost& cost_;
   ReplayReport& report_;
-  ReplayEvents& events_;
+  CommandEvents& events_;
   std::ostream& err_;
   Destinations destinations_;
   WaysBack ways_;
@@ -371,6 +331,7 @@ class Replaying {
   proto::UuidGenerator uuids_{random_bytes};
   // By exchange and routing key. They get nothing more: a full queue may dead-letter a copy of what it nacks.
   std::set<std::pair<std::string, std::string>> nacking_;
+  std::vector<Item> held_;  // for --body: the first selected message, until it is known to be the only one
   uint64_t number_ = 0, chosen_ = 0;
   bool stop_ = false;
 };
@@ -388,8 +349,6 @@ bool understand(const ReplayOptions& options, Wishes& wishes, std::ostream& err)
     return true;
   };
   return take("--to", options.to, parse_target, [&](ReplayTarget to) { wishes.to = std::move(to); }) &&
-         take("--match", options.match, parse_match,
-              [&](HeaderMatch match) { wishes.match = std::move(match); }) &&
          take("--rate", options.rate, parse_rate, [&](uint64_t rate) { wishes.per_second = rate; });
 }
 
@@ -433,6 +392,9 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
   config::Loaded loaded = config::load(source);
   if (print_errors(err, loaded.errors)) return 2;
   const auto config = std::make_shared<const config::Config>(std::move(loaded.config));
+  auto correction = Correction::of(options.body, options.headers, config->limits.message_bytes);
+  if (!correction) return fail_with(2, err, correction.error());
+  wishes.correction = std::move(correction.value());
   const auto pipeline = pipeline_to_restart(options, *config);
   if (!pipeline) return fail_with(2, err, pipeline.error());
   wishes.pipeline = pipeline.value();
@@ -470,11 +432,11 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
         printable(options.queue));
   auto reader = QueueReader::open(connection, options.queue, counts.value()->consumers);
   if (!reader) return fail(options, reader.error(), err);
-  for (const int each : {SIGINT, SIGTERM}) std::signal(each, interrupt);
+  catch_interruptions();
   announce_alarm(connection, err, [] { return is_interrupted != 0; });
   const config::RoutingTable routing(config);
   ReplayReport report(options.queue, counts.value()->messages, options.dry_run, progress);
-  ReplayEvents events(config, routing, login);
+  CommandEvents events(config, routing, login, options.queue);
   Replaying replaying(connection, reader.value(), *search.value(), routing, options, wishes, cost, report,
                       events, err);
   const auto done = replaying.run(counts.value()->messages);
@@ -503,6 +465,13 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
                 "messages go one at a time, and only those that the broker refuses stay",
                 err);
   if (is_interrupted != 0) return fail(options, "stopped; the rest is in the queue", err);
+  if (replaying.chosen() == 0 && options.selector.options().expects_some())
+    return fail(options, "no message matches " + options.selector.options().words(), err);
+  if (options.body && replaying.chosen() != 1)
+    return fail(options,
+                "--body takes exactly one message, not " + std::to_string(replaying.chosen()) +
+                    ": select it with --id",
+                err);
   return report.staying() == 0 ? 0 : 1;
 }
 

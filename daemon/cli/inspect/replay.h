@@ -4,16 +4,21 @@
 #include <optional>
 #include <ostream>
 #include <string>
+#include <vector>
 
 #include "config/source.h"
+#include "daemon/cli/inspect/selector.h"
 
 namespace bellhop {
 
 struct ReplayOptions {
   std::string queue, vhost;
-  std::optional<std::string> to, match, rate;  // as the command line has them (replay_words.h)
-  std::optional<std::string> step;             // of a pipeline's failed queue: where its runs start again
-  uint64_t limit = 0;                          // at most so many messages; 0: all
+  std::optional<std::string> to, rate;  // as the command line has them (replay_words.h)
+  std::optional<std::string> step;      // of a pipeline's failed queue: where its runs start again
+  uint64_t limit = 0;                   // at most so many messages; 0: all
+  Selector selector;
+  std::optional<std::string> body;   // a file that replaces the payload of the one message that is selected
+  std::vector<std::string> headers;  // NAME=VALUE
   bool dry_run = false, without_cc = false, json = false;
 };
 

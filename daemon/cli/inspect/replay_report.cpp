@@ -14,12 +14,12 @@ namespace {
 constexpr size_t listed_max = 1000;
 constexpr std::chrono::milliseconds progress_every{200};
 
-std::string in_words(const std::pair<std::string, std::string>& to) {
-  if (to.first.empty()) return fmt::format("queue '{}'", printable(to.second));
-  return fmt::format("exchange '{}', routing key '{}'", printable(to.first), printable(to.second));
-}
-
 }  // namespace
+
+std::string in_words(const Destination& to) {
+  if (to.exchange.empty()) return fmt::format("queue '{}'", printable(to.routing_key));
+  return fmt::format("exchange '{}', routing key '{}'", printable(to.exchange), printable(to.routing_key));
+}
 
 void ReplayReport::sent(const Destination& to) {
   ++sent_;
@@ -44,7 +44,8 @@ void ReplayReport::show_progress(bool is_last) {
 
 void ReplayReport::print(std::ostream& out) const {
   out << fmt::format("{} {}\n", counted(sent_, "message"), dry_run_ ? "would be replayed" : "replayed");
-  for (const auto& [to, count] : sent_to_) out << fmt::format("  {} to {}\n", count, in_words(to));
+  for (const auto& [to, count] : sent_to_)
+    out << fmt::format("  {} to {}\n", count, in_words(Destination{to.first, to.second}));
   if (staying_ > 0) {
     out << fmt::format("{} {} in '{}':\n", counted(staying_, "message"),
                        dry_run_        ? "would stay"
@@ -55,8 +56,7 @@ void ReplayReport::print(std::ostream& out) const {
       out << fmt::format("  {}: {}\n", each.message, printable(each.why, 1000));
     if (staying_ > listed_.size()) out << fmt::format("  and {} more\n", staying_ - listed_.size());
   }
-  if (passed_over_ > 0)
-    out << fmt::format("{} without the header of --match\n", counted(passed_over_, "message"));
+  if (passed_over_ > 0) out << fmt::format("{} not selected\n", counted(passed_over_, "message"));
 }
 
 nlohmann::ordered_json ReplayReport::json() const {

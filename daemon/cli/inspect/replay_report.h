@@ -12,6 +12,9 @@
 
 namespace bellhop {
 
+// "queue 'orders'", or the exchange and the routing key.
+std::string in_words(const Destination& to);
+
 class ReplayReport {
  public:
   // `progress` is null when nobody watches. `total` messages may come.

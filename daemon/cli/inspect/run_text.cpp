@@ -51,6 +51,7 @@ std::string what_happened(const RunEntry& entry) {
       break;
     case RunOutcome::failure:
       text = event.queue.empty() ? "failed" : "dead-lettered";
+      if (event.is_removal()) text = event.is_discarded ? "discarded" : "moved";
       break;
     case RunOutcome::park:
       text = "parked";
@@ -67,6 +68,8 @@ std::string what_happened(const RunEntry& entry) {
     default:
       text = event.outcome == RunOutcome::end ? "done, the last step" : "done";
   }
+  if (event.has_edited_body) text += ", with a new body of " + bytes_in_words(event.size_bytes.value_or(0));
+  if (event.has_edited_headers) text += ", with edited headers";
   if (entry.is_duplicate) text = "a duplicate: " + text;
   if (entry.is_duplicate && !event.queue.empty()) text += " (" + name_text(event.queue) + ")";
   return event.reason.empty() ? text : text + ": " + printable(event.reason, 1024);
@@ -102,7 +105,7 @@ std::string timeline_rows(const RunHistory& history) {
   for (const RunEntry& entry : history.entries) {
     const proto::RunEvent& event = entry.event;
     const bool is_arrival = event.outcome == RunOutcome::start || event.outcome == RunOutcome::replay ||
-                            event.outcome == RunOutcome::restart;
+                            event.outcome == RunOutcome::restart || event.is_removal();
     if (entry.follows_gap) rows.push_back({"(gap: events are missing here)"});
     rows.push_back({fmt::format("{}.{:03}", date_time_text(event.time_ms).substr(11), event.time_ms % 1000),
                     name_text(event.step), is_arrival ? "" : std::to_string(event.attempt),

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <chrono>
 #include <csignal>
 #include <utility>
 
@@ -15,41 +14,18 @@
 #include "daemon/base/shell_word.h"
 #include "daemon/cli/inspect/field_json.h"
 #include "daemon/cli/inspect/kept_search.h"
+#include "daemon/cli/inspect/progress_line.h"
 #include "daemon/cli/inspect/run_text.h"
 #include "daemon/cli/inspect/words.h"
 #include "daemon/os/signals.h"
 #include "daemon/runs/run_json.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
 namespace {
 
 constexpr size_t terminal_limit = 100, piped_limit = 10'000;
-
-// One line on a terminal, once a read has taken long enough to be noticed.
-class ReadingLine {
- public:
-  explicit ReadingLine(std::ostream* terminal) : terminal_(terminal) {}
-  bool show(const ReadProgress& progress) {
-    if (terminal_ == nullptr || progress.events == 0 ||
-        Clock::now() - began_ < std::chrono::milliseconds(300))
-      return true;
-    *terminal_ << fmt::format("\rreading bellhop.runs: {:3.0f}%, {}\x1b[K", progress.done * 100,
-                              counted(progress.events, "event"))
-               << std::flush;
-    is_drawn_ = true;
-    return true;
-  }
-  void clear() {
-    if (std::exchange(is_drawn_, false)) *terminal_ << "\r\x1b[K" << std::flush;
-  }
-
- private:
-  using Clock = std::chrono::steady_clock;
-  std::ostream* const terminal_;
-  const Clock::time_point began_ = Clock::now();
-  bool is_drawn_ = false;
-};
 
 class RunsCommand {
  public:
@@ -61,7 +37,7 @@ class RunsCommand {
         out_(out),
         err_(err),
         reading_(options.progress),
-        stream_{config.broker, options.vhost, [this](const ReadProgress& now) { return reading_.show(now); },
+        stream_{config.broker, options.vhost, [this](const ReadProgress& now) { return show_progress(now); },
                 open_stream_link, config.pipelines} {}
 
   int list(const RunFilter& filter) {
@@ -85,15 +61,20 @@ class RunsCommand {
     return followed ? 1 : fail(followed.error());
   }
 
-  Result<FoundRun> find(std::optional<int64_t> since_ms) {
-    auto found = find_run(stream_, *options_.run, since_ms);
+  Result<FoundRun> find(const std::string& run, std::optional<int64_t> since_ms) {
+    auto found = find_run(stream_, run, since_ms);
     reading_.clear();
     if (found && found.value().history) locate_and_print(found.value());
     return found;
   }
 
   int show(std::optional<int64_t> since_ms) {
-    const auto found = find(since_ms);
+    auto found = find(*options_.run, since_ms);
+    if (found && !found.value().history && found.value().notes.exists) {
+      const auto run = run_meant(since_ms);
+      if (!run) return fail(run.error());
+      if (run.value() != *options_.run) found = find(run.value(), since_ms);
+    }
     if (!found) return fail(found.error());
     if (found.value().history) return 0;
     tell(found.value().notes);
@@ -101,7 +82,9 @@ class RunsCommand {
   }
 
   int follow_one(std::optional<int64_t> since_ms) {
-    const auto followed = follow_run(stream_, *options_.run, since_ms, [this](FoundRun found) {
+    const auto run = run_meant(since_ms);
+    if (!run) return fail(run.error());
+    const auto followed = follow_run(stream_, run.value(), since_ms, [this](FoundRun found) {
       reading_.clear();
       if (!found.history) {
         err_ << "bellhop: " << printable_line(unknown_run(found.notes)) << "; waiting for it\n";
@@ -115,6 +98,28 @@ class RunsCommand {
   }
 
  private:
+  bool show_progress(const ReadProgress& now) {
+    if (now.events == 0) return true;
+    reading_.show([&now] {
+      return fmt::format("reading bellhop.runs: {:3.0f}%, {}", now.done * 100, counted(now.events, "event"));
+    });
+    return true;
+  }
+
+  // The ID itself, unless it is only a message's: then the latest run of such a message.
+  Result<std::string> run_meant(std::optional<int64_t> since_ms) {
+    auto named = runs_named(stream_, *options_.run, since_ms);
+    reading_.clear();
+    if (!named) return Error{named.error()};
+    std::vector<std::string>& ids = named.value();
+    if (ids.empty() || std::ranges::find(ids, *options_.run) != ids.end()) return *options_.run;
+    std::string latest = std::move(ids.back());
+    ids.pop_back();
+    if (!ids.empty())
+      print_problem(err_, "this is the latest run with that id; before it came " + joined(ids, ", "));
+    return latest;
+  }
+
   int fail(const std::string& why) {
     reading_.clear();
     return fail_with(1, err_, why);
@@ -236,7 +241,7 @@ class RunsCommand {
   const config::Config& config_;
   const RunsOptions& options_;
   std::ostream &out_, &err_;
-  ReadingLine reading_;
+  ProgressLine reading_;
   const RunSource stream_;
   Columns columns_{Columns::Align::left};
   StreamNotes told_;
@@ -289,7 +294,7 @@ int runs(const config::Source& source, const RunsOptions& options, std::ostream&
 
 Result<bool> show_run_if_known(const config::Source& source, const config::Config& config,
                                const RunsOptions& options, std::ostream& out, std::ostream& err) {
-  const auto found = RunsCommand(source, config, options, out, err).find({});
+  const auto found = RunsCommand(source, config, options, out, err).find(*options.run, {});
   if (!found) return Error{found.error()};
   return found.value().history.has_value();
 }

@@ -33,7 +33,7 @@ bool show_as_run(const config::Source& source, const config::Config& config, con
   of_run.run = options.key;
   of_run.vhost = options.visit.vhost;
   of_run.json = options.json;
-  of_run.progress = options.progress;
+  of_run.progress = options.visit.progress;
   const auto is_known = show_run_if_known(source, config, of_run, out, err);
   if (!is_known)
     err << "bellhop: cannot look whether it is a run's id: " << printable_line(is_known.error()) << '\n';
@@ -109,10 +109,9 @@ int where_are(const config::Config& config, const WhereOptions& options, ObjectS
                 {"messages", total},
                 {"claims", Json::array()}};
       },
-      [&](const Incoming& message, uint64_t number) {
+      [&](const MessageView& view, uint64_t number) {
         ++looked_at;
-        const MessageView view(message);
-        if (!view.claim()) return true;
+        if (!view.claim()) return Visited::stays;
         ++claims;
         ClaimReport report{
             view.claim()->key, search.find({*view.claim()}).front(), view.claim()->headers.expected, {}};
@@ -128,17 +127,19 @@ int where_are(const config::Config& config, const WhereOptions& options, ObjectS
           print(report, now_s, out);
           out << '\n' << std::flush;
         }
-        return true;
+        return Visited::stays;
       });
   if (json.is_null()) return code;  // no such queue
   json["looked_at"] = looked_at;
   if (options.json)
     out << json_output(json);
   else
-    out << fmt::format("{} looked at{}: {}, {} of them not there or not right\n",
-                       counted(looked_at, "message"),
-                       total > looked_at ? fmt::format(" of {} (-n looks at more)", total) : "",
-                       counted(claims, "claim"), wrong);
+    out << fmt::format(
+        "{} looked at{}: {}, {} of them not there or not right\n", counted(looked_at, "message"),
+        total > looked_at && (options.visit.selector.takes_all() || looked_at == options.visit.count)
+            ? fmt::format(" of {} (-n looks at more)", total)
+            : "",
+        counted(claims, "claim"), wrong);
   return code != 0 ? code : wrong == 0 ? 0 : 1;
 }
 
@@ -149,6 +150,8 @@ int where(const config::Source& source, const WhereOptions& options, std::ostrea
   if (print_errors(err, loaded.errors)) return 2;
   if (options.key.empty() == options.visit.queue.empty())
     return fail_with(2, err, "where takes a KEY or --queue QUEUE, one of them");
+  if (!options.key.empty() && !options.visit.selector.takes_all())
+    return fail_with(2, err, "a selector chooses among the messages of --queue: leave it out with a KEY");
   const auto is_run = [&] { return show_as_run(source, loaded.config, options, out, err); };
   if (loaded.config.stores.empty()) {
     if (is_run()) return 0;

@@ -16,7 +16,6 @@ struct WhereOptions {
   VisitOptions visit;                 // the messages whose claims are looked for
   std::optional<std::string> xxh128;  // what the payload's checksum should be, of a key
   bool json = false;
-  std::ostream* progress = nullptr;  // a terminal for the search for a run; may be null
 };
 
 // Changes nothing. Returns the exit code: 0 when every payload is there and nothing is wrong with it, 1 when

@@ -1,0 +1,137 @@
+#include "daemon/cli/inspect/correction.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cerrno>
+
+#include "daemon/base/epoch.h"
+#include "daemon/cli/inspect/replay_words.h"
+#include "daemon/cli/inspect/waiting_executor.h"
+#include "daemon/os/errno_text.h"
+#include "daemon/os/read_fully.h"
+#include "daemon/pipeline/deaths.h"
+#include "daemon/pipeline/fill_in.h"
+#include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/park.h"
+#include "daemon/pipeline/stamp.h"
+
+namespace bellhop {
+
+namespace {
+
+constexpr uint64_t uploaded_piece_bytes = uint64_t{1} << 20;
+
+bool is_reserved_header(std::string_view name) {
+  return name.starts_with("bellhop-") || name.starts_with("x-bellhop-") || name.starts_with("acemq-") ||
+         name.starts_with("x-acemq-") || name == "CC" || name == "BCC" || is_death_header(name) ||
+         is_delivery_header(name);
+}
+
+}  // namespace
+
+Result<Correction> Correction::of(const std::optional<std::string>& body_path,
+                                  const std::vector<std::string>& headers, uint64_t body_bytes_max) {
+  Correction out;
+  for (const std::string& text : headers) {
+    const auto header = parse_match(text);
+    if (!header || header.value().header.size() > UINT8_MAX)
+      return Error{fmt::format("--header: '{}' is not NAME=VALUE, with a name of up to 255 bytes", text)};
+    if (is_reserved_header(header.value().header))
+      return Error{fmt::format("--header: '{}' is bellhop's or the broker's own", header.value().header)};
+    out.headers_[header.value().header] = header.value().text;
+  }
+  if (!body_path) return out;
+  const auto wrong = [&body_path](const std::string& why) {
+    return Error{"--body: " + *body_path + ": " + why};
+  };
+  out.file_ = FileDescriptor(::open(body_path->c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+  struct stat status {};
+  if (!out.file_.is_open() || ::fstat(out.file_.get(), &status) != 0) return wrong(errno_text(errno));
+  if (!S_ISREG(status.st_mode)) return wrong("is not a regular file");
+  out.file_bytes_ = static_cast<uint64_t>(status.st_size);
+  if (out.file_bytes_ > body_bytes_max) return wrong("is larger than limits.message_bytes");
+  return out;
+}
+
+Result<Buffer> Correction::read(uint64_t offset, uint64_t count) const {
+  Buffer piece(static_cast<size_t>(std::min(count, file_bytes_ - offset)));
+  const auto got = read_fully(file_.get(), offset, piece.data(), piece.size());
+  if (!got || got.value() != piece.size())
+    return Error{"--body: " + (got ? "the file has become shorter" : got.error())};
+  return piece;
+}
+
+Result<Claim> Correction::upload(ClaimStore& store) const {
+  const auto executor = std::make_shared<WaitingExecutor>();
+  const auto upload = store.begin(file_bytes_, executor);
+  bool is_done = false;
+  for (uint64_t offset = 0; offset < file_bytes_; offset += uploaded_piece_bytes) {
+    auto piece = read(offset, uploaded_piece_bytes);
+    if (!piece) return Error{piece.error()};
+    upload->write(std::move(piece.value()), [&is_done](size_t) { is_done = true; });
+    executor->run_until(is_done);
+    is_done = false;
+  }
+  std::optional<Result<Claim>> stored;
+  upload->finish([&](Result<Claim> claim) {
+    stored.emplace(std::move(claim));
+    is_done = true;
+  });
+  executor->run_until(is_done);
+  return std::move(*stored);
+}
+
+Result<void> Correction::load_body(const config::ClaimCheck& rule, const ObjectSearch& stores) {
+  if (is_loaded_) return {};
+  ClaimStore* const store =
+      rule.offloads() && file_bytes_ >= rule.threshold_bytes ? stores.store_named(rule.store) : nullptr;
+  if (store != nullptr) {
+    auto claim = upload(*store);
+    if (!claim) return Error{"its new body cannot be stored: " + claim.error()};
+    claim_ = std::move(claim.value());
+    claim_->written_at_ms = epoch_ms();
+    claim_->place = store->place_id();
+    put(body_, Bytes(proto::claim_check_prefix));
+    put(body_, as_bytes(claim_->key));
+  } else {
+    const auto payload = read(0, file_bytes_);
+    if (!payload) return Error{payload.error()};
+    if (needs_inline_prefix(rule, proto::framing_of(payload.value())))
+      put(body_, Bytes(proto::claim_inline_prefix));
+    put(body_, payload.value());
+  }
+  is_loaded_ = true;
+  return {};
+}
+
+std::optional<Buffer> Correction::corrected(Bytes header_payload, size_t frame_bytes_max) const {
+  const auto header = proto::decode_content_header(header_payload);
+  if (!header) return std::nullopt;
+  Buffer fields;
+  for (const auto& [name, text] : headers_) {
+    // A worker that reads a number there must find one again.
+    const auto old = proto::find_field(header.value().header_fields(), name);
+    const auto number = old && !proto::field_string(*old) && proto::field_integer(*old)
+                            ? proto::decimal_integer(text)
+                            : std::nullopt;
+    if (number)
+      proto::put_field(fields, name, *number);
+    else
+      proto::put_field(fields, name, text);
+  }
+  if (claim_) put_claim_headers(fields, *claim_, true);
+  proto::HeaderEdits edits;
+  if (is_loaded_) edits.body_bytes = body_.size();
+  edits.append = fields;
+  edits.keep_context = this;
+  edits.keep = [](const void* context, std::string_view name) {
+    const auto& self = *static_cast<const Correction*>(context);
+    return !self.headers_.contains(name) && !(self.is_loaded_ && is_claim_header(name));
+  };
+  return edited_header(header.value(), edits, frame_bytes_max);
+}
+
+}  // namespace bellhop

@@ -1,0 +1,43 @@
+// What `replay --body` and `--header` change in a message.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "daemon/cli/inspect/message_view.h"
+#include "daemon/os/file_descriptor.h"
+
+namespace bellhop {
+
+class Correction {
+ public:
+  // `headers` are NAME=VALUE. Opens the file. An error: wrong usage.
+  static Result<Correction> of(const std::optional<std::string>& body_path,
+                               const std::vector<std::string>& headers, uint64_t body_bytes_max);
+
+  bool has_body() const { return file_.is_open(); }
+  bool has_headers() const { return !headers_.empty(); }
+  // Reads the file, or puts it into the store as `rule` says. Only the first success counts. Waits.
+  // Precondition: has_body().
+  Result<void> load_body(const config::ClaimCheck& rule, const ObjectSearch& stores);
+  // As it goes to the broker, after load_body().
+  Bytes body() const { return body_; }
+  // The content header's payload with the new headers and, after load_body(), that body's size and claim.
+  // Nothing: it does not fit.
+  std::optional<Buffer> corrected(Bytes header_payload, size_t frame_bytes_max) const;
+
+ private:
+  Result<Buffer> read(uint64_t offset, uint64_t count) const;
+  Result<Claim> upload(ClaimStore& store) const;
+
+  std::map<std::string, std::string, std::less<>> headers_;
+  FileDescriptor file_;
+  uint64_t file_bytes_ = 0;
+  bool is_loaded_ = false;
+  Buffer body_;
+  std::optional<Claim> claim_;
+};
+
+}  // namespace bellhop
