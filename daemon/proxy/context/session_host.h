@@ -16,6 +16,9 @@ class SessionHost {
   virtual uint64_t now_ms() const = 0;
   // The next tick is to come no later than this.
   virtual void wake_within(uint64_t ms) = 0;
+  // False while a slow client holds up the broker's frames, so that what the broker has said since is
+  // unknown.
+  virtual bool reads_broker() const { return true; }
   // widen_unix_socket() (wire/unix_socket.h) for the client's socket.
   virtual std::optional<size_t> widen_client_socket() = 0;
   // Closes the connection by bellhop's own decision. Frames already relayed stay relayed. `method`: what the

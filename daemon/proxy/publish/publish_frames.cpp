@@ -198,7 +198,7 @@ bool PublishFrames::begin(Channel& channel, proto::Framing framing) {
   }
   if (!writer_.knows_destination(*plan, in.content)) return false;
   const bool offloaded = is_offloaded(plan->claim_check, in, framing);
-  if (offloaded && !jobs_.has_place()) return false;
+  if (offloaded && (!jobs_.has_place() || waits_for_alarm(*plan))) return false;
   std::erase(borrowing_, channel.id);
   if (offloaded || in.hop) {
     begin_job(channel, *plan, offloaded);
@@ -207,6 +207,19 @@ bool PublishFrames::begin(Channel& channel, proto::Framing framing) {
     const bool must_stay_raw = is_direct_reply(in.publish) || has_amqp10_body(in.content);
     begin_relay(channel, *plan, needs_inline_prefix(plan->claim_check, framing, must_stay_raw));
   }
+  return true;
+}
+
+// Claims are too small to fill the socket of a blocked connection, so bellhop stops reading as the broker
+// does. It must not miss the alarm's end: a client that reads only after its write would wait for ever. In
+// AMQP 1.0 the broker's window stops the client. An HTTP request is paced by http.confirm_timeout, which
+// begins only with its last byte.
+bool PublishFrames::waits_for_alarm(const config::Plan& plan) {
+  constexpr uint64_t check_again_ms = 1000;
+  if (!state_.is_blocked || state_.is_translated || state_.local != nullptr || state_.client_gone ||
+      plan.durability == config::Durability::spool || !host_.reads_broker())
+    return false;
+  host_.wake_within(check_again_ms);
   return true;
 }
 

@@ -50,6 +50,7 @@ class PublishFrames {
 
  private:
   bool begin(Channel& channel, proto::Framing framing);
+  bool waits_for_alarm(const config::Plan& plan);
   void begin_relay(Channel& channel, const config::Plan& plan, bool needs_prefix);
   void begin_job(Channel& channel, const config::Plan& plan, bool offloaded);
   void refuse(Channel& channel, const config::Plan* plan, uint16_t code, std::string text,

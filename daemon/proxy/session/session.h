@@ -28,6 +28,7 @@ class Session final : public SessionBase {
   void on_bytes(Link& link) override;
   void on_end(Link& link, std::string reason) override;
 
+  bool reads_broker() const override { return broker_may_advance(); }
   std::optional<size_t> widen_client_socket() override;
   SecondConnection* second_connection(PrivateChannel& first) override;
   Outbox& outbox(Side side) override { return link_of(side)->outbox(); }
