@@ -72,7 +72,7 @@ class ConfirmWindow {
   uint64_t last_client_tag() const { return next_client_ + counted_ - 1; }
   // The broker has answered every publish with a smaller client tag.
   uint64_t answered_below() const { return waits_from_; }
-  bool waits_for_broker(uint64_t client_tag) {
+  bool waits_for_broker(uint64_t client_tag) const {
     return client_tag >= waits_from_ && (client_tag >= next_client_ || at(client_tag).waits);
   }
 
@@ -108,6 +108,7 @@ class ConfirmWindow {
   void settle_counted(uint64_t how_many, bool nack);
   bool settle_entries(uint64_t broker_tag, bool multiple, bool nack);
   Entry& at(uint64_t client_tag) { return ring_[client_tag & (ring_.size() - 1)]; }
+  const Entry& at(uint64_t client_tag) const { return ring_[client_tag & (ring_.size() - 1)]; }
   uint64_t push(uint32_t token, bool relayed, PublishMark mark);
   void close(Entry& entry, bool nack);
   void count(const Entry& entry, bool nack, uint64_t how_many);

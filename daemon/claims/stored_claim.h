@@ -46,12 +46,13 @@ class StoredClaim {
     store_ = std::move(store);
     claim_ = std::move(claim);
   }
-  // The claim is an input's, which a hop sends on. Other messages name its object, so nothing removes it.
-  // `store` is null where this bellhop does not have it.
+  // The claim is an input's, which a hop sends on, or a nacked publish's. Other messages name its object, so
+  // nothing removes it. `store` is null where this bellhop does not have it.
   void borrowed(std::shared_ptr<ClaimStore> store, Claim claim) {
     stored(std::move(store), std::move(claim));
     is_borrowed_ = true;
   }
+  bool is_borrowed() const { return is_borrowed_; }
   const std::optional<Claim>& claim() const { return claim_; }
   // Where it is; null when there is none. The configuration may have it no more.
   const std::shared_ptr<ClaimStore>& store() const { return store_; }

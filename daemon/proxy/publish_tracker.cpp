@@ -159,6 +159,16 @@ void PublishTracker::on_confirm(Channel& channel, const Frame& frame, bool nack)
   }
 }
 
+void PublishTracker::on_nack(Channel& channel, const Frame& frame) {
+  const auto decoded = decode_settle(frame.payload);
+  if (!decoded) return;
+  const bool is_standbys =
+      state_.standby.own_nacks.take(channel.id, decoded.value().delivery_tag).has_value();
+  nacked_.settle(channel, false);
+  on_confirm(channel, frame, true);
+  nacked_.settle(channel, !is_standbys);
+}
+
 // Without room a transaction still keeps the stored payload, and nothing else. False: nothing is to be kept.
 bool PublishTracker::make_room(Channel& channel, Sent& sent) {
   const size_t bytes = sent.bytes();

@@ -11,12 +11,15 @@
 #include "daemon/pipeline/stamp.h"
 #include "daemon/proxy/channel/client_writer.h"
 #include "daemon/proxy/context/session_state.h"
+#include "daemon/proxy/nacked_payloads.h"
 
 namespace bellhop {
 
 class PublishTracker {
  public:
   PublishTracker(SessionState& state, ClientWriter& to_client) : state_(state), to_client_(to_client) {}
+
+  NackedPayloads& nacked() { return nacked_; }
 
   // --- what goes up ---
   // What to remember of a publish that is sent. `own_header`: the client's content header payload;
@@ -53,6 +56,8 @@ class PublishTracker {
   // --- what comes down ---
   // basic.ack or basic.nack of the broker.
   void on_confirm(Channel& channel, const proto::Frame& frame, bool nack);
+  // on_confirm() for a nack, which also notes its payloads.
+  void on_nack(Channel& channel, const proto::Frame& frame);
   // The publish that the return arriving on the channel belongs to, taken out of what is remembered; null
   // when there is none.
   std::unique_ptr<Sent> match_return(Channel& channel);
@@ -73,6 +78,7 @@ class PublishTracker {
   ClientWriter& to_client_;
   std::vector<ConfirmWindow::Answer> answers_;
   std::vector<uint32_t> tokens_;
+  NackedPayloads nacked_;
 };
 
 }  // namespace bellhop

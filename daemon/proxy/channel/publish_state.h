@@ -46,6 +46,7 @@ inline bool is_direct_reply(const proto::Publish& publish) {
 }
 
 class BodyFacts;
+class Digest;
 struct HopInput;
 struct TrackedStart;
 
@@ -65,9 +66,10 @@ struct PublishJob {
   Buffer body;                            // a hop below the threshold: the payload
   std::unique_ptr<Upload> upload;         // null: the body is in `body`
   std::shared_ptr<ClaimStore> store;
-  int64_t upload_began_ms = 0;  // epoch
-  bool is_done = false;         // complete, and the upload (if any) has its outcome
-  uint16_t refused_code = 0;    // done: not 0 when the publish is refused
+  std::shared_ptr<Digest> digest;  // of an upload that may repeat a nacked one
+  int64_t upload_began_ms = 0;     // epoch
+  bool is_done = false;            // complete, and the upload (if any) has its outcome
+  uint16_t refused_code = 0;       // done: not 0 when the publish is refused
   std::string refused_text;
   bool refusal_closes = false;    // the channel, also where confirms could say it with a nack
   bool refusal_may_pass = false;  // the same publish may succeed later, as after any 541

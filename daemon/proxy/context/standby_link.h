@@ -25,6 +25,8 @@ struct StandbyLink {
   ByTag<PublishTerms> terms;
   // From the standby, by the tag of a basic.ack: the spool has these messages, not the broker.
   ByTag<std::monostate> spool_acks;
+  // Likewise of a basic.nack: it is not the broker's, and the standby may be removing the payload.
+  ByTag<std::monostate> own_nacks;
 };
 
 }  // namespace bellhop

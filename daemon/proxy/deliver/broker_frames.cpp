@@ -26,12 +26,13 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
     case method::basic_get_ok:
       return contents_.begin(channel, DeliveryKind::get_ok, frame);
     case method::basic_return:
+      tracker_.nacked().on_return(channel);
       return contents_.begin(channel, DeliveryKind::returned, frame);
     case method::basic_ack:
       tracker_.on_confirm(channel, frame, false);
       return true;
     case method::basic_nack:
-      tracker_.on_confirm(channel, frame, true);
+      tracker_.on_nack(channel, frame);
       return true;
     case method::channel_close:
       if (const auto close = decode_close(frame.payload);

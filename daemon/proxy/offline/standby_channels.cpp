@@ -48,6 +48,7 @@ StandbyChannel& StandbyChannels::add(uint16_t id) {
   channel.generation = ++generations_;
   channel.broker.is_open = state_.to_broker != nullptr;
   state_.session.standby.spool_acks.forget(id);
+  state_.session.standby.own_nacks.forget(id);
   return channel;
 }
 

@@ -236,6 +236,7 @@ void StandbyPublishes::refuse(StandbyChannel& channel, uint64_t tag, Published w
     channels_.close(channel, logged_code, text, method::basic_publish);
   } else if (tag != 0) {
     put_nack(state_.to_relay, channel.id, tag, false, false);
+    if (!state_.is_private(channel)) state_.session.standby.own_nacks.put(channel.id, tag, {});
   } else {
     channels_.close(channel, reply::internal_error, "INTERNAL_ERROR - " + text, method::basic_publish);
   }

@@ -31,7 +31,7 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
   if (stamped.refused_code != 0) return stamped;
   record.start_key = stamped.start_key;
   const bool spools = message.plan.durability == config::Durability::spool;
-  if (claim != nullptr && state_.shared.spool != nullptr) {
+  if (claim != nullptr && state_.shared.spool != nullptr && !message.stored->is_borrowed()) {
     record.terms = {spools, message.stored->store(), claim->key};
   } else if (spools) {
     record.terms = PublishTerms{true};
@@ -72,6 +72,7 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
     put(out, proto::claim_check_prefix);
     put(out, as_bytes(claim->key));
     proto::end_frame(out, body);
+    if (channel.confirm) tracker_.nacked().sending(channel, *claim);
   } else if (message.needs_prefix) {
     proto::put_frame(out, proto::frame_body, channel.id, proto::claim_inline_prefix);
   }

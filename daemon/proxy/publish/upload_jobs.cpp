@@ -4,8 +4,11 @@
 #include <utility>
 
 #include "daemon/base/epoch.h"
+#include "daemon/claims/digest.h"
+#include "daemon/claims/payload_codec.h"
 #include "daemon/log/trouble.h"
 #include "daemon/pipeline/body_facts.h"
+#include "daemon/pipeline/claim_headers.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -23,6 +26,14 @@ Buffer copy_in_steps(Bytes bytes) {
   for (size_t at = 0; at < bytes.size(); at += step_bytes)
     put(copy, bytes.subspan(at, std::min(step_bytes, bytes.size() - at)));
   return copy;
+}
+
+// Retention counts from the first write, as for a claim that a hop sends on.
+bool is_young(const Claim& claim, const config::Config& config) {
+  const auto store = std::ranges::find(config.stores, claim.store, &config::Store::name);
+  const ClaimHeaders known{true, claim.store, {claim.size_bytes, {}}, claim.written_at_ms};
+  return store != config.stores.end() &&
+         how_to_send_on(known, store->retention_ms(), epoch_ms()) == SendOn::as_it_is;
 }
 
 }  // namespace
@@ -72,6 +83,12 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
     job->upload = store->begin(in.body_bytes, executor_);
     job->store = std::move(store);
     job->slot = slots_.take(in.body_bytes);
+    if (nacked_.has_size(in.body_bytes)) {
+      // After a reload the same bytes may be due for other recipients.
+      job->digest = std::make_shared<Digest>(Digest::sha256());
+      job->digest->update(
+          as_bytes(std::to_string(job->snapshot->generation) + " " + job->store->name() + "/"));
+    }
   }
   in.job = job;
   in.stage = PublishAssembly::Stage::job;
@@ -115,6 +132,7 @@ void UploadJobs::add(const std::shared_ptr<PublishJob>& job, Bytes payload) {
     put(job->body, payload);
     return;
   }
+  if (job->digest != nullptr) job->digest->update(payload);
   job->upload->write(copy_in_steps(payload), [weak = std::weak_ptr(job)](size_t bytes) {
     auto alive = weak.lock();
     if (alive != nullptr && alive->memory.is_active() && alive->memory.bytes() >= bytes)
@@ -133,8 +151,24 @@ void UploadJobs::finish(const std::shared_ptr<PublishJob>& job) {
     return;
   }
   job->slot.finish();
-  job->upload->finish([this, weak = std::weak_ptr(job)](Result<Claim> result) {
-    if (auto alive = weak.lock()) uploaded(*alive, std::move(result));
+  if (job->digest == nullptr) return commit(job, {});
+  borrow_or_commit(job, job->digest->finish());
+}
+
+// The upload stays open until the store has said that it still has the nacked payload.
+void UploadJobs::borrow_or_commit(const std::shared_ptr<PublishJob>& job, const Buffer& fingerprint) {
+  const Claim* const nacked = nacked_.find(fingerprint);
+  if (nacked == nullptr || !is_young(*nacked, *job->snapshot->config)) return commit(job, fingerprint);
+  Claim claim = *nacked;
+  claim.upload_began_ms = 0;
+  job->store->stat(claim.key, executor_, [this, weak = std::weak_ptr(job), claim](const ObjectLook& look) {
+    const auto alive = weak.lock();
+    if (alive == nullptr || alive->upload == nullptr) return;
+    if (failure_of(look, claim.key, claim.store, {claim.size_bytes, {}}))
+      return commit(alive, claim.fingerprint);
+    alive->stored.borrowed(alive->store, claim);
+    alive->is_done = true;
+    alive->end_transfer();
   });
 }
 
@@ -145,6 +179,14 @@ void UploadJobs::drop(PublishJob& job, std::unique_ptr<FailureCopies::Arriving> 
   Buffer().swap(job.body);
   job.failure_copy = std::move(copy);
   job.is_done = true;
+}
+
+void UploadJobs::commit(const std::shared_ptr<PublishJob>& job, Buffer fingerprint) {
+  job->upload->finish(
+      [this, weak = std::weak_ptr(job), fingerprint = std::move(fingerprint)](Result<Claim> result) {
+        if (result) result.value().fingerprint = fingerprint;
+        if (auto alive = weak.lock()) uploaded(*alive, std::move(result));
+      });
 }
 
 void UploadJobs::uploaded(PublishJob& job, Result<Claim> result) {

@@ -10,6 +10,7 @@
 #include "daemon/base/executor.h"
 #include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/context/session_state.h"
+#include "daemon/proxy/nacked_payloads.h"
 #include "daemon/proxy/settle/hop_inputs.h"
 
 namespace bellhop {
@@ -18,11 +19,12 @@ class UploadJobs {
  public:
   // `executor` runs what the stores answer on the session's thread.
   UploadJobs(const SessionState& state, SessionMemory& memory, TransferSlots& slots, HopInputs& hop_inputs,
-             std::shared_ptr<Executor> executor)
+             const NackedPayloads& nacked, std::shared_ptr<Executor> executor)
       : state_(state),
         memory_(memory),
         slots_(slots),
         hop_inputs_(hop_inputs),
+        nacked_(nacked),
         executor_(std::move(executor)) {}
 
   // Whether an upload may begin. One that is still arriving is never kept waiting by others that are: only
@@ -47,12 +49,15 @@ class UploadJobs {
  private:
   static std::shared_ptr<PublishJob> job_of(const PublishAssembly& in);
   static void push(Channel& channel, std::shared_ptr<PublishJob> job);
+  void borrow_or_commit(const std::shared_ptr<PublishJob>& job, const Buffer& fingerprint);
+  void commit(const std::shared_ptr<PublishJob>& job, Buffer fingerprint);
   void uploaded(PublishJob& job, Result<Claim> result);
 
   const SessionState& state_;
   SessionMemory& memory_;
   TransferSlots& slots_;
   HopInputs& hop_inputs_;
+  const NackedPayloads& nacked_;
   const std::shared_ptr<Executor> executor_;
 };
 

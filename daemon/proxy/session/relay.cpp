@@ -73,7 +73,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
                        handover_),
       broker_frames_(state, to_client_, tracker_, proxy_acks_, closing_, returned_starts_, delivery_frames_,
                      delivery_pump_, topology_, lost_workers_),
-      jobs_(state, memory, slots_, hop_inputs_, executor),
+      jobs_(state, memory, slots_, hop_inputs_, tracker_.nacked(), executor),
       publish_writer_(state, to_broker_, tracker_, exchanges_),
       whole_publishes_(state, channels_, to_broker_, exchanges_, publish_writer_),
       publish_frames_(state, host, channels_, to_broker_, publish_writer_, jobs_, replies_),

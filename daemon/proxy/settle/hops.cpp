@@ -541,6 +541,9 @@ void Hops::answer(Channel& channel, Hop& hop, const Republisher::Outcome& outcom
   if (channel.end.is_local() || channel.end.is_broker_closing()) return;
   const Destination& to = outcome.to;
   const bool is_returned = outcome.kind == Republisher::Outcome::Kind::returned;
+  if (const auto& claim = hop.stored.claim();
+      claim && !outcome.is_confirmed() && !is_returned && !outcome.no_queue_has_it)
+    tracker_.nacked().add(*claim);
   if (is_returned && hop.mandatory) hand_back(channel, hop, next_exchange, outcome);
   if (!outcome.is_confirmed()) {
     const uint16_t code = is_returned         ? proto::reply::no_route
