@@ -30,9 +30,13 @@ int identify(int fd, struct stat& status) {
   }
 }
 
-bool is_same_file(const struct stat& before, const struct stat& now) {
+bool seems_same_file(const struct stat& before, const struct stat& now) {
   return before.st_dev == now.st_dev && before.st_ino == now.st_ino && before.st_size == now.st_size &&
-         ns(before.st_mtim) == ns(now.st_mtim) &&
+         ns(before.st_mtim) == ns(now.st_mtim);
+}
+
+bool is_same_file(const struct stat& before, const struct stat& now) {
+  return seems_same_file(before, now) &&
          (ns(before.st_ctim) == ns(now.st_ctim) || now.st_nlink < before.st_nlink);
 }
 

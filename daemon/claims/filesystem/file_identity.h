@@ -12,5 +12,7 @@ int identify(int fd, struct stat& status);
 // Whether nobody wrote to the file between the two looks. Taking its name away (retention does) is no write,
 // though it changes the ctime.
 bool is_same_file(const struct stat& before, const struct stat& now);
+// Weaker: true after a new owner, group or mode, but also after a write that put the old time back.
+bool seems_same_file(const struct stat& before, const struct stat& now);
 
 }  // namespace bellhop

@@ -64,8 +64,9 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
       failure = open(std::move(cached));
       if (!failure && !is_kept()) {
         if (request_.caller_verifies)
-          return request_.answer(
-              {std::make_shared<FileObject>(core_, std::move(file_), request_.key, before_), {}});
+          return request_.answer({std::make_shared<FileObject>(core_, std::move(file_), request_.key, before_,
+                                                               request_.expected.xxh128.value_or("")),
+                                  {}});
         return run_on(core_->verifying, Work::verify);
       }
       if (!failure && is_name_cached && request_.is_wanted()) {
@@ -91,7 +92,8 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
     } else if (is_kept()) {
       result.object = std::make_shared<MemoryObject>(std::move(kept_));
     } else {
-      result.object = std::make_shared<FileObject>(core_, std::move(file_), request_.key, before_);
+      result.object =
+          std::make_shared<FileObject>(core_, std::move(file_), request_.key, before_, result.xxh128);
     }
     request_.answer(std::move(result));
   }

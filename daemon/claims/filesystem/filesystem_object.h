@@ -17,12 +17,14 @@ namespace bellhop {
 class FileObject : public LocalObject {
  public:
   // Blocking. `verified`: how the file looked before the verified bytes were read (file_identity.h).
+  // `xxh128`: their checksum; empty if it is not known.
   FileObject(std::shared_ptr<FilesystemCore> core, std::shared_ptr<FileDescriptor> file, std::string key,
-             const struct stat& verified)
+             const struct stat& verified, std::string xxh128)
       : core_(std::move(core)),
         file_(std::move(file)),
         key_(std::move(key)),
         verified_(verified),
+        xxh128_(std::move(xxh128)),
         is_local_(is_local(file_->get())) {}
   ~FileObject() override;
 
@@ -40,6 +42,7 @@ class FileObject : public LocalObject {
   std::shared_ptr<FileDescriptor> file_;
   const std::string key_;
   const struct stat verified_;
+  const std::string xxh128_;
   const bool is_local_;
   bool may_map_ = is_local_;
   // False after the first probe that misses: a miss starts a disk read, so bellhop does not probe again.
