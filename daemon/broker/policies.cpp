@@ -12,6 +12,7 @@ namespace {
 
 constexpr int keeping_priority = 1000;
 // A policy needs a key. Classic and quorum queues both know this one, and without a limit it does nothing.
+// Exchanges ignore it.
 constexpr const char* keeping_definition = R"({"overflow":"reject-publish"})";
 
 // Always in quotes, unlike shell_word(): these commands are copied and then edited.
@@ -42,7 +43,7 @@ std::optional<Policy> dead_letter_strategy(const config::Pipeline& pipeline,
 }  // namespace
 
 std::string policy_command(const std::string& vhost, const Policy& policy) {
-  return "rabbitmqctl set_policy -p " + shell_quoted(vhost) + " --apply-to queues " +
+  return "rabbitmqctl set_policy -p " + shell_quoted(vhost) + " --apply-to " + policy.applies_to + " " +
          (policy.priority == 0 ? "" : "--priority " + std::to_string(policy.priority) + " ") +
          shell_quoted(policy.name) + " " + shell_quoted(policy.pattern) + " " +
          shell_quoted(policy.definition);
@@ -72,6 +73,18 @@ std::vector<Policy> advised_policies(const config::Config& config,
   }
   for (const config::Pipeline& pipeline : config.pipelines) {
     if (auto policy = dead_letter_strategy(pipeline, other_queues)) all.push_back(std::move(*policy));
+  }
+  if (config.pipelines.empty() && config.queues.empty()) return all;
+  all.push_back({"bellhop-local", R"(^bellhop\.(wait|return)\.|^acemq\.(dlx|retry)$)", keeping_definition,
+                 keeping_priority,
+                 "a policy that federates all exchanges multiplies retries and dead letters. Outrank it",
+                 "exchanges"});
+  for (const config::Pipeline& pipeline : config.pipelines) {
+    all.push_back({"bellhop-local " + pipeline.name, "^" + as_pattern(pipeline.name) + "$",
+                   keeping_definition, keeping_priority,
+                   "a policy that federates all exchanges multiplies the hops of '" + pipeline.name +
+                       "'. Outrank it, and copy the other keys that this exchange needs",
+                   "exchanges"});
   }
   return all;
 }

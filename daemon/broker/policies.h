@@ -16,6 +16,7 @@ struct Policy {
   std::string definition;  // JSON
   int priority = 0;
   std::string purpose = {};  // sentences that the command can follow, after a colon
+  const char* applies_to = "queues";
 };
 
 // Quoted for a POSIX shell.
@@ -23,10 +24,10 @@ std::string policy_command(const std::string& vhost, const Policy& policy);
 // A regular expression that matches this text.
 std::string as_pattern(const std::string& text);
 
-// Policies that keep all others away from the queues in which bellhop keeps messages, and that make the
-// broker's own dead-lettering of declared steps safe. The latter leave out `other_queues`, which are not as
-// bellhop declares them and may need a policy of their own. No policy's name stands for different things in
-// different services' files.
+// Policies that keep all others away from bellhop's exchanges and the queues in which it keeps messages, and
+// that make the broker's own dead-lettering of declared steps safe. The latter leave out `other_queues`,
+// which are not as bellhop declares them and may need a policy of their own. No policy's name stands for
+// different things in different services' files.
 std::vector<Policy> advised_policies(const config::Config& config, const std::set<std::string>& other_queues);
 
 }  // namespace bellhop
