@@ -121,8 +121,7 @@ Result<std::optional<SweepCounts>> sweep_directory(const StorePlace& place, cons
     return Error{fmt::format("store '{}': cannot list {}: {}", place.name, place.path, errno_text(errno))};
   SweepCounts counts;
   counts.lock_ahead = turn.value()->ahead;
-  counts.records = read_retention_records(directory.value(), entries.get(), counts.damaged_records);
-  rewinddir(entries.get());
+  counts.records = read_retention_records(directory.value(), counts.damaged_records);
   while (const dirent* entry = readdir(entries.get())) {
     if (stop) break;
     const FileKind kind = kind_of_file(entry->d_name);

@@ -6,6 +6,7 @@
 #include <array>
 #include <cerrno>
 #include <cstdio>
+#include <set>
 #include "config/units.h"
 #include "daemon/claims/filesystem/file_names.h"
 #include "daemon/log/trouble.h"
@@ -21,10 +22,29 @@ constexpr std::string_view record_prefix = ".bellhop-retention.", endless = "nev
 constexpr time_t covered_s = 3600, renewal_s = 600;
 constexpr size_t record_bytes_max = 256;
 
-// A rename also replaces the record of another user. Where that is forbidden, the old one gets a new date.
+// A listing may miss a name that is renamed meanwhile, as on btrfs. A new date needs no room on the disk.
+bool renew_in_place(const StorePlace& place, const StoreDirectory& directory, const std::string& name,
+                    const std::string& text) {
+  const FileDescriptor file(
+      openat(directory.fd(), name.c_str(), O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
+  struct stat status {};
+  // Through a hard link it would overwrite another file of bellhop's.
+  if (!file.is_open() || fstat(file.get(), &status) != 0 || !S_ISREG(status.st_mode) || status.st_nlink != 1)
+    return false;
+  (void)write_fully(file.get(), text);
+  if (ftruncate(file.get(), static_cast<off_t>(text.size())) != 0 || futimens(file.get(), nullptr) != 0)
+    return false;
+  if (place.fsync) (void)fsync(file.get());
+  return true;
+}
+
+// A rename replaces a record that this user may not write. Where that is forbidden, the old one gets a new
+// date.
 Result<void> write_record(const StorePlace& place, const StoreDirectory& directory) {
   const std::string name = std::string(record_prefix) +
                            (place.retention_s ? std::to_string(*place.retention_s) : std::string(endless));
+  const std::string text = place.recorded_service.substr(0, record_bytes_max - 1) + "\n";
+  if (renew_in_place(place, directory, name, text)) return {};
   const std::string draft = unfinished_name(plain_uuid());
   const FileDescriptor file(
       openat(directory.fd(), draft.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
@@ -32,13 +52,23 @@ Result<void> write_record(const StorePlace& place, const StoreDirectory& directo
   if (place.group) std::ignore = fchown(file.get(), static_cast<uid_t>(-1), *place.group);
   (void)fchmod(file.get(), 0664);
   // Its name and date are enough for a sweep. The payload's commit flushes the directory.
-  (void)write_fully(file.get(), place.recorded_service.substr(0, record_bytes_max - 1) + "\n");
+  (void)write_fully(file.get(), text);
   if (place.fsync) (void)fsync(file.get());
   if (renameat(directory.fd(), draft.c_str(), directory.fd(), name.c_str()) == 0) return {};
   const int error = errno;
   unlinkat(directory.fd(), draft.c_str(), 0);
   if (utimensat(directory.fd(), name.c_str(), nullptr, AT_SYMLINK_NOFOLLOW) == 0) return {};
   return Error{name + ": " + errno_text(error)};
+}
+
+// False: the directory could not be listed to its end.
+bool add_record_names(const StoreDirectory& directory, std::set<std::string>& names) {
+  const auto entries = directory.list();
+  if (!entries) return false;
+  for (errno = 0; const dirent* entry = readdir(entries.get()); errno = 0) {
+    if (std::string_view(entry->d_name).starts_with(record_prefix)) names.emplace(entry->d_name);
+  }
+  return errno == 0;
 }
 
 std::string service_in(const StoreDirectory& directory, const char* name) {
@@ -58,27 +88,27 @@ std::string RetentionRecord::shown_length() const {
   return length ? config::show_time(static_cast<uint64_t>(length->count()) * 1000) : std::string(endless);
 }
 
-std::vector<RetentionRecord> read_retention_records(const StoreDirectory& directory, DIR* entries,
+std::vector<RetentionRecord> read_retention_records(const StoreDirectory& directory,
                                                     std::vector<std::string>& damaged) {
-  std::vector<RetentionRecord> records;
   // What cannot be read may cover any payload.
   const RetentionRecord unreadable{std::nullopt, "unknown (a record cannot be read)", ::time(nullptr)};
-  for (errno = 0; const dirent* entry = readdir(entries); errno = 0) {
-    std::string_view length = entry->d_name;
-    if (!length.starts_with(record_prefix)) continue;
-    length.remove_prefix(record_prefix.size());
+  // Writers up to 0.5.0 renew by a rename, which one listing may miss.
+  std::set<std::string> names;
+  if (!add_record_names(directory, names) || !add_record_names(directory, names)) return {unreadable};
+  std::vector<RetentionRecord> records;
+  for (const std::string& name : names) {
+    const std::string_view length = std::string_view(name).substr(record_prefix.size());
     const auto length_s = whole_number<uint32_t>(length);
     struct stat status {};
-    if (fstatat(directory.fd(), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0) return {unreadable};
+    if (fstatat(directory.fd(), name.c_str(), &status, AT_SYMLINK_NOFOLLOW) != 0) return {unreadable};
     if ((!length_s && length != endless) || !S_ISREG(status.st_mode) ||
         status.st_size > off_t{record_bytes_max}) {
-      damaged.emplace_back(entry->d_name);
+      damaged.push_back(name);
       continue;
     }
-    records.push_back({std::optional<std::chrono::seconds>(length_s), service_in(directory, entry->d_name),
+    records.push_back({std::optional<std::chrono::seconds>(length_s), service_in(directory, name.c_str()),
                        status.st_mtime});
   }
-  if (errno != 0) return {unreadable};
   return records;
 }
 

@@ -20,8 +20,8 @@ struct RetentionRecord {
   std::string shown_length() const;
 };
 
-// Reads `entries` to their end. The names of damaged records go to `damaged`.
-std::vector<RetentionRecord> read_retention_records(const StoreDirectory& directory, DIR* entries,
+// The names of damaged records go to `damaged`.
+std::vector<RetentionRecord> read_retention_records(const StoreDirectory& directory,
                                                     std::vector<std::string>& damaged);
 
 // This sidecar's record.
