@@ -18,6 +18,7 @@
 #include "daemon/cli/run.h"
 #include "daemon/cli/shell/shell_commands.h"
 #include "daemon/cli/spool/spool_command.h"
+#include "daemon/cli/stores.h"
 #include "daemon/cli/sweep.h"
 #include "daemon/cli/tap.h"
 #include "daemon/cli/version.h"
@@ -141,6 +142,18 @@ void add_pipelines(Commands& commands) {
       "settled.");
 }
 
+void add_stores(Commands& commands) {
+  const auto store = std::make_shared<std::string>();
+  const auto as_json = std::make_shared<bool>(false);
+  CLI::App& command = commands.add_with_config(
+      "stores", "Show what each store holds, for how long, and the room that is left (stores [STORE])",
+      [store, as_json](const config::Source& source) {
+        return show_stores(source, *store, *as_json, std::cout, std::cerr);
+      });
+  command.add_option("STORE", *store, "Only this store")->type_name("");
+  add_json(command, *as_json, "Print one JSON object for each store");
+}
+
 void add_sweep(Commands& commands) {
   const auto store = std::make_shared<std::string>();
   const auto to = std::make_shared<SweepOptions>();
@@ -261,6 +274,7 @@ int main(int argc, char** argv) {
   bellhop::add_init(commands);
   bellhop::add_check(commands);
   bellhop::add_doctor(commands);
+  bellhop::add_stores(commands);
   bellhop::add_sweep(commands);
   bellhop::add_keygen(commands);
   bellhop::add_inspect_commands(commands);

@@ -173,6 +173,18 @@ void add_http(Families& out, const HttpMeter& http) {
   });
 }
 
+void add_disks(Families& out, const AdminSources& sources) {
+  const auto config = sources.config();
+  std::map<std::string, DiskSpace> disks;
+  for (const config::Store& store : config->stores) {
+    if (const auto disk = sources.disk_space(store)) disks[store.name] = *disk;
+  }
+  out.gauge("bellhop_store_free_bytes", "The room that is left on the disk of a filesystem store.");
+  for (const auto& [name, disk] : disks) out.add(disk.free_bytes, {{"store", name}});
+  out.gauge("bellhop_store_size_bytes", "The size of that disk, without what is reserved for root.");
+  for (const auto& [name, disk] : disks) out.add(disk.size_bytes, {{"store", name}});
+}
+
 void add_stores(Families& out, const Meter& meter) {
   const auto all = meter.names();
   const NumberedNames& names = all->stores;
@@ -258,6 +270,7 @@ std::string exposition(const AdminSources& sources) {
   add_failures(out, *names, totals);
   add_runs(out, *sources.meter, *names, totals);
   add_stores(out, *sources.meter);
+  add_disks(out, sources);
   add_http(out, sources.meter->http());
   add_spool(out, sources.spool ? sources.spool() : SpoolState{});
   add_process(out, sources);

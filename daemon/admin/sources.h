@@ -12,6 +12,7 @@
 
 #include "config/config.h"
 #include "daemon/base/http_workers.h"
+#include "daemon/metrics/disk_space.h"
 #include "daemon/metrics/meter.h"
 #include "daemon/metrics/reload_state.h"
 #include "daemon/metrics/spool_state.h"
@@ -29,6 +30,9 @@ struct AdminSources {
   std::function<uint64_t()> inflight_bytes, scratch_bytes;
   std::function<std::vector<std::string>()> vhosts;  // that sessions have used
   std::function<std::string(const std::string& store)> store_id = [](const std::string&) { return ""; };
+  std::function<std::optional<DiskSpace>(const config::Store&)> disk_space = [](const config::Store&) {
+    return std::optional<DiskSpace>();
+  };
   std::function<HttpWorkers::Counts()> http_workers = [] { return HttpWorkers::Counts(); };
   std::function<bool()> is_draining;
   std::function<void()> drain;  // begins it, and returns at once

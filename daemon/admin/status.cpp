@@ -64,6 +64,8 @@ Json stores(const AdminSources& sources) {
                    {"offloads", {{"ok", store.uploads}, {"failed", store.failed_uploads}}},
                    {"offload_bytes", store.uploaded_bytes},
                    {"restores", by_name(store.fetches, store_result_names)}});
+    if (const auto disk = sources.disk_space(configured))
+      out.back()["disk"] = {{"size_bytes", disk->size_bytes}, {"free_bytes", disk->free_bytes}};
   }
   return out;
 }

@@ -10,6 +10,7 @@
 #include "daemon/app/warnings.h"
 #include "daemon/base/fixed_wait.h"
 #include "daemon/base/version_number.h"
+#include "daemon/claims/drivers/driver_table.h"
 #include "daemon/listen/paths_json.h"
 #include "daemon/log/assert.h"
 #include "daemon/log/log.h"
@@ -187,6 +188,9 @@ Result<void> Daemon::open_admin(const config::Admin& where) {
   sources.store_id = [this](const std::string& name) {
     const auto store = shared_.current.get()->stores->find(name);
     return store != nullptr ? store->place_id() : "";
+  };
+  sources.disk_space = [watch = std::make_shared<DiskWatch>()](const config::Store& store) {
+    return watch->space_of(store.name, driver_of(store)->traits.disk_space);
   };
   sources.is_draining = [this] { return is_draining(); };
   sources.drain = [this, mailbox = mailbox_] { mailbox->post([this] { drain(); }); };

@@ -7,9 +7,12 @@
 #include <optional>
 #include <ostream>
 #include <set>
+#include <span>
 #include <string>
 #include "config/config.h"
 #include "daemon/claims/store_backend.h"
+#include "daemon/claims/store_usage.h"
+#include "daemon/metrics/disk_space.h"
 
 namespace bellhop {
 
@@ -26,6 +29,7 @@ struct SweepJob {
   std::set<std::string> spared = {};  // the names of spooled messages' payloads, if they cannot be touched
   // Called after each page of a listing, and with an empty text before anything else is printed.
   std::function<void(const std::string& text)> show_progress = [](const std::string&) {};
+  std::span<const config::Store> all_stores = {};  // of the configuration
 };
 
 // How a service's own rules compare with the store's `retention`.
@@ -53,6 +57,7 @@ class StoreDriver {
     TouchPayload touch = {};         // empty: a payload's age cannot be renewed
     bool sweeps_on_request = false;  // only `sweep --payloads` removes old payloads
     bool needs_marker = false;       // that no start of this bellhop writes
+    ReadDiskSpace disk_space = {};   // empty: it has no disk; outlives the driver
   };
 
   // `configured` outlives the driver, but need not outlive what the driver opens.
@@ -69,6 +74,9 @@ class StoreDriver {
   virtual std::optional<Result<ProbeFinding>> probe() const { return {}; }
   // Blocks. Does what `bellhop sweep` does, and returns its exit code.
   virtual int sweep(const SweepJob& job) const = 0;
+  // Blocks. Lists the store, and changes nothing. Errors name the store. Nothing: it cannot be listed from
+  // here.
+  virtual std::optional<Result<StoreUsage>> usage() const { return {}; }
 
   const config::Store& store;
   const Traits traits;

@@ -10,6 +10,7 @@
 #include "daemon/base/size_text.h"
 #include "daemon/base/text_table.h"
 #include "daemon/cli/depths_text.h"
+#include "daemon/metrics/disk_space.h"
 
 namespace bellhop {
 
@@ -101,6 +102,20 @@ std::string trouble(const Json& status) {
   }
   if (status.contains("depths")) out += findings_text(status.at("depths"));
   return out.empty() ? "ready\n" : out;
+}
+
+std::string full_disks(const Json& status) {
+  std::string out;
+  for (const Json& store : status.at("stores")) {
+    if (!store.contains("disk")) continue;
+    const DiskSpace disk{store.at("disk").at("size_bytes").get<uint64_t>(),
+                         store.at("disk").at("free_bytes").get<uint64_t>()};
+    if (disk.size_bytes != 0 && disk.used_percent() >= DiskSpace::warning_percent)
+      out += fmt::format(
+          "LOW ON SPACE  the disk of store '{}' is {} % full, with {} left; see `bellhop stores`\n",
+          store.at("name").get<std::string>(), disk.used_percent(), size_text(disk.free_bytes));
+  }
+  return out;
 }
 
 // An older daemon tells neither.
@@ -211,7 +226,7 @@ Result<std::string> status_text(const std::string& json) {
     const Json& config = status.at("config");
     const Json& broker = status.at("broker");
     const Json& memory = status.at("memory");
-    return trouble(status) +
+    return trouble(status) + full_disks(status) +
            fmt::format("bellhop       {} {} pid {}, since {}, log level {}\n",
                        status.at("service").get<std::string>(), status.at("version").get<std::string>(),
                        count(status.at("pid")), status.at("started_at").get<std::string>(),

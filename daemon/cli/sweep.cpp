@@ -66,6 +66,7 @@ int sweep(const config::Source& source, const std::string& store_name, const Swe
         return fail_with(1, err, renewed.error());
     }
     SweepJob job{older_than_ms, options.dry_run, out, err, options.payloads, {}, progress_display(out)};
+    job.all_stores = loaded.config.stores;
     if (driver->traits.sweeps_on_request && options.payloads) {
       auto spared = spooled_objects(loaded.config);
       if (!spared)

@@ -57,6 +57,18 @@ groups:
           summary: "claims reach bellhop at {{ $labels.instance }} after half the retention of store {{ $labels.store }}"
           description: "A longer backlog would lose payloads. Raise the store's retention, or add consumers."
           runbook: docs/stores.md#retention
+      - alert: BellhopStoreFills
+        # The forecast needs a disk that is half full, or each burst of payloads would fire it.
+        expr: >-
+          bellhop_store_free_bytes <= 0.1 * bellhop_store_size_bytes
+          or (bellhop_store_free_bytes < 0.5 * bellhop_store_size_bytes
+          and predict_linear(bellhop_store_free_bytes[1h], 4 * 3600) < 0)
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "The disk of store {{ $labels.store }} at {{ $labels.instance }} is 90 % full, or will be full in 4 hours"
+          description: "A full store nacks publishes. `bellhop stores` shows what it holds. Enlarge the disk, or sweep it."
+          runbook: docs/stores.md#room
       - alert: BellhopParks
         expr: increase(bellhop_parked_total[10m]) > 0
         labels: { severity: ticket }

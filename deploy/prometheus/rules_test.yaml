@@ -97,6 +97,23 @@ tests:
           - { labels: 'ALERTS{alertname="BellhopClaimsAge", alertstate="firing", instance="a", store="claims", severity="ticket"}', value: 1 }
       - { expr: ALERTS, eval_time: 20m, exp_samples: [] }
 
+  - name: BellhopStoreFills, at 90 % and long before a fast one gets there
+    interval: 1m
+    input_series:
+      - { series: 'bellhop_store_free_bytes{instance="a", store="still"}', values: "110x9 100x50" }
+      - { series: 'bellhop_store_size_bytes{instance="a", store="still"}', values: "1000x60" }
+      - { series: 'bellhop_store_free_bytes{instance="a", store="fast"}', values: "700-10x60" }
+      - { series: 'bellhop_store_size_bytes{instance="a", store="fast"}', values: "1000x60" }
+      - { series: 'bellhop_store_free_bytes{instance="a", store="slow"}', values: "400-1x60" }
+      - { series: 'bellhop_store_size_bytes{instance="a", store="slow"}', values: "1000x60" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 9m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 30m
+        exp_samples:
+          - { labels: 'ALERTS{alertname="BellhopStoreFills", alertstate="firing", instance="a", store="still", severity="page"}', value: 1 }
+          - { labels: 'ALERTS{alertname="BellhopStoreFills", alertstate="firing", instance="a", store="fast", severity="page"}', value: 1 }
+
   - name: BellhopParks, at once
     interval: 30s
     input_series:

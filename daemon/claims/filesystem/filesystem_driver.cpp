@@ -1,5 +1,7 @@
 #include "daemon/claims/filesystem/filesystem_driver.h"
 
+#include <sys/statvfs.h>
+
 #include "config/problems.h"
 #include "config/units.h"
 #include "daemon/base/printable.h"
@@ -11,9 +13,22 @@ namespace bellhop {
 namespace {
 
 // Without the group, whose lookup may block or fail.
-TouchPayload touch_of(const std::string& name, config::FilesystemStore files) {
+StorePlace place_without_group(const std::string& name, config::FilesystemStore files) {
   files.group.clear();
-  return touch_in(FilesystemStore::place_of(name, files).value());
+  return FilesystemStore::place_of(name, files).value();
+}
+
+// A bare mount point would give the numbers of the disk beneath it.
+ReadDiskSpace disk_space_of(StorePlace place) {
+  return [place = std::move(place)]() -> std::optional<DiskSpace> {
+    const auto directory = StoreDirectory::open_marked(place);
+    struct statvfs disk {};
+    if (!directory || fstatvfs(directory.value().fd(), &disk) != 0) return {};
+    const uint64_t size_bytes = (disk.f_blocks - disk.f_bfree + disk.f_bavail) * disk.f_frsize;
+    if (size_bytes == 0) return {};
+    const bool lacks_inodes = disk.f_files != 0 && disk.f_favail == 0;
+    return DiskSpace{size_bytes, lacks_inodes ? 0 : disk.f_bavail * disk.f_frsize};
+  };
 }
 
 class FilesystemDriver : public StoreDriver {
@@ -22,14 +37,16 @@ class FilesystemDriver : public StoreDriver {
       : StoreDriver(configured, {.type = "filesystem",
                                  .retention_ms = files.retention_ms,
                                  .directory = files.path,
-                                 .touch = touch_of(configured.name, files),
-                                 .needs_marker = files.marker_required && !files.makes_marker}),
+                                 .touch = touch_in(place_without_group(configured.name, files)),
+                                 .needs_marker = files.marker_required && !files.makes_marker,
+                                 .disk_space = disk_space_of(place_without_group(configured.name, files))}),
         files_(files) {}
 
   Result<std::unique_ptr<StoreBackend>> open(StoreUse use) const override;
   std::string describe() const override;
   // Removes now what retention would remove within the hour. Without an age it removes only unfinished files.
   int sweep(const SweepJob& job) const override;
+  std::optional<Result<StoreUsage>> usage() const override;
 
  private:
   const config::FilesystemStore& files_;
@@ -95,6 +112,26 @@ int FilesystemDriver::sweep(const SweepJob& job) const {
   if (const std::string problem = problem_of(place.value(), counts); !problem.empty())
     err << printable_line(problem) << '\n';
   return counts.failed == 0 ? 0 : 1;
+}
+
+// A dry run for which every object is too old finds all records that cover one. The longest of them counts,
+// and a file without a retention is at the mercy of the others' sweeps.
+std::optional<Result<StoreUsage>> FilesystemDriver::usage() const {
+  StoreUsage usage;
+  const SweepRule rule{.age_max = std::chrono::seconds::min(), .dry_run = true, .usage = &usage};
+  const std::atomic<bool> stop = false;
+  const auto swept = sweep_directory(place_without_group(store.name, files_), rule, stop);
+  if (!swept) return Error{swept.error()};
+  constexpr uint64_t never = UINT64_MAX;
+  uint64_t longest_ms = files_.retention_ms.value_or(files_.recorded_service.empty() ? 0 : never);
+  for (const RetentionRecord& each : swept.value().value_or(SweepCounts()).records) {
+    const uint64_t length_ms = each.length ? static_cast<uint64_t>(each.length->count()) * 1000 : never;
+    if (length_ms <= longest_ms) continue;
+    longest_ms = length_ms;
+    usage.retention_source = "recorded by service '" + each.service + "'";
+  }
+  if (longest_ms != 0 && longest_ms != never) usage.retention = std::optional(longest_ms);
+  return usage;
 }
 
 }  // namespace

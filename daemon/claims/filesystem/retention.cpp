@@ -129,6 +129,8 @@ Result<std::optional<SweepCounts>> sweep_directory(const StorePlace& place, cons
     struct stat status {};
     if (fstatat(directory.value().fd(), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0) continue;
     if (!S_ISREG(status.st_mode)) continue;
+    if (kind == FileKind::object && rule.usage != nullptr)
+      rule.usage->add(now - status.st_mtime, static_cast<uint64_t>(status.st_size));
     const std::optional<seconds> age_max = kind == FileKind::object ? rule.age_max : unfinished_age_max;
     if (!age_max || now - status.st_mtime <= age_max->count()) {
       if (kind == FileKind::object) ++counts.kept;

@@ -22,6 +22,7 @@
 #include "daemon/claims/filesystem/retention_records.h"
 #include "daemon/claims/filesystem/store_directory.h"
 #include "daemon/claims/renew_payloads.h"
+#include "daemon/claims/store_usage.h"
 
 namespace bellhop {
 
@@ -30,6 +31,7 @@ struct SweepRule {
   std::chrono::seconds pause{0};                // a directory that was swept so recently is left alone
   bool dry_run = false;                         // counts, and removes nothing
   bool overrides_records = false;
+  StoreUsage* usage = nullptr;  // gets each object that is listed
 };
 
 struct SweepCounts {

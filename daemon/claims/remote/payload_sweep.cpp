@@ -51,6 +51,22 @@ bool was_written_by(const ListedObject& object, std::time_t time) {
   return object.written_at && *object.written_at > 0 && *object.written_at <= time;
 }
 
+// As the probe finds it, but by a payload that is there, so that nothing is written.
+Lifetime lifetime_of(const std::shared_ptr<RemoteCore>& core, const ListedObject& payload) {
+  const Dialect& dialect = *core->dialect;
+  if (!dialect.tells_expiry()) {
+    Result<RemoteRequest> rules = dialect.get_lifecycle_rules();
+    if (!rules) return Error{rules.error()};
+    return dialect.lifetime_ms_by_rules(wait_for_calls(core, {core->call(std::move(rules.value()))})[0]);
+  }
+  if (!payload.written_at) return Error{"there is no payload whose expiry the service could name"};
+  const std::string key = payload.name.substr(dialect.place().prefix.size());
+  const RemoteAnswer answer = std::move(wait_for_calls(core, {core->call("HEAD", key, Operation::head)})[0]);
+  if (!answer.ok()) return Error{core->problem(answer, "HEAD")};
+  const auto expires_at = dialect.expires_at(answer);
+  return expires_at ? std::optional(whole_days_ms(*payload.written_at, *expires_at)) : std::nullopt;
+}
+
 class PayloadSweep {
  public:
   PayloadSweep(const std::shared_ptr<RemoteCore>& core, uint64_t age_ms, const SweepJob& job)
@@ -165,6 +181,25 @@ std::string sweep_heading(const RemoteCore& core) {
 
 int sweep_payloads(const std::shared_ptr<RemoteCore>& core, uint64_t age_ms, const SweepJob& job) {
   return PayloadSweep(core, age_ms, job).run();
+}
+
+Result<StoreUsage> usage_of(const std::shared_ptr<RemoteCore>& core) {
+  const std::string prefix = core->dialect->place().prefix;
+  StoreUsage usage;
+  ListedObject newest;
+  const Result<void> listed = visit_pages(core, [&](const ObjectPage& page, std::time_t now) {
+    for (const ListedObject& object : page.objects) {
+      if (!object.name.starts_with(prefix) || !is_own_name(object.name.substr(prefix.size()))) continue;
+      const std::time_t written_at = object.written_at.value_or(0);
+      usage.add(written_at > 0 ? std::optional(now - written_at) : std::nullopt, object.size_bytes);
+      if (written_at > newest.written_at.value_or(0)) newest = object;
+    }
+    return true;
+  });
+  if (!listed) return Error{"store '" + core->name + "': " + listed.error()};
+  usage.retention = lifetime_of(core, newest);
+  usage.retention_source = fmt::format("by the {}'s lifecycle rules", core->dialect->place().noun);
+  return usage;
 }
 
 std::string danger_of_rule(const std::shared_ptr<RemoteCore>& core, const SweepJob& job) {

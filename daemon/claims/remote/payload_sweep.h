@@ -1,5 +1,6 @@
-// The parts of `bellhop sweep` that list an object store, in any cloud. One page is in memory at a time, and
-// there may be any number of them. Everything here blocks, so never call it on the store's thread.
+// The parts of `bellhop sweep` and `stores` that list an object store, in any cloud. One page is in memory at
+// a time, and there may be any number of them. Everything here blocks, so never call it on the store's
+// thread.
 #pragma once
 
 #include <memory>
@@ -21,6 +22,9 @@ std::string sweep_heading(const RemoteCore& core);
 // Removes the objects under the prefix that have a name of bellhop's, and are at least `age_ms` old by the
 // service's clock. Returns the command's exit code.
 int sweep_payloads(const std::shared_ptr<RemoteCore>& core, uint64_t age_ms, const SweepJob& job);
+
+// Counts the objects that sweep_payloads() would look at, and asks when the service removes them.
+Result<StoreUsage> usage_of(const std::shared_ptr<RemoteCore>& core);
 
 // Why a lifecycle rule for the store's prefix may remove other objects than the store's. Empty: nothing says
 // so.

@@ -25,6 +25,31 @@ StoreDriver::Traits object_store_traits(StoreDriver::Traits traits, const config
   return traits;
 }
 
+// "bucket/prefix"; empty for other kinds. Without the endpoint, because one service has many addresses.
+std::string bucket_path_of(const config::Store& store) {
+  return std::visit(
+      [](const auto& each) -> std::string {
+        if constexpr (requires { each.bucket; }) return each.bucket + "/" + each.prefix;
+        if constexpr (requires { each.container; }) return each.container + "/" + each.prefix;
+        return "";
+      },
+      store.kind);
+}
+
+// Another store at the prefix of `own`, or with `is_nested` also under it, whose payloads must outlive
+// `age_ms`.
+const config::Store* longer_lived_neighbour(const config::Store& own, const SweepJob& job, uint64_t age_ms,
+                                            bool is_nested) {
+  const std::string path = bucket_path_of(own);
+  for (const config::Store& other : job.all_stores) {
+    const std::string others = bucket_path_of(other);
+    if (other.name != own.name && (is_nested ? others.starts_with(path) : others == path) &&
+        other.retention_ms().value_or(UINT64_MAX) > age_ms)
+      return &other;
+  }
+  return nullptr;
+}
+
 }  // namespace
 
 RemoteDriver::RemoteDriver(const config::Store& configured, const config::ObjectStore& settings, Traits own)
@@ -66,6 +91,14 @@ std::string RemoteDriver::describe_requests_and_retention(const char* how_to_che
   return out;
 }
 
+std::optional<Result<StoreUsage>> RemoteDriver::usage() const {
+  const auto core = connect_named(terminal_patience(inspect_retries_max));
+  if (!core) return Error{core.error()};
+  Result<StoreUsage> usage = usage_of(core.value());
+  RemoteCore::close(core.value(), 0);
+  return usage;
+}
+
 int RemoteDriver::sweep_uploads(const std::shared_ptr<RemoteCore>& core, const SweepJob& job) const {
   if (!job.payloads)
     job.out << sweep_heading(*core)
@@ -78,6 +111,13 @@ int RemoteDriver::sweep(const SweepJob& job) const {
   if (job.payloads && !age_ms) {
     job.err << "store '" << store.name << "' has no retention: --payloads needs one, or --older-than\n";
     return 2;
+  }
+  if (job.payloads && age_ms && !job.older_than_ms) {
+    if (const config::Store* const other = longer_lived_neighbour(store, job, *age_ms, false)) {
+      job.err << "store '" << store.name << "' shares its prefix with store '" << other->name
+              << "', which keeps payloads longer: give each its own prefix, or use --older-than\n";
+      return 2;
+    }
   }
   const auto core = connect_named(full_patience());
   if (!core) {
@@ -95,14 +135,18 @@ int RemoteDriver::sweep(const SweepJob& job) const {
 
 void RemoteDriver::suggest_lifecycle_rule(const std::shared_ptr<RemoteCore>& core,
                                           const SweepJob& job) const {
-  if (const std::string danger = danger_of_rule(core, job); !danger.empty()) {
+  const uint64_t days = settings_.retention_ms ? (*settings_.retention_ms + rule_unit_ms - 1) / rule_unit_ms
+                                               : rule_days_default;
+  const config::Store* const other = longer_lived_neighbour(store, job, days * rule_unit_ms, true);
+  const std::string danger = other != nullptr ? "a rule would also expire the payloads of store '" +
+                                                    other->name + "', which keeps them longer"
+                                              : danger_of_rule(core, job);
+  if (!danger.empty()) {
     job.out << "No lifecycle rule is suggested: " << danger << ".\n"
             << "A rule is safe for a store with a prefix of its own, such as 'claims/', or a "
             << core->dialect->place().noun << " of its own.\n";
     return;
   }
-  const uint64_t days = settings_.retention_ms ? (*settings_.retention_ms + rule_unit_ms - 1) / rule_unit_ms
-                                               : rule_days_default;
   job.out << "The lifecycle rule below cleans up by itself. It expires every object under '"
           << settings_.prefix << "' after " << days << (days == 1 ? " day" : " days")
           << ":\nchoose more days than any message waits in a queue.\n"

@@ -14,6 +14,7 @@ class RemoteDriver : public StoreDriver {
   Result<std::unique_ptr<StoreBackend>> open(StoreUse use) const override;
   std::optional<Result<ProbeFinding>> probe() const override;
   int sweep(const SweepJob& job) const override;
+  std::optional<Result<StoreUsage>> usage() const override;
 
  protected:
   // `settings` are those of `configured`. Of the traits only the type is needed.

@@ -18,16 +18,6 @@ namespace {
 constexpr Backoff probe_backoff{1000, 60000};
 constexpr const char* probe_text = "bellhop writes, reads and removes this at its start";
 
-// After how long the service removes a payload. Nothing: never. Error: why that is not known.
-using Lifetime = Result<std::optional<uint64_t>>;
-
-// Rules count whole days, and S3 rounds an expiry up to the next midnight. The minute is for an answer that
-// is dated after its object.
-uint64_t whole_days_ms(std::time_t from, std::time_t until) {
-  constexpr std::time_t day_s = 24 * 60 * 60;
-  return static_cast<uint64_t>(std::max<std::time_t>(until - from + 60, 0) / day_s * day_s) * 1000;
-}
-
 // A store without a retention keeps its payloads for ever, so any rule is too soon.
 RetentionFinding compare_no_retention(const RemoteCore& core, const Lifetime& lifetime) {
   if (!lifetime || !lifetime.value()) return {};
@@ -216,6 +206,13 @@ class StartReport {
 };
 
 }  // namespace
+
+// Rules count whole days, and S3 rounds an expiry up to the next midnight. The minute is for an answer that
+// is dated after its object.
+uint64_t whole_days_ms(std::time_t from, std::time_t until) {
+  constexpr std::time_t day_s = 24 * 60 * 60;
+  return static_cast<uint64_t>(std::max<std::time_t>(until - from + 60, 0) / day_s * day_s) * 1000;
+}
 
 void probe_until_it_works(const std::shared_ptr<RemoteCore>& core, std::optional<uint64_t> retention_ms) {
   const auto probe =

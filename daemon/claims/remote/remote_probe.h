@@ -14,6 +14,9 @@ namespace bellhop {
 // Between the store's prefix and a fresh key, in the name of the probe's object.
 inline constexpr const char* probe_name_prefix = ".bellhop-probe-";
 
+// The lifetime that a rule gives an object, by when it was written and when it expires.
+uint64_t whole_days_ms(std::time_t from, std::time_t until);
+
 // Any thread. Logs a failure and tries again, with backoff, until it succeeds or the store ends. bellhop
 // serves meanwhile.
 void probe_until_it_works(const std::shared_ptr<RemoteCore>& core, std::optional<uint64_t> retention_ms);

@@ -10,10 +10,12 @@
 #include <nlohmann/json.hpp>
 #include "config/warnings.h"
 #include "daemon/base/shell_word.h"
+#include "daemon/base/size_text.h"
 #include "daemon/claims/drivers/driver_table.h"
 #include "daemon/claims/transforms.h"
 #include "daemon/cli/admin_client.h"
 #include "daemon/cli/inspect/waiting_executor.h"
+#include "daemon/os/errno_text.h"
 
 namespace bellhop {
 
@@ -30,6 +32,7 @@ struct StoreFaults {
   ProbeFinding probed;
   bool is_empty_directory = false;
   std::string place_id;
+  std::optional<DiskSpace> disk;
 };
 
 Result<Claim> write_trial(ClaimStore& store) {
@@ -67,6 +70,7 @@ StoreFaults trial_of(const config::Store& configured) {
     faults.open = opened.error();
     return faults;
   }
+  if (driver->traits.disk_space) faults.disk = driver->traits.disk_space();
   StoreBackend& store = *opened.value();
   const Result<Claim> claim = write_trial(store);
   if (!claim) {
@@ -102,6 +106,26 @@ StoreFaults faults_of(const config::Store& store, bool is_written) {
   return faults;
 }
 
+// True: the trial failed for want of room.
+bool report_room(const config::Store& store, const StoreFaults& faults, bool is_written, Findings& findings) {
+  const std::string fix = fmt::format(
+      "enlarge the disk, or shorten stores.{}.retention; `bellhop stores` shows what it holds", store.name);
+  const auto says = [&faults](int error) {
+    return faults.write.find(errno_text(error)) != std::string::npos;
+  };
+  if (is_written && (says(ENOSPC) || says(EDQUOT))) {
+    findings.fail("store",
+                  "'" + store.name + "' cannot be written, because its disk is full: " + faults.write, fix);
+    return true;
+  }
+  if (faults.disk && faults.disk->used_percent() >= DiskSpace::warning_percent)
+    findings.warn("store",
+                  fmt::format("the disk of '{}' is {} % full, with {} left", store.name,
+                              faults.disk->used_percent(), size_text(faults.disk->free_bytes)),
+                  fix);
+  return false;
+}
+
 void report_store(const config::Store& store, const StoreFaults& faults, bool is_written, bool is_running,
                   Findings& findings) {
   const auto driver = driver_of(store);
@@ -118,6 +142,7 @@ void report_store(const config::Store& store, const StoreFaults& faults, bool is
   };
   if (!faults.open.empty())
     return findings.fail("store", name + "cannot be opened: " + faults.open, "correct stores." + store.name);
+  if (report_room(store, faults, is_written, findings)) return;
   if (!faults.write.empty() && is_written)
     return findings.fail("store", name + "cannot be written: " + faults.write, fix("write"));
   if (!faults.read.empty()) findings.fail("store", name + "cannot be read: " + faults.read, fix("read"));

@@ -1,0 +1,39 @@
+// The room on the disk under a store, and a way to read it that a hanging mount cannot hold up.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <future>
+#include <map>
+#include <optional>
+#include <string>
+
+namespace bellhop {
+
+// As df counts: without the blocks that are reserved for root.
+struct DiskSpace {
+  static constexpr uint64_t warning_percent = 90;
+
+  uint64_t size_bytes = 0, free_bytes = 0;  // the size is never 0
+  uint64_t used_percent() const { return (size_bytes - free_bytes) * 100 / size_bytes; }
+};
+
+// Blocks. Nothing: there is no disk, it is not mounted, or it does not tell.
+using ReadDiskSpace = std::function<std::optional<DiskSpace>()>;
+
+// One thread (the admin server's).
+class DiskWatch {
+ public:
+  // Calls `read` on a thread of its own, one at a time for each store, and waits a moment for the answer.
+  // Without one it returns the store's last.
+  std::optional<DiskSpace> space_of(const std::string& store, ReadDiskSpace read);
+
+ private:
+  struct Reading {
+    std::future<std::optional<DiskSpace>> next;
+    std::optional<DiskSpace> last;
+  };
+  std::map<std::string, Reading> readings_;
+};
+
+}  // namespace bellhop
