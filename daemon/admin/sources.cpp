@@ -50,7 +50,8 @@ std::vector<ReadyCheck> ready_checks(const AdminSources& sources) {
   }
   const auto names = sources.meter->names();
   const std::vector<std::string> waits = what_is_waited_for();
-  for (const config::Store& store : sources.config()->stores) {
+  const auto config = sources.config();  // a reload must not end it meanwhile
+  for (const config::Store& store : config->stores) {
     const auto number = names->stores.number(store.name);
     const std::string name = "store '" + store.name + "'";
     const bool is_failing = number && sources.meter->store(*number).totals().is_failing;

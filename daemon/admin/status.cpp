@@ -54,7 +54,8 @@ Json routes(const MetricNames& names, const Totals& totals) {
 Json stores(const AdminSources& sources) {
   Json out = Json::array();
   const auto names = sources.meter->names();
-  for (const config::Store& configured : sources.config()->stores) {
+  const auto config = sources.config();  // a reload must not end it meanwhile
+  for (const config::Store& configured : config->stores) {
     const auto number = names->stores.number(configured.name);
     if (!number) continue;
     const StoreTotals store = sources.meter->store(*number).totals();
