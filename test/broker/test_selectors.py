@@ -10,7 +10,6 @@ import time
 import pytest
 
 from support import slips
-from support.admin import Admin
 from support.bellhop import Bellhop, binary, run_cli
 from support.browser import Browser, forwarded
 from support.claims import MISSING, body_of, claim
@@ -252,5 +251,5 @@ def test_status_says_when_it_leaves_virtual_hosts_out(rabbit, bellhop, name):
         daemon = bellhop({"broker": {"username": "guest", "password": "guest"}, "pipelines": {"p": {"steps": ["a"]}}})
         for site in sites:
             site.channel(daemon.socket)
-        wait_until(lambda: len(Admin(daemon.admin_socket).status()["depths"]["vhosts"]) == 8, TIMEOUT_S, "the depths")
-        assert "only 8 of 9 virtual hosts" in run_cli("status", "--socket", daemon.admin_socket).stdout
+        wait_until(lambda: "only 8 of 9 virtual hosts" in run_cli("status", "--socket", daemon.admin_socket).stdout,
+                   TIMEOUT_S, "the note")
