@@ -12,12 +12,19 @@ namespace bellhop {
 namespace {
 
 constexpr uint16_t reading_channel = 2;
+constexpr uint64_t taken_per_channel = 512;
+constexpr uint16_t channel_max = 256;
 constexpr uint64_t all_tags = 0;
 constexpr uint64_t window_bytes_max = uint64_t{16} << 20;
 constexpr uint32_t answer_timeout_ms = 30000;
 // A stream does not say that it is at its end.
 constexpr uint32_t stream_silence_ms = 2000;
 constexpr std::chrono::milliseconds settling_stall_max{10000}, settling_poll{10};
+
+// Channel 3 is the publisher's.
+uint16_t channel_at(size_t index) {
+  return static_cast<uint16_t>(reading_channel + index + (index != 0 ? 1 : 0));
+}
 
 Buffer offset_field(const std::string& text) {
   Buffer field;
@@ -74,8 +81,9 @@ Result<std::optional<Incoming>> QueueReader::next() {
 }
 
 Result<std::vector<Incoming>> QueueReader::take(size_t count) {
+  if (auto spread_out = spread(); !spread_out) return Error{spread_out.error()};
   for (size_t i = 0; i < count; ++i)
-    proto::put_get(connection_->out().tail(), reading_channel, {queue_, false});
+    proto::put_get(connection_->out().tail(), channel_at(taken_before_.size() - 1), {queue_, false});
   std::vector<Incoming> out;
   uint64_t bytes = 0;
   for (size_t answers = 0; answers < count;) {
@@ -85,7 +93,7 @@ Result<std::vector<Incoming>> QueueReader::take(size_t count) {
     if (answer.kind == Incoming::Kind::none_left) ++answers;
     if (answer.kind != Incoming::Kind::message) continue;
     ++answers;
-    ++taken_;
+    answer.tag = ++taken_;
     bytes += answer.header.size() + answer.body.size();
     out.push_back(std::move(answer));
   }
@@ -95,8 +103,24 @@ Result<std::vector<Incoming>> QueueReader::take(size_t count) {
   return out;
 }
 
+Result<void> QueueReader::spread() {
+  const uint64_t staying = taken_ - acknowledged_;
+  if (!spreads_ || acknowledged_ == 0 || staying < taken_per_channel * taken_before_.size()) return {};
+  const uint16_t next = channel_at(taken_before_.size());
+  const auto limits = proto::decode_tune(connection_->greeting().tune);
+  // Several channels would give a quorum queue's messages back out of order.
+  spreads_ = limits && next <= std::min(channel_max, limits.value().channel_max) &&
+             count_consumers().value_or(staying) < staying;
+  if (!spreads_) return {};
+  if (auto opened = connection_->open_channel(next); !opened) return opened;
+  taken_before_.push_back(taken_);
+  return {};
+}
+
 void QueueReader::acknowledge(uint64_t tag) {
-  proto::put_ack(connection_->out().tail(), reading_channel, tag, false);
+  const auto before = std::ranges::lower_bound(taken_before_, tag) - 1;
+  proto::put_ack(connection_->out().tail(), channel_at(static_cast<size_t>(before - taken_before_.begin())),
+                 tag - *before, false);
   connection_->flush();
   ++acknowledged_;
 }
@@ -104,12 +128,15 @@ void QueueReader::acknowledge(uint64_t tag) {
 bool QueueReader::give_back_all(bool by_nack) {
   const uint64_t staying = taken_ - acknowledged_;
   // Fewer consumers show a classic queue. It takes seconds for thousands of nacks, but no time for a close.
-  const bool nacks = by_nack && staying != 0 && count_consumers().value_or(0) >= staying;
+  const bool nacks =
+      by_nack && staying != 0 && taken_before_.size() == 1 && count_consumers().value_or(0) >= staying;
   if (nacks) proto::put_nack(connection_->out().tail(), reading_channel, all_tags, true, true);
   const bool is_settled = (!nacks && acknowledged_ == 0) || await_unsettled(nacks ? 0 : staying);
-  proto::put_close(connection_->out().tail(), proto::method::channel_close, reading_channel,
-                   {proto::reply::success, "closed", 0, 0});
-  connection_->await_reply(reading_channel, proto::method::channel_close_ok);
+  for (size_t i = 0; i < taken_before_.size(); ++i) {
+    proto::put_close(connection_->out().tail(), proto::method::channel_close, channel_at(i),
+                     {proto::reply::success, "closed", 0, 0});
+    connection_->await_reply(channel_at(i), proto::method::channel_close_ok);
+  }
   // The next command must find them in the queue, and not take them for other consumers.
   if (is_settled && !nacks && staying != 0) await_unsettled(0);
   return is_settled;

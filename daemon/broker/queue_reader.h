@@ -5,6 +5,9 @@
 // A channel buffers acks and nacks while a quorum queue is busy, and its close drops them, with or without
 // `multiple`. AMQP confirms neither. But such a queue counts each unsettled basic.get as a consumer, so the
 // reader waits for that count to fall.
+//
+// For each ack, a channel goes through all that it holds. So a reader that removes a few messages from a long
+// classic queue spreads what it takes over channels, and numbers the tags through.
 #pragma once
 
 #include <string>
@@ -42,14 +45,16 @@ class QueueReader {
  private:
   QueueReader(BrokerClient& connection, std::string queue, uint64_t consumers)
       : connection_(&connection), queue_(std::move(queue)), other_consumers_(consumers) {}
+  Result<void> spread();
   std::optional<uint64_t> count_consumers();
   bool await_unsettled(uint64_t count_max);
 
   BrokerClient* connection_;
   std::string queue_;
   uint64_t other_consumers_, taken_ = 0, acknowledged_ = 0;
+  std::vector<uint64_t> taken_before_{0};  // each of its channels
   size_t window_ = 16;
-  bool is_stream_ = false;
+  bool is_stream_ = false, spreads_ = true;
 };
 
 }  // namespace bellhop

@@ -100,6 +100,16 @@ def test_all_commands_select_the_same(desk, selector, wanted):
     assert desk.bodies(desk.queue) == wanted and len(desk.bodies()) == 4 - len(wanted)
 
 
+@pytest.mark.parametrize("command", [["replay"], ["discard", "--yes"]])
+def test_a_few_leave_a_long_queue_and_the_rest_keep_their_order(desk, command):
+    bodies = [b"%d" % number for number in range(2000)]
+    for number, body in enumerate(bodies):
+        desk.put(body, "timeout" if number % 7 else "no stock")
+    desk.run(*command, "--reason", "no stock")
+    assert desk.bodies() == [body for number, body in enumerate(bodies) if number % 7]
+    assert desk.bodies(desk.queue) == (bodies[::7] if command == ["replay"] else [])
+
+
 @pytest.mark.parametrize("words, code", [
     ("discard --yes", 2), ("discard --all", 2), ("discard --all --id m --yes", 2), ("discard --yes --reason ", 2),
     ("discard --yes --group 7f3a", 2), ("discard --yes --older-than soon", 2), ("discard --yes --id other", 1),
