@@ -10,7 +10,7 @@ _bellhop() {
   fi
   for ((i = 1; i < COMP_CWORD; i++)); do
     case ${COMP_WORDS[i]} in
-      run | init | check | doctor | stores | sweep | keygen | peek | where | replay | runs | pipelines | spool | status | health | reload | tap | drain | log-level | publish | receive | work | version | help) command=${COMP_WORDS[i]}; break ;;
+      run | init | check | doctor | stores | sweep | keygen | peek | where | replay | discard | runs | pipelines | spool | status | health | reload | tap | drain | log-level | publish | receive | work | version | help) command=${COMP_WORDS[i]}; break ;;
     esac
   done
   # What comes after an option that has a value, or else as a command's argument.
@@ -39,12 +39,24 @@ _bellhop() {
     keygen:--socket) kind=value-files ;;
     peek:-c|peek:--config) kind=value-files ;;
     peek:--socket) kind=value-files ;;
+    peek:--reason) kind=value-nothing ;;
+    peek:--group) kind=value-nothing ;;
+    peek:--id) kind=value-nothing ;;
+    peek:--older-than) kind=value-nothing ;;
+    peek:--match) kind=value-nothing ;;
     peek:-n|peek:--limit) kind=value-nothing ;;
     peek:--vhost) kind=value-nothing ;;
     peek:--offset) kind=value-words values='first last next' ;;
+    peek:--body) kind=value-nothing ;;
     peek:--save) kind=value-folders ;;
+    peek:--summary) kind=value-nothing ;;
     where:-c|where:--config) kind=value-files ;;
     where:--socket) kind=value-files ;;
+    where:--reason) kind=value-nothing ;;
+    where:--group) kind=value-nothing ;;
+    where:--id) kind=value-nothing ;;
+    where:--older-than) kind=value-nothing ;;
+    where:--match) kind=value-nothing ;;
     where:--queue) kind=value-nothing ;;
     where:-n|where:--limit) kind=value-nothing ;;
     where:--vhost) kind=value-nothing ;;
@@ -52,12 +64,28 @@ _bellhop() {
     where:--xxh128) kind=value-nothing ;;
     replay:-c|replay:--config) kind=value-files ;;
     replay:--socket) kind=value-files ;;
+    replay:--reason) kind=value-nothing ;;
+    replay:--group) kind=value-nothing ;;
+    replay:--id) kind=value-nothing ;;
+    replay:--older-than) kind=value-nothing ;;
+    replay:--match) kind=value-nothing ;;
     replay:--to) kind=value-nothing ;;
     replay:--step) kind=value-nothing ;;
     replay:-n|replay:--limit) kind=value-nothing ;;
-    replay:--match) kind=value-nothing ;;
+    replay:--body) kind=value-files ;;
+    replay:--header) kind=value-nothing ;;
     replay:--rate) kind=value-nothing ;;
     replay:--vhost) kind=value-nothing ;;
+    discard:-c|discard:--config) kind=value-files ;;
+    discard:--socket) kind=value-files ;;
+    discard:--reason) kind=value-nothing ;;
+    discard:--group) kind=value-nothing ;;
+    discard:--id) kind=value-nothing ;;
+    discard:--older-than) kind=value-nothing ;;
+    discard:--match) kind=value-nothing ;;
+    discard:-n|discard:--limit) kind=value-nothing ;;
+    discard:--vhost) kind=value-nothing ;;
+    discard:--save) kind=value-folders ;;
     runs:-c|runs:--config) kind=value-files ;;
     runs:--socket) kind=value-files ;;
     runs:--pipeline) kind=value-nothing ;;
@@ -122,6 +150,7 @@ _bellhop() {
     peek:*) kind=nothing ;;
     where:*) kind=nothing ;;
     replay:*) kind=nothing ;;
+    discard:*) kind=nothing ;;
     runs:*) kind=nothing ;;
     pipelines:*) kind=nothing ;;
     spool:*) kind=words values='list show retry drop export' ;;
@@ -130,7 +159,7 @@ _bellhop() {
     receive:*) kind=nothing ;;
     work:*) kind=nothing ;;
     help:*) kind=nothing ;;
-    :*) values='run init check doctor stores sweep keygen peek where replay runs pipelines spool status health reload tap drain log-level publish receive work version help' ;;
+    :*) values='run init check doctor stores sweep keygen peek where replay discard runs pipelines spool status health reload tap drain log-level publish receive work version help' ;;
   esac
   case $command in
     '') options='-h --help --version' ;;
@@ -141,9 +170,10 @@ _bellhop() {
     stores) options='-h --help -c --config --socket --json' ;;
     sweep) options='-h --help -c --config --socket --older-than --payloads --dry-run --json' ;;
     keygen) options='-h --help -c --config --socket --json' ;;
-    peek) options='-h --help -c --config --socket -n --limit --vhost --offset --force --body --save --json' ;;
-    where) options='-h --help -c --config --socket --queue -n --limit --vhost --offset --force --xxh128 --json' ;;
-    replay) options='-h --help -c --config --socket --to --step -n --limit --match --rate --dry-run --without-cc --vhost --json' ;;
+    peek) options='-h --help -c --config --socket --reason --group --id --older-than --match -n --limit --vhost --force --offset --body --save --summary --json' ;;
+    where) options='-h --help -c --config --socket --reason --group --id --older-than --match --queue -n --limit --vhost --force --offset --xxh128 --json' ;;
+    replay) options='-h --help -c --config --socket --reason --group --id --older-than --match --to --step -n --limit --body --header --rate --dry-run --without-cc --vhost --json' ;;
+    discard) options='-h --help -c --config --socket --reason --group --id --older-than --match --all -n --limit --vhost --force --save --dry-run --yes --json' ;;
     runs) options='-h --help -c --config --socket --pipeline --since --failed --stuck --follow -n --limit --vhost --json' ;;
     pipelines) options='-h --help -c --config --socket --vhost --watch --json' ;;
     spool) options='-h --help -c --config --socket --vhost --waiting --set-aside --to --save -n --limit --json' ;;
