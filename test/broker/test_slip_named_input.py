@@ -47,6 +47,18 @@ def test_a_handler_that_outlived_its_delivery_is_nacked_and_touches_no_other(sit
     line.assert_left(worker, a=1)
 
 
+def test_a_handler_that_outlived_its_delivery_settles_no_message_of_another_queue(site, bellhop):
+    line, plain = Steps(site, bellhop, {}, {}), site.queue()
+    orders(site, line, 1)
+    stale = site.direct.get_wait(line.queue("a"))
+    worker = line.worker(confirms=True)
+    site.put(plain, b"unrelated")
+    worker.consume(plain)
+    assert send(worker, stale, worker.deliver().delivery_tag, b"result") == "nack"
+    line.assert_left(worker)
+    site.wait_count(plain, 1)
+
+
 def test_a_late_hop_takes_the_redelivery_and_the_second_one_is_nacked(site, bellhop):
     line = Steps(site, bellhop, {}, {})
     orders(site, line, 1)

@@ -31,12 +31,18 @@ FoundInput find_run(const Channels& channels, Channel& own, size_t count_max, co
   return {};
 }
 
-// A slip at a step that the channel does not serve is no input's: the worker has written it.
-bool is_workers_own(const proto::RoutingSlip& slip, const Channel& channel, const Input& tagged) {
-  return slip.is_finished() ||
-         (*slip.current() != tagged.plan->step && channel.consumers.find_if([&slip](const Consumer& each) {
-           return each.plan != nullptr && each.plan->step == *slip.current();
-         }) == nullptr);
+// For a slip that leads to no input here. False: it is of a delivery that is gone, and the tag is another's.
+bool may_mean_tag(const proto::RoutingSlip& slip, const Channel& channel, const Input* tagged) {
+  if (slip.is_finished()) return true;
+  const auto is_its_step = [&slip](const auto& each) {
+    return each.plan != nullptr && each.plan->step == *slip.current();
+  };
+  if (tagged != nullptr && is_its_step(*tagged)) return tagged->run == nullptr;
+  // A slip at a step that the channel does not serve is no input's: the worker has written it.
+  if (channel.consumers.find_if(is_its_step) == nullptr) return true;
+  // With no other consumer, the delivery came before a reload made its queue a step.
+  return tagged == nullptr &&
+         channel.consumers.find_if([](const Consumer& each) { return each.plan == nullptr; }) == nullptr;
 }
 
 }  // namespace
@@ -69,8 +75,7 @@ NamedInput input_named_by(const SessionState& state, const Channels& channels, C
   if (found.input == nullptr && is_its_run) return as_tagged;
   if (found.input == nullptr) found = find_run(channels, channel, SIZE_MAX, is_there);
   if (found.input != nullptr) return {found, How::by_slip, found.input->tag};
-  if (tag && (tagged == nullptr || tagged->run == nullptr || is_workers_own(*slip, channel, *tagged)))
-    return as_tagged;
+  if (tag && may_mean_tag(*slip, channel, tagged)) return as_tagged;
   // The tag cannot be meant for this channel, and no nack could tell the worker. Its ack will follow.
   if (!channel.confirm && channel.consumers.size() == 0 && channel.inputs.empty() &&
       channel.tags.client_unsettled() == 0)
