@@ -84,6 +84,32 @@ def test_the_workers_settlement_is_ignored(failing, errors, step, requeue):
     round_trip(worker)
 
 
+def test_a_reply_in_the_same_write_as_the_copy_does_not_complete_the_step(failing, errors):
+    line = failing(step={"advance": "reply"})
+    line.start(b"order", message_id="m-1")
+    worker = line.worker()
+    got = worker.deliver()
+    channel = worker.client.channel()
+    frames = [*channel.publish_frames("", errors, got.body, message_id="m-1"),
+              *channel.publish_frames("", got.properties["reply_to"], b"fault")]
+    worker.client.send_raw(b"".join(frames))
+    worker.ack(got.delivery_tag)
+    assert_retried(line, worker, errors, b"order")
+
+
+def test_a_copy_leaves_an_input_alone_that_a_transaction_has_settled(failing, errors):
+    line = failing(step={"advance": "publish"})
+    line.start(b"order", message_id="m-1")
+    worker = line.channel.client.channel()
+    got = worker.get_wait(line.queue("a"), no_ack=False)
+    worker.call("tx.select")
+    worker.ack(got.delivery_tag)
+    assert publish(line.channel, "", errors, got.body, message_id="m-1") == "ack"
+    worker.call("tx.rollback")
+    worker.close()
+    line.site.wait_count(line.queue("a"), 1)
+
+
 def test_without_retry_a_copy_starts_the_undo_and_one_there_is_a_dead_letter(fleet, errors):
     keys = {"fails_to": [{"exchange": "amq.*"}]}
     line = fleet({"undo": True, **keys}, keys)

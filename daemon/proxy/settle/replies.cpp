@@ -67,6 +67,9 @@ std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& tick
     return reply;
   }
   const ChannelTag place{issuer->id, issuer->generation, ticket.tag};
+  // The copy of its failure may have come in the same read.
+  if (const Input* const failed = channels_.find_input(place).input)
+    resends_.take_failure(*issuer, *failed, false);
   const Input* const input = channels_.find_input(place).input;
   const bool is_with_worker = issuer->tags.owner(ticket.tag) == TagWindow::Owner::client;
   if (input == nullptr || !input->copy || input->plan->advance != config::Advance::reply ||

@@ -126,9 +126,10 @@ void Resends::watch(const Channel& channel, const Input& input, Bytes header_pay
       [own = executor_, on_wake] { own->post(on_wake); });
 }
 
-// True: a copy has failed the attempt.
 bool Resends::take_failure(Channel& channel, const Input& input, bool is_settled) {
-  if (input.run->watch == nullptr || !input.copy || !has_failure_copies(input.state)) return false;
+  if (input.run == nullptr || input.run->watch == nullptr || !input.copy ||
+      !has_failure_copies(input.state) || channel.tags.owner(input.tag) == TagWindow::Owner::in_tx)
+    return false;
   std::string reason = input.run->watch->take_failure(is_settled);
   if (reason.empty()) return false;
   if (!is_settled && input.state == InputState::with_worker) channel.replied.add(input.tag);

@@ -39,6 +39,8 @@ class Resends {
   bool defers(Channel& channel, const Input& input);
   // The deadline of that wait. True: none has come, so the word counts.
   bool end_wait(Channel& channel, Input& input);
+  // True: a copy has failed the attempt. `is_settled`: by its worker.
+  bool take_failure(Channel& channel, const Input& input, bool is_settled);
   // For an ack that completes the step. Names the key, if a copy of the input went elsewhere before.
   void advise_fails_to(const Input& input) const;
   bool is_idle() const { return unanswered_.empty(); }
@@ -47,7 +49,6 @@ class Resends {
   void compare(const std::shared_ptr<Resend>& question);
   void take(const std::shared_ptr<Resend>& resend);
   void watch(const Channel& channel, const Input& input, Bytes header_payload);
-  bool take_failure(Channel& channel, const Input& input, bool is_settled);
   void wake(Channel& channel, const Input& input);
 
   const SessionState& state_;

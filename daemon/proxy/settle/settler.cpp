@@ -1,5 +1,6 @@
 #include "daemon/proxy/settle/settler.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "daemon/proxy/channel/way_out.h"
@@ -89,8 +90,8 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
       if (channel.tags.owner(tag) == TagWindow::Owner::client) settle.delivery_tag = tag;
     }
     if (settle.delivery_tag == 0) return false;
-  } else if (channel.tags.is_plain() && !is_replied) {
-    // A plain window means that bellhop took none of these tags.
+  } else if (channel.tags.is_plain() && settle.delivery_tag == decoded.value().delivery_tag) {
+    // bellhop has none of the tags that the frame covers.
     channel.tags.settle_plain(settle.delivery_tag, settle.multiple, to);
     return true;
   }
@@ -119,7 +120,8 @@ bool Settler::take(Channel& channel, Input& input) {
   const bool is_ack = input.word == Word::ack;
   if (input.run != nullptr && input.copy) {
     if (is_ack && HeldRuns::is_running(input.run->hold.hop_state()) &&
-        await_hop(channel, input, InputState::awaits_hop, host_.now_ms() + state_.config().hold_max_ms))
+        await_hop(channel, input, InputState::awaits_hop,
+                  host_.now_ms() + std::max<uint64_t>(state_.config().hold_max_ms, hop_pause_ms)))
       return true;
     if (resends_.defers(channel, input)) return true;
     if (is_ack && may_precede_hop(state_, input)) {
@@ -278,6 +280,7 @@ void Settler::end_wait(Channel& channel, Input& input, bool is_channel_end) {
   const uint64_t now_ms = host_.now_ms();
   switch (input.state) {
     case InputState::awaits_hop:
+      if (!input.copy) return proxy_acks_.requeue(channel, input.tag);  // no retry can be made of it
       if (!HeldRuns::is_running(input.run->hold.hop_state())) return judge_again(channel, input);
       // A store or the broker has its own time limits, but a publisher may stall for ever.
       if (input.run->hold.hop_state() == HeldRuns::HopState::under_way)
