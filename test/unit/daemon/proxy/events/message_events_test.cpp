@@ -224,11 +224,11 @@ TEST_CASE("a listener sees each answer of a worker, with its run's event", "[eve
   }
   SECTION("an acknowledgement") {
     rig.acknowledge(1);
-    CHECK(witness.seen() == "AckedWithoutHop (ack), Answered");
+    CHECK(witness.seen() == "Answered, AckedWithoutHop (ack), EndedEarly");
   }
   SECTION("a reject") {
     rig.reject(1, false);
-    CHECK(witness.seen() == "Rejected (failure), Answered");
+    CHECK(witness.seen() == "Answered, Rejected (failure), EndedEarly");
   }
   SECTION("nacks, until no attempt is left") {
     rig.nack(1);
@@ -238,7 +238,7 @@ TEST_CASE("a listener sees each answer of a worker, with its run's event", "[eve
     CHECK(witness.seen() == "RetryReturned, Waited, Delivered");
     CHECK(witness.message.attempt == 2);
     rig.nack(2);
-    CHECK(witness.seen() == "Answered, Failed (failure)");
+    CHECK(witness.seen() == "Answered, EndedEarly, Failed (failure)");
     CHECK(witness.run->queue == "p.one.dlq");
   }
   SECTION("a nack whose copy the broker does not take") {

@@ -423,7 +423,9 @@ void Story::judge(const std::string& name, const Job& job) {
     clock_.expect(has(disagrees) || message.body.ends_with(" done") == (is_next && has(changes)),
                   is_there + " with the body '" + message.body + "'");
   }
-  const bool has_ended = job.is_ended || (has(ends) && job.successes != 0);
+  // A worker does not see its run's reply_to, so its next page has no caller.
+  const bool is_last = has(ends) || (file_.after.empty() && name.find("page") != std::string::npos);
+  const bool has_ended = job.is_ended || (is_last && job.successes != 0);
   clock_.expect(copies != 0 || has_ended, name + " is lost");
   clock_.expect(copies <= 1 + job.spare_copies, name + " has " + std::to_string(copies) + " messages");
   clock_.expect(may_fail_ || job.attempt <= 1 + job.failures, name + " came to attempt " +

@@ -105,8 +105,11 @@ TEST_CASE("a delivery is settled once, is never lost, and no order repeats for e
     const auto has = [&acts](Act act) { return std::ranges::find(acts, act) != acts.end(); };
     // Only the configuration without `declare` leaves a reject to the broker.
     if (!has(Act::reload)) REQUIRE(rig.dropped == 0);
-    // A refusal that may pass is meant to go uncounted.
-    if (!has(Act::refusal)) REQUIRE(rig.ready.empty());
+    // A refusal that may pass is meant to go uncounted. So is the requeue of a worker that stops in order.
+    const auto cancel = std::ranges::find(acts, Act::cancel);
+    const bool stops =
+        cancel != acts.end() && (has(Act::reject) || std::find(cancel, acts.end(), Act::nack) != acts.end());
+    if (!has(Act::refusal) && !stops) REQUIRE(rig.ready.empty());
   }
 }
 
