@@ -53,7 +53,7 @@ def test_a_handler_that_outlived_its_delivery_settles_no_message_of_another_queu
     stale = site.direct.get_wait(line.queue("a"))
     worker = line.worker(confirms=True)
     site.put(plain, b"unrelated")
-    worker.consume(plain)
+    worker.call("basic.consume", queue=plain, consumer_tag="plain")
     assert send(worker, stale, worker.deliver().delivery_tag, b"result") == "nack"
     line.assert_left(worker)
     site.wait_count(plain, 1)

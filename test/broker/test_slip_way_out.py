@@ -97,7 +97,7 @@ def test_a_hop_enters_another_pipeline_only_by_its_routing_key(fleet, site, is_n
     confirm = publish(channel, "bellhop.next", other.name * is_named, b"result", headers=got.headers)
     assert confirm == ("ack" if is_named else "nack")
     if is_named:
-        assert channel.get_wait(other.queue("b")).headers["x-bellhop-plan"].startswith(other.name)
+        assert site.direct.get_wait(other.queue("b")).headers["x-bellhop-plan"].startswith(other.name)
 
 
 # --- rejects

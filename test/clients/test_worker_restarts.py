@@ -126,7 +126,8 @@ def test_a_java_worker_hops_each_order_after_its_automatic_recovery(site, bellho
     with Supervisor(*RECOVERING_JAVA, sidecar.socket, line.queue("charge"), payload):
         start("abc")
         shipped(3)
-        sidecar.stop()
+        sidecar.sigterm()
+        sidecar.wait()
         start("0123456789")
         sidecar.restart()
         assert shipped(10) == [(order, order) for order in "0123456789"]
