@@ -183,6 +183,17 @@ bool Arrivals::awaits_step(Channel& channel) const {
   return false;
 }
 
+void Arrivals::note_unhanded(const Channel& channel) const {
+  const DeliveryAssembly& out = channel.out;
+  if (out.plan == nullptr || !out.plan->counts_crashes()) return;
+  const Origin origin = origin_of(channel);
+  const Attempt attempt = attempt_of(origin.queue, origin.exchange, origin.routing_key,
+                                     out.may_have_waited ? out.header.payload() : Bytes{});
+  if (const auto header =
+          proto::decode_content_header(out.may_have_waited ? Bytes(attempt.header) : out.header.payload()))
+    state_.shared.bystanders.add(static_cast<uint32_t>(identity_of(state_.vhost, attempt, header.value())));
+}
+
 bool Arrivals::on_header(Channel& channel) {
   DeliveryAssembly& out = channel.out;
   const bool is_input = !out.no_ack && !out.settle_when_handed && !channel.tx;

@@ -40,6 +40,8 @@ class Arrivals {
   // `channel.out` has its method and header. False: it is deferred or has expired, and its frames are to be
   // dropped.
   bool on_header(Channel& channel);
+  // Instead, for a delivery to a worker that has ended. Its redelivery is no sign of a crash elsewhere.
+  void note_unhanded(const Channel& channel) const;
   // Precondition: channel.out.copy.is_active.
   void on_body(Channel& channel, Bytes payload, bool is_last);
   // Judges a whole delivery that has `wear`. False: it has failed, and is to be dropped.

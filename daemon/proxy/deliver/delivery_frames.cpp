@@ -117,6 +117,7 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
     // The client gets none of it, and the broker requeues it when the channel ends. Until then bellhop
     // owns the tag, so that no `multiple` covers it.
     channel.tags.add(out.tag, TagWindow::Owner::bellhop);
+    arrivals_.note_unhanded(channel);
     drop(channel);
     return true;
   }
