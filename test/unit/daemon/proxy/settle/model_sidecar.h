@@ -12,7 +12,8 @@ inline std::shared_ptr<const config::Config> config_of(const std::string& pipeli
   config::Loaded loaded = config::load_text(
       "broker: { url: 'amqp://user:secret@localhost' }\nconsume: { hold_max: 30s }\npipelines: " + pipelines,
       "test");
-  REQUIRE(loaded.errors == std::vector<std::string>{});
+  CAPTURE(loaded.errors);
+  REQUIRE(loaded.errors.empty());
   return std::make_shared<const config::Config>(std::move(loaded.config));
 }
 
