@@ -13,12 +13,12 @@ void PublishRefusals::refuse(Channel& channel, const PublishJob& job, uint16_t c
   const bool may_pass = job.may_pass(code) || is_park;
   if (job.running != nullptr)
     job.running->set(may_pass ? HeldRuns::HopState::refused_for_now : HeldRuns::HopState::refused_for_good);
-  const auto [holder, input] =
-      job.hop ? FoundInput(input_named_by(state_, channels_, channel,
-                                          proto::decode_content_header(job.header()).value()))
-              : FoundInput{};
-  if (input != nullptr) {
-    holder->inputs.note_refused_hop(input->tag, may_pass ? RefusedHop::for_now : RefusedHop::for_good, text);
+  const NamedInput named =
+      job.hop ? input_named_by(state_, channels_, channel, proto::decode_content_header(job.header()).value())
+              : NamedInput{};
+  if (const Input* const input = named.input) {
+    named.channel->inputs.note_refused_hop(input->tag, may_pass ? RefusedHop::for_now : RefusedHop::for_good,
+                                           text);
     if (!input->plan->step.empty() && !is_park)
       state_.events.report(event::HopRefused{input->plan->pipeline, input->plan->step}, facts);
   }

@@ -93,7 +93,7 @@ class Republisher {
   void publish(const Handle& transaction);
   void post(const Handle& transaction);
   void redirect(Transaction& transaction, PrivateChannel::Item& item) const;
-  bool drops_reply(const Handle& transaction, const PrivateChannel::Outcome& answer);
+  bool drops_reply(const Handle& handle, const PrivateChannel::Outcome& answer);
   void on_answer(const Handle& transaction, const PrivateChannel::Outcome& answer);
   void end(Transaction& transaction, const PrivateChannel::Outcome& answer, bool no_queue_has_it = false);
 

@@ -94,7 +94,9 @@ std::vector<RetentionRecord> read_retention_records(const StoreDirectory& direct
   const RetentionRecord unreadable{std::nullopt, "unknown (a record cannot be read)", ::time(nullptr)};
   // Writers up to 0.5.0 renew by a rename, which one listing may miss.
   std::set<std::string> names;
-  if (!add_record_names(directory, names) || !add_record_names(directory, names)) return {unreadable};
+  for (int listing = 0; listing < 2; ++listing) {
+    if (!add_record_names(directory, names)) return {unreadable};
+  }
   std::vector<RetentionRecord> records;
   for (const std::string& name : names) {
     const std::string_view length = std::string_view(name).substr(record_prefix.size());
