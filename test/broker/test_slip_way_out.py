@@ -151,10 +151,10 @@ def test_a_run_that_fits_no_retry_is_kept_although_its_dead_letters_go_nowhere(f
     if version() < (4, 0):
         pytest.skip("on RabbitMQ 3 such a run is held and requeued")
     line = fleet({"queue": site.name("own")}, {}, retry=["10ms"], arguments={"x-dead-letter-exchange": "amq.direct"})
-    site.put(line.queue("a"), b"order", headers={**slips.declared("ab"), "notes": "n" * 130_780})
+    site.put(line.queue("a"), b"order", headers={**slips.declared("ab"), "notes": "n" * 130_850})
     worker = line.worker()
     nack(worker, worker.deliver())
-    assert len(line.raw("a.dlq").headers["notes"]) == 130_780
+    assert len(line.raw("a.dlq").headers["notes"]) == 130_850
 
 
 # --- expiration
