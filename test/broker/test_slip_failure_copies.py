@@ -130,8 +130,8 @@ def test_an_id_in_a_json_body_finds_the_input(failing, errors, padding):
     first, second = worker.deliver(), worker.deliver()
     assert publish(line.channel, "", errors, task("t-2", 1, padding), message_id="made by its library") == "ack"
     worker.ack(second.delivery_tag, multiple=True)
+    again = worker.deliver()  # the broker's answers to the hop may be behind it
     assert line.take("b").body == first.body
-    again = worker.deliver()
     assert (again.body, again.headers[ATTEMPT], line.site.count(errors)) == (second.body, 2, 0)
 
 
