@@ -1,58 +1,172 @@
 #include "config/reload_warnings.h"
 
 #include <algorithm>
+#include <set>
 
 #include "config/problems.h"
+#include "config/queue_names.h"
 #include "config/queue_plan.h"
+#include "config/units.h"
 
 namespace bellhop::config {
 
 namespace {
 
-// Of the steps that both have.
-void add_changed_steps(const Pipeline& before, const Pipeline& after, std::vector<std::string>& warnings) {
-  for (const std::string& step : before.steps) {
-    if (after.find_step(step) == nullptr) continue;
-    const QueuePlan was = plan_of_step(before, step, {}), is = plan_of_step(after, step, {});
-    const std::string named = "step " + config::quoted(step) + " of pipeline " + config::quoted(before.name);
-    if (was.advance != Advance::publish && is.advance == Advance::publish)
-      warnings.push_back(named + " no longer has advance: " + show_advance(was.advance) +
+// What a claim's key is relative to. An endpoint is left out, since a bucket may be reached in several ways.
+std::string location_of(const Store& store) {
+  return std::visit(
+      [](const auto& kind) -> std::string {
+        if constexpr (requires { kind.path; })
+          return kind.path;
+        else if constexpr (requires { kind.bucket; })
+          return kind.bucket + "/" + kind.prefix;
+        else if constexpr (requires { kind.container; })
+          return kind.container + "/" + kind.prefix;
+        else
+          return "memory";
+      },
+      store.kind);
+}
+
+struct Comparison {
+  const Config &before, &after;
+  std::vector<std::string> warnings{}, notes{};
+
+  void compare_delays(const std::string& named, const std::string& queue, const std::vector<uint32_t>& was,
+                      const std::vector<uint32_t>& is) {
+    for (const uint32_t delay_ms : std::set(was.begin(), was.end())) {
+      if (std::ranges::count(is, delay_ms) != 0) continue;
+      notes.push_back(named + " no longer has the delay " + show_time(delay_ms) + ": messages in " +
+                      quoted(wait_queue_of(queue, delay_ms)) +
+                      " still come back by themselves, so delete that queue only when it is empty");
+    }
+  }
+
+  void compare_step(const QueuePlan& was, const QueuePlan& is) {
+    const std::string named = "step " + quoted(was.step) + " of pipeline " + quoted(was.pipeline);
+    if (was.advance != is.advance && !was.is_undo_step) compare_advance(named, was.advance, is.advance);
+    if (was.queue == is.queue) return compare_delays(named, was.queue, was.retry_ms, is.retry_ms);
+    warnings.push_back(
+        named + " has moved from queue " + quoted(was.queue) + " to " + quoted(is.queue) +
+        ", so messages in the old queue lose the step's rules, and both queues get new ones "
+        "while both are bound: unbind the old queue from the pipeline's exchange, and move its "
+        "messages with `bellhop replay --to`");
+  }
+
+  void compare_advance(const std::string& named, Advance was, Advance is) {
+    const std::string now_has = named + " now has advance: " + show_advance(is);
+    if (is == Advance::publish)
+      warnings.push_back(named + " no longer has advance: " + show_advance(was) +
                          ", so a worker that acknowledges without a hop ends the run: keep the key until all "
                          "of the step's workers publish to bellhop.next");
-    if (was.queue != is.queue)
-      warnings.push_back(
-          named + " has moved from queue " + config::quoted(was.queue) + " to " + config::quoted(is.queue) +
-          ", so messages in the old queue lose the step's rules, and both queues get new ones "
-          "while both are bound: unbind the old queue from the pipeline's exchange, and move its "
-          "messages with `bellhop replay --to`");
+    else if (was == Advance::publish)
+      notes.push_back(now_has + ", which workers that publish to bellhop.next still fit: reload the step's " +
+                      "sidecars before you change its workers");
+    else
+      warnings.push_back(now_has +
+                         (is == Advance::reply ? ", so a worker that only acknowledges fails each attempt"
+                                               : ", so its workers' replies no longer reach the next step") +
+                         ": change each worker together with its sidecar");
   }
-}
+
+  void note_removed_step(const Pipeline& old, const Pipeline& now, const QueuePlan& plan) {
+    const std::string removed =
+        "step " + quoted(plan.step) + " was removed from pipeline " + quoted(old.name);
+    const std::string queue = quoted(plan.queue);
+    if (old.is_retired(plan.step))
+      return notes.push_back(removed + " after it was retired: make sure that its older runs have finished");
+    if (const std::string* heir = now.step_on_existing_queue(plan.queue))
+      return warnings.push_back(removed + ", and " + quoted(*heir) + " has its queue " + queue +
+                                ", so older runs stop there: let them finish first");
+    if (plan.is_undo_step)
+      return warnings.push_back(removed + ", so undos under way wait in " + queue +
+                                " without its rules: keep `undo: true` until they have finished");
+    const std::string effect = plan.advance != Advance::publish ? "older runs are held there, and then parked"
+                               : plan.has_rule
+                                   ? "older messages pass it without its rules and cannot be undone"
+                                   : "older runs wait in " + queue + " once its worker stops";
+    warnings.push_back(removed + ", so " + effect +
+                       ": keep it with `retired: true` until they have finished");
+  }
+
+  void compare_pipeline(const Pipeline& old) {
+    const auto now = std::ranges::find(after.pipelines, old.name, &Pipeline::name);
+    if (now == after.pipelines.end())
+      return warnings.push_back("pipeline " + quoted(old.name) +
+                                " was removed, so the messages that are still in it lose its steps' rules: "
+                                "keep it until its queues are empty; single steps can have `retired: true`");
+    for (const std::string& step : old.steps) {
+      // An undo step that goes with its step needs no sentence of its own.
+      for (const std::string* each : {&step, old.undo_step_of(step)}) {
+        if (each == nullptr) break;
+        const QueuePlan was = plan_of_step(old, *each, before.queues);
+        if (now->find_step(*each) == nullptr) {
+          note_removed_step(old, *now, was);
+          break;
+        }
+        compare_step(was, plan_of_step(*now, *each, after.queues));
+      }
+    }
+  }
+
+  void compare_rule(const QueueRule& rule) {
+    // A pattern matches its own text, and so stands for its queues.
+    compare_delays("the rule for queues " + quoted(rule.match), rule.match,
+                   plan_of_queue(rule.match, before.queues).retry_ms,
+                   plan_of_queue(rule.match, after.queues).retry_ms);
+  }
+
+  void compare_store(const Store& old) {
+    const std::string named = "store " + quoted(old.name);
+    const auto now = std::ranges::find(after.stores, old.name, &Store::name);
+    if (now == after.stores.end())
+      return warnings.push_back(named + " was removed, so messages with a payload in it cannot be " +
+                                "delivered: keep it until they are consumed, and only point " +
+                                "claim_check.store elsewhere");
+    if (location_of(old) != location_of(*now))
+      warnings.push_back(named + " has moved from " + quoted(location_of(old)) + " to " +
+                         quoted(location_of(*now)) + ", so waiting messages may not find their payloads: " +
+                         "move those too, or give the new place another name");
+    const auto was_ms = old.retention_ms(), is_ms = now->retention_ms();
+    if (is_ms && *is_ms < was_ms.value_or(UINT64_MAX))
+      warnings.push_back(named + " now keeps payloads for " + show_time(*is_ms) + " instead of " +
+                         (was_ms ? show_time(*was_ms) : "for ever") +
+                         ", so older messages and dead letters lose theirs: consume or replay them first");
+  }
+};
 
 }  // namespace
 
-std::vector<std::string> reload_warnings(const Config& before, const Config& after) {
-  std::vector<std::string> warnings;
-  for (const Pipeline& pipeline : before.pipelines) {
-    const auto now = std::ranges::find(after.pipelines, pipeline.name, &Pipeline::name);
-    if (now != after.pipelines.end()) add_changed_steps(pipeline, *now, warnings);
-    for (const std::string& step : pipeline.active_steps()) {
-      const QueuePlan plan = plan_of_step(pipeline, step, before.queues);
-      if (!plan.has_rule && !plan.is_existing_queue) continue;
-      if (now == after.pipelines.end()) {
-        warnings.push_back(
-            "pipeline " + config::quoted(pipeline.name) +
-            " was removed, so the messages that are still in it lose its steps' rules: keep it "
-            "until its queues are empty; single steps can have `retired: true`");
-        break;
-      }
-      if (now->find_step(step) != nullptr) continue;
-      warnings.push_back("step " + config::quoted(step) + " was removed from pipeline " +
-                         config::quoted(pipeline.name) +
-                         ", so older messages pass it without its rules and cannot be undone: keep it with "
-                         "`retired: true` until they have finished");
-    }
+std::vector<std::string> reload_warnings(const Config& before, const Config& after,
+                                         std::vector<std::string>* notes) {
+  Comparison comparison{before, after};
+  for (const Pipeline& pipeline : before.pipelines) comparison.compare_pipeline(pipeline);
+  for (const QueueRule& rule : before.queues) comparison.compare_rule(rule);
+  for (const Store& store : before.stores) comparison.compare_store(store);
+  if (notes != nullptr) *notes = std::move(comparison.notes);
+  return std::move(comparison.warnings);
+}
+
+std::map<std::string, std::string> queues_in_use(const Config& config) {
+  std::map<std::string, std::string> queues;
+  const auto add = [&queues](const QueuePlan& plan) {
+    for (const std::string& queue :
+         {plan.queue, dead_letter_queue_of(plan.queue), plan.queue + std::string(parked_suffix)})
+      queues.emplace(queue, plan.pipeline);
+    for (const uint32_t ms : plan.retry_ms) queues.emplace(wait_queue_of(plan.queue, ms), plan.pipeline);
+  };
+  for (const Pipeline& pipeline : config.pipelines) {
+    for (const auto* steps : {&pipeline.steps, &pipeline.undo_steps})
+      for (const std::string& step : *steps) add(plan_of_step(pipeline, step, config.queues));
+    if (pipeline.has_undo()) queues.emplace(failed_queue_of(pipeline.name), pipeline.name);
   }
-  return warnings;
+  for (const QueuePlan& plan : plans_of_named_queues(config)) {
+    if (!plan.step.empty()) continue;
+    add(plan);
+    queues.erase(plan.queue);  // it works without a rule too
+  }
+  std::erase_if(queues, [](const auto& each) { return each.first.size() > UINT8_MAX; });
+  return queues;
 }
 
 }  // namespace bellhop::config

@@ -1,6 +1,8 @@
-// Warns of changes that a reload makes at the cost of messages which are under way.
+// Says what a change of the configuration does to messages that are under way, for a reload and for
+// `bellhop check --against`.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -8,9 +10,12 @@
 
 namespace bellhop::config {
 
-// One sentence for each step with rules that `before` has and `after` lacks, or for its whole pipeline. A
-// step that was retired first gets none. One for each step that goes back to `advance: publish`, or moves to
-// another queue.
-std::vector<std::string> reload_warnings(const Config& before, const Config& after);
+// One sentence, with its remedy, for each change that could strand a run. `notes` gets the changes that
+// cannot if the manual is followed, such as the removal of a step that was retired first.
+std::vector<std::string> reload_warnings(const Config& before, const Config& after,
+                                         std::vector<std::string>* notes = nullptr);
+
+// The queues in which the file's steps and rules can leave a message, each with its pipeline, if it has one.
+std::map<std::string, std::string> queues_in_use(const Config& config);
 
 }  // namespace bellhop::config

@@ -28,7 +28,8 @@ StepsAtSidecar steps_at_sidecar(const Meter& meter) {
 
 void DepthWatch::request() {
   const auto config = sources_.config();
-  const bool has_queues = names_queues(*config) || !sources_.meter->holding_queues().empty();
+  const bool has_queues = names_queues(*config) || !sources_.meter->holding_queues().empty() ||
+                          !sources_.reload->view().former_queues.empty();
   const std::lock_guard lock(mutex_);
   const Clock::time_point now = Clock::now();
   if (!is_looking_ && (!has_queues || !config->broker.can_log_in())) {
@@ -125,6 +126,7 @@ Result<Depths> DepthWatch::look_in(const std::string& vhost, Logins& logins) con
   for (const auto& [its_vhost, queue] : sources_.meter->holding_queues()) {
     if (its_vhost == connection.vhost()) holding_queues.push_back(queue);
   }
+  for (const auto& former : sources_.reload->view().former_queues) holding_queues.push_back(former.first);
   auto depths = ask_depths(connection, *logins.config, holding_queues);
   if (!depths) logins.by_vhost.erase(vhost);
   return depths;

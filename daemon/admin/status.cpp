@@ -182,6 +182,7 @@ std::string status_json(const AdminSources& sources, const nlohmann::ordered_jso
                    {"looks", reload.looks},
                    {"last_reload_successful", reload.last_was_successful},
                    {"problems", reload.problems},
+                   {"former_queues", reload.former_queues},
                    {"read_at", utc(reload.last_success)}};
   const Meter::BrokerState broker = meter.broker();
   out["broker"] = {{"up", broker == Meter::BrokerState::up},

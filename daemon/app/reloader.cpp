@@ -125,9 +125,11 @@ void Reloader::look(bool only_if_changed) {
   bool is_used = false;
   if (errors.empty()) {
     next.control = declare(*before, *next.snapshot);
-    for (std::string& warning : config::reload_warnings(*before->config, *next.snapshot->config))
+    std::vector<std::string> notes;
+    for (std::string& warning : config::reload_warnings(*before->config, *next.snapshot->config, &notes))
       loaded.warnings.push_back(std::move(warning));
     for (const std::string& warning : loaded.warnings) log_warn(warning);
+    for (const std::string& note : notes) log_info(note);
     on_main_thread([&] {
       is_used = use_.apply_config(next);
       use_.note_files(files);
@@ -138,6 +140,7 @@ void Reloader::look(bool only_if_changed) {
   }
   if (!errors.empty()) return fail(std::move(errors), only_if_changed, before->generation);
   last_errors_.clear();
+  state_.note_queues(config::queues_in_use(*before->config), config::queues_in_use(*next.snapshot->config));
   log_info("configuration reloaded", {{"number", next.snapshot->generation}});
   state_.succeeded(next.snapshot->generation, std::move(loaded.warnings), std::chrono::system_clock::now());
 }

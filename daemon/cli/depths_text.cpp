@@ -89,6 +89,8 @@ std::string findings_text(const nlohmann::ordered_json& depths) {
     } else if (kind == "no consumer") {
       out +=
           fmt::format("NO WORKER?    {} and no consumer; look again in 5 s to rule out HTTP workers\n", has);
+    } else if (kind == "removed") {
+      out += fmt::format("REMOVED       {}, but a reload has removed its step or delay\n", has);
     } else {
       const char* const label = kind == "dead" ? "DEAD LETTERS" : kind == "failed" ? "FAILED RUNS" : "PARKED";
       out += fmt::format("{:<13} {}; `bellhop peek {}` says why\n", label, has, peek_arguments(finding));

@@ -32,10 +32,12 @@ bool needs_second_look(const Json& depths) {
 struct SidecarView {
   StepsAtSidecar steps;
   std::optional<HttpWorkers::Counts> http_workers;
+  std::vector<std::string> former_queues;
 };
 
 // Empty: no bellhop answers this user there, or an older one does.
-SidecarView ask_sidecar(const std::string& admin_socket) {
+SidecarView ask_sidecar(const PipelinesOptions& options) {
+  const std::string& admin_socket = options.admin_socket;
   if (admin_socket.empty() || try_to_connect(admin_socket) != 0) return {};
   const auto answer = AdminClient(admin_socket).get("/status", 2 * health_ms_max);
   if (!answer) return {};
@@ -46,6 +48,11 @@ SidecarView ask_sidecar(const std::string& admin_socket) {
       view.steps[step.at("pipeline").get<std::string>() + "." + step.at("step").get<std::string>()] = {
           step.at("oldest_unsettled_ms").get<uint64_t>(),
           step.at("retries").at("worker lost").get<uint64_t>()};
+    const Json former = status.at("config").value("former_queues", Json::object());
+    for (const auto& each : former.items()) {
+      if (options.pipeline.empty() || each.value() == options.pipeline)
+        view.former_queues.push_back(each.key());
+    }
     if (!status.at("http").contains("workers")) return view;
     HttpWorkers::Counts& counts = view.http_workers.emplace();
     for (const Json& each : status.at("http").at("workers"))
@@ -82,11 +89,11 @@ int watch_depths(BrokerClient& connection, const config::Config& config, const P
                  std::ostream& out, std::ostream& err) {
   WorkerWatch workers;
   for (bool is_first = true; out; is_first = false) {
-    auto found = ask_depths(connection, config);
+    const SidecarView sidecar = ask_sidecar(options);
+    auto found = ask_depths(connection, config, sidecar.former_queues);
     if (!found) return fail_with(1, err, "the connection to the broker is lost: " + found.error());
     if (!options.pipeline.empty()) found.value().named_queues.clear();
     std::vector<Depths> all{std::move(found.value())};
-    const SidecarView sidecar = ask_sidecar(options.admin_socket);
     if (sidecar.http_workers) add_http_workers(all, *sidecar.http_workers);
     workers.judge(all, {}, std::chrono::steady_clock::now());
     const Json depths = depths_json(all, sidecar.steps);
@@ -114,7 +121,7 @@ int show_pipelines(const config::Source& source, const PipelinesOptions& options
   if (!options.pipeline.empty()) {
     if (const auto kept = keep_only(config, options.pipeline); !kept) return fail_with(2, err, kept.error());
   }
-  if (!names_queues(config)) {
+  if (!names_queues(config) && ask_sidecar(options).former_queues.empty()) {
     print_depths(depths_json({}), options, out);
     return 0;
   }

@@ -53,7 +53,7 @@ struct Depths {
 bool names_queues(const config::Config& config);
 
 // Waits. Asks for each queue once. `holding_queues`: dead-letter and parked queues besides those of the
-// configuration. Error: the connection is lost.
+// configuration, and the queues of removed steps and delays. Error: the connection is lost.
 Result<Depths> ask_depths(BrokerClient& connection, const config::Config& config,
                           const std::vector<std::string>& holding_queues = {});
 

@@ -80,7 +80,10 @@ class DepthsWriter {
   }
 
   void find_held(const QueueDepth& queue) {
-    find(queue.name.ends_with(config::dead_letter_suffix) ? "dead" : "parked", queue);
+    find(queue.name.ends_with(config::dead_letter_suffix) ? "dead"
+         : queue.name.ends_with(config::parked_suffix)    ? "parked"
+                                                          : "removed",
+         queue);
   }
 
  private:

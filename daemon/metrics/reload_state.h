@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <mutex>
 #include <string>
 #include <utility>
@@ -19,6 +20,8 @@ struct ReloadView {
   bool last_was_successful = true;
   std::vector<std::string> problems;  // of the last reload, as `bellhop check` prints them
   std::chrono::system_clock::time_point last_success = std::chrono::system_clock::now();
+  // Of removed steps and delays, each with its pipeline. Older runs may reach one that is empty now.
+  std::map<std::string, std::string> former_queues;
 };
 
 class ReloadState {
@@ -34,6 +37,18 @@ class ReloadState {
     view_.last_was_successful = true;
     view_.problems = std::move(warnings);
     view_.last_success = now;
+  }
+  // Each is config::queues_in_use(). The latest reload's are kept whole, and older ones up to a bound.
+  void note_queues(std::map<std::string, std::string> before,
+                   const std::map<std::string, std::string>& after) {
+    constexpr size_t former_queues_max = 256;
+    const auto is_in_use = [&after](const auto& each) { return after.contains(each.first); };
+    const std::lock_guard<std::mutex> lock(mutex_);
+    std::erase_if(before, is_in_use);
+    for (const auto& each : view_.former_queues) {
+      if (before.size() < former_queues_max && !is_in_use(each)) before.insert(each);
+    }
+    view_.former_queues = std::move(before);
   }
   void failed(std::vector<std::string> errors) {
     const std::lock_guard<std::mutex> lock(mutex_);

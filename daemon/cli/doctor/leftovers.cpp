@@ -34,7 +34,8 @@ std::vector<std::string> queues_with_kept_messages(const std::string& admin_sock
     const auto status = nlohmann::ordered_json::parse(answer.value().body);
     for (const auto& finding : status.at("depths").at("findings")) {
       const auto kept = finding.at("queue").get<std::string>();
-      if (finding.at("vhost") == vhost && config::is_holding_queue(kept) && kept != "bellhop.parked")
+      if (finding.at("vhost") == vhost && finding.at("kind") != "removed" && config::is_holding_queue(kept) &&
+          kept != "bellhop.parked")
         queues.push_back(kept.substr(0, kept.rfind('.')));
     }
   } catch (const nlohmann::ordered_json::exception&) {

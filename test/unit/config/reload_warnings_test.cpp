@@ -7,14 +7,14 @@ using namespace bellhop::config;
 
 namespace {
 
-Lines warnings_of_reload(const std::string& before, const std::string& after) {
+Lines warnings_of_reload(const std::string& before, const std::string& after, Lines* notes = nullptr) {
   const auto load = [](const std::string& yaml) {
     Loaded loaded = load_text("broker: { url: amqp://localhost }\n" + yaml, "f");
     CAPTURE(loaded.errors);
     REQUIRE(loaded.errors.empty());
     return std::move(loaded.config);
   };
-  return reload_warnings(load(before), load(after));
+  return reload_warnings(load(before), load(after), notes);
 }
 
 }  // namespace
@@ -44,8 +44,52 @@ TEST_CASE("a step may be retired, and then removed, without a warning", "[config
   CHECK(warnings_of_reload(retired, "pipelines: { p: { retry: [1s], steps: [a] } }").empty());
 }
 
-TEST_CASE("a step without rules may be removed without a warning", "[config][reload_warnings]") {
+TEST_CASE("a step without rules can strand runs too", "[config][reload_warnings]") {
   CHECK(
-      warnings_of_reload("pipelines: { p: { steps: [a, b] } }", "pipelines: { p: { steps: [a] } }").empty());
-  CHECK(warnings_of_reload("pipelines: { p: { steps: [a, b] } }", "").empty());
+      warnings_of_reload("pipelines: { p: { steps: [a, b] } }", "pipelines: { p: { steps: [a, c] } }") ==
+      Lines{"step 'b' was removed from pipeline 'p', so older runs wait in 'p.b' once its worker stops: keep "
+            "it with `retired: true` until they have finished"});
+  CHECK(warnings_of_reload("pipelines: { p: { steps: [a, b] } }", "").size() == 1);
+}
+
+TEST_CASE("each change to messages under way is a warning or a note", "[config][reload_warnings]") {
+  const auto steps = [](const std::string& list) { return "pipelines: { p: { steps: [" + list + "] } }"; };
+  const auto store = [](const std::string& keys) { return "stores: { s: { " + keys + " } }"; };
+  const std::string directory = "type: filesystem, path: /a";
+  struct Change {
+    std::string before, after, warning, note;
+  };
+  for (const auto& [before, after, warning, note] : std::vector<Change>{
+           {steps("{ name: a, advance: ack }, b"), steps("b"), "held there, and then parked", ""},
+           {steps("{ name: a, queue: q }"), steps("{ name: b, queue: q }"), "'b' has its queue 'q'", ""},
+           {steps("{ name: a, undo: true }, b"), steps("a, b"), "undos under way wait in 'p.a.undo'", ""},
+           {steps("{ name: a, undo: true }, b"), steps("b"), "step 'a' was removed", ""},
+           {steps("{ name: a, retired: true }, b"), steps("b"), "", "after it was retired"},
+           {steps("{ name: a, advance: ack }"), steps("{ name: a, advance: reply }"), "fails each attempt",
+            ""},
+           {steps("{ name: a, advance: reply }"), steps("{ name: a, advance: ack }"), "replies no longer",
+            ""},
+           {steps("a"), steps("{ name: a, advance: ack }"), "", "now has advance: ack"},
+           {steps("{ name: a, retry: [1s, 1m, 1m] }"), steps("{ name: a, retry: [1s] }"), "",
+            "'bellhop.wait.1m.p.a'"},
+           {"queues: [{ match: m.*, retry: [5s] }]", "", "", "'bellhop.wait.5s.m.*'"},
+           {"queues: [{ match: m.a, retry: [5s] }]", "queues: [{ match: m.*, retry: [5s] }]", "", ""},
+           {steps("a"), steps("new, a"), "", ""},
+           {store(directory), "", "store 's' was removed", ""},
+           {store(directory), store("type: filesystem, path: /b"), "moved from '/a' to '/b'", ""},
+           {store("type: s3, bucket: abc"), store("type: s3, bucket: abc, prefix: x/"), "has moved", ""},
+           {store("type: s3, bucket: abc"), store("type: s3, bucket: abc, endpoint: 'http://h'"), "", ""},
+           {store(directory), store(directory + ", retention: 7d"), "for 7d instead of for ever", ""},
+           {store(directory + ", retention: 30d"), store(directory + ", retention: 7d"), "instead of 30d",
+            ""},
+           {store(directory + ", retention: 7d"), store(directory + ", retention: never"), "", ""}}) {
+    Lines notes;
+    const Lines warnings = warnings_of_reload(before, after, &notes);
+    const auto says = [](const Lines& lines, const std::string& words) {
+      return words.empty() ? lines.empty() : lines.size() == 1 && lines[0].find(words) != std::string::npos;
+    };
+    INFO(before << " -> " << after << "\n" << listed(warnings) << "\n" << listed(notes));
+    CHECK(says(warnings, warning));
+    CHECK(says(notes, note));
+  }
 }
