@@ -53,7 +53,7 @@ Result<std::string> value_of(std::string_view inner) {
 
 }  // namespace
 
-Result<Expansion> expand(std::string_view text, bool* lacks_file) {
+Result<Expansion> expand(std::string_view text, bool* lacks_file, std::vector<std::string>* missing) {
   Expansion out;
   while (true) {
     const size_t begin = text.find("${");
@@ -65,6 +65,8 @@ Result<Expansion> expand(std::string_view text, bool* lacks_file) {
       return Error{"has ${ without its }, allowed: ${NAME}, ${NAME:-default}, ${file:/path}"};
     const std::string_view inner = text.substr(begin + 2, end - begin - 2);
     Result<std::string> value = value_of(inner);
+    if (!value && missing != nullptr && (inner.starts_with("file:") || is_variable_name(inner)))
+      value = missing->emplace_back(text.substr(begin, end + 1 - begin));
     if (!value && lacks_file != nullptr) *lacks_file = inner.starts_with("file:");
     if (!value) return Error{value.error()};
     out.text += value.value();

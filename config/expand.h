@@ -21,8 +21,10 @@ struct Expansion {
 // - ${NAME:-default}: the default when the variable is not set or empty. It ends at the first `}`.
 // - ${file:/path}: the file's content without one newline at its end, an error when it cannot be read.
 // A `$` before anything but `{` is a dollar sign. The result is not expanded again. Errors name the variable
-// or the file, never a value. `lacks_file` is set when it is a file that cannot be read.
-Result<Expansion> expand(std::string_view text, bool* lacks_file = nullptr);
+// or the file, never a value. `lacks_file` is set when it is a file that cannot be read. With `missing`, an
+// unset variable or an unreadable file stays as it is written, and is added there.
+Result<Expansion> expand(std::string_view text, bool* lacks_file = nullptr,
+                         std::vector<std::string>* missing = nullptr);
 
 // The first $NAME or $(NAME) that a shell or Kubernetes would replace, because such a variable is set.
 struct BareVariable {

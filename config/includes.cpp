@@ -35,30 +35,7 @@ YamlNode read_included(const Value& item, const std::string& path, Problems& pro
     item.error_outside("file '" + path + "' " + text.error());
     return {};
   }
-  YamlNode tree;
-  Problems found;
-  const bool is_yaml = parse_yaml(text.value(), tree, found);
-  for (const Lookalike& each : find_lookalikes(text.value())) {
-    if (!each.is_quoted && !each.is_common_in_text)
-      found.add(each.place, "yaml", each.what + ": " + each.advice);
-  }
-  // A reload may meet a file that is being written, and would drop its pipelines.
-  const auto is_null = [](const YamlEntry& each) { return each.value.kind == YamlNode::Kind::null; };
-  if (is_yaml && found.empty() && tree.kind == YamlNode::Kind::mapping &&
-      std::ranges::all_of(tree.entries, is_null))
-    found.add({}, "file", "is empty, allowed: pipelines, routes, queues");
-  const size_t file = problems.add_file(path, found);
-  if (!found.empty()) return {};
-  adopt_nodes(tree, file, problems);
-  Section root(Value(tree, tree.place, "", problems));
-  for (const std::string key : shared_sections) {
-    root.allow_empty(key);
-    const auto value = root.find(key);
-    if (value && key == "pipelines") value->named("pipelines, each with its steps");
-    if (value && key != "pipelines") value->sequence(key);
-  }
-  root.finish("x-");
-  return tree;
+  return parse_included(text.value(), path, problems);
 }
 
 void append_section(YamlNode& tree, YamlEntry& shared) {
@@ -91,6 +68,33 @@ void check_defined_once(const YamlEntry& section, const std::string& main_file, 
 }
 
 }  // namespace
+
+YamlNode parse_included(std::string_view text, const std::string& path, Problems& problems) {
+  YamlNode tree;
+  Problems found;
+  const bool is_yaml = parse_yaml(text, tree, found);
+  for (const Lookalike& each : find_lookalikes(text)) {
+    if (!each.is_quoted && !each.is_common_in_text)
+      found.add(each.place, "yaml", each.what + ": " + each.advice);
+  }
+  // A reload may meet a file that is being written, and would drop its pipelines.
+  const auto is_null = [](const YamlEntry& each) { return each.value.kind == YamlNode::Kind::null; };
+  if (is_yaml && found.empty() && tree.kind == YamlNode::Kind::mapping &&
+      std::ranges::all_of(tree.entries, is_null))
+    found.add({}, "file", "is empty, allowed: pipelines, routes, queues");
+  const size_t file = problems.add_file(path, found);
+  if (!found.empty()) return {};
+  adopt_nodes(tree, file, problems);
+  Section root(Value(tree, tree.place, "", problems));
+  for (const std::string key : shared_sections) {
+    root.allow_empty(key);
+    const auto value = root.find(key);
+    if (value && key == "pipelines") value->named("pipelines, each with its steps");
+    if (value && key != "pipelines") value->sequence(key);
+  }
+  root.finish("x-");
+  return tree;
+}
 
 bool add_includes(YamlNode& tree, const std::string& name, Problems& problems) {
   const auto entry = std::ranges::find(tree.entries, "include", &YamlEntry::key);

@@ -13,5 +13,7 @@ inline constexpr size_t yaml_file_bytes_max = 4 << 20;
 // `name` is the main file's, to which paths are relative. False: an included file is missing or wrong, so
 // errors about the rest would mislead. Blocks as long as the files do.
 bool add_includes(YamlNode& tree, const std::string& name, Problems& problems);
+// The tree of one included file. `problems` gets what such a file may not have.
+YamlNode parse_included(std::string_view text, const std::string& path, Problems& problems);
 
 }  // namespace bellhop::config

@@ -48,6 +48,8 @@ void load_root(const YamlNode& tree, Config& config, Problems& problems) {
   load_service(root, config);
   load_broker(root, config, parameters);
   load_listen(root, config);
+  // A URL that was left unchecked may have a login.
+  if (config.broker.urls.empty() && problems.empty()) config.broker.username = "unknown";
   load_stores(root, config);
   load_claim_check(root, config);
   load_stamp(root, config);
@@ -68,24 +70,63 @@ void load_root(const YamlNode& tree, Config& config, Problems& problems) {
   warn_of_growing_stores(root, config);
 }
 
-void load_yaml(std::string_view yaml, const std::string& name, Config& config, Problems& problems) {
-  YamlNode tree;
-  if (parse_yaml(yaml, tree, problems) && add_includes(tree, name, problems))
-    load_root(tree, config, problems);
+// The including file may have the login and the spool that these sections need.
+void load_shared(const YamlNode& tree, Config& config, Problems& problems) {
+  Section root(Value(tree, Place{}, "", problems));
+  name_sections(root);
+  config.broker.username = "unknown";
+  config.spool.emplace();
+  load_pipelines(root, config);
+  load_queues(root, config);
+  load_routes(root, config);
+  load_slip(root, config);
 }
 
-// Errors that change once the lookalikes are replaced only mislead, so the lookalikes are reported instead.
+void load_yaml(std::string_view yaml, const std::string& name, Loaded& out, Problems& problems) {
+  YamlNode& tree = out.origins.tree;
+  if (problems.leniency().is_shared) {
+    tree = parse_included(yaml, name, problems);
+    if (problems.empty()) load_shared(tree, out.config, problems);
+  } else if (parse_yaml(yaml, tree, problems) && add_includes(tree, name, problems)) {
+    load_root(tree, out.config, problems);
+  }
+}
+
+Loaded load(std::string_view yaml, const std::string& name, Leniency leniency, bool is_readable_by_all) {
+  Loaded out;
+  Problems problems(leniency);
+  load_yaml(yaml, name, out, problems);
+  explain_lookalikes(yaml, problems, [&name](std::string_view text, Problems& found) {
+    Loaded ignored;
+    load_yaml(text, name, ignored, found);
+  });
+  if (is_readable_by_all)
+    problems.warn_of_secret(
+        "is a secret, and every user of this host may read the file: chmod o-r the file, or put the secret "
+        "elsewhere, as in ${file:/run/secrets/x}");
+  out.lacks_only_files = !problems.empty() && !problems.has_wrong_text();
+  out.files = problems.files();
+  out.errors = problems.lines(name);
+  out.warnings = problems.warning_lines(name);
+  out.unchecked = problems.unchecked_lines(name);
+  out.origins.files = problems.included();
+  out.origins.files.insert(out.origins.files.begin(), name);
+  return out;
+}
+
+}  // namespace
+
 // In a good file they are text, which may be meant.
-void explain_lookalikes(std::string_view yaml, const std::string& name, Problems& problems) {
+void explain_lookalikes(std::string_view yaml, Problems& problems,
+                        const std::function<void(std::string_view, Problems&)>& read) {
   const std::vector<Lookalike> found = find_lookalikes(yaml);
   for (const Lookalike& each : found) {
     if (!each.is_quoted && !each.is_common_in_text)
       problems.warn(each.place, "yaml", each.what + " is taken as text: " + each.advice);
   }
   if (found.empty() || problems.empty()) return;
-  Config ignored;
-  Problems without;
-  load_yaml(without_lookalikes(yaml), name, ignored, without);
+  Problems without(problems.leniency());
+  read(without_lookalikes(yaml), without);
   if (problems.has_errors_of(without)) return;
   const bool are_all_quoted = std::ranges::all_of(found, &Lookalike::is_quoted);
   Problems causes;
@@ -97,33 +138,16 @@ void explain_lookalikes(std::string_view yaml, const std::string& name, Problems
   problems = std::move(causes);
 }
 
-Loaded load(std::string_view yaml, const std::string& name, bool is_readable_by_all) {
-  Loaded out;
-  Problems problems;
-  load_yaml(yaml, name, out.config, problems);
-  explain_lookalikes(yaml, name, problems);
-  if (is_readable_by_all)
-    problems.warn_of_secret(
-        "is a secret, and every user of this host may read the file: chmod o-r the file, or put the secret "
-        "elsewhere, as in ${file:/run/secrets/x}");
-  out.lacks_only_files = !problems.empty() && !problems.has_wrong_text();
-  out.files = problems.files();
-  out.errors = problems.lines(name);
-  out.warnings = problems.warning_lines(name);
-  return out;
+Loaded load_text(std::string_view yaml, const std::string& name, Leniency leniency) {
+  return load(yaml, name, leniency, false);
 }
 
-}  // namespace
-
-Loaded load_text(std::string_view yaml, const std::string& name) {
-  return load(yaml, name, false);
-}
-
-Loaded load_file(const std::string& path) {
+Loaded load_file(const std::string& path, Leniency leniency) {
   const Result<std::string> text = read_file(path, yaml_file_bytes_max);
   if (text) {
     struct stat info {};
-    Loaded out = load(text.value(), path, ::stat(path.c_str(), &info) == 0 && (info.st_mode & S_IROTH) != 0);
+    Loaded out =
+        load(text.value(), path, leniency, ::stat(path.c_str(), &info) == 0 && (info.st_mode & S_IROTH) != 0);
     out.files.push_back(path);
     return out;
   }

@@ -3,6 +3,7 @@
 #include <string_view>
 #include <unordered_set>
 
+#include "config/covered_routes.h"
 #include "config/load_sections.h"
 #include "config/names.h"
 #include "proto/itinerary.h"
@@ -45,8 +46,11 @@ void read_match(const Value& value, Route& route) {
   route.match_exchange = read_exchange(section);
   route.match_routing_key = read_routing_key(section);
   if (route.match_routing_key) warn_of_wildcard(*section.find("routing_key"), *route.match_routing_key);
-  section.allow_empty("headers");
-  if (const auto headers = section.find("headers")) {
+  const auto headers = section.find("headers");
+  if (headers && (headers->node().kind == YamlNode::Kind::null ||
+                  (headers->is_mapping() && headers->node().entries.empty()))) {
+    headers->warning("is empty, so it matches whatever headers a publish has: name a header, or remove it");
+  } else if (headers) {
     for (auto& [name, text] : read_headers(*headers, true))
       route.match_headers.emplace(name, std::move(text));
   }
@@ -141,7 +145,9 @@ void read_slip(const Value& value, const Config& config, const PipelineNames& pi
         ", allowed: one of the two");
   if (pipeline) {
     if (auto name = pipeline->text()) {
-      if (!pipelines.names.contains(*name))
+      if (!pipelines.names.contains(*name) && value.problems().leniency().is_shared)
+        pipeline->warning(quoted(*name) + " is not in this file, so each file that includes it must have it");
+      else if (!pipelines.names.contains(*name))
         pipeline->error_with_value("is not a configured pipeline, allowed: " + pipelines.allowed);
       route.slip_pipeline = std::move(*name);
     }
@@ -199,6 +205,14 @@ void load_routes(Section& root, Config& config) {
           quoted(route.name) + " is the name of an earlier route, allowed: a name that no other route has");
     }
     config.routes.push_back(std::move(route));
+  }
+  if (!value->problems().empty()) return;
+  for (const auto& [index, names] : covered_routes(config)) {
+    std::vector<std::string> earlier;
+    std::ranges::transform(names, std::back_inserter(earlier), quoted);
+    (*items)[index].warning("route " + quoted(config.routes[index].name) +
+                            " never matches, because the first match wins: move it above " + listed(earlier) +
+                            ", or remove it");
   }
 }
 

@@ -29,6 +29,11 @@ std::optional<Value> read_pem(Section& section, const char* key, PemFile& out) {
   if (!path || path->empty()) return {};
   value->problems().note_file(*path);
   Result<std::string> text = read_file(*path, file_bytes_max);
+  if (!text && value->problems().leniency().no_secrets) {
+    value->problems().leave_unchecked(value->place(), value->path(), "lacks " + quoted(*path));
+    out = {*path, "not read"};
+    return {};
+  }
   if (!text) {
     value->error_outside("file " + quoted(*path) + " " + text.error() + ", allowed: a readable PEM file");
     return {};

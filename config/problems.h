@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,11 +16,22 @@ namespace bellhop::config {
 struct Place {
   int line = 1, column = 1;
   size_t file = 0;  // 0: the main one; else from Problems::add_file()
+  auto operator<=>(const Place&) const = default;
+};
+
+// For a file that is read away from its sidecar, as in CI. The result must not be run.
+struct Leniency {
+  bool no_secrets = false;  // a missing variable or secret file stays as it is written, and is not checked
+  bool is_shared = false;   // it is an included file, and the stores and the spool are another's
 };
 
 class Problems {
  public:
+  explicit Problems(Leniency leniency = {}) : leniency_(leniency) {}
+  const Leniency& leniency() const { return leniency_; }
+
   void add(Place place, std::string key, std::string text) {
+    if (is_unchecked(place)) return;
     has_wrong_text_ = true;
     errors_.add({place, std::move(key), std::move(text)});
   }
@@ -41,6 +53,16 @@ class Problems {
   }
   std::vector<std::string> warning_lines(const std::string& file) const {
     return warnings_.lines(*this, file, "warnings");
+  }
+
+  // From now on the value at `place` has no errors.
+  void leave_unchecked(Place place, std::string key, std::string text) {
+    unchecked_places_.insert(place);
+    unchecked_.add({place, std::move(key), std::move(text)});
+  }
+  bool is_unchecked(Place place) const { return unchecked_places_.contains(place); }
+  std::vector<std::string> unchecked_lines(const std::string& file) const {
+    return unchecked_.lines(*this, file, "values");
   }
 
   // Notes that a secret stands in the file itself, not in a variable or another file. Keeps the first one.
@@ -66,6 +88,7 @@ class Problems {
 
   // Takes over the errors of an included file, and returns its number for Place::file.
   size_t add_file(const std::string& path, const Problems& found);
+  const std::vector<std::string>& included() const { return included_; }
   // file:line:column
   std::string shown(Place place, const std::string& main_file) const;
 
@@ -81,7 +104,9 @@ class Problems {
     void add(Problem problem);
     std::vector<std::string> lines(const Problems& all, const std::string& file, const char* what) const;
   };
-  List errors_, warnings_;
+  Leniency leniency_;
+  List errors_, warnings_, unchecked_;
+  std::set<Place> unchecked_places_;
   bool has_wrong_text_ = false, guards_identities_ = false;
   std::optional<Problem> secret_;
   std::vector<std::string> files_, included_;

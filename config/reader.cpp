@@ -104,11 +104,14 @@ std::optional<Expansion> Value::expanded() const {
   if (node_->is_literal) return Expansion{node_->text, std::vector<bool>(node_->text.size())};
   for (const std::string& path : files_in(node_->text)) problems_->note_file(path);
   bool lacks_file = false;
-  Result<Expansion> expanded = expand(node_->text, &lacks_file);
+  std::vector<std::string> missing;
+  Result<Expansion> expanded =
+      expand(node_->text, &lacks_file, problems_->leniency().no_secrets ? &missing : nullptr);
   if (!expanded) {
     lacks_file ? error_outside(expanded.error()) : error(expanded.error());
     return {};
   }
+  if (!missing.empty()) problems_->leave_unchecked(place_, path_, "lacks " + listed(missing));
   if (expanded.value().text.find('\0') != std::string::npos) {
     error("has a NUL byte in it, allowed: text");
     return {};

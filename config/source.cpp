@@ -33,8 +33,8 @@ void advise_store_url(std::vector<std::string>& warnings) {
 }  // namespace
 
 Loaded load(const Source& source) {
-  if (!source.text) return load_file(source.name);
-  Loaded loaded = load_text(*source.text, source.name);
+  if (!source.text) return load_file(source.name, source.leniency);
+  Loaded loaded = load_text(*source.text, source.name, source.leniency);
   name_origins(source, loaded.errors);
   name_origins(source, loaded.warnings);
   if (source.is_generated()) advise_store_url(loaded.warnings);

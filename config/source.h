@@ -23,6 +23,7 @@ struct Source {
   std::optional<std::string> text;           // unset: the file is read at each load
   std::vector<std::string> line_origins;     // of generated text: the flag or variable behind each line
   std::map<std::string, std::string> flags;  // of generated text: what the command line gave, without dashes
+  Leniency leniency;
 };
 
 // Blocks as long as the files do.

@@ -1,19 +1,17 @@
-// bellhop's command line: which commands there are, and their options. cli/inspect and cli/shell add theirs.
-// Exit codes: 0 ok, 1 failure, 2 usage or configuration.
+// bellhop's command line: which commands there are, and their options. cli/parser, cli/inspect and cli/shell
+// add theirs. Exit codes: 0 ok, 1 failure, 2 usage or configuration.
 #include <CLI/CLI.hpp>
 #include <iostream>
 #include <memory>
 
 #include "daemon/cli/admin_commands.h"
-#include "daemon/cli/check.h"
-#include "daemon/cli/check_stores.h"
 #include "daemon/cli/commit.h"
 #include "daemon/cli/doctor/doctor.h"
 #include "daemon/cli/init.h"
 #include "daemon/cli/inspect/inspect_commands.h"
 #include "daemon/cli/keygen.h"
+#include "daemon/cli/parser/check_commands.h"
 #include "daemon/cli/parser/commands.h"
-#include "daemon/cli/piped_config.h"
 #include "daemon/cli/pipelines.h"
 #include "daemon/cli/run.h"
 #include "daemon/cli/shell/shell_commands.h"
@@ -79,43 +77,6 @@ void add_doctor(Commands& commands) {
       "broker\n"
       "it changes nothing; the broker logs its trials of permissions as channel errors.\n\n"
       "Exit codes: 0 nothing failed, 1 something did, 2 wrong usage or configuration.");
-}
-
-void add_check(Commands& commands) {
-  struct Arguments {
-    std::string file;
-    bool at_broker = false, at_stores = false;
-  };
-  const auto to = std::make_shared<Arguments>();
-  const auto check_source = [to](const config::Source& found) {
-    const Result<config::Source> source = read_if_piped(found);
-    if (!source) {
-      std::cerr << source.error() << '\n';
-      return 2;
-    }
-    const int exit_code = check(source.value(), to->at_broker, std::cout, std::cerr);
-    if (exit_code == 2 || !to->at_stores) return exit_code;
-    return std::max(exit_code, check_stores(source.value(), std::cout));
-  };
-  CLI::App& command = commands.add(
-      "check", "Say what a configuration means, or all that is wrong with it (check FILE)",
-      [&commands, to, check_source](const Location& location) {
-        if (to->at_broker && to->file.find("://") != std::string::npos)
-          return commands.wrong_usage("check --broker takes no URL; `bellhop doctor --broker URL` tries one");
-        if (!to->file.empty() && !(location.config.empty() && location.socket.empty()))
-          return commands.wrong_usage("FILE excludes --config and --socket");
-        return to->file.empty() ? commands.with_config(find_config(location), "FILE", check_source)
-                                : check_source(to->file);
-      });
-  command.add_option("FILE", to->file, "The YAML configuration, a pipe, or - for standard input")
-      ->type_name("");
-  command.add_flag("--broker", to->at_broker,
-                   "Also compare the pipelines with what the broker has; changes nothing there. Exit code 1: "
-                   "something differs, or the broker cannot be asked");
-  command.add_flag("--stores", to->at_stores,
-                   "Also probe each bucket with a small object, and compare its lifecycle rules with its "
-                   "retention. Exit code 1: a store cannot be used");
-  commands.add_json_lines(command);
 }
 
 void add_pipelines(Commands& commands) {
@@ -273,6 +234,7 @@ int main(int argc, char** argv) {
   bellhop::add_run(commands);
   bellhop::add_init(commands);
   bellhop::add_check(commands);
+  bellhop::add_explain(commands);
   bellhop::add_doctor(commands);
   bellhop::add_stores(commands);
   bellhop::add_sweep(commands);

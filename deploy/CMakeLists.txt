@@ -20,7 +20,7 @@ install(SCRIPT install_configured.cmake)
 install(FILES ../README.md ../ARCHITECTURE.md ../CHANGELOG.md ../LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY ../docs DESTINATION ${CMAKE_INSTALL_DOCDIR})
 set(documents
-  config/bellhop.yaml config/bellhop.schema.json
+  config/bellhop.yaml config/bellhop.schema.json config/bellhop-tests.schema.json
   deploy/compose.yaml deploy/pika_unix.py deploy/publish.py
   test/packages
   test/clients/python_kombu/unix_transport.py test/clients/java_amqp_client/UnixSocketFactory.java

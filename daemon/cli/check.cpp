@@ -8,8 +8,8 @@
 #include "config/host_port.h"
 #include "config/load.h"
 #include "config/problems.h"
-#include "config/queue_names.h"
 #include "config/queue_plan.h"
+#include "config/reload_warnings.h"
 #include "config/units.h"
 #include "config/warnings.h"
 #include "daemon/app/missing_folders.h"
@@ -17,6 +17,10 @@
 #include "daemon/base/problem_lines.h"
 #include "daemon/base/size_text.h"
 #include "daemon/cli/check_broker.h"
+#include "daemon/cli/explain/graph.h"
+#include "daemon/cli/explain/run_tests.h"
+#include "daemon/cli/explain/step_table.h"
+#include "daemon/cli/explain/way.h"
 #include "daemon/cli/report.h"
 #include "daemon/log/log.h"
 #include "proto/text.h"
@@ -198,6 +202,9 @@ void print_routes(const config::Config& config, Report& report) {
     all_matched =
         all_matched || (!route.match_exchange && !route.match_routing_key && route.match_headers.empty());
   }
+}
+
+void print_unmatched(const config::Config& config, Report& report) {
   report.section("other");
   report.line("publishes that no route matches go where the client sends them");
   report.line("  " + describe(config.claim_check));
@@ -232,12 +239,6 @@ std::string describe_worker_rules(const std::vector<uint32_t>& delays_ms, config
   return out;
 }
 
-// The hop of a pipeline's last step sends nothing on.
-const char* describe_last(config::PayloadMode mode) {
-  return mode == config::PayloadMode::none ? "the worker gets an empty body, and its hop ends the run"
-                                           : "the worker gets the payload, and its hop ends the run";
-}
-
 const char* describe(config::PayloadMode mode) {
   switch (mode) {
     case config::PayloadMode::read:
@@ -248,18 +249,6 @@ const char* describe(config::PayloadMode mode) {
       break;
   }
   return "the worker gets the payload, and a hop stores its result";
-}
-
-std::string describe_work(const config::QueuePlan& plan, bool is_last) {
-  if (plan.advance == config::Advance::publish)
-    return is_last ? describe_last(plan.payload) : describe(plan.payload);
-  const bool is_ack = plan.advance == config::Advance::ack;
-  return std::string("advance: ") + config::show_advance(plan.advance) + "; the worker gets " +
-         (plan.payload == config::PayloadMode::none ? "an empty body" : "the payload") + ", and its " +
-         (is_ack ? "acknowledgement" : "reply") +
-         (is_last  ? " ends the run"
-          : is_ack ? " sends the payload on"
-                   : " is the next step's payload");
 }
 
 std::string describe(const config::ErrorReply& form) {
@@ -284,29 +273,29 @@ std::string describe(const config::Habits& habits) {
   return out;
 }
 
-// A line for each step that has a rule, and one for each that has the key `queue`.
-void print_steps(const config::Pipeline& pipeline, const config::Config& config, Report& report) {
-  bool follows_undo = false, hops_for_workers = false;
-  for (const auto* steps : {&pipeline.steps, &pipeline.undo_steps}) {
-    for (const std::string& step : *steps) {
-      const config::QueuePlan plan = config::plan_of_step(pipeline, step, config.queues);
-      if (plan.is_existing_queue)
-        report.line("  " + step + ": on the existing queue " + quoted(plan.queue) +
-                    ", where a message without this pipeline's slip is an ordinary delivery");
-      if (!plan.has_rule) continue;
-      hops_for_workers = hops_for_workers || plan.advance != config::Advance::publish;
-      const std::string in_the_end = follows_undo && !plan.is_undo_step
-                                         ? "the run is undone"
-                                         : "goes to " + quoted(config::dead_letter_queue_of(plan.queue));
-      const bool is_last = step == pipeline.steps.back() || step == pipeline.active_steps().back();
-      report.line("  " + step + ": " + describe_work(plan, is_last) + "; " +
-                  describe_retry(plan.retry_ms, in_the_end) +
-                  (plan.no_retry_reason.empty() ? "" : ", because " + plan.no_retry_reason) +
-                  describe_worker_rules(plan.retry_ms, plan.on_crash, plan.timeout_ms, plan.on_timeout,
-                                        plan.text_headers) +
-                  describe(plan.habits));
-      follows_undo = follows_undo || pipeline.undo_step_of(step) != nullptr;
-    }
+// What the table has no column for. Each part begins with "; ".
+std::string describe_rest(const config::QueuePlan& plan) {
+  std::string out;
+  if (plan.is_existing_queue)
+    out = "; on the existing queue " + quoted(plan.queue) +
+          ", where a message without this pipeline's slip is an ordinary delivery";
+  if (!plan.no_retry_reason.empty()) out += "; no retries, because " + plan.no_retry_reason;
+  const bool requeues = plan.on_crash == config::OnCrash::requeue;
+  return out +
+         describe_worker_rules(requeues ? plan.retry_ms : std::vector<uint32_t>(), plan.on_crash, 0,
+                               plan.on_timeout, plan.text_headers) +
+         describe(plan.habits);
+}
+
+void print_steps(const config::Pipeline& pipeline, const config::Config& config,
+                 const config::RoutingTable& routing, Report& report) {
+  const std::vector<StepRow> rows = all_step_rows(pipeline, routing);
+  for (const std::string& line : step_table(rows)) report.line("  " + line);
+  bool hops_for_workers = false;
+  for (const StepRow& row : rows) {
+    hops_for_workers = hops_for_workers || row.plan.advance != config::Advance::publish;
+    if (const std::string rest = describe_rest(row.plan); !rest.empty())
+      report.line("  " + row.plan.step + ":" + rest.substr(1));
   }
   if (pipeline.answers)
     report.line(
@@ -321,8 +310,6 @@ void print_steps(const config::Pipeline& pipeline, const config::Config& config,
     report.line(
         "  with advance: ack or reply, bellhop hops as the worker's user, who needs write permission on " +
         show_exchange(pipeline.name));
-  if (pipeline.has_undo())
-    report.line("  a run that was undone ends in queue " + quoted(config::failed_queue_of(pipeline.name)));
 }
 
 void print_queues(const config::Config& config, Report& report) {
@@ -344,7 +331,8 @@ void print_queues(const config::Config& config, Report& report) {
               (config.kept_queues == config::KeptQueues::quorum ? "quorum" : "classic") + " queues");
 }
 
-void print_slips(const config::Config& config, Report& report) {
+void print_pipelines(const config::Config& config, Report& report) {
+  const config::RoutingTable routing = borrowing_table(config);
   for (const config::Pipeline& pipeline : config.pipelines) {
     report.section("pipeline");
     report.line(quoted(pipeline.name) + ": " + config::listed(pipeline.active_steps()) +
@@ -358,8 +346,11 @@ void print_slips(const config::Config& config, Report& report) {
     if (pipeline.track && config.traces)
       report.line(fmt::format("  their spans go to {}; of runs without a traceparent {:g} % are traced",
                               config.traces->url, config.traces->sample * 100));
-    print_steps(pipeline, config, report);
+    print_steps(pipeline, config, routing, report);
   }
+}
+
+void print_itineraries(const config::Config& config, Report& report) {
   report.section("slip");
   const std::vector<std::string>& allowed = config.slip_allowed_exchanges;
   std::string line =
@@ -418,14 +409,18 @@ void print_admin(const config::Admin& admin, Report& report) {
                           : "this file is read again at `bellhop reload` or SIGHUP");
 }
 
-}  // namespace
+// What a route does to a body depends on the file that includes it.
+void print_shared(const config::Config& config, Report& report) {
+  for (const config::Route& route : config.routes) {
+    report.section("route");
+    report.line(quoted(route.name) + " " + describe_match(route));
+    report.line("  " + describe_target(config, route));
+  }
+  print_pipelines(config, report);
+  if (!config.queues.empty()) print_queues(config, report);
+}
 
-int check(const config::Source& source, bool at_broker, std::ostream& out, std::ostream& err,
-          DriverTable drivers) {
-  const config::Loaded loaded = config::load(source);
-  if (print_errors(err, loaded.errors)) return 2;
-  const config::Config& config = loaded.config;
-  Report report(out);
+void print_all(const config::Config& config, DriverTable drivers, Report& report) {
   report.section("service");
   report.line(config.service);
   report.section("listen");
@@ -434,7 +429,9 @@ int check(const config::Source& source, bool at_broker, std::ostream& out, std::
   print_broker(config.broker, report);
   print_stores(config, drivers, report);
   print_routes(config, report);
-  print_slips(config, report);
+  print_unmatched(config, report);
+  print_pipelines(config, report);
+  print_itineraries(config, report);
   print_queues(config, report);
   report.section("consume");
   report.line(std::string("a message that cannot be delivered is ") +
@@ -448,15 +445,60 @@ int check(const config::Source& source, bool at_broker, std::ostream& out, std::
   print_admin(config.admin, report);
   report.section("log");
   report.line(std::string(log_level_name(config.log_level)) + ", " + (config.log_json ? "json" : "text"));
+}
+
+// Returns whether there are any. Away from the sidecar's host, its folders say nothing.
+bool print_warnings(const config::Loaded& loaded, const config::Leniency& leniency, Report& report) {
+  const config::Config& config = loaded.config;
+  report.section("not checked");
+  for (const std::string& line : loaded.unchecked) report.line(line);
+  std::vector<std::vector<std::string>> lists{loaded.warnings, config::retention_warnings(config),
+                                              config::hold_warnings(config), config::store_warnings(config)};
+  if (!leniency.is_shared) lists.push_back(config::slip_warnings(config));
+  if (!leniency.is_shared && !leniency.no_secrets)
+    lists.insert(lists.end(), {spool_warnings(config), missing_folders(config)});
   report.section("warnings");
-  for (const auto& warnings :
-       {loaded.warnings, config::retention_warnings(config), config::hold_warnings(config),
-        config::slip_warnings(config), config::store_warnings(config), spool_warnings(config),
-        missing_folders(config)})
+  for (const auto& warnings : lists)
     for (const std::string& warning : warnings) report.line(warning);
-  if (!at_broker) return 0;
+  return !std::ranges::all_of(lists, [](const auto& warnings) { return warnings.empty(); });
+}
+
+// Returns whether runs could be stranded.
+bool print_changes(const config::Config& before, const config::Config& after, Report& report) {
+  std::vector<std::string> notes;
+  const std::vector<std::string> warnings = config::reload_warnings(before, after, &notes);
+  report.section("at risk");
+  for (const std::string& warning : warnings) report.line(warning);
+  report.section("changes");
+  for (const std::string& note : notes) report.line(note);
+  if (warnings.empty() && notes.empty()) report.line("none that concern messages under way");
+  return !warnings.empty();
+}
+
+}  // namespace
+
+int check(const config::Source& source, const CheckOptions& options, std::ostream& out, std::ostream& err,
+          DriverTable drivers) {
+  const config::Loaded loaded = config::load(source);
+  const config::Loaded old = options.against ? config::load(*options.against) : config::Loaded();
+  if (print_errors(err, loaded.errors) || print_errors(err, old.errors)) return 2;
+  const config::Config& config = loaded.config;
+  Report report(options.as_graph ? err : out);
+  const bool describes = !options.as_graph && options.tests.empty() && !options.against;
+  if (options.as_graph) out << mermaid_graph(config);
+  if (describes && source.leniency.is_shared) {
+    print_shared(config, report);
+  } else if (describes) {
+    print_all(config, drivers, report);
+  }
+  bool has_doubts = print_warnings(loaded, source.leniency, report);
+  if (options.against && print_changes(old.config, config, report)) has_doubts = true;
+  int exit_code = options.is_strict && has_doubts ? 1 : 0;
+  for (const config::Source& tests : options.tests)
+    exit_code = std::max(exit_code, run_route_tests(tests, config, out, err));
+  if (!options.at_broker) return exit_code;
   report.section("at broker");
-  return check_broker(config, report) ? 0 : 1;
+  return std::max(exit_code, check_broker(config, report) ? 0 : 1);
 }
 
 }  // namespace bellhop

@@ -141,7 +141,7 @@ def test_check_and_doctor_name_a_missing_queue(line_with, site):
     done = line.cli("check", "--broker")
     assert done.returncode == 0, done
     assert f"scan: on the existing queue '{line.scans}'" in done.stdout
-    assert "scan: advance: ack; the worker gets the payload, and its acknowledgement sends" in done.stdout
+    assert f"scan {line.scans} ack " in " ".join(done.stdout.split())
     assert "bellhop-steps" not in done.stdout, "no policy is advised for somebody else's queues"
     site.direct.call("queue.delete", queue=line.books)
     for command in (("check", "--broker"), ("doctor",)):

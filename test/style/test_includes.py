@@ -67,8 +67,10 @@ MAY_INCLUDE = {
     "daemon/app": [*PROXY, "daemon/runs", "daemon/claims/drivers", "daemon/listen", "daemon/proxy/context",
                    "daemon/proxy/session", "daemon/http_api", "daemon/admin", "daemon/traces", "daemon/amqp10"],
     "daemon/cli": [*COMMON, "daemon/httpio", "daemon/claims", "daemon/claims/codec", "daemon/claims/drivers",
-                   "daemon/broker", "daemon/spool", "daemon/depths", "daemon/app"],
-    "daemon/cli/parser": [*COMMON, "daemon/cli"],
+                   "daemon/broker", "daemon/spool", "daemon/depths", "daemon/app", "daemon/cli/explain"],
+    # It asks the sessions' own code where a publish goes.
+    "daemon/cli/explain": [*COMMON, "daemon/pipeline", "daemon/proxy/publish"],
+    "daemon/cli/parser": [*COMMON, "daemon/cli", "daemon/cli/explain"],
     "daemon/cli/inspect": [*COMMON, "daemon/cli/parser", "daemon/claims", "daemon/claims/drivers",
                            "daemon/broker", "daemon/pipeline", "daemon/runs", "daemon/traces"],
     "daemon/cli/shell": [*COMMON, "daemon/httpio", "daemon/broker", "daemon/claims", "daemon/pipeline", "daemon/cli",

@@ -25,6 +25,28 @@ constexpr const char* general_footer =
     "Exit codes: 0 success, 1 failure, 2 wrong usage or configuration. docs/configuration.md describes the "
     "configuration.";
 
+// Lists the commands by what someone wants to do.
+class TaskFormatter : public CLI::Formatter {
+ public:
+  std::string make_subcommands(const CLI::App* app, CLI::AppFormatMode) const override {
+    if (app->get_parent() != nullptr) return "";
+    const std::vector<std::pair<const char*, std::vector<const char*>>> tasks{
+        {"Write and test a configuration", {"init", "check", "explain", "doctor", "keygen"}},
+        {"Run the sidecar", {"run", "reload", "drain", "log-level"}},
+        {"See what happens", {"status", "health", "pipelines", "runs", "tap"}},
+        {"Deal with failed or waiting messages", {"peek", "where", "replay", "discard", "spool"}},
+        {"Look after the stores", {"stores", "sweep"}},
+        {"Send and receive from a shell", {"publish", "receive", "work"}},
+        {"About this program", {"version", "help"}}};
+    std::string text = "\nSubcommands:\n";
+    for (const auto& [task, names] : tasks) {
+      text += std::string("\n ") + task + ":\n";
+      for (const char* name : names) text += make_subcommand(app->get_subcommand(name));
+    }
+    return text;
+  }
+};
+
 // A name that begins with what was typed counts too, as --config does for --conf.
 std::string suggestion(const std::string& typed, const std::vector<std::string>& names) {
   std::string meant = config::nearest(typed, names);
@@ -63,6 +85,7 @@ Commands::Commands(std::function<std::string()> version)
           "bellhop")) {
   app_->set_version_flag("--version", std::move(version),
                          "Print the version, the commit, the compiler and the libraries, and exit");
+  app_->formatter(std::make_shared<TaskFormatter>());
   app_->require_subcommand(1);
   app_->footer(general_footer);
 }

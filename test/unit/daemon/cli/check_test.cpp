@@ -25,7 +25,7 @@ Checked checked(const std::string& yaml) {
   close(fd);
   std::ostringstream out, err;
   Checked result;
-  result.code = check(name, false, out, err);
+  result.code = check(name, {}, out, err);
   std::remove(name);
   result.out = out.str();
   result.err = err.str();
@@ -93,8 +93,9 @@ routes:
 )");
   CHECK(result.err == "");
   CHECK(result.code == 0);
-  CHECK(result.out ==
-        R"(service       orders-api
+  CHECK(
+      result.out ==
+      R"(service       orders-api
 listen        unix socket '/nowhere/x.sock', mode 0660, group 'app', for uids 1000, 1001
               tcp 127.0.0.1:5673, for users 'app', 'web'
               tcp [::1]:5673, for everybody who reaches it
@@ -125,6 +126,9 @@ other         publishes that no route matches go where the client sends them
                 bodies of 64.0 KiB and more go to store 'claims', smaller ones are sent raw, already framed ones are escaped
                 delivery mode persistent when unset, message id filled in when unset
 pipeline      'fulfilment': validate, reserve; declared at the broker
+                step      queue                advance  retries  then
+                validate  fulfilment.validate  publish  none     fulfilment.validate.dlq
+                reserve   fulfilment.reserve   publish  none     fulfilment.reserve.dlq
 slip          a carried itinerary may send a message to exchange 'fulfilment', exchange 'orders', exchange 'e', exchange 'late'; to queues by the default exchange only when slip.allowed_exchanges lists ""
 queues        missing dead-letter, parked and failed queues are declared as classic queues
 consume       a message that cannot be delivered is parked; a delivery waits up to 10m for an unavailable store
@@ -135,7 +139,10 @@ limits        256 sessions, 128 of TCP, 2047 channels each, 16 transfers each (6
 admin         unix socket '/nowhere/admin.sock', mode 0600, for everything
               this file is read again at `bellhop reload` or SIGHUP
 log           info, text
-warnings      the itinerary of route 'stops' goes on to the default exchange, which slip.allowed_exchanges does not have: hops to it are refused; add "" to slip.allowed_exchanges
+warnings      )" +
+          result.file +
+          R"(:30:5: routes[3]: route 'late' never matches, because the first match wins: move it above 'audit', or remove it
+              the itinerary of route 'stops' goes on to the default exchange, which slip.allowed_exchanges does not have: hops to it are refused; add "" to slip.allowed_exchanges
               store 'claims': '/nowhere/claims' is not there: mount or create it before bellhop starts (bellhop does not, because a missing folder is mostly a missing mount)
               socket '/nowhere/x.sock': its folder '/nowhere' is not there: create it before bellhop starts, writable for bellhop's user
 )");
@@ -184,7 +191,7 @@ TEST_CASE("check prints every error and nothing else", "[cli]") {
 
 TEST_CASE("check of a file that is not there", "[cli]") {
   std::ostringstream out, err;
-  CHECK(check("/nowhere/x.yaml", false, out, err) == 2);
+  CHECK(check("/nowhere/x.yaml", {}, out, err) == 2);
   CHECK(err.str() ==
         "/nowhere/x.yaml: cannot be read: No such file or directory; create or mount it first\n");
 }
@@ -196,12 +203,10 @@ pipelines: { p: { retry: [1s, 1m], steps: [{ name: a, payload: none, undo: true 
 queues: [{ match: "m.*", payload: read }, { match: quiet }]
 )");
   for (const char* line :
-       {"  a: the worker gets an empty body, and a hop sends the payload on; a requeued message comes back "
-        "after 1s, 1m, then goes to 'p.a.dlq'; two crashes on one message count as a failed attempt\n",
-        "  b: the worker gets the payload, and its hop ends the run; a requeued message comes back after "
-        "1s, "
-        "1m, then the run is undone;",
-        "1m, then goes to 'p.a.undo.dlq';", "  a run that was undone ends in queue 'p.failed'\n",
+       {"  step    queue     advance  payload  retries  then\n",
+        "  a       p.a       publish  none     1s, 1m   p.a.dlq\n",
+        "  b       p.b       publish  change   1s, 1m   undo a, then p.failed\n",
+        "  a.undo  p.a.undo  publish  none     1s, 1m   p.a.undo.dlq\n",
         "queues        'm.*': the worker reads the payload, and a hop sends it on; no retries\n",
         "'quiet': no rule, whatever matches below\n"})
     CHECK(result.out.find(line) != std::string::npos);
@@ -215,7 +220,7 @@ pipelines: { p: { steps: [{ name: a, retry: [1s], on_crash: requeue }, { name: o
 queues: [{ match: slow, timeout: 5m }]
 )");
   for (const char* line : {"'p': a, b; not declared\n", "  retired, so only older runs go there: old\n",
-                           "'p.a.dlq'; a message that ends its worker is only requeued\n",
+                           "  a: a message that ends its worker is only requeued\n",
                            "no retries; a delivery times out after 5m\n", "declared as quorum queues\n"}) {
     INFO(line);
     CHECK(result.out.find(line) != std::string::npos);

@@ -69,7 +69,7 @@ TEST_CASE_METHOD(ToyRig, "a new kind of store is opened, and its payloads are ha
 }
 
 TEST_CASE_METHOD(ToyRig, "check describes a new kind of store", "[drivers]") {
-  CHECK(check(file, false, out, err, table_with_toy) == 0);
+  CHECK(check(file, {}, out, err, table_with_toy) == 0);
   CHECK_THAT(out.str(), ContainsSubstring("toys: a box of toys"));
 }
 

@@ -1,0 +1,83 @@
+#include "daemon/cli/explain/way.h"
+
+#include "daemon/proxy/publish/publish_writer.h"
+#include "proto/routing_slip.h"
+#include "proto/table.h"
+
+namespace bellhop {
+
+namespace {
+
+constexpr size_t trial_frame_bytes_max = 131072;  // RabbitMQ's default frame_max
+
+Buffer content_header_of(const config::TrialPublish& publish) {
+  constexpr size_t size_at = 4, flags_at = 12;
+  Buffer fields, payload(flags_at + 2);
+  for (const auto& [name, text] : publish.headers) proto::put_field(fields, name, text);
+  store_u16(payload.data(), proto::class_basic);
+  store_u64(&payload[size_at], publish.body_bytes);
+  store_u16(&payload[flags_at], 0x8000u >> proto::headers);
+  put_longstr(payload, as_text(fields));
+  return payload;
+}
+
+// `fields` are those that the broker gets, so a slip that the publisher sent counts too.
+void read_steps_ahead(Bytes fields, const config::RoutingTable& routing, Way& way) {
+  if (const auto text = proto::itinerary_text(fields)) {
+    if (const auto itinerary = proto::Itinerary::parse(*text))
+      for (const proto::Stop& stop : itinerary.value().steps())
+        way.steps.push_back(stop.name.empty() ? stop.exchange + "/" + stop.routing_key : stop.name);
+  } else if (const auto slip = proto::RoutingSlip::from(fields, {}); slip && !slip->is_finished()) {
+    way.pipeline = routing.pipeline(way.exchange);
+    way.steps.assign(slip->steps().begin() + static_cast<ptrdiff_t>(slip->position()), slip->steps().end());
+  }
+}
+
+}  // namespace
+
+config::RoutingTable borrowing_table(const config::Config& config) {
+  return config::RoutingTable(std::shared_ptr<const config::Config>(std::shared_ptr<void>(), &config));
+}
+
+Way way_of(const config::TrialPublish& publish, const config::Config& config,
+           const config::RoutingTable& routing) {
+  proto::Publish method{"", publish.routing_key};
+  if (publish.exchange) method.exchange = *publish.exchange;
+  if (publish.route) method = {route_exchange, *publish.route};
+  if (publish.queue) method.routing_key = *publish.queue;
+  const Buffer payload = content_header_of(publish);
+  const proto::ContentHeader header = proto::decode_content_header(payload).value();
+  const bool by_name = method.exchange == route_exchange;
+
+  Way way;
+  way.plan = plan_for(routing, method, header.header_fields());
+  if (way.plan == nullptr)
+    way.refusal = "no route of that name has a slip, or an exchange and a routing key without wildcards";
+  else if (!by_name && is_virtual_exchange(method.exchange))
+    way.refusal = "only a worker publishes there, and its input decides the way: explain its queue";
+  else if (publish.body_bytes > config.limits.message_bytes)
+    way.refusal = "the body is larger than limits.message_bytes";
+  if (!way.refusal.empty()) return way;
+
+  Buffer frames;
+  proto::UuidGenerator uuids([](std::span<uint8_t>) {});  // no id is shown
+  Stamper stamper(uuids);
+  const Stamped stamped =
+      stamper.write(frames, 1, {method, header, routing, *way.plan, config.service, nullptr, 0, by_name},
+                    trial_frame_bytes_max);
+  way.refusal = stamped.refused_text;
+  if (!way.refusal.empty()) return way;
+  way.exchange = stamped.exchange;
+  way.routing_key = stamped.routing_key;
+  way.queue = publish.queue || !way.exchange.empty() ? publish.queue : way.routing_key;
+  const config::ClaimCheck& rule = way.plan->claim_check;
+  if (rule.offloads() && publish.body_bytes >= rule.threshold_bytes &&
+      (rule.replies || !is_direct_reply(method)))
+    way.store = rule.store;
+  const Bytes sent =
+      stamped.as_it_is ? Bytes(payload) : Bytes(frames).first(frames.size() - 1).subspan(stamped.header_at);
+  read_steps_ahead(proto::decode_content_header(sent).value().header_fields(), routing, way);
+  return way;
+}
+
+}  // namespace bellhop

@@ -1,0 +1,170 @@
+#include "daemon/cli/parser/check_commands.h"
+
+#include <CLI/CLI.hpp>
+#include <iostream>
+
+#include "config/units.h"
+#include "daemon/cli/check.h"
+#include "daemon/cli/check_stores.h"
+#include "daemon/cli/explain/explain.h"
+#include "daemon/cli/piped_config.h"
+
+namespace bellhop {
+
+namespace {
+
+// The file of either command.
+struct FileArguments {
+  std::string file;
+  config::Leniency leniency;
+
+  void add_to(CLI::App& command) {
+    command.add_option("FILE", file, "The YAML configuration, a pipe, or - for standard input")
+        ->type_name("");
+    command.add_flag("--no-secrets", leniency.no_secrets,
+                     "Let missing variables and secret files pass, and do not look at this host's folders");
+    command.add_flag("--shared", leniency.is_shared, "Read the file alone, as one that others include");
+  }
+
+  // Nothing: it cannot be read, and that was said.
+  std::optional<config::Source> read(const config::Source& found) const {
+    Result<config::Source> source = read_if_piped(found);
+    if (!source) {
+      std::cerr << source.error() << '\n';
+      return {};
+    }
+    source.value().leniency = leniency;
+    return std::move(source.value());
+  }
+
+  int with_source(const Commands& commands, const Location& location, decltype(find_config)& find,
+                  const std::function<int(const config::Source&)>& run) const {
+    const auto read_and_run = [this, &run](const config::Source& found) {
+      const auto source = read(found);
+      return source ? run(*source) : 2;
+    };
+    if (file.empty()) return commands.with_config(find(location), "FILE", read_and_run);
+    if (!location.config.empty() || !location.socket.empty())
+      return commands.wrong_usage("FILE excludes --config and --socket");
+    return read_and_run(file);
+  }
+};
+
+struct CheckArguments : FileArguments {
+  CheckOptions options;
+  bool at_stores = false;
+  std::vector<std::string> tests;
+  std::optional<std::string> against;
+
+  int run(const config::Source& source) {
+    for (const std::string& each : tests) {
+      const auto cases = read(each);
+      if (!cases) return 2;
+      options.tests.push_back(*cases);
+    }
+    if (against) {
+      options.against = read(*against);
+      if (!options.against) return 2;
+      options.against->leniency.no_secrets = true;  // the change may be that one is gone
+    }
+    const int exit_code = check(source, options, std::cout, std::cerr);
+    return exit_code == 2 || !at_stores ? exit_code : std::max(exit_code, check_stores(source, std::cout));
+  }
+};
+
+struct ExplainArguments : FileArguments {
+  config::TrialPublish publish;
+  std::optional<std::string> key;
+  std::vector<std::string> headers;
+  std::string size = "0";
+  bool as_json = false;
+
+  Result<void> complete_publish() {
+    if (std::ranges::count(std::array{!publish.queue, !publish.exchange, !publish.route}, false) != 1 ||
+        (key && !publish.exchange))
+      return Error{"explain needs one of --queue QUEUE, --exchange EXCHANGE [--key KEY] and --route ROUTE"};
+    publish.routing_key = key.value_or("");
+    for (const auto& name : {publish.queue, publish.exchange, publish.route, key}) {
+      if (name && name->size() > UINT8_MAX)
+        return Error{config::quoted(*name) + " is too long, allowed: at most 255 bytes"};
+    }
+    for (const std::string& each : headers) {
+      const size_t equals = each.find('=');
+      if (equals == 0 || equals > UINT8_MAX)
+        return Error{"--header " + config::quoted(each) +
+                     " is not NAME=VALUE, with a name of 1 to 255 bytes"};
+      publish.headers.emplace_back(each.substr(0, equals), each.substr(equals + 1));
+    }
+    const Result<uint64_t> bytes = config::parse_bytes(size);
+    if (!bytes) return Error{"--size " + config::quoted(size) + " " + bytes.error()};
+    publish.body_bytes = bytes.value();
+    return {};
+  }
+};
+
+// CLI11 would take an empty value, which names the default exchange, for none.
+CLI::Option* add_text(CLI::App& command, const char* name, std::optional<std::string>& to, const char* help) {
+  return command.add_option_function<std::string>(
+      name, [&to](const std::string& text) { to = text; }, help);
+}
+
+}  // namespace
+
+void add_check(Commands& commands) {
+  const auto to = std::make_shared<CheckArguments>();
+  CLI::App& command = commands.add(
+      "check", "Say what a configuration means, or all that is wrong with it (check FILE)",
+      [&commands, to](const Location& location) {
+        const bool connects = to->options.at_broker || to->at_stores;
+        if (to->options.at_broker && to->file.find("://") != std::string::npos)
+          return commands.wrong_usage("check --broker takes no URL; `bellhop doctor --broker URL` tries one");
+        if (connects && (to->leniency.no_secrets || to->leniency.is_shared))
+          return commands.wrong_usage("--broker and --stores exclude --no-secrets and --shared");
+        if (to->options.as_graph && (connects || !to->tests.empty() || to->against))
+          return commands.wrong_usage("--graph excludes --tests, --against, --broker and --stores");
+        return to->with_source(commands, location, find_config,
+                               [to](const config::Source& source) { return to->run(source); });
+      });
+  to->add_to(command);
+  command.add_flag("--strict", to->options.is_strict,
+                   "Exit with 1 if there is a warning, or if --against finds that runs could be stranded");
+  command.add_option("--tests", to->tests, "Run the cases of this file. Exit code 1: one has failed")
+      ->type_name("FILE")
+      ->allow_extra_args(false);
+  add_text(command, "--against", to->against, "Say what the change from this file does to messages under way")
+      ->type_name("FILE");
+  command.add_flag("--graph", to->options.as_graph, "Print routes and pipelines as a Mermaid diagram");
+  command.add_flag("--broker", to->options.at_broker,
+                   "Also compare the pipelines with what the broker has; changes nothing there. Exit code 1: "
+                   "something differs, or the broker cannot be asked");
+  command.add_flag("--stores", to->at_stores,
+                   "Also probe each bucket with a small object, and compare its lifecycle rules with its "
+                   "retention. Exit code 1: a store cannot be used");
+  commands.add_json_lines(command);
+}
+
+void add_explain(Commands& commands) {
+  const auto to = std::make_shared<ExplainArguments>();
+  CLI::App& command = commands.add(
+      "explain", "Tell the way that a publish would take (explain --exchange EXCHANGE --key KEY)",
+      [&commands, to](const Location& location) {
+        if (const auto complete = to->complete_publish(); !complete)
+          return commands.wrong_usage(complete.error());
+        return to->with_source(commands, location, find_config_or_ask, [to](const config::Source& source) {
+          return explain(source, to->publish, to->as_json, std::cout, std::cerr);
+        });
+      });
+  to->add_to(command);
+  add_text(command, "--queue", to->publish.queue, "To this queue; also shows its rule")->type_name("QUEUE");
+  add_text(command, "--exchange", to->publish.exchange, "To this exchange")->type_name("EXCHANGE");
+  add_text(command, "--key,--routing-key", to->key, "The routing key for the exchange")->type_name("KEY");
+  add_text(command, "--route", to->publish.route, "By this route of the configuration")->type_name("ROUTE");
+  command.add_option("-H,--header", to->headers, "A header of the message")
+      ->type_name("NAME=VALUE")
+      ->allow_extra_args(false);
+  command.add_option("--size", to->size, "The size of its body, as in 20MiB (0)")->type_name("SIZE");
+  add_json(command, to->as_json);
+  command.footer("It needs no broker, and publishes nothing.");
+}
+
+}  // namespace bellhop
