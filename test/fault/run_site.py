@@ -12,6 +12,7 @@ import time
 
 from run_clients import Collector, Journal, Publisher, Worker
 from run_scripts import FINISHED, FORWARD, RETRY, STEPS, THRESHOLD, WORKED
+from soak_page import figures
 
 from support import rabbitmq
 from support.bellhop import run_cli
@@ -140,6 +141,11 @@ class Site:
         return (self.store / message.body[len(CLAIM):].decode()).read_bytes() if is_claim else message.body
 
 
+FAULT_NAMES = {Site.restart_nodes: "rolling restarts", Site.kill_node: "killed nodes", Site.raise_alarm: "alarms",
+               Site.kill_sidecar: "killed sidecars", Site.restart_workers: "restarts of all workers",
+               Site.kill_store: "store outages"}
+
+
 def is_side_exit(end, message):
     """Whether the faults took a message off its script's path. Such a message waits for `bellhop replay`."""
     if end.endswith(".parked"):
@@ -173,11 +179,12 @@ def check(site, run):
 
 
 def soak(nodes, bellhop, store, runs, faults):
-    """`faults` says how often to call which method of Site. They are spread over `runs` runs."""
+    """`faults` says how often to call which method of Site. They are spread over `runs` runs. Returns the figures."""
     seed = os.environ.get("BELLHOP_TEST_SEED") or str(time.time_ns())
     print("BELLHOP_TEST_SEED =", seed)
     with Site(nodes, bellhop, store, seed, runs) as site:
         journal = site.journal
+        met = {FAULT_NAMES[fault]: count for fault, count in faults.items()}
         faults = list(collections.Counter(faults).elements())
         site.dice.shuffle(faults)
         for fault in faults:
@@ -197,3 +204,6 @@ def soak(nodes, bellhop, store, runs, faults):
     assert journal.crashes and journal.timeouts
     bystanders = [run for run in journal.runs.values() if run.is_bystander]
     assert len(bystanders) <= BYSTANDERS_MAX * len(journal.runs), bystanders
+    confirmed = [journal.runs[number] for number in journal.confirmed]
+    return figures(seed, {**met, "worker crashes": journal.crashes, "step timeouts": journal.timeouts},
+                   [(run.done, [end for end, _ in run.ends]) for run in confirmed])

@@ -70,5 +70,6 @@ def test_rejected_messages_outlast_the_absence_of_their_dlq(own_rabbit, bellhop)
             {(f"{name}.a", "rejected", 1)}
 
 
-def test_every_confirmed_run_ends_where_its_workers_sent_it_on_a_cluster(own_rabbit, bellhop, tmp_path):
-    soak(own_rabbit.nodes, bellhop, tmp_path / "claims", RUNS, FAULTS)
+def test_every_confirmed_run_ends_where_its_workers_sent_it_on_a_cluster(
+        own_rabbit, bellhop, tmp_path, record_property):
+    record_property("cluster", soak(own_rabbit.nodes, bellhop, tmp_path / "claims", RUNS, FAULTS))

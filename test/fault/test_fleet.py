@@ -15,6 +15,7 @@ import pytest
 from fleet_clients import (FIRST_POISON, PIPELINE, POISON_EVERY, ROUTES, THRESHOLD_BYTES, UNDO, VERSIONS, Journal,
                            Publisher, Worker)
 from run_site import PATIENCE_S
+from soak_page import figures
 
 from support import rabbitmq
 from support.bellhop import run_cli, short_waits
@@ -234,7 +235,7 @@ def check(fleet, run):
             assert end == f"{run.kills_at}.dlq" and "cannot be undone" in message.headers.get(ERROR, ""), run
 
 
-def test_every_confirmed_run_is_finished_undone_or_kept(own_rabbit, bellhop, tmp_path):
+def test_every_confirmed_run_is_finished_undone_or_kept(own_rabbit, bellhop, tmp_path, record_property):
     seed = os.environ.get("BELLHOP_TEST_SEED") or str(time.time_ns())
     print("BELLHOP_TEST_SEED =", seed)
     with Fleet(own_rabbit.nodes if IS_FULL_SIZE else [own_rabbit], bellhop, tmp_path, seed) as fleet:
@@ -266,3 +267,7 @@ def test_every_confirmed_run_is_finished_undone_or_kept(own_rabbit, bellhop, tmp
           f"{sum(len(run.done) - len(set(run.done)) for run in runs)} repeated steps, "
           f"{sum(run.has_lost_attempt and not run.kills_at for run in runs)} healthy runs lost an attempt, "
           f"{sum(not fleet.may_lack_events(run) for run in runs)} compared exactly")
+    faults = {"stopped pods": len(bellhop.running) - len(ROLES) - len(fleet.killed), "killed pods": len(fleet.killed),
+              "worker crashes": journal.crashes, "changes of the pipeline": fleet.version}
+    record_property("fleet", figures(seed, faults, [
+        (run.done, ["finished"] * run.done.count(STEPS[-1]) + [end for end, _ in run.kept]) for run in runs]))
