@@ -89,7 +89,8 @@ Result<config::Source> starter_of(const fs::path& folder, const Settings& settin
                          is_system ? default_socket_to_serve() : socket_beside(folder), has_credentials));
   add(settings.store,
       "\n# Bodies of 64 KiB or more go here. Publishers and consumers need the same directory or bucket.\n"
-      "# Retention removes old payloads: keep it longer than any message waits in a queue.\n"
+      "# Keep `retention` longer than any message waits in a queue. bellhop removes older payloads from a\n"
+      "# directory. A bucket needs a lifecycle rule, or `bellhop sweep claims --payloads`.\n"
       "stores:\n"
       "  claims: " +
           config::store_yaml(keys.value()) + "\n");
