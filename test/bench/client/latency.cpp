@@ -130,13 +130,18 @@ void latency(const Options& options) {
   std::vector<std::vector<double>> times_us(targets.size());
 
   const uint64_t warm_up = std::min<uint64_t>(50, options.count);
+  const Clock::time_point began = Clock::now();
   for (uint64_t round = 0; round < warm_up + options.count; ++round) {
+    const Clock::time_point round_began = Clock::now();
     for (size_t step = 0; step < targets.size(); ++step) {
       const size_t at = (round + step) % targets.size();  // nobody is always the one behind the slowest
       const auto start = Clock::now();
       targets[at]->round_trip();
       if (round >= warm_up) times_us[at].push_back(seconds_since(start) * 1e6);
     }
+    if (options.rate_per_s == 0 || round < warm_up) continue;
+    if (seconds_since(began) >= static_cast<double>(options.count) / options.rate_per_s) break;
+    sleep_until(round_began, 1 / options.rate_per_s);
   }
 
   for (auto& target : targets) target->finish();
@@ -149,15 +154,16 @@ void latency(const Options& options) {
     }
   if (broker != nullptr) {
     Connection connection(*broker);
-    connection.await_messages(options.queue, brokers * (warm_up + options.count));
+    connection.await_messages(options.queue, brokers * (warm_up + times_us[0].size()));
     connection.delete_queue(options.queue);
     connection.close();
   }
   std::printf("[");
   for (size_t i = 0; i < targets.size(); ++i) {
     std::sort(times_us[i].begin(), times_us[i].end());
-    std::printf("%s{\"endpoint\": \"%s\", \"median_us\": %.2f, \"p99_us\": %.2f}", i == 0 ? "" : ", ",
-                options.endpoints[i].c_str(), at_share(times_us[i], 0.5), at_share(times_us[i], 0.99));
+    std::printf("%s{\"endpoint\": \"%s\", \"median_us\": %.2f, \"p99_us\": %.2f, \"samples\": %zu}",
+                i == 0 ? "" : ", ", options.endpoints[i].c_str(), at_share(times_us[i], 0.5),
+                at_share(times_us[i], 0.99), times_us[i].size());
   }
   std::printf("]\n");
 }

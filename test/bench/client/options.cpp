@@ -44,6 +44,10 @@ Options parse_options(int argc, char** argv) {
   app.add_option("--directory", options.directory, "decrypt, restore: a filesystem store")
       ->check(CLI::ExistingDirectory);
   app.add_option("--window", options.window, "publishes unconfirmed at most")->check(CLI::PositiveNumber);
+  app.add_option("--rate", options.rate_per_s,
+                 "messages a second. publish, with --window 1: catches up after a delay; "
+                 "latency: does not, and ends after count / rate seconds")
+      ->check(CLI::PositiveNumber);
   app.add_option("--sessions", options.sessions, "of crowd and paced");
   app.add_option("--channels", options.channels,
                  "of each session of a crowd; publishers of http, management and channels");
@@ -63,6 +67,8 @@ Options parse_options(int argc, char** argv) {
   } catch (const CLI::ParseError& error) {
     std::exit(app.exit(error) == 0 ? 0 : 2);
   }
+  if (options.mode == "publish" && options.rate_per_s > 0 && options.window != 1)
+    fail("--rate needs --window 1");
   options.batching = batching == "on";
   if (options.routing_key.empty()) options.routing_key = options.queue;
   options.properties = properties_hex.empty() ? delivery_mode_properties(static_cast<uint8_t>(delivery_mode))

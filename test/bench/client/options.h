@@ -22,6 +22,7 @@ struct Options {
   std::string body_file;  // publish: what the bodies are cut from; empty: one letter, repeated
   std::string directory;
   uint64_t window = 1000;
+  double rate_per_s = 0;  // of publish and latency; 0: as fast as they can
   uint64_t sessions = 200;
   uint16_t channels = 5;
   uint16_t prefetch = 500;

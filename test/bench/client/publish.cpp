@@ -24,6 +24,7 @@ class Publisher {
       : connection_(connection),
         count_(options.count),
         window_(std::min(options.window, options.count)),
+        rate_per_s_(options.rate_per_s),
         batching_(options.batching),
         number_offset_(message.number_offset),
         slot_bytes_(message.bytes.size()),
@@ -35,7 +36,9 @@ class Publisher {
 
   // Returns when every message is confirmed.
   void run() {
+    const Clock::time_point start = Clock::now();
     while (lowest_ < count_) {
+      if (rate_per_s_ > 0 && lowest_ == next_) sleep_until(start, static_cast<double>(next_) / rate_per_s_);
       number_free_slots();
       const bool blocked = !write_out();
       connection_.wait(blocked);
@@ -98,6 +101,7 @@ class Publisher {
 
   Connection& connection_;
   const uint64_t count_, window_;
+  const double rate_per_s_;
   const bool batching_;
   const size_t number_offset_, slot_bytes_;
   std::vector<uint8_t> ring_;

@@ -2,6 +2,7 @@
 
 #include <ctime>
 #include <string>
+#include <thread>
 
 #include "test/bench/client/fail.h"
 
@@ -9,6 +10,10 @@ namespace bellhop::bench {
 
 double seconds_since(Clock::time_point start) {
   return std::chrono::duration<double>(Clock::now() - start).count();
+}
+
+void sleep_until(Clock::time_point start, double seconds_later) {
+  std::this_thread::sleep_until(start + std::chrono::duration<double>(seconds_later));
 }
 
 int64_t cpu_ns_of(int pid) {

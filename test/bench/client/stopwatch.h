@@ -9,6 +9,7 @@ namespace bellhop::bench {
 using Clock = std::chrono::steady_clock;
 
 double seconds_since(Clock::time_point start);
+void sleep_until(Clock::time_point start, double seconds_later);
 
 // CPU nanoseconds that the process has used so far in all threads, those that have ended included; 0 for pid
 // 0. The kernel's own count: /proc/PID/stat only knows ticks of 10 ms.
