@@ -10,15 +10,15 @@ from functools import partial
 from .client import CPU, RATE
 from .directories import empty
 from .processes import cpu_s_of
-from .report import picked, ratio_line
-from .runs import ACK, BODY, DELIVER, HEADER, METHOD, PREFETCH, confirming, frame, frames_of, publish_all
+from .report import line, picked, ratio_line
+from .runs import ACK, BODY, DELIVER, HEADER, METHOD, PREFETCH, amqp, confirming, frame, frames_of, publish_all
 from .services import Bellhop
 
 KIB, MIB = 1 << 10, 1 << 20
 HOPS = {"1 KiB": {"size": KIB, "count": 20000}, "1 MiB": {"size": MIB, "count": 2 * PREFETCH}}
 PAYLOADS = ("read", "none")
 # By size: two ways to hop, and the least ratio of their rates.
-COMPARED = {"1 KiB": (("read", "direct", None), ("floor", "direct", None), ("read", "floor", 0.9)),
+COMPARED = {"1 KiB": (("read", "direct", 0.85), ("floor", "direct", None), ("read", "floor", 0.95)),
             "1 MiB": (("read", "direct", 4), ("none", "direct", 25))}
 PATIENCE_S = 60
 
@@ -112,6 +112,18 @@ def header_of_next(address, queue):
     return header
 
 
+def show_header(setting, header):
+    """The bytes of a content header, and of each property and header in it."""
+    _, properties, table = amqp.decode_header(header)
+    properties.pop("headers", None)
+    bare, headers = amqp.encode_header(0, {}), amqp.decode_table(table, typed=True)
+    sizes = {name: len(amqp.encode_header(0, {name: value})) - len(bare) for name, value in properties.items()}
+    sizes |= {name: len(amqp.short_string(name) + amqp.encode_value(value)) for name, value in headers.items()}
+    line("Q4", setting, "content header of a 1 KiB hop",
+         f"{len(header)} bytes, {len(properties)} properties, {len(headers)} headers: "
+         + ", ".join(f"{name} {size}" for name, size in sizes.items()))
+
+
 class Hopping:
     """A bellhop with a pipeline for each of PAYLOADS."""
 
@@ -127,6 +139,7 @@ class Hopping:
                                      f"pipelines:\n{pipelines}routes:\n{routes}")
         self._advance(Steps(self.direct, "read", "classic"), 1, KIB)
         self.hop_header = header_of_next(self.address, "read.two")
+        show_header(os.path.basename(bench.bellhop_binary), self.hop_header)
 
     def _advance(self, steps, count, size):
         path = self.bellhop.unix.removeprefix("unix:")
