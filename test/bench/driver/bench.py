@@ -49,11 +49,11 @@ class Bench:
         return {title: work | {"count": self.scaled(work["count"])}
                 for title, work in works.items() if title.replace(" ", "") in self.sizes}
 
-    def interleaved(self, measures):
+    def interleaved(self, measures, warm_up=True):
         """Runs each measure once to warm up, then `pairs` times in turn. Every other turn is reversed, so that none
         always follows the same other. Returns the results by name."""
         results = {name: [] for name in measures}
-        for measure in measures.values():
+        for measure in measures.values() if warm_up else ():
             measure()
         for turn in range(self.pairs):
             for name in list(measures) if turn % 2 == 0 else reversed(list(measures)):

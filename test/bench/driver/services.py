@@ -96,12 +96,21 @@ class Broker4(Broker):
                 address = output.readline()
             return address.startswith("127.0.0.1:") and address.endswith("\n") and int(address.partition(":")[2])
 
-        self.process = processes.start([sys.executable, "-B", os.path.join(SUPPORT, "rabbitmq.py"), self.folder],
-                                       output_path, stdin=subprocess.PIPE,
+        self.process = processes.start([sys.executable, "-B", *self._program()], output_path, stdin=subprocess.PIPE,
                                        env={**os.environ, "BELLHOP_TEST_RABBITMQ_ROOT": root})
         processes.wait_until(port, "RabbitMQ 4.3", self.process, output_path, patience_s=120)
         self.port = port()
         self.endpoint = f"tcp:127.0.0.1:{self.port}"
+
+    def _program(self):
+        return [os.path.join(SUPPORT, "rabbitmq.py"), self.folder]
+
+
+class Cluster4(Broker4):
+    """Three such nodes. Clients use the first, which so leads every queue."""
+
+    def _program(self):
+        return [os.path.join(os.path.dirname(__file__), "three_nodes.py")]
 
 
 class Proxy:
