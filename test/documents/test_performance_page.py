@@ -6,7 +6,9 @@ from bench.driver import page
 
 PAGE, CHART, README = (page.ROOT / name for name in ("docs/performance.md", "docs/performance.svg", "README.md"))
 SOME = {"setting": {"rabbitmq": "4.3.0"},
-        "parts": {"E1": {"1 MiB, bellhop / direct": [[300, 400, 900], [200, 100, 300]]}}}
+        "parts": {"E1": {"1 MiB, bellhop / direct": [[300, 400, 900], [200, 100, 300]],
+                         "1 KiB, HAProxy / direct": [[8000], [10000]]},
+                  "N1": {"99th percentile, bellhop / direct": [[8, 30, 9], [100, 120, 90]]}}}
 
 
 def test_the_documents_show_the_saved_results():
@@ -26,9 +28,21 @@ def test_a_missing_figure_is_marked_and_its_part_named():
     assert {"E1", "memory"} <= set(missing)
 
 
-def test_the_chart_draws_the_faster_series_higher():
-    ours, direct = ElementTree.fromstring(page.render(SOME)[0][CHART]).findall("{*}circle")
-    assert ours.get("cx") == direct.get("cx") and 0 < int(ours.get("cy")) < int(direct.get("cy"))
+def test_the_neighbours_latency_is_on_the_page_and_in_the_headline():
+    files, _ = page.render(SOME)
+    assert "| 100 | 9.0 | 0.10 |" in files[PAGE]
+    assert "9.0 ms at the 99th percentile, against 100 ms" in " ".join(files[README].split())
+
+
+def test_the_chart_draws_a_gain_above_direct_and_a_loss_below():
+    drawing = ElementTree.fromstring(page.render(SOME)[0][CHART])
+    gain, loss = drawing.findall("{*}circle")
+    direct = int(drawing.find("*[@id='direct']").get("points").rpartition(",")[2])
+    assert 0 < int(gain.get("cy")) < direct < int(loss.get("cy")) and int(loss.get("cx")) < int(gain.get("cx"))
+
+
+def test_the_page_is_short():
+    assert len(page.render(page.load())[0][PAGE].split()) < 950
 
 
 def test_results_survive_saving(tmp_path, monkeypatch):

@@ -1,13 +1,15 @@
-"""The page's chart in SVG: throughput against the body's size. Its colours suit light and dark backgrounds."""
+"""The page's chart in SVG: the ratio to direct against the body's size. Its colours suit light and dark backgrounds."""
 
 import math
 from statistics import median
 
 WIDTH, HEIGHT = 720, 360
-LEFT, RIGHT, TOP, BOTTOM = 50, 710, 50, 305
+LEFT, RIGHT, TOP, BOTTOM = 50, 710, 55, 305
 GREY = "#767d86"
-SERIES = (("through bellhop", "#2f7fe0", "none"), ("direct", "#c9650d", "7 5"))
-TITLE = "From publisher to consumer, MB/s"
+# Name, colour, dashes, and where its key begins.
+SERIES = (("bellhop", "#2f7fe0", "none", 460), ("two HAProxies", "#c9650d", "7 5", 565))
+TITLE = "From publisher to consumer: rate relative to direct"
+TICKS = (0.01, 0.1, 0.2, 0.3, 0.5, 0.7, 1, 1.5, 2, 3, 5, 10, 100)
 
 
 def text(x, y, words, anchor="middle", colour=GREY):
@@ -19,32 +21,37 @@ def path(points, colour, style):
     return f'<polyline points="{places}" fill="none" stroke="{colour}" {style}/>'
 
 
-def chart(sizes, rates):
-    """By a size's title: its bytes, and for each of SERIES the messages a second of all trials."""
-    series = [{title: [rate * sizes[title] / 1e6 for rate in sides[at]] for title, sides in rates.items()}
-              for at in range(len(SERIES))]
-    most = max((max(values) for each in series for values in each.values()), default=1)
-    step = next(digit * 10**power for power in range(9) for digit in (1, 2, 5) if 6 * digit * 10**power >= most)
-    top, smallest = step * math.ceil(most / step), min(sizes.values())
+def share(value, least, most):
+    """Its place on a logarithmic axis, from 0 to 1."""
+    return math.log(value / least, most / least)
+
+
+def chart(sizes, series):
+    """`sizes` has the bytes by a size's title. For each of SERIES, `series` has all pairs' ratios by that title."""
+    shown = [0.99, 1.01, *(ratio for each in series for ratios in each.values() for ratio in ratios)]
+    bottom = max((tick for tick in TICKS if tick <= min(shown)), default=min(shown))
+    top = min((tick for tick in TICKS if tick >= max(shown)), default=max(shown))
 
     def x(title):
-        return LEFT + 25 + (RIGHT - LEFT - 55) * math.log(sizes[title] / smallest, max(sizes.values()) / smallest)
+        return LEFT + 25 + (RIGHT - LEFT - 55) * share(sizes[title], min(sizes.values()), max(sizes.values()))
 
-    def y(value):
-        return BOTTOM - (BOTTOM - TOP) * value / top
+    def y(ratio):
+        return BOTTOM - (BOTTOM - TOP) * share(ratio, bottom, top)
 
     shapes = [text(10, 24, TITLE, "start"), *(text(x(title), BOTTOM + 22, title) for title in sizes),
-              text((LEFT + RIGHT) / 2, HEIGHT - 10, "body size (points are medians; bars span all trials)")]
-    for value in range(0, top + 1, step):
-        shapes += (path([(LEFT, y(value)), (RIGHT, y(value))], GREY, 'opacity="0.3"'),
-                   text(LEFT - 8, y(value) + 5, f"{value:,}", "end"))
-    for (name, colour, dashes), trials, key_x in zip(SERIES, series, (430, 615)):
+              text((LEFT + RIGHT) / 2, HEIGHT - 10, "body size (points are medians; bars span all pairs)"),
+              text(RIGHT, y(1) + 18, "direct", "end")]
+    for tick in (each for each in TICKS if bottom <= each <= top):
+        style = 'id="direct" stroke-width="2"' if tick == 1 else 'opacity="0.3"'
+        shapes += path([(LEFT, y(tick)), (RIGHT, y(tick))], GREY, style), text(LEFT - 8, y(tick) + 5, f"{tick}×", "end")
+    # The second series stands a little to the right, so that no bar hides another.
+    for (name, colour, dashes, key_x), pairs, shift in zip(SERIES, series, (0, 9)):
         style = f'stroke-width="2.5" stroke-dasharray="{dashes}"'
+        points = [(x(title) + shift, y(median(ratios))) for title, ratios in pairs.items()]
         shapes += (path([(key_x, 19), (key_x + 31, 19)], colour, style), text(key_x + 38, 24, name, "start", colour),
-                   path([(x(title), y(median(values))) for title, values in trials.items()], colour, style))
-        for title, values in trials.items():
-            ends = [(x(title), y(end(values))) for end in (min, max)]
-            shapes += (path(ends, colour, 'stroke-width="3" opacity="0.5"'),
-                       f'<circle cx="{x(title):.0f}" cy="{y(median(values)):.0f}" r="4" fill="{colour}"/>')
+                   path(points, colour, style))
+        for (across, down), ratios in zip(points, pairs.values()):
+            shapes += (path([(across, y(end(ratios))) for end in (min, max)], colour, 'stroke-width="3" opacity="0.5"'),
+                       f'<circle cx="{across:.0f}" cy="{down:.0f}" r="4" fill="{colour}"/>')
     return "\n".join([f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" viewBox="0 0 {WIDTH} {HEIGHT}"',
                       '     font-family="sans-serif" font-size="15">', f"<title>{TITLE}</title>", *shapes, "</svg>\n"])

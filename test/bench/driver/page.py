@@ -33,7 +33,10 @@ BLOCKS = {
     "headline": (
         "With {cpus} processors, a quorum queue and a local directory as the store, messages go from publisher to "
         "consumer at {E1: 1 KiB, bellhop / direct} times the direct rate at 1 KiB, {E1: 64 KiB, bellhop / direct} "
-        "times at 64 KiB, and {E1: 1 MiB, bellhop / direct} times at 1 MiB. Forwarding a 1 KiB publish takes "
+        "times at 64 KiB, and {E1: 1 MiB, bellhop / direct} times at 1 MiB. On three nodes, 1 MiB goes "
+        "{N1: whole way 1 MiB, bellhop / direct} times as fast. While 8 MiB bodies flow there, a neighbour's small "
+        "publishes take {N1 ours: 99th percentile, bellhop / direct} ms at the 99th percentile, against "
+        "{N1 theirs: 99th percentile, bellhop / direct} ms without bellhop. Forwarding a 1 KiB publish takes "
         "{P4 ours: bellhop forwarding / HAProxy} µs of CPU time, and an idle bellhop {memory ours: 1 idle} MiB."),
     "machine": (
         "Clients, bellhop and RabbitMQ {rabbitmq} share {cpus} processors ({processor}) and one disk ({file_system}). "
@@ -42,6 +45,17 @@ BLOCKS = {
         "body | direct, messages/s | through bellhop | ratio | single pairs",
         *each("@ | {E1 theirs: @, bellhop / direct} | {E1 ours: @, bellhop / direct} | {E1: @, bellhop / direct} | "
               "{E1 range: @, bellhop / direct}", *SIZES)),
+    "floor": (
+        "Small bodies pay for two more processes: two HAProxies instead reach {E1: 1 KiB, HAProxy / direct} at 1 KiB "
+        "and {E1: 16 KiB, HAProxy / direct} at 16 KiB."),
+    "cluster": table(
+        "three nodes | direct | through bellhop | ratio",
+        *each("neighbour's 99th percentile, ms (alone: {N1 ours: 99th percentile, alone / direct}) | {N1 theirs: @} | "
+              "{N1 ours: @} | {N1: @}", "99th percentile, bellhop / direct"),
+        *each("1 MiB, messages/s | {N1 theirs: @} | {N1 ours: @} | {N1: @}", "whole way 1 MiB, bellhop / direct")),
+    "neighbour": (
+        "A neighbour publishes 1 KiB directly and awaits each confirm, while {N1 ours: bodies a second} bodies of "
+        "8 MiB a second flow through another queue. Directly, all three nodes write each body."),
     "each-way": table(
         "rate, relative to direct | publish | consume",
         "1 KiB | {P1: bellhop forwarding / direct} | {P2: bellhop / direct}",
@@ -129,8 +143,10 @@ def render(results):
 
     files = {path: re.sub(r"<!--([\w-]+)-->.*?<!--end-->", block, path.read_text("utf-8"), flags=re.DOTALL)
              for path in (ROOT / "docs/performance.md", ROOT / "README.md")}
-    rates = {title: results["parts"].get("E1", {}).get(f"{title}, bellhop / direct") for title in SIZES}
-    files[ROOT / "docs/performance.svg"] = chart(SIZES, {title: sides for title, sides in rates.items() if sides})
+    rates = results["parts"].get("E1", {})
+    files[ROOT / "docs/performance.svg"] = chart(SIZES, [
+        {title: ratios(*sides) for title in SIZES if (sides := rates.get(f"{title}, {proxy} / direct"))}
+        for proxy in ("bellhop", "HAProxy")])
     return files, sorted(missing)
 
 
