@@ -28,6 +28,8 @@ spec:
           command: [python3, invoice.py]
           env:
             - { name: AMQP_URL, value: "amqp://127.0.0.1:5673" }
+          resources:
+            requests: { cpu: 50m, memory: 64Mi }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

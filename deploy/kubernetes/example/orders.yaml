@@ -29,6 +29,8 @@ spec:
           command: [node, publisher.js]
           env:
             - { name: AMQP_SOCKET, value: /run/bellhop/bellhop.sock }
+          resources: &small
+            requests: { cpu: 50m, memory: 64Mi }
           securityContext: &unprivileged
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -39,4 +41,5 @@ spec:
           command: [node, worker.js]
           env:
             - { name: AMQP_SOCKET, value: /run/bellhop/bellhop.sock }
+          resources: *small
           securityContext: *unprivileged

@@ -31,6 +31,8 @@ spec:
             env:
               - { name: AMQP_URL, value: "amqp://127.0.0.1:5673" }
               - { name: IDLE_SECONDS, value: "10" }
+            resources:
+              requests: { cpu: 50m, memory: 64Mi }
             securityContext:
               allowPrivilegeEscalation: false
               readOnlyRootFilesystem: true
