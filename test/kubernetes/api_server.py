@@ -98,6 +98,35 @@ class ApiServer:
         pod = {"metadata": {"generateName": "pod-", **template["metadata"]}, "spec": template["spec"]}
         return self.ask("POST", f"namespaces/{namespace}/pods?fieldValidation=Strict", pod)
 
+    def restrict(self, namespace, quota=None, ranges=()):
+        """Makes a namespace with a quota, which has the status that a controller would give it, and LimitRanges."""
+        self.namespace(namespace, "privileged")
+        for number, limits in enumerate(ranges):
+            self.ask("POST", f"namespaces/{namespace}/limitranges",
+                     {"metadata": {"name": f"range{number}"}, "spec": {"limits": limits}})
+        if quota:
+            path = f"namespaces/{namespace}/resourcequotas"
+            made = self.ask("POST", path, {"metadata": {"name": "quota"}, "spec": {"hard": quota}})
+            self.ask("PUT", f"{path}/quota/status",
+                     {**made, "status": {"hard": quota, "used": dict.fromkeys(quota, "0")}})
+
+    def wait_for_the_other_policies(self):
+        """Until they are in force, and know every quota and LimitRange so far: they learn of those in order."""
+        namespace = f"probe-{secrets.token_hex(4)}"
+        self.restrict(namespace, {"limits.cpu": "1M"}, [[{"type": "Container", "min": {"memory": "65Mi"}}]])
+        container = {"name": "a", "image": "a", "resources": {"limits": {"cpu": "1"}}}
+
+        def answer(user):
+            metadata = {"labels": {"bellhop": "inject"}, "annotations": {"bellhop/user": user}}
+            try:
+                pod = self.create({"metadata": metadata, "spec": {"containers": [container]}}, namespace)
+                return json.dumps(pod["spec"]["initContainers"][0]["resources"])
+            except Refused as error:
+                return str(error)
+        wanted = {"limits": {"cpu": "500m", "memory": "512Mi"}, "requests": {"cpu": "50m", "memory": "65Mi"}}
+        wait_until(lambda: answer("") == json.dumps(wanted) and "bellhop/user" in answer("?"), TIMEOUT_S,
+                   "the other policies")
+
 
 @pytest.fixture(scope="session")
 def server(tmp_path_factory):
@@ -117,4 +146,5 @@ def server(tmp_path_factory):
             except Refused as error:
                 assert "ServiceUnavailable" in str(error)  # until the server has loaded the schema of pods
         wait_until(injects, TIMEOUT_S, "the policy in force")
+        made.wait_for_the_other_policies()
         yield made

@@ -3,6 +3,7 @@
 import copy
 import hashlib
 import json
+import subprocess
 
 import pytest
 import yaml
@@ -11,10 +12,12 @@ from api_server import TIMEOUT_S, Refused
 from example_pods import AS_ROOT, metric, started
 from manifests import KUBERNETES, example, in_order, one, pod_monitor, rendered, sidecar_of, template_of
 from sidecar_rules import complaints
+from support.bellhop import ROOT, binary
 from support.rabbitmq import wait_until
+from templates import WEB, template
 
 SOCKET = {"name": "bellhop-run", "mountPath": "/run/bellhop"}
-WEB = {"name": "web", "image": "web:1"}
+ON_MISMATCH = {"fsGroupChangePolicy": "OnRootMismatch"}
 FURNISHED = yaml.safe_load("""
 terminationGracePeriodSeconds: 600
 securityContext: {fsGroup: 2000, runAsUser: 3000, supplementalGroups: [7]}
@@ -35,12 +38,6 @@ containers:
   - {name: helper, image: "helper:1"}
 volumes: [{name: data, persistentVolumeClaim: {claimName: data}}, {name: cache, emptyDir: {}}]
 """)
-
-
-def template(label="inject", annotations=None, **spec):
-    """Without the account's token, whose volume has a random name."""
-    return {"metadata": {"labels": {"bellhop": label} if label else {}, "annotations": annotations},
-            "spec": {"automountServiceAccountToken": False, "containers": [WEB], **spec}}
 
 
 def service(name, folder="example", kind="Deployment"):
@@ -75,11 +72,12 @@ def test_every_manifest_is_applied_without_a_warning(server):
 
 @pytest.mark.parametrize("spec, added", [
     ({}, {"fsGroup": 10001, "fsGroupChangePolicy": "OnRootMismatch"}),
-    (FURNISHED, {}),
-    ({"securityContext": {"fsGroup": 0}, "terminationGracePeriodSeconds": 0}, {}),
+    (FURNISHED, ON_MISMATCH),
+    ({"securityContext": {"fsGroup": 0}, "terminationGracePeriodSeconds": 0}, ON_MISMATCH),
     ({"securityContext": {"fsGroupChangePolicy": "Always"}}, {"fsGroup": 10001}),
-    ({**FURNISHED, "containers": [{**FURNISHED["containers"][0], "name": f"web{n}"} for n in range(100)]}, {}),
-], ids=["bare", "furnished", "zeros", "own change policy", "many containers"])
+    ({"securityContext": {"fsGroup": 2000, "fsGroupChangePolicy": "Always"}}, {}),
+    ({**FURNISHED, "containers": [{**FURNISHED["containers"][0], "name": f"web{n}"} for n in range(100)]}, ON_MISMATCH),
+], ids=["bare", "furnished", "zeros", "own change policy", "own group and change policy", "many containers"])
 def test_a_pod_gets_the_sidecar_and_the_socket_and_keeps_all_it_had(server, spec, added):
     wanted, pod = server.create(template(None, **spec))["spec"], server.create(template(**spec))
     for each in wanted.setdefault("initContainers", []) + wanted["containers"]:
@@ -112,8 +110,60 @@ def test_annotations_name_the_sources(server):
 
 
 def test_an_empty_annotation_counts_as_none(server):
-    empty = {f"bellhop/{name}": "" for name in ("config", "shared", "secret", "store")}
+    empty = {f"bellhop/{name}": "" for name in (
+        "config", "shared", "secret", "store", "user", "env-from", "admin-port", "cpu-request", "cpu-limit",
+        "memory-request", "memory-limit", "ephemeral-storage-request", "ephemeral-storage-limit")}
     assert server.create(template(annotations=empty))["spec"] == server.create(template())["spec"]
+
+
+@pytest.mark.parametrize("name, values, allowed", [
+    ("cpu-request", ["lots", "none", "-1", "1 "], "a quantity of at least 0, such as 100m"),
+    ("cpu-limit", ["0", "2 cores", "-1", "1\n"], "none or a quantity of at least 1m, such as 500m"),
+    ("memory-request", ["64MB"], "a quantity of at least 0, such as 128Mi"),
+    ("memory-limit", ["512m", "512", "1GB", "None"], "none or a quantity of at least 32Mi, such as 1Gi"),
+    ("ephemeral-storage-request", ["1 Gi"], "a quantity of at least 0, such as 1Gi"),
+    ("ephemeral-storage-limit", ["29"], "none or a quantity of at least 1Mi, such as 29Gi"),
+    ("user", ["1000", "true"], "cluster, or empty for user 10001"),
+    ("admin-port", ["0", "65536", "http", "9" * 30], "a port from 1 to 65535"),
+    ("env-from", ["otel", "pod/otel", "secret/", "secret/A_B", "secret/a,", "secret/a secret/b"],
+     "configmap/NAME or secret/NAME, or several with commas between them"),
+])
+def test_a_bad_annotation_is_refused_with_its_name_and_what_is_allowed(server, name, values, allowed):
+    for value in values:
+        with pytest.raises(Refused) as refusal:
+            server.create(template(annotations={f"bellhop/{name}": value}))
+        assert json.loads(str(refusal.value))["message"].endswith(
+            f"denied request: annotation bellhop/{name} is {json.dumps(value)}, but must be {allowed}")
+
+
+def test_a_refusal_names_every_bad_annotation(server):
+    with pytest.raises(Refused, match="must be at most bellhop/memory-limit") as refusal:
+        server.create(template(annotations={
+            "bellhop/memory-request": "2Gi", "bellhop/memory-limit": "1Gi", "bellhop/user": "me"}))
+    assert "bellhop/user" in str(refusal.value)
+
+
+def test_an_annotation_gives_the_sidecar_variables(server):
+    pod = server.create(template(annotations={"bellhop/env-from": "configmap/otel, secret/aws.eu,configmap/a"}))
+    assert sidecar_of(pod)["envFrom"] == [
+        {"configMapRef": {"name": "otel"}}, {"secretRef": {"name": "aws.eu"}}, {"configMapRef": {"name": "a"}}]
+    assert "envFrom" not in pod["spec"]["containers"][0]
+
+
+@pytest.mark.parametrize("host, port, ports", [
+    (True, "", []), (True, "9500", [(9500, 9500)]), (False, "", [(9419, None)]), (False, "9500", [(9500, None)])])
+def test_the_sidecar_takes_a_port_of_the_node_only_on_request(server, host, port, ports):
+    sidecar = sidecar_of(server.create(template(annotations={"bellhop/admin-port": port}, hostNetwork=host)))
+    assert [(each["containerPort"], each.get("hostPort")) for each in sidecar.get("ports", [])] == ports
+
+
+@pytest.mark.parametrize("context", [{}, {"fsGroup": 2000}])
+def test_an_annotation_leaves_the_user_and_the_fs_group_to_the_cluster(server, context):
+    usual, left = (server.create(template(annotations={"bellhop/user": user}, securityContext=context))
+                   for user in ("", "cluster"))
+    assert sidecar_of(usual)["securityContext"].pop("runAsUser") == 10001
+    assert sidecar_of(left) == sidecar_of(usual)
+    assert left["spec"]["securityContext"] == {**context, **ON_MISMATCH}
 
 
 def test_a_pod_may_bring_its_own_volumes_and_mount_the_socket_elsewhere(server):
@@ -184,3 +234,23 @@ def test_20_mib_go_through_the_pods_that_the_server_returned(server, pods, folde
     billing.wait_log("worker", hashlib.sha256(scan).hexdigest(), TIMEOUT_S)
     codes = billing.wait_completed() if kind == "ScaledJob" else billing.terminate()
     assert codes == {"worker": 0, "bellhop": 0}, billing["worker"].log
+
+
+@AS_ROOT
+def test_the_image_works_with_the_user_and_the_fs_group_that_a_cluster_assigns(server, pods):
+    def run(name, assigned):
+        wanted = service(name)
+        wanted["metadata"]["annotations"]["bellhop/user"] = "cluster"
+        returned = server.create(wanted, "restricted")
+        returned["spec"]["securityContext"].update(runAsUser=assigned, fsGroup=1000680000)
+        pod = pods(returned)
+        pod["bellhop"].root.parent.mkdir()
+        subprocess.run([ROOT / "deploy/image-root.sh", binary(), pod["bellhop"].root], check=True, timeout=TIMEOUT_S)
+        return started(pod)
+
+    orders = run("orders", 1000680000)
+    orders.wait_log("worker", "validated 200000 bytes", TIMEOUT_S)
+    assert {each.stat().st_uid for each in orders.volumes["bellhop-store"].iterdir()} == {1000680000}
+    billing = run("billing", 1000680001)
+    billing.wait_log("worker", "invoiced 200000 bytes", TIMEOUT_S)
+    assert {*orders.terminate().values(), *billing.terminate().values()} == {0}

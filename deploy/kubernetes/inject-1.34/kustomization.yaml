@@ -6,6 +6,6 @@ kind: Kustomization
 resources:
   - ../inject
 patches:
-  - target: { group: admissionregistration.k8s.io }
+  - target: { kind: MutatingAdmissionPolicy|MutatingAdmissionPolicyBinding }
     patch: |
       - { op: replace, path: /apiVersion, value: admissionregistration.k8s.io/v1beta1 }
