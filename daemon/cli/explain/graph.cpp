@@ -40,6 +40,10 @@ std::string exchange_text(const std::string& exchange) {
   return exchange.empty() ? "default exchange" : "exchange " + exchange;
 }
 
+std::string key_text(const std::string& key) {
+  return key.empty() ? "empty key" : "key " + key;
+}
+
 class Flowchart {
  public:
   explicit Flowchart(const config::Config& config) : routing_(borrowing_table(config)) {
@@ -104,7 +108,7 @@ class Flowchart {
   void add_route(const config::Route& route) {
     std::vector<std::string> lines{"route " + route.name};
     if (route.match_exchange) lines.push_back(exchange_text(*route.match_exchange));
-    if (route.match_routing_key) lines.push_back("key " + *route.match_routing_key);
+    if (route.match_routing_key) lines.push_back(key_text(*route.match_routing_key));
     for (const auto& [name, text] : route.match_headers) lines.push_back(name + " is " + text);
     std::string from = node(pill, lines);
     if (const config::Pipeline* pipeline = routing_.pipeline(route.slip_pipeline))
@@ -114,13 +118,13 @@ class Flowchart {
       return arrow(from, "==>", node(box, {"pipeline " + route.slip_pipeline}));
     for (const config::ItineraryStop& stop : route.slip_itinerary) {
       const std::string to =
-          node(hexagon, {stop.name, exchange_text(stop.exchange), "key " + stop.routing_key});
+          node(hexagon, {stop.name, exchange_text(stop.exchange), key_text(stop.routing_key)});
       arrow(std::exchange(from, to), "==>", to);
     }
     if (!route.slip_itinerary.empty()) return;
     arrow(from, "==>",
           node(hexagon, {route.to_exchange ? exchange_text(*route.to_exchange) : "same exchange",
-                         route.to_routing_key ? "key " + *route.to_routing_key : "same key"}));
+                         route.to_routing_key ? key_text(*route.to_routing_key) : "same key"}));
   }
 
   void add_rule(const config::QueueRule& rule) {

@@ -1,0 +1,21 @@
+"""The commands of docs/routes.md print what the page shows."""
+
+import pytest
+
+from support.bellhop import run_cli
+from support.documents import ROOT, blocks
+
+PAGE = ROOT / "docs" / "routes.md"
+
+
+@pytest.mark.parametrize("shown", blocks(PAGE, "console"), ids=lambda block: block.split("\n")[0])
+def test_a_command_prints_what_the_page_shows(shown, tmp_path, monkeypatch):
+    config, tests = blocks(PAGE, "yaml")
+    for name, text in {"bellhop": config, "new": config.replace("dispatch", "ship"), "tests": tests}.items():
+        (tmp_path / f"{name}.yaml").write_text(text)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("PASSWORD", raising=False)
+    command, output = shown.split("\n", 1)
+    done = run_cli(*command.split()[2:])
+    assert done.returncode == 0 and done.stdout.count("\n") == output.count("\n"), done
+    assert done.stdout.startswith(output.removesuffix("…\n"))
