@@ -3,6 +3,7 @@
 #include <prometheus/metric_family.h>
 #include <prometheus/text_serializer.h>
 
+#include <span>
 #include <utility>
 
 #include "config/rules_hash.h"
@@ -24,6 +25,25 @@ double seconds_of(uint64_t ms) {
 
 Labels labels_of(const MetricNames::Step& step) {
   return {{"pipeline", step.pipeline}, {"step", step.step}};
+}
+
+// The numbers of the routes and steps that have series: a sidecar serves few of those in a shared file. Each
+// has all its series or none, and keeps them until the process ends.
+struct Shown {
+  std::vector<size_t> routes, steps;
+};
+
+Shown shown_of(const MetricNames& names, const Totals& totals) {
+  Shown shown;
+  for (size_t i = 0; i < names.routes.size(); ++i) {
+    if (i < names.routes_always_shown || totals.routes[i].is_served) shown.routes.push_back(i);
+  }
+  for (size_t i = 0; i < names.steps.size(); ++i) {
+    const bool has_counts = totals.hops[i] != decltype(totals.hops)::value_type{} ||
+                            totals.failures[i] != StepFailures<uint64_t>{};
+    if (i < names.steps_always_shown || totals.had_worker[i] || has_counts) shown.steps.push_back(i);
+  }
+  return shown;
 }
 
 // The families in the order in which they are begun; what is added goes to the last one.
@@ -99,15 +119,14 @@ void add_sessions(Families& out, const AdminSources& sources, const Totals& tota
             totals.blocked_sessions);
 }
 
-void add_messages(Families& out, const MetricNames& names, const Totals& totals) {
+void add_messages(Families& out, const MetricNames& names, const Totals& totals, const Shown& shown) {
   out.counter("bellhop_publishes_total",
               "Publishes by route and by what became of them. unconfirmed: no confirm was asked for, or the "
               "connection ended before it.");
-  for (size_t i = 0; i < names.routes.size(); ++i)
+  for (const size_t i : shown.routes)
     out.add_each(totals.routes[i].outcomes, publish_outcome_names, "outcome", {{"route", names.routes[i]}});
   out.histogram("bellhop_publish_seconds", "From a publish until its confirm goes to the client.");
-  for (size_t i = 0; i < names.routes.size(); ++i)
-    out.add(totals.routes[i].until_confirmed, {{"route", names.routes[i]}});
+  for (const size_t i : shown.routes) out.add(totals.routes[i].until_confirmed, {{"route", names.routes[i]}});
   out.counter("bellhop_deliveries_total",
               "Messages handed to clients. relayed: as the broker sent them; inline: without their frame; "
               "restored: their payload came from a store.");
@@ -117,35 +136,36 @@ void add_messages(Families& out, const MetricNames& names, const Totals& totals)
   out.counter("bellhop_parked_total", "Messages sent to their parked queue, by why.");
   out.add_each(totals.parked, park_reason_names, "reason");
   out.counter("bellhop_hops_total", "Results published to bellhop.next, by the step whose result it is.");
-  for (size_t i = 0; i < names.steps.size(); ++i)
+  for (const size_t i : shown.steps)
     out.add_each(totals.hops[i], hop_outcome_names, "outcome", labels_of(names.steps[i]));
   out.counter("bellhop_slips_finished_total", "Routing slips whose last step is done.");
   out.add_each(totals.slips_finished, names.pipelines, "pipeline");
 }
 
-void add_failures(Families& out, const MetricNames& names, const Totals& totals) {
+void add_failures(Families& out, const MetricNames& names, const Totals& totals, const Shown& shown) {
   const auto step = [&names](size_t i) { return labels_of(names.steps[i]); };
   out.counter("bellhop_retries_total", "Failed deliveries sent to a wait queue, by why.");
-  for (size_t i = 0; i < names.steps.size(); ++i)
+  for (const size_t i : shown.steps)
     out.add_each(totals.failures[i].retries, retry_reason_names, "reason", step(i));
   out.counter("bellhop_dead_letters_total", "Failed deliveries that bellhop sent to their .dlq, by why.");
-  for (size_t i = 0; i < names.steps.size(); ++i)
+  for (const size_t i : shown.steps)
     out.add_each(totals.failures[i].dead_letters, failure_reason_names, "reason", step(i));
   out.counter("bellhop_undos_total", "Undos started, by the step that failed and why.");
-  for (size_t i = 0; i < names.steps.size(); ++i)
+  for (const size_t i : shown.steps)
     out.add_each(totals.failures[i].undos, failure_reason_names, "reason", step(i));
   out.counter("bellhop_failures_requeued_total",
               "Failed deliveries that were requeued, because the broker did not take their copy.");
-  for (size_t i = 0; i < names.steps.size(); ++i) out.add(totals.failures[i].requeued, step(i));
+  for (const size_t i : shown.steps) out.add(totals.failures[i].requeued, step(i));
 }
 
-// steps[0] is no step, and is not timed.
-void add_runs(Families& out, const Meter& meter, const MetricNames& names, const Totals& totals) {
+void add_runs(Families& out, const Meter& meter, const MetricNames& names, const Totals& totals,
+              const Shown& shown) {
+  const auto timed = std::span(shown.steps).subspan(1);  // steps[0] is no step
   out.histogram("bellhop_step_wait_seconds",
                 "From sending a message to a step, or from the end of its retry delay, until its delivery.");
-  for (size_t i = 1; i < names.steps.size(); ++i) out.add(totals.times[i].wait, labels_of(names.steps[i]));
+  for (const size_t i : timed) out.add(totals.times[i].wait, labels_of(names.steps[i]));
   out.histogram("bellhop_step_work_seconds", "From a step's delivery until its worker answers.");
-  for (size_t i = 1; i < names.steps.size(); ++i) out.add(totals.times[i].work, labels_of(names.steps[i]));
+  for (const size_t i : timed) out.add(totals.times[i].work, labels_of(names.steps[i]));
   out.counter("bellhop_replies_dropped_total", "Results and failures that did not reach a pipeline's caller.",
               meter.dropped_replies());
   out.counter("bellhop_runs_ended_early_total", "Runs that left their route before its end, by why.");
@@ -265,10 +285,11 @@ std::string exposition(const AdminSources& sources) {
   Families out;
   const auto names = sources.meter->names();  // before the totals, which may then know more
   const Totals totals = sources.meter->totals();
+  const Shown shown = shown_of(*names, totals);
   add_sessions(out, sources, totals);
-  add_messages(out, *names, totals);
-  add_failures(out, *names, totals);
-  add_runs(out, *sources.meter, *names, totals);
+  add_messages(out, *names, totals, shown);
+  add_failures(out, *names, totals, shown);
+  add_runs(out, *sources.meter, *names, totals, shown);
   add_stores(out, *sources.meter);
   add_disks(out, sources);
   add_http(out, sources.meter->http());

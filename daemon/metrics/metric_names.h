@@ -105,6 +105,8 @@ class MetricNames {
       for (const std::string& step : pipeline.steps) add_step(pipeline.name, step);
       for (const std::string& step : pipeline.undo_steps) add_step(pipeline.name, step);
     }
+    if (routes.size() <= 1 + shown_unserved_max) routes_always_shown = routes.size();
+    if (steps.size() <= 1 + shown_unserved_max) steps_always_shown = steps.size();
   }
   // 0: none that was added.
   size_t route(const std::string& name) const { return routes.number(name).value_or(0); }
@@ -116,8 +118,13 @@ class MetricNames {
 
   NumberedNames routes, stores, pipelines;  // routes[0], pipelines[0]: none
   std::vector<Step> steps;                  // steps[0]: any other
+  // /metrics has the first so many even before they are served: all that came while there were few.
+  size_t routes_always_shown = 1, steps_always_shown = 1;
 
  private:
+  // A step has 55 series and a route 23, so an idle sidecar stays at about 1,000.
+  static constexpr size_t shown_unserved_max = 10;
+
   static std::string step_key(const std::string& pipeline, const std::string& step) {
     return pipeline + '\0' + step;
   }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "config/queue_plan.h"
 #include "daemon/metrics/meter.h"
 
 namespace bellhop {
@@ -21,6 +22,7 @@ void RouteCounters::add_to(RouteTotals& sum) const {
   add_all(sum.outcomes, outcomes_);
   sum.bytes += bytes_.value();
   until_confirmed_.add_to(sum.until_confirmed);
+  sum.is_served = true;
 }
 
 SessionMeter::SessionMeter(Meter& meter, uint64_t id, Door door, std::string peer)
@@ -63,6 +65,10 @@ StepTimeCounters& SessionMeter::times(const std::string& pipeline, const std::st
     counters = std::make_unique<StepTimeCounters>();
   }
   return *counters;
+}
+
+void SessionMeter::awaits(const config::QueuePlan* plan) {
+  if (plan != nullptr && !plan->step.empty()) times(plan->pipeline, plan->step);
 }
 
 void SessionMeter::hopped(const std::string& pipeline, const std::string& step, HopOutcome outcome) {
@@ -108,6 +114,7 @@ void SessionMeter::add_to(Totals& sum) const {
   }
   for (size_t i = 0; i < times_.size(); ++i) {
     if (times_[i] == nullptr) continue;
+    sum.had_worker[i] = true;
     times_[i]->wait.add_to(sum.times[i].wait);
     times_[i]->work.add_to(sum.times[i].work);
   }

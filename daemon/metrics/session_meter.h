@@ -18,10 +18,15 @@
 
 namespace bellhop {
 
+namespace config {
+struct QueuePlan;
+}
+
 struct RouteTotals {
   std::array<uint64_t, publish_outcome_names.size()> outcomes{};
   uint64_t bytes = 0;  // of bodies, as the clients published them
   Durations until_confirmed;
+  bool is_served = false;  // a publish has begun
 };
 
 // What became of the deliveries that a step's workers failed at.
@@ -30,6 +35,8 @@ struct StepFailures {
   std::array<Count, retry_reason_names.size()> retries{};
   std::array<Count, failure_reason_names.size()> dead_letters{}, undos{};
   Count requeued{};  // the broker took no copy
+
+  bool operator==(const StepFailures&) const = default;
 };
 
 // wait: from being sent to a step, or from the end of a retry's delay, until the delivery. work: from there
@@ -49,6 +56,7 @@ struct Totals {
     hops.resize(names.steps.size());
     failures.resize(names.steps.size());
     times.resize(names.steps.size());
+    had_worker.resize(names.steps.size());
     oldest_unsettled_ms.resize(names.steps.size());
     slips_finished.resize(names.pipelines.size());
   }
@@ -57,6 +65,7 @@ struct Totals {
   std::vector<std::array<uint64_t, hop_outcome_names.size()>> hops;
   std::vector<StepFailures<uint64_t>> failures;
   std::vector<StepTimes<StepDurations>> times;
+  std::vector<bool> had_worker;  // a client has waited for the step's messages, or was timed at one
   std::vector<uint64_t> oldest_unsettled_ms;  // now: the age of a step's oldest delivery; 0: it has none
   std::vector<uint64_t> slips_finished;
   std::array<uint64_t, delivery_path_names.size()> deliveries{};
@@ -136,6 +145,9 @@ class SessionMeter {
     return failures_[step_number(pipeline, step)];
   }
   StepTimeCounters& times(const std::string& pipeline, const std::string& step);
+  // The client waits for messages of a queue with this plan, which may be null. A step's series then begin at
+  // 0: Prometheus' increase() misses the count that a series is born with.
+  void awaits(const config::QueuePlan* plan);
   // The age of a step's oldest unsettled delivery in this session, as of the latest look. 0: there is none.
   Counter& oldest_unsettled_ms(const std::string& pipeline, const std::string& step) {
     return oldest_unsettled_ms_[step_number(pipeline, step)];
