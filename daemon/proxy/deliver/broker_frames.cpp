@@ -60,7 +60,9 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
       if (channel.recovers_awaited != 0) channel.recovers_awaited--;
       break;
     case method::basic_get_empty:
-      if (!channel.gets_awaited.empty()) channel.gets_awaited.pop_front();
+      if (channel.gets_awaited.empty()) break;
+      state_.meter.awaits(state_.snapshot->routing->plan_for_queue(channel.gets_awaited.front().queue).get());
+      channel.gets_awaited.pop_front();
       break;
     case method::basic_consume_ok:
       if (auto tag = decode_consume_ok(frame.payload)) {

@@ -211,6 +211,7 @@ bool ClientMethods::consume(Channel& channel, const proto::Frame& frame) {
   consumer.plan = state_.snapshot->routing->plan_for_queue(consumer.queue);
   if (refuse_if_unfit(channel, consumer.plan.get(), asked.no_ack, channel.tx, proto::method::basic_consume))
     return false;
+  state_.meter.awaits(consumer.plan.get());
   consumer.reads_stream = asked.has_stream_offset;
   if (const auto own = state_.exclusive_queues.find(consumer.queue); own != state_.exclusive_queues.end())
     consumer.exclusive_queue = own->second;
