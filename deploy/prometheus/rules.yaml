@@ -2,6 +2,9 @@
 # chapter that says what to do. severity: page wakes somebody, ticket can wait until the morning.
 #
 # The rules need no labels of your own. Most alerts are for one bellhop: `instance` (and `pod`, if scraping sets it).
+#
+# The series of a route or step may appear only when a sidecar first serves it, and increase() misses the count that a
+# series is born with. So their alerts have a second half: a count above 0, in a series that some recent scrapes lacked.
 groups:
   - name: bellhop
     rules:
@@ -82,6 +85,9 @@ groups:
         expr: >-
           increase(bellhop_dead_letters_total{reason=~"exhausted|expired"}[10m])
           + increase(bellhop_undos_total{reason=~"exhausted|expired"}[10m]) > 0
+          or (bellhop_dead_letters_total{reason=~"exhausted|expired"} + bellhop_undos_total > 0
+          and count_over_time(bellhop_undos_total{reason=~"exhausted|expired"}[10m])
+          < ignoring (pipeline, step, reason) group_left () count_over_time(bellhop_broker_up[10m]))
         labels: { severity: ticket }
         annotations:
           summary: "Messages used up their retries at step {{ $labels.step }} of {{ $labels.pipeline }}"
@@ -89,7 +95,11 @@ groups:
             names the queue and `bellhop peek` the last reason; mend the cause, then run `bellhop replay`."
           runbook: docs/commands.md#failed-messages
       - alert: BellhopWorkersFail
-        expr: increase(bellhop_retries_total{reason=~"worker lost|timeout"}[10m]) > 0
+        expr: >-
+          increase(bellhop_retries_total{reason=~"worker lost|timeout"}[10m]) > 0
+          or (bellhop_retries_total{reason=~"worker lost|timeout"} > 0
+          and count_over_time(bellhop_retries_total{reason=~"worker lost|timeout"}[10m])
+          < ignoring (pipeline, step, reason) group_left () count_over_time(bellhop_broker_up[10m]))
         labels: { severity: ticket }
         annotations:
           summary: "Workers of step {{ $labels.step }} of {{ $labels.pipeline }} crash or hang: {{ $labels.reason }}"
@@ -105,7 +115,11 @@ groups:
             them: mostly a missing permission, an alarm, or a broker that was away."
           runbook: docs/pipelines.md#tracking-runs
       - alert: BellhopPublishesFail
-        expr: increase(bellhop_publishes_total{outcome=~"nacked|refused"}[10m]) > 0
+        expr: >-
+          increase(bellhop_publishes_total{outcome=~"nacked|refused"}[10m]) > 0
+          or (bellhop_publishes_total{outcome=~"nacked|refused"} > 0
+          and count_over_time(bellhop_publishes_total{outcome=~"nacked|refused"}[10m])
+          < ignoring (route, outcome) group_left () count_over_time(bellhop_broker_up[10m]))
         for: 2m
         labels: { severity: page }
         annotations:
@@ -114,7 +128,11 @@ groups:
             because a queue is full."
           runbook: docs/troubleshooting.md#what-clients-see-when-something-fails
       - alert: BellhopHopsFail
-        expr: increase(bellhop_hops_total{outcome=~"returned|refused"}[10m]) > 0
+        expr: >-
+          increase(bellhop_hops_total{outcome=~"returned|refused"}[10m]) > 0
+          or (bellhop_hops_total{outcome=~"returned|refused"} > 0
+          and count_over_time(bellhop_hops_total{outcome=~"returned|refused"}[10m])
+          < ignoring (pipeline, step, outcome) group_left () count_over_time(bellhop_broker_up[10m]))
         for: 2m
         labels: { severity: page }
         annotations:

@@ -333,3 +333,81 @@ tests:
       - expr: 'ALERTS{alertstate="firing"}'
         eval_time: 4m
         exp_samples: [{ labels: 'ALERTS{alertname="BellhopLogLost", alertstate="firing", instance="a", severity="ticket"}', value: 1 }]
+
+  - name: the first failure of a route or step, whose series are born at 1 in a sidecar's third minute
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_broker_up{instance="a"}', values: "1x60" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="nacked"}', values: "_x4 1x56" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="refused"}', values: "_x4 0x56" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="returned"}', values: "_x4 1x56" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="refused"}', values: "_x4 0x56" }
+      - { series: 'bellhop_retries_total{instance="a", pipeline="p", step="s", reason="timeout"}', values: "_x4 1x56" }
+      - { series: 'bellhop_retries_total{instance="a", pipeline="p", step="s", reason="worker lost"}', values: "_x4 0x56" }
+      - { series: 'bellhop_dead_letters_total{instance="a", pipeline="p", step="s", reason="exhausted"}', values: "_x4 1x56" }
+      - { series: 'bellhop_undos_total{instance="a", pipeline="p", step="s", reason="exhausted"}', values: "_x4 0x56" }
+      - { series: 'bellhop_dead_letters_total{instance="a", pipeline="p", step="s", reason="expired"}', values: "_x4 0x56" }
+      - { series: 'bellhop_undos_total{instance="a", pipeline="p", step="s", reason="expired"}', values: "_x4 1x56" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 90s, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 4m
+        exp_samples: &first_failures
+          - labels: 'ALERTS{alertname="BellhopPublishesFail", alertstate="firing", instance="a", route="r", outcome="nacked", severity="page"}'
+            value: 1
+          - labels: 'ALERTS{alertname="BellhopHopsFail", alertstate="firing", instance="a", pipeline="p", step="s", outcome="returned", severity="page"}'
+            value: 1
+          - labels: 'ALERTS{alertname="BellhopWorkersFail", alertstate="firing", instance="a", pipeline="p", step="s", reason="timeout", severity="ticket"}'
+            value: 1
+          - labels: 'ALERTS{alertname="BellhopRetriesExhausted", alertstate="firing", instance="a", pipeline="p", step="s", reason="exhausted", severity="ticket"}'
+            value: 1
+          - labels: 'ALERTS{alertname="BellhopRetriesExhausted", alertstate="firing", instance="a", pipeline="p", step="s", reason="expired", severity="ticket"}'
+            value: 1
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 11m
+        exp_samples: *first_failures
+      - { expr: ALERTS, eval_time: 12m, exp_samples: [] }
+
+  - name: the first failure after a restart, though the count is the same as before it
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_broker_up{instance="a"}', values: "1x80" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="nacked"}', values: "1x39 stale _x3 1x36" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="refused"}', values: "0x39 stale _x3 0x36" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="returned"}', values: "1x39 stale _x3 1x36" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="refused"}', values: "0x39 stale _x3 0x36" }
+      - { series: 'bellhop_retries_total{instance="a", pipeline="p", step="s", reason="timeout"}', values: "1x39 stale _x3 1x36" }
+      - { series: 'bellhop_retries_total{instance="a", pipeline="p", step="s", reason="worker lost"}', values: "0x39 stale _x3 0x36" }
+      - { series: 'bellhop_dead_letters_total{instance="a", pipeline="p", step="s", reason="exhausted"}', values: "1x39 stale _x3 1x36" }
+      - { series: 'bellhop_undos_total{instance="a", pipeline="p", step="s", reason="exhausted"}', values: "0x39 stale _x3 0x36" }
+      - { series: 'bellhop_dead_letters_total{instance="a", pipeline="p", step="s", reason="expired"}', values: "0x39 stale _x3 0x36" }
+      - { series: 'bellhop_undos_total{instance="a", pipeline="p", step="s", reason="expired"}', values: "1x39 stale _x3 1x36" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 19m, exp_samples: [] }
+      - { expr: ALERTS, eval_time: 21m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 24m
+        exp_samples: *first_failures
+      - { expr: ALERTS, eval_time: 33m, exp_samples: [] }
+
+  - name: old failures raise nothing when Prometheus begins to scrape, or after scrapes that failed
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_broker_up{instance="a"}', values: "1x29 stale _x29 1x30" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="nacked"}', values: "1x29 stale _x29 1x30" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="refused"}', values: "0x29 stale _x29 0x30" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="returned"}', values: "1x29 stale _x29 1x30" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="refused"}', values: "0x29 stale _x29 0x30" }
+      - { series: 'bellhop_retries_total{instance="a", pipeline="p", step="s", reason="timeout"}', values: "1x29 stale _x29 1x30" }
+      - { series: 'bellhop_retries_total{instance="a", pipeline="p", step="s", reason="worker lost"}', values: "0x29 stale _x29 0x30" }
+      - { series: 'bellhop_dead_letters_total{instance="a", pipeline="p", step="s", reason="exhausted"}', values: "1x29 stale _x29 1x30" }
+      - { series: 'bellhop_undos_total{instance="a", pipeline="p", step="s", reason="exhausted"}', values: "0x29 stale _x29 0x30" }
+      - { series: 'bellhop_dead_letters_total{instance="a", pipeline="p", step="s", reason="expired"}', values: "0x29 stale _x29 0x30" }
+      - { series: 'bellhop_undos_total{instance="a", pipeline="p", step="s", reason="expired"}', values: "1x29 stale _x29 1x30" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 0m, exp_samples: [] }
+      - { expr: ALERTS, eval_time: 5m, exp_samples: [] }
+      - { expr: ALERTS, eval_time: 16m, exp_samples: [] }
+      - { expr: ALERTS, eval_time: 30m, exp_samples: [] }
+      - { expr: ALERTS, eval_time: 35m, exp_samples: [] }
+      - { expr: ALERTS, eval_time: 41m, exp_samples: [] }

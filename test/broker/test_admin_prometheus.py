@@ -1,19 +1,25 @@
 """What /metrics says to the programs that read it: promtool finds nothing to complain of, and a real Prometheus scrapes it."""
 
+import http.server
 import json
 import re
 import shutil
 import subprocess
+import threading
 import urllib.error
 import urllib.parse
 import urllib.request
 
 import pytest
+import yaml
 
+from support import slips
 from support.admin import Admin
 from support.documents import ROOT
 from support.publishing import declare, publisher
 from support.rabbitmq import free_port, wait_until
+from support.retries import publish
+from support.shared_file import beside_shared_file
 from support.stuck_shop import StuckShop
 
 CONFIG = {
@@ -134,7 +140,7 @@ def test_every_query_of_the_dashboard_has_an_answer(bellhop, site, name, prometh
     settled = Admin(daemon.admin_socket).metrics()["bellhop_offload_bytes_total", "store=claims"]
     wait_until(lambda: [value for _, value in ask("bellhop_offload_bytes_total")] == [settled], 60, "a scrape after it")
 
-    variables = {"__rate_interval": "10m", "__range": "10m"}
+    variables = {"__rate_interval": "10m", "__rate_interval_ms": "600000", "__range": "10m"}
 
     def answer(query):
         filled = re.sub(r"\$(\w+)", lambda found: variables[found[1]], query)
@@ -154,3 +160,71 @@ def test_every_query_of_the_dashboard_has_an_answer(bellhop, site, name, prometh
     still = {panel["title"] for panel in dashboard["panels"] if panel["type"] != "row"} - moving - {"CPU"}
     assert still == {"Sidecars without a broker", "Parked", "Run events dropped", "Results not taken", "Store failures",
                      "Messages that wait in a sidecar"}
+
+
+@pytest.fixture
+def turnstile():
+    """start(daemon) -> a port that serves its /metrics, and a lock that makes scrapes wait."""
+    servers = []
+
+    def start(daemon):
+        lock = threading.Lock()
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                with lock:
+                    answer = Admin(daemon.admin_socket).get("/metrics")
+                self.send_response(answer.status)
+                self.send_header("Content-Type", answer.headers["Content-Type"])
+                self.end_headers()
+                self.wfile.write(answer.body.encode())
+
+        servers.append(http.server.HTTPServer(("127.0.0.1", 0), Handler))
+        threading.Thread(target=servers[-1].serve_forever, daemon=True).start()
+        return servers[-1].server_port, lock
+
+    yield start
+    for each in servers:
+        each.shutdown()
+        each.server_close()
+
+
+def test_alerts_and_panels_see_failures_in_series_born_between_two_scrapes(bellhop, site, name, turnstile, prometheus):
+    shop = StuckShop(site, name("shop"))
+    daemon = bellhop(beside_shared_file(shop.config))
+    port, between_scrapes = turnstile(daemon)
+    ask = prometheus(port)
+    wait_until(lambda: ask("bellhop_broker_up"), 60, "a scrape before any traffic")
+    shop.connect(daemon)
+    with between_scrapes:
+        shop.undone_run()
+        shop.failed_run("bellhop.fail")
+        delivery = shop.start()
+        site.direct.call("queue.delete", queue=shop.queue("reserve"))
+        slips.hop(shop.channel, delivery, b"")
+        shop.channel.wait_for(("basic.ack", "basic.nack"))
+        site.direct.declare("k199", durable=True, arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
+        assert publish(shop.channel, "", "k199") == "nack"
+    wait_until(lambda: ask("count_over_time(bellhop_publishes_total{route='r199'}[10m]) > 1"), 60, "two more scrapes")
+    assert ask("increase(bellhop_undos_total[10m])") and not ask("increase(bellhop_undos_total[10m]) > 0")
+
+    rules = yaml.safe_load((ROOT / "deploy/prometheus/rules.yaml").read_text())["groups"][0]["rules"]
+    found = {(rule["alert"], labels.get("route") or labels["step"])
+             for rule in rules for labels, _ in ask(rule["expr"]) if labels.keys() & {"route", "step"}}
+    assert found == {("BellhopRetriesExhausted", "charge"), ("BellhopHopsFail", "validate"), ("BellhopPublishesFail", "r199")}
+
+    panels = {each["title"]: each for each in json.loads((ROOT / "deploy/grafana/bellhop.json").read_text())["panels"]}
+    variables = {"__rate_interval": "10m", "__rate_interval_ms": "600000", "__range": "10m",
+                 "job": ".*", "instance": ".*", "pipeline": ".*"}
+
+    def drawn(title):
+        return {labels.get("step") or labels.get("outcome"): value for target in panels[title]["targets"]
+                for labels, value in ask(re.sub(r"\$(\w+)", lambda word: variables[word[1]], target["expr"])) if value > 0}
+
+    once = pytest.approx(1 / 600)
+    assert drawn("Dead letters") == drawn("Undos") == {None: 1}
+    assert drawn("Failed for good") == {"validate": once, "charge": once}
+    assert drawn("Retries")["charge"] == once
+    assert drawn("Results not taken") == {"validate": once}
+    assert drawn("Publishes")["nacked"] == once
+    assert drawn("Steps done").keys() == {"validate", "reserve", "reserve.undo"}
