@@ -29,7 +29,7 @@ std::string default_socket(const Config& config) {
   return "";
 }
 
-void read_socket(const Value& value, const Config& config, Admin& admin) {
+void read_admin_socket(const Value& value, const Config& config, Admin& admin) {
   const auto text = value.text();
   if (!text || !check_socket_path(value, *text)) return;
   if (is_listened_on(config, *text))
@@ -65,7 +65,7 @@ void load_admin(Section& root, Config& config) {
   admin.socket = default_socket(config);
   Section section(root.find_mapping("admin"));
   if (!section.ok()) return;
-  if (const auto socket = section.find("socket")) read_socket(*socket, config, admin);
+  if (const auto socket = section.find("socket")) read_admin_socket(*socket, config, admin);
   if (const auto tcp = section.find("tcp")) read_tcp(*tcp, config, admin);
   section.read("watch", admin.watch);
   section.finish();

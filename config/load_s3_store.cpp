@@ -35,7 +35,7 @@ void read_sse(Section& section, S3Store& out) {
       "is not known, allowed: none, AES256, aws:kms[:KEY_ID], aws:kms:dsse[:KEY_ID], aws:fsx, aws:backup");
 }
 
-void read_credentials(Section& section, S3Store& out) {
+void read_s3_credentials(Section& section, S3Store& out) {
   bool are_read = true;
   const auto read = [&](const char* key, std::string& into) {
     const auto value = section.find(key);
@@ -94,7 +94,7 @@ S3Store read_s3(Section& section) {
   if (!out.path_style && !out.endpoint.empty() && is_ip_endpoint(out.endpoint))
     section.find("path_style")
         ->error("is false while endpoint is an IP address, which cannot have subdomains, allowed: true");
-  read_credentials(section, out);
+  read_s3_credentials(section, out);
   read_sse(section, out);
   read_requests_and_retention(section, out);
   return out;

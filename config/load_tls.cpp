@@ -11,7 +11,7 @@ namespace bellhop::config {
 
 namespace {
 
-constexpr size_t file_bytes_max = 4 << 20;
+constexpr size_t pem_bytes_max = 4 << 20;
 
 // Every certificate of a bundle is good, and there is one.
 bool is_bundle(const std::string& pem) {
@@ -28,7 +28,7 @@ std::optional<Value> read_pem(Section& section, const char* key, PemFile& out) {
   const auto path = value->text();
   if (!path || path->empty()) return {};
   value->problems().note_file(*path);
-  Result<std::string> text = read_file(*path, file_bytes_max);
+  Result<std::string> text = read_file(*path, pem_bytes_max);
   if (!text && value->problems().leniency().no_secrets) {
     value->problems().leave_unchecked(value->place(), value->path(), "lacks " + quoted(*path));
     out = {*path, "not read"};

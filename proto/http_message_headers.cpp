@@ -67,7 +67,7 @@ std::optional<HttpHeader> own_header(const Field& field) {
   return HttpHeader{std::move(name), event_encoded(text)};
 }
 
-void put_table(std::vector<HttpHeader>& out, Bytes fields) {
+void put_table_as_headers(std::vector<HttpHeader>& out, Bytes fields) {
   Buffer others;
   std::set<std::string> names;
   TableCursor cursor(fields);
@@ -98,7 +98,7 @@ std::vector<HttpHeader> http_headers_of(const ContentHeader& message) {
     std::string text;
     switch (which) {
       case headers:
-        put_table(out, message.header_fields());
+        put_table_as_headers(out, message.header_fields());
         continue;
       case delivery_mode:
       case priority:

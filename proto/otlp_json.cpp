@@ -13,13 +13,13 @@ namespace {
 
 constexpr size_t span_text_bytes_max = 1024;
 
-void put_decimal(std::string& out, uint64_t number) {
+void put_json_number(std::string& out, uint64_t number) {
   std::array<char, 20> digits{};
   out.append(digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), number).ptr);
 }
 
 void put_nanoseconds(std::string& out, int64_t time_ms) {
-  put_decimal(out, static_cast<uint64_t>(std::max<int64_t>(time_ms, 0)) * 1'000'000);
+  put_json_number(out, static_cast<uint64_t>(std::max<int64_t>(time_ms, 0)) * 1'000'000);
 }
 
 void put_span_ids(std::string& out, const TraceId& trace, const SpanId& span) {
@@ -36,7 +36,7 @@ void put_attribute(std::string& out, const SpanAttribute& attribute) {
   begin_element(out);
   out.append(R"({"key":")").append(attribute.key);
   if (attribute.number) {
-    put_decimal(out += R"(","value":{"intValue":")", *attribute.number);
+    put_json_number(out += R"(","value":{"intValue":")", *attribute.number);
     out += "\"}}";
   } else {
     put_json_string(out += R"(","value":{"stringValue":)", attribute.text.substr(0, span_text_bytes_max));

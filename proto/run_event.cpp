@@ -30,7 +30,7 @@ void put_text(std::string& out, std::string_view name, std::string_view text,
   put_json_string(out, text.substr(0, bytes_max));
 }
 
-void put_number(std::string& out, std::string_view name, std::optional<uint64_t> number) {
+void put_event_number(std::string& out, std::string_view name, std::optional<uint64_t> number) {
   if (!number) return;
   put_name(out, name);
   std::array<char, 20> digits{};
@@ -150,24 +150,24 @@ void put_run_event(std::string& out, const RunEvent& event) {
   out += R"({"v":1)";
   put_text(out, "run", event.run);
   put_text(out, "outcome", name_of(event.outcome));
-  put_number(out, "time_ms", static_cast<uint64_t>(std::max<int64_t>(event.time_ms, 0)));
+  put_event_number(out, "time_ms", static_cast<uint64_t>(std::max<int64_t>(event.time_ms, 0)));
   put_text(out, "service", event.service);
   if (event.outcome == RunOutcome::dropped) {
-    put_number(out, "count", event.count);
+    put_event_number(out, "count", event.count);
     out += "}\n";
     return;
   }
   put_text(out, "pipeline", event.pipeline);
   put_text(out, "step", event.step);
-  put_number(out, "position", event.position);
-  put_number(out, "attempt", event.attempt);
-  if (event.replays != 0) put_number(out, "replays", event.replays);
+  put_event_number(out, "position", event.position);
+  put_event_number(out, "attempt", event.attempt);
+  if (event.replays != 0) put_event_number(out, "replays", event.replays);
   put_text(out, "next", event.next);
   put_text(out, "queue", event.queue);
   put_text(out, "new_run", event.new_run);
-  put_number(out, "work_ms", event.work_ms);
-  put_number(out, "delay_ms", event.delay_ms);
-  put_number(out, "size", event.size_bytes);
+  put_event_number(out, "work_ms", event.work_ms);
+  put_event_number(out, "delay_ms", event.delay_ms);
+  put_event_number(out, "size", event.size_bytes);
   put_text(out, "message_id", event.message_id);
   put_text(out, "correlation_id", event.correlation_id);
   put_text(out, "trace_id", event.trace_id);

@@ -10,13 +10,13 @@ namespace bellhop::proto {
 namespace {
 
 // Each method is: a reserved short, one to three short strings, an octet of bits, a table.
-struct Layout {
+struct TopologyLayout {
   uint32_t number;
   int strings;
   uint8_t nowait_bit;  // 0: it has no octet of bits
   bool has_table;
 };
-constexpr Layout layouts[] = {
+constexpr TopologyLayout layouts[] = {
     {method::exchange_declare, 2, 16, true}, {method::exchange_delete, 1, 2, false},
     {method::exchange_bind, 3, 1, true},     {method::exchange_unbind, 3, 1, true},
     {method::queue_declare, 1, 16, true},    {method::queue_delete, 1, 4, false},
@@ -42,8 +42,9 @@ std::optional<TopologyMethod> decode_topology_method(Bytes payload) {
   Reader in(payload);
   TopologyMethod out;
   out.number = in.u32();
-  const Layout* const layout = std::find_if(std::begin(layouts), std::end(layouts),
-                                            [&out](const Layout& each) { return each.number == out.number; });
+  const TopologyLayout* const layout =
+      std::find_if(std::begin(layouts), std::end(layouts),
+                   [&out](const TopologyLayout& each) { return each.number == out.number; });
   if (layout == std::end(layouts)) return std::nullopt;
   in.u16();
   out.name = in.shortstr();

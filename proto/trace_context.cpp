@@ -11,7 +11,7 @@ constexpr size_t version_at = 0, version_digits = 2;
 constexpr size_t trace_at = 3, trace_digits = 32;
 constexpr size_t parent_at = 36, parent_digits = 16;
 constexpr size_t flags_at = 53, flags_digits = 2;
-constexpr size_t whole = 55;
+constexpr size_t traceparent_bytes = 55;
 
 bool are_hex(std::string_view text) {
   return text.find_first_not_of("0123456789abcdef") == std::string_view::npos;
@@ -35,7 +35,7 @@ bool are_zeros(std::string_view text) {
 }  // namespace
 
 std::string_view trace_id_of(std::string_view traceparent) {
-  if (traceparent.size() < whole) return {};
+  if (traceparent.size() < traceparent_bytes) return {};
   const std::string_view version = traceparent.substr(version_at, version_digits);
   const std::string_view trace = traceparent.substr(trace_at, trace_digits);
   const std::string_view parent = traceparent.substr(parent_at, parent_digits);
@@ -45,7 +45,8 @@ std::string_view trace_id_of(std::string_view traceparent) {
   }
   if (!are_hex(version) || !are_hex(trace) || !are_hex(parent) || !are_hex(flags)) return {};
   if (version == "ff" || are_zeros(trace) || are_zeros(parent)) return {};
-  if (traceparent.size() > whole && (version == "00" || traceparent[whole] != '-')) return {};
+  if (traceparent.size() > traceparent_bytes && (version == "00" || traceparent[traceparent_bytes] != '-'))
+    return {};
   return trace;
 }
 

@@ -20,7 +20,7 @@ namespace bellhop {
 namespace {
 
 // A request whose body is coming. `too_large`: what is past the bound was dropped.
-struct Pending {
+struct OpenRequest {
   HttpRequest request;
   bool too_large = false;
 };
@@ -120,9 +120,9 @@ MHD_Result HttpServer::on_request(void* self, MHD_Connection* connection, const 
                                   const char* method, const char*, const char* body, size_t* body_bytes,
                                   void** context) {
   auto& server = *static_cast<HttpServer*>(self);
-  auto* pending = static_cast<Pending*>(*context);
+  auto* pending = static_cast<OpenRequest*>(*context);
   if (pending == nullptr) {
-    auto* const made = new Pending;
+    auto* const made = new OpenRequest;
     *context = made;
     made->request.method = method;
     made->request.path = path;
@@ -150,7 +150,7 @@ MHD_Result HttpServer::on_request(void* self, MHD_Connection* connection, const 
 }
 
 void HttpServer::on_completed(void*, MHD_Connection*, void** context, MHD_RequestTerminationCode) {
-  delete static_cast<Pending*>(*context);
+  delete static_cast<OpenRequest*>(*context);
   *context = nullptr;
 }
 

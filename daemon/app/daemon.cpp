@@ -28,7 +28,7 @@ constexpr uint64_t last_closes_ms_max = 2000;
 constexpr uint64_t leases_check_ms = 20;
 const uint64_t housekeeping_ms = fixed_wait_ms("housekeeping", 5000);
 constexpr unsigned trims_after_shrinking = 2;  // threads that have just ended give some back only later
-constexpr std::chrono::milliseconds last_wait{1000};
+constexpr std::chrono::milliseconds daemon_last_wait{1000};
 
 int cannot_start(const std::string& why) {
   log_error("cannot start", {{"reason", why}});
@@ -348,8 +348,8 @@ void Daemon::close_stores() {
     stores_.close_all();
     shared_.control.exchange(nullptr)->stop();
     // Nobody needs what these do any more: one that stands still is left.
-    if (!reloader_->stop(last_wait) || !retirement_.is_over(last_wait) || !sessions_->end_loops(last_wait) ||
-        !admin_->stop_asking(last_wait))
+    if (!reloader_->stop(daemon_last_wait) || !retirement_.is_over(daemon_last_wait) ||
+        !sessions_->end_loops(daemon_last_wait) || !admin_->stop_asking(daemon_last_wait))
       exit_drained();
   };
   const auto done = [this, mailbox = mailbox_] { mailbox->post([this] { finish(); }); };

@@ -14,14 +14,14 @@ NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(SpoolEntry, id, vhost, exchange, routing_key,
 
 namespace {
 
-using Json = nlohmann::json;
+using RequestJson = nlohmann::json;
 
 constexpr size_t page_max = 1000;
 constexpr uint64_t page_bytes = uint64_t{4} << 20;
 
-std::string cbor_of(const Json& json) {
+std::string cbor_of(const RequestJson& json) {
   std::string out;
-  Json::to_cbor(json, out);
+  RequestJson::to_cbor(json, out);
   return out;
 }
 
@@ -60,7 +60,7 @@ Result<void> read_page(SpoolAdmin& admin, const SpoolRequest& request, SpoolAnsw
 
 Result<SpoolRequest> decode_request(const std::string& bytes) {
   try {
-    const Json json = Json::from_cbor(bytes);
+    const RequestJson json = RequestJson::from_cbor(bytes);
     SpoolRequest out;
     json.at("action").get_to(out.action);
     json.at("after_id").get_to(out.after_id);
@@ -68,7 +68,7 @@ Result<SpoolRequest> decode_request(const std::string& bytes) {
     if (json.contains("vhost")) json.at("vhost").get_to(out.which.vhost.emplace());
     if (json.contains("is_set_aside")) json.at("is_set_aside").get_to(out.which.is_set_aside.emplace());
     return out;
-  } catch (const Json::exception& error) {
+  } catch (const RequestJson::exception& error) {
     return Error{std::string("this is not a valid `bellhop spool` request: ") + error.what()};
   }
 }
@@ -96,12 +96,12 @@ std::string answer_encoded(DiskSpool& spool, const std::string& request) {
   const auto decoded = decode_request(request);
   auto made = decoded ? answer(spool, decoded.value()) : Error{decoded.error()};
   if (!made) return cbor_of({{"error", made.error()}});
-  Json messages = Json::array();
+  RequestJson messages = RequestJson::array();
   for (const SpooledPublish& each : made.value().messages)
     messages.push_back({{"mandatory", each.mandatory},
-                        {"header", Json::binary({each.header.begin(), each.header.end()})},
-                        {"body", Json::binary({each.body.begin(), each.body.end()})}});
-  Json entries = made.value().entries;
+                        {"header", RequestJson::binary({each.header.begin(), each.header.end()})},
+                        {"body", RequestJson::binary({each.body.begin(), each.body.end()})}});
+  RequestJson entries = made.value().entries;
   for (size_t i = 0; i < entries.size(); ++i)
     entries[i]["payload_bytes"] = made.value().entries[i].payload_bytes;
   return cbor_of({{"entries", std::move(entries)},
@@ -111,7 +111,7 @@ std::string answer_encoded(DiskSpool& spool, const std::string& request) {
 }
 
 std::string encode(const SpoolRequest& request) {
-  Json json{{"action", request.action}, {"after_id", request.after_id}};
+  RequestJson json{{"action", request.action}, {"after_id", request.after_id}};
   if (request.which.id) json["id"] = *request.which.id;
   if (request.which.vhost) json["vhost"] = *request.which.vhost;
   if (request.which.is_set_aside) json["is_set_aside"] = *request.which.is_set_aside;
@@ -120,7 +120,7 @@ std::string encode(const SpoolRequest& request) {
 
 Result<SpoolAnswer> decode_spool_answer(const std::string& bytes) {
   try {
-    const Json json = Json::from_cbor(bytes);
+    const RequestJson json = RequestJson::from_cbor(bytes);
     if (json.contains("error")) return Error{json.at("error").get<std::string>()};
     SpoolAnswer out;
     json.at("entries").get_to(out.entries);
@@ -130,7 +130,7 @@ Result<SpoolAnswer> decode_spool_answer(const std::string& bytes) {
           json.at("entries").at(i).value("payload_bytes", out.entries[i].body_bytes);
     json.at("changed").get_to(out.changed);
     json.at("damaged_files").get_to(out.damaged_files);
-    for (const Json& each : json.at("messages")) {
+    for (const RequestJson& each : json.at("messages")) {
       const SpoolEntry& entry = out.entries.at(out.messages.size());
       const auto &header = each.at("header").get_binary(), &body = each.at("body").get_binary();
       out.messages.push_back({entry.exchange, entry.routing_key, each.at("mandatory").get<bool>(),

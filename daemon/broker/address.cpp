@@ -20,17 +20,19 @@ void set_port(Address& address, uint16_t port) {
   }
 }
 
-enum class Peer { none, itself, other };  // none: not connected yet, or the connect failed
+enum class ConnectedTo { none, itself, other };  // none: not connected yet, or the connect failed
 
 // A connect to a free port of this host's own ephemeral range can meet itself. Such a connection answers, but
 // it is no broker.
-Peer peer_of(int fd) {
+ConnectedTo peer_of(int fd) {
   Address own, peer;  // of a Unix socket: nameless and named
   socklen_t own_size = sizeof own.storage, peer_size = sizeof peer.storage;
-  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&peer.storage), &peer_size) != 0) return Peer::none;
-  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&own.storage), &own_size) != 0) return Peer::other;
-  return own_size == peer_size && std::memcmp(&own.storage, &peer.storage, own_size) == 0 ? Peer::itself
-                                                                                          : Peer::other;
+  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&peer.storage), &peer_size) != 0)
+    return ConnectedTo::none;
+  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&own.storage), &own_size) != 0) return ConnectedTo::other;
+  return own_size == peer_size && std::memcmp(&own.storage, &peer.storage, own_size) == 0
+             ? ConnectedTo::itself
+             : ConnectedTo::other;
 }
 
 }  // namespace
@@ -110,9 +112,9 @@ FileDescriptor begin_connect(const Address& address, bool& connected, bool delay
   if (address.family() != AF_UNIX) ::setsockopt(fd.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   if (delays_acks) set_quick_acks(fd.get(), false);
   if (::connect(fd.get(), address.get(), address.size) == 0 || errno == EINPROGRESS || errno == EINTR) {
-    const Peer peer = peer_of(fd.get());  // a connect within this host is usually complete already
-    connected = peer == Peer::other;
-    if (peer != Peer::itself) return fd;
+    const ConnectedTo peer = peer_of(fd.get());  // a connect within this host is usually complete already
+    connected = peer == ConnectedTo::other;
+    if (peer != ConnectedTo::itself) return fd;
     errno = ECONNREFUSED;
   }
   fd.close();
@@ -123,7 +125,7 @@ int connect_outcome(int fd) {
   int error = 0;
   socklen_t size = sizeof error;
   if (::getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0) return errno;
-  if (error == 0 && peer_of(fd) == Peer::itself) return ECONNREFUSED;
+  if (error == 0 && peer_of(fd) == ConnectedTo::itself) return ECONNREFUSED;
   return error;
 }
 

@@ -12,7 +12,7 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-constexpr Backoff round_backoff{500, 30'000};
+constexpr Backoff control_backoff{500, 30'000};
 constexpr std::chrono::milliseconds last_close_wait{200};
 constexpr const char* trouble_not_declared = "pipelines not declared";
 
@@ -29,7 +29,7 @@ Control::Control(std::shared_ptr<const config::Config> config, std::shared_ptr<c
       saw_(std::move(saw)),
       opened_(std::move(opened)),
       declarer_(*config_),
-      thread_(round_backoff) {
+      thread_(control_backoff) {
   const config::Broker& broker = config_->broker;
   for (const std::string& vhost : vhosts) vhosts_[vhost].is_used = true;
   if (!broker.can_log_in()) {
@@ -292,7 +292,7 @@ bool Control::wait(Time until) {
     const std::lock_guard<std::mutex> lock(mutex_);
     request_all();
     // Not at once: a broker may end every connection right away.
-    if (until == Time::max()) until = Clock::now() + std::chrono::milliseconds(round_backoff.ms_min);
+    if (until == Time::max()) until = Clock::now() + std::chrono::milliseconds(control_backoff.ms_min);
   }
   return thread_.wait_until([this] { return is_hurried_.exchange(false); }, until);
 }

@@ -8,7 +8,7 @@ namespace bellhop {
 
 namespace {
 
-using Answer = BrokerClient::Answer;
+using DeclareAnswer = BrokerClient::Answer;
 
 // RabbitMQ waits this long for a quorum queue's leader, and then reports no messages and no consumers.
 constexpr std::chrono::milliseconds leader_timeout{250};
@@ -18,19 +18,20 @@ constexpr std::chrono::seconds busy_queue_wait_max{10};
 
 Existing differences_of(BrokerClient& connection, const Declaration& item, const std::string& refusal) {
   ArgumentProbe probe(item);
-  Answer answer{Answer::Kind::refused, 0, refusal};
-  while (answer.kind == Answer::Kind::refused && probe.on_refusal(answer.text) != nullptr && probe.advance())
+  DeclareAnswer answer{DeclareAnswer::Kind::refused, 0, refusal};
+  while (answer.kind == DeclareAnswer::Kind::refused && probe.on_refusal(answer.text) != nullptr &&
+         probe.advance())
     answer = connection.declare(probe.question());
-  return {probe.differences(), probe.queue_type(), answer.kind == Answer::Kind::done,
-          answer.kind == Answer::Kind::lost};
+  return {probe.differences(), probe.queue_type(), answer.kind == DeclareAnswer::Kind::done,
+          answer.kind == DeclareAnswer::Kind::lost};
 }
 
 Result<QueueKind> kind_of_queue(BrokerClient& connection, const std::string& queue) {
   const Declaration question = ArgumentProbe::of_queue_type(queue).question();
-  const Answer answer = connection.declare(question);
+  const DeclareAnswer answer = connection.declare(question);
   QueueKind out;
-  if (answer.kind == Answer::Kind::lost) return Error{answer.text};
-  if (answer.kind == Answer::Kind::done || answer.code != proto::reply::precondition_failed) {
+  if (answer.kind == DeclareAnswer::Kind::lost) return Error{answer.text};
+  if (answer.kind == DeclareAnswer::Kind::done || answer.code != proto::reply::precondition_failed) {
     out.problem = answer.text;
     return out;
   }
@@ -50,10 +51,10 @@ Result<QueueKind> kind_of_queue(BrokerClient& connection, const std::string& que
 }
 
 Result<std::optional<QueueCounts>> counts_of_queue(BrokerClient& connection, const std::string& queue) {
-  const Answer answer = connection.declare_passive(queue_named(queue));
-  if (answer.kind == Answer::Kind::done)
+  const DeclareAnswer answer = connection.declare_passive(queue_named(queue));
+  if (answer.kind == DeclareAnswer::Kind::done)
     return std::optional<QueueCounts>{QueueCounts{answer.messages, answer.consumers}};
-  if (answer.kind == Answer::Kind::refused && answer.code == proto::reply::not_found)
+  if (answer.kind == DeclareAnswer::Kind::refused && answer.code == proto::reply::not_found)
     return std::optional<QueueCounts>{};
   return Error{answer.text};
 }

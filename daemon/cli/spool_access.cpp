@@ -9,10 +9,10 @@ namespace bellhop {
 
 namespace {
 
-constexpr uint64_t answer_ms_max = 600'000;  // one request may change millions of messages
+constexpr uint64_t spool_answer_ms_max = 600'000;  // one request may change millions of messages
 
 Result<SpoolAnswer> ask(const std::string& socket, const SpoolRequest& request) {
-  const auto said = AdminClient(socket).post("/spool", encode(request), answer_ms_max);
+  const auto said = AdminClient(socket).post("/spool", encode(request), spool_answer_ms_max);
   if (!said) return Error{"another process has the spool, and " + said.error()};
   const std::string& body = said.value().body;
   if (said.value().status != 200) return Error{body.substr(0, body.find('\n'))};

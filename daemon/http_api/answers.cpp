@@ -32,7 +32,7 @@ nlohmann::ordered_json json_of_slip(const SlipView& slip) {
 }
 
 // ASCII, in one line, whatever the message holds.
-std::string text_of(const nlohmann::ordered_json& json) {
+std::string json_body_of(const nlohmann::ordered_json& json) {
   return json.dump(-1, ' ', true, nlohmann::ordered_json::error_handler_t::replace);
 }
 
@@ -155,7 +155,7 @@ Answer answer_of_message(const HeldMessage& message, const std::string& lease_id
   answer.source_bytes = header.value().body_bytes;
   std::vector<proto::HttpHeader> own = proto::http_headers_of(header.value());
   if (const auto slip = slip_of(header.value().header_fields()))
-    own.insert(own.begin(), {"Bellhop-Slip", text_of(json_of_slip(*slip))});
+    own.insert(own.begin(), {"Bellhop-Slip", json_body_of(json_of_slip(*slip))});
   size_t bytes = 0;
   for (const Fact& fact : facts_of(message, header.value().header_fields())) {
     const std::string text = fact.value.is_string() ? fact.value.get<std::string>() : fact.value.dump();
@@ -189,7 +189,7 @@ std::string json_of_message(const HeldMessage& message, uint64_t left_ms) {
                                 {"redelivered", message.is_redelivered()},
                                 {"lease_ms", left_ms}};
   const auto header = proto::decode_content_header(message.header());
-  if (!header) return text_of(out);
+  if (!header) return json_body_of(out);
   out["payload_bytes"] = header.value().body_bytes;
   for (const Fact& fact : facts_of(message, header.value().header_fields())) out[fact.member] = fact.value;
   if (const auto slip = slip_of(header.value().header_fields())) out["slip"] = json_of_slip(*slip);
@@ -198,7 +198,7 @@ std::string json_of_message(const HeldMessage& message, uint64_t left_ms) {
   others.flags &= static_cast<uint16_t>(~(0x8000u >> proto::headers));
   for (const proto::HttpHeader& each : proto::http_headers_of(others)) properties[each.name] = each.value;
   out["properties"] = std::move(properties);
-  std::string text = text_of(out);
+  std::string text = json_body_of(out);
   text.pop_back();  // the headers are JSON already
   return text + R"(,"headers":)" + proto::json_of_header_fields(header.value().header_fields()) + "}\n";
 }

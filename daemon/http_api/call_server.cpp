@@ -27,7 +27,7 @@ void send_last_words(int fd, const Answer& answer) {
   [[maybe_unused]] const ssize_t sent = ::send(fd, words.data(), words.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
-void say_nothing(void*, const char*, va_list) {}
+void drop_library_log(void*, const char*, va_list) {}
 
 // Paths and queries are decoded once, by the door (proto/percent.h).
 size_t leave_encoded(void*, MHD_Connection*, char* text) {
@@ -231,7 +231,7 @@ Result<void> CallServer::start() {
       MHD_OPTION_CONNECTION_TIMEOUT, idle_s_max, MHD_OPTION_CONNECTION_MEMORY_LIMIT, 2 * head_bytes_max,
       MHD_OPTION_STRICT_FOR_CLIENT, 1, MHD_OPTION_URI_LOG_CALLBACK, on_target, this,
       MHD_OPTION_UNESCAPE_CALLBACK, leave_encoded, nullptr, MHD_OPTION_NOTIFY_CONNECTION, on_connection, this,
-      MHD_OPTION_NOTIFY_COMPLETED, on_completed, this, MHD_OPTION_EXTERNAL_LOGGER, say_nothing, nullptr,
+      MHD_OPTION_NOTIFY_COMPLETED, on_completed, this, MHD_OPTION_EXTERNAL_LOGGER, drop_library_log, nullptr,
       MHD_OPTION_END);
   if (daemon_ == nullptr)
     return Error{std::string("libmicrohttpd cannot be started: ") + std::strerror(errno)};

@@ -16,7 +16,7 @@ namespace {
 
 constexpr uint32_t method_qos_ok = method::basic_qos + 1;
 // Of a body that nobody takes: then the session, and the broker, wait.
-constexpr size_t unread_bytes_max = size_t{512} * 1024;
+constexpr size_t held_unread_bytes_max = size_t{512} * 1024;
 
 }  // namespace
 
@@ -114,7 +114,7 @@ void HeldMessage::on_body(Bytes bytes) {
   put(body_, bytes);
   put(first_bytes_, bytes.first(std::min(bytes.size(), claim_prefix_bytes - first_bytes_.size())));
   // Not after the last frame: no read() would resume the connection, and the settling needs it.
-  if (missing_bytes_ != 0 && body_.size() - read_at_ >= unread_bytes_max) connection_.pause();
+  if (missing_bytes_ != 0 && body_.size() - read_at_ >= held_unread_bytes_max) connection_.pause();
   change(missing_bytes_ == 0 ? State::held : State::arriving);
 }
 

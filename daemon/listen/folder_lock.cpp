@@ -12,7 +12,7 @@ namespace bellhop {
 namespace {
 
 constexpr std::chrono::seconds wait_max{5};
-constexpr std::chrono::milliseconds pause{10};
+constexpr std::chrono::milliseconds lock_pause{10};
 
 }  // namespace
 
@@ -31,7 +31,7 @@ Result<FileDescriptor> lock_folder_of(const std::string& path) {
     if (errno != EWOULDBLOCK && errno != EINTR) break;
     if (std::chrono::steady_clock::now() >= deadline)
       return Error{folder + ": another process holds the folder's lock (flock); end it and start again"};
-    std::this_thread::sleep_for(pause);
+    std::this_thread::sleep_for(lock_pause);
   }
   return lock;
 }

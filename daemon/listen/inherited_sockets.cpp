@@ -38,7 +38,7 @@ std::optional<int> option_of(int fd, int option) {
 }
 
 // Empty: clients can connect to it.
-std::string what_is_wrong(int fd) {
+std::string fault_of_socket(int fd) {
   const auto type = option_of(fd, SO_TYPE);
   if (!type) return errno == EBADF ? "is not open" : "is not a socket";
   const int family = option_of(fd, SO_DOMAIN).value_or(AF_UNSPEC);
@@ -137,7 +137,7 @@ Result<InheritedSockets> InheritedSockets::adopt(int first, const std::vector<st
     out.sockets_.push_back({FileDescriptor(fd), std::move(shown), ""});
   }
   for (Socket& socket : out.sockets_) {
-    std::string wrong = what_is_wrong(socket.fd.get());
+    std::string wrong = fault_of_socket(socket.fd.get());
     if (wrong.empty() && !set_flags(socket.fd.get()))
       wrong = std::string("cannot be used: ") + std::strerror(errno);
     if (!wrong.empty())

@@ -24,7 +24,7 @@ Error unix_failure(const std::string& path, const std::string& what = {}) {
 }
 
 // What to do when the socket's file cannot be made.
-std::string advice_for(int bind_error) {
+std::string bind_advice(int bind_error) {
   if (bind_error == ENOENT) return "; create the socket's folder, writable for bellhop's user";
   if (bind_error == EACCES)
     return "; make the socket's folder writable for bellhop's user (uid " + std::to_string(::geteuid()) + ")";
@@ -94,7 +94,7 @@ Result<SocketFile::Made> SocketFile::make(const config::UnixListen& listen, int 
   ::umask(before);
   if (bound != 0)
     return Error{"listen: unix: " + path + ": cannot bind: " + errno_text(bind_error) +
-                 advice_for(bind_error)};
+                 bind_advice(bind_error)};
   struct stat made {};
   if (::lstat(path.c_str(), &made) != 0) return unix_failure(path);
   SocketFile file(path, made.st_dev, made.st_ino);

@@ -13,7 +13,7 @@ using namespace proto;
 
 namespace {
 
-constexpr size_t opening_frame_bytes_max = size_t{128} * 1024;
+constexpr size_t local_opening_bytes_max = size_t{128} * 1024;
 constexpr size_t full_bytes = size_t{256} * 1024;
 
 AmqpEnd end_by_close(Bytes payload, bool is_connection, bool was_open) {
@@ -132,7 +132,7 @@ void AmqpConnection::on_end(Link&, std::string reason) {
 void AmqpConnection::read_frames() {
   is_reading_ = true;
   while (!has_ended() && !is_paused_) {
-    const size_t frame_max = is_open() ? frame_bytes_max_ : opening_frame_bytes_max;
+    const size_t frame_max = is_open() ? frame_bytes_max_ : local_opening_bytes_max;
     const SplitResult split = split_frame(link_.unread(), frame_max, broker_header_frame_bytes_max);
     if (split.status == Split::error) {
       end({reply::frame_error, std::string("FRAME_ERROR - ") + split.problem, true, is_open()});

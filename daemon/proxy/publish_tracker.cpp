@@ -21,7 +21,7 @@ namespace {
 // The same for a content header as it was sent and as the broker gives it back: without BCC, which it takes
 // off, without reply_to, for which it may write another address, and whatever the order of the table, which
 // RabbitMQ 4 sorts.
-size_t hash_of(Bytes header_payload) {
+size_t hash_of_header(Bytes header_payload) {
   auto decoded = decode_content_header(header_payload);
   if (!decoded) return 0;
   const ContentHeader& header = decoded.value();
@@ -82,7 +82,7 @@ std::unique_ptr<Sent> PublishTracker::remember(const Publish& publish, const Sta
   sent->sent_routing_key = stamped.routing_key;
   sent->message_id = stamped.message_id;
   sent->sent_body_bytes = load_u64(sent_header.data() + 4);
-  sent->sent_header_hash = hash_of(sent_header);
+  sent->sent_header_hash = hash_of_header(sent_header);
   sent->header.assign(own_header.begin(), own_header.end());
   return sent;
 }
@@ -198,7 +198,7 @@ std::unique_ptr<Sent> PublishTracker::match_return(Channel& channel) {
   if (!returned || !header) return nullptr;
   std::string_view key = header_text(header.value().header_fields(), claim_key_header);
   std::string_view id = header.value().text(message_id);
-  const size_t hash = hash_of(channel.out.header.payload());
+  const size_t hash = hash_of_header(channel.out.header.payload());
   auto match = channel.sent.end();
   for (auto sent = channel.sent.begin(); sent != channel.sent.end(); ++sent) {
     const auto& claim = sent->stored.claim();

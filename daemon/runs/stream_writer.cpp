@@ -15,7 +15,7 @@ namespace bellhop {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-using Answer = BrokerClient::Answer;
+using StreamAnswer = BrokerClient::Answer;
 
 constexpr Backoff backoff{200, 5000};
 constexpr std::chrono::milliseconds batch_pause{50}, idle_max{60'000}, close_wait{1000};
@@ -25,15 +25,15 @@ constexpr uint16_t heartbeat_s = 30, events_channel = 2;
 // An existing stream is used as it is. Returns why it may be missing: empty if it is there.
 Result<std::string> declare_stream(BrokerClient& connection, uint64_t keep_ms) {
   const Declaration stream = run_stream_declaration(keep_ms);
-  const Answer answer = connection.declare(stream);
-  if (answer.kind == Answer::Kind::lost) return Error{answer.text};
-  if (answer.kind == Answer::Kind::done) return std::string();
+  const StreamAnswer answer = connection.declare(stream);
+  if (answer.kind == StreamAnswer::Kind::lost) return Error{answer.text};
+  if (answer.kind == StreamAnswer::Kind::done) return std::string();
   if (answer.code != proto::reply::precondition_failed) {
-    const Answer found = connection.declare_passive(stream);
-    if (found.kind == Answer::Kind::done) return std::string();
+    const StreamAnswer found = connection.declare_passive(stream);
+    if (found.kind == StreamAnswer::Kind::done) return std::string();
     // A stream that is down, as just after a restart, returns batches as a missing one does. They must wait.
     const bool is_down = found.code == proto::reply::not_found && !says_no_queue(found.text);
-    if (is_down || found.kind == Answer::Kind::lost) return Error{found.text};
+    if (is_down || found.kind == StreamAnswer::Kind::lost) return Error{found.text};
     return answer.text;
   }
   const auto kind = kind_of_queue(connection, stream.name);

@@ -13,7 +13,7 @@ namespace bellhop {
 
 namespace {
 
-constexpr Backoff backoff{100, 1000};
+constexpr Backoff forward_backoff{100, 1000};
 constexpr uint64_t blocked_look_ms = 1000;
 constexpr uint16_t heartbeat_s = 30;
 constexpr uint32_t frame_bytes_max = 1 << 20;  // the most that a session accepts
@@ -36,7 +36,7 @@ void tell_waiting(const DiskLane& lane, const std::string& reason) {
 }  // namespace
 
 Forwarder::Forwarder(BrokerMemory& memory, DiskLane& lane, Access access)
-    : memory_(memory), lane_(lane), access_(std::move(access)), thread_(backoff) {
+    : memory_(memory), lane_(lane), access_(std::move(access)), thread_(forward_backoff) {
   thread_.start([this] { run(); });
 }
 

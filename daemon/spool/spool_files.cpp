@@ -20,7 +20,7 @@ constexpr size_t files_max = 16;
 constexpr uint64_t reserve_bytes_max = uint64_t{16} << 20;
 
 // 0: it is none of ours.
-uint64_t number_of(std::string_view name) {
+uint64_t file_number_of(std::string_view name) {
   if (!name.starts_with(prefix) || !name.ends_with(suffix)) return 0;
   name = name.substr(prefix.size(), name.size() - prefix.size() - suffix.size());
   return whole_number<uint64_t>(name).value_or(0);
@@ -42,7 +42,7 @@ Result<std::unique_ptr<SpoolFiles>> SpoolFiles::open(const std::string& folder) 
   std::vector<uint64_t> numbers;
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator(folder, error)) {
-    if (const uint64_t number = number_of(entry.path().filename().native()); number != 0)
+    if (const uint64_t number = file_number_of(entry.path().filename().native()); number != 0)
       numbers.push_back(number);
   }
   if (error) return Error{folder + ": " + error.message()};

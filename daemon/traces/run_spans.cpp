@@ -35,7 +35,7 @@ proto::TraceId trace_of_run(const std::string& run) {
   return std::to_array(canonical.digest);
 }
 
-bool is_failure(RunOutcome outcome) {
+bool is_failed_outcome(RunOutcome outcome) {
   return outcome == RunOutcome::retry || outcome == RunOutcome::failure || outcome == RunOutcome::undo ||
          outcome == RunOutcome::park;
 }
@@ -65,7 +65,7 @@ class SpanWriter {
       span.parent.reset();
     }
     const char* const outcome = proto::name_of(event_.outcome);
-    if (is_failure(event_.outcome))
+    if (is_failed_outcome(event_.outcome))
       span.error = event_.reason.empty() ? "the worker gave no reason" : std::string_view(event_.reason);
     span.link = facts.link;
     put(span, {{"messaging.destination.name", facts.queue},

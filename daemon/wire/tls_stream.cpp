@@ -19,7 +19,7 @@ namespace {
 constexpr size_t record_bytes = SSL3_RT_MAX_PLAIN_LENGTH;
 constexpr size_t record_wire_bytes_max = SSL3_RT_MAX_PACKET_SIZE;
 constexpr size_t in_bytes = 48 * 1024;
-constexpr size_t batch_bytes_max = 64 * 1024;  // no more is encrypted at one time, but for a record
+constexpr size_t tls_batch_bytes_max = 64 * 1024;  // no more is encrypted at one time, but for a record
 
 bool is_address(const std::string& name) {
   in6_addr parsed;
@@ -232,7 +232,7 @@ ssize_t TlsStream::flush(int fd, Outbox& outbox) {
 // A batch into out_. Small pieces share a record, since each costs a header, a checksum and a call.
 bool TlsStream::encrypt(Outbox& outbox) {
   uint8_t gathered[record_bytes];
-  while (out_.size() < batch_bytes_max && !outbox.empty()) {
+  while (out_.size() < tls_batch_bytes_max && !outbox.empty()) {
     const Bytes front = outbox.front();
     if (front.size() >= record_bytes || front.size() == outbox.pending()) {
       const Bytes record = front.first(std::min(front.size(), record_bytes));

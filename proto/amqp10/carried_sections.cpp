@@ -222,7 +222,7 @@ bool drop_stale_expiry(EditedHead& message) {
 }
 
 // Leaves out the largest fields until the rest fits.
-std::string bounded_part(EditedHead& carried) {
+std::string bounded_sections(EditedHead& carried) {
   for (size_t field_bytes_max = carried_bytes_max;; field_bytes_max /= 2) {
     for (MapEdits* edits : {&carried.new_annotations, &carried.new_properties})
       std::erase_if(
@@ -266,7 +266,7 @@ void carry_sections(Sections& sections) {
   }
   // 0-9-1 keeps the footer of a body of values, as part of that body.
   if (!sections.is_body_encoded) carried.footer = message.footer;
-  const std::string part = bounded_part(carried);
+  const std::string part = bounded_sections(carried);
   if (part.empty() && !is_edited && message.new_annotations.empty() && message.new_properties.empty()) return;
   set_own_part(message, part);
   Sections carrying = message.around(sections);

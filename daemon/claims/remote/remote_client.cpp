@@ -11,7 +11,8 @@ constexpr uint64_t check_interval_ms = 250;
 // One session's small payloads are as many requests as it has transfers; its large ones come in parts, 16
 // at a time of each. These may take half of the places. A request lasts as long as it has bytes to send, and
 // nothing takes its place from it: so who has none gets one, also when large payloads have all the others.
-constexpr Shares shares{.all_max = 64, .one_kind_max = 56, .one_line_max = 32, .with_first_places_max = 128};
+constexpr Shares request_shares{
+    .all_max = 64, .one_kind_max = 56, .one_line_max = 32, .with_first_places_max = 128};
 }  // namespace
 
 void RemoteCall::move_to(State next) {
@@ -40,7 +41,7 @@ RemoteClient::RemoteClient(std::unique_ptr<RemoteTransport> transport, const Dia
       patience_(patience),
       credentials_(std::move(credentials)),
       random_(static_cast<uint32_t>(std::random_device{}())),
-      turns_(shares) {
+      turns_(request_shares) {
   credentials_->watch([this] { pump(); });
 }
 

@@ -19,7 +19,7 @@ using Kind = FetchFailure::Kind;
 
 // An attempt that got so much farther than all before it starts the count of attempts anew: a long download
 // over a bad line goes on.
-constexpr uint64_t progress_bytes_min = uint64_t{1} << 20;
+constexpr uint64_t fetch_progress_bytes_min = uint64_t{1} << 20;
 // More than any service takes (AWS: 50 TB).
 constexpr uint64_t object_bytes_max = uint64_t{64} << 40;
 constexpr long precondition_failed = 412, range_not_satisfiable = 416;
@@ -85,7 +85,7 @@ class RemoteFetch : public std::enable_shared_from_this<RemoteFetch> {
       from_the_start();
       return odd(text);
     }
-    if (received_bytes_ >= progress_bytes_ + progress_bytes_min) {
+    if (received_bytes_ >= progress_bytes_ + fetch_progress_bytes_min) {
       progress_bytes_ = received_bytes_;
       call_->has_progressed = true;
       oddities_ = 0;

@@ -12,7 +12,7 @@ namespace {
 
 // Of all header fields of an answer and what comes before it (100 Continue): libcurl keeps them.
 constexpr size_t header_bytes_max = size_t{128} << 10;
-constexpr long piece_bytes = 128 * 1024;
+constexpr long curl_buffer_bytes = 128 * 1024;
 constexpr long connect_timeout_max_ms = 10000;
 
 struct Field {
@@ -77,8 +77,8 @@ void RemoteTransfer::set_up(const TransferSettings& settings, const Signer* sign
   curl.easy_setopt(easy_, CURLOPT_USERAGENT, "bellhop");
   curl.easy_setopt(easy_, CURLOPT_CONNECTTIMEOUT_MS,
                    std::min<long>(connect_timeout_max_ms, static_cast<long>(settings.timeout_ms)));
-  curl.easy_setopt(easy_, CURLOPT_BUFFERSIZE, piece_bytes);
-  curl.easy_setopt(easy_, CURLOPT_UPLOAD_BUFFERSIZE, piece_bytes);
+  curl.easy_setopt(easy_, CURLOPT_BUFFERSIZE, curl_buffer_bytes);
+  curl.easy_setopt(easy_, CURLOPT_UPLOAD_BUFFERSIZE, curl_buffer_bytes);
   if (request_.within_ms != 0)
     curl.easy_setopt(easy_, CURLOPT_TIMEOUT_MS, static_cast<long>(request_.within_ms));
   if (request_.is_direct || has_direct_host(url)) curl.easy_setopt(easy_, CURLOPT_PROXY, "");

@@ -10,7 +10,7 @@ namespace bellhop {
 namespace {
 
 // It is on the host's own link: where it does not answer at once, there is none.
-constexpr uint32_t answer_within_ms = 2000;
+constexpr uint32_t instance_answer_ms = 2000;
 constexpr const char* roles_path = "/latest/meta-data/iam/security-credentials/";
 
 std::string endpoint_of(const Environment& environment) {
@@ -41,7 +41,7 @@ class Instance {
   void ask(const char* method, const std::string& path, const std::string& header,
            void (Instance::*next)(const RemoteAnswer&)) {
     RemoteRequest request{method, endpoint_ + path, {header}};
-    request.within_ms = answer_within_ms;
+    request.within_ms = instance_answer_ms;
     request.is_direct = true;
     requests_.start(std::move(request), [this, path, next](const RemoteAnswer& answer) {
       if (answer.ok() && answer.status == 200) return (this->*next)(answer);

@@ -11,7 +11,7 @@ namespace bellhop {
 
 namespace {
 
-constexpr uint32_t answer_within_ms = 10000;
+constexpr uint32_t sts_answer_ms = 10000;
 
 }  // namespace
 
@@ -32,7 +32,7 @@ S3CredentialsSource web_identity_credentials(const Environment& environment, con
                                        {"RoleSessionName", session},
                                        {"WebIdentityToken", token.value()}},
                                       "application/xml");
-    request.within_ms = answer_within_ms;
+    request.within_ms = sts_answer_ms;
     requests.start(std::move(request), [url, done = std::move(done)](RemoteAnswer answer) {
       const std::string who = "STS at " + url + ": ";
       answer.error = s3_error(answer);

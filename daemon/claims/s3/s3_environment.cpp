@@ -8,7 +8,7 @@ namespace bellhop {
 
 namespace {
 
-constexpr size_t file_bytes_max = 1 << 20;
+constexpr size_t aws_file_bytes_max = 1 << 20;
 
 // `line` is trimmed. A comment may follow the bracket.
 bool opens_section(std::string_view line, std::string_view section) {
@@ -77,7 +77,7 @@ std::string find_s3_region(const config::S3Store& store, const Environment& envi
   for (const auto& [path, is_config] :
        {std::pair(aws_config_file(environment), true), std::pair(credentials_file(environment), false)}) {
     if (path.empty()) continue;
-    const Result<std::string> text = config::read_file(path, file_bytes_max);
+    const Result<std::string> text = config::read_file(path, aws_file_bytes_max);
     if (!text) continue;
     const std::string section = is_config ? config_section(text.value(), name) : name;
     if (auto region = ini_value(text.value(), section, "region"); region && !region->empty()) return *region;

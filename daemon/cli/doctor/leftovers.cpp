@@ -18,7 +18,7 @@ namespace bellhop {
 
 namespace {
 
-using Kind = Declaration::Kind;
+using DeclarationKind = Declaration::Kind;
 
 constexpr const char* leftovers_check = "leftovers";
 constexpr uint64_t status_ms_max = 5000;
@@ -64,14 +64,14 @@ std::map<std::string, std::vector<uint32_t>> known_queues(const config::Config& 
 
 std::vector<std::string> found_around(BrokerClient& connection, const std::string& queue,
                                       const std::vector<uint32_t>& delays_ms) {
-  std::vector<std::pair<Kind, std::string>> around;
+  std::vector<std::pair<DeclarationKind, std::string>> around;
   for (const uint32_t delay_ms : std::set(delays_ms.begin(), delays_ms.end())) {
-    for (const Kind kind : {Kind::queue, Kind::exchange})
+    for (const DeclarationKind kind : {DeclarationKind::queue, DeclarationKind::exchange})
       around.emplace_back(kind, config::wait_queue_of(queue, delay_ms));
   }
-  around.emplace_back(Kind::exchange, config::return_exchange_of(queue));
+  around.emplace_back(DeclarationKind::exchange, config::return_exchange_of(queue));
   for (const std::string_view suffix : {config::dead_letter_suffix, config::parked_suffix})
-    around.emplace_back(Kind::queue, queue + std::string(suffix));
+    around.emplace_back(DeclarationKind::queue, queue + std::string(suffix));
   std::vector<std::string> found;
   for (const auto& [kind, name] : around) {
     if (name.size() > UINT8_MAX) continue;

@@ -23,7 +23,7 @@ using Json = nlohmann::ordered_json;
 
 constexpr size_t passed_over_shown_max = 5;
 
-Json text_or_null(const std::string& text) {
+Json name_or_null(const std::string& text) {
   return text.empty() ? Json() : Json(text);
 }
 
@@ -73,7 +73,7 @@ class Explanation {
         routing_(borrowing_table(config_)),
         way_(way_of(publish, config_, routing_)) {
     add_route();
-    json_["refused"] = text_or_null(way_.refusal);
+    json_["refused"] = name_or_null(way_.refusal);
     if (way_.refusal.empty()) {
       add_body();
       add_destination();
@@ -111,7 +111,7 @@ class Explanation {
                                             config_.routes.begin());
     const std::string at = origins_.of({"routes", chosen});
     const Json others = routes_passed_over(chosen);
-    json_ = {{"route", text_or_null(name)}, {"at", text_or_null(at)}, {"passed_over", others}};
+    json_ = {{"route", name_or_null(name)}, {"at", name_or_null(at)}, {"passed_over", others}};
     line("route", (name.empty() ? "none" : name + " (" + at + ")") +
                       (others.empty() ? "" : "; " + difference_text(others.front())));
     for (size_t i = 1; i < std::min(others.size(), passed_over_shown_max); ++i)
@@ -126,7 +126,7 @@ class Explanation {
     const auto kept_ms = store != config_.stores.end() ? store->retention_ms() : std::nullopt;
     json_.update({{"size_bytes", publish_.body_bytes},
                   {"threshold_bytes", rule.offloads() ? Json(rule.threshold_bytes) : Json()},
-                  {"store", text_or_null(way_.store)},
+                  {"store", name_or_null(way_.store)},
                   {"retention_ms", kept_ms ? Json(*kept_ms) : Json()}});
     std::string text = short_size_text(publish_.body_bytes);
     if (!way_.store.empty())
@@ -176,7 +176,7 @@ class Explanation {
   static Json json_of(const StepRow& row) {
     const config::QueuePlan& plan = row.plan;
     const bool is_step = !plan.step.empty();
-    return {{"step", text_or_null(plan.step)},
+    return {{"step", name_or_null(plan.step)},
             {"queue", plan.queue},
             {"advance", is_step ? Json(config::show_advance(plan.advance)) : Json()},
             {"payload", config::show_payload_mode(plan.payload)},
@@ -187,7 +187,7 @@ class Explanation {
             {"on_crash", plan.on_crash == config::OnCrash::retry ? "retry" : "requeue"},
             {"text_headers", plan.text_headers},
             {"undoes", row.undoes},
-            {"ends_in", text_or_null(row.ends_in)}};
+            {"ends_in", name_or_null(row.ends_in)}};
   }
 
   // The index of the first entry of `queues` that matches; one past the end for none.
@@ -235,8 +235,8 @@ class Explanation {
                       match = at.empty() ? "" : config_.queues[rule].match;
     queue = json_of(row);
     queue.update({{"pipeline", step != nullptr ? Json(plan->pipeline) : Json()},
-                  {"rule", text_or_null(match)},
-                  {"at", text_or_null(at)}});
+                  {"rule", name_or_null(match)},
+                  {"at", name_or_null(at)}});
     std::vector<std::string> what;
     if (step != nullptr) what.push_back("is step " + *step + " of pipeline " + plan->pipeline);
     if (!at.empty()) what.push_back("matches the rule " + match + " (" + at + ")");

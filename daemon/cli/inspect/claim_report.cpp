@@ -14,7 +14,7 @@ namespace bellhop {
 
 namespace {
 
-using Kind = ObjectLook::Kind;
+using LookKind = ObjectLook::Kind;
 using State = Checksum::State;
 
 // In the order of their enums.
@@ -28,13 +28,13 @@ std::optional<int64_t> retention_s(const StoreDriver& driver) {
 
 std::string state_line(const FoundObject& object) {
   switch (object.look.kind) {
-    case Kind::present:
+    case LookKind::present:
       return "present";
-    case Kind::missing:
+    case LookKind::missing:
       return "ABSENT: " + printable_line(object.look.reason);
-    case Kind::no_object:
+    case LookKind::no_object:
       return "UNUSABLE: " + printable_line(object.look.reason);
-    case Kind::unavailable:
+    case LookKind::unavailable:
       return "UNKNOWN: " + printable_line(object.look.reason);
   }
   return "";

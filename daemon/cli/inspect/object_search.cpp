@@ -11,7 +11,7 @@ namespace bellhop {
 
 namespace {
 
-using Kind = ObjectLook::Kind;
+using LookKind = ObjectLook::Kind;
 
 // One store's answers to several questions, as they come in.
 std::vector<ObjectLook> look_for(const InspectedStore& store, const std::vector<const std::string*>& keys) {
@@ -31,7 +31,8 @@ std::vector<ObjectLook> look_for(const InspectedStore& store, const std::vector<
 
 // More telling comes first.
 auto rank(const FoundObject& found) {
-  constexpr std::array order{Kind::present, Kind::no_object, Kind::unavailable, Kind::missing};
+  constexpr std::array order{LookKind::present, LookKind::no_object, LookKind::unavailable,
+                             LookKind::missing};
   return std::ranges::find(order, found.look.kind) - order.begin();
 }
 
@@ -85,7 +86,7 @@ std::vector<FoundObject> ObjectSearch::everywhere(const std::string& key) {
       found.look = look_for(*store, {&key}).front();
     } else {
       found.is_issued = false;
-      found.look = {Kind::missing, proto::bad_key_reason(key)};
+      found.look = {LookKind::missing, proto::bad_key_reason(key)};
     }
     out.push_back(std::move(found));
   }
@@ -97,7 +98,7 @@ std::vector<FoundObject> ObjectSearch::find(const std::vector<WantedObject>& wan
   std::vector<std::vector<const InspectedStore*>> orders(wanted.size());
   size_t turns = 0;
   for (size_t i = 0; i < wanted.size(); ++i) {
-    best[i].look = {Kind::missing, "no store that it may be fetched from is configured"};
+    best[i].look = {LookKind::missing, "no store that it may be fetched from is configured"};
     orders[i] = order(wanted[i].headers.store);
     turns = std::max(turns, orders[i].size());
   }
@@ -110,7 +111,7 @@ std::vector<FoundObject> ObjectSearch::find(const std::vector<WantedObject>& wan
         if (best[i].is_there() || turn >= orders[i].size() || orders[i][turn] != &store) continue;
         if (!proto::is_redeemable_key(wanted[i].key, store.backend->key_rule())) {
           if (best[i].store == nullptr)
-            best[i] = {nullptr, {Kind::missing, proto::bad_key_reason(wanted[i].key)}, false};
+            best[i] = {nullptr, {LookKind::missing, proto::bad_key_reason(wanted[i].key)}, false};
           continue;
         }
         keys.push_back(&wanted[i].key);

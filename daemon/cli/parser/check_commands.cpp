@@ -103,7 +103,8 @@ struct ExplainArguments : FileArguments {
 };
 
 // CLI11 would take an empty value, which names the default exchange, for none.
-CLI::Option* add_text(CLI::App& command, const char* name, std::optional<std::string>& to, const char* help) {
+CLI::Option* add_optional(CLI::App& command, const char* name, std::optional<std::string>& to,
+                          const char* help) {
   return command.add_option_function<std::string>(
       name, [&to](const std::string& text) { to = text; }, help);
 }
@@ -131,7 +132,8 @@ void add_check(Commands& commands) {
   command.add_option("--tests", to->tests, "Run the cases of this file. Exit code 1: one has failed")
       ->type_name("FILE")
       ->allow_extra_args(false);
-  add_text(command, "--against", to->against, "Say what the change from this file does to messages under way")
+  add_optional(command, "--against", to->against,
+               "Say what the change from this file does to messages under way")
       ->type_name("FILE");
   command.add_flag("--graph", to->options.as_graph, "Print routes and pipelines as a Mermaid diagram");
   command.add_flag("--broker", to->options.at_broker,
@@ -155,10 +157,12 @@ void add_explain(Commands& commands) {
         });
       });
   to->add_to(command);
-  add_text(command, "--queue", to->publish.queue, "To this queue; also shows its rule")->type_name("QUEUE");
-  add_text(command, "--exchange", to->publish.exchange, "To this exchange")->type_name("EXCHANGE");
-  add_text(command, "--key,--routing-key", to->key, "The routing key for the exchange")->type_name("KEY");
-  add_text(command, "--route", to->publish.route, "By this route of the configuration")->type_name("ROUTE");
+  add_optional(command, "--queue", to->publish.queue, "To this queue; also shows its rule")
+      ->type_name("QUEUE");
+  add_optional(command, "--exchange", to->publish.exchange, "To this exchange")->type_name("EXCHANGE");
+  add_optional(command, "--key,--routing-key", to->key, "The routing key for the exchange")->type_name("KEY");
+  add_optional(command, "--route", to->publish.route, "By this route of the configuration")
+      ->type_name("ROUTE");
   command.add_option("-H,--header", to->headers, "A header of the message")
       ->type_name("NAME=VALUE")
       ->allow_extra_args(false);

@@ -22,7 +22,7 @@ namespace bellhop {
 
 namespace {
 
-int fail(const std::string& problem, const std::string& advice = "") {
+int fail_with_advice(const std::string& problem, const std::string& advice = "") {
   print_problem(std::cerr, problem);
   std::cerr << advice;
   return 1;
@@ -88,7 +88,7 @@ int publish_one(const std::string& socket, const PublishOptions& options) {
   FileDescriptor file;
   if (!options.file.empty() && options.file != "-") {
     file = FileDescriptor(::open(options.file.c_str(), O_RDONLY | O_CLOEXEC));
-    if (!file.is_open()) return fail("cannot open " + options.file + ": " + errno_text(errno));
+    if (!file.is_open()) return fail_with_advice("cannot open " + options.file + ": " + errno_text(errno));
     request.body_fd = file.get();
   }
   ProgressBar bar(std::cerr);
@@ -101,7 +101,7 @@ int publish_one(const std::string& socket, const PublishOptions& options) {
   const DoorAnswer answer = ask_door(socket, request);
   bar.clear();
   if (!answer.problem.empty())
-    return fail("not confirmed: " + answer.problem, refusal_advice(answer, options.wanted));
+    return fail_with_advice("not confirmed: " + answer.problem, refusal_advice(answer, options.wanted));
   if (answer.status == 202) std::cerr << "bellhop: the message is in the spool; the broker gets it later\n";
   if (options.prints_json) std::cout << published_json(answer);
   return 0;
@@ -110,20 +110,20 @@ int publish_one(const std::string& socket, const PublishOptions& options) {
 int receive_one(const std::string& socket, const std::string& queue, const std::string& target,
                 const std::string& headers_file, bool prints_json) {
   const auto scratch = prints_json ? open_scratch_descriptor() : FileDescriptor();
-  if (!scratch) return fail(scratch.error());
+  if (!scratch) return fail_with_advice(scratch.error());
   DoorAnswer message =
       ask_door(socket, {.target = target, .payload_fd = prints_json ? scratch.value().get() : STDOUT_FILENO});
   if (message.status == 204) return 3;
   const std::string id = message.header("bellhop-lease");
-  if (id.empty()) return fail(message.problem, refusal_advice(message, {"consume", queue}));
+  if (id.empty()) return fail_with_advice(message.problem, refusal_advice(message, {"consume", queue}));
   const auto kept = keep(socket, message, headers_file, scratch.value());
   const DoorAnswer settled =
       ask_door(socket, {.target = "/v1/leases/" + id + (kept ? "/ack" : message.requeue_request())});
-  if (!kept) return fail(kept.error() + "; the message stays in its queue");
+  if (!kept) return fail_with_advice(kept.error() + "; the message stays in its queue");
   if (!settled.problem.empty()) {
     // The lease outlives a refused hop, and its expiry would count as a crash.
     ask_door(socket, {.target = "/v1/leases/" + id + message.requeue_request(), .within_ms = 5000});
-    return fail("not acknowledged, so the message may come again: " + settled.problem);
+    return fail_with_advice("not acknowledged, so the message may come again: " + settled.problem);
   }
   warn_of_losses(message);
   return 0;

@@ -38,7 +38,7 @@ using Clock = std::chrono::steady_clock;
 constexpr Backoff backoff{500, 30'000};
 
 // What is to become of a message.
-struct Verdict {
+struct WorkVerdict {
   enum class Kind : uint8_t {
     done,
     put_back,  // nothing is wrong with the message, so this is no attempt
@@ -54,7 +54,7 @@ struct Verdict {
   std::string why{};
   std::string outcome{};  // of a `retry` or `fail` that is carried out, in bellhop's word
 };
-using Kind = Verdict::Kind;
+using VerdictKind = WorkVerdict::Kind;
 
 // Where the command's standard output goes.
 struct Output {
@@ -133,10 +133,10 @@ std::string shown_outcome(const DoorAnswer& answer) {
 }
 
 // Of a verdict that is carried out.
-std::string outcome_word(const Verdict& verdict) {
+std::string outcome_word(const WorkVerdict& verdict) {
   if (!verdict.outcome.empty()) return verdict.outcome;
-  if (verdict.kind == Kind::done) return "done";
-  return verdict.kind == Kind::park ? "parked" : "requeued";
+  if (verdict.kind == VerdictKind::done) return "done";
+  return verdict.kind == VerdictKind::park ? "parked" : "requeued";
 }
 
 std::string name_of(const DoorAnswer& message) {
@@ -162,14 +162,15 @@ class Worker {
   void run();
 
  private:
-  Verdict take_one();
-  Verdict handle(DoorAnswer& message, KeptLease& lease, int payload_fd);
-  Verdict send_on(const DoorAnswer& message, KeptLease& lease, int result_fd,
-                  const HeadersFile& headers_file);
-  Verdict settle(Verdict verdict, const DoorAnswer& message, KeptLease& lease, int payload_fd);
-  Verdict park(const std::string& why, const DoorAnswer& message, KeptLease& lease, int payload_fd);
-  Verdict run_command(std::vector<std::string> environment, KeptLease& lease, int payload_fd, Output output);
-  Verdict judge(ChildProcess::Exit exit, const ChildProcess& child);
+  WorkVerdict take_one();
+  WorkVerdict handle(DoorAnswer& message, KeptLease& lease, int payload_fd);
+  WorkVerdict send_on(const DoorAnswer& message, KeptLease& lease, int result_fd,
+                      const HeadersFile& headers_file);
+  WorkVerdict settle(WorkVerdict verdict, const DoorAnswer& message, KeptLease& lease, int payload_fd);
+  WorkVerdict park(const std::string& why, const DoorAnswer& message, KeptLease& lease, int payload_fd);
+  WorkVerdict run_command(std::vector<std::string> environment, KeptLease& lease, int payload_fd,
+                          Output output);
+  WorkVerdict judge(ChildProcess::Exit exit, const ChildProcess& child);
   void announce_stop();
   unsigned stops() { return shared_.signals.stops(index_); }
   // Ends a request after so many signals.
@@ -195,53 +196,53 @@ class Worker {
 void Worker::run() {
   std::minstd_rand jitter(static_cast<uint32_t>(::gettid()));
   for (uint32_t failures = 0; goes_on();) {
-    const Verdict verdict = take_one();
-    if (verdict.kind == Kind::give_up) return shared_.give_up(verdict.why, advice_);
+    const WorkVerdict verdict = take_one();
+    if (verdict.kind == VerdictKind::give_up) return shared_.give_up(verdict.why, advice_);
     if (!verdict.why.empty()) print_problem(std::cerr, verdict.why);
     // Without a pause the same message would use up its queue's delivery limit at once.
-    const bool comes_again =
-        verdict.kind == Kind::put_back || (verdict.kind == Kind::park && is_parked_queue(options_.queue));
+    const bool comes_again = verdict.kind == VerdictKind::put_back ||
+                             (verdict.kind == VerdictKind::park && is_parked_queue(options_.queue));
     failures = comes_again ? failures + 1 : 0;
     if (failures != 0 && goes_on()) shared_.signals.pause(index_, backoff.wait_ms(failures, jitter));
   }
 }
 
 // Receives, works and settles. Returns what it did.
-Verdict Worker::take_one() {
+WorkVerdict Worker::take_one() {
   const auto payload = open_scratch_descriptor();
-  if (!payload) return {Kind::give_up, payload.error()};
+  if (!payload) return {VerdictKind::give_up, payload.error()};
   const int payload_fd = payload.value().get();
   DoorAnswer message =
       ask_door(socket_, {.target = options_.target, .payload_fd = payload_fd, .goes_on = until_stops(1)});
   const std::string id = message.header("bellhop-lease");
   if (id.empty()) {
-    if (message.status == 204 || stops() != 0) return {Kind::done};
+    if (message.status == 204 || stops() != 0) return {VerdictKind::done};
     // bellhop, the broker and the queue may all come later than their worker.
     const bool may_pass = message.status == 0 || message.status == 404 || message.status == 503;
     if (!may_pass) {
       advice_ = refusal_advice(message, {"consume", options_.queue});
-      return {Kind::give_up, message.problem};
+      return {VerdictKind::give_up, message.problem};
     }
-    return {Kind::put_back, "cannot receive, will retry: " + message.problem};
+    return {VerdictKind::put_back, "cannot receive, will retry: " + message.problem};
   }
   has_turn_ = false;
   received_at_ = Clock::now();
   step_timeout_ms_ = step_timeout_ms_of(message);
   KeptLease lease(socket_, id, options_.lease_ms);
-  Verdict verdict = settle(handle(message, lease, payload_fd), message, lease, payload_fd);
+  WorkVerdict verdict = settle(handle(message, lease, payload_fd), message, lease, payload_fd);
   if (options_.prints_json)
     std::cout << worked_json(message, outcome_word(verdict), verdict.why) << std::flush;
   return verdict;
 }
 
 // Carries a verdict out. Returns what it did; `put_back` if the message may come again at once.
-Verdict Worker::settle(Verdict verdict, const DoorAnswer& message, KeptLease& lease, int payload_fd) {
-  if (verdict.kind == Kind::done) return verdict;
-  const bool may_fail = verdict.kind == Kind::timeout || message.header("bellhop-on-fail") == "undo";
-  if (verdict.kind == Kind::crash || verdict.kind == Kind::timeout)
-    verdict.kind = message.has_retries() ? Kind::retry : Kind::fail;
-  const bool retries = verdict.kind == Kind::retry && message.has_retries();
-  if (retries || (verdict.kind == Kind::fail && may_fail)) {
+WorkVerdict Worker::settle(WorkVerdict verdict, const DoorAnswer& message, KeptLease& lease, int payload_fd) {
+  if (verdict.kind == VerdictKind::done) return verdict;
+  const bool may_fail = verdict.kind == VerdictKind::timeout || message.header("bellhop-on-fail") == "undo";
+  if (verdict.kind == VerdictKind::crash || verdict.kind == VerdictKind::timeout)
+    verdict.kind = message.has_retries() ? VerdictKind::retry : VerdictKind::fail;
+  const bool retries = verdict.kind == VerdictKind::retry && message.has_retries();
+  if (retries || (verdict.kind == VerdictKind::fail && may_fail)) {
     const std::string action = retries ? "retry" : "fail";
     const DoorAnswer answer =
         lease.ask({.target = "/" + action + "?reason=" + proto::percent_encoded(verdict.why),
@@ -250,73 +251,75 @@ Verdict Worker::settle(Verdict verdict, const DoorAnswer& message, KeptLease& le
                                            message.header("bellhop-attempts-max")
                                      : " failed";
     if (answer.problem.empty())
-      return {answer.header("bellhop-outcome") == "requeued" ? Kind::put_back : verdict.kind,
+      return {answer.header("bellhop-outcome") == "requeued" ? VerdictKind::put_back : verdict.kind,
               name_of(message) + what + " (" + gist_of(verdict.why) + "): " + shown_outcome(answer),
               answer.header("bellhop-outcome")};
-    verdict = {Kind::put_back, "cannot " + action + " it: " + answer.problem};
-  } else if (verdict.kind == Kind::retry) {
-    verdict = {Kind::put_back, gist_of(verdict.why)};
-  } else if (verdict.kind == Kind::fail || verdict.kind == Kind::park) {
+    verdict = {VerdictKind::put_back, "cannot " + action + " it: " + answer.problem};
+  } else if (verdict.kind == VerdictKind::retry) {
+    verdict = {VerdictKind::put_back, gist_of(verdict.why)};
+  } else if (verdict.kind == VerdictKind::fail || verdict.kind == VerdictKind::park) {
     verdict = park(verdict.why, message, lease, payload_fd);
-    if (verdict.kind != Kind::put_back) return verdict;
+    if (verdict.kind != VerdictKind::put_back) return verdict;
   }
   // After a refused result a nack is no attempt either, and waits at the broker if the queue has retries. If
   // this request fails, the lease's end requeues the message.
-  lease.ask(
-      {.target = verdict.kind == Kind::not_sent ? "/nack" : message.requeue_request(), .within_ms = 5000});
-  return {verdict.kind == Kind::give_up ? Kind::give_up : Kind::put_back,
+  lease.ask({.target = verdict.kind == VerdictKind::not_sent ? "/nack" : message.requeue_request(),
+             .within_ms = 5000});
+  return {verdict.kind == VerdictKind::give_up ? VerdictKind::give_up : VerdictKind::put_back,
           name_of(message) + " put back: " + verdict.why};
 }
 
 // `put_back`: the message is not settled yet.
-Verdict Worker::park(const std::string& why, const DoorAnswer& message, KeptLease& lease, int payload_fd) {
+WorkVerdict Worker::park(const std::string& why, const DoorAnswer& message, KeptLease& lease,
+                         int payload_fd) {
   const bool bellhop_has_copy = message.headers.contains("bellhop-on-fail");
   const DoorAnswer parked = lease.ask({.target = "/park?reason=" + proto::percent_encoded(why),
                                        .body_fd = bellhop_has_copy ? -1 : rewound(payload_fd),
                                        .goes_on = until_stops(2)});
-  if (!parked.problem.empty()) return {Kind::put_back, "cannot park it: " + parked.problem};
+  if (!parked.problem.empty()) return {VerdictKind::put_back, "cannot park it: " + parked.problem};
   // The door cannot move a claim to its queue's end, so the worker would get no other message again.
   if (is_parked_queue(options_.queue) && is_claim(payload_fd))
-    return {Kind::give_up, name_of(message) + " stays at the head of " + options_.queue +
-                               ": it is a claim whose payload no store gives. See it with `bellhop peek`; "
-                               "restore the payload, or take it off with `bellhop receive`"};
-  return {Kind::park, name_of(message) + " parked: " + gist_of(why)};
+    return {VerdictKind::give_up,
+            name_of(message) + " stays at the head of " + options_.queue +
+                ": it is a claim whose payload no store gives. See it with `bellhop peek`; "
+                "restore the payload, or take it off with `bellhop receive`"};
+  return {VerdictKind::park, name_of(message) + " parked: " + gist_of(why)};
 }
 
 // `done`: the message is settled. Any other verdict is still to be carried out.
-Verdict Worker::handle(DoorAnswer& message, KeptLease& lease, int payload_fd) {
-  if (!message.problem.empty()) return {Kind::put_back, message.problem};
+WorkVerdict Worker::handle(DoorAnswer& message, KeptLease& lease, int payload_fd) {
+  if (!message.problem.empty()) return {VerdictKind::put_back, message.problem};
   const uint64_t result_bytes_max = result_bytes_max_of(message);
   if (const auto completed = complete_headers(socket_, message, until_stops(2)); !completed)
-    return {Kind::put_back, completed.error()};
+    return {VerdictKind::put_back, completed.error()};
   if (const std::string problem = slip_problem(message.headers); !problem.empty())
-    return {Kind::park, "its routing slip cannot be read: " + problem};
+    return {VerdictKind::park, "its routing slip cannot be read: " + problem};
   const bool has_slip = message.headers.contains("bellhop-slip");
   const bool has_result = has_slip && !message.headers.contains("bellhop-payload");
   const auto result = has_result ? open_scratch_descriptor() : FileDescriptor();
-  if (!result) return {Kind::give_up, result.error()};
+  if (!result) return {VerdictKind::give_up, result.error()};
   const int result_fd = result.value().get();
   HeadersFile headers_file;
-  if (const auto created = headers_file.create(); !created) return {Kind::give_up, created.error()};
-  Verdict verdict = run_command(message_environment(message.headers, options_.queue, headers_file.path()),
-                                lease, payload_fd,
-                                has_result ? Output{result_fd, result_bytes_max}
-                                           : Output{options_.prints_json ? STDERR_FILENO : STDOUT_FILENO});
-  if (verdict.kind != Kind::done) return verdict;
+  if (const auto created = headers_file.create(); !created) return {VerdictKind::give_up, created.error()};
+  WorkVerdict verdict = run_command(
+      message_environment(message.headers, options_.queue, headers_file.path()), lease, payload_fd,
+      has_result ? Output{result_fd, result_bytes_max}
+                 : Output{options_.prints_json ? STDERR_FILENO : STDOUT_FILENO});
+  if (verdict.kind != VerdictKind::done) return verdict;
   if (has_result) warn_if_emptied(message, payload_fd, result_fd);
   if (has_slip) return send_on(message, lease, result_fd, headers_file);
   const DoorAnswer acknowledged = lease.ask({.target = "/ack", .goes_on = until_stops(2)});
-  return {acknowledged.problem.empty() ? Kind::done : Kind::put_back, acknowledged.problem};
+  return {acknowledged.problem.empty() ? VerdictKind::done : VerdictKind::put_back, acknowledged.problem};
 }
 
 // `result_fd` is negative if the input itself goes on.
-Verdict Worker::send_on(const DoorAnswer& message, KeptLease& lease, int result_fd,
-                        const HeadersFile& headers_file) {
+WorkVerdict Worker::send_on(const DoorAnswer& message, KeptLease& lease, int result_fd,
+                            const HeadersFile& headers_file) {
   const auto headers = headers_file.read_over(options_.result_headers);
   // The gist of a reason ends at its first colon, and the log should have all of this one.
   if (!headers) {
     print_problem(std::cerr, name_of(message) + ": " + headers.error());
-    return {Kind::park, "its headers are refused: " + headers.error()};
+    return {VerdictKind::park, "its headers are refused: " + headers.error()};
   }
   const DoorAnswer sent = lease.ask({.target = "/next",
                                      .headers = options_.keeps_content_headers
@@ -324,60 +327,61 @@ Verdict Worker::send_on(const DoorAnswer& message, KeptLease& lease, int result_
                                                     : headers.value(),
                                      .body_fd = result_fd < 0 ? -1 : rewound(result_fd),
                                      .goes_on = until_stops(2)});
-  if (sent.problem.empty()) return {Kind::done};
-  if (sent.status == 413) return {Kind::park, "the result is too large: " + sent.problem};
-  if (sent.status == 400 || sent.status == 431) return {Kind::park, "the result is refused: " + sent.problem};
+  if (sent.problem.empty()) return {VerdictKind::done};
+  if (sent.status == 413) return {VerdictKind::park, "the result is too large: " + sent.problem};
+  if (sent.status == 400 || sent.status == 431)
+    return {VerdictKind::park, "the result is refused: " + sent.problem};
   const bool is_refused = sent.status == 404 || sent.status == 502 || sent.status == 507;
-  return {is_refused ? Kind::not_sent : Kind::put_back, sent.problem};
+  return {is_refused ? VerdictKind::not_sent : VerdictKind::put_back, sent.problem};
 }
 
 // When it returns, nothing of the command runs any more.
-Verdict Worker::run_command(std::vector<std::string> environment, KeptLease& lease, int payload_fd,
-                            Output output) {
+WorkVerdict Worker::run_command(std::vector<std::string> environment, KeptLease& lease, int payload_fd,
+                                Output output) {
   lease.keep();  // from now on it has the length that the options say
   const FileDescriptor input = read_only(payload_fd);
   ChildProcess child(output.fd, output.bytes_max);
   const auto started = child.start(options_.command, std::move(environment),
                                    input.is_open() ? input.get() : rewound(payload_fd));
-  if (!started) return {Kind::give_up, started.error()};
+  if (!started) return {VerdictKind::give_up, started.error()};
   const auto began = Clock::now();
   while (true) {
     // Signals first: a SIGCHLD that comes after the look at the process must end the wait.
     const unsigned stop_count = stops();
     if (child.has_written_too_much()) {
-      return {Kind::park,
+      return {VerdictKind::park,
               "the result is too large: the command was killed for writing more than limits.message_bytes (" +
                   std::to_string(output.bytes_max) + ")"};
     }
     if (const auto exit = child.exit()) return judge(*exit, child);
-    if (stop_count > 1) return {Kind::put_back, "the command was killed after a second signal"};
+    if (stop_count > 1) return {VerdictKind::put_back, "the command was killed after a second signal"};
     if (stop_count == 1) announce_stop();
     const uint64_t left_ms = time_left_ms(began, options_.timeout_ms);
     if (left_ms == 0)
-      return {Kind::crash,
+      return {VerdictKind::crash,
               with_errors("killed at --timeout " + config::show_time(options_.timeout_ms), child)};
     const uint64_t step_left_ms = time_left_ms(received_at_, step_timeout_ms_);
-    if (step_left_ms == 0) return {Kind::timeout, "timeout"};
+    if (step_left_ms == 0) return {VerdictKind::timeout, "timeout"};
     const KeptLease::State state = lease.keep();
     if (state == KeptLease::State::lost)
-      return {Kind::put_back, "the lease is lost, so the command was killed"};
+      return {VerdictKind::put_back, "the lease is lost, so the command was killed"};
     if (state == KeptLease::State::running_out)
-      return {Kind::fail, with_errors("killed at http.lease_max", child)};
+      return {VerdictKind::fail, with_errors("killed at http.lease_max", child)};
     const auto wait_ms =
         static_cast<int>(std::min({left_ms, step_left_ms, static_cast<uint64_t>(lease.due_in_ms())}));
     if (const auto passed = child.pump(shared_.signals.fds(index_), wait_ms); !passed)
-      return {Kind::give_up, "cannot write the command's output: " + passed.error()};
+      return {VerdictKind::give_up, "cannot write the command's output: " + passed.error()};
   }
 }
 
-Verdict Worker::judge(ChildProcess::Exit exit, const ChildProcess& child) {
-  if (exit.number == 0) return {Kind::done};
+WorkVerdict Worker::judge(ChildProcess::Exit exit, const ChildProcess& child) {
+  if (exit.number == 0) return {VerdictKind::done};
   const std::string what = (exit.is_signal ? "signal " : "exit code ") + std::to_string(exit.number);
   // A service manager sends its signal to the command too. That is not the message's fault.
-  if (exit.number != EX_TEMPFAIL && stops() != 0) return {Kind::put_back, what};
-  if (exit.is_signal) return {Kind::crash, with_errors(what, child)};
+  if (exit.number != EX_TEMPFAIL && stops() != 0) return {VerdictKind::put_back, what};
+  if (exit.is_signal) return {VerdictKind::crash, with_errors(what, child)};
   const bool may_pass = options_.retry_codes[static_cast<size_t>(exit.number)];
-  return {may_pass ? Kind::retry : Kind::fail, with_errors(what, child)};
+  return {may_pass ? VerdictKind::retry : VerdictKind::fail, with_errors(what, child)};
 }
 
 void Worker::announce_stop() {

@@ -67,10 +67,10 @@ std::string what_is_wrong(const SpoolOptions& options) {
   return {};
 }
 
-class Command {
+class SpoolCommand {
  public:
-  Command(const config::Config& config, const SpoolOptions& options, SpoolAccess access, std::ostream& out,
-          std::ostream& err)
+  SpoolCommand(const config::Config& config, const SpoolOptions& options, SpoolAccess access,
+               std::ostream& out, std::ostream& err)
       : config_(config), options_(options), access_(std::move(access)), out_(out), err_(err) {
     request_.action = options.action == "show" || options.action == "export" ? "read" : options.action;
     request_.which = {options.id, options.vhost, std::nullopt};
@@ -199,7 +199,7 @@ int spool_command(const config::Source& source, const SpoolOptions& options, std
   if (!loaded.errors.empty() && what_is_wrong(options).empty() && options.action != "show" &&
       options.action != "export") {
     if (auto access = reach_running_spool(source))
-      return Command(loaded.config, options, std::move(*access), out, err).run();
+      return SpoolCommand(loaded.config, options, std::move(*access), out, err).run();
   }
   if (loaded.errors.empty() && !loaded.config.spool)
     loaded.errors.push_back("bellhop: " + source.name + " has no section `spool`");
@@ -208,7 +208,7 @@ int spool_command(const config::Source& source, const SpoolOptions& options, std
   if (print_errors(err, loaded.errors)) return 2;
   auto access = reach_spool(loaded.config);
   if (!access) return fail_with(1, err, access.error());
-  return Command(loaded.config, options, std::move(access.value()), out, err).run();
+  return SpoolCommand(loaded.config, options, std::move(access.value()), out, err).run();
 }
 
 }  // namespace bellhop

@@ -7,7 +7,7 @@ namespace bellhop {
 
 namespace {
 
-using State = Delivery::State;
+using DeliveryState = Delivery::State;
 
 bool is_of_consumer(const Delivery& delivery, const std::string& consumer_tag) {
   return delivery.kind == DeliveryKind::deliver && delivery.consumer_tag == consumer_tag;
@@ -16,7 +16,7 @@ bool is_of_consumer(const Delivery& delivery, const std::string& consumer_tag) {
 // The broker would give it to somebody else if its consumer ended now.
 bool is_undelivered(const Delivery& delivery) {
   return delivery.kind == DeliveryKind::deliver && !delivery.no_ack && !delivery.open &&
-         !delivery.is(State::parking);
+         !delivery.is(DeliveryState::parking);
 }
 
 auto first_notice(const DeliveryQueue& queue) {
@@ -71,7 +71,7 @@ void DeliveryPump::pump_stream() {
   const std::shared_ptr<Delivery> streamed = body_stream_.delivery();
   body_stream_.pump();
   Channel* channel = channels_.of(*streamed);
-  if (channel == nullptr || !streamed->is(State::handed)) return;
+  if (channel == nullptr || !streamed->is(DeliveryState::handed)) return;
   DeliveryQueue& queue = channel->queue_of(streamed->kind);
   if (!queue.empty() && queue.front() == streamed) take_handed(*channel, queue);
 }
@@ -107,8 +107,8 @@ void DeliveryPump::take_failed() {
 // does not.
 void DeliveryPump::hand_late(Channel& channel) {
   DeliveryQueue& queue = channel.deliveries;
-  while (!queue.empty() && !to_client_.is_busy() && queue.front()->is(State::plain) && !queue.front()->open &&
-         !queue.front()->settle_when_handed)
+  while (!queue.empty() && !to_client_.is_busy() && queue.front()->is(DeliveryState::plain) &&
+         !queue.front()->open && !queue.front()->settle_when_handed)
     hand_plain(channel, queue);
 }
 
@@ -122,7 +122,7 @@ bool DeliveryPump::is_given_up(const Channel& channel, const Delivery& delivery)
 bool DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
   while (!queue.empty()) {
     const std::shared_ptr<Delivery> front = queue.front();
-    if (front->is(State::handed)) {
+    if (front->is(DeliveryState::handed)) {
       take_handed(channel, queue);
       continue;
     }
@@ -145,29 +145,29 @@ bool DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
       return true;
     if (front->tag > channel.last_tag_with_credit) return true;
     switch (front->state()) {
-      case State::ended:
+      case DeliveryState::ended:
         queue.pop_front();
         break;
-      case State::queued:
+      case DeliveryState::queued:
         fetcher_.start(front);
         return true;
-      case State::spilled:
+      case DeliveryState::spilled:
         // Held ones may all be due, and parks have only so much memory.
         if (front->resume && undeliverable_.is_parking()) return true;
         if (!state_.client_gone && body_stream_.has_room()) spill_.bring_back(queue);
         return true;
-      case State::plain:
+      case DeliveryState::plain:
         if (front->parks_when_whole || (front->open && channel.out.may_fail())) return true;
         hand_plain(channel, queue);
         break;
-      case State::ready:
+      case DeliveryState::ready:
         if (body_stream_.is_yielding() || !body_stream_.has_room()) return false;
         next_channel_ = size_t{channel.id} + 1;
         body_stream_.begin(front,
                            front->kind == DeliveryKind::returned ? nullptr : channel.inputs.find(front->tag));
         break;
       default:
-        if (front->is(State::waiting)) fetcher_.review_hold(queue);
+        if (front->is(DeliveryState::waiting)) fetcher_.review_hold(queue);
         if (state_.local != nullptr) report_progress(*state_.local, *front);
         return true;
     }
@@ -192,8 +192,9 @@ void DeliveryPump::hand_plain(Channel& channel, DeliveryQueue& queue) {
 void DeliveryPump::recover(Channel& channel) {
   const auto requeued = channel.deliveries.take_out_if([&](const std::shared_ptr<Delivery>& delivery) {
     const bool is_awaited = delivery->kind == DeliveryKind::get_ok && !delivery->is_answered;
-    const bool stays = delivery->no_ack || is_awaited || delivery->open || delivery->is(State::parking) ||
-                       delivery->is(State::handed) || body_stream_.is_of(delivery);
+    const bool stays = delivery->no_ack || is_awaited || delivery->open ||
+                       delivery->is(DeliveryState::parking) || delivery->is(DeliveryState::handed) ||
+                       body_stream_.is_of(delivery);
     // Its tag is the broker's again: nothing is acknowledged for it any more.
     if (stays) delivery->no_ack = true;
     return !stays;
@@ -238,8 +239,8 @@ void DeliveryPump::give_back(Channel& channel, const std::shared_ptr<Delivery>& 
       unhanded.push_back(delivery);
       return false;
     }
-    return !delivery->is(State::parking) && !delivery->is(State::ended) && !delivery->is(State::handed) &&
-           !body_stream_.is_of(delivery);
+    return !delivery->is(DeliveryState::parking) && !delivery->is(DeliveryState::ended) &&
+           !delivery->is(DeliveryState::handed) && !body_stream_.is_of(delivery);
   });
   for (const auto& delivery : given_back) {
     const Delivery::OfStream of_stream = delivery->of_stream();

@@ -12,7 +12,7 @@ namespace {
 
 constexpr uint64_t spill_from_bytes = 8 << 20;  // held in memory: half of what stops the reading
 constexpr size_t spilled_bytes_min = 4096;      // less is hardly more than what stays in memory of it
-constexpr uint64_t file_bytes = 16 << 20;
+constexpr uint64_t spill_file_bytes = 16 << 20;
 constexpr size_t ahead_bytes = 1 << 20;
 constexpr uint64_t pause_ms = 1000;  // after a failure
 
@@ -33,7 +33,7 @@ void Spill::consider(const std::shared_ptr<Delivery>& delivery) {
   auto file = current_.lock();
   auto offset = file == nullptr ? std::nullopt : file->place(bytes);
   if (!offset) {
-    current_ = file = SpillFile::make(state_.shared.spill, std::max<uint64_t>(file_bytes, bytes));
+    current_ = file = SpillFile::make(state_.shared.spill, std::max<uint64_t>(spill_file_bytes, bytes));
     offset = file->place(bytes);
   }
   Buffer frames = delivery->spill(file, *offset);

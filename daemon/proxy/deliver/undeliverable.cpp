@@ -16,7 +16,7 @@ namespace bellhop {
 namespace {
 
 constexpr size_t aside_max = 64;
-constexpr Backoff backoff{200, 10000};
+constexpr Backoff park_backoff{200, 10000};
 
 // Takes plain frames apart again: a park needs header and body as they came.
 void unframe(Delivery& delivery) {
@@ -161,7 +161,7 @@ void Undeliverable::report(const Delivery& delivery, event::NotParked::Kind kind
 }
 
 void Undeliverable::set_aside(const std::shared_ptr<Delivery>& delivery) {
-  const uint32_t wait_ms = backoff.wait_ms(++delivery->failures, jitter_);
+  const uint32_t wait_ms = park_backoff.wait_ms(++delivery->failures, jitter_);
   aside_.push_back({delivery, host_.now_ms() + wait_ms});
   host_.wake_within(wait_ms);
 }

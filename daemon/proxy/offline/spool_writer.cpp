@@ -7,7 +7,7 @@ namespace bellhop {
 namespace {
 
 // The spool takes a batch whole or not at all. Small batches let it fill up to its limit.
-constexpr uint64_t batch_bytes_max = 96 * 1024;
+constexpr uint64_t append_bytes_max = 96 * 1024;
 
 }  // namespace
 
@@ -18,7 +18,7 @@ SpoolLane& SpoolWriter::lane() {
 }
 
 void SpoolWriter::add(Command command, Receipt receipt) {
-  if (open_.bytes + command.memory.bytes() > batch_bytes_max) flush();
+  if (open_.bytes + command.memory.bytes() > append_bytes_max) flush();
   open_.bytes += command.memory.bytes();
   open_.receipts.push_back(receipt);
   open_.memory.push_back(std::move(command.memory));

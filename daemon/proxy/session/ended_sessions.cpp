@@ -7,7 +7,7 @@
 namespace bellhop {
 
 namespace {
-constexpr uint64_t wait_ms_max = 20;
+constexpr uint64_t ended_wait_ms_max = 20;
 }
 
 struct EndedSessions::List {
@@ -36,8 +36,8 @@ EndedSessions::Tell EndedSessions::teller() {
 
 void EndedSessions::connection_came() {
   const uint64_t now_ms = uv_now(loop_);
-  const bool come_fast = now_ms - std::exchange(last_connection_ms_, now_ms) < wait_ms_max;
-  if (come_fast) timer_.start(wait_ms_max);
+  const bool come_fast = now_ms - std::exchange(last_connection_ms_, now_ms) < ended_wait_ms_max;
+  if (come_fast) timer_.start(ended_wait_ms_max);
   take(come_fast);
 }
 

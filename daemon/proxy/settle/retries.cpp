@@ -16,7 +16,7 @@ namespace bellhop {
 
 namespace {
 
-constexpr Backoff backoff{200, 10000};
+constexpr Backoff retry_backoff{200, 10000};
 constexpr size_t lane_sending_max = 256;
 constexpr uint64_t sending_bytes_max = uint64_t{4} << 20;
 constexpr uint64_t batch_ms = 100, requeue_pause_ms = 1000;
@@ -481,7 +481,7 @@ void Retries::on_refused(Sending& sending, const std::string& why) {
   facts.channel = batch.channel;
   facts.queue = lane.queue;  // the copy may not have been read
   state_.events.report(event::FailureHeld{why, batch.is_hop}, facts);
-  lane.again_at_ms = host_.now_ms() + backoff.wait_ms(lane.refusals - 1, jitter_);
+  lane.again_at_ms = host_.now_ms() + retry_backoff.wait_ms(lane.refusals - 1, jitter_);
   hold(lane);
   host_.wake_within(lane.again_at_ms - host_.now_ms());
 }

@@ -13,14 +13,14 @@ namespace bellhop {
 
 namespace {
 
-using Answer = PrivateChannel::Outcome;
+using TopologyOutcome = PrivateChannel::Outcome;
 
 // The deletion of a queue cancels its consumers, but a client that polls does not notice it.
 constexpr uint64_t binding_age_ms = 30000, polled_binding_age_ms = 1000;
 constexpr size_t queues_max = 1000;
 
-bool is_accepted(const Answer& answer) {
-  return answer.kind == Answer::Kind::acked;
+bool is_accepted(const TopologyOutcome& answer) {
+  return answer.kind == TopologyOutcome::Kind::acked;
 }
 
 }  // namespace
@@ -50,7 +50,7 @@ void RetryTopology::bind_step(const config::QueuePlan& plan) {
   const config::Pipeline* const pipeline = state_.snapshot->routing->pipeline(plan.pipeline);
   if (pipeline == nullptr || !pipeline->declare || !state_.config().broker.can_log_in()) return;
   const Declaration binding{Declaration::Kind::binding, plan.queue, plan.pipeline, plan.step};
-  ask(entry_of(plan.queue), binding, [this](const Answer& answer) {
+  ask(entry_of(plan.queue), binding, [this](const TopologyOutcome& answer) {
     if (!is_accepted(answer)) state_.shared.control.repair(state_.vhost);
   });
 }
@@ -150,7 +150,7 @@ void RetryTopology::bind_if_older(const config::QueuePlan& plan, uint64_t age_ms
     return;
   queue.checked_at_ms = host_.now_ms();
   queue.delays_ms = plan.retry_ms;
-  ask(entry, return_declarations(plan.queue).back(), [this, &entry](const Answer& answer) {
+  ask(entry, return_declarations(plan.queue).back(), [this, &entry](const TopologyOutcome& answer) {
     if (is_accepted(answer)) return on_bound(entry);
     entry.second.is_bound = false;
     if (answer.code == proto::reply::resource_locked) return set_unfit(entry, "it is exclusive");
@@ -161,7 +161,7 @@ void RetryTopology::bind_if_older(const config::QueuePlan& plan, uint64_t age_ms
 
 // A user who may not ask gets retries in any case.
 void RetryTopology::ask_kind(Entry& entry, const ArgumentProbe& probe) {
-  ask(entry, probe.question(), [this, &entry, next = probe](const Answer& answer) mutable {
+  ask(entry, probe.question(), [this, &entry, next = probe](const TopologyOutcome& answer) mutable {
     if (answer.code == proto::reply::resource_locked) return set_unfit(entry, "it is exclusive");
     const Difference* const difference = next.on_refusal(answer.text);
     if (difference == nullptr) return declare_return(entry);
@@ -181,16 +181,17 @@ void RetryTopology::ask_kind(Entry& entry, const ArgumentProbe& probe) {
 // The wait queues follow at once, since making one would lengthen the first delay.
 void RetryTopology::declare_return(Entry& entry) {
   const std::vector<Declaration> declarations = return_declarations(entry.first);
-  ask(entry, declarations.front(), [this, &entry, binding = declarations.back()](const Answer& exchange) {
-    if (!is_accepted(exchange) && exchange.code != proto::reply::precondition_failed)
-      return tell_unbound(entry, exchange.text);
-    ask(entry, binding, [this, &entry](const Answer& answer) {
-      if (!is_accepted(answer)) return tell_unbound(entry, answer.text);
-      on_bound(entry);
-      for (const uint32_t delay_ms : entry.second.delays_ms) prepare_wait(entry.first, delay_ms);
-      prepare_dead_letters(entry.first);
-    });
-  });
+  ask(entry, declarations.front(),
+      [this, &entry, binding = declarations.back()](const TopologyOutcome& exchange) {
+        if (!is_accepted(exchange) && exchange.code != proto::reply::precondition_failed)
+          return tell_unbound(entry, exchange.text);
+        ask(entry, binding, [this, &entry](const TopologyOutcome& answer) {
+          if (!is_accepted(answer)) return tell_unbound(entry, answer.text);
+          on_bound(entry);
+          for (const uint32_t delay_ms : entry.second.delays_ms) prepare_wait(entry.first, delay_ms);
+          prepare_dead_letters(entry.first);
+        });
+      });
 }
 
 void RetryTopology::on_bound(Entry& entry) {
@@ -201,7 +202,7 @@ void RetryTopology::on_bound(Entry& entry) {
 // The binding tells whether the consumer's queue is still there. If not, its wait queue stays deleted.
 void RetryTopology::restore_wait(const std::string& queue, uint32_t delay_ms) {
   Entry& entry = entry_of(queue);
-  ask(entry, return_declarations(queue).back(), [this, &entry, delay_ms](const Answer& answer) {
+  ask(entry, return_declarations(queue).back(), [this, &entry, delay_ms](const TopologyOutcome& answer) {
     if (!is_accepted(answer)) return keeper_.forget(entry.first, delay_ms);
     declare(entry, wait_declarations(entry.first, delay_ms));
   });
@@ -254,7 +255,7 @@ bool RetryTopology::prepare_rejects(const config::QueuePlan& plan) {
 // Arguments win over policies. So if the queue has bellhop's, the broker's dead letters go where bellhop's
 // do.
 void RetryTopology::ask_dead_letters(Entry& entry, const ArgumentProbe& probe) {
-  ask(entry, probe.question(), [this, &entry, next = probe](const Answer& answer) mutable {
+  ask(entry, probe.question(), [this, &entry, next = probe](const TopologyOutcome& answer) mutable {
     entry.second.rejects_checked_at_ms = host_.now_ms();
     const Difference* const difference = next.on_refusal(answer.text);
     if (!is_accepted(answer) && difference == nullptr) {
@@ -273,7 +274,7 @@ void RetryTopology::ask_dead_letters(Entry& entry, const ArgumentProbe& probe) {
 
 // RabbitMQ compares the exchange, then the key, and later the queue's type.
 void RetryTopology::ask_dead_letter_exchange(Entry& entry, const ArgumentProbe& probe) {
-  ask(entry, probe.question(), [this, &entry, next = probe](const Answer& answer) mutable {
+  ask(entry, probe.question(), [this, &entry, next = probe](const TopologyOutcome& answer) mutable {
     Queue& queue = entry.second;
     queue.rejects_checked_at_ms = host_.now_ms();
     if (next.differences().empty()) {
@@ -353,7 +354,7 @@ std::string RetryTopology::refusal(const std::string& queue) const {
 // What is there with other arguments is used as it is.
 void RetryTopology::declare(Entry& entry, const std::vector<Declaration>& declarations) {
   for (const Declaration& each : declarations) {
-    ask(entry, each, [this, &entry, name = each.name](const Answer& answer) {
+    ask(entry, each, [this, &entry, name = each.name](const TopologyOutcome& answer) {
       if (is_accepted(answer)) return;
       if (!parse_difference(answer.text)) {
         if (entry.second.refusal.empty()) entry.second.refusal = answer.text;
@@ -373,7 +374,7 @@ void RetryTopology::ask(Entry& entry, const Declaration& declaration, Answered a
   PrivateChannel::Item question;
   question.asks = true;
   put_declaration(question.frames, private_channel_->id(), declaration);
-  question.done = [this, &entry, answered = std::move(answered)](const Answer& answer) {
+  question.done = [this, &entry, answered = std::move(answered)](const TopologyOutcome& answer) {
     answered(answer);
     end_question(entry);
   };
@@ -407,7 +408,7 @@ void RetryTopology::post_background() {
   if (background_.empty() || std::exchange(is_background_posted_, true)) return;
   PrivateChannel::Item question = std::move(background_.front().second);
   background_.pop_front();
-  question.done = [this, done = std::move(question.done)](const Answer& answer) {
+  question.done = [this, done = std::move(question.done)](const TopologyOutcome& answer) {
     done(answer);
     is_background_posted_ = false;
     post_background();
