@@ -33,7 +33,7 @@ def pytest_runtest_makereport():
     if not report.skipped or hasattr(report, "wasxfail"):
         return
     reason = report.longrepr[2].removeprefix("Skipped: ")
-    version = "{}.{}".format(*rabbitmq.version())
+    version = "{}.{}".format(*min(rabbitmq.version(), (4, 3)))  # the list's 4.3 stands for later ones too
     if os.geteuid() == 0 and rabbitmq.version() >= (4, 0) and not is_expected(report.nodeid, reason, version):
         report.outcome = "failed"
         report.longrepr = f"skipped with RabbitMQ {version}, but not listed in test/expected_skips: {reason}"
