@@ -2,6 +2,14 @@
 
 say() { printf '\n\033[1m== %s\033[0m\n' "$*"; }
 
+# announce WHAT FIRST LATER: what a command will do, and how long that takes before and after bellhop was first built.
+announce() {
+  local time=$3
+  [ -e "$ROOT/build/dev/daemon/bellhop" ] || time="$2 the first time"
+  echo "This will $1."
+  echo "On two fast cores that takes $time; on slow ones, up to twice as long. JOBS sets the number of compilers (${JOBS:-2})."
+}
+
 as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo "$@"; fi; }
 can_be_root() { [ "$(id -u)" = 0 ] || { command -v sudo && sudo -v; } >/dev/null; }
 

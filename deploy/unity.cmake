@@ -1,8 +1,38 @@
-# Unity builds (CMAKE_UNITY_BUILD, which the presets set): the files of a folder are compiled as one translation unit, because most
-# of a file's compile time goes into headers that its neighbours include too.
+# Unity builds (CMAKE_UNITY_BUILD, which the presets set): many files are compiled as one translation unit, because most of a file's
+# compile time goes into headers and templates that its neighbours use too.
+#
+# A build from nothing has a few large units. A folder in which a file has changed since then gets a small unit of its own at the
+# next configuration, so that each further edit compiles only that folder.
 #
 # Files in one unit share their anonymous namespace. If two of them define the same name, that is an error or, worse, an overload.
-# So a file whose local names are taken in its folder's unit goes into the first of the target's extra units where they are free.
+# So a file whose local names are taken in its unit goes into the first of the target's extra units where they are free.
+
+option(BELLHOP_SMALL_UNITS "Give every folder a unit of its own" OFF)
+set(BELLHOP_FIRST_CONFIGURED ${PROJECT_BINARY_DIR}/CMakeFiles/first_configured)
+if(NOT EXISTS ${BELLHOP_FIRST_CONFIGURED})
+  file(WRITE ${BELLHOP_FIRST_CONFIGURED} "")
+endif()
+
+# The unit of FOLDER, a path from the project's root. The large ones take about equally long, and under 2 GB each.
+function(bellhop_unit_of folder out)
+  file(GLOB files ${PROJECT_SOURCE_DIR}/${folder}/*.cpp ${PROJECT_SOURCE_DIR}/${folder}/*.h)
+  set(is_small ${BELLHOP_SMALL_UNITS})
+  foreach(file IN LISTS files)
+    if(NOT ${BELLHOP_FIRST_CONFIGURED} IS_NEWER_THAN ${file})
+      set(is_small TRUE)
+    endif()
+  endforeach()
+  if(is_small)
+    string(MAKE_C_IDENTIFIER ${folder} unit)
+  elseif(folder MATCHES "daemon/(proxy|cli|claims)")
+    set(unit all_${CMAKE_MATCH_1})
+  elseif(folder MATCHES "daemon/(admin|amqp10|app|http_api|listen|local_client|log)")
+    set(unit all_service)
+  else()
+    set(unit all_parts)
+  endif()
+  set(${out} ${unit} PARENT_SCOPE)
+endfunction()
 
 # The names that FILE defines for itself alone, an alias as NAME=TYPE. It relies on clang-format: such definitions start in the first
 # column.
@@ -49,12 +79,14 @@ function(bellhop_add_unit target unit sources)
 endfunction()
 
 # Assigns each source that TARGET has so far to a unit. With BELLHOP_UNITY_ACROSS_FOLDERS the units are as large as can be, for
-# test/tidy/run. With the option WITHIN_FOLDERS no unit ever has files of two folders.
+# test/tidy/run. With the option EXTRAS_APART, an extra unit takes the files of only one other unit.
 function(bellhop_group_by_folder target)
   if(NOT CMAKE_UNITY_BUILD)
     return()
   endif()
   set_target_properties(${target} PROPERTIES UNITY_BUILD OFF)
+  # gcc would spend a sixth of its time collecting garbage.
+  target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=524288>)
   set(units)
   get_target_property(sources ${target} SOURCES)
   file(GLOB_RECURSE headers *.h)
@@ -68,13 +100,19 @@ function(bellhop_group_by_folder target)
     cmake_path(ABSOLUTE_PATH source)
     cmake_path(GET source PARENT_PATH folder)
     cmake_path(RELATIVE_PATH folder BASE_DIRECTORY ${PROJECT_SOURCE_DIR})
-    string(MAKE_C_IDENTIFIER ${folder} unit)
+    if(NOT DEFINED unit_of_${folder})
+      bellhop_unit_of(${folder} unit_of_${folder})
+    endif()
+    set(unit ${unit_of_${folder}})
     bellhop_local_names(${source} names)
     list(JOIN names "|" any_name)
     string(REGEX REPLACE "=[^|]*" "" any_name "${any_name}")
     set(extra_units extra)
     # If some header has a type with one of these names, the file must not meet other folders' includes.
-    if("WITHIN_FOLDERS" IN_LIST ARGN OR (names AND "${header_types};" MATCHES " (${any_name});"))
+    if(names AND "${header_types};" MATCHES " (${any_name});")
+      string(MAKE_C_IDENTIFIER ${folder} unit)
+      set(extra_units ${unit})
+    elseif("EXTRAS_APART" IN_LIST ARGN)
       set(extra_units ${unit})
     elseif(BELLHOP_UNITY_ACROSS_FOLDERS)
       set(unit all)

@@ -13,19 +13,19 @@ else()
   target_link_libraries(bellhop_catch INTERFACE bellhop_options Catch2::Catch2WithMain)
 endif()
 
-# Plain test/run: the unit tests, and the main paths of every feature. They have the label quick too. Keep the set cheap
-# (platforms/test_debian12.py has the budget), and free of what Debian 13 lacks. amqp10/ adds entries of its own.
+# Plain test/run: the unit tests, and the main paths with a real broker. They have the label quick too. Keep the set cheap
+# (platforms/test_debian12.py has the budget), and free of what Debian 13 lacks.
 set(BELLHOP_QUICK_TESTS "unit/.*"
-  "broker/(journey|tls/journey|demo|first_trial|same_methods|small_frames)"
+  "broker/(journey|tls/journey|first_trial|same_methods|small_frames)"
   "broker/(publish_(confirms|routes|tx)|consume_restore|park_permanent|encryption|retention)"
   "broker/(slip_(pipeline|by_ack|by_reply|retry|undo|resends)|runs|fleet_steps)"
   "broker/(http_(publish|receive|work)|spool_(new_clients|commands))"
   "broker/(admin_counts|traces|reload|check_broker|doctor|peek|replay|tap|where)"
-  "s3/store_sizes" "fault/broker_lost")
+  "fault/broker_lost")
 
 # The tests that .ci/run repeats with RabbitMQ 4.3 under the address sanitizer. They have the label core too.
 set(BELLHOP_CORE_TESTS
-  "broker/(journey|check_broker|peek|replay|where|selectors|park_.*|slip_.*|step_queue|fleet_.*)"
+  "broker/(journey|check_broker|explain|peek|replay|where|selectors|park_.*|slip_.*|step_queue|fleet_.*)"
   "broker/(publish_(bytes|confirms|ends|order|returns|routes|stamp|tx)|consume_(restore|no_ack|transactions))"
   "broker/same_(consuming|direct_reply|exclusive|methods|publishing|tables|transactions)"
   "broker/(http_(publish|receive)|spool_(sessions|new_clients))"
@@ -36,7 +36,7 @@ set(BELLHOP_CORE_TESTS
 set(BELLHOP_SLOW_TESTS "clients/.*" "s3/(store_.*|scratch|faults|credentials)" "fault/(small_memory|log_stuck|broker_.*)"
   "broker/(demo|slip_by_.*|replay|reload|tap|consume_backlog|spool_forwarding|http_polling|upstream_(tls|external)|same_limits)"
   "deploy/(kubernetes.*|notify|prometheus)" "amqp10/(faults|random_traffic|same_libraries|steps)" "newer/.*" "releases/.*"
-  "quick/.*" "s3/(answers|azure|ranges|requests)" "broker/(same_logins|spool_sessions|traces_collector)")
+  "amqp10_basics/.*" "s3/(answers|azure|ranges|requests)" "broker/(same_logins|spool_sessions|traces_collector)")
 
 include(python_tests.cmake)
 foreach(kind IN ITEMS unit documents style flow broker amqp10 s3 contract clients fault deploy kubernetes releases upgrade platforms lint bench)

@@ -31,9 +31,9 @@ set(own_broker_4_3 BELLHOP_TEST_AMQP= BELLHOP_TEST_RABBITMQ_ROOT=${PROJECT_SOURC
 bellhop_python_tests(long BELLHOP_TEST_FULL_SIZE=1 ${own_broker_4_3} VARIANT amqp10 ONLY random_journeys)
 bellhop_python_tests(upgrade ${own_broker_4_3} ONLY old_in_the_middle)
 set_tests_properties(upgrade/old_in_the_middle PROPERTIES TIMEOUT 3600 DEPENDS upgrade/old_sidecar)
-# The main paths, for plain test/run. Where the host's broker is too old, they start a RabbitMQ 4.0 of their own.
+# The main paths, for test/run full. Where the host's broker is too old, they start a RabbitMQ 4.0 of their own.
 file(GLOB host_broker_4 /usr/lib/rabbitmq/lib/rabbitmq_server-4.*)
 if(NOT host_broker_4)
   set(own_broker BELLHOP_TEST_AMQP= BELLHOP_TEST_RABBITMQ_ROOT=${PROJECT_SOURCE_DIR}/build/rabbitmq-4.0)
 endif()
-bellhop_python_tests(quick ${own_broker} VARIANT amqp10 ONLY amqp10_demo messages)
+bellhop_python_tests(amqp10_basics ${own_broker} ONLY amqp10_demo messages)

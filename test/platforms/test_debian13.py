@@ -21,7 +21,7 @@ STEPS = ["validate", "dispatch"]
 @pytest.fixture(scope="module")
 def from_source(debian):
     [commands] = [block for block in blocks(ROOT / "README.md", "sh") if "cmake --preset release" in block]
-    debian.apt("ccache")  # the demo then finds this build as it would make it
+    debian.apt("ccache")
     said = debian.with_ccache(commands)
     assert not re.findall(r"^.*: warning: .*$", said, re.M)
     return "/usr/local/bin/bellhop"

@@ -9,5 +9,5 @@ from support.documents import ROOT
 def test_the_product_and_the_unit_tests_compile():
     with Machine("syntax13", "trixie", packages_for("build", "interpreter")) as debian:
         debian.share(ROOT, CHECKOUT, "bind,ro")
-        said = debian.with_ccache("cmake --preset dev -B /build && test/support/check_syntax /build")
-    assert int(re.search(r"No error in (\d+) translation units", said)[1]) > 50
+        said = debian.with_ccache("BELLHOP_WERROR=ON cmake --preset dev -B /build && test/support/check_syntax /build")
+    assert int(re.search(r"No error in (\d+) translation units", said)[1]) > 20

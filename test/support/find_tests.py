@@ -53,7 +53,7 @@ def find(wanted):
     before a part of a file's name."""
     tests = [*python_tests(), *catch_tests()]
     # As CTest names them.
-    if variant := re.fullmatch(r"(newer|long|long/amqp10|quick/amqp10|broker/tls|broker/standby)/(\w+)", wanted):
+    if variant := re.fullmatch(r"(newer|long|long/amqp10|amqp10_basics|broker/tls|broker/standby)/(\w+)", wanted):
         names = [test.name for test in tests if is_in_file(test, f"test_{variant[2]}")]
         if names:
             return {(wanted.partition("/")[0], wanted): ",".join(names)}

@@ -3,7 +3,7 @@ foreach(part IN ITEMS proto config daemon)
   file(GLOB_RECURSE part_tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${part}/*.cpp)
   if(part_tests)
     add_executable(unit_${part} ${part_tests})
-    bellhop_group_by_folder(unit_${part} WITHIN_FOLDERS)  # the folders' own helpers have clashing names
+    bellhop_group_by_folder(unit_${part} EXTRAS_APART)  # the folders' own helpers have clashing names
     target_link_libraries(unit_${part} PRIVATE bellhop_${part} bellhop_catch OpenSSL::SSL nlohmann_json::nlohmann_json)
     # The tests take far longer to compile than to run, so not even the preset release optimises them.
     target_compile_options(unit_${part} PRIVATE -O0)
