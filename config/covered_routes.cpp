@@ -29,8 +29,13 @@ std::optional<std::string> trial_key(const std::vector<std::string>& pattern, si
 }
 
 // Empty: it can be reached, or may be. A plan's counter is its route's index plus 1.
-std::set<std::string> routes_covering(const Route& route, size_t index, const RoutingTable& table,
+std::set<std::string> routes_covering(const Config& config, size_t index, const RoutingTable& table,
                                       size_t lengths) {
+  const Route& route = config.routes[index];
+  // Such a route is there to be published to by its name.
+  if (!route.match_exchange && !route.match_routing_key && route.match_headers.empty() &&
+      table.by_name(route.name) != nullptr)
+    return {};
   Buffer fields;
   for (const auto& [name, text] : route.match_headers) proto::put_field(fields, name, text);
   const std::string exchange = route.match_exchange.value_or(std::string(foreign_word));
@@ -42,6 +47,7 @@ std::set<std::string> routes_covering(const Route& route, size_t index, const Ro
     const Plan& plan = table.find(exchange, *key, fields);
     if (plan.counter == 0 || plan.counter > index) break;
     covering.insert(plan.name);
+    if (config.routes[plan.counter - 1].match_routing_key.value_or("#") == "#") return covering;
   }
   return {};
 }
@@ -57,7 +63,7 @@ std::map<size_t, std::set<std::string>> covered_routes(const Config& config) {
   std::map<size_t, std::set<std::string>> covered;
   for (size_t i = 0; i < config.routes.size(); ++i) {
     const Route& route = config.routes[i];
-    if (auto names = routes_covering(route, i, table, stars_max + 2); !names.empty()) {
+    if (auto names = routes_covering(config, i, table, stars_max + 2); !names.empty()) {
       covered.emplace(i, std::move(names));
     } else {
       const auto stars = std::ranges::count(topic_words(route.match_routing_key.value_or("")), "*");

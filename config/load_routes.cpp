@@ -212,7 +212,7 @@ void load_routes(Section& root, Config& config) {
     std::ranges::transform(names, std::back_inserter(earlier), quoted);
     (*items)[index].warning("route " + quoted(config.routes[index].name) +
                             " never matches, because the first match wins: move it above " + listed(earlier) +
-                            ", or remove it");
+                            ", or remove it unless it is used by name");
   }
 }
 

@@ -81,7 +81,9 @@ struct Comparison {
     if (plan.is_undo_step)
       return warnings.push_back(removed + ", so undos under way wait in " + queue +
                                 " without its rules: keep `undo: true` until they have finished");
-    const std::string effect = plan.advance != Advance::publish ? "older runs are held there, and then parked"
+    const bool is_held =
+        plan.advance != Advance::publish && (old.answers || plan.step != old.active_steps().back());
+    const std::string effect = is_held ? "older runs are held there, and then parked"
                                : plan.has_rule
                                    ? "older messages pass it without its rules and cannot be undone"
                                    : "older runs wait in " + queue + " once its worker stops";
@@ -118,7 +120,10 @@ struct Comparison {
 
   void compare_store(const Store& old) {
     const std::string named = "store " + quoted(old.name);
-    const auto now = std::ranges::find(after.stores, old.name, &Store::name);
+    auto now = std::ranges::find(after.stores, old.name, &Store::name);
+    // A payload is also found under another store's name.
+    if (now == after.stores.end() && !std::holds_alternative<MemoryStore>(old.kind))
+      now = std::ranges::find(after.stores, location_of(old), location_of);
     if (now == after.stores.end())
       return warnings.push_back(named + " was removed, so messages with a payload in it cannot be " +
                                 "delivered: keep it until they are consumed, and only point " +
@@ -131,7 +136,24 @@ struct Comparison {
     if (is_ms && *is_ms < was_ms.value_or(UINT64_MAX))
       warnings.push_back(named + " now keeps payloads for " + show_time(*is_ms) + " instead of " +
                          (was_ms ? show_time(*was_ms) : "for ever") +
-                         ", so older messages and dead letters lose theirs: consume or replay them first");
+                         ", so a message or dead letter that waits longer loses its payload: make sure " +
+                         "that none does");
+    const auto is_kept = [&now](const auto& key) {
+      return std::ranges::count(now->encrypt.identities, key) != 0;
+    };
+    if (!std::ranges::all_of(old.encrypt.identities, is_kept))
+      warnings.push_back(named + " has lost an identity, so the payloads that only it opens cannot be " +
+                         "delivered: keep it until they are gone");
+  }
+
+  void compare_places() {
+    if (before.spool && (!after.spool || after.spool->path != before.spool->path))
+      warnings.push_back("the spool in " + quoted(before.spool->path) +
+                         " is no longer used, so its messages are not forwarded: let it empty first");
+    if (!before.broker.urls.empty() && !after.broker.urls.empty() &&
+        before.broker.urls.front().vhost.value_or("/") != after.broker.urls.front().vhost.value_or("/"))
+      warnings.emplace_back(
+          "broker.url names another virtual host, so the messages in the old one stay there: drain it first");
   }
 };
 
@@ -143,6 +165,7 @@ std::vector<std::string> reload_warnings(const Config& before, const Config& aft
   for (const Pipeline& pipeline : before.pipelines) comparison.compare_pipeline(pipeline);
   for (const QueueRule& rule : before.queues) comparison.compare_rule(rule);
   for (const Store& store : before.stores) comparison.compare_store(store);
+  comparison.compare_places();
   if (notes != nullptr) *notes = std::move(comparison.notes);
   return std::move(comparison.warnings);
 }

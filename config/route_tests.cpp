@@ -2,6 +2,7 @@
 
 #include "config/load.h"
 #include "config/names.h"
+#include "config/spelling.h"
 #include "config/units.h"
 
 namespace bellhop::config {
@@ -48,14 +49,16 @@ std::vector<Expectation> read_expectations(const Value& value, const std::string
   Section section(value);
   if (!section.ok()) return out;
   for (const std::string key :
-       {"route", "store", "pipeline", "steps", "exchange", "routing_key", "retry", "refused"}) {
+       {"route", "store", "pipeline", "steps", "exchange", "routing_key", "retry", "durability", "refused"}) {
     const auto found = section.find(key);
     if (!found) continue;
     Expectation& expected =
         out.emplace_back(Expectation{key, {}, value.problems().shown(found->place(), file)});
-    if (found->node().kind == YamlNode::Kind::null) continue;
-    const auto items = key == "steps" || key == "retry" ? found->sequence(key == "steps" ? "steps" : "delays")
-                                                        : std::vector{*found};
+    const bool is_list = key == "steps" || key == "retry";
+    if (found->node().kind == YamlNode::Kind::null ? key != "refused"
+                                                   : is_list && is_word(found->node().text, "none"))
+      continue;
+    const auto items = is_list ? found->sequence(key == "steps" ? "steps" : "delays") : std::vector{*found};
     for (const Value& item : items.value_or(std::vector<Value>()))
       expected.values.push_back(read_expected_text(key, item));
   }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <type_traits>
 
 #include "config/host_port.h"
@@ -175,7 +176,8 @@ std::string describe_target(const config::Config& config, const config::Route& r
       if (pipeline.name == route.slip_pipeline)
         steps = config::listed(pipeline.active_steps(route.slip_skip));
     }
-    return "starts a slip through pipeline " + quoted(route.slip_pipeline) + " (" + steps + ")";
+    return "starts a slip through pipeline " + quoted(route.slip_pipeline) +
+           (steps.empty() ? "" : " (" + steps + ")");
   }
   if (!route.slip_itinerary.empty())
     return "starts an itinerary: " + joined(route.slip_itinerary, "; ", describe_stop);
@@ -464,9 +466,20 @@ bool print_warnings(const config::Loaded& loaded, const config::Leniency& lenien
 }
 
 // Returns whether runs could be stranded.
-bool print_changes(const config::Config& before, const config::Config& after, Report& report) {
+bool print_changes(const config::Loaded& before, const config::Loaded& after, Report& report) {
+  report.section("not checked");
+  for (const std::string& line : before.unchecked) report.line(line);
+  for (const std::string& file : std::span(before.origins.files).subspan(1)) {
+    const auto is_same = [&file](const std::string& other) {
+      std::error_code ignored;
+      return std::filesystem::equivalent(file, other, ignored);
+    };
+    if (std::ranges::any_of(std::span(after.origins.files).subspan(1), is_same))
+      report.line("both files include " + quoted(file) +
+                  ": to see its changes, compare with an old checkout");
+  }
   std::vector<std::string> notes;
-  const std::vector<std::string> warnings = config::reload_warnings(before, after, &notes);
+  const std::vector<std::string> warnings = config::reload_warnings(before.config, after.config, &notes);
   report.section("at risk");
   for (const std::string& warning : warnings) report.line(warning);
   report.section("changes");
@@ -492,10 +505,10 @@ int check(const config::Source& source, const CheckOptions& options, std::ostrea
     print_all(config, drivers, report);
   }
   bool has_doubts = print_warnings(loaded, source.leniency, report);
-  if (options.against && print_changes(old.config, config, report)) has_doubts = true;
+  if (options.against && print_changes(old, loaded, report)) has_doubts = true;
   int exit_code = options.is_strict && has_doubts ? 1 : 0;
   for (const config::Source& tests : options.tests)
-    exit_code = std::max(exit_code, run_route_tests(tests, config, out, err));
+    exit_code = std::max(exit_code, run_route_tests(tests, config, options.is_strict, out, err));
   if (!options.at_broker) return exit_code;
   report.section("at broker");
   return std::max(exit_code, check_broker(config, report) ? 0 : 1);

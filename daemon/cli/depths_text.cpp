@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "config/queue_names.h"
 #include "daemon/base/duration_text.h"
 #include "daemon/base/printable.h"
 #include "daemon/base/shell_word.h"
@@ -90,7 +91,10 @@ std::string findings_text(const nlohmann::ordered_json& depths) {
       out +=
           fmt::format("NO WORKER?    {} and no consumer; look again in 5 s to rule out HTTP workers\n", has);
     } else if (kind == "removed") {
-      out += fmt::format("REMOVED       {}, but a reload has removed its step or delay\n", has);
+      out += fmt::format("REMOVED       {}, but a reload has removed its {}\n", has,
+                         name_at(finding, "queue").starts_with(config::wait_prefix)
+                             ? "delay; they return by themselves"
+                             : "step; bring that back with `retired: true`");
     } else {
       const char* const label = kind == "dead" ? "DEAD LETTERS" : kind == "failed" ? "FAILED RUNS" : "PARKED";
       out += fmt::format("{:<13} {}; `bellhop peek {}` says why\n", label, has, peek_arguments(finding));

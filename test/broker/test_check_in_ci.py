@@ -29,7 +29,8 @@ CASES = """\
 - name: small orders
   publish: { route: orders, headers: { tries: 1 } }
   expect: { store: none, pipeline: fulfilment, retry: [1s, 60s], exchange: fulfilment, routing_key: reserve }
-- { publish: { queue: other }, expect: { route: null, steps: [], retry: [], exchange: "" } }
+- publish: { queue: other }
+  expect: { route: null, steps: [], retry: none, exchange: "", durability: confirm }
 - { publish: { route: gone }, expect: { refused: true } }
 """
 SCHEMA = json.loads((ROOT / "config" / "bellhop-tests.schema.json").read_text())
@@ -65,7 +66,7 @@ cases.yaml: 2 of 4 cases passed
 
 @pytest.mark.parametrize("expect", [
     "route: none", "store: none", "store: other", "pipeline: refund", "steps: []", "steps: [dispatch, reserve]",
-    "exchange: orders", "routing_key: ''", "retry: [1s]", "refused: true"])
+    "exchange: orders", "routing_key: ''", "retry: [1s]", "durability: spool", "refused: true"])
 def test_each_key_can_fail(check, expect):
     code, said = check("--tests c.yaml", c=f"- {{ publish: {{ route: orders, size: 1MB }}, expect: {{ {expect} }} }}")
     assert code == 1 and f"{expect.split(':')[0]}: expected" in said
@@ -161,6 +162,13 @@ def test_a_shared_file_is_checked_alone(check):
     assert code == 1 and "'elsewhere' is not in this file" in said
 
 
+@pytest.mark.parametrize("pipeline, said", [("refund", "only the file that includes"), ("other", "this file lacks")])
+def test_no_case_passes_on_what_a_shared_file_cannot_know(check, pipeline, said):
+    code, printed = check("--shared --tests c.yaml", ROUTES.replace("pipeline: refund", f"pipeline: {pipeline}"),
+                          c="- { publish: { route: refunds, size: 2MiB }, expect: { store: none } }")
+    assert code == 1 and said in printed
+
+
 def test_the_kubernetes_example_passes_its_tests():
     example = ROOT / "deploy" / "kubernetes" / "example"
     cases = example / "pipelines.tests.yaml"
@@ -178,7 +186,7 @@ def test_against_fails_only_if_strict_and_runs_could_be_stranded(check, was, now
     files = {"old": HOST.replace("127.0.0.1", "${UNSET}") + ROUTES, "new": (HOST + ROUTES).replace(was, now)}
     assert check("--no-secrets --against old.yaml", **files)[0] == 0
     strict, printed = check("--no-secrets --strict --against old.yaml", **files)
-    assert strict == code and printed.startswith(said), printed
+    assert strict == code and printed.startswith("not checked   old.yaml:1:16: ") and said in printed, printed
 
 
 def test_the_old_file_may_come_from_a_pipe_and_must_be_right(check):
@@ -186,6 +194,12 @@ def test_the_old_file_may_come_from_a_pipe_and_must_be_right(check):
     check("--shared", ROUTES.replace("pay", "refund"))
     done = run_cli("check", "--shared", "new.yaml", "--against", "-", "--strict", input=ROUTES)
     assert done.returncode == 1 and "step 'pay' was removed" in done.stdout
+
+
+def test_an_include_of_both_files_is_not_called_unchanged(check):
+    main = HOST + "include: [shared.yaml]"
+    assert "not checked   both files include 'shared.yaml'" in check("--against old.yaml", main, old=main,
+                                                                     shared=ROUTES)[1]
 
 
 def arrows_of(graph):
@@ -202,7 +216,13 @@ def test_the_graph_has_routes_steps_undos_and_dead_letters(check):
         ("reserve", "fails", "fulfilment.reserve.dlq"), ("dispatch", "fails", "reserve.undo"),
         ("reserve.undo", "ack", "fulfilment.failed"), ("reserve.undo", "fails", "fulfilment.reserve.undo.dlq"),
         ("route refunds", "", "check"), ("check", "publish", "pay"), ("pay", "publish", "done"),
-        ("check", "fails", "refund.check.dlq"), ("pay", "fails", "refund.pay.dlq")}
+        ("check", "fails", "left to the broker"), ("pay", "fails", "left to the broker")}
+
+
+def test_new_runs_pass_a_retired_step_by(check):
+    text = "pipelines: { p: { declare: true, steps: [a, { name: old, retired: true, undo: true }, b] } }"
+    assert {("a", "publish", "b"), ("old, retired", "publish", "b"), ("b", "fails", "p.b.dlq")} < arrows_of(
+        check("--graph --shared", text)[1])
 
 
 @pytest.mark.parametrize("name", ['a"]; click n1', "<img src=x>", "`**a**`", "_a_", "%%{init}", "#35;", "www.a.bc",

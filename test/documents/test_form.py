@@ -27,7 +27,8 @@ def configurations():
 def test_an_example_of_a_configuration_is_good(text, tmp_path):
     file = tmp_path / "bellhop.yaml"
     file.write_text(text)
-    result = subprocess.run([binary(), "check", file], capture_output=True, text=True, env=os.environ)
+    result = subprocess.run([binary(), "check", file], capture_output=True, text=True,
+                            env={**os.environ, "PASSWORD": "secret"})
     assert (result.returncode, result.stderr) == (0, "")
 
 

@@ -5,13 +5,13 @@ import pytest
 from support.bellhop import run_cli
 from support.documents import ROOT, blocks
 
-PAGE = ROOT / "docs" / "routes.md"
+PAGE = ROOT / "docs/routes.md"
 
 
 @pytest.mark.parametrize("shown", blocks(PAGE, "console"), ids=lambda block: block.split("\n")[0])
 def test_a_command_prints_what_the_page_shows(shown, tmp_path, monkeypatch):
     config, tests = blocks(PAGE, "yaml")
-    for name, text in {"bellhop": config, "new": config.replace("dispatch", "ship"), "tests": tests}.items():
+    for name, text in {"bellhop": config, "new": config.replace("reserve", "book"), "tests": tests}.items():
         (tmp_path / f"{name}.yaml").write_text(text)
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("PASSWORD", raising=False)

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "config/queue_names.h"
 #include "config/units.h"
 #include "daemon/base/json_output.h"
 #include "daemon/base/problem_lines.h"
@@ -224,7 +223,7 @@ class Explanation {
         line("queue", *way_.queue + " has no rule, so the broker handles its failed deliveries");
       return;
     }
-    StepRow row{*plan, {}, config::dead_letter_queue_of(plan->queue)};
+    StepRow row = row_of(*plan);
     const auto [pipeline, step] = routing_.step_of(*plan);
     for (const StepRow& each :
          step != nullptr ? all_step_rows(*pipeline, routing_) : std::vector<StepRow>()) {
@@ -279,7 +278,7 @@ int explain(const config::Source& source, const config::TrialPublish& publish, b
   const config::Loaded loaded = config::load(source);
   if (print_errors(err, loaded.errors)) return 2;
   out << Explanation(loaded, publish).text(as_json);
-  for (const std::string& each : loaded.unchecked) print_problem(err, each);
+  for (const std::string& each : loaded.unchecked) print_problem(err, "not checked: " + each);
   return 0;
 }
 

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
@@ -92,15 +93,20 @@ class Flowchart {
     }
     const auto step = [&](const std::string& name) { return queue(pipeline.queue_of(name)); };
     const std::string end = node(pill, {pipeline.answers ? "reply" : "done"});
-    for (size_t i = 0; i < rows.size(); ++i) {
-      const auto& [plan, undoes, ends_in] = rows[i];
-      const std::string next = i + 1 == pipeline.steps.size() ? end
-                               : i + 1 == rows.size()         ? queue(config::failed_queue_of(pipeline.name))
-                                                              : step(rows[i + 1].plan.step);
-      arrow(step(plan.step), "==>", next, config::show_advance(plan.advance));
-      arrow(step(plan.step), "-.->",
-            undoes.empty() ? queue(ends_in) : step(undoes.front() + std::string(config::undo_suffix)),
-            "fails");
+    for (auto row = rows.begin(); row != rows.end(); ++row) {
+      const auto follows = [&](const StepRow& each) {
+        return each.plan.is_undo_step == row->plan.is_undo_step && !pipeline.is_retired(each.plan.step);
+      };
+      const auto next = std::find_if(row + 1, rows.end(), follows);
+      const std::string to = next != rows.end()       ? step(next->plan.step)
+                             : row->plan.is_undo_step ? queue(config::failed_queue_of(pipeline.name))
+                                                      : end;
+      arrow(step(row->plan.step), "==>", to, config::show_advance(row->plan.advance));
+      const std::string after_failure = !row->undoes.empty()
+                                            ? step(row->undoes.front() + std::string(config::undo_suffix))
+                                        : row->ends_in.empty() ? node(hexagon, {ending_text(*row)})
+                                                               : queue(row->ends_in);
+      arrow(step(row->plan.step), "-.->", after_failure, "fails");
     }
     text_ += "  end\n";
   }

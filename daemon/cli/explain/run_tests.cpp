@@ -29,6 +29,8 @@ Texts outcome_for(const std::string& key, const Way& way, const config::RoutingT
   if (key == "steps") return way.steps;
   if (key == "retry") return delays_on(way, routing);
   if (key == "refused") return {way.refusal.empty() ? "false" : "true"};
+  if (key == "durability")
+    return {way.plan != nullptr && way.plan->durability == config::Durability::spool ? "spool" : "confirm"};
   if (key == "route") return {way.plan != nullptr ? way.plan->name : ""};
   if (key == "pipeline") return {way.pipeline != nullptr ? way.pipeline->name : ""};
   return {key == "store" ? way.store : key == "exchange" ? way.exchange : way.routing_key};
@@ -44,7 +46,7 @@ std::string outcome_text(const Texts& texts) {
 }
 
 bool passes(const config::RouteTest& test, const Way& way, const config::RoutingTable& routing,
-            std::ostream& out) {
+            bool is_shared, std::ostream& out) {
   bool has_passed = true;
   const auto fail = [&](const std::string& place, const std::string& text) {
     out << printable_line(place + ": " + (test.name.empty() ? "" : test.name + ": ") + text) << '\n';
@@ -57,7 +59,10 @@ bool passes(const config::RouteTest& test, const Way& way, const config::Routing
   }
   for (const auto& [key, expected, place] : test.expected) {
     const Texts outcome = outcome_for(key, way, routing);
-    if (!is_as_expected(outcome, expected))
+    if (key == "store" && is_shared && way.plan != nullptr && way.plan->claim_check.enabled &&
+        way.plan->claim_check.store.empty())
+      fail(place, "store: only the file that includes this one knows it: run the case with that file");
+    else if (!is_as_expected(outcome, expected))
       fail(place, key + ": expected " + outcome_text(expected) + ", got " + outcome_text(outcome));
   }
   return has_passed;
@@ -65,21 +70,21 @@ bool passes(const config::RouteTest& test, const Way& way, const config::Routing
 
 }  // namespace
 
-int run_route_tests(const config::Source& tests, const config::Config& config, std::ostream& out,
-                    std::ostream& err) {
+int run_route_tests(const config::Source& tests, const config::Config& config, bool is_strict,
+                    std::ostream& out, std::ostream& err) {
   const auto text = tests.text ? Result<std::string>(*tests.text)
                                : config::read_file(tests.name, config::yaml_file_bytes_max);
   if (!text) return fail_with(2, err, tests.name + ": " + text.error());
   const auto [cases, errors, warnings] = config::load_route_tests(text.value(), tests.name);
   if (print_errors(err, errors)) return 2;
-  print_errors(err, warnings);
+  const bool has_warnings = print_errors(err, warnings);
   const config::RoutingTable routing = borrowing_table(config);
   size_t passed = 0;
   for (const config::RouteTest& test : cases) {
-    if (passes(test, way_of(test.publish, config, routing), routing, out)) ++passed;
+    if (passes(test, way_of(test.publish, config, routing), routing, tests.leniency.is_shared, out)) ++passed;
   }
   out << printable_line(tests.name) << ": " << passed << " of " << cases.size() << " cases passed\n";
-  return passed == cases.size() ? 0 : 1;
+  return passed == cases.size() && !(is_strict && has_warnings) ? 0 : 1;
 }
 
 }  // namespace bellhop

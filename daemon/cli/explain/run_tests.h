@@ -9,7 +9,8 @@
 namespace bellhop {
 
 // Prints a line for each difference, and a count. Returns 0, 1 if a case failed, or 2 if the file is wrong.
-int run_route_tests(const config::Source& tests, const config::Config& config, std::ostream& out,
-                    std::ostream& err);
+// If `is_strict`, a warning about it gives 1 too. `config` was loaded with `tests.leniency`.
+int run_route_tests(const config::Source& tests, const config::Config& config, bool is_strict,
+                    std::ostream& out, std::ostream& err);
 
 }  // namespace bellhop

@@ -21,16 +21,23 @@ bool has_own_payload(const StepRow& row) {
 
 }  // namespace
 
+StepRow row_of(config::QueuePlan plan) {
+  const bool is_kept = !plan.retry_ms.empty() || plan.is_declared_with_dead_letters ||
+                       plan.is_existing_queue || plan.is_undo_step;
+  std::string ends_in = is_kept ? config::dead_letter_queue_of(plan.queue) : "";
+  return {std::move(plan), {}, std::move(ends_in)};
+}
+
 std::vector<StepRow> step_rows(const config::Pipeline& pipeline, const std::vector<std::string>& steps,
                                const config::RoutingTable& routing) {
   std::vector<StepRow> rows;
   auto slip = proto::RoutingSlip::start_of(steps, "run");
   for (const std::string& step : steps) {
-    StepRow& row = rows.emplace_back();
-    if (const auto plan = routing.plan_for_queue(pipeline.queue_of(step))) row.plan = *plan;
-    row.plan.step = step;
-    row.plan.queue = pipeline.queue_of(step);
-    row.ends_in = config::dead_letter_queue_of(row.plan.queue);
+    const auto known = routing.plan_for_queue(pipeline.queue_of(step));
+    config::QueuePlan plan = known != nullptr ? *known : config::QueuePlan();
+    plan.step = step;
+    plan.queue = pipeline.queue_of(step);
+    StepRow& row = rows.emplace_back(row_of(std::move(plan)));
     if (!slip) continue;
     Buffer fields;
     slip.value().to_headers(fields);
@@ -47,6 +54,8 @@ std::vector<StepRow> step_rows(const config::Pipeline& pipeline, const std::vect
 
 std::vector<StepRow> all_step_rows(const config::Pipeline& pipeline, const config::RoutingTable& routing) {
   std::vector<StepRow> rows = step_rows(pipeline, pipeline.steps, routing);
+  for (const StepRow& live : step_rows(pipeline, pipeline.active_steps(), routing))
+    *std::ranges::find(rows, live.plan.step, [](const StepRow& row) { return row.plan.step; }) = live;
   const std::vector<std::string> undo_steps(pipeline.undo_steps.rbegin(), pipeline.undo_steps.rend());
   std::ranges::move(step_rows(pipeline, undo_steps, routing), std::back_inserter(rows));
   return rows;
@@ -57,6 +66,7 @@ std::string delays_text(const std::vector<uint32_t>& delays_ms) {
 }
 
 std::string ending_text(const StepRow& row) {
+  if (row.ends_in.empty()) return "left to the broker";
   return row.undoes.empty() ? row.ends_in : "undo " + joined(row.undoes, ", ") + ", then " + row.ends_in;
 }
 

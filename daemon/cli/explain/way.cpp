@@ -1,5 +1,8 @@
 #include "daemon/cli/explain/way.h"
 
+#include <algorithm>
+
+#include "config/problems.h"
 #include "daemon/proxy/publish/publish_writer.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
@@ -51,8 +54,15 @@ Way way_of(const config::TrialPublish& publish, const config::Config& config,
 
   Way way;
   way.plan = plan_for(routing, method, header.header_fields());
-  if (way.plan == nullptr)
-    way.refusal = "no route of that name has a slip, or an exchange and a routing key without wildcards";
+  const auto route = std::ranges::find(
+      config.routes, way.plan != nullptr ? std::string_view(way.plan->name) : method.routing_key,
+      &config::Route::name);
+  const bool is_known = route != config.routes.end();
+  if (is_known && !route->slip_pipeline.empty() && routing.pipeline(route->slip_pipeline) == nullptr)
+    way.refusal = "it starts pipeline " + config::quoted(route->slip_pipeline) + ", which this file lacks";
+  else if (way.plan == nullptr)
+    way.refusal = is_known ? "by its name, a route needs a slip, or an exchange and a key without wildcards"
+                           : "no route has that name";
   else if (!by_name && is_virtual_exchange(method.exchange))
     way.refusal = "only a worker publishes there, and its input decides the way: explain its queue";
   else if (publish.body_bytes > config.limits.message_bytes)

@@ -63,11 +63,17 @@ TEST_CASE("a route behind a wider one is a warning", "[config][covered_routes]")
   CHECK(warnings_of_matches(
             {"exchange: o, routing_key: order.#", "exchange: o, routing_key: order.*.refund"}) ==
         Lines{"f:4:5: routes[1]: route 'r1' never matches, because the first match wins: move it above 'r0', "
-              "or remove it"});
+              "or remove it unless it is used by name"});
   CHECK(warnings_of_matches({"routing_key: order.*.refund", "routing_key: order.#"}).empty());
   CHECK(warnings_of_matches({"exchange: o", "routing_key: a"}).empty());
   CHECK(warnings_of_matches({"exchange: o, headers: { a: 1 }", "exchange: o"}).empty());
   CHECK(warnings_of_matches({"headers: { a: 1 }", "headers: { b: 2, a: 1 }"}).size() == 1);
+}
+
+TEST_CASE("routes without a match may be meant for their names", "[config][covered_routes]") {
+  const std::string to = "to: { exchange: e, routing_key: k } }";
+  CHECK(load_text("broker: { url: amqp://h }\nroutes: [{ name: a, " + to + ", { name: b, " + to + "]", "f")
+            .warnings.empty());
 }
 
 TEST_CASE("several routes together can cover one", "[config][covered_routes]") {

@@ -9,7 +9,7 @@ namespace {
 
 Lines warnings_of_reload(const std::string& before, const std::string& after, Lines* notes = nullptr) {
   const auto load = [](const std::string& yaml) {
-    Loaded loaded = load_text("broker: { url: amqp://localhost }\n" + yaml, "f");
+    Loaded loaded = load_text("broker: { url: amqp://u:p@localhost }\n" + yaml, "f");
     CAPTURE(loaded.errors);
     REQUIRE(loaded.errors.empty());
     return std::move(loaded.config);
@@ -75,6 +75,9 @@ TEST_CASE("each change to messages under way is a warning or a note", "[config][
            {"queues: [{ match: m.*, retry: [5s] }]", "", "", "'bellhop.wait.5s.m.*'"},
            {"queues: [{ match: m.a, retry: [5s] }]", "queues: [{ match: m.*, retry: [5s] }]", "", ""},
            {steps("a"), steps("new, a"), "", ""},
+           {steps("a, { name: b, advance: ack }"), steps("a"), "pass it without its rules", ""},
+           {"spool: {}", "spool: { path: /b }", "the spool in '/var/lib/bellhop/spool'", ""},
+           {store(directory), "stores: { renamed: { " + directory + " } }", "", ""},
            {store(directory), "", "store 's' was removed", ""},
            {store(directory), store("type: filesystem, path: /b"), "moved from '/a' to '/b'", ""},
            {store("type: s3, bucket: abc"), store("type: s3, bucket: abc, prefix: x/"), "has moved", ""},

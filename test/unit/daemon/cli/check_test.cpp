@@ -141,7 +141,7 @@ admin         unix socket '/nowhere/admin.sock', mode 0600, for everything
 log           info, text
 warnings      )" +
           result.file +
-          R"(:30:5: routes[3]: route 'late' never matches, because the first match wins: move it above 'audit', or remove it
+          R"(:29:5: routes[3]: route 'late' never matches, because the first match wins: move it above 'audit', or remove it unless it is used by name
               the itinerary of route 'stops' goes on to the default exchange, which slip.allowed_exchanges does not have: hops to it are refused; add "" to slip.allowed_exchanges
               store 'claims': '/nowhere/claims' is not there: mount or create it before bellhop starts (bellhop does not, because a missing folder is mostly a missing mount)
               socket '/nowhere/x.sock': its folder '/nowhere' is not there: create it before bellhop starts, writable for bellhop's user
