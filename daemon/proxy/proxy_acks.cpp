@@ -42,8 +42,8 @@ void ProxyAcks::say(Channel& channel, const Channel::ProxyAck& said, bool may_me
   commit(channel);
 }
 
-// One confirm ends many of bellhop's own hops, and one frame with `multiple` costs the broker much less than
-// a frame for each.
+// One confirm ends many of bellhop's own hops, and one read brings many of a busy consumer's acks. One frame
+// with `multiple` costs the broker much less than a frame for each.
 void ProxyAcks::put_ack(Channel& channel, uint64_t tag, bool may_merge) {
   constexpr size_t frame_bytes = proto::frame_overhead_bytes + 4 + 8 + 1;
   Buffer& out = to_broker_.own(channel);

@@ -31,6 +31,9 @@ class ProxyAcks {
   void hand_back(Channel& channel, uint64_t tag) {
     settle(channel, {tag, Kind::reject, true}, Whereabouts::waiting);
   }
+  // Writes the client's own ack of the channel's oldest delivery, so that it can merge with the next.
+  // Precondition: no transaction.
+  void pass_ack(Channel& channel, uint64_t tag) { put_ack(channel, tag, true); }
   // tx: what a rollback of the client took back.
   void say_again(Channel& channel);
   // tx: the broker has answered the client. Sends what waited for that.

@@ -92,8 +92,11 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
     if (settle.delivery_tag == 0) return false;
   } else if (channel.tags.is_plain() && settle.delivery_tag == decoded.value().delivery_tag) {
     // bellhop has none of the tags that the frame covers.
+    const bool may_merge = number == method::basic_ack && !settle.multiple && !channel.tx &&
+                           channel.tags.is_oldest(settle.delivery_tag);
+    if (may_merge) proxy_acks_.pass_ack(channel, settle.delivery_tag);
     channel.tags.settle_plain(settle.delivery_tag, settle.multiple, to);
-    return true;
+    return !may_merge;
   }
   TagWindow::Covered covered = channel.tags.settle(settle.delivery_tag, settle.multiple, to);
   if (!covered.ok) {
