@@ -71,25 +71,14 @@ std::optional<int64_t> decimal_integer(std::string_view text) {
 }
 
 template <bool has_names>
-std::optional<Field> FieldCursor<has_names>::next() {
-  if (rest_.empty() || !ok_) return std::nullopt;
+std::optional<Field> FieldCursor<has_names>::next_of_any_type() {
   const size_t type_at = has_names ? size_t{1} + rest_[0] : 0, value_at = type_at + 1;
-  if (rest_.size() < value_at) {
-    ok_ = false;
-    return std::nullopt;
-  }
-  Field field;
-  if constexpr (has_names) field.name = as_text(rest_.subspan(1, type_at - 1));
-  field.type = static_cast<char>(rest_[type_at]);
-  const size_t size = value_bytes(field.type, rest_.subspan(value_at), 1);
-  if (size == malformed) {
-    ok_ = false;
-    return std::nullopt;
-  }
-  field.value = rest_.subspan(value_at, size);
-  field.raw = rest_.first(value_at + size);
-  rest_ = rest_.subspan(value_at + size);
-  return field;
+  const size_t size = rest_.size() < value_at
+                          ? malformed
+                          : value_bytes(static_cast<char>(rest_[type_at]), rest_.subspan(value_at), 1);
+  ok_ = size != malformed;
+  if (!ok_) return std::nullopt;
+  return take(type_at, size);
 }
 template class FieldCursor<true>;
 template class FieldCursor<false>;

@@ -23,10 +23,27 @@ template <bool has_names>
 class FieldCursor {
  public:
   explicit FieldCursor(Bytes fields) : rest_(fields) {}
-  std::optional<Field> next();
+  // A hop walks its table a dozen times, and a slip has only strings and long integers.
+  [[gnu::always_inline]] std::optional<Field> next() {
+    if (rest_.empty() || !ok_) return std::nullopt;
+    const size_t type_at = has_names ? size_t{1} + rest_[0] : 0, value_at = type_at + 1;
+    if (rest_.size() < value_at + 4) return next_of_any_type();
+    const char type = static_cast<char>(rest_[type_at]);
+    const uint64_t size = type == 'S' ? uint64_t{4} + load_u32(&rest_[value_at]) : 8;
+    if ((type != 'S' && type != 'l') || rest_.size() - value_at < size) return next_of_any_type();
+    return take(type_at, size);
+  }
   bool ok() const { return ok_; }
 
  private:
+  std::optional<Field> next_of_any_type();
+  [[gnu::always_inline]] Field take(size_t type_at, size_t value_bytes) {
+    const Bytes raw = rest_.first(type_at + 1 + value_bytes);
+    rest_ = rest_.subspan(raw.size());
+    return {has_names ? as_text(raw.subspan(1, type_at - 1)) : std::string_view(),
+            static_cast<char>(raw[type_at]), raw.subspan(type_at + 1), raw};
+  }
+
   Bytes rest_;
   bool ok_ = true;
 };

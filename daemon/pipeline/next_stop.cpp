@@ -158,7 +158,8 @@ Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
   return next;
 }
 
-bool is_dropped_by_hop(std::string_view name) {
+// Inlined, most of the comparisons are of lengths.
+[[gnu::flatten]] bool is_dropped_by_hop(std::string_view name) {
   return is_death_header(name) || is_delivery_header(name) || is_claim_header(name) ||
          is_slip_companion(name) || name == error_header || name == ack_header || name == end_header ||
          name == attempt_header || is_retry_header(name) || name == payload_size_header ||

@@ -44,7 +44,8 @@ bool has_hidden_reply_to(const ContentHeader& header) {
   return find_invalid_utf8(header.text(reply_to)) != std::string_view::npos;
 }
 
-bool is_lost_header(const Field& field) {
+// It sees each field of each hop.
+[[gnu::flatten]] bool is_lost_header(const Field& field) {
   const std::string_view name = field.name;
   if (name.starts_with("x-"))
     return field.type == 'V' || name.starts_with("x-basic-") || name == "x-exchange" ||

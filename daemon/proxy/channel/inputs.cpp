@@ -64,11 +64,10 @@ Input* Inputs::find(uint64_t tag) {
   if (empty()) return nullptr;
   std::deque<Input>& all = *entries_;
   const uint64_t distance = tag - all.front().tag;
-  const auto found =
-      distance < all.size() && all[distance].tag == tag
-          ? all.begin() + static_cast<ptrdiff_t>(distance)
-          : std::lower_bound(all.begin(), all.end(), tag,
-                             [](const Input& each, uint64_t wanted) { return each.tag < wanted; });
+  if (distance < all.size()) {
+    if (Input& input = all[distance]; input.tag == tag) return input.plan != nullptr ? &input : nullptr;
+  }
+  const auto found = std::ranges::lower_bound(all, tag, {}, &Input::tag);
   return found != all.end() && found->tag == tag && found->plan != nullptr ? &*found : nullptr;
 }
 
