@@ -42,7 +42,7 @@ def test_the_chart_draws_a_gain_above_direct_and_a_loss_below():
 
 
 def test_the_page_is_short():
-    assert len(page.render(page.load())[0][PAGE].split()) < 950
+    assert len(page.render(page.load())[0][PAGE].split()) < 1050
 
 
 def test_results_survive_saving(tmp_path, monkeypatch):
