@@ -1,7 +1,6 @@
 #include "config/problems.h"
 
 #include <algorithm>
-#include <tuple>
 
 #include "config/spelling.h"
 #include "config/url_password.h"
@@ -92,10 +91,8 @@ void Problems::List::add(Problem problem) {
 std::vector<std::string> Problems::List::lines(const Problems& all, const std::string& file,
                                                const char* what) const {
   std::vector<Problem> sorted = found;
-  std::stable_sort(sorted.begin(), sorted.end(), [](const Problem& a, const Problem& b) {
-    return std::tie(a.place.file, a.place.line, a.place.column) <
-           std::tie(b.place.file, b.place.line, b.place.column);
-  });
+  std::stable_sort(sorted.begin(), sorted.end(),
+                   [](const Problem& a, const Problem& b) { return a.place < b.place; });
   std::vector<std::string> out;
   for (const Problem& problem : sorted) {
     if (out.size() == shown_max) {

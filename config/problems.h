@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 namespace bellhop::config {
@@ -16,7 +17,9 @@ namespace bellhop::config {
 struct Place {
   int line = 1, column = 1;
   size_t file = 0;  // 0: the main one; else from Problems::add_file()
-  auto operator<=>(const Place&) const = default;
+  bool operator<(const Place& other) const {
+    return std::tie(file, line, column) < std::tie(other.file, other.line, other.column);
+  }
 };
 
 // For a file that is read away from its sidecar, as in CI. The result must not be run.
