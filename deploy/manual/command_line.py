@@ -38,7 +38,7 @@ class Command:
 
 def _sections(text):
     """A help's summary, usage, lists ({heading: [[left, explanation]]}) and footer."""
-    lines = re.sub(r"\n\n [A-Z].*:$", "", text, flags=re.M).rstrip("\n").split("\n")  # without the tasks' titles
+    lines = re.sub(r"\n [A-Z].*:$", "", text, flags=re.M).rstrip("\n").split("\n")  # without the tasks' titles
     usage = next(number for number, line in enumerate(lines) if line.startswith("Usage: "))
     lists, footer, heading = {}, [], None
     for line in lines[usage + 1:]:

@@ -242,7 +242,7 @@ def test_flags_that_exclude_each_other(check, words):
 
 def test_the_help_lists_every_command_under_a_task():
     listed = run_cli("--help").stdout.split("Subcommands:\n")[1].split("\n\nThe configuration")[0]
-    groups = [group.strip("\n").split("\n") for group in listed.split("\n\n")]
+    groups = [group.strip("\n").split("\n") for group in re.split(r"\n(?= \w)", listed)]
     assert len(groups) > 4 and all(re.fullmatch(r" \w.*:", group[0]) for group in groups)
     known = run_cli("nothing").stderr.split("Commands:")[1].split("`")[0].split()
     assert sorted(line.split()[0] for group in groups for line in group[1:]) == sorted(known)

@@ -25,7 +25,7 @@ constexpr const char* general_footer =
     "Exit codes: 0 success, 1 failure, 2 wrong usage or configuration. docs/configuration.md describes the "
     "configuration.";
 
-// Lists the commands by what someone wants to do.
+// Lists the commands by what someone wants to do. Programs read the list up to its first empty line.
 class TaskFormatter : public CLI::Formatter {
  public:
   std::string make_subcommands(const CLI::App* app, CLI::AppFormatMode) const override {
@@ -40,7 +40,7 @@ class TaskFormatter : public CLI::Formatter {
         {"About this program", {"version", "help"}}};
     std::string text = "\nSubcommands:\n";
     for (const auto& [task, names] : tasks) {
-      text += std::string("\n ") + task + ":\n";
+      text += std::string(" ") + task + ":\n";
       for (const char* name : names) text += make_subcommand(app->get_subcommand(name));
     }
     return text;
