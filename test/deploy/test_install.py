@@ -26,7 +26,7 @@ FILES = """
     """.split()
 DOCUMENTS = """
     ARCHITECTURE.md CHANGELOG.md LICENSE README.md
-    config/bellhop.schema.json config/bellhop.yaml
+    config/bellhop-tests.schema.json config/bellhop.schema.json config/bellhop.yaml
     test/clients/java_amqp_client/UnixSocketFactory.java test/clients/php_amqplib/UnixConnection.php
     test/clients/python_kombu/unix_transport.py test/clients/ruby_bunny/unix_session.rb test/packages
     """.split()

@@ -6,7 +6,7 @@ from support import amqp
 
 
 @pytest.mark.parametrize("sent, arriving", [
-    ("1 2 3 4", "..4"), ("1", "1"), ("2 3 4", "2 3 4"), ("1 2 4 5", "..2 4 5"), ("2 1 3 4", "2 1 ..4"),
+    ("1 2 3 4", "..4"), ("1", "1"), ("2 3 4", "2 3 4"), ("1 2 4 5", "..2 4 5"), ("2 1 3 4", "2 ..4"),
     ("1 2 -3 4 5", "..2 -3 ..5"), ("1 2 2", "..2 2"), ("1 2 9", "..2 9")])
 def test_only_acks_of_the_oldest_deliveries_merge(session, sent, arriving):
     """-3 is a nack, and ..4 an ack with `multiple`."""

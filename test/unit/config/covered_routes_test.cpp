@@ -20,7 +20,7 @@ Lines warnings_of_matches(const std::vector<std::string>& matches) {
   for (size_t i = 0; i < matches.size(); ++i)
     yaml += "  - { name: r" + std::to_string(i) + ", match: { " + matches[i] + " } }\n";
   const Loaded loaded = load_text(yaml, "f");
-  REQUIRE(loaded.errors == Lines{});
+  REQUIRE(loaded.errors.empty());
   return loaded.warnings;
 }
 
