@@ -40,6 +40,15 @@ target_include_directories(bellhop_options INTERFACE ${PROJECT_SOURCE_DIR})
 if(BELLHOP_SANITIZE)
   target_compile_options(bellhop_options INTERFACE -fsanitize=${BELLHOP_SANITIZE} -fno-omit-frame-pointer)
   target_link_options(bellhop_options INTERFACE -fsanitize=${BELLHOP_SANITIZE})
+  if(BELLHOP_SANITIZE MATCHES address)
+    # Before LLVM 17, the leak check crashes if a loaded library's thread-local block happens to lie 16 bytes into a page
+    # (google/sanitizers issue 1322). The option is linked in, because some tests start programs with an empty environment.
+    set(ASAN_DEFAULTS ${PROJECT_BINARY_DIR}/asan_defaults.c)
+    file(CONFIGURE OUTPUT ${ASAN_DEFAULTS} CONTENT [[
+const char* __asan_default_options(void) { return "intercept_tls_get_addr=0"; }
+]])
+    target_sources(bellhop_options INTERFACE $<$<STREQUAL:$<TARGET_PROPERTY:TYPE>,EXECUTABLE>:${ASAN_DEFAULTS}>)
+  endif()
   if(BELLHOP_SANITIZE MATCHES undefined)
     # Each check has writable data. A position-independent program would relocate it at each start, and the leak check
     # scans it at each exit. Most of it belongs to repeated inline functions, and with clang the linker can drop that.
