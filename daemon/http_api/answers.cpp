@@ -125,7 +125,10 @@ Answer answer_of(const PublishChannel::Outcome& outcome, const PublishTarget& ta
       return answer_with_ids(202, outcome.ids);
     case Published::unroutable:
       if (target.exchange == next_exchange) return problem(404, "no queue took the message at its next stop");
-      if (!target.mandatory) return problem(404, "no queue took the message at the first stop of its slip");
+      if (!target.mandatory || !outcome.ids.run.empty())
+        return problem(404,
+                       "no queue took the message at the first stop of its slip (create and bind that queue, "
+                       "or give the pipeline declare: true)");
       return problem(404, target.exchange.empty()
                               ? "no queue '" + target.routing_key + "'"
                               : "exchange '" + target.exchange + "' has no queue for routing key '" +

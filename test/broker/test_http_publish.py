@@ -48,6 +48,14 @@ def test_a_route_by_its_name_stamps_a_slip(door, broker, name):
     assert message.body == b"order" and message.headers[slips.ROUTE] == "one,two" and message.headers[slips.POSITION] == 0
 
 
+@pytest.mark.parametrize("target", ["/v1/routes/orders", "/v1/exchanges/orders/new"])
+def test_a_start_without_its_queue_blames_the_step_and_not_the_publishers_exchange(door, broker, name, target):
+    line = slips.Line(broker.channel(), name("line"), "one", queues=False)
+    route = {"name": "orders", "match": {"exchange": "orders"}, "slip": {"pipeline": line.name}}
+    answer = door({"pipelines": line.config(), "routes": [route]}, publish=["orders"]).post(target, b"order")
+    assert answer.status == 404 and "first stop of its slip" in answer.problem
+
+
 def test_a_virtual_host_is_asked_for_by_vhost(door, rabbit):
     answer = door().post("/v1/queues/x?vhost=nowhere")
     assert answer.status == 403 and "nowhere" in answer.problem
