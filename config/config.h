@@ -342,6 +342,8 @@ struct Route {
   Stamp stamp;  // likewise
   Durability durability = Durability::confirm;
   std::vector<std::string> slip_skip = {};  // steps of slip_pipeline
+  // For output: match_headers with each ${...} as it is written, since it may stand for a secret.
+  std::map<std::string, std::string> shown_headers = {};
   bool operator==(const Route&) const = default;
 };
 

@@ -109,6 +109,7 @@ Loaded load(std::string_view yaml, const std::string& name, Leniency leniency, b
   out.errors = problems.lines(name);
   out.warnings = problems.warning_lines(name);
   out.unchecked = problems.unchecked_lines(name);
+  out.unchecked_keys = problems.unchecked_keys();
   out.origins.files = problems.included();
   out.origins.files.insert(out.origins.files.begin(), name);
   return out;

@@ -8,6 +8,7 @@
 
 #include "config/config.h"
 #include "config/origins.h"
+#include "config/problems.h"
 
 namespace bellhop::config {
 
@@ -22,6 +23,7 @@ struct Loaded {
   // files.
   std::vector<std::string> files;
   std::vector<std::string> unchecked;  // like the errors: the values that Leniency::no_secrets let pass
+  UncheckedKeys unchecked_keys;
   Origins origins;
 };
 

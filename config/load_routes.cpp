@@ -53,6 +53,8 @@ void read_match(const Value& value, Route& route) {
   } else if (headers) {
     for (auto& [name, text] : read_headers(*headers, true))
       route.match_headers.emplace(name, std::move(text));
+    for (const YamlEntry& each : headers->node().entries)
+      route.shown_headers.emplace(each.key, each.value.text);
   }
   section.finish();
 }

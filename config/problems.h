@@ -28,6 +28,9 @@ struct Leniency {
   bool is_shared = false;   // it is an included file, and the stores and the spool are another's
 };
 
+// Each with what it lacks.
+using UncheckedKeys = std::set<std::pair<std::string, std::string>>;
+
 class Problems {
  public:
   explicit Problems(Leniency leniency = {}) : leniency_(leniency) {}
@@ -61,9 +64,11 @@ class Problems {
   // From now on the value at `place` has no errors.
   void leave_unchecked(Place place, std::string key, std::string text) {
     unchecked_places_.insert(place);
+    unchecked_keys_.emplace(key, text);
     unchecked_.add({place, std::move(key), std::move(text)});
   }
   bool is_unchecked(Place place) const { return unchecked_places_.contains(place); }
+  const UncheckedKeys& unchecked_keys() const { return unchecked_keys_; }
   std::vector<std::string> unchecked_lines(const std::string& file) const {
     return unchecked_.lines(*this, file, "values");
   }
@@ -110,6 +115,7 @@ class Problems {
   Leniency leniency_;
   List errors_, warnings_, unchecked_;
   std::set<Place> unchecked_places_;
+  UncheckedKeys unchecked_keys_;
   bool has_wrong_text_ = false, guards_identities_ = false;
   std::optional<Problem> secret_;
   std::vector<std::string> files_, included_;

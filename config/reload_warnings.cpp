@@ -1,9 +1,9 @@
 #include "config/reload_warnings.h"
 
 #include <algorithm>
+#include <array>
 #include <set>
 
-#include "config/problems.h"
 #include "config/queue_names.h"
 #include "config/queue_plan.h"
 #include "config/units.h"
@@ -157,13 +157,49 @@ struct Comparison {
   }
 };
 
+// Without their indexes, which change when an entry is added above. Names and paths are left out, because
+// they are compared as they are written.
+UncheckedKeys compared_among(const UncheckedKeys& keys) {
+  static constexpr std::array endings{".advance",   ".retry", ".undo",      ".retired",
+                                      ".retention", ".type",  ".identities"};
+  UncheckedKeys out;
+  for (auto [key, lacks] : keys) {
+    for (size_t at = key.find('['); at != std::string::npos; at = key.find('[', at))
+      key.erase(at, std::min(key.find(']', at), key.size()) + 1 - at);
+    const auto is_ending = [&key = key](const char* ending) { return key.ends_with(ending); };
+    if (!key.starts_with("routes") && std::ranges::any_of(endings, is_ending)) out.emplace(key, lacks);
+  }
+  return out;
+}
+
 }  // namespace
+
+std::vector<std::string> uncompared_keys(const UncheckedKeys& before, const UncheckedKeys& after) {
+  const UncheckedKeys was = compared_among(before), is = compared_among(after);
+  std::vector<std::string> lines;
+  const auto add = [&lines](const UncheckedKeys::value_type& each, const char* file) {
+    lines.push_back(each.first + " " + each.second + " in the " + file +
+                    " file, so it cannot be compared, and other lines on it may be wrong: provide the value");
+  };
+  for (const auto& each : was) {
+    if (!is.contains(each)) add(each, "old");
+  }
+  for (const auto& each : is) {
+    // One more identity loses nothing.
+    if (!was.contains(each) && !each.first.ends_with(".identities")) add(each, "new");
+  }
+  return lines;
+}
 
 std::vector<std::string> reload_warnings(const Config& before, const Config& after,
                                          std::vector<std::string>* notes) {
   Comparison comparison{before, after};
   for (const Pipeline& pipeline : before.pipelines) comparison.compare_pipeline(pipeline);
   for (const QueueRule& rule : before.queues) comparison.compare_rule(rule);
+  // A new rule takes its queues from the older ones below it.
+  for (const QueueRule& rule : after.queues) {
+    if (std::ranges::count(before.queues, rule.match, &QueueRule::match) == 0) comparison.compare_rule(rule);
+  }
   for (const Store& store : before.stores) comparison.compare_store(store);
   comparison.compare_places();
   if (notes != nullptr) *notes = std::move(comparison.notes);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "config/config.h"
+#include "config/problems.h"
 
 namespace bellhop::config {
 
@@ -14,6 +15,10 @@ namespace bellhop::config {
 // cannot if the manual is followed, such as the removal of a step that was retired first.
 std::vector<std::string> reload_warnings(const Config& before, const Config& after,
                                          std::vector<std::string>* notes = nullptr);
+
+// One sentence for each compared key that lacks its variable or file in only one of the two. Its default was
+// read in its place, so reload_warnings() may be wrong about it.
+std::vector<std::string> uncompared_keys(const UncheckedKeys& before, const UncheckedKeys& after);
 
 // The queues in which the file's steps and rules can leave a message, each with its pipeline, if it has one.
 std::map<std::string, std::string> queues_in_use(const Config& config);

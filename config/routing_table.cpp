@@ -48,7 +48,7 @@ Buffer slip_fields_of(const Plan& plan) {
 // The bindings name every option, so that a new one does not compile until it has been considered here.
 Shortcuts shortcuts_of(const Route& route, const Limits& limits) {
   const auto& [name, match_exchange, match_routing_key, match_headers, to_exchange, to_routing_key, pipeline,
-               itinerary, claim_check, headers, stamp, durability, skip] = route;
+               itinerary, claim_check, headers, stamp, durability, skip, shown_headers] = route;
   // pass_already_framed concerns only bodies that look framed, `replies` only those above the threshold.
   const auto& [enabled, store, threshold_bytes, inline_always, pass_already_framed, replies] = claim_check;
   const auto& [delivery_mode, fill_message_id, envelope] = stamp;

@@ -158,7 +158,7 @@ std::string describe_match(const config::Route& route) {
   std::vector<std::string> parts;
   if (route.match_exchange) parts.push_back(show_exchange(*route.match_exchange));
   if (route.match_routing_key) parts.push_back("routing key " + quoted(*route.match_routing_key));
-  for (const auto& [name, text] : route.match_headers)
+  for (const auto& [name, text] : route.shown_headers)
     parts.push_back("header " + quoted(name) + " = " + quoted(text));
   if (parts.empty()) return "matches every publish";
   return "matches " + joined(parts, ", ");
@@ -479,7 +479,9 @@ bool print_changes(const config::Loaded& before, const config::Loaded& after, Re
                   ": to see its changes, compare with an old checkout");
   }
   std::vector<std::string> notes;
-  const std::vector<std::string> warnings = config::reload_warnings(before.config, after.config, &notes);
+  std::vector<std::string> warnings = config::uncompared_keys(before.unchecked_keys, after.unchecked_keys);
+  std::ranges::move(config::reload_warnings(before.config, after.config, &notes),
+                    std::back_inserter(warnings));
   report.section("at risk");
   for (const std::string& warning : warnings) report.line(warning);
   report.section("changes");

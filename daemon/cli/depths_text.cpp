@@ -91,10 +91,10 @@ std::string findings_text(const nlohmann::ordered_json& depths) {
       out +=
           fmt::format("NO WORKER?    {} and no consumer; look again in 5 s to rule out HTTP workers\n", has);
     } else if (kind == "removed") {
-      out += fmt::format("REMOVED       {}, but a reload has removed its {}\n", has,
+      out += fmt::format("REMOVED       {}, but a reload has removed {}\n", has,
                          name_at(finding, "queue").starts_with(config::wait_prefix)
-                             ? "delay; they return by themselves"
-                             : "step; bring that back with `retired: true`");
+                             ? "its delay; they return by themselves"
+                             : "it from its pipeline; the log says what to do");
     } else {
       const char* const label = kind == "dead" ? "DEAD LETTERS" : kind == "failed" ? "FAILED RUNS" : "PARKED";
       out += fmt::format("{:<13} {}; `bellhop peek {}` says why\n", label, has, peek_arguments(finding));

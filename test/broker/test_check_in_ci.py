@@ -169,6 +169,12 @@ def test_no_case_passes_on_what_a_shared_file_cannot_know(check, pipeline, said)
     assert code == 1 and said in printed
 
 
+def test_explain_leaves_the_store_of_a_shared_route_open(check):
+    check("--shared", ROUTES)
+    said = run_cli("explain", "new.yaml", "--shared", "--route", "orders", "--size", "1GiB").stdout
+    assert "body     1 GiB: the file that includes this one decides" in said
+
+
 def test_the_kubernetes_example_passes_its_tests():
     example = ROOT / "deploy" / "kubernetes" / "example"
     cases = example / "pipelines.tests.yaml"
@@ -187,6 +193,32 @@ def test_against_fails_only_if_strict_and_runs_could_be_stranded(check, was, now
     assert check("--no-secrets --against old.yaml", **files)[0] == 0
     strict, printed = check("--no-secrets --strict --against old.yaml", **files)
     assert strict == code and printed.startswith("not checked   old.yaml:1:16: ") and said in printed, printed
+
+
+@pytest.mark.parametrize("value, key", [
+    ("ack", "pipelines.fulfilment.advance"), ("1m", "pipelines.fulfilment.retry"), ("30d", "stores.claims.retention")])
+def test_a_value_that_only_one_file_lacks_is_not_called_unchanged(check, value, key):
+    words, known = "--no-secrets --strict --against old.yaml", HOST + ROUTES
+    unknown = known.replace(f" {value}", " '${UNSET}'")
+    for which, new, old in [("old", known, unknown), ("new", unknown, known)]:
+        code, said = check(words, new, old=old)
+        assert code == 1 and f"at risk       {key} lacks ${{UNSET}} in the {which} file" in said, said
+    assert "none that concern" in check(words, unknown, old=unknown)[1]
+
+
+def test_an_identity_that_cannot_be_read_may_be_added_but_not_removed(check):
+    def having(*files):
+        identities = json.dumps([f"${{file:/nowhere/{file}}}" for file in files])
+        return HOST.replace("30d", f"30d, encrypt: {{ identities: {identities} }}")
+    words = "--no-secrets --against old.yaml"
+    assert "none that concern" in check(words, having("b", "a"), old=having("a"))[1]
+    assert "identities lacks ${file:/nowhere/a} in the old" in check(words, having("b"), old=having("b", "a"))[1]
+
+
+def test_a_new_rule_takes_delays_from_the_rule_below_it(check):
+    old = 'queues:\n  - { match: "jobs.#", retry: [1s, 1m] }\n'
+    new = old.replace(":\n", ":\n  - { match: jobs.mail, retry: [1s] }\n")
+    assert "messages in 'bellhop.wait.1m.jobs.mail'" in check("--shared --against old.yaml", new, old=old)[1]
 
 
 def test_the_old_file_may_come_from_a_pipe_and_must_be_right(check):
@@ -232,6 +264,16 @@ def test_names_stay_text_in_the_graph(check, name):
     [label] = re.findall(r'^  n1\["(.*)"\]$', graph, re.M)
     assert re.fullmatch(r"([^\W_]| |#\d+;|(?<!www)\b[-.]\b)*", label)
     assert re.sub(r"#(\d+);", lambda entity: chr(int(entity[1])), label) == name
+
+
+def test_a_matched_header_is_shown_as_it_is_written(check, tmp_path):
+    (tmp_path / "token").write_text("sesame")
+    text = HOST + "routes: [{ name: a, match: { headers: { token: '${file:token}' } }, to: { exchange: e } }]"
+    outputs = [check("", text)[1], check("--graph", text)[1],
+               *(run_cli("explain", "new.yaml", "--exchange", "e", *more).stdout for more in ([], ["--json"]))]
+    for said in outputs:
+        assert "sesame" not in said and re.search(r"file(:|#58;)token", said), said
+    assert run_cli("explain", "new.yaml", "--exchange", "e", "-H", "token=sesame").stdout.startswith("route    a ")
 
 
 @pytest.mark.parametrize("words", ["--graph --tests new.yaml", "--no-secrets --broker", "--shared --stores"])

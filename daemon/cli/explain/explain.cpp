@@ -46,7 +46,7 @@ Json difference(const config::Route& route, const config::TrialPublish& publish)
     const auto last = std::find_if(headers.rbegin(), headers.rend(),
                                    [&name = name](const auto& each) { return each.first == name; });
     if (last == headers.rend() || last->second != text)
-      return {{"differs", "header"}, {"header", name}, {"wants", text}};
+      return {{"differs", "header"}, {"header", name}, {"wants", route.shown_headers.at(name)}};
   }
   return {{"differs", "order"}};
 }
@@ -65,7 +65,7 @@ std::string difference_text(const Json& other) {
 // Builds the fields and the lines side by side.
 class Explanation {
  public:
-  Explanation(const config::Loaded& loaded, const config::TrialPublish& publish)
+  Explanation(const config::Loaded& loaded, const config::TrialPublish& publish, bool is_shared)
       : config_(loaded.config),
         origins_(loaded.origins),
         publish_(publish),
@@ -74,7 +74,7 @@ class Explanation {
     add_route();
     json_["refused"] = name_or_null(way_.refusal);
     if (way_.refusal.empty()) {
-      add_body();
+      add_body(is_shared);
       add_destination();
       add_steps();
       add_queue();
@@ -119,7 +119,7 @@ class Explanation {
       line("", fmt::format("and {} more; --json has them all", others.size() - passed_over_shown_max));
   }
 
-  void add_body() {
+  void add_body(bool is_shared) {
     const config::ClaimCheck& rule = way_.plan->claim_check;
     const auto store = std::ranges::find(config_.stores, way_.store, &config::Store::name);
     const auto kept_ms = store != config_.stores.end() ? store->retention_ms() : std::nullopt;
@@ -130,6 +130,8 @@ class Explanation {
     std::string text = short_size_text(publish_.body_bytes);
     if (!way_.store.empty())
       text += " goes to the store " + way_.store + (kept_ms ? ", for " + config::show_time(*kept_ms) : "");
+    else if (is_shared && way_.lacks_store())
+      text += ": the file that includes this one decides whether it goes to a store";
     else if (rule.offloads() && publish_.body_bytes < rule.threshold_bytes)
       text += " stays in the message; from " + short_size_text(rule.threshold_bytes) +
               " it goes to the store " + rule.store;
@@ -277,7 +279,7 @@ int explain(const config::Source& source, const config::TrialPublish& publish, b
             std::ostream& out, std::ostream& err) {
   const config::Loaded loaded = config::load(source);
   if (print_errors(err, loaded.errors)) return 2;
-  out << Explanation(loaded, publish).text(as_json);
+  out << Explanation(loaded, publish, source.leniency.is_shared).text(as_json);
   for (const std::string& each : loaded.unchecked) print_problem(err, "not checked: " + each);
   return 0;
 }

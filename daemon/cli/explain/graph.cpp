@@ -115,7 +115,7 @@ class Flowchart {
     std::vector<std::string> lines{"route " + route.name};
     if (route.match_exchange) lines.push_back(exchange_text(*route.match_exchange));
     if (route.match_routing_key) lines.push_back(key_text(*route.match_routing_key));
-    for (const auto& [name, text] : route.match_headers) lines.push_back(name + " is " + text);
+    for (const auto& [name, text] : route.shown_headers) lines.push_back(name + " is " + text);
     std::string from = node(pill, lines);
     if (const config::Pipeline* pipeline = routing_.pipeline(route.slip_pipeline))
       return arrow(from, "==>", queue(pipeline->queue_of(pipeline->active_steps(route.slip_skip).front())),

@@ -59,8 +59,7 @@ bool passes(const config::RouteTest& test, const Way& way, const config::Routing
   }
   for (const auto& [key, expected, place] : test.expected) {
     const Texts outcome = outcome_for(key, way, routing);
-    if (key == "store" && is_shared && way.plan != nullptr && way.plan->claim_check.enabled &&
-        way.plan->claim_check.store.empty())
+    if (key == "store" && is_shared && way.lacks_store())
       fail(place, "store: only the file that includes this one knows it: run the case with that file");
     else if (!is_as_expected(outcome, expected))
       fail(place, key + ": expected " + outcome_text(expected) + ", got " + outcome_text(outcome));

@@ -20,6 +20,11 @@ struct Way {
   const config::Pipeline* pipeline = nullptr;
   std::vector<std::string> steps;    // that lie ahead; of an itinerary, the names of its stops
   std::optional<std::string> queue;  // the one that was named, or that the default exchange leads to
+
+  // Its body may be offloaded, but the file has no store for that.
+  bool lacks_store() const {
+    return plan != nullptr && plan->claim_check.enabled && plan->claim_check.store.empty();
+  }
 };
 
 // The table of a configuration that outlives it.
