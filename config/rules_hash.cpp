@@ -14,8 +14,10 @@ std::string rules_hash(const Pipeline& pipeline, const Config& config) {
   const auto add_numbers = [&add](auto... numbers) {
     (add(std::to_string(static_cast<uint64_t>(numbers))), ...);
   };
+  // Sidecars of different releases compare their hashes, so what is added here, its order and the enums'
+  // numbers are fixed. A new key adds its name and value, and only where it differs from its default.
+  // test/releases/test_hashes.py fails otherwise.
   add_numbers(pipeline.dead_letter, pipeline.track, pipeline.envelope, pipeline.answers);
-  // Keys that an earlier release lacks count only where they are set, so that its hashes stay comparable.
   if (const auto& [kind, name] = pipeline.failure_reply; kind != ErrorReply::Kind::none) {
     add("failure_reply " + name);
     add_numbers(kind);

@@ -57,7 +57,7 @@ def assert_whole(message, body):
 
 
 def test_the_releases_with_fixtures_are_there():
-    assert {HERE / "6cf83ea", HERE / "82f575b", HERE / "9ca5491", HERE / "6d508ee8"} <= set(RELEASES)
+    assert {HERE / name for name in ("6cf83ea", "82f575b", "9ca5491", "6d508ee8", "86fde854")} <= set(RELEASES)
 
 
 def test_claims_and_inline_frames_are_restored(site, recorded):
