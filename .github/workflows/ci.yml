@@ -26,7 +26,7 @@ jobs:
       CCACHE_DIR: /var/cache/ccache
       CCACHE_MAXSIZE: 500M
     steps:
-      # Without git, the checkout would be a tarball; the linters need the history.
+      # Without git, the checkout would be a tarball; the linters and the last release's tests need the history.
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git zstd
       - uses: actions/checkout@v4
         with:
