@@ -112,6 +112,7 @@ struct ObjectStore {
   std::string prefix;  // in front of each key; of characters that need no escaping in a URL
   uint32_t timeout_ms = 30000;
   uint32_t retries = 5;
+  bool has_own_retries = false;  // the file sets `retries`, which then limits every request
   bool probe = true;
   std::optional<uint64_t> retention_ms;  // unset: the configuration does not say how long payloads stay
   bool operator==(const ObjectStore&) const = default;

@@ -136,6 +136,7 @@ void read_prefix(Section& section, ObjectStore& out) {
 void read_requests_and_retention(Section& section, ObjectStore& out) {
   section.read_time_ms("timeout", out.timeout_ms, 1000);
   section.read_integer("retries", out.retries, 0, 100);
+  out.has_own_retries = section.find("retries").has_value();
   section.read("probe", out.probe);
   out.retention_ms = read_retention(section);
 }

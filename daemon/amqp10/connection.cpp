@@ -119,6 +119,15 @@ std::optional<size_t> Connection::widen_client_socket() {
   return std::nullopt;
 }
 
+// The broker renews neither credit nor window for publishes that wait here, so they stop a sender too.
+bool Connection::reads_client() const {
+  constexpr uint32_t credit_min = 64;  // RabbitMQ grants 128 or more, and again when half is used
+  return SessionBase::reads_client() &&
+         (parts_ == nullptr || std::ranges::all_of(parts_->bridge.links.sessions(), [](const auto& each) {
+            return each.second.held_publishes < credit_min;
+          }));
+}
+
 void Connection::shut_down_client() {
   shuts_client_ = true;
   if (down_.empty()) down_.clear();  // a client that is cut off may have had half a frame

@@ -44,6 +44,7 @@ class Connection final : public SessionBase, private BrokerLeg {
   void turn() override;
   void destroy_parts() override;
 
+  bool reads_client() const override;
   std::optional<size_t> widen_client_socket() override;
   Outbox& outbox(Side side) override { return (side == Side::client ? down_ : up_).outbox(); }
   void flush(Side) override {}

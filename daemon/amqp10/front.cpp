@@ -289,6 +289,7 @@ void Front::publish(AmqpLink& link, const Arrival& arrival, Bytes payload) {
   const AmqpSession::Step step{
       to.exchange == next_exchange ? AmqpSession::Step::Kind::hop : AmqpSession::Step::Kind::publish,
       {link.channel, tag}};
+  if (Channel* const channel = bridge_.channel_of(link)) channel->in.is_presettled = arrival.is_settled;
   Buffer& head = feed_.head();
   proto::put_publish(head, link.channel, to);
   put(head, header_);

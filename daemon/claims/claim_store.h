@@ -59,6 +59,9 @@ class Upload {
   // Before finish(): aborts, and nothing stays in the store. After finish() but before its callback ran:
   // removes the object again if it comes to be, because its message was never sent.
   virtual ~Upload() = default;
+  // Before the first write(), for a payload that nobody would send again. A store that can tell passing
+  // errors from lasting ones then retries them for longer (remote/remote_client.h).
+  virtual void outlast_outages() {}
   // Appends a piece. `written` gets its size in bytes when it no longer counts against the session. The store
   // may keep it longer, within a bound of its own. After a failure pieces are dropped, and still reported.
   virtual void write(Buffer piece, std::function<void(size_t bytes)> written) = 0;

@@ -70,6 +70,7 @@ void CompressingUpload::on_compressed(Batch& batch) {
         std::make_unique<PayloadEncoder>(size_bytes, size_bytes.value_or(compressor_->output_bytes_max()),
                                          proto::KeyMarks{compressor_->is_compressed(), false}, recipients_),
         executor_);
+    if (outlasts_outages_) stored_->outlast_outages();
   }
   if (batch.is_last) {
     compressor_.reset();

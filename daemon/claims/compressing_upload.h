@@ -24,6 +24,7 @@ class CompressingUpload : public Upload {
                     std::vector<proto::AgeKey> recipients, uint64_t payload_bytes,
                     std::shared_ptr<Executor> executor);
 
+  void outlast_outages() override { outlasts_outages_ = true; }
   void write(Buffer piece, BackendUpload::Written written) override;
   void finish(BackendUpload::Done done) override;
 
@@ -55,7 +56,7 @@ class CompressingUpload : public Upload {
   std::deque<Buffer> queued_;
   std::deque<Receipt> receipts_;  // of the pieces at the driver, then at the pool, then in `queued_`
   size_t pieces_at_driver_ = 0;
-  bool is_compressing_ = false;
+  bool is_compressing_ = false, outlasts_outages_ = false;
   BackendUpload::Done done_;
   std::optional<std::string> failure_;
   std::unique_ptr<Upload> stored_;  // begun with the first output, when the marks are known

@@ -47,6 +47,7 @@ class UploadHandle : public Upload {
   UploadHandle(std::shared_ptr<BackendUpload> upload, StoreMeter* meter)
       : upload_(std::move(upload)), meter_(meter) {}
   ~UploadHandle() override { upload_->drop(); }
+  void outlast_outages() override { upload_->outlast_outages(); }
   void write(Buffer piece, BackendUpload::Written written) override {
     upload_->write(std::move(piece), std::move(written));
   }

@@ -41,6 +41,7 @@ class BackendUpload : public std::enable_shared_from_this<BackendUpload> {
   virtual void write(Buffer piece, Written written) = 0;
   virtual void finish(Done done) = 0;
   virtual void drop() { dropped_ = true; }
+  virtual void outlast_outages() {}
 
  protected:
   // Any thread. Posts `task` to the session; it does not run once the upload was dropped.

@@ -8,6 +8,8 @@ namespace bellhop {
 
 namespace {
 constexpr uint64_t check_interval_ms = 250;
+// A publisher stands still meanwhile, so the store's return is to be noticed soon.
+constexpr Backoff outage_backoff{2000, 2000};
 // One session's small payloads are as many requests as it has transfers; its large ones come in parts, 16
 // at a time of each. These may take half of the places. A request lasts as long as it has bytes to send, and
 // nothing takes its place from it: so who has none gets one, also when large payloads have all the others.
@@ -30,6 +32,7 @@ void RemoteClient::drop_callbacks(RemoteCall& call) {
   call.done = nullptr;
   call.before_attempt = nullptr;
   call.doubt = nullptr;
+  call.on_outage = nullptr;
   call.is_transient_too = nullptr;
   call.request.sink = nullptr;
 }
@@ -112,6 +115,7 @@ bool RemoteClient::end_waits_for_credentials() {
   for (const auto& call : calls_) {
     if (call->state_ != RemoteCall::State::queued) continue;
     const bool waits = credentials_->is_coming() || (patience_.outlasts_failed_source && !call->once);
+    if (waits && call->on_outage && now_ms < since_ms + patience_.outage_ms) continue;
     if (!waits || now_ms >= std::max(since_ms, call->queued_at_ms_) + patience_.credentials_wait_ms)
       overdue.push_back(call);
   }
@@ -148,6 +152,20 @@ bool RemoteClient::is_refused(const RemoteCall& call, const RemoteAnswer& answer
          credentials_->renew(*call.signed_with_, Authorizer::Refusal::forbidden);
 }
 
+// Notes a transient failure. True: the call may go on, however many attempts it has had.
+bool RemoteClient::waits_out_outage(RemoteCall& call, const RemoteAnswer& answer) {
+  constexpr long not_implemented = 501, insufficient_storage = 507;
+  if (!call.on_outage || answer.status == not_implemented || answer.status == insufficient_storage)
+    return false;
+  const uint64_t now_ms = transport_->now_ms();
+  // While nothing was written, the store may have come back and gone again.
+  if (!outage_since_ms_ || now_ms > last_failure_ms_ + patience_.outage_ms) outage_since_ms_ = now_ms;
+  last_failure_ms_ = now_ms;
+  // The successes of others must not keep a call going that always fails.
+  if (!call.first_failure_ms_) call.first_failure_ms_ = now_ms;
+  return now_ms < std::min(*outage_since_ms_, *call.first_failure_ms_) + patience_.outage_ms;
+}
+
 void RemoteClient::ended(const std::shared_ptr<RemoteCall>& call, RemoteAnswer answer) {
   call->transfer_.reset();
   // A sink that refuses a piece ends the transfer with CURLE_WRITE_ERROR.
@@ -170,11 +188,15 @@ void RemoteClient::ended(const std::shared_ptr<RemoteCall>& call, RemoteAnswer a
                          (!answer.ok() && call->is_transient_too && call->is_transient_too(answer));
   if (transient && answer.sent_all) call->may_have_been_done = true;
   const bool is_asked = call->asks_in_doubt && !answer.doubt.empty();
-  if (transient && !call->once && !is_asked && call->attempt_ <= patience_.retries) {
+  if (answer.ok() && call->work == Work::write) outage_since_ms_.reset();
+  const bool has_retries = call->attempt_ <= patience_.retries;
+  if (transient && !call->once && !is_asked && (waits_out_outage(*call, answer) || has_retries)) {
+    if (!has_retries) call->on_outage(answer);
+    const Backoff& backoff = has_retries ? backoff_ : outage_backoff;
     call->move_to(RemoteCall::State::waiting);
     turns_.ended(call->owner, call->work);
     call->due_at_ms_ = transport_->now_ms() +
-                       std::max<uint64_t>(backoff_.wait_ms(call->attempt_, random_), retry_after_ms(answer));
+                       std::max<uint64_t>(backoff.wait_ms(call->attempt_, random_), retry_after_ms(answer));
     pump();
     return;
   }

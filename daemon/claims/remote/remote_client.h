@@ -9,6 +9,10 @@
 // While there are no credentials, requests stay queued, each for at most the store's timeout. A request that
 // was refused for its credentials is made once again, if there may be others.
 //
+// An *outage* begins when a call with `on_outage` fails, and ends when any write succeeds. Such calls go on
+// beyond their retries during its first Patience::outage_ms. They share that time, so a store that stays away
+// holds up a publisher once, and not at each payload.
+//
 // One thread: the store's.
 #pragma once
 
@@ -41,6 +45,7 @@ struct Patience {
   uint32_t retries = 0;
   uint32_t credentials_wait_ms = 30000;
   bool outlasts_failed_source = true;  // false: that wait ends when the source of credentials has failed once
+  uint64_t outage_ms = 0;
 };
 
 // One request through all its attempts.
@@ -56,6 +61,8 @@ class RemoteCall {
   std::function<std::string(const RemoteAnswer& answer)> doubt;
   // Whether this request is worth another attempt after a failure that usually is not.
   std::function<bool(const RemoteAnswer& answer)> is_transient_too;
+  // If set, the call waits out an outage. Gets each failure that would have ended another call.
+  std::function<void(const RemoteAnswer& answer)> on_outage;
   // Gets the last attempt's answer. The call is over when it runs.
   std::function<void(RemoteAnswer answer)> done;
   bool once = false;                // no second attempt, nor a wait for a second one at credentials
@@ -75,6 +82,7 @@ class RemoteCall {
   std::unique_ptr<RequestAttempt> transfer_;
   uint32_t attempt_ = 0;
   uint64_t queued_at_ms_ = 0, due_at_ms_ = 0;
+  std::optional<uint64_t> first_failure_ms_;  // only with on_outage
   std::shared_ptr<const Signer> signed_with_;
   bool was_renewed_ = false;  // made again with other credentials
 };
@@ -109,6 +117,7 @@ class RemoteClient {
   bool end_waits_for_credentials();
   void run(const std::shared_ptr<RemoteCall>& call, std::shared_ptr<const Signer> signer);
   bool is_refused(const RemoteCall& call, const RemoteAnswer& answer);
+  bool waits_out_outage(RemoteCall& call, const RemoteAnswer& answer);
   void ended(const std::shared_ptr<RemoteCall>& call, RemoteAnswer answer);
   void conclude(const std::shared_ptr<RemoteCall>& call, RemoteAnswer answer);
   void leave(const std::shared_ptr<RemoteCall>& call);
@@ -126,6 +135,8 @@ class RemoteClient {
   Turns<std::shared_ptr<RemoteCall>> turns_;
   bool pumping_ = false;
   std::optional<uint64_t> unsigned_since_ms_;  // since when calls have found no credentials
+  std::optional<uint64_t> outage_since_ms_;
+  uint64_t last_failure_ms_ = 0;  // of that outage
   struct Later {
     uint64_t at_ms;
     std::function<void()> task;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "config/units.h"
+#include "daemon/base/fixed_wait.h"
 #include "daemon/claims/remote/payload_sweep.h"
 #include "daemon/claims/remote/remote_probe.h"
 #include "daemon/claims/remote/remote_store.h"
@@ -56,6 +57,12 @@ RemoteDriver::RemoteDriver(const config::Store& configured, const config::Object
     : StoreDriver(configured, object_store_traits(std::move(own), settings)), settings_(settings) {}
 
 // Somebody waits at a terminal, and soon hears of a service that is down.
+Patience RemoteDriver::full_patience() const {
+  return {.retries = settings_.retries,
+          .credentials_wait_ms = settings_.timeout_ms,
+          .outage_ms = settings_.has_own_retries ? 0 : fixed_wait_ms("store_outage", 60000)};
+}
+
 Patience RemoteDriver::terminal_patience(uint32_t retries_max) const {
   return {std::min(settings_.retries, retries_max), settings_.timeout_ms, false};
 }

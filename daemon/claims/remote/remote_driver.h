@@ -31,7 +31,7 @@ class RemoteDriver : public StoreDriver {
       const char* how_to_check = "`check --stores` compares it with the lifecycle rules") const;
 
  private:
-  Patience full_patience() const { return {settings_.retries, settings_.timeout_ms}; }
+  Patience full_patience() const;
   Patience terminal_patience(uint32_t retries_max) const;
   Result<std::shared_ptr<RemoteCore>> connect_named(Patience patience) const;
   void suggest_lifecycle_rule(const std::shared_ptr<RemoteCore>& core, const SweepJob& job) const;

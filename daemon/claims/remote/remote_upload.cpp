@@ -155,6 +155,12 @@ void RemoteUpload::start(const std::shared_ptr<RemoteCall>& call,
                          std::function<void(RemoteUpload&, const RemoteAnswer&)> done) {
   call->owner = executor_.get();
   call->work = Work::write;
+  if (outlasts_outages_) {
+    call->on_outage = [core = core_, method = call->request.method](const RemoteAnswer& answer) {
+      tell_trouble("store outage", core->name, "publishes without confirms wait for their store",
+                   {{"store", core->name}, {"reason", core->problem(answer, method)}});
+    };
+  }
   call->done = [self = shared(), raw = call.get(), done = std::move(done)](const RemoteAnswer& answer) {
     std::erase_if(self->calls_, [raw](const auto& each) { return each.get() == raw; });
     done(*self, answer);
@@ -240,6 +246,7 @@ void RemoteUpload::give_up() {
     // multipart upload's id.
     if ((each == whole && each->has_sent_all()) || each->is_undo) {
       each->is_undo = true;
+      each->on_outage = nullptr;
       calls_.insert(each);
       if (each == whole) whole_ = whole;
       continue;

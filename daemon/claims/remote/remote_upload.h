@@ -40,6 +40,7 @@ class RemoteUpload : public BackendUpload {
   RemoteUpload(std::shared_ptr<RemoteCore> core, std::unique_ptr<PayloadEncoder> encoder,
                std::shared_ptr<Executor> executor);
 
+  void outlast_outages() override { outlasts_outages_ = true; }
   void write(Buffer piece, Written written) override;
   void finish(Done done) override;
   void drop() override;
@@ -101,6 +102,7 @@ class RemoteUpload : public BackendUpload {
   const std::shared_ptr<RemoteCore> core_;
   PartPlan plan_;  // for the bound on the size, until seal() knows the size
   const uint64_t window_bytes_;
+  bool outlasts_outages_ = false;  // set before the store's thread sees the upload
 
   std::string key_;
   KeyUnderWay under_way_;  // from the first piece until it is stored or undone

@@ -132,7 +132,8 @@ struct PublishAssembly {
   proto::Publish publish;
   proto::ContentHeader content;
   bool hop = false;
-  std::shared_ptr<Reply> reply;                           // until its job has it
+  bool is_presettled = false;    // AMQP 1.0: its sender gets no outcome, although the channel has confirms
+  std::shared_ptr<Reply> reply;  // until its job has it
   std::unique_ptr<FailureCopies::Arriving> failure_copy;  // which it may be
   uint64_t body_bytes = 0, received_bytes = 0;
   Buffer start;  // raw body frames that came before the third body byte

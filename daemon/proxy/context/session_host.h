@@ -19,6 +19,8 @@ class SessionHost {
   // False while a slow client holds up the broker's frames, so that what the broker has said since is
   // unknown.
   virtual bool reads_broker() const { return true; }
+  // False while back-pressure keeps the client from being heard.
+  virtual bool reads_client() const { return true; }
   // widen_unix_socket() (wire/unix_socket.h) for the client's socket.
   virtual std::optional<size_t> widen_client_socket() = 0;
   // Closes the connection by bellhop's own decision. Frames already relayed stay relayed. `method`: what the

@@ -81,6 +81,7 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
   } else {
     job->upload_began_ms = epoch_ms();
     job->upload = store->begin(in.body_bytes, executor_);
+    if (!channel.confirm || in.is_presettled) job->upload->outlast_outages();
     job->store = std::move(store);
     job->slot = slots_.take(in.body_bytes);
     if (nacked_.has_size(in.body_bytes)) {

@@ -68,6 +68,7 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   void on_writable_again(Link&) final { turn(); }
   uint64_t now_ms() const final { return uv_now(loop_->loop()); }
   void wake_within(uint64_t ms) final;
+  bool reads_client() const override { return !client_->is_paused(); }
   void close_connection(uint16_t code, const std::string& text, uint32_t method) final {
     lifecycle().close(code, text, method);
   }

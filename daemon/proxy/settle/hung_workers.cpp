@@ -23,6 +23,11 @@ void HungWorkers::pump() {
   if (!close_text_.empty()) return close_connection_when_settled();
   if (memory_.copy_index_bytes() == 0 && oldest_.empty()) return;
   const uint64_t now_ms = host_.now_ms();
+  // The clocks stand still while a worker's answer could not be read.
+  if (const uint64_t passed_ms = now_ms - std::exchange(pumped_ms_, now_ms);
+      passed_ms != 0 && !host_.reads_client()) {
+    for (auto& [consumer, oldest] : oldest_) oldest.since_ms += passed_ms;
+  }
   if (now_ms >= due_ms_ || memory_.copy_index_bytes() == 0) {
     for (Counter* const age : shown_) age->set(0);
     shown_.clear();

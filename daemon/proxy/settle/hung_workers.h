@@ -59,7 +59,7 @@ class HungWorkers {
   Closing& closing_;
   OldestOfConsumers oldest_;
   std::vector<Counter*> shown_;  // the ages that are not 0
-  uint64_t due_ms_ = 0;
+  uint64_t due_ms_ = 0, pumped_ms_ = 0;
   std::map<std::string, Missed> missed_;  // by queue
   std::string close_text_;                // not empty: the connection is about to be closed
   uint64_t close_until_ms_ = 0;

@@ -180,7 +180,7 @@ void Replies::await(Channel& channel, const Input& input) {
 
 void Replies::end_wait(Channel& channel, const Input& input, bool is_channel_end) {
   // The reply may be among frames that are not read just now.
-  if (!is_channel_end && (state_.is_blocked || memory_.over_budget()))
+  if (!is_channel_end && (state_.is_blocked || memory_.over_budget() || !host_.reads_client()))
     return channel.move(input, input.state, host_.now_ms() + held_up_pause_ms);
   retries_.take(channel, input, {.reason = "acknowledged without a reply"});
 }

@@ -20,7 +20,7 @@ TEST_CASE("a Google bucket takes the keys of every object store, and a key file"
       "timeout: 5s, retries: 0, probe: false, retention: 2d");
   REQUIRE(loaded.errors.empty());
   const GcsStore expected{
-      {"http://127.0.0.1:1", "p/", 5000, 0, false, 2 * 86'400'000}, "acme_claims", "/key.json"};
+      {"http://127.0.0.1:1", "p/", 5000, 0, true, false, 2 * 86'400'000}, "acme_claims", "/key.json"};
   CHECK(std::get<GcsStore>(loaded.config.stores.at(0).kind) == expected);
   CHECK(loaded.config.stores.at(0).retention_ms() == expected.retention_ms);
   CHECK(load_gcs("bucket: abc, access_key: AK").errors.size() == 1);
