@@ -115,6 +115,8 @@ void add_sessions(Families& out, const AdminSources& sources, const Totals& tota
   out.add(meter.failed_connects(), {{"result", "failed"}});
   out.counter("bellhop_unroutable_total",
               "Messages that no queue took and that got neither a nack nor a return.", meter.unroutable());
+  out.counter("bellhop_publishes_dropped_total", "Publishes that bellhop neither passed on nor nacked.",
+              meter.dropped_publishes());
   out.gauge("bellhop_broker_blocked", "Sessions that the broker blocks now (connection.blocked).",
             totals.blocked_sessions);
 }

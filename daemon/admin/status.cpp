@@ -194,6 +194,7 @@ std::string status_json(const AdminSources& sources, const nlohmann::ordered_jso
                    {"blocked", totals.blocked_sessions},
                    {"connects", {{"ok", meter.connects()}, {"failed", meter.failed_connects()}}}};
   out["routes"] = routes(names, totals);
+  out["publishes_dropped"] = meter.dropped_publishes();
   out["stores"] = stores(sources);
   const auto config = sources.config();
   out["rules"] = Json::object();

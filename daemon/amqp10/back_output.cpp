@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "daemon/proxy/channel/dropped_publishes.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
@@ -52,6 +53,8 @@ bool BackOutput::take(AmqpLink& link, const Part& part) {
   }
   if (!link.publisher) return true;
   if (link.end.broker_said || bridge_.broker.is_muted()) {
+    if (part.type == proto::frame_header && !link.is_management)
+      report_dropped(bridge_.state, DropCause::closed, {.channel = link.channel});
     link.outgoing.end();
     return true;
   }

@@ -23,6 +23,16 @@ uint64_t own_interval_ms(const Terms::Peer& peer) {
   return peer.idle_time_out_ms == 0 ? 0 : std::max(peer.idle_time_out_ms, idle_time_out_ms_min);
 }
 
+void report_dropped_transfers(const SessionState& state, Bytes bytes, const Terms::Peer& client) {
+  for (;;) {
+    const v1::SplitResult split = v1::split_frame(bytes, client.sends_frame_bytes);
+    if (split.status == proto::Split::need_more || split.status == proto::Split::error) return;
+    if (Composite performative; v1::decode_performative(split.frame, performative))
+      report_dropped_transfer(state, performative);
+    bytes = bytes.subspan(split.frame.raw.size());
+  }
+}
+
 }  // namespace
 
 // All that exists while the connection is open.
@@ -278,6 +288,8 @@ void Connection::end_turn() {
   if (broker_ != nullptr) broker_->flush();
   client_->flush();
   if (shuts_client_) client_->shut_down_writes();
+  if (closes_client_ && parts_ != nullptr && !lifecycle_.has_input_ended())
+    report_dropped_transfers(state_, client_->peek_rest(), parts_->terms.client);
   if (closes_client_) client_->close();
 }
 
@@ -384,6 +396,8 @@ bool Connection::on_client_frame(const v1::Frame& frame) {
       parts_->back_output.pump();
     }
     return parts_->front.on_frame(frame, performative, payload.value());
+  } else {
+    report_dropped_transfer(state_, performative);
   }
   return true;
 }

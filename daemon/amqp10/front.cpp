@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "daemon/amqp10/client_requests.h"
+#include "daemon/proxy/channel/dropped_publishes.h"
 #include "daemon/proxy/settle/replies.h"
 #include "proto/amqp10/view.h"
 #include "proto/table.h"
@@ -48,6 +49,12 @@ void consume(Bridge& bridge, AmqpLink& link, std::string_view address) {
   bridge.say_as_client(frame);
 }
 
+void report_dropped_transfer(const SessionState& state, const Composite& performative) {
+  if (performative.descriptor == Descriptor::transfer && !performative.flag(Transfer::more) &&
+      !performative.flag(Transfer::aborted))
+    report_dropped(state, DropCause::closed, {});
+}
+
 bool Front::has_room() const {
   return bridge_.up.pending() < up_bytes_high && !bridge_.broker.is_backed_up() && !memory_.over_budget() &&
          bridge_.client.pending() < unread_bytes_max;
@@ -75,7 +82,10 @@ bool Front::on_frame(const v1::Frame& frame, Composite& performative, Bytes payl
   if (kind == Descriptor::end) endings_.on_client_end(*session, frame.raw);
   // The window still counts for deliveries that stand before the session's end.
   if (kind == Descriptor::flow) session->client.on_flow(performative);
-  if (session->is_ending()) return true;
+  if (session->is_ending()) {
+    report_dropped_transfer(bridge_.state, performative);
+    return true;
+  }
   if (kind == Descriptor::attach) return on_attach(*session, performative);
   if (kind == Descriptor::disposition) {
     outcomes_.on_disposition(*session, performative);
@@ -204,6 +214,7 @@ bool Front::on_transfer(AmqpLink& link, const Composite& transfer, Bytes payload
   if (link.is_management && has_own_login_ && must_request_wait(bridge_, link)) return false;
   session.client.on_transfer();
   if (link.end.is_asked || !bridge_.is_open(link)) {
+    report_dropped_transfer(bridge_.state, transfer);
     link.partial.reset();
     return true;
   }
@@ -232,6 +243,9 @@ bool Front::on_transfer(AmqpLink& link, const Composite& transfer, Bytes payload
     link.partial->add(payload, is_last);
     if (is_last) publish(link, Arrival(link.partial->arrival), {});
   }
+  // This message has ended its link or session.
+  if (!link.is_management && (link.end.is_asked || session.is_ending()))
+    report_dropped_transfer(bridge_.state, transfer);
   return true;
 }
 

@@ -7,6 +7,9 @@
 
 namespace bellhop::amqp10 {
 
+// A frame of the client that is ignored. Only a message's last transfer counts as a dropped publish.
+void report_dropped_transfer(const SessionState& state, const Composite& performative);
+
 class Front {
  public:
   // `channel_max`: what the client was offered.

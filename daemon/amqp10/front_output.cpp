@@ -1,5 +1,7 @@
 #include "daemon/amqp10/front_output.h"
 
+#include "daemon/proxy/channel/dropped_publishes.h"
+
 #include <utility>
 
 namespace bellhop::amqp10 {
@@ -116,6 +118,8 @@ void FrontOutput::on_confirm(AmqpLink& link, const proto::Settle& confirm, bool 
                                                                 : condition::precondition_failed,
                     reason.text);
     }
+    if (is_nack && publish.is_settled)
+      report_dropped(bridge_.state, DropCause::refused, {.channel = link.channel});
     if (is_nack && publish.is_settled && !unsaid) {
       const Value error = v1::composite_of(v1::encoded_value(publish.outcome))[v1::Rejected::error];
       unsaid = {Published::refused, reply_code_of(error),

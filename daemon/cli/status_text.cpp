@@ -118,6 +118,13 @@ std::string full_disks(const Json& status) {
   return out;
 }
 
+std::string dropped_publishes(const Json& status) {
+  const uint64_t dropped = status.value("publishes_dropped", uint64_t{0});
+  if (dropped == 0) return "";
+  return fmt::format("dropped       {} publishes since the start, without a nack; the log says why\n",
+                     dropped);
+}
+
 // An older daemon tells neither.
 std::string tracking(const Json& status) {
   std::string out;
@@ -239,6 +246,7 @@ Result<std::string> status_text(const std::string& json) {
                        count(broker.at("connects").at("failed"))) +
            fmt::format("deliveries    {}\n", what_there_is(status.at("deliveries"))) +
            fmt::format("parked        {} since the start\n", what_there_is(status.at("parked"))) +
+           dropped_publishes(status) +
            fmt::format("closed        {}\n", what_there_is(status.at("sessions_closed"))) +
            http(status.at("http")) + spool(status) + tracking(status) +
            fmt::format("memory        {} resident, {} of bodies, {} in scratch files\n\n",

@@ -44,6 +44,9 @@ class Meter {
   // No queue took a message, and neither a nack nor a return tells its publisher which.
   void dropped_unroutable() { unroutable_.fetch_add(1); }
   uint64_t unroutable() const { return unroutable_.load(); }
+  // bellhop neither passed it on nor nacked it.
+  void dropped_publish() { dropped_publishes_.fetch_add(1); }
+  uint64_t dropped_publishes() const { return dropped_publishes_.load(); }
   // For a pipeline's caller.
   void dropped_reply() { dropped_replies_.fetch_add(1); }
   uint64_t dropped_replies() const { return dropped_replies_.load(); }
@@ -109,7 +112,7 @@ class Meter {
   HttpMeter http_;
   SpanCounts spans_;
   std::atomic<uint64_t> connects_{0}, failed_connects_{0}, unroutable_{0}, dropped_replies_{0};
-  std::atomic<uint64_t> written_events_{0}, dropped_events_{0};
+  std::atomic<uint64_t> written_events_{0}, dropped_events_{0}, dropped_publishes_{0};
   std::array<std::atomic<uint64_t>, early_end_names.size()> early_ends_{};
   mutable std::mutex mutex_;
   mutable std::condition_variable saw_;

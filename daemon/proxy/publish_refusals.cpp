@@ -1,5 +1,6 @@
 #include "daemon/proxy/publish_refusals.h"
 
+#include "daemon/proxy/channel/dropped_publishes.h"
 #include "daemon/proxy/channel/named_input.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/hop_input.h"
@@ -31,6 +32,7 @@ void PublishRefusals::refuse(Channel& channel, const PublishJob& job, uint16_t c
     tracker_.settle_local(channel, tag, true);
     return;
   }
+  report_dropped(state_, DropCause::refused, facts());
   closing_.close(channel, code, text, proto::method::basic_publish);
 }
 

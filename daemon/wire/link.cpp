@@ -1,5 +1,6 @@
 #include "daemon/wire/link.h"
 
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -182,6 +183,19 @@ bool Link::read_once(Handle* handle) {
   }
   end(received == 0 ? "the peer closed the connection" : reason_of("reading failed"));
   return false;
+}
+
+Buffer Link::peek_rest() const {
+  int queued_bytes = 0;
+  if (is_closed() || ioctl(fd(), FIONREAD, &queued_bytes) != 0) return {};
+  Buffer rest;
+  put(rest, unread());
+  const size_t read_size = rest.size();
+  rest.resize(read_size + static_cast<size_t>(queued_bytes));
+  const ssize_t peeked =
+      recv(fd(), rest.data() + read_size, rest.size() - read_size, MSG_PEEK | MSG_DONTWAIT);
+  rest.resize(read_size + static_cast<size_t>(std::max<ssize_t>(peeked, 0)));
+  return rest;
 }
 
 bool Link::read_now() {

@@ -88,6 +88,8 @@ class Link {
   // Reads once into unread(), with no callback. False: nothing came. Earlier views become invalid. It also
   // works after on_end, which does not wait until the owner has room for the peer's last bytes.
   bool read_now();
+  // A copy of unread() and of what the kernel holds behind it. Empty once closed. Precondition: no TLS.
+  Buffer peek_rest() const;
   // For the owner's timer. Frees the empty buffers of a link that was busy and has moved little since the
   // last call.
   void release_idle();

@@ -36,6 +36,7 @@ class PublishQueue {
   PublishQueue& operator=(const PublishQueue&) = delete;
 
   bool empty() const { return entries_.empty(); }
+  const std::list<Entry>& entries() const { return entries_; }
   // Preconditions: not empty().
   Entry& front() { return entries_.front(); }
   Entry& back() { return entries_.back(); }

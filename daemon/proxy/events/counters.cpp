@@ -19,6 +19,10 @@ void count_event(const MessageEvent& event) {
   const auto dropped = [&event] { event.session.outlets.meter->dropped_unroutable(); };
   match(
       event.what, [&](const event::PublishRefused& e) { meter.settle(e.mark, PublishOutcome::refused); },
+      [&](const event::PublishDropped& e) {
+        meter.settle(e.mark, PublishOutcome::refused);
+        event.session.outlets.meter->dropped_publish();
+      },
       [&](const event::Unroutable& e) {
         if (e.kind != event::Unroutable::nacked_start) dropped();
       },

@@ -49,6 +49,11 @@ struct PublishRefused {
   std::string_view reason;
   bool is_by_store = false;
 };
+// bellhop neither passes it on nor nacks it. `mark` is empty if its route has counted it already.
+struct PublishDropped {
+  std::string_view reason;
+  PublishMark mark = {};
+};
 // No queue took it, and its publisher did not ask for the return.
 struct Unroutable {
   enum Kind : uint8_t { nacked_start, unconfirmed_start, publisher_gone } kind;
@@ -211,8 +216,8 @@ struct ReplyUnroutable {
 }  // namespace event
 
 using AnyEvent =
-    std::variant<event::Published, event::PublishRefused, event::Unroutable, event::Started,
-                 event::StartReturned, event::StartForgotten, event::Delivered, event::Waited,
+    std::variant<event::Published, event::PublishRefused, event::PublishDropped, event::Unroutable,
+                 event::Started, event::StartReturned, event::StartForgotten, event::Delivered, event::Waited,
                  event::RetryReturned, event::ClaimTooLong, event::Unreadable, event::Held, event::Restored,
                  event::Unrestorable, event::ReturnGivenUp, event::Parked, event::NotParked, event::Answered,
                  event::AckedWithoutHop, event::Rejected, event::Hopped, event::HopFailed, event::HopRefused,

@@ -86,6 +86,11 @@ void write_log(const MessageEvent& event, const event::PublishRefused& refused) 
                "publish refused", fields.add({"reason", refused.reason}));
 }
 
+void write_log(const MessageEvent& event, const event::PublishDropped& dropped) {
+  tell_trouble("publish dropped", std::string(dropped.reason), "publish dropped",
+               about_publish(event).add({"reason", dropped.reason}));
+}
+
 void write_log(const MessageEvent& event, const event::Unroutable& unroutable) {
   const bool is_late = unroutable.kind == event::Unroutable::publisher_gone;
   tell_trouble(

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/proxy/channel/dropped_publishes.h"
 #include "proto/method.h"
 #include "proto/questions.h"
 #include "proto/reply_codes.h"
@@ -41,6 +42,19 @@ Standby::Standby(SessionState& state, SessionHost& host, SessionMemory& memory,
       channels_(state_),
       transactions_(state_, channels_, [this](uint16_t id) { return queues_.contains(id); }),
       publishes_(state_, channels_, transactions_, declarations_, spool_) {}
+
+Standby::~Standby() {
+  for (const auto& [id, queue] : queues_) {
+    for (const Command& command : queue) drop(command);
+  }
+}
+
+// bellhop's own publishes are not lost: their inputs stay unacknowledged.
+void Standby::drop(const Command& command) const {
+  if ((command.kind == Command::Kind::spoolable || command.kind == Command::Kind::publish) &&
+      command.channel != state_.session.private_channel_id)
+    report_dropped(state_.session, DropCause::closed, {.channel = command.channel});
+}
 
 // --- from the relay ---
 
@@ -89,8 +103,11 @@ bool Standby::run(Command& command) {
   StandbyChannel& channel = *found;
   if (state_.is_ending) {
     // What the client has said whole is not lost. It gets no confirm: what stood before it has none.
-    if (command.kind == Kind::spoolable && !channel.is_closed())
+    if (command.kind == Kind::spoolable && !channel.is_closed()) {
       publishes_.to_spool(channel, std::move(command), 0);
+    } else {
+      drop(command);
+    }
     return true;
   }
   if (command.kind == Kind::body) {
@@ -109,6 +126,8 @@ bool Standby::run(Command& command) {
     has_published_ = has_published_ || !state_.is_private(channel);
     return command.kind == Kind::spoolable ? publishes_.run_spoolable(channel, command)
                                            : publishes_.run_publish(channel, command);
+  } else {
+    drop(command);
   }
   return true;
 }

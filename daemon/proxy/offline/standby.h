@@ -23,6 +23,7 @@ class Standby {
   // Begins without a broker. What is given outlives it. pump() has to follow the tasks of `executor`.
   Standby(SessionState& state, SessionHost& host, SessionMemory& memory, std::shared_ptr<Executor> executor,
           std::string vhost);
+  ~Standby();
 
   // The relay writes here what it would write to the broker's link.
   Outbox& from_relay() { return from_relay_; }
@@ -59,6 +60,7 @@ class Standby {
 
  private:
   std::vector<Command> read_commands();
+  void drop(const Command& command) const;
   // Those that run a command return false when it has to wait.
   bool run(Command& command);
   bool run_open(const Command& command);

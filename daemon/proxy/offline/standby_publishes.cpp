@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "daemon/proxy/channel/dropped_publishes.h"
 #include "proto/method.h"
 
 namespace bellhop {
@@ -226,6 +227,8 @@ void StandbyPublishes::on_spooled(const std::vector<SpoolWriter::Receipt>& recei
 }
 
 void StandbyPublishes::refuse(StandbyChannel& channel, uint64_t tag, Published why, const std::string& text) {
+  if ((tag == 0 || channel.is_closed()) && !state_.is_private(channel))
+    report_dropped(state_.session, DropCause::refused, {.channel = channel.id});
   if (channel.is_closed()) return;
   state_.session.events.report(event::PublishRefused{{}, 0, text}, MessageFacts{.channel = channel.id});
   if (state_.session.local != nullptr && !state_.is_private(channel)) {

@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "daemon/proxy/channel/dropped_publishes.h"
 #include "daemon/proxy/channel/named_input.h"
 #include "proto/reply_codes.h"
 
@@ -42,6 +43,7 @@ bool ClientFrames::on_channel_frame(Channel& channel, const Frame& frame) {
     if (frame.type == frame_body && !channel.end.is_local() && channel.is_half_sent())
       return publishes_.on_body(channel, frame);
     if (frame.type == frame_header) note_dropped_publish(state_, frame.payload);
+    report_dropped_frame(state_, frame);
     return closing_.on_client_frame(channel, frame) ? on_frame(frame) : true;
   }
   if (frame.type == frame_header || frame.type == frame_body) return on_publish_frame(channel, frame);

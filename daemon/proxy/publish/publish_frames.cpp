@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/pipeline/fill_in.h"
+#include "daemon/proxy/channel/dropped_publishes.h"
 #include "daemon/proxy/channel/named_input.h"
 #include "proto/reply_codes.h"
 
@@ -310,6 +311,7 @@ void PublishFrames::abandon(Channel& channel) {
   const bool half_sent = channel.is_half_sent();
   if (channel.in.stage == PublishAssembly::Stage::start && channel.in.hop)
     note_dropped_publish(state_, channel.in.header.payload());
+  report_abandoned_publishes(state_, channel);
   channel.publishes.clear();
   channel.in.job.reset();
   channel.in.reply.reset();

@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "daemon/pipeline/fill_in.h"
+#include "daemon/proxy/channel/dropped_publishes.h"
+#include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/hop_input.h"
 #include "proto/method.h"
 #include "proto/reply_codes.h"
@@ -77,6 +79,8 @@ bool PublishPump::pump(Channel& channel) {
 void PublishPump::release_job(Channel& channel, PublishJob& job) {
   job.end_transfer();
   if (job.failure_copy != nullptr) return resends_.release_failure_copy(channel, job);
+  if (job.reply != nullptr && job.refused_code != 0 && !channel.confirm)
+    report_dropped(state_, DropCause::refused, facts_of(channel.id, job));
   if (job.reply != nullptr) return replies_.release(channel, job);
   if (job.refused_code != 0) {
     refusals_.refuse(channel, job, job.refused_code, job.refused_text, job.refusal_closes);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/proxy/channel/dropped_publishes.h"
 #include "daemon/proxy/session/http_refusal.h"
 #include "daemon/wire/unix_socket.h"
 
@@ -59,6 +60,8 @@ void Session::close_socket(Side side) {
   if (Link* const other = link_of(side == Side::client ? Side::broker : Side::client)) other->outbox().own();
   if (relay() != nullptr)
     side == Side::client ? relay()->detach_client_frames() : relay()->detach_broker_frames();
+  if (side == Side::client && relay() != nullptr && !lifecycle_.has_input_ended())
+    report_dropped_frames(state_, client_->peek_rest());
   link_of(side)->close();
 }
 
@@ -199,7 +202,9 @@ bool Session::run_client() {
     } else if (lifecycle_.is_opening()) {
       lifecycle_.close(reply::command_invalid,
                        "COMMAND_INVALID - a channel's frame before connection.open-ok");
-    } else if (lifecycle_.is_open() && !relay()->on_client_frame(split.frame)) {
+    } else if (!lifecycle_.is_open()) {
+      report_dropped_frame(state_, split.frame);
+    } else if (!relay()->on_client_frame(split.frame)) {
       stalled_ = true;
       break;
     }

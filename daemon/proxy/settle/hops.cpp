@@ -15,6 +15,7 @@
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/pipeline/undo.h"
+#include "daemon/proxy/channel/dropped_publishes.h"
 #include "daemon/proxy/channel/named_input.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
@@ -538,7 +539,10 @@ bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request&
 
 // Tells the client the outcome: by a confirm, else a failure by the channel's close.
 void Hops::answer(Channel& channel, Hop& hop, const Republisher::Outcome& outcome) {
-  if (channel.end.is_local() || channel.end.is_broker_closing()) return;
+  const bool is_closed = channel.end.is_local() || channel.end.is_broker_closing();
+  if (!outcome.is_confirmed() && (is_closed || !channel.confirm))
+    report_dropped(state_, DropCause::refused, {.channel = channel.id});
+  if (is_closed) return;
   const Destination& to = outcome.to;
   const bool is_returned = outcome.kind == Republisher::Outcome::Kind::returned;
   if (const auto& claim = hop.stored.claim();

@@ -9,16 +9,16 @@ using namespace bellhop::test;
 
 namespace {
 
-constexpr std::array event_names{"Published",        "PublishRefused",  "Unroutable",      "Started",
-                                 "StartReturned",    "StartForgotten",  "Delivered",       "Waited",
-                                 "RetryReturned",    "ClaimTooLong",    "Unreadable",      "Held",
-                                 "Restored",         "Unrestorable",    "ReturnGivenUp",   "Parked",
-                                 "NotParked",        "Answered",        "AckedWithoutHop", "Rejected",
-                                 "Hopped",           "HopFailed",       "HopRefused",      "Failed",
-                                 "FailureHeld",      "FailureRequeued", "ReplyUnroutable", "DamagedHeader",
-                                 "PayloadNotCopied", "ClaimArrived",    "UnknownLastStep", "RejectNotKept",
-                                 "ResendDropped",    "LikelyOwnRetry",  "CallerMissed",    "AwaitsReload",
-                                 "EndedEarly",       "AckedAfterCopy"};
+constexpr std::array event_names{"Published",     "PublishRefused",   "PublishDropped",  "Unroutable",
+                                 "Started",       "StartReturned",    "StartForgotten",  "Delivered",
+                                 "Waited",        "RetryReturned",    "ClaimTooLong",    "Unreadable",
+                                 "Held",          "Restored",         "Unrestorable",    "ReturnGivenUp",
+                                 "Parked",        "NotParked",        "Answered",        "AckedWithoutHop",
+                                 "Rejected",      "Hopped",           "HopFailed",       "HopRefused",
+                                 "Failed",        "FailureHeld",      "FailureRequeued", "ReplyUnroutable",
+                                 "DamagedHeader", "PayloadNotCopied", "ClaimArrived",    "UnknownLastStep",
+                                 "RejectNotKept", "ResendDropped",    "LikelyOwnRetry",  "CallerMissed",
+                                 "AwaitsReload",  "EndedEarly",       "AckedAfterCopy"};
 static_assert(event_names.size() == std::variant_size_v<AnyEvent>);
 
 // A listener of the test's own.
@@ -101,7 +101,7 @@ TEST_CASE("a listener sees publishes that are relayed, offloaded and refused", "
   CHECK(witness.message.size_bytes == 10);
 
   rig.client(publish(1, "e", "k", std::string(2000, 'x')));
-  CHECK(witness.seen() == "PublishRefused");
+  CHECK(witness.seen() == "PublishRefused, PublishDropped");
 }
 
 TEST_CASE("a listener sees a tracked run start, or its start come back", "[events]") {

@@ -1,0 +1,23 @@
+// Reports the publishes that bellhop neither passes on nor nacks, in each form that they may have by then. An
+// HTTP request always gets a status, so its publish never counts. One thread (the session's).
+#pragma once
+
+#include "daemon/proxy/channel/channel.h"
+#include "daemon/proxy/context/session_state.h"
+
+namespace bellhop {
+
+// closed: its channel, link or connection ended first.
+enum class DropCause : uint8_t { refused, closed };
+
+// `mark` is empty if its route has counted it already, or is not known.
+void report_dropped(const SessionState& state, DropCause cause, const MessageFacts& facts,
+                    PublishMark mark = {});
+// A frame of the client that is ignored. Only a basic.publish counts.
+void report_dropped_frame(const SessionState& state, const proto::Frame& frame);
+// The same for each whole frame of `bytes`.
+void report_dropped_frames(const SessionState& state, Bytes bytes);
+// The channel's queued publishes and the one that is arriving, before they are abandoned.
+void report_abandoned_publishes(const SessionState& state, const Channel& channel);
+
+}  // namespace bellhop
