@@ -144,6 +144,16 @@ void add_messages(Families& out, const MetricNames& names, const Totals& totals,
   out.add_each(totals.slips_finished, names.pipelines, "pipeline");
 }
 
+void add_long_waits(Families& out, const LongWaits& waits) {
+  std::array<LongWait, wait_kind_names.size()> sums{};
+  for (const auto& [subject, wait] : waits) sums.at(static_cast<size_t>(subject.kind)).add(wait);
+  out.gauge("bellhop_held_messages", "Messages held up by a wait of 10 s or more for the broker or a store.");
+  for (size_t i = 0; i < sums.size(); ++i) out.add(sums[i].count, {{"kind", wait_kind_names[i]}});
+  out.gauge("bellhop_longest_wait_seconds", "The age of the oldest such wait; 0: there is none.");
+  for (size_t i = 0; i < sums.size(); ++i)
+    out.add(seconds_of(sums[i].age_ms), {{"kind", wait_kind_names[i]}});
+}
+
 void add_failures(Families& out, const MetricNames& names, const Totals& totals, const Shown& shown) {
   const auto step = [&names](size_t i) { return labels_of(names.steps[i]); };
   out.counter("bellhop_retries_total", "Failed deliveries sent to a wait queue, by why.");
@@ -290,6 +300,7 @@ std::string exposition(const AdminSources& sources) {
   const Shown shown = shown_of(*names, totals);
   add_sessions(out, sources, totals);
   add_messages(out, *names, totals, shown);
+  add_long_waits(out, totals.long_waits);
   add_failures(out, *names, totals, shown);
   add_runs(out, *sources.meter, *names, totals, shown);
   add_stores(out, *sources.meter);

@@ -101,6 +101,19 @@ Json acked_copies(const Meter& meter, const config::Config& config) {
   return out;
 }
 
+Json long_waits(const LongWaits& waits) {
+  Json out = Json::array();
+  for (const auto& [subject, wait] : waits)
+    out.push_back({{"kind", subject.kind_name()},
+                   {"count", wait.count},
+                   {"queue", subject.queue},
+                   {"for", subject.awaited},
+                   {"since", utc(std::chrono::system_clock::now() - std::chrono::milliseconds(wait.age_ms))},
+                   {"seconds", wait.age_ms / 1000},
+                   {"reason", wait.reason}});
+  return out;
+}
+
 Json sessions(const Meter& meter) {
   Json out = Json::array();
   for (const SessionLine& each : meter.sessions())
@@ -211,6 +224,7 @@ std::string status_json(const AdminSources& sources, const nlohmann::ordered_jso
     out["spans"] = {{"sent", meter.spans().sent.load()}, {"dropped", meter.spans().dropped.load()}};
   out["deliveries"] = by_name(totals.deliveries, delivery_path_names);
   out["held"] = totals.held;
+  out["long_waits"] = long_waits(totals.long_waits);
   out["waits_for"] = what_is_waited_for();
   out["timed_out_consumers"] = what_is_waited_for(Wait::For::consumer);
   out["parked"] = by_name(totals.parked, park_reason_names);

@@ -72,6 +72,10 @@ class ConfirmWindow {
   uint64_t last_client_tag() const { return next_client_ + counted_ - 1; }
   // The broker has answered every publish with a smaller client tag.
   uint64_t answered_below() const { return waits_from_; }
+  // Of the oldest that it has not answered. Precondition: answered_below() <= last_client_tag().
+  PublishMark oldest_mark() const {
+    return waits_from_ < next_client_ ? at(waits_from_).mark : runs_.front().mark;
+  }
   bool waits_for_broker(uint64_t client_tag) const {
     return client_tag >= waits_from_ && (client_tag >= next_client_ || at(client_tag).waits);
   }

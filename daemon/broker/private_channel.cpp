@@ -104,6 +104,7 @@ void PrivateChannel::answered(uint32_t message_count) {
 
 bool PrivateChannel::on_frame(const proto::Frame& frame) {
   using namespace proto;
+  frame_count_++;
   if (content_ != Content::none) return on_content(frame);
   if (frame.type != frame_method) return false;
   switch (method_number(frame.payload)) {

@@ -67,6 +67,8 @@ class PrivateChannel {
   // The connection is lost, and the channel of no more use: its unsettled items in their order, for another.
   std::list<Item> take_items();
   bool is_idle() const { return waiting_.empty() && in_flight_.empty(); }
+  // Grows with each frame of the broker.
+  uint64_t progress() const { return frame_count_; }
   // Gives the channel's number back, until the next post(). Precondition: is_idle().
   void close();
   // The same, once nothing is under way. The broker then forgets what it knew of the channel.
@@ -94,7 +96,7 @@ class PrivateChannel {
   State state_ = State::closed;
   std::list<Item> waiting_;
   std::list<Flying> in_flight_;
-  uint64_t next_tag_ = 1;
+  uint64_t next_tag_ = 1, frame_count_ = 0;
   size_t alone_ = 0;  // so many items at the front of waiting_ are sent one at a time
   bool declaring_ = false;
   bool wants_close_ = false;

@@ -59,6 +59,14 @@ std::string pipeline_rules(const Json& status) {
   return out;
 }
 
+std::string long_wait_line(const Json& wait) {
+  const auto text = [&wait](const char* key) { return wait.at(key).get<std::string>(); };
+  return fmt::format("WAITING       {}{}: {} held for {} s, waiting for {} since {}\n{}", text("kind"),
+                     text("queue").empty() ? "" : " from " + text("queue"), count(wait.at("count")),
+                     count(wait.at("seconds")), text("for"), text("since"),
+                     text("reason").empty() ? "" : "              " + text("reason") + "\n");
+}
+
 std::string trouble(const Json& status) {
   std::string out;
   for (const Json& check : status.at("checks")) {
@@ -82,6 +90,7 @@ std::string trouble(const Json& status) {
   for (const Json& each : status.value("waits_for", Json::array())) {
     if (status.at("held") != 0) out += "              this sidecar lacks " + each.get<std::string>() + "\n";
   }
+  for (const Json& wait : status.value("long_waits", Json::array())) out += long_wait_line(wait);
   for (const Json& queue : status.value("timed_out_consumers", Json::array()))
     out += fmt::format(
         "TIMED OUT     a consumer of {} has not come back since bellhop closed its channel; if its library\n"

@@ -36,6 +36,7 @@ class CountLease {
     return *this;
   }
   ~CountLease() { end(); }
+  bool is_active() const { return counter_ != nullptr; }
   // Again is harmless.
   void end() {
     if (counter_ != nullptr) std::exchange(counter_, nullptr)->subtract();

@@ -42,6 +42,7 @@ void Meter::ends(SessionMeter& session) {
   live_.erase(&session);
   session.add_to(ended_);
   std::ranges::fill(ended_.oldest_unsettled_ms, 0);  // the broker has its deliveries back
+  ended_.long_waits.clear();
   ++ended_.sessions_ended[static_cast<size_t>(session.door_)][static_cast<size_t>(session.end_)];
 }
 

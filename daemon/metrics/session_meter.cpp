@@ -81,6 +81,11 @@ void SessionMeter::set_client(std::string_view name) {
   client_ = name.substr(0, client_bytes_max);
 }
 
+void SessionMeter::set_long_waits(const LongWaits& waits) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  long_waits_ = waits;
+}
+
 std::string SessionMeter::client() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   return client_;
@@ -123,6 +128,7 @@ void SessionMeter::add_to(Totals& sum) const {
   for (size_t i = 0; i < slips_finished_.size(); ++i) sum.slips_finished[i] += slips_finished_[i].value();
   add_all(sum.deliveries, deliveries_);
   add_all(sum.parked, parked_);
+  for (const auto& [subject, wait] : long_waits_) sum.long_waits[subject].add(wait);
 }
 
 }  // namespace bellhop

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "daemon/metrics/counter.h"
+#include "daemon/metrics/long_waits.h"
 #include "daemon/metrics/metric_names.h"
 
 namespace bellhop {
@@ -73,6 +74,7 @@ struct Totals {
   std::array<uint64_t, door_names.size()> sessions{};  // now
   std::array<std::array<uint64_t, session_end_names.size()>, door_names.size()> sessions_ended{};
   uint64_t held = 0, blocked_sessions = 0, sessions_at_broker = 0;  // now
+  LongWaits long_waits;                                             // now
 };
 
 // What a session shows of itself.
@@ -154,6 +156,7 @@ class SessionMeter {
   }
   // The client's own name for its connection.
   void set_client(std::string_view name);
+  void set_long_waits(const LongWaits& waits);
   void ends(SessionEnd why) { end_ = why; }
   // As client(), without its mutex: nobody else writes it.
   const std::string& own_client() const { return client_; }
@@ -195,7 +198,8 @@ class SessionMeter {
   std::array<Counter, park_reason_names.size()> parked_;
 
   mutable std::mutex mutex_;
-  std::string client_;  // under the mutex
+  std::string client_;    // under the mutex
+  LongWaits long_waits_;  // likewise
 };
 
 }  // namespace bellhop

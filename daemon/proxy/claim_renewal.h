@@ -39,6 +39,11 @@ class ClaimRenewal {
   uint64_t silent_ms(uint64_t now_ms);
   // Ends it as unavailable. The caller must destroy it before a store can answer.
   void give_up();
+  // The store that it asks or copies to. Null: none yet.
+  const ClaimStore* store() const {
+    if (copy_ != nullptr) return target_.get();
+    return next_store_ < stores_.size() ? stores_[next_store_].get() : nullptr;
+  }
 
   bool is_stalled = false;  // its store has been silent for so long that other hops may overtake
   // Set before start(), and outlives this: the payload is appended here, and the object is never copied.

@@ -38,6 +38,13 @@ bool Renewals::pump() {
   return check_silence() || has_started;
 }
 
+const ClaimStore* Renewals::busy_store() const {
+  for (const auto& each : running_) {
+    if (const auto renewal = each.lock()) return renewal->store();
+  }
+  return nullptr;
+}
+
 // A store that hangs reports no error. A renewal that waits for its turn stalls when all that run have.
 // True: one was given up.
 bool Renewals::check_silence() {

@@ -23,6 +23,8 @@ class Renewals {
   // Starts those that waited for others to end, and gives up those whose store hangs. Once a turn.
   // True: it did either.
   bool pump();
+  // The store that the oldest one waits for. Null: none runs.
+  const ClaimStore* busy_store() const;
 
  private:
   bool check_silence();

@@ -33,7 +33,7 @@ struct Republisher::Transaction {
 
   Step step = Step::begun;
   uint16_t channel = 0;
-  uint64_t generation = 0, input_tag = 0;
+  uint64_t generation = 0, input_tag = 0, began_ms = 0;
   bool input_was_clients = false;
   bool must_redirect = false;  // the broker was still to say whether the pipeline has an exchange
   std::optional<Message> message;
@@ -52,6 +52,9 @@ void Republisher::begin(Channel& channel, uint64_t input_tag, std::optional<Mess
   transaction->input_was_clients = channel.tags.owner(input_tag) == TagWindow::Owner::client;
   transaction->must_redirect =
       message && !message->to.pipeline.empty() && !exchanges_.know(message->to.pipeline);
+  transaction->began_ms = host_.now_ms();
+  if (message && !message->is_copy && !message->is_own && !message->declares_queue)
+    client_hops_.add(transaction);
   transaction->message = std::move(message);
   transaction->pending = Pending(channel.pending);
   transaction->done = std::move(done);
@@ -96,6 +99,13 @@ void Republisher::notify_caller(const ChannelTag& input, Bytes header_payload, s
   if (!put_failure_notice(notice.frames, id, header.value(), plan, reason, state_.broker_frame_bytes_max))
     return then();
   begin(*found.channel, 0, std::move(notice), [done = std::move(then)](Channel*, const Outcome&) { done(); });
+}
+
+void Republisher::add_waits(WaitAccount& account) {
+  client_hops_.for_each([&](const Transaction& hop) {
+    const Input* const input = channels_.find_input({hop.channel, hop.generation, hop.input_tag}).input;
+    account.add({WaitKind::hop, input != nullptr ? input->plan->queue : ""}, hop.began_ms);
+  });
 }
 
 // Copies may be on either connection.

@@ -14,11 +14,13 @@
 #include <memory>
 #include <optional>
 
+#include "daemon/base/weak_list.h"
 #include "daemon/broker/private_channel.h"
 #include "daemon/pipeline/next_stop.h"
 #include "daemon/proxy/broker_exchanges.h"
 #include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/context/session_host.h"
+#include "daemon/proxy/context/wait_account.h"
 #include "daemon/proxy/failed_payloads.h"
 #include "daemon/proxy/proxy_acks.h"
 
@@ -84,6 +86,8 @@ class Republisher {
   // A queue keeps nacking. RabbitMQ 3.10 never tells a channel that a quorum queue's limit was removed, so
   // the next copy gets a new channel. Precondition: is_available().
   void renew_channel();
+  // The client's own hops. Retries and Undeliverable account for the other messages.
+  void add_waits(WaitAccount& account);
 
  private:
   struct Transaction;
@@ -104,6 +108,7 @@ class Republisher {
   BrokerExchanges& exchanges_;
   ProxyAcks& proxy_acks_;
   FailedPayloads& failed_payloads_;
+  WeakList<Transaction> client_hops_;
 };
 
 }  // namespace bellhop

@@ -159,6 +159,9 @@ class Delivery : public Settlement {
   uint64_t asked_by = 0;    // that order is of this generation of the configuration
   std::string unavailable;  // why the last round could not decide; empty when every store said no
   uint64_t held_since_ms = 0, retry_at_ms = 0, give_up_at_ms = 0;
+  uint64_t waits_since_ms = 0;  // of its hold, then of its park
+  std::string park_refusal;     // the latest
+  bool was_parking = false;
   std::shared_ptr<FetchWatch> watch;  // fetching
   uint32_t pieces_seen = 0;           // of the watch
   uint64_t quiet_since_ms = 0;        // queued, fetching: since then nothing has come of it

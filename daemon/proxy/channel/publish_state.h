@@ -68,6 +68,7 @@ struct PublishJob {
   std::shared_ptr<ClaimStore> store;
   std::shared_ptr<Digest> digest;  // of an upload that may repeat a nacked one
   int64_t upload_began_ms = 0;     // epoch
+  uint32_t last_piece_ms = 0;      // SessionMeter::now_ms when the client last added to it
   bool is_done = false;            // complete, and the upload (if any) has its outcome
   uint16_t refused_code = 0;       // done: not 0 when the publish is refused
   std::string refused_text;

@@ -306,6 +306,8 @@ void Fetcher::give_up(const std::shared_ptr<Delivery>& delivery) {
 
 void Fetcher::report_held(Delivery& delivery) const {
   delivery.was_held = true;
+  if (!delivery.held.is_active())
+    delivery.waits_since_ms = delivery.quiet_since_ms != 0 ? delivery.quiet_since_ms : host_.now_ms();
   delivery.held = CountLease(state_.meter.held);
   state_.events.report(event::Held{delivery.unavailable}, delivery);
 }

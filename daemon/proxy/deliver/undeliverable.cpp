@@ -102,6 +102,10 @@ void Undeliverable::park(const std::shared_ptr<Delivery>& delivery) {
   const bool is_get = delivery->kind == DeliveryKind::get_ok && !delivery->is_answered;
   if (!is_get) channel->queue_of(delivery->kind).take_out(delivery);
   delivery->park();
+  if (!std::exchange(delivery->was_parking, true)) {
+    delivery->waits_since_ms = host_.now_ms();
+    parking_.add(delivery);
+  }
   // The input is gone when the park is confirmed.
   const std::string queue =
       parked_queue_of(delivery->queue, state_.exclusive_queues.contains(delivery->queue));
@@ -136,6 +140,7 @@ void Undeliverable::parked(const std::shared_ptr<Delivery>& delivery, Parker::Ou
 void Undeliverable::not_parked(Channel& channel, const std::shared_ptr<Delivery>& delivery,
                                Parker::Outcome outcome, const std::string& why) {
   const bool again = outcome == Parker::Outcome::not_now && aside_.size() < aside_max;
+  delivery->park_refusal = why;
   if (delivery->no_ack) {
     if (hand_over(channel, delivery)) return;
     if (again) {
@@ -147,7 +152,7 @@ void Undeliverable::not_parked(Channel& channel, const std::shared_ptr<Delivery>
   }
   if (!std::exchange(delivery->is_reported, true))
     report(*delivery, again ? event::NotParked::retried : event::NotParked::left, why);
-  if (again) set_aside(delivery);
+  again ? set_aside(delivery) : leave(*delivery);
   if (delivery->kind == DeliveryKind::get_ok) finish(channel, *delivery);
 }
 
@@ -164,6 +169,38 @@ void Undeliverable::set_aside(const std::shared_ptr<Delivery>& delivery) {
   const uint32_t wait_ms = park_backoff.wait_ms(++delivery->failures, jitter_);
   aside_.push_back({delivery, host_.now_ms() + wait_ms});
   host_.wake_within(wait_ms);
+}
+
+void Undeliverable::leave(const Delivery& delivery) {
+  forget_requeued();
+  Left& left = left_[{delivery.generation, delivery.queue}];
+  if (left.count == 0)
+    left = {{delivery.channel, delivery.generation, delivery.tag},
+            delivery.waits_since_ms,
+            0,
+            delivery.park_refusal};
+  left.count++;
+}
+
+void Undeliverable::forget_requeued() {
+  std::erase_if(left_, [this](const auto& each) {
+    const ChannelTag& first = each.second.first;
+    const Channel* const channel = channels_.find(first.channel, first.generation);
+    return channel == nullptr || channel->tags.owner(first.tag) != TagWindow::Owner::bellhop;
+  });
+}
+
+void Undeliverable::add_waits(WaitAccount& account, const ClaimStore* store) {
+  parking_.for_each([&](const Delivery& delivery) {
+    // One that is back in its queue waits for the client.
+    if (delivery.memory.is_active() && !delivery.is(Delivery::State::parking)) return;
+    WaitSubject subject{WaitKind::park, delivery.queue};
+    if (store != nullptr && state_.is_copying_payload) subject.awaited = awaited_store(store);
+    account.add(subject, delivery.waits_since_ms, 1, delivery.park_refusal);
+  });
+  forget_requeued();
+  for (const auto& [key, left] : left_)
+    account.add({WaitKind::park, key.second}, left.since_ms, left.count, left.refusal);
 }
 
 std::optional<uint64_t> Undeliverable::tick() {

@@ -15,15 +15,18 @@
 // One thread (the session's).
 #pragma once
 
+#include <map>
 #include <memory>
 #include <optional>
 #include <random>
 #include <string>
 #include <vector>
 
+#include "daemon/base/weak_list.h"
 #include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/channel/client_writer.h"
 #include "daemon/proxy/closing.h"
+#include "daemon/proxy/context/wait_account.h"
 #include "daemon/proxy/deliver/body_stream.h"
 #include "daemon/proxy/deliver/parker.h"
 #include "daemon/proxy/proxy_acks.h"
@@ -58,11 +61,19 @@ class Undeliverable {
   bool is_parking() const { return parker_.is_parking(); }
   // Tries again what could not be parked. Milliseconds until something waits for its turn, or nothing.
   std::optional<uint64_t> tick();
+  // `store` is the one that copies a payload just now, or null.
+  void add_waits(WaitAccount& account, const ClaimStore* store);
 
  private:
   struct Aside {
     std::shared_ptr<Delivery> delivery;
     uint64_t retry_at_ms;
+  };
+  // The deliveries of one channel and queue that were left. A close or a recover gives all of them back.
+  struct Left {
+    ChannelTag first;
+    uint64_t since_ms = 0, count = 0;
+    std::string refusal = {};
   };
 
   void tell_caller(Channel& channel, const Delivery& reply);
@@ -72,6 +83,8 @@ class Undeliverable {
   void not_parked(Channel& channel, const std::shared_ptr<Delivery>& delivery, Parker::Outcome outcome,
                   const std::string& why);
   void set_aside(const std::shared_ptr<Delivery>& delivery);
+  void leave(const Delivery& delivery);
+  void forget_requeued();
   bool hand_over(Channel& channel, const std::shared_ptr<Delivery>& delivery);
   void finish(Channel& channel, Delivery& delivery);
   void report(const Delivery& delivery, event::Unrestorable::Kind kind) const;
@@ -88,6 +101,8 @@ class Undeliverable {
   const BodyStream& body_stream_;
   std::minstd_rand jitter_;
   std::vector<Aside> aside_;
+  WeakList<Delivery> parking_;                             // under way, or set aside
+  std::map<std::pair<uint64_t, std::string>, Left> left_;  // by the channel's generation, and queue
 };
 
 }  // namespace bellhop

@@ -70,6 +70,7 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
   auto job = job_of(in);
   job->snapshot = state_.snapshot;
   job->plan = &plan;
+  job->last_piece_ms = state_.meter.now_ms;
   job->hop = in.hop;
   job->input = std::move(input);
   job->running = hop_inputs_.announce(channel);
@@ -120,6 +121,7 @@ void UploadJobs::push_verdict(Channel& channel) {
 }
 
 void UploadJobs::add(const std::shared_ptr<PublishJob>& job, Bytes payload) {
+  job->last_piece_ms = state_.meter.now_ms;
   if (job->body_facts != nullptr) job->body_facts->add(payload);
   if (job->reply != nullptr && job->reply->inspected) put(*job->reply->inspected, payload);
   if (job->reply != nullptr && job->reply->hash) job->reply->hash->update(payload);

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/proxy/channel_waits.h"
+#include "daemon/wire/link.h"
+
 namespace bellhop {
 
 namespace {
@@ -130,6 +133,31 @@ std::optional<uint64_t> Relay::tick() {
   const std::optional<uint64_t> fetch_in_ms = fetcher_.tick(), park_in_ms = undeliverable_.tick();
   if (!fetch_in_ms || !park_in_ms) return fetch_in_ms ? fetch_in_ms : park_in_ms;
   return std::min(*fetch_in_ms, *park_in_ms);
+}
+
+uint64_t Relay::account_for_waits(const Link* broker) {
+  const bool is_connected = broker != nullptr && !broker->is_closed();
+  const bool reads_broker = !is_connected || !broker->is_paused();
+  waits_.begin(host_.now_ms());
+  retries_.add_waits(waits_, renewals_.busy_store());
+  undeliverable_.add_waits(waits_, renewals_.busy_store());
+  if (reads_broker) {
+    republisher_.add_waits(waits_);
+    for (const auto& channel : channels_.all()) {
+      if (channel != nullptr) add_broker_waits(waits_, *channel);
+    }
+  }
+  // These two would only repeat a wait from above. Nothing counts the publishes without confirms in a socket.
+  if (reads_broker && !waits_.has_any()) {
+    if (private_channel_ != nullptr && !private_channel_->is_idle())
+      waits_.add_stuck({WaitKind::request}, {"private channel", 0}, private_channel_->progress());
+    if (is_connected && (state_.is_blocked || broker->is_blocked()))
+      waits_.add_stuck({WaitKind::publish}, {"socket", 0}, state_.is_blocked ? 0 : broker->last_written_ms());
+  }
+  for (const auto& channel : channels_.all()) {
+    if (channel != nullptr) add_store_waits(waits_, *channel);
+  }
+  return waits_.end();
 }
 
 bool Relay::is_settled() const {

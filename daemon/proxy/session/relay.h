@@ -25,6 +25,8 @@
 
 namespace bellhop {
 
+class Link;
+
 class Relay final : private UpperHalf, private LowerHalf {
  public:
   // The handshake is done: `state` has what it agreed on. All outlive the relay. `executor` runs tasks on the
@@ -58,6 +60,8 @@ class Relay final : private UpperHalf, private LowerHalf {
   void detach_broker_frames() { delivery_frames_.detach_borrowed(); }
   // Retries what waited long enough. Milliseconds until something waits for its turn, or nothing.
   std::optional<uint64_t> tick();
+  // Brings the WaitAccount up to date, and returns what its end() does. `broker` may be null.
+  uint64_t account_for_waits(const Link* broker);
 
   // Where bellhop writes whole frames of its own for the client, of channel 0.
   Buffer& own_frames() { return to_client_.own(); }
@@ -123,6 +127,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   uint64_t copies_awaited_until_ms_ = UINT64_MAX;  // from the end of the client's frames on
   SessionMemory& memory_;
   TransferSlots slots_;
+  WaitAccount waits_{state_};
   Channels channels_;
   ClientWriter to_client_;
   BrokerWriter to_broker_;

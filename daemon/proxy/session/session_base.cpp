@@ -134,6 +134,8 @@ void SessionBase::on_timer() {
                         lifecycle().relay()->tick().value_or(next_ms)});
     if (state_.deliveries_stopped) next_ms = std::min(next_ms, closing_tick_ms);
   }
+  if (Relay* const relay = lifecycle().relay())
+    next_ms = std::min(next_ms, relay->account_for_waits(broker_.get()));
   wake_within(std::max<uint64_t>(std::min(next_ms, lifecycle().deadlines().next_in_ms()), 1));
   turn();
 }

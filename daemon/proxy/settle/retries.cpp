@@ -51,6 +51,7 @@ struct Retries::Sending {
   QuotaShare memory;
   Attempt attempt;
   Disposal disposal;
+  bool has_ended = false;
 };
 
 Retries::Lane& Retries::lane_of(const std::string& queue, Target target, uint32_t delay_ms) {
@@ -127,6 +128,30 @@ bool Retries::is_settled() const {
   });
 }
 
+void Retries::add_waits(WaitAccount& account, const ClaimStore* store) {
+  const auto add = [&](const Lane& lane, const Batch& batch, size_t count) {
+    WaitSubject subject{batch.is_hop                             ? WaitKind::hop
+                        : batch.failure.verdict == Verdict::park ? WaitKind::park
+                                                                 : WaitKind::retry,
+                        lane.queue};
+    if (lane.is_refused_by_store) subject.awaited = awaited_store(nullptr);
+    if (store != nullptr && lane.refusal.empty() && (batch.is_hop || state_.is_copying_payload))
+      subject.awaited = awaited_store(store);
+    account.add(subject, batch.began_ms, count, lane.refusal);
+  };
+  under_way_.for_each([&](const Sending& sending) {
+    if (!sending.has_ended) add(*sending.lane, *sending.entry.batch, 1);
+  });
+  for (const auto& [key, lane] : lanes_) {
+    // Only a refusal changes the order of a lane.
+    const auto oldest = lane.refusals == 0
+                            ? lane.entries.begin()
+                            : std::ranges::min_element(
+                                  lane.entries, {}, [](const Entry& each) { return each.batch->began_ms; });
+    if (oldest != lane.entries.end()) add(lane, *oldest->batch, lane.entries.size());
+  }
+}
+
 void Retries::pump() {
   if (state_.ending) return;
   for (auto each = lanes_.begin(); each != lanes_.end();) {
@@ -168,6 +193,7 @@ void Retries::pump(Lane& lane) {
     QuotaShare memory(state_.shared.parks, 3 * uint64_t{input->copy.size_bytes});
     if (!memory && is_publishing()) return;
     const auto sending = std::make_shared<Sending>();
+    under_way_.add(sending);
     sending->lane = &lane;
     sending->round = lane.round;
     sending->entry = std::move(lane.entries.front());
@@ -299,6 +325,7 @@ void Retries::end(Sending& sending) {
   sending.lane->sending--;
   sending_bytes_ -= sending.input.copy.size_bytes;
   sending.memory = {};
+  sending.has_ended = true;
 }
 
 void Retries::on_answer(Sending& sending, const Republisher::Outcome& outcome) {
@@ -373,6 +400,8 @@ void Retries::on_confirmed(Sending& sending) {
   end(sending);
   Lane& lane = *sending.lane;
   lane.first_nack_ms.reset();
+  lane.refusal.clear();
+  lane.is_refused_by_store = false;
   if (sending.round != lane.round || std::exchange(lane.refusals, 0) <= 1) return;
   const bool is_hop = sending.entry.batch->is_hop;
   trouble_over(event::FailureHeld::trouble(is_hop), lane.queue,
@@ -405,6 +434,8 @@ void Retries::on_hop_answer(Sending& sending, Channel* channel, const Republishe
   }
   if (sending.round == sending.lane->round) topology_.on_refused_hop(input->plan);
   if (outcome.kind == Kind::nacked && sending.lane->is_held()) republisher_.renew_channel();
+  sending.lane->is_refused_by_store =
+      outcome.kind == Kind::refused && outcome.code == proto::reply::internal_error;
   std::string why = outcome.text;
   if (outcome.kind != Kind::refused) {
     why = place_of(outcome.to) + ", routing key '" + outcome.to.routing_key + "': " +
@@ -475,6 +506,7 @@ void Retries::on_refused(Sending& sending, const std::string& why) {
   if (sending.round != lane.round) return;
   lane.round++;
   lane.refusals++;
+  lane.refusal = why;
   if (!lane.is_held()) return;
   const Batch& batch = *sending.entry.batch;
   MessageFacts facts = batch.is_hop ? facts_of(sending.input) : facts_of(batch.channel, sending.attempt);

@@ -24,6 +24,8 @@
 #include <string>
 #include <tuple>
 
+#include "daemon/base/weak_list.h"
+#include "daemon/proxy/context/wait_account.h"
 #include "daemon/proxy/republisher.h"
 #include "daemon/proxy/settle/disposal.h"
 #include "daemon/proxy/settle/own_hops.h"
@@ -57,6 +59,8 @@ class Retries {
   // The same for an input whose worker's own retry cannot be sent.
   void take_refused_resend(Channel& channel, const Input& input, const std::string& why);
   void pump();
+  // `store` is the one that copies a payload just now, or null.
+  void add_waits(WaitAccount& account, const ClaimStore* store);
 
   // Nothing is under way but what is held.
   bool is_settled() const;
@@ -88,6 +92,8 @@ class Retries {
     uint64_t round = 0;     // copies that were sent together count as one refusal
     uint64_t again_at_ms = 0;
     std::optional<uint64_t> first_nack_ms;  // since the last confirm
+    std::string refusal;                    // the latest, until a confirm
+    bool is_refused_by_store = false;
     bool is_held() const { return refusals > 1; }
   };
   struct Sending;
@@ -127,6 +133,7 @@ class Retries {
   std::minstd_rand jitter_;
   std::map<std::tuple<std::string, Target, uint32_t>, Lane> lanes_;
   uint64_t sending_bytes_ = 0;
+  WeakList<Sending> under_way_;
 };
 
 }  // namespace bellhop

@@ -1,0 +1,57 @@
+// WaitAccount: a session's waits for the broker and for stores. At each tick the session's parts add what
+// waits in them, so a message that does not wait costs nothing here. A wait of 10 s is *long*: it goes to the
+// meter and the log.
+//
+//   begin ─► add, add_stuck ... ─► end
+//
+// One thread (the session's).
+#pragma once
+
+#include <map>
+#include <string_view>
+#include <utility>
+
+#include "daemon/proxy/context/session_state.h"
+
+namespace bellhop {
+
+// WaitSubject::awaited for a store. Null: it is not known which.
+inline std::string awaited_store(const ClaimStore* store) {
+  return store != nullptr ? "store '" + store->name() + "'" : "a store";
+}
+
+class WaitAccount {
+ public:
+  // Names a wait from tick to tick: a literal, and a channel's generation or 0.
+  using Place = std::pair<std::string_view, uint64_t>;
+
+  explicit WaitAccount(const SessionState& state) : state_(state) {}
+
+  void begin(uint64_t now_ms);
+  // `since_ms` is of the session's clock. Its low 32 bits are enough.
+  void add(const WaitSubject& subject, uint64_t since_ms, uint64_t count = 1, const std::string& reason = {});
+  // For a wait that keeps no time of its own: it lasts for as long as `progress` stays the same. It began at
+  // the tick that first saw it, or at `began_ms`, but not before the tick before that.
+  void add_stuck(const WaitSubject& subject, Place place, uint64_t progress, uint64_t count = 1,
+                 std::optional<uint32_t> began_ms = {});
+  // Whether anything was added since begin().
+  bool has_any() const { return next_ms_ != UINT64_MAX; }
+  // Returns the milliseconds until the account is due again; UINT64_MAX if nothing waits.
+  uint64_t end();
+
+ private:
+  struct Stuck {
+    uint64_t progress = 0, since_ms = 0;
+  };
+
+  uint32_t age_ms(uint64_t since_ms) const { return static_cast<uint32_t>(now_ms_ - since_ms); }
+  void log_changes();
+
+  const SessionState& state_;
+  uint64_t now_ms_ = 0, previous_ms_ = 0, next_ms_ = UINT64_MAX;
+  LongWaits waits_;
+  std::map<Place, Stuck> stuck_, stuck_before_;
+  std::map<WaitSubject, uint64_t> logged_at_ms_;
+};
+
+}  // namespace bellhop
