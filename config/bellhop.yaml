@@ -74,7 +74,8 @@ stores:
     session_token: ${AWS_SESSION_TOKEN:-}
     sse: none                       # default; AES256, aws:kms[:KEY_ID], aws:kms:dsse[:KEY_ID], aws:fsx, aws:backup
     timeout: 30s                    # default; how long a request may make no progress
-    retries: 5                      # default; after timeouts, broken connections, 429 and 5xx
+    retries: 5                      # default; after timeouts, broken connections, 429 and 5xx. Leave it out, and
+                                    # a publish without confirms waits out an outage for a minute
     probe: true                     # default; bellhop writes, reads and removes a small object at start
     retention: 30d                  # what the bucket's lifecycle rule must cover, and `sweep --payloads` goes by. Default: never
   google:

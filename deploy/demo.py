@@ -331,7 +331,7 @@ def usage(node, socket_path, store, config):
    Publish to exchange 'orders', key 'order.new', on the socket; in Python for example:
 
        cd {ROOT}/deploy && /usr/bin/python3
-       >>> import pika_unix; c = pika_unix.connect("{socket_path}"); ch = c.channel()
+       >>> import pika_unix; c = pika_unix.connect("{socket_path}"); ch = c.channel(); ch.confirm_delivery()
        >>> ch.basic_publish("orders", "order.new", b"x" * 1000000)
        >>> ch.basic_get("fulfilment.validate", auto_ack=True)
 """, flush=True)

@@ -47,7 +47,8 @@ void add_broker_waits(WaitAccount& account, const Channel& channel) {
   if (!channel.end.is_served()) return;
   const ConfirmWindow& confirms = channel.confirms;
   // The broker cannot confirm a publish that the client is still writing.
-  if (confirms.answered_below() + (channel.is_half_sent() ? 1 : 0) <= confirms.last_client_tag())
+  if (confirms.answered_below() + (channel.is_half_sent() ? 1 : 0) <= confirms.last_client_tag() &&
+      confirms.waits_for_broker(confirms.answered_below()))
     account.add_stuck({WaitKind::publish}, {"confirm", channel.generation}, confirms.answered_below(),
                       confirms.unsettled(), confirms.oldest_mark().began_ms);
   if (!channel.gets_awaited.empty()) account.add({WaitKind::request}, channel.get_asked_at_ms);

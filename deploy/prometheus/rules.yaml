@@ -52,6 +52,33 @@ groups:
           description: "Their store cannot be read, no identity opens them, or the configuration lacks their step: the log's
             line `delivery held` says which. They are parked after consume.hold_max."
           runbook: docs/troubleshooting.md#troubleshooting
+      - alert: BellhopWaits
+        # BellhopHolds has the deliveries. The range bridges the gap after consume.hold_max has requeued a retry.
+        expr: max_over_time(bellhop_held_messages{kind!="delivery"}[1m]) > 0
+        for: 3m
+        labels: { severity: page }
+        annotations:
+          summary: "Messages wait for the broker or a store at bellhop at {{ $labels.instance }}: {{ $labels.kind }}"
+          description: "The first lines of `bellhop status`, and the log's line `still waiting`, say what waits, for what, and
+            since when."
+          runbook: docs/troubleshooting.md#something-is-waiting
+      - alert: BellhopPublishesDropped
+        expr: increase(bellhop_publishes_dropped_total[10m]) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "bellhop at {{ $labels.instance }} dropped publishes without a nack"
+          description: "Their channel or connection ended first. They are lost unless their publisher uses confirms. The log's
+            line before `publish dropped` has the cause."
+          runbook: docs/troubleshooting.md#publishes-are-dropped
+      - alert: BellhopRunsEndEarly
+        # An undo is a pipeline's own answer to a failure, and leaves nothing behind at its step.
+        expr: increase(bellhop_runs_ended_early_total{reason=~"kept|rejected|acknowledged"}[10m]) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "Runs left their route before its end at bellhop at {{ $labels.instance }}: {{ $labels.reason }}"
+          description: "kept: they are in <queue>.dlq or <queue>.parked. rejected: the queue's dead-letter exchange has them, if
+            there is one. acknowledged: a worker sent no hop, so its step may need `advance: ack`. The log names the step."
+          runbook: docs/troubleshooting.md#a-message-is-missing
       - alert: BellhopClaimsAge
         # Subtracting first keeps rounding errors from firing it.
         expr: increase((bellhop_claim_age_ratio_count - ignoring (le) bellhop_claim_age_ratio_bucket{le="0.5"})[10m:1m]) > 0

@@ -29,6 +29,10 @@ tests:
       - { series: 'bellhop_undos_total{instance="a", job="bellhop", pipeline="p", step="s", reason="failed"}', values: "0+1x80" }
       - { series: 'bellhop_run_events_total{instance="a", job="bellhop", result="written"}', values: "0+9x80" }
       - { series: 'bellhop_run_events_total{instance="a", job="bellhop", result="dropped"}', values: "6x80" }
+      - { series: 'bellhop_held_messages{instance="a", job="bellhop", kind="publish"}', values: "0x80" }
+      - { series: 'bellhop_publishes_dropped_total{instance="a", job="bellhop"}', values: "7x80" }
+      - { series: 'bellhop_runs_ended_early_total{instance="a", job="bellhop", reason="kept"}', values: "3x80" }
+      - { series: 'bellhop_runs_ended_early_total{instance="a", job="bellhop", reason="undone"}', values: "0+1x80" }
       # Another program's numbers are none of ours.
       - { series: 'process_resident_memory_bytes{instance="other", job="other"}', values: "8000000000x80" }
       - { series: 'process_start_time_seconds{instance="other", job="other"}', values: "1+1x80" }
@@ -82,6 +86,33 @@ tests:
           - { labels: 'ALERTS{alertname="BellhopHolds", alertstate="firing", instance="a", severity="page"}', value: 1 }
           - labels: 'ALERTS{alertname="BellhopStoreUnavailable", alertstate="firing", instance="a", store="claims", result="unavailable",
               severity="page"}'
+            value: 1
+
+  - name: BellhopWaits, across a requeue, and not for a store's short outage
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_held_messages{instance="a", kind="retry"}', values: "0x4 5x3 0 5x30" }
+      - { series: 'bellhop_held_messages{instance="a", kind="publish"}', values: "0x4 90 90 0x30" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 5m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 6m
+        exp_samples:
+          - { labels: 'ALERTS{alertname="BellhopWaits", alertstate="firing", instance="a", kind="retry", severity="page"}', value: 1 }
+
+  - name: BellhopPublishesDropped and BellhopRunsEndEarly, at the first one
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_publishes_dropped_total{instance="a"}', values: "0x4 1x40" }
+      - { series: 'bellhop_runs_ended_early_total{instance="a", reason="acknowledged"}', values: "0x4 1x40" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 2m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 3m
+        exp_samples:
+          - { labels: 'ALERTS{alertname="BellhopPublishesDropped", alertstate="firing", instance="a", severity="ticket"}', value: 1 }
+          - labels: 'ALERTS{alertname="BellhopRunsEndEarly", alertstate="firing", instance="a", reason="acknowledged",
+              severity="ticket"}'
             value: 1
 
   - name: BellhopClaimsAge, once a claim is past half its retention

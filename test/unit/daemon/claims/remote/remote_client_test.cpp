@@ -31,7 +31,7 @@ struct ClientRig {
   RemoteClient client{std::unique_ptr<RemoteTransport>(network),
                       *dialect,
                       tokens,
-                      {.retries = 3, .credentials_wait_ms = 30000}};
+                      {.retries = 3, .credentials_wait_ms = 30000, .outage_ms = 60000}};
 };
 
 }  // namespace
@@ -53,6 +53,37 @@ TEST_CASE_METHOD(ClientRig,
   CHECK(results[0].status == 503);
   CHECK(call->may_have_been_done);
   CHECK_FALSE(network->alarm_at_ms);
+}
+
+TEST_CASE_METHOD(ClientRig, "calls that wait out an outage share one minute, until a write succeeds",
+                 "[remote]") {
+  const auto write = [this] {
+    const auto call = std::make_shared<RemoteCall>();
+    call->work = Work::write;
+    call->on_outage = [](const RemoteAnswer&) {};
+    call->done = [this](RemoteAnswer given) { results.push_back(std::move(given)); };
+    results.clear();
+    client.start(call);
+  };
+  const auto fails_after_ms = [&] {
+    uint64_t waited_ms = 0;
+    write();
+    for (answer(503); results.empty(); answer(503)) waited_ms += network->ring();
+    return waited_ms;
+  };
+  const uint64_t first_ms = fails_after_ms();
+  CHECK(first_ms >= 60000);
+  CHECK(first_ms <= 62000);
+  CHECK(fails_after_ms() <= 700);
+  SECTION("a write succeeds") {
+    write();
+    answer(200);
+  }
+  SECTION("or nothing is tried for a minute") {
+    client.after(60001, [] {});
+    network->ring();
+  }
+  CHECK(fails_after_ms() >= 60000);
 }
 
 TEST_CASE_METHOD(ClientRig, "Retry-After lengthens the pause", "[remote]") {

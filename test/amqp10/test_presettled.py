@@ -1,0 +1,35 @@
+"""A pre-settled message cannot be rejected, so it waits for its store, and counts if it is dropped."""
+
+from common import LARGE, at
+from support.admin import Admin
+from support.amqp10 import message
+from support.rabbitmq import wait_until
+from support.s3 import S3rver
+from support.s3_proxy import UNAVAILABLE, S3Proxy
+
+
+def test_it_waits_out_an_outage_in_which_an_unsettled_one_is_rejected(site, begin, bellhop, tmp_path):
+    with S3rver(tmp_path) as server, S3Proxy(server.address) as proxy:
+        queue, daemon = site.queue(), bellhop({"stores": {"s3": server.store(endpoint=proxy.endpoint, probe=False)}})
+        proxy.rule = lambda request: UNAVAILABLE
+        session = begin(daemon)
+        sender = session.sender(at(queue), settled=True)
+        for body in LARGE, b"small":
+            sender.send(message(body))
+        session.wait_sent()
+        assert begin(daemon).sender(at(queue)).send(message(LARGE)).outcome() == "rejected"
+        daemon.wait_log("publishes without confirms wait for their store")
+        proxy.rule = None
+        receiver = begin(daemon).receiver(at(queue), credit=2, settled=True)
+        assert [receiver.receive().body for _ in range(2)] == [LARGE, b"small"]
+
+
+def test_each_one_arrives_or_is_counted(site, begin, bellhop):
+    queue, daemon = site.queue(), bellhop()
+    sender = begin(daemon).sender(at(queue), settled=True)
+    daemon.store_path.rename(daemon.folder / "away")
+    for body in b"small", LARGE:
+        sender.send(message(body))
+    sender.wait_ended()
+    wait_until(lambda: Admin(daemon.admin_socket).status()["publishes_dropped"] == 1, 20, "the dropped message")
+    site.wait_count(queue, 1)
