@@ -65,7 +65,13 @@ struct Broker {
   std::vector<std::string> vhosts;  // empty: any
   std::map<std::string, std::string> vhost_map;
   uint32_t heartbeat_ms = 30000;
+  bool is_heartbeat_written = false;
   uint32_t connect_timeout_ms = 8000;
+  // The interval for a client of a broker whose own is `brokers_ms`. 0 means none.
+  uint64_t client_heartbeat_ms(uint64_t brokers_ms) const {
+    if (is_heartbeat_written) return heartbeat_ms;
+    return brokers_ms == 0 ? 0 : std::max<uint64_t>(brokers_ms, heartbeat_ms);
+  }
   // Either all URLs have a user and password, or none has.
   bool has_credentials() const {
     return !username.empty() || (!urls.empty() && !urls.front().username.empty());

@@ -132,6 +132,7 @@ void load_broker(Section& root, Config& config, UrlParameters& parameters) {
   load_vhosts(section, broker);
   load_tls(section, parameters, broker);
   if (const auto heartbeat = section.find("heartbeat")) {
+    broker.is_heartbeat_written = true;
     if (const auto time = heartbeat->time_ms(0, 65535000)) {
       // AMQP negotiates it in seconds, in 16 bits.
       if (*time % 1000 != 0)

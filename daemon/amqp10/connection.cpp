@@ -92,9 +92,11 @@ void Connection::open() {
   state_.meter.at_broker = state_.has_broker = true;
   state_.shared.meter->answered_login(true);
   broker_state_ = BrokerState::open;
-  const uint32_t heartbeat_ms = state_.config().broker.heartbeat_ms;
-  client_heartbeat_.start(own_interval_ms(terms.client), heartbeat_ms, v1::empty_frame, now_ms());
-  broker_heartbeat_.start(own_interval_ms(terms.broker), heartbeat_ms, v1::empty_frame, now_ms());
+  const config::Broker& broker = state_.config().broker;
+  // RabbitMQ announces half of its interval, as section 2.4.5 of the specification advises.
+  const uint64_t client_interval_ms = broker.client_heartbeat_ms(uint64_t{2} * terms.broker.idle_time_out_ms);
+  client_heartbeat_.start(own_interval_ms(terms.client), client_interval_ms, v1::empty_frame, now_ms());
+  broker_heartbeat_.start(own_interval_ms(terms.broker), broker.heartbeat_ms, v1::empty_frame, now_ms());
   lifecycle_.open(std::make_unique<Relay>(state_, static_cast<SessionHost&>(*this), memory_, down_.outbox(),
                                           up_.outbox(), mailbox_));
   parts_ = std::make_unique<Parts>(*this, *lifecycle_.relay(), terms);

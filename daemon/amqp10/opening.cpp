@@ -315,7 +315,8 @@ void Opening::on_broker_open(Composite& open) {
   terms_.client_channel_max = last == 0 ? uint16_t{0} : static_cast<uint16_t>(last - 1);
   open[v1::Open::channel_max] = v1::ushort_value(terms_.client_channel_max);
   open[v1::Open::max_frame_size] = uint_value(terms_.client.sends_frame_bytes);
-  open[v1::Open::idle_time_out] = uint_value(state.config().broker.heartbeat_ms);
+  open[v1::Open::idle_time_out] = uint_value(
+      static_cast<uint32_t>(state.config().broker.client_heartbeat_ms(terms_.broker.idle_time_out_ms)));
   v1::put_frame(held_open_, 0, open);
   parts_.lifecycle.deadlines().set(Deadline::pipelines, static_cast<uint64_t>(Control::wait_max.count()));
   step_ = Step::pipelines;

@@ -91,7 +91,7 @@ Result<void> BrokerClient::shake_hands(proto::Tune wanted) {
       within(wanted.heartbeat_s, offered.value().heartbeat_s)};
   set_limits(agreed);
   greeting_ = make_greeting(properties_of_start(start.value().method),
-                            {agreed.channel_max, agreed.frame_max_bytes, 0});
+                            {agreed.channel_max, agreed.frame_max_bytes, offered.value().heartbeat_s});
   put_tune(out().tail(), method::connection_tune_ok, agreed);
   put_open(out().tail(), vhost_);
   const auto opened = await_method(0, method::connection_open_ok, deadline);

@@ -24,7 +24,7 @@ void BrokerMemory::note_opened(const std::string& vhost, const BrokerGreeting& g
 void BrokerMemory::note_own_login(const std::string& vhost, const BrokerGreeting& greeting) {
   // A session may note the broker's own greeting at the same moment, and that one must stay.
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (!this->greeting()) {
+  if (!this->greeting() || is_greeting_rebuilt()) {
     spool_.note_fact("rebuilt", {1});
     spool_.note_fact("start", greeting.start);
     spool_.note_fact("tune", greeting.tune);

@@ -211,8 +211,8 @@ void Handshake::on_tune(const Tune& offered) {
   offered_.channel_max = std::min(offered_.channel_max, state_.config().limits.channels_per_session);
   state_.private_channel_id = broker_max == 1 ? uint16_t{0} : uint16_t{1};
   broker_heartbeat_offer_s_ = offered.heartbeat_s;
-  offered_.heartbeat_s =
-      static_cast<uint16_t>(std::min<uint32_t>(state_.config().broker.heartbeat_ms / 1000, 65535));
+  offered_.heartbeat_s = static_cast<uint16_t>(
+      state_.config().broker.client_heartbeat_ms(uint64_t{offered.heartbeat_s} * 1000) / 1000);
   put_tune(to_client_.tail(), method::connection_tune, offered_);
   move_to(Step::tune_ok);
 }
@@ -236,7 +236,7 @@ void Handshake::on_tune_ok(const Tune& chosen) {
     state_.relayed_body_bytes_max = state_.frame_bytes_max - frame_overhead_bytes;
   client_heartbeat_s_ = chosen.heartbeat_s;
   // 0 on either side of a leg turns that leg's heartbeats off only when it is bellhop's own choice.
-  uint16_t own_s = offered_.heartbeat_s;
+  const auto own_s = static_cast<uint16_t>(state_.config().broker.heartbeat_ms / 1000);
   broker_heartbeat_s_ =
       own_s == 0 || broker_heartbeat_offer_s_ == 0 ? own_s : std::min(own_s, broker_heartbeat_offer_s_);
   Tune& up = tune_ok_;

@@ -1,5 +1,5 @@
 // Heartbeat: one leg's heartbeats (specification section 4.2.7): says them when nothing else is said, and
-// tells when the peer has been silent for two intervals. A leg's silence is measured only while it is read;
+// tells when the peer has been silent for too long. A leg's silence is measured only while it is read;
 // any bytes count as life.
 #pragma once
 
@@ -14,6 +14,11 @@ namespace bellhop {
 
 class Heartbeat {
  public:
+  // RabbitMQ looks once an interval, and so cuts a client after two to three (rabbit_heartbeat.erl).
+  static constexpr uint64_t client_silent_intervals = 3;
+
+  explicit Heartbeat(uint64_t silent_intervals_max = 2) : silent_intervals_max_(silent_intervals_max) {}
+
   // interval_s 0: there are none.
   void start(uint16_t interval_s, uint64_t now_ms) {
     start(uint64_t{interval_s} * 1000, uint64_t{interval_s} * 1000, proto::heartbeat_frame, now_ms);
@@ -34,7 +39,7 @@ class Heartbeat {
     if (own_interval_ms_ != 0 && may_say && now_ms - link.last_written_ms() >= own_interval_ms_ / 2)
       link.outbox().append(frame_);
     return peer_interval_ms_ == 0 || link.is_paused() ||
-           now_ms - std::max(link.last_read_ms(), heard_ms_) <= 2 * peer_interval_ms_;
+           now_ms - std::max(link.last_read_ms(), heard_ms_) <= silent_intervals_max_ * peer_interval_ms_;
   }
   // Why the peer counts as gone.
   std::string missed() const {
@@ -46,6 +51,7 @@ class Heartbeat {
  private:
   static uint64_t quarter_of(uint64_t interval_ms) { return interval_ms == 0 ? UINT64_MAX : interval_ms / 4; }
 
+  uint64_t silent_intervals_max_;
   uint64_t own_interval_ms_ = 0, peer_interval_ms_ = 0;
   Bytes frame_;
   uint64_t heard_ms_ = 0;

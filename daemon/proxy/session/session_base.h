@@ -100,7 +100,7 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   SessionMemory memory_;
   std::unique_ptr<Link> client_, broker_;
   std::unique_ptr<Connector> connector_;
-  Heartbeat client_heartbeat_, broker_heartbeat_;
+  Heartbeat client_heartbeat_{Heartbeat::client_silent_intervals}, broker_heartbeat_;
 
  private:
   void begin();
