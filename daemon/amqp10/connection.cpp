@@ -156,7 +156,12 @@ void Connection::on_end(Link& link, std::string reason) {
 }
 
 void Connection::tick() {
+  if (broker_state_ == BrokerState::close_sent && !broker_heartbeat_.beat(*broker_, false, now_ms())) drop();
   if (!lifecycle_.is_open()) return;
+  if (lifecycle_.outlives_client()) {
+    parts_->front.stop_receivers();
+    if (has_read_all_) parts_->front.requeue_unanswered();
+  }
   if (lifecycle_.is_client_open() && !state_.client_gone &&
       !client_heartbeat_.beat(*client_, client_->outbox().empty(), now_ms()))
     lifecycle_.on_client_silent(client_heartbeat_.missed());
@@ -186,6 +191,10 @@ bool Connection::is_settled() const {
   return up_.empty() && down_.empty() && parts_->front.is_idle() && bridge.from_client.size() == 0 &&
          std::ranges::all_of(bridge.links.sessions(),
                              [](const auto& each) { return each.second.backlogs == 0; });
+}
+
+bool Connection::has_unsent_publishes() const {
+  return is_open() && !(up_.empty() && broker_->outbox().empty());
 }
 
 void Connection::close(uint64_t wait_ms) {
@@ -417,6 +426,7 @@ bool Connection::on_client_close(const v1::Frame& frame) {
     lifecycle_.on_client_close_ok();
     return true;
   }
+  has_read_all_ = true;
   if (lifecycle_.is_open() && !parts_->front.is_idle() && may_close_wait()) return false;
   client_close_.assign(frame.raw.begin(), frame.raw.end());
   if (lifecycle_.is_open()) {
@@ -432,10 +442,11 @@ bool Connection::on_client_close(const v1::Frame& frame) {
 void Connection::read_gone_client() {
   if (is_client_stalled_) return;
   const auto next = v1::split_frame(client_->unread(), parts_->terms.client.sends_frame_bytes);
-  if (!lifecycle_.has_input_ended() && (next.status != proto::Split::need_more || client_->read_now())) {
+  if (!has_read_all_ && next.status != proto::Split::need_more) {
     mailbox_->post([] {});
-  } else if (parts_->front.is_idle()) {
-    lifecycle_.on_input_end();
+  } else if (has_read_all_ || !read_gone_socket()) {
+    has_read_all_ = closes_client_ = true;
+    if (parts_->front.is_idle()) lifecycle_.on_input_end();
   }
 }
 

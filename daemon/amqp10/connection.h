@@ -57,6 +57,7 @@ class Connection final : public SessionBase, private BrokerLeg {
     return broker_state_ == BrokerState::none || broker_state_ == BrokerState::closed;
   }
   bool is_settled() const override;
+  bool has_unsent_publishes() const override;
   void close(uint64_t wait_ms) override;
   void drop() override;
 
@@ -87,6 +88,7 @@ class Connection final : public SessionBase, private BrokerLeg {
   Buffer client_close_;
   std::optional<uint64_t> close_waits_until_ms_;
   bool is_client_stalled_ = false, is_broker_stalled_ = false;  // a frame has to be given again
+  bool has_read_all_ = false;  // of a client that is gone or has sent its close
   bool shuts_client_ = false, closes_client_ = false;
 };
 

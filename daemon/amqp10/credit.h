@@ -62,6 +62,8 @@ class DeliveryCredit {
   uint32_t count_for_broker(uint32_t clients_count) const { return clients_count + offset_; }
   // The client's last flow drains credit that was in use. A drain of fresh credit is a poll instead.
   bool is_stopped() const { return last_ && last_->drain && !is_fresh_; }
+  // Acts as if the client took its credit back. Returns the flow for the broker.
+  LinkFlow revoke() { return on_client_flow({clients_count_, 0, false}); }
   // The client's credit.
   uint32_t left() const { return left_at(clients_count_); }
 

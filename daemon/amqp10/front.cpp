@@ -66,6 +66,27 @@ bool Front::is_idle() const {
   });
 }
 
+void Front::stop_receivers() {
+  for (auto& [channel, session] : bridge_.links.sessions()) {
+    for (const auto& [handle, link] : session.links) {
+      if (!link->receiver || link->is_management || link->receiver->credit.left() == 0 ||
+          !bridge_.is_open(*link))
+        continue;
+      Composite flow;
+      set_link_flow(flow, handle, link->receiver->credit.revoke());
+      bridge_.flow_to_broker(session, flow);
+    }
+  }
+  bridge_.relay.stop_consumers();
+}
+
+void Front::requeue_unanswered() {
+  bridge_.relay.requeue_unanswered([this](const Channel& channel, uint64_t tag) {
+    const Delivering* const delivery = bridge_.links.at(channel.id)->receiver->deliveries.find(tag);
+    return delivery != nullptr && delivery->wish != Wish::none;
+  });
+}
+
 void Front::violate(const std::string& text) {
   bridge_.host.close_connection(proto::reply::command_invalid, "COMMAND_INVALID - " + text);
 }

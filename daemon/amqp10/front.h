@@ -28,6 +28,9 @@ class Front {
   bool may_read() const { return !feed_.is_active() && has_room(); }
   // Nothing that the client has sent whole waits here.
   bool is_idle() const;
+  // As the relay's stop_consumers() and requeue_unanswered().
+  void stop_receivers();
+  void requeue_unanswered();
 
  private:
   bool has_room() const;

@@ -23,7 +23,7 @@ class Quota {
   // For bytes that are there already. They may exceed the bound: the caller checks is_over().
   void take_anyway(uint64_t bytes) { used_ += bytes; }
   void give_back(uint64_t bytes) { used_ -= bytes; }
-  bool is_over() const { return used_ > bytes_max_; }
+  bool is_over(uint64_t by_bytes = 0) const { return used_ > bytes_max_ + by_bytes; }
   uint64_t used_bytes() const { return used_; }
   uint64_t bytes_max() const { return bytes_max_; }
   // What is taken stays taken.

@@ -111,6 +111,7 @@ class Link {
   // so the loop does that at the end of its round, behind the owner's last writes.
   void close();
   bool is_closed() const { return !fd_.is_open(); }
+  bool has_ended() const { return ended_; }  // on_end has come
   int fd() const { return fd_.get(); }
 
   // In the loop's time (uv_now): when bytes last came, and when the socket last took some.

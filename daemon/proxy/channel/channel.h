@@ -78,6 +78,9 @@ struct Channel {
   // too.
   bool parks_late_deliveries = false;
   TagWindow tags;
+  std::vector<uint64_t> unhanded_tags;  // of deliveries that were dropped after deliveries had stopped
+  bool refuses_requeues =
+      false;  // it has read a stream of RabbitMQ 3, which closes the connection for a nack
   RevokedTags revoked;
   // tx: what bellhop settled itself since the last commit. A rollback takes it back, so that it is said
   // again.

@@ -1,6 +1,7 @@
 // Channels: a session's open channels, by number. One thread (the session's).
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <vector>
@@ -53,6 +54,20 @@ class Channels {
   // By id; null where there is none.
   const std::vector<std::unique_ptr<Channel>>& all() const { return slots_; }
   size_t count() const { return open_; }
+  bool any(const auto& is_so) const {
+    return std::ranges::any_of(slots_,
+                               [&](const auto& channel) { return channel != nullptr && is_so(*channel); });
+  }
+  // A publish waits for a store, or behind something that does.
+  bool has_queued_publishes() const {
+    return any([](const Channel& channel) { return channel.publishes.has_publishes(); });
+  }
+  // A publish has left the relay, and no confirm shows that the broker has read it.
+  bool has_unproven_publishes() const {
+    return any([](const Channel& channel) {
+      return channel.confirm ? channel.confirms.unsettled() != 0 : channel.published != 0;
+    });
+  }
   // Publishes without their confirm, and those that have not left yet, since a store is not done with them.
   size_t unconfirmed() const {
     size_t sum = 0;

@@ -10,7 +10,7 @@ void Consumers::put(std::string_view tag, Consumer consumer) {
   if (known.consumer.no_ack) no_ack_--;
   if (consumer.no_ack) no_ack_++;
   known.consumer = std::move(consumer);
-  known.is_cancelled = false;
+  known.is_cancelled = known.is_stopped = false;
 }
 
 void Consumers::ask(std::string_view tag, Consumer consumer, bool is_answered) {
@@ -37,6 +37,18 @@ void Consumers::cancel(std::string_view tag, bool is_wanted) {
   if (found == known_.end()) return;
   found->second.cancels_awaited++;
   found->second.is_cancelled = true;
+}
+
+std::vector<std::string> Consumers::stop_all_except(std::string_view queue) {
+  std::vector<std::string> tags;
+  for (auto& [tag, known] : known_) {
+    if (known.is_cancelled || known.consumer.queue == queue || std::exchange(known.is_stopped, true))
+      continue;
+    cancels_wanted_.push_back(false);
+    known.cancels_awaited++;
+    tags.push_back(tag);
+  }
+  return tags;
 }
 
 bool Consumers::end(std::string_view tag, bool is_asked) {

@@ -10,6 +10,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <vector>
 
 #include "config/routing_table.h"
 
@@ -33,6 +34,9 @@ class Consumers {
   void accept(std::string_view tag);
   // basic.cancel went up. It is asked for an answer in any case; `is_wanted`: by the client as well.
   void cancel(std::string_view tag, bool is_wanted);
+  // Returns the tags for which bellhop is to send a basic.cancel of its own, each only once. They go on
+  // counting as consuming, because the client's waiting frames were written before.
+  std::vector<std::string> stop_all_except(std::string_view queue);
   // basic.cancel-ok, or the broker's own basic.cancel (`is_asked` false). True: the client wants to hear it.
   bool end(std::string_view tag, bool is_asked);
 
@@ -58,7 +62,7 @@ class Consumers {
     // basic.cancel sent up and not answered. The tag may be in use again meanwhile: is_cancelled is false
     // then.
     size_t cancels_awaited = 0;
-    bool is_cancelled = false;
+    bool is_cancelled = false, is_stopped = false;
   };
   struct TextHash {
     using is_transparent = void;

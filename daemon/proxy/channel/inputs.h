@@ -50,7 +50,7 @@ struct Input {
   bool is_overdue : 1 = false;               // its present wait has been extended once
   bool has_lost_hop : 1 = false;             // the hop that its word waited for has failed
   bool is_answered : 1 = false;              // its work is counted
-  bool has_queued_outcome : 1 = false;       // AMQP 1.0: it waits behind a publish of another link
+  bool has_queued_outcome : 1 = false;       // behind a publish; known for AMQP 1.0 and gone clients
   bool is_redelivered : 1 = false;           // by the broker, within this attempt
   bool follows_loss : 1 = false;             // its previous attempt lost its worker
   bool is_marked : 1 = false;                // this attempt has lost a worker at some sidecar

@@ -16,6 +16,11 @@
 
 namespace bellhop {
 
+inline bool is_settlement(uint32_t method) {
+  using namespace proto::method;
+  return method == basic_ack || method == basic_nack || method == basic_reject;
+}
+
 class PublishQueue {
  public:
   // What the client sent after something that is not finished yet.
@@ -27,6 +32,8 @@ class PublishQueue {
     std::shared_ptr<PublishJob> job;  // job
     PublishRecord record;             // publish
     MemoryLease memory;               // of `frames`, while it is queued
+
+    bool is_publish() const { return kind == Kind::publish || kind == Kind::job; }
   };
 
   // `memory` outlives it.
@@ -41,10 +48,9 @@ class PublishQueue {
   Entry& front() { return entries_.front(); }
   Entry& back() { return entries_.back(); }
   size_t publishes() const {
-    return static_cast<size_t>(std::count_if(entries_.begin(), entries_.end(), [](const Entry& each) {
-      return each.kind == Entry::Kind::publish || each.kind == Entry::Kind::job;
-    }));
+    return static_cast<size_t>(std::ranges::count_if(entries_, &Entry::is_publish));
   }
+  bool has_publishes() const { return std::ranges::any_of(entries_, &Entry::is_publish); }
   // The client's channel.close stands at the end.
   bool ends_with_close() const {
     return !entries_.empty() && entries_.back().kind == Entry::Kind::method &&

@@ -101,8 +101,10 @@ class SessionMemory {
   // more than the limit. What is held for the client does not count here: its acks may be what frees it.
   bool over_budget() const {
     return held_bytes_ - held_for_client_bytes_ - arriving_hop_bytes_ - copy_bytes_ > floor_bytes &&
-           budget_.is_over();
+           budget_.is_over(overdraft_bytes_);
   }
+  // For a session whose client is gone, so that it can read what is left in the socket.
+  void allow_overdraft() { overdraft_bytes_ = uint64_t{16} << 20; }
   // All sessions together hold so much for their clients that each spills what it can.
   bool spills_early() const { return held_for_clients_.load(std::memory_order_relaxed) >= spill_all_bytes; }
   // They hold so much that none takes more than a little. Looked at again with the session's next tick.
@@ -156,6 +158,7 @@ class SessionMemory {
   uint64_t standby_bytes_ = 0;          // of held_bytes_
   uint64_t copy_bytes_ = 0;             // of held_bytes_
   uint64_t copy_index_bytes_ = 0;
+  uint64_t overdraft_bytes_ = 0;
 };
 
 using MemoryUse = SessionMemory::Use;

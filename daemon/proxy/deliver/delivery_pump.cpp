@@ -131,6 +131,7 @@ bool DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
     // and would come twice.
     if ((state_.deliveries_stopped && is_undelivered(*front)) ||
         (front->settle_when_handed && !channel.end.is_open() && !front->open)) {
+      if (!front->is(DeliveryState::ended)) channel.unhanded_tags.push_back(front->tag);
       front->end();
       queue.pop_front();
       continue;
@@ -203,6 +204,17 @@ void DeliveryPump::recover(Channel& channel) {
   channel.tags.clear();
   channel.inputs.clear();
   channel.after_commit.clear();
+}
+
+void DeliveryPump::drop_undelivered(Channel& channel) {
+  const auto dropped = channel.deliveries.take_out_if([&](const std::shared_ptr<Delivery>& delivery) {
+    return is_undelivered(*delivery) && !delivery->is(DeliveryState::ended) &&
+           !delivery->is(DeliveryState::handed) && !body_stream_.is_of(delivery);
+  });
+  for (const auto& delivery : dropped) {
+    channel.unhanded_tags.push_back(delivery->tag);
+    delivery->end();
+  }
 }
 
 bool DeliveryPump::end_consumer(Channel& channel, const std::string& consumer_tag, Bytes raw) {

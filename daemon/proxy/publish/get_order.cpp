@@ -39,7 +39,7 @@ bool GetOrder::holds(const Channel& channel, Bytes payload) const {
   if (!has_open_get(channel)) return false;
   const uint32_t number = proto::method_number(payload);
   // They come here only behind the get's own place in the publish queue, which holds_all() has given up.
-  if (number == basic_ack || number == basic_nack || number == basic_reject) return false;
+  if (is_settlement(number)) return false;
   return number != channel_close && !channel.publishes.ends_with_close() && !is_client_done_ &&
          !state_.client_gone;
 }

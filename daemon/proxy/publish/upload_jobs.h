@@ -29,7 +29,10 @@ class UploadJobs {
 
   // Whether an upload may begin. One that is still arriving is never kept waiting by others that are: only
   // complete ones give their place back by themselves.
-  bool has_place() const { return !slots_.is_full() || slots_.finishing() == 0; }
+  // A client that is gone gets more places, so that the acks at the end of its socket are read.
+  bool has_place() const {
+    return !slots_.is_full() || slots_.finishing() < (state_.client_gone ? 128U : 1U);
+  }
   // The publish that is arriving becomes a job at the end of its channel's queue; without a store it is
   // collected in memory. False: there is no memory for it, and nothing was done.
   bool begin(Channel& channel, const config::Plan& plan, std::shared_ptr<ClaimStore> store);

@@ -12,7 +12,7 @@ namespace bellhop {
 enum class Deadline {
   client,        // for the handshake; later for the client's close-ok or the end of its socket
   broker_close,  // for the broker's close-ok
-  linger,        // for the last publishes of a client that is gone, and for parks before a close
+  linger,        // for copies and parks: after a gone client's last publish, and before a close
   rest,          // between a drained session's last answer and its close
   content,       // for returns and a half-sent content, before a close
   pipelines,     // for the pipelines' declarations, before the broker's open-ok is passed on

@@ -19,7 +19,7 @@ constexpr uint64_t drain_wait_ms = 1000;     // for an answer while draining: th
 constexpr uint64_t peer_end_wait_ms = 2000;  // for the end of a socket whose writes are shut
 
 const uint64_t close_wait_ms = fixed_wait_ms("close", 5000);  // for a close-ok
-const uint64_t linger_ms = fixed_wait_ms("linger", 5000);     // for a gone client's complete publishes
+const uint64_t linger_ms = fixed_wait_ms("linger", 5000);     // for copies and parks
 
 }  // namespace
 
@@ -112,6 +112,22 @@ void Lifecycle::on_input_end() {
   if (state_ != State::lingering) return;
   relay_->cancel_stream();
   session_.deliveries_stopped = true;
+}
+
+bool Lifecycle::outlives_client() const {
+  return (state_ == State::lingering || state_ == State::client_closing) &&
+         (!input_ended_ || is_forwarding());
+}
+
+// Publishes have no deadline here: their store has its own, and Sessions bounds how many sessions wait.
+void Lifecycle::advance_gone_client() {
+  if (outlives_client()) {
+    orphaned_.store(true, std::memory_order_relaxed);
+    deadlines_.set(Deadline::linger, linger_ms);
+    if (input_ended_) io_.close_socket(Side::client);  // one that was only silent must not write on
+  } else if (is_settled() || (deadlines_.is_due(Deadline::linger) && !session_.is_copying_payload)) {
+    close_client();
+  }
 }
 
 // --- the broker or bellhop ends it ---
@@ -242,6 +258,23 @@ void Lifecycle::close_client() {
   io_.close_socket(Side::client);
 }
 
+void Lifecycle::close_broker() {
+  if (broker_.is_open() && relay_ != nullptr) {
+    had_unproven_publishes_ = relay_->channels().has_unproven_publishes();
+    had_deliveries_ = relay_->channels().any([](const Channel& channel) {
+      return channel.consumers.size() != 0 || channel.tags.client_unsettled() != 0;
+    });
+  }
+  if (is_ending() && relay_ != nullptr) relay_->abandon();
+  broker_.close(wait_ms(close_wait_ms));
+}
+
+// A slow or blocked broker would lose the publishes that it has not read if the socket closed. But it
+// requeues deliveries only after that, and an alarm may last until someone consumes them.
+bool Lifecycle::may_await_broker() const {
+  return had_unproven_publishes_ && !had_deliveries_ && stop_within_ms_ == 0 && !session_.is_draining;
+}
+
 void Lifecycle::advance() {
   if (session_.is_draining && is_open()) advance_drain();
   if (state_ == State::client_closing) {
@@ -249,13 +282,11 @@ void Lifecycle::advance() {
     if (is_settled()) {
       move_to(State::close_relayed);
       session_.closing = session_.deliveries_stopped = true;
-      broker_.close(wait_ms(close_wait_ms));
+      close_broker();
     }
   }
-  if (session_.client_gone && is_open() &&
-      ((input_ended_ && is_settled()) ||
-       (deadlines_.is_due(Deadline::linger) && !session_.is_copying_payload)))
-    close_client();
+  if (session_.client_gone && is_open()) advance_gone_client();
+  if (outlives_client()) io_.wake_within(closing_tick_ms);
   if (deadlines_.is_due(Deadline::client)) {
     if (is_opening()) {
       set_end(SessionEnd::refused, "the handshake took longer than limits.handshake_timeout");
@@ -263,9 +294,18 @@ void Lifecycle::advance() {
     }
     close_client();
   }
-  if (deadlines_.is_due(Deadline::broker_close)) broker_.drop();
-  // The broker's close-ok came, or never will. The client's follows its returns.
-  if (state_ == State::close_relayed && broker_.is_over() && !owes_content()) send_close_ok();
+  const bool is_broker_late = deadlines_.is_due(Deadline::broker_close);
+  if (is_broker_late && may_await_broker()) {
+    orphaned_.store(true, std::memory_order_relaxed);
+  } else if (is_broker_late) {
+    if (had_unproven_publishes_)
+      tell_trouble("unanswered close", "",
+                   "the broker has not answered the close, and may lose the last publishes", about());
+    broker_.drop();
+  }
+  // The client's close-ok follows its returns.
+  if (state_ == State::close_relayed && (broker_.is_over() || is_broker_late) && !owes_content())
+    send_close_ok();
   if (is_ending()) advance_ending();
 }
 
@@ -293,10 +333,7 @@ void Lifecycle::advance_ending() {
   }
   const bool is_parking = broker_.is_open() && relay_ != nullptr && relay_->is_parking();
   if (is_parking && !deadlines_.is_due(Deadline::linger)) return;
-  if (!std::exchange(channels_dropped_, true)) {
-    if (relay_ != nullptr) relay_->abandon();
-    broker_.close(wait_ms(close_wait_ms));
-  }
+  if (!std::exchange(channels_dropped_, true)) close_broker();
   if (state_ == State::client_closed && broker_.is_over()) finish();
 }
 

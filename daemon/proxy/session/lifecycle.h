@@ -28,6 +28,8 @@ class BrokerLeg {
   virtual bool is_over() const = 0;
   // Nothing that the relay wrote still waits in bellhop.
   virtual bool is_settled() const = 0;
+  // Publishes have left the relay, and wait in bellhop for the broker.
+  virtual bool has_unsent_publishes() const = 0;
   // Ends the connection; an open one with connection.close, whose answer may take `wait_ms`.
   virtual void close(uint64_t wait_ms) = 0;
   // Ends the connection at once.
@@ -60,6 +62,8 @@ class Lifecycle {
   // Between the last confirm or other answer of a drained session and its close. A client library that reads
   // both at once may take a confirmed publish for failed.
   static constexpr uint64_t rest_ms = 100;
+  // Between the ticks of a session that drains, closes or has lost its client.
+  static constexpr uint64_t closing_tick_ms = 100;
   static constexpr const char* not_ended_in_time = "session has not ended in time";
 
   // The references outlive the lifecycle's last call.
@@ -82,6 +86,8 @@ class Lifecycle {
     return (state_ >= State::client_closing && is_open()) || state_ == State::half_closed;
   }
   bool has_input_ended() const { return input_ended_; }
+  // The client is gone or has sent its close, and publishes that it wrote may still be in bellhop.
+  bool outlives_client() const;
   Deadlines& deadlines() { return deadlines_; }
   Relay* relay() const { return relay_.get(); }  // null before `running`
   void release_relay() { relay_.reset(); }
@@ -92,6 +98,8 @@ class Lifecycle {
   LogFields what_is_unsettled() const;
   // Any thread. The client was told its connection's end, and may be back already.
   bool is_leaving() const { return leaving_.load(std::memory_order_relaxed); }
+  // Any thread. The client is gone, and the session has stayed for its publishes.
+  bool is_orphaned() const { return orphaned_.load(std::memory_order_relaxed); }
 
   void begin_connecting() { move_to(State::connecting); }
   void begin_handshake() { move_to(State::handshake); }
@@ -134,7 +142,13 @@ class Lifecycle {
   bool is_settled() const { return relay_->is_settled() && broker_.is_settled(); }
   bool owes_content() const { return relay_ != nullptr && relay_->owes_content(!broker_.is_over()); }
   bool is_half_out() const { return relay_ != nullptr && relay_->is_half_out(); }
+  bool is_forwarding() const {
+    return relay_->channels().has_queued_publishes() || broker_.has_unsent_publishes();
+  }
   void lose_client();
+  void close_broker();
+  bool may_await_broker() const;
+  void advance_gone_client();
   void queue_close(Buffer frame);
   void send_close();
   void send_close_ok();
@@ -152,9 +166,11 @@ class Lifecycle {
   std::unique_ptr<Relay> relay_;
   uint64_t stop_within_ms_ = 0;  // 0: stop() was not called
   bool input_ended_ = false, channels_dropped_ = false;
+  // As of the close at the broker.
+  bool had_unproven_publishes_ = false, had_deliveries_ = false;
   Buffer pending_close_;  // of State::close_pending
   std::string end_reason_;
-  std::atomic<bool> leaving_{false};
+  std::atomic<bool> leaving_{false}, orphaned_{false};
   std::atomic<size_t> unconfirmed_{0}, unacknowledged_{0};
 };
 

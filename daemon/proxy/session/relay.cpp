@@ -62,6 +62,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       settler_(state, host, memory, channels_, to_broker_, proxy_acks_, closing_, topology_, retries_,
                replies_, lost_workers_, resends_, executor),
       verdicts_(state, channels_, proxy_acks_, tracker_, refusals_, topology_, retries_, lost_workers_),
+      left_deliveries_(state, channels_, to_broker_, proxy_acks_, lost_workers_),
       handover_(tracker_, proxy_acks_, state.events),
       arrivals_(state, host, channels_, to_client_, proxy_acks_, copies_, topology_, retries_, resends_),
       fetcher_(state, host, channels_, memory, slots_, executor),
@@ -91,6 +92,9 @@ Relay::~Relay() {
 }
 
 void Relay::pump() {
+  // The settlements behind a slow upload get their full time.
+  if (copies_awaited_until_ms_ != UINT64_MAX && channels_.has_queued_publishes())
+    copies_awaited_until_ms_ = host_.now_ms() + Closing::republish_wait_ms;
   publish_pump_.pump();
   hung_workers_.pump();
   // A channel that ends gives transfers and memory back; a get that is answered frees what stands behind it.
@@ -196,18 +200,29 @@ void Relay::end_of_client_frames() {
     publish_frames_.drop_incomplete(*channel);
     undeliverable_.park_all_unhanded(*channel);
   }
-  // A payload may be too much for a worker before it has the last byte.
-  if (state_.client_gone && body_stream_.is_streaming()) {
-    const Delivery& streamed = *body_stream_.delivery();
-    if (Channel* const channel = channels_.of(streamed);
-        channel != nullptr && !streamed.no_ack &&
-        channel->tags.owner(streamed.tag) != TagWindow::Owner::settled)
-      channel->give_to_client(streamed.tag);
-    body_stream_.cancel();  // or a read that is under way could hand it over once more
-  }
+  end_stream_to_gone_client();
   replies_.on_client_end();
   settler_.on_client_end();
   host_.wake_within(Closing::republish_wait_ms);
+}
+
+// A payload may be too much for a worker before it has the last byte, so the delivery counts as handed over.
+void Relay::end_stream_to_gone_client() {
+  if (!state_.client_gone || !body_stream_.is_streaming()) return;
+  const Delivery& streamed = *body_stream_.delivery();
+  if (Channel* const channel = channels_.of(streamed);
+      channel != nullptr && !streamed.no_ack &&
+      channel->tags.owner(streamed.tag) != TagWindow::Owner::settled)
+    channel->give_to_client(streamed.tag);
+  body_stream_.cancel();  // or a read that is under way could hand it over once more
+}
+
+void Relay::stop_consumers() {
+  state_.deliveries_stopped = true;
+  if (state_.client_gone) memory_.allow_overdraft();
+  park_all_unhanded();
+  end_stream_to_gone_client();
+  left_deliveries_.stop_consumers();
 }
 
 void Relay::park_all_unhanded() {

@@ -21,6 +21,7 @@
 #include "daemon/proxy/publish/whole_publishes.h"
 #include "daemon/proxy/settle/hops.h"
 #include "daemon/proxy/settle/hung_workers.h"
+#include "daemon/proxy/settle/left_deliveries.h"
 #include "daemon/proxy/settle/own_hops.h"
 
 namespace bellhop {
@@ -105,6 +106,11 @@ class Relay final : private UpperHalf, private LowerHalf {
   // Nothing more comes from the client: complete publishes stay, others are dropped; what no_ack consumers
   // were not handed is parked; its consumers have ended.
   void end_of_client_frames();
+  // These two are for a client that has left while its publishes wait (settle/left_deliveries.h).
+  void stop_consumers();
+  void requeue_unanswered(const LeftDeliveries::HasOutcome& has_outcome = {}) {
+    left_deliveries_.requeue_unanswered(has_outcome);
+  }
   // The connection is closed by bellhop: what no_ack consumers were not handed is parked.
   void park_all_unhanded();
   // Drops all channels, and a content that is half out.
@@ -113,6 +119,7 @@ class Relay final : private UpperHalf, private LowerHalf {
  private:
   static constexpr uint64_t backlog_bytes_high = 16 << 20;  // more is held for the client: too much
 
+  void end_stream_to_gone_client();
   void abandon_publishes(Channel& channel) override { publish_frames_.abandon(channel); }
   void end_consumers(Channel& channel, bool is_clients_doing) override {
     settler_.on_channel_end(channel, is_clients_doing);
@@ -155,6 +162,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   HungWorkers hung_workers_;
   Settler settler_;
   Verdicts verdicts_;
+  LeftDeliveries left_deliveries_;
 
   Handover handover_;
   Arrivals arrivals_;

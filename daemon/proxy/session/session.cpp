@@ -81,8 +81,14 @@ void Session::destroy_parts() {
 void Session::tick() {
   if (upstream_->holds_open_ok()) upstream_->poll_pipelines();
   if (upstream_->holds_open_ok()) broker_heartbeat_.beat(*broker_, broker_->outbox().empty(), now_ms());
+  if (upstream_->state() == Upstream::State::close_sent && !broker_heartbeat_.beat(*broker_, false, now_ms()))
+    upstream_->drop();
   if (!lifecycle_.is_open()) return;
   if (second_ != nullptr) second_->release_idle();
+  if (lifecycle_.outlives_client()) {
+    relay()->stop_consumers();
+    if (lifecycle_.has_input_ended()) relay()->requeue_unanswered();
+  }
   beat();
 }
 
@@ -110,7 +116,7 @@ void Session::turn() {
   bool again = true;
   for (int round = 0; again && round < rounds_max; ++round) again = run_round();
   if (again) mailbox_->post([] {});  // the next turn, after those of the others
-  if (lifecycle_.state() == State::lingering && client_may_advance()) read_gone_client();
+  if (lifecycle_.state() == State::lingering) read_gone_client();
   lifecycle_.advance();
   if (lifecycle_.state() == State::finished) return;
   if (second_ != nullptr) {
@@ -290,11 +296,11 @@ bool Session::pump_spooling() {
 
 // The kernel may hold more of a client that is gone. This reads, so it follows the turn's flush.
 void Session::read_gone_client() {
-  if (!lifecycle_.has_input_ended() &&
-      (split_frame(client_->unread(), state_.frame_bytes_max).status != Split::need_more ||
-       client_->read_now())) {
+  if (lifecycle_.has_input_ended()) return lifecycle_.on_input_end();
+  if (!client_may_advance()) return;
+  if (split_frame(client_->unread(), state_.frame_bytes_max).status != Split::need_more) {
     mailbox_->post([] {});  // a timer without delay would run again before any other session is read
-  } else {
+  } else if (!read_gone_socket()) {
     lifecycle_.on_input_end();
   }
 }

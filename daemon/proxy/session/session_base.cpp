@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/wire/socket_state.h"
+
 namespace bellhop {
 
 namespace {
 
 constexpr uint64_t tick_ms_max = 5000;
 constexpr uint64_t tick_grid_ms = 250;  // idle sessions of a loop share their wake-ups
-constexpr uint64_t closing_tick_ms = 100;
 
 }  // namespace
 
@@ -94,6 +95,22 @@ void SessionBase::let_broker_speak() {
   });
 }
 
+// A client that has left unnoticed would keep its deliveries and its place. And a heartbeat to its closed TCP
+// socket would make the kernel discard the publishes that are still in there.
+void SessionBase::check_unread_client() {
+  if (lifecycle().state() != Lifecycle::State::running || !client_->is_paused() ||
+      !has_peer_ended(client_->fd()))
+    return;
+  has_client_ended_unread_ = true;
+  lifecycle().on_client_socket_end("the peer closed the connection");
+}
+
+bool SessionBase::read_gone_socket() {
+  if (!client_->read_now()) return has_client_ended_unread_ && !client_->has_ended();
+  mailbox_->post([] {});
+  return true;
+}
+
 void SessionBase::release() {
   connector_.reset();
   client_->close();
@@ -126,13 +143,14 @@ void SessionBase::start_heartbeat(Side side, uint16_t interval_s) {
 void SessionBase::on_timer() {
   uint64_t next_ms = tick_ms_max - now_ms() % tick_grid_ms;
   next_tick_ms_ = 0;
+  check_unread_client();
   tick();
   if (lifecycle().is_open()) {
     client_->release_idle();
     if (broker_ != nullptr) broker_->release_idle();
     next_ms = std::min({next_ms, client_heartbeat_.next_ms(), broker_heartbeat_.next_ms(),
                         lifecycle().relay()->tick().value_or(next_ms)});
-    if (state_.deliveries_stopped) next_ms = std::min(next_ms, closing_tick_ms);
+    if (state_.deliveries_stopped) next_ms = std::min(next_ms, Lifecycle::closing_tick_ms);
   }
   if (Relay* const relay = lifecycle().relay())
     next_ms = std::min(next_ms, relay->account_for_waits(broker_.get()));

@@ -34,11 +34,12 @@ class SessionBase : protected LinkOwner, protected SessionIo {
 
   // Any thread, like all public functions. Makes a turn, which begins with that.
   void look_at_configuration();
-  // These four are Lifecycle's.
+  // These are Lifecycle's.
   void drain();
   void stop(std::string why, uint64_t within_ms);
   LogFields what_is_unsettled() { return lifecycle().what_is_unsettled(); }
   bool is_leaving() { return lifecycle().is_leaving(); }
+  bool is_orphaned() { return lifecycle().is_orphaned(); }
 
   const std::shared_ptr<LoopThread>& loop() const { return loop_; }
   bool is_tcp() const { return tcp_ != nullptr; }
@@ -49,6 +50,7 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   static constexpr size_t outbox_bytes_high = 256 * 1024;  // more waits for one leg: the other is not read
   // With a full outbox each: then the loop's other sessions have their turns.
   static constexpr int rounds_max = 8;
+  static constexpr uint64_t unread_client_check_ms = 250;  // whether it is still there
   static bool is_backed_up(const std::unique_ptr<Link>& link) {
     return link != nullptr && link->outbox().pending() >= outbox_bytes_high;
   }
@@ -80,12 +82,15 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   void release() override;
 
   Link* link_of(Side side) const { return (side == Side::client ? client_ : broker_).get(); }
-  void set_reading(Link& link, bool wanted, Heartbeat& heartbeat) const {
+  void set_reading(Link& link, bool wanted, Heartbeat& heartbeat) {
+    if (!wanted && &link == client_.get()) wake_within(unread_client_check_ms);
     if (!wanted) return link.pause_reading();
     if (!link.is_paused()) return;
     link.resume_reading();
     heartbeat.resumed(now_ms());
   }
+  // Reads more of a client that is gone, and asks for a turn if there is any. False: that was all.
+  bool read_gone_socket();
   // For a relay that yields.
   void let_broker_speak();
 
@@ -105,6 +110,7 @@ class SessionBase : protected LinkOwner, protected SessionIo {
  private:
   void begin();
   void on_timer();
+  void check_unread_client();
   void destroy();
 
   std::function<void(uint64_t)> ended_;
@@ -113,6 +119,7 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   Timer timer_;
   uint64_t next_tick_ms_ = 0;
   bool yield_posted_ = false;
+  bool has_client_ended_unread_ = false;  // its last bytes may still be in its own socket
 };
 
 }  // namespace bellhop

@@ -10,6 +10,8 @@ namespace bellhop {
 namespace {
 constexpr size_t refusals_at_once_max = 64;  // beyond, a socket is just closed
 constexpr size_t leaving_max = 16;           // with a small limit
+constexpr size_t orphans_max = 64;           // likewise
+constexpr uint64_t orphans_stop_ms = 1000;
 constexpr size_t shrinks_by_min = 8;
 
 // More than the smallest machines have processors: then the kernel shares them out between a session that has
@@ -26,6 +28,7 @@ void Sessions::accept(Accepted accepted, Make make_session) {
   const config::Limits& limits = snapshot->config->limits;
   std::string refusal, limit;
   if (draining_) return;  // its other end sees that
+  limit_orphans(std::max<size_t>(limits.sessions, orphans_max));
   if (accepted.local == nullptr && is_full(served_, limits.sessions, false)) {
     limit = "limits.sessions";
     refusal = "NOT_ALLOWED - bellhop's limits.sessions (" + std::to_string(limits.sessions) + ") is reached";
@@ -74,13 +77,33 @@ bool Sessions::end_loops(std::chrono::milliseconds within) {
 }
 
 // Sessions whose client has been told goodbye do not count, up to as many again: a client that reconnects
-// must not meet the session that it has just closed.
+// must not meet the session that it has just closed. Orphaned sessions have a limit of their own.
 bool Sessions::is_full(size_t served, size_t limit, bool tcp) const {
   if (served < limit) return false;
-  const auto leaving = std::count_if(sessions_.begin(), sessions_.end(), [&](const auto& entry) {
-    return entry.second->is_counted() && entry.second->is_leaving() && (!tcp || entry.second->is_tcp());
-  });
-  return served - static_cast<size_t>(leaving) >= limit || served >= limit + std::max(limit, leaving_max);
+  size_t leaving = 0;
+  for (const auto& [id, session] : sessions_) {
+    if (!session->is_counted() || (tcp && !session->is_tcp())) continue;
+    if (session->is_orphaned()) {
+      served--;
+    } else if (session->is_leaving()) {
+      leaving++;
+    }
+  }
+  return served - leaving >= limit || served >= limit + std::max(limit, leaving_max);
+}
+
+// Stops the oldest of those that have outlived their clients. They log and count what they drop.
+void Sessions::limit_orphans(size_t count_max) {
+  if (sessions_.size() <= count_max) return;
+  std::vector<uint64_t> ids;
+  for (const auto& [id, session] : sessions_) {
+    if (session->is_orphaned()) ids.push_back(id);
+  }
+  std::ranges::sort(ids, std::greater());
+  for (size_t at = count_max; at < ids.size(); ++at)
+    sessions_[ids[at]]->stop("more than " + std::to_string(count_max) +
+                                 " clients have left publishes behind: raise limits.sessions",
+                             orphans_stop_ms);
 }
 
 void Sessions::ended(uint64_t id) {

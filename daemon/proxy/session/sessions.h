@@ -48,6 +48,7 @@ class Sessions {
  private:
   Result<std::shared_ptr<LoopThread>> find_loop(uint64_t previous_id);
   bool is_full(size_t served, size_t limit, bool tcp) const;
+  void limit_orphans(size_t count_max);
   void ended(uint64_t id);
   void tell_free_places() const;
 

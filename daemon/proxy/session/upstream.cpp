@@ -249,6 +249,11 @@ void Upstream::on_lost(const std::string& reason) {
   session_.shared.meter->saw_broker(false);
 }
 
+bool Upstream::has_unsent_publishes() const {
+  return (!is_settled() || (is_open() && !io_.outbox(Side::broker).empty())) &&
+         lifecycle_.relay()->channels().has_unproven_publishes();
+}
+
 void Upstream::close(uint64_t wait_ms) {
   if (state_ == State::close_sent) return;
   if (!is_open() || !handshake_->is_done()) return drop();

@@ -75,6 +75,7 @@ class Upstream : public BrokerLeg {
   bool is_open() const final { return state_ == State::open; }
   bool is_over() const final { return state_ == State::none || state_ == State::closed; }
   bool is_settled() const override { return true; }
+  bool has_unsent_publishes() const override;
   void close(uint64_t wait_ms) override;
   void drop() override;
 

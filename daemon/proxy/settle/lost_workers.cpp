@@ -72,10 +72,12 @@ void LostWorkers::on_channel_end(Channel& channel, bool is_clients_doing) {
   std::set<uint32_t> seen;
   channel.inputs.for_each([&](const Input& input) {
     if (input.state != InputState::with_worker) return;
-    const bool is_oldest = !input.awaits_eta(state_.meter.now_ms) && seen.insert(input.consumer).second;
+    const bool is_oldest = !input.has_queued_outcome && !input.awaits_eta(state_.meter.now_ms) &&
+                           seen.insert(input.consumer).second;
     if (input.copy && input.refused_hop() == RefusedHop::for_good) return fail(channel, input, {});
     // An HTTP client that gives a message back again and again has not died of it.
-    if (is_first_call && input.consumer == 0 && input.is_worn && !has_lease_expired && !state_.is_draining)
+    if (is_first_call && input.consumer == 0 && input.is_worn && !input.has_queued_outcome &&
+        !has_lease_expired && !state_.is_draining)
       return fail(channel, input, fresh_copy());
     if (is_first_call && is_oldest && is_clients_doing && (input.consumer != 0 || has_lease_expired))
       accuse(channel, input);

@@ -1,0 +1,91 @@
+#include "daemon/proxy/settle/left_deliveries.h"
+
+#include <map>
+#include <set>
+#include <utility>
+
+#include "daemon/proxy/channel/named_input.h"
+
+namespace bellhop {
+
+namespace {
+
+// The deliveries of one channel that queued settlements, hops and verdicts name.
+struct AnsweredTags {
+  uint64_t up_to = 0;
+  std::set<uint64_t> single;
+
+  void add(const proto::Settle& settle) {
+    single.insert(settle.delivery_tag);
+    if (settle.multiple) up_to = std::max(up_to, settle.delivery_tag == 0 ? UINT64_MAX : settle.delivery_tag);
+  }
+  bool contains(uint64_t tag) const { return tag <= up_to || single.contains(tag); }
+};
+
+std::map<uint16_t, AnsweredTags> find_answered_tags(const SessionState& state, const Channels& channels) {
+  std::map<uint16_t, AnsweredTags> by_channel;
+  for (const auto& channel : channels.all()) {
+    if (channel == nullptr) continue;
+    for (const PublishQueue::Entry& entry : channel->publishes.entries()) {
+      if (entry.kind == PublishQueue::Entry::Kind::method) {
+        const Bytes method = proto::whole_frame(entry.frames).payload;
+        if (!is_settlement(proto::method_number(method))) continue;
+        if (const auto settle = proto::decode_settle(method)) by_channel[channel->id].add(settle.value());
+      } else if (entry.job != nullptr && (entry.job->hop || entry.job->is_verdict)) {
+        const NamedInput named = input_named_by(state, channels, *channel,
+                                                proto::decode_content_header(entry.job->header()).value());
+        if (named.tag != 0) by_channel[named.channel->id].single.insert(named.tag);
+      }
+    }
+  }
+  return by_channel;
+}
+
+// RabbitMQ takes no method during a commit.
+bool takes_own_methods(const std::unique_ptr<Channel>& channel) {
+  return channel != nullptr && channel->end.is_open() && channel->tx_ends_awaited.empty();
+}
+
+}  // namespace
+
+void LeftDeliveries::stop_consumers() {
+  for (const auto& channel : channels_.all()) {
+    if (!takes_own_methods(channel)) continue;
+    // The broker refuses a call whose channel has no consumer for the direct reply.
+    for (const std::string& tag : channel->consumers.stop_all_except(direct_reply_queue))
+      proto::put_cancel(to_broker_.own(*channel), channel->id, tag);
+    for (const uint64_t tag : std::exchange(channel->unhanded_tags, {})) {
+      const Input* const input = channel->inputs.find(tag);
+      if ((input == nullptr || input->state == InputState::arriving) && !channel->refuses_requeues &&
+          channel->tags.owner(tag) == TagWindow::Owner::bellhop)
+        proxy_acks_.requeue(*channel, tag);
+    }
+  }
+}
+
+void LeftDeliveries::requeue_unanswered(const HasOutcome& has_outcome) {
+  if (channels_.unacknowledged() == 0) return;
+  auto answered = find_answered_tags(state_, channels_);
+  for (const auto& channel : channels_.all()) {
+    if (!takes_own_methods(channel) || channel->refuses_requeues) continue;
+    std::vector<uint64_t> unanswered;
+    for (const uint64_t tag : channel->tags.covered_by_multiple(0)) {
+      Input* const input = channel->inputs.find(tag);
+      if (answered[channel->id].contains(tag) || (has_outcome && has_outcome(*channel, tag))) {
+        if (input != nullptr) input->has_queued_outcome = true;
+      } else if (input == nullptr || !input->is_answer_under_way()) {
+        unanswered.push_back(tag);
+      }
+    }
+    if (unanswered.empty()) continue;
+    // The loss of the worker counts as it would at the channel's end, here and at the broker.
+    lost_workers_.on_channel_end(*channel, true);
+    for (const uint64_t tag : unanswered) {
+      if (channel->tags.owner(tag) != TagWindow::Owner::client) continue;
+      channel->take_from_client(tag, InputState::in_lane);
+      proxy_acks_.hand_back(*channel, tag);
+    }
+  }
+}
+
+}  // namespace bellhop

@@ -1,0 +1,12 @@
+// What the kernel knows of a connected stream socket, without reading it. No call waits. Any thread.
+#pragma once
+
+namespace bellhop {
+
+bool has_bytes_to_read(int fd);
+
+// Whether the peer has ended its direction, even if its last bytes are unread. A TCP peer's FIN may wait
+// behind bytes for which there is no room here; that shows only if the peer is in this network namespace.
+bool has_peer_ended(int fd);
+
+}  // namespace bellhop
