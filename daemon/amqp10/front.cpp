@@ -109,7 +109,7 @@ bool Front::on_frame(const v1::Frame& frame, Composite& performative, Bytes payl
   }
   if (kind == Descriptor::attach) return on_attach(*session, performative);
   if (kind == Descriptor::disposition) {
-    outcomes_.on_disposition(*session, performative);
+    if (!bridge_.state.shared.refuses_settlements) outcomes_.on_disposition(*session, performative);
     return true;
   }
   const auto handle =
@@ -317,6 +317,7 @@ void Front::publish(AmqpLink& link, const Arrival& arrival, Bytes payload) {
   if (const auto& address = publisher.target ? publisher.target : named)
     to = {address->exchange, address->key_is_subject ? facts.value().subject.substr(0, UINT8_MAX)
                                                      : std::string_view(address->routing_key)};
+  if (arrival.is_settled) bridge_.state.has_presettled_publishes = true;
   const uint64_t tag = ++publisher.last_tag;
   link.session.hold(publisher.publishes.add(
       tag, {arrival.delivery_id, arrival.is_settled, false, frames_of(*sections.value(), to),

@@ -25,7 +25,7 @@ namespace {
 
 // The end of drain_timeout is kept for closing the remaining sessions and the stores.
 constexpr uint64_t last_closes_ms_max = 2000;
-constexpr uint64_t leases_check_ms = 20;
+constexpr uint64_t handlers_check_ms = 10;
 const uint64_t housekeeping_ms = fixed_wait_ms("housekeeping", 5000);
 constexpr unsigned trims_after_shrinking = 2;  // threads that have just ended give some back only later
 constexpr std::chrono::milliseconds daemon_last_wait{1000};
@@ -73,7 +73,7 @@ Daemon::~Daemon() {
   if (mailbox_ != nullptr) mailbox_->close();
   notices_.close();
   drain_timer_.close();
-  leases_timer_.close();
+  handlers_timer_.close();
   housekeeping_timer_.close();
   uv_run(&loop_, UV_RUN_DEFAULT);  // libuv lets go of their handles
   uv_loop_close(&loop_);
@@ -300,26 +300,31 @@ void Daemon::drain() {
   notices_.stopping(timeout_ms);
   const uint64_t last_closes_ms = std::min(last_closes_ms_max, timeout_ms / 2);
   reception_->drain(timeout_ms - last_closes_ms);
-  // An HTTP worker settles its lease on a new connection.
-  const auto stop_unless_leased = [this] {
-    if (reception_->http_workers().counts().empty()) stop_listening();
-  };
-  leases_timer_ = Timer(&loop_, stop_unless_leased);
-  leases_timer_.start(leases_check_ms, leases_check_ms);
-  stop_unless_leased();
+  sessions_->drain();
   drain_timer_ = Timer(&loop_, [this] { close_remaining_sessions(); });
   drain_timer_.start(timeout_ms - last_closes_ms);
-  sessions_->drain([this] { close_stores(); });
+  // A handler may publish on any connection, also on a new one. An HTTP worker settles its lease on one.
+  const auto close_unless_working = [this] {
+    if (!sessions_->has_working_handler() &&
+        (sessions_->size() == 0 || reception_->http_workers().counts().empty()))
+      close_settled_sessions();
+  };
+  handlers_timer_ = Timer(&loop_, close_unless_working);
+  handlers_timer_.start(handlers_check_ms, handlers_check_ms);
+  close_unless_working();
 }
 
-void Daemon::stop_listening() {
-  leases_timer_.stop();
+void Daemon::close_settled_sessions() {
+  handlers_timer_.stop();
   listener_->close();
   reception_->close();
+  sessions_->close_settled([this] { close_stores(); });
 }
 
 void Daemon::close_remaining_sessions() {
   const uint64_t left_ms = drain_left_ms();
+  shared_.refuses_settlements = true;
+  if (shared_.awaits_handlers) close_settled_sessions();
   if (sessions_->size() != 0) {
     log_warn("drain_timeout is nearly over, bellhop closes what is left", {{"sessions", sessions_->size()}});
     sessions_->stop_all("bellhop is shutting down", left_ms);
@@ -332,7 +337,6 @@ void Daemon::close_remaining_sessions() {
 // waited for by another thread, while this one keeps the time and hears signals.
 void Daemon::close_stores() {
   enter(State::closing_stores);
-  stop_listening();
   housekeeping_timer_.stop();  // it begins retirements
   const uint64_t left_ms = drain_left_ms();
   const auto close = [this, left_ms] {

@@ -3,8 +3,8 @@
 //
 //   starting ─► serving ─► draining ─► closing_stores ─► stopped
 //
-//   draining        from SIGTERM or `bellhop drain`: no new connections; each session ends once it is
-//   settled.
+//   draining        from SIGTERM or `bellhop drain`: no new deliveries. Once no client holds one, the
+//                   listeners close, and each session ends when it is settled.
 //                   2 s before drain_timeout the remaining sessions are closed.
 //   closing_stores  from the end of the last session: another thread closes the spool and the stores.
 //
@@ -74,10 +74,10 @@ class Daemon {
 
   uint64_t drain_left_ms() const;
   void drain();
+  void close_settled_sessions();
   void close_remaining_sessions();
   void close_stores();
   void finish();
-  void stop_listening();
   void drain_timed_out();
   void stop_now();
   // Any thread.
@@ -95,7 +95,7 @@ class Daemon {
   ReloadState reload_;
   std::atomic<State> state_{State::starting};
   uv_loop_t loop_{};
-  Timer drain_timer_, leases_timer_, housekeeping_timer_;
+  Timer drain_timer_, handlers_timer_, housekeeping_timer_;
   bool loop_open_ = false;
   uint64_t drain_deadline_ms_ = 0;  // the loop's time
   unsigned trims_due_ = 0;

@@ -21,7 +21,7 @@ class Reception {
             std::shared_ptr<Mailbox> mailbox, Sessions& sessions);
 
   void accept(Accepted accepted);
-  // From now on it serves only HTTP, so that leases can be settled within this time.
+  // HTTP clients get no more messages, and have this time to settle their leases.
   void drain(uint64_t within_ms);
   // Closes the connections that have not said anything yet.
   void close() { greeter_.close(); }

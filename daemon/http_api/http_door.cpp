@@ -144,6 +144,7 @@ bool HttpDoor::start() {
   }
   inside_ = std::move(inside);
   has_failed_ = false;
+  if (is_draining_) drain(0);
   return true;
 }
 
@@ -156,6 +157,7 @@ void HttpDoor::accept(Accepted accepted) {
 }
 
 void HttpDoor::drain(uint64_t within_ms) {
+  is_draining_ = true;
   if (thread_.joinable())
     inside_->mailbox().post([inside = inside_.get(), within_ms] { inside->drain(within_ms); });
 }

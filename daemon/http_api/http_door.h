@@ -32,7 +32,7 @@ class HttpDoor {
   HttpDoor& operator=(const HttpDoor&) = delete;
 
   void accept(Accepted accepted);
-  // What is under way gets its answer, and new requests get 503. Leases can be settled for so long.
+  // What is under way gets its answer, and new receives get 503. Leases can be settled for so long.
   void drain(uint64_t within_ms);
   // Any thread may ask them.
   const HttpWorkers& workers() const { return workers_; }
@@ -47,7 +47,7 @@ class HttpDoor {
   const std::shared_ptr<const OpenSession> open_session_;
   HttpWorkers workers_;
   std::unique_ptr<Inside> inside_;  // the thread's, but for its mailbox
-  bool has_failed_ = false;
+  bool has_failed_ = false, is_draining_ = false;
   std::thread thread_;
 };
 

@@ -106,7 +106,7 @@ void HttpEndpoints::handle(Call& call) {
                           ((path[1] == "queues" || path[1] == "routes") && path.size() == 3);
   if (!is_receive && !is_publish) return call.answer(no_such_place());
   if (auto answer = answer_of_method(call.method, "POST")) return call.answer(std::move(*answer));
-  if (is_draining_) return call.answer(answer_of_shutdown());
+  if (is_draining_ && is_receive) return call.answer(answer_of_shutdown());
   if (is_receive) return receive(call, target, path[2]);
   if (path[1] == "exchanges") return publish(call, target, {path[2], path[3]});
   publish(call, target, {path[1] == "queues" ? "" : std::string(route_exchange), path[2]});

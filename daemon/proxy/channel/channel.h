@@ -132,6 +132,12 @@ struct Channel {
   std::list<proto::Get> gets_awaited;
   uint64_t get_asked_at_ms = 0;        // of the latest get
   std::weak_ptr<Delivery> queued_get;  // the latest get-ok that could not be relayed at once
+  // The broker has not answered a get yet, or its answer is still in the delivery queue.
+  bool has_open_get() const {
+    if (!gets_awaited.empty()) return true;
+    const auto answer = queued_get.lock();
+    return answer != nullptr && answer->memory.is_active() && !answer->is_answered;
+  }
   std::list<proto::QueueDeclare> declares_awaited;
   std::string last_queue;         // what an empty queue name stands for
   std::list<bool> flows_awaited;  // channel.flow: it stands for a passive declaration of a virtual exchange

@@ -52,6 +52,9 @@ struct Shared : MessageOutlets {
   // AMQP 1.0 messages that are not whole yet, or wait for a client's window: in memory, and beyond that.
   Quota collected{uint64_t{32} << 20};
   BodyScratch scratch{"the scratch files of AMQP 1.0 messages are full"};
+  // The main thread sets both during a drain. While a handler works, it may need any connection. After the
+  // deadline it may settle a delivery only because its other connection was closed.
+  std::atomic<bool> awaits_handlers{false}, refuses_settlements{false};
 
   // At the start, and for each configuration that is read again.
   void limit_inflight(uint64_t bytes_max) {

@@ -56,12 +56,21 @@ bool ClientFrames::on_channel_frame(Channel& channel, const Frame& frame) {
     publishes_.out_of_place(channel);
     return true;
   }
-  if (method_number(frame.payload) == method::basic_publish) {
+  const uint32_t number = method_number(frame.payload);
+  if (number == method::basic_publish) {
     publishes_.on_publish(channel, frame);
-  } else {
+  } else if (!state_.is_draining || !is_refused_by_drain(number)) {
     pump_.method(channel, frame);
   }
   return true;
+}
+
+// The connection's close is the answer to such a method. AMQP 1.0 refuses its outcomes when it reads them.
+bool ClientFrames::is_refused_by_drain(uint32_t method) const {
+  // A client that holds a delivery may be collecting a batch.
+  if (method == method::basic_get) return state_.local == nullptr && channels_.unacknowledged() == 0;
+  return (is_settlement(method) || method == method::tx_commit) && !state_.is_translated &&
+         state_.shared.refuses_settlements;
 }
 
 bool ClientFrames::on_publish_frame(Channel& channel, const Frame& frame) {

@@ -27,6 +27,7 @@ class ClientFrames {
 
  private:
   bool on_channel_frame(Channel& channel, const proto::Frame& frame);
+  bool is_refused_by_drain(uint32_t method) const;
   bool on_publish_frame(Channel& channel, const proto::Frame& frame);
 
   const SessionState& state_;

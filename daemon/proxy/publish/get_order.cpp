@@ -6,13 +6,6 @@ namespace {
 
 constexpr uint64_t delayed_after_ms = 10000;
 
-// The broker has not answered yet, or its answer is still in the channel's delivery queue.
-bool has_open_get(const Channel& channel) {
-  if (!channel.gets_awaited.empty()) return true;
-  const auto answer = channel.queued_get.lock();
-  return answer != nullptr && answer->memory.is_active() && !answer->is_answered;
-}
-
 // Of those that the get's answer stands behind, or the answer itself.
 bool waits_for_store(const DeliveryQueue& queue, const Delivery* answer) {
   for (const auto& delivery : queue) {
@@ -31,12 +24,12 @@ bool GetOrder::is_delayed(const Channel& channel) const {
 }
 
 bool GetOrder::holds_all(const Channel& channel) const {
-  return has_open_get(channel) && !is_delayed(channel);
+  return channel.has_open_get() && !is_delayed(channel);
 }
 
 bool GetOrder::holds(const Channel& channel, Bytes payload) const {
   using namespace proto::method;
-  if (!has_open_get(channel)) return false;
+  if (!channel.has_open_get()) return false;
   const uint32_t number = proto::method_number(payload);
   // They come here only behind the get's own place in the publish queue, which holds_all() has given up.
   if (is_settlement(number)) return false;
@@ -46,7 +39,7 @@ bool GetOrder::holds(const Channel& channel, Bytes payload) const {
 
 void GetOrder::end_hold(Channel& channel) {
   // The answer may have come after the connection's close had parked what the broker has forgotten.
-  if (is_client_done_ && has_open_get(channel)) lower_.park_unhanded(channel);
+  if (is_client_done_ && channel.has_open_get()) lower_.park_unhanded(channel);
 }
 
 void GetOrder::end_of_client_frames(bool has_waiting) {

@@ -14,6 +14,7 @@ enum class Deadline {
   broker_close,  // for the broker's close-ok
   linger,        // for copies and parks: after a gone client's last publish, and before a close
   rest,          // between a drained session's last answer and its close
+  stop,          // for the whole publishes of a session that has to end
   content,       // for returns and a half-sent content, before a close
   pipelines,     // for the pipelines' declarations, before the broker's open-ok is passed on
   reconnect,     // with a spool: the next attempt begins, or a silent broker is given up

@@ -190,15 +190,29 @@ void Lifecycle::cut_client_off(const std::string& reason) {
 void Lifecycle::drain() {
   session_.is_draining = session_.deliveries_stopped = true;
   shorten_waits();
-  if (is_opening()) abort(SessionEnd::drained, "bellhop is shutting down");
 }
 
 void Lifecycle::stop(const std::string& why, uint64_t within_ms) {
-  stop_within_ms_ = within_ms;
+  if (stop_within_ms_ != 0) return;
+  stop_within_ms_ = std::max<uint64_t>(within_ms, 1);
+  stop_reason_ = why;
   shorten_waits();
   if (is_opening()) return abort(SessionEnd::drained, why);
-  if (is_open()) log_warn(not_ended_in_time, what_is_unsettled());
-  close(reply::connection_forced, "CONNECTION_FORCED - " + why);
+  if (!is_open()) return;
+  // An HTTP client is told of each request that fails.
+  deadlines_.set(Deadline::stop, session_.local != nullptr ? 0 : within_ms / 2);
+  if (state_ == State::resting) move_to(State::running);
+  advance_stop();
+  if (is_open()) stop_within_ms_ -= within_ms / 2;
+}
+
+void Lifecycle::advance_stop() {
+  if (!deadlines_.is_due(Deadline::stop) && (is_forwarding() || (is_relaying() && io_.has_unread_input())))
+    return;
+  note_unsettled();
+  if (!relay_->is_drained() || !is_settled()) log_warn(not_ended_in_time, what_is_unsettled());
+  close(reply::connection_forced, "CONNECTION_FORCED - " + stop_reason_);
+  io_.flush(Side::client);
 }
 
 void Lifecycle::abort(SessionEnd kind, std::string reason) {
@@ -276,7 +290,16 @@ bool Lifecycle::may_await_broker() const {
 }
 
 void Lifecycle::advance() {
-  if (session_.is_draining && is_open()) advance_drain();
+  if (session_.is_draining) {
+    has_working_handler_ = state_ == State::running && relay_->has_working_handler();
+    if (is_opening() && !session_.shared.awaits_handlers)
+      return abort(SessionEnd::drained, "bellhop is shutting down");
+  }
+  if (stop_within_ms_ != 0 && is_open()) {
+    advance_stop();
+  } else if (session_.is_draining && is_open()) {
+    advance_drain();
+  }
   if (state_ == State::client_closing) {
     on_input_end();
     if (is_settled()) {
@@ -309,20 +332,34 @@ void Lifecycle::advance() {
   if (is_ending()) advance_ending();
 }
 
-// Nothing is taken from a resting client: what it sends then was not accepted, as the close will say.
-void Lifecycle::advance_drain() {
+void Lifecycle::note_unsettled() {
   unconfirmed_.store(relay_->unconfirmed(), std::memory_order_relaxed);
   unacknowledged_.store(relay_->unacknowledged(), std::memory_order_relaxed);
-  if (state_ != State::running && state_ != State::resting) return;
+}
+
+// A resting client is not read: what it sends then was not accepted, as the missing confirm shows. A client
+// without confirms could not tell, so it is read once more, and closed as soon as its socket is empty.
+void Lifecycle::advance_drain() {
+  note_unsettled();
+  if ((state_ != State::running && state_ != State::resting) || session_.shared.awaits_handlers) return;
   if (!relay_->is_drained() || !is_settled()) {
     if (state_ == State::resting) move_to(State::running);
-  } else if (state_ == State::running) {
-    move_to(State::resting);
-    deadlines_.set(Deadline::rest, rest_ms);
-  } else if (deadlines_.is_due(Deadline::rest)) {
-    close(reply::connection_forced, "CONNECTION_FORCED - bellhop is shutting down");
-    io_.flush(Side::client);
+    return;
   }
+  if (state_ == State::running) {
+    if (io_.has_unread_input() || is_forwarding()) return;
+    if (!has_rested_) {
+      move_to(State::resting);
+      return deadlines_.set(Deadline::rest, rest_ms);
+    }
+  } else if (!deadlines_.is_due(Deadline::rest)) {
+    return;
+  } else if (io_.has_unread_input() && relay_->may_publish_unconfirmed()) {
+    has_rested_ = true;
+    return move_to(State::running);
+  }
+  close(reply::connection_forced, "CONNECTION_FORCED - bellhop is shutting down");
+  io_.flush(Side::client);
 }
 
 void Lifecycle::advance_ending() {

@@ -96,6 +96,8 @@ class Lifecycle {
   LogFields about(std::initializer_list<LogField> more = {}) const;
   // Any thread. While draining: what the session waits for, as of its last turn.
   LogFields what_is_unsettled() const;
+  // Any thread. As the relay's, as of the last turn; true until the session has heard of the drain.
+  bool has_working_handler() const { return has_working_handler_; }
   // Any thread. The client was told its connection's end, and may be back already.
   bool is_leaving() const { return leaving_.load(std::memory_order_relaxed); }
   // Any thread. The client is gone, and the session has stayed for its publishes.
@@ -122,9 +124,10 @@ class Lifecycle {
   void cut_client_off(const std::string& reason);
   // Sends FIN and waits for the client's, without waiting for a close-ok.
   void half_close();
-  // Ends once nothing is unsettled.
+  // Ends once nothing is unsettled here, and no session has a working handler.
   void drain();
-  // Ends now with connection.close 320. Each remaining wait gets a third of `within_ms`.
+  // Ends with connection.close 320. Whole publishes get half of `within_ms` first, and each later wait a
+  // third of the rest.
   void stop(const std::string& why, uint64_t within_ms);
   // Ends without a word to either side.
   void abort(SessionEnd kind, std::string reason);
@@ -153,7 +156,9 @@ class Lifecycle {
   void send_close();
   void send_close_ok();
   void close_client();
+  void note_unsettled();
   void advance_drain();
+  void advance_stop();
   void advance_ending();
   void finish();
 
@@ -165,12 +170,13 @@ class Lifecycle {
   Deadlines deadlines_;
   std::unique_ptr<Relay> relay_;
   uint64_t stop_within_ms_ = 0;  // 0: stop() was not called
-  bool input_ended_ = false, channels_dropped_ = false;
+  std::string stop_reason_;
+  bool has_rested_ = false, input_ended_ = false, channels_dropped_ = false;
   // As of the close at the broker.
   bool had_unproven_publishes_ = false, had_deliveries_ = false;
   Buffer pending_close_;  // of State::close_pending
   std::string end_reason_;
-  std::atomic<bool> leaving_{false}, orphaned_{false};
+  std::atomic<bool> leaving_{false}, orphaned_{false}, has_working_handler_{true};
   std::atomic<size_t> unconfirmed_{0}, unacknowledged_{0};
 };
 

@@ -188,6 +188,21 @@ bool Relay::is_drained() const {
   });
 }
 
+bool Relay::has_working_handler() const {
+  return to_client_.is_busy() || channels_.any([](const Channel& channel) {
+    return channel.tags.client_unsettled() != 0 || channel.has_open_words() ||
+           channel.inputs.count_of(InputState::awaits_reply) != 0 || channel.has_open_get() ||
+           (channel.out.stage == DeliveryAssembly::Stage::start && !channel.out.no_ack);
+  });
+}
+
+bool Relay::may_publish_unconfirmed() const {
+  const auto is_confirmed = [](const Channel& channel) { return channel.confirm || channel.tx; };
+  return state_.has_presettled_publishes || !channels_.any(is_confirmed) ||
+         channels_.any(
+             [&](const Channel& channel) { return !is_confirmed(channel) && channel.published != 0; });
+}
+
 bool Relay::owes_content(bool has_broker) const {
   return channels_.has_returns() || body_stream_.is_streaming() || (to_client_.is_busy() && has_broker);
 }
@@ -212,7 +227,7 @@ void Relay::end_stream_to_gone_client() {
   const Delivery& streamed = *body_stream_.delivery();
   if (Channel* const channel = channels_.of(streamed);
       channel != nullptr && !streamed.no_ack &&
-      channel->tags.owner(streamed.tag) != TagWindow::Owner::settled)
+      channel->tags.owner(streamed.tag) == TagWindow::Owner::bellhop)
     channel->give_to_client(streamed.tag);
   body_stream_.cancel();  // or a read that is under way could hand it over once more
 }
@@ -222,6 +237,9 @@ void Relay::stop_consumers() {
   if (state_.client_gone) memory_.allow_overdraft();
   park_all_unhanded();
   end_stream_to_gone_client();
+  for (const auto& channel : channels_.all()) {
+    if (channel != nullptr) delivery_pump_.drop_undelivered(*channel);
+  }
   left_deliveries_.stop_consumers();
 }
 

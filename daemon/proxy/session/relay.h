@@ -87,6 +87,10 @@ class Relay final : private UpperHalf, private LowerHalf {
   bool is_settled() const;
   // Nor is anything unconfirmed, unacknowledged or held for the client.
   bool is_drained() const;
+  // The client has a delivery or is about to get one, and may still publish a result on any connection.
+  bool has_working_handler() const;
+  // The client may publish without asking for confirms.
+  bool may_publish_unconfirmed() const;
   // A park, or the copy of a failed delivery, waits for its confirm.
   bool is_parking() const { return parker_.is_parking() || retries_.is_publishing(); }
   // Something has to go to the client whole before its connection ends. (What is half out never will be whole

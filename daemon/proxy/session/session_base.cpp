@@ -105,6 +105,11 @@ void SessionBase::check_unread_client() {
   lifecycle().on_client_socket_end("the peer closed the connection");
 }
 
+bool SessionBase::has_unread_input() const {
+  return !client_->is_closed() &&
+         ((client_->is_paused() && !client_->unread().empty()) || has_bytes_to_read(client_->fd()));
+}
+
 bool SessionBase::read_gone_socket() {
   if (!client_->read_now()) return has_client_ended_unread_ && !client_->has_ended();
   mailbox_->post([] {});

@@ -39,6 +39,7 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   void stop(std::string why, uint64_t within_ms);
   LogFields what_is_unsettled() { return lifecycle().what_is_unsettled(); }
   bool is_leaving() { return lifecycle().is_leaving(); }
+  bool has_working_handler() { return lifecycle().has_working_handler(); }
   bool is_orphaned() { return lifecycle().is_orphaned(); }
 
   const std::shared_ptr<LoopThread>& loop() const { return loop_; }
@@ -75,6 +76,7 @@ class SessionBase : protected LinkOwner, protected SessionIo {
     lifecycle().close(code, text, method);
   }
   void cut_client_off(const std::string& reason) final { lifecycle().cut_client_off(reason); }
+  bool has_unread_input() const final;
   void start_heartbeat(Side side, uint16_t interval_s) final;
   void connect(const Snapshot& snapshot, bool one_round) final;
   void cancel_connect() final { connector_.reset(); }

@@ -19,6 +19,8 @@ class SessionIo : public SessionHost {
   virtual void start_heartbeat(Side side, uint16_t interval_s) = 0;
   // Drops unsent bytes. Does nothing if there is no such socket.
   virtual void close_socket(Side side) = 0;
+  // The client has written frames that the session has not handled yet.
+  virtual bool has_unread_input() const { return false; }
   // Sends what waits, and then FIN.
   virtual void shut_down_client() = 0;
 

@@ -27,7 +27,7 @@ void Sessions::accept(Accepted accepted, Make make_session) {
   const auto snapshot = shared_.current.get();
   const config::Limits& limits = snapshot->config->limits;
   std::string refusal, limit;
-  if (draining_) return;  // its other end sees that
+  if (drained_) return;  // its other end sees that
   limit_orphans(std::max<size_t>(limits.sessions, orphans_max));
   if (accepted.local == nullptr && is_full(served_, limits.sessions, false)) {
     limit = "limits.sessions";
@@ -53,6 +53,7 @@ void Sessions::accept(Accepted accepted, Make make_session) {
       make_session({shared_, loop.value(), std::move(accepted), id, std::move(refusal), ends_.teller()});
   if (session->is_counted()) served_++;
   if (session->is_counted() && session->is_tcp()) served_tcp_++;
+  if (shared_.awaits_handlers) session->drain();
   sessions_[id] = std::move(session);
   most_ = std::max(most_, sessions_.size());
 }
@@ -135,14 +136,20 @@ void Sessions::tell_free_places() const {
                  "limits.tcp_sessions is not reached any more", {});
 }
 
-void Sessions::drain(std::function<void()> done) {
-  draining_ = true;
-  if (sessions_.empty()) {
-    done();
-    return;
-  }
-  drained_ = std::move(done);
+void Sessions::drain() {
+  shared_.awaits_handlers = true;
   for (auto& [id, session] : sessions_) session->drain();
+}
+
+bool Sessions::has_working_handler() const {
+  return std::ranges::any_of(sessions_, [](const auto& each) { return each.second->has_working_handler(); });
+}
+
+void Sessions::close_settled(std::function<void()> done) {
+  shared_.awaits_handlers = false;
+  drained_ = std::move(done);
+  if (sessions_.empty()) return drained_();
+  for (auto& [id, session] : sessions_) session->drain();  // for its turn
 }
 
 void Sessions::look_at_configuration() {

@@ -31,11 +31,15 @@ class Sessions {
   // Takes the descriptor. The HTTP door's own are not limited here (http.connections does that). Past
   // limits.sessions or limits.tcp_sessions the client is told so (530) and not served.
   void accept(Accepted accepted, Make make_session = make<Session>);
+  // Stops deliveries. Sessions stay open, and new ones are accepted, until close_settled().
+  void drain();
+  // Precondition: drain() was called.
+  bool has_working_handler() const;
   // Every session ends once nothing of it is unsettled; `done` is called when all have.
-  void drain(std::function<void()> done);
+  void close_settled(std::function<void()> done);
   // There is another one: a session that has nothing to do would keep the former.
   void look_at_configuration();
-  // Every session ends now, and should have within that time.
+  // Every session forwards its whole publishes and ends, within that time.
   void stop_all(const std::string& why, uint64_t within_ms);
   // What those that have not ended wait for, a line each. While draining.
   std::vector<LogFields> what_is_unsettled() const;
@@ -59,7 +63,6 @@ class Sessions {
   size_t served_ = 0, served_tcp_ = 0;
   uint64_t ids_ = 0;
   size_t most_ = 0;  // since it shrank
-  bool draining_ = false;
   std::function<void()> drained_;
 };
 
