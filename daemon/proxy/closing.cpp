@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "daemon/base/fixed_wait.h"
 #include "daemon/log/log_line.h"
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/channel/pending_starts.h"
@@ -27,6 +28,7 @@ void Closing::close(Channel& channel, uint16_t code, const std::string& text, ui
   channel.end.is_held_ = waits_for_republishes(channel);
   lower_.park_unhanded(channel);
   channel.end.state_ = State::local_closing;
+  channel.end.is_bellhops_fault_ = code == reply::internal_error;
   channel.end.untold_ = {code, text, method, channel.publishes.ends_with_close()};
   untold_.push_back(channel.id);
   upper_.abandon_publishes(channel);
@@ -115,8 +117,21 @@ bool Closing::on_client_frame(Channel& channel, const Frame& frame) {
     // The closes crossed: the client has its answer already.
     forget(channel.id);
     return true;
+  } else if (number == method::basic_publish && end.is_bellhops_fault_) {
+    on_publish_after_close(channel);
   }
   return false;
+}
+
+// A publisher that never reads would lose all its later messages, also when the store is back.
+void Closing::on_publish_after_close(Channel& channel) {
+  static const uint64_t close_ok_wait_ms = fixed_wait_ms("close", 5000);
+  uint64_t& since_ms = channel.end.ignored_since_ms_;
+  if (since_ms == 0) since_ms = host_.now_ms();
+  if (host_.now_ms() - since_ms < close_ok_wait_ms) return;
+  host_.close_connection(reply::connection_forced,
+                         "CONNECTION_FORCED - the client goes on publishing on channel " +
+                             std::to_string(channel.id) + ", which bellhop has closed");
 }
 
 void Closing::on_broker_close(Channel& channel, const Frame& frame) {

@@ -76,6 +76,7 @@ class Closing {
  private:
   bool waits_for_republishes(Channel& channel);
   void close_at_broker(Channel& channel);
+  void on_publish_after_close(Channel& channel);
   bool tell_untold();
   bool end_relayed(Channel& channel);
   void abandon(Channel& channel);

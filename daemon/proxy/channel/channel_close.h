@@ -54,6 +54,8 @@ class ChannelClose {
   // client_closing, broker_closing: closes that were relayed and are not answered. Both, when they crossed.
   bool client_owes_close_ok_ = false, broker_owes_close_ok_ = false;
   uint64_t waits_until_ms_ = 0;       // for hops and copies; 0: no close has waited yet
+  bool is_bellhops_fault_ = false;    // local_closing: such as a store's failure
+  uint64_t ignored_since_ms_ = 0;     // local_closing: the client's first publish after it was told
   std::optional<Reason> when_whole_;  // a local close that waits for the end of a publish that is relayed
 };
 

@@ -14,9 +14,10 @@ using namespace proto;
 
 namespace {
 
-constexpr uint64_t content_wait_ms = 5000;   // for returns that are being restored, before a connection.close
-constexpr uint64_t drain_wait_ms = 1000;     // for an answer while draining: the process waits with it
-constexpr uint64_t peer_end_wait_ms = 2000;  // for the end of a socket whose writes are shut
+constexpr uint64_t content_wait_ms = 5000;  // for returns that are being restored, before a connection.close
+constexpr uint64_t drain_wait_ms = 1000;    // for an answer while draining: the process waits with it
+constexpr uint64_t idle_close_wait_ms = 250;  // for the close-ok of a client that might begin to publish
+constexpr uint64_t peer_end_wait_ms = 2000;   // for the end of a socket whose writes are shut
 
 const uint64_t close_wait_ms = fixed_wait_ms("close", 5000);  // for a close-ok
 const uint64_t linger_ms = fixed_wait_ms("linger", 5000);     // for copies and parks
@@ -144,6 +145,7 @@ void Lifecycle::on_no_broker(std::string reason) {
   set_end(SessionEnd::no_broker, std::move(reason));
   tell_trouble(trouble_no_broker, "", "session gets no broker", about({{"reason", end_reason_}}),
                spdlog::level::err);
+  io_.reset_client_at_close();  // several libraries report a plain end as a protocol error
   close_client();
 }
 
@@ -246,7 +248,21 @@ void Lifecycle::send_close() {
   if (is_half_out()) return close_client();  // no frame may stand inside a content
   io_.outbox(Side::client).append(pending_close_);
   move_to(State::close_sent);
-  deadlines_.set(Deadline::client, wait_ms(close_wait_ms));
+  deadlines_.set(Deadline::client, close_ok_wait_ms());
+}
+
+// Some publishers without confirms never read. Only a failed write tells them of a shutdown, so the socket
+// closes right behind the frame, as RabbitMQ's does.
+uint64_t Lifecycle::close_ok_wait_ms() {
+  constexpr size_t code_at = frame_head_bytes + 4;
+  const bool is_forced =
+      pending_close_.size() >= code_at + 2 && load_u16(&pending_close_[code_at]) == reply::connection_forced;
+  if (!is_forced || relay_ == nullptr || session_.is_translated || session_.local != nullptr ||
+      !relay_->may_publish_unconfirmed())
+    return wait_ms(close_wait_ms);
+  io_.flush(Side::client);
+  if (!io_.outbox(Side::client).empty()) return wait_ms(close_wait_ms);
+  return relay_->has_published_unconfirmed() ? 1 : wait_ms(idle_close_wait_ms);
 }
 
 void Lifecycle::send_close_ok() {

@@ -154,6 +154,7 @@ class Lifecycle {
   void advance_gone_client();
   void queue_close(Buffer frame);
   void send_close();
+  uint64_t close_ok_wait_ms();
   void send_close_ok();
   void close_client();
   void note_unsettled();

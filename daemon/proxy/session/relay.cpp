@@ -196,11 +196,15 @@ bool Relay::has_working_handler() const {
   });
 }
 
+bool Relay::has_published_unconfirmed() const {
+  return state_.has_presettled_publishes || channels_.any([](const Channel& channel) {
+    return !channel.confirm && !channel.tx && channel.published != 0;
+  });
+}
+
 bool Relay::may_publish_unconfirmed() const {
-  const auto is_confirmed = [](const Channel& channel) { return channel.confirm || channel.tx; };
-  return state_.has_presettled_publishes || !channels_.any(is_confirmed) ||
-         channels_.any(
-             [&](const Channel& channel) { return !is_confirmed(channel) && channel.published != 0; });
+  return has_published_unconfirmed() ||
+         !channels_.any([](const Channel& channel) { return channel.confirm || channel.tx; });
 }
 
 bool Relay::owes_content(bool has_broker) const {

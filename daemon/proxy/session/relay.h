@@ -89,7 +89,8 @@ class Relay final : private UpperHalf, private LowerHalf {
   bool is_drained() const;
   // The client has a delivery or is about to get one, and may still publish a result on any connection.
   bool has_working_handler() const;
-  // The client may publish without asking for confirms.
+  // Whether the client has published without confirms, and whether it has or might.
+  bool has_published_unconfirmed() const;
   bool may_publish_unconfirmed() const;
   // A park, or the copy of a failed delivery, waits for its confirm.
   bool is_parking() const { return parker_.is_parking() || retries_.is_publishing(); }

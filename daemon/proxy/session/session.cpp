@@ -1,5 +1,7 @@
 #include "daemon/proxy/session/session.h"
 
+#include <sys/socket.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -63,6 +65,11 @@ void Session::close_socket(Side side) {
   if (side == Side::client && relay() != nullptr && !lifecycle_.has_input_ended())
     report_dropped_frames(state_, client_->peek_rest());
   link_of(side)->close();
+}
+
+void Session::reset_client_at_close() {
+  const ::linger at_once{1, 0};
+  ::setsockopt(client_->fd(), SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
 }
 
 void Session::release() {

@@ -34,6 +34,7 @@ class Session final : public SessionBase {
   Outbox& outbox(Side side) override { return link_of(side)->outbox(); }
   void flush(Side side) override { link_of(side)->flush(); }
   void close_socket(Side side) override;
+  void reset_client_at_close() override;
   void shut_down_client() override { client_->shut_down_writes(); }
   void on_connected(Result<Connected> result) override { upstream_->on_connected(std::move(result)); }
   void on_new_secret(std::string_view password) override;
