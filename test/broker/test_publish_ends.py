@@ -123,7 +123,6 @@ def test_complete_publishes_of_a_client_that_dies_at_once_are_published(held_up,
                                  *up.channel.publish_frames("", queue, b"small"),
                                  *up.channel.publish_frames("", queue, pattern(70 * KIB, 1)), *incomplete]))
     up.client.abort()
-    # The broker is not asked here: if it were slow, the session's 5 s for lingering would pass.
     wait_until(lambda: open_payloads(daemon, 70 * KIB) >= 2, what="both uploads held")
     gate.open()
     assert daemon.object(key_of(direct.get_wait(queue))) == pattern(70 * KIB)
@@ -147,15 +146,15 @@ def test_a_flood_of_small_publishes_of_a_client_that_dies_at_once_is_published(b
         wait_until(lambda: count(direct, queue) == 4000 * round_, what="all publishes in the queue")
 
 
-def test_a_dead_clients_uploads_are_given_up_after_the_linger(publishing, gate):
+def test_a_dead_clients_uploads_outlast_the_linger(publishing, gate):
     queue, direct, daemon, up = publishing(env={**gate.env, **short_waits(linger=1500)})
     gate.close()
     up.channel.publish("", queue, pattern(70 * KIB))
     up.client.abort()
-    daemon.wait_log("session closed session=1", timeout=20)
+    direct.expect_nothing(2)
     gate.open()
     daemon.stop(check=True)
-    assert count(direct, queue) == 0
+    assert count(direct, queue) == 1
 
 
 def test_sigterm_lets_an_upload_finish_and_be_confirmed(held_up, gate):

@@ -160,7 +160,7 @@ def test_the_end_is_told_with_what_is_left(bellhop, manager, name):
     told = manager.wait_for("STOPPING", "1")
     assert told["EXTEND_TIMEOUT_USEC"] == "45000000"
     assert told["STATUS"].startswith("draining: 2 sessions left, ")
-    idle.expect_close(320)
+    idle.close()
     manager.wait_for_status("draining: 1 session left, ")
     channel.ack(got.delivery_tag)
     assert daemon.wait() == 0

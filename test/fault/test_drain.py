@@ -45,7 +45,7 @@ def test_an_idle_session_is_closed_and_the_daemon_ends_well(bellhop):
     assert "stopped" in daemon.log
 
 
-def test_the_listener_closes_at_once_also_while_a_session_goes_on(bellhop, name):
+def test_the_listener_closes_when_no_delivery_is_held_also_while_a_session_goes_on(bellhop, name):
     daemon = bellhop({"listen": [{"unix": "{socket}"}, {"tcp": "127.0.0.1:0"}]})
     tcp = daemon.wait_log(r"listening address=tcp:(\S+)").group(1)
     client = amqp.connect(daemon.socket)
@@ -53,13 +53,20 @@ def test_the_listener_closes_at_once_also_while_a_session_goes_on(bellhop, name)
     queue = channel.declare(name(), exclusive=True)
     channel.publish("", queue, b"work")
     got = channel.get_wait(queue, no_ack=False)
+    transaction = client.channel()
+    transaction.call("tx.select")
+    transaction.publish("", queue, b"keeps the session")
     drain_and_let_the_main_loop_turn(daemon)
+    late = [amqp.connect(address) for address in (daemon.socket, tcp)]
+    channel.ack(got.delivery_tag)
+    for each in late:
+        ends(each)
     for address in (daemon.socket, tcp):
         with pytest.raises(OSError):
             amqp.open_socket(address)
     assert not os.path.exists(daemon.socket)
     client.expect_nothing(0.3)
-    channel.ack(got.delivery_tag)
+    transaction.call("tx.commit")
     ends(client)
     assert daemon.wait() == 0
 
@@ -288,8 +295,9 @@ def test_a_store_that_stands_still_does_not_keep_the_process(waiting_for_its_sto
 
 
 def test_a_second_signal_ends_at_once_what_waits_for_a_store(waiting_for_its_store):
-    daemon, client = waiting_for_its_store("60s", linger=2000)
-    client.abort()
+    daemon, client = waiting_for_its_store("60s")
+    client.send(2, "channel.flow", active=True)  # a protocol error ends the session, and not its call to the store
+    client.expect_close(504)
     drain(daemon)
     daemon.wait_log("session closed session=")  # no session is left, the store is being closed
     daemon.process.send_signal(signal.SIGTERM)
@@ -297,7 +305,7 @@ def test_a_second_signal_ends_at_once_what_waits_for_a_store(waiting_for_its_sto
     assert "stopped at once" in daemon.log
 
 
-def test_one_session_that_cannot_end_holds_up_no_other(bellhop, name):
+def test_a_session_with_deliveries_keeps_the_others_until_the_deadline(bellhop, name):
     daemon = bellhop({"limits": {"drain_timeout": "4s"}})
     busy, others = amqp.connect(daemon.socket), [amqp.connect(daemon.socket) for _ in range(3)]
     channel = busy.channel()
@@ -308,9 +316,9 @@ def test_one_session_that_cannot_end_holds_up_no_other(bellhop, name):
     drain(daemon)
     for each in others:
         ends(each)
-    assert daemon.process.poll() is None
     ends(busy)
     assert daemon.wait() == 0
+    assert "bellhop closes what is left sessions=4" in daemon.log
     assert re.search(r"has not ended in time session=.* unconfirmed=0 unacknowledged=2", daemon.log)
 
 

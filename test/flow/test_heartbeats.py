@@ -166,3 +166,12 @@ def test_while_a_broker_is_not_read_its_silence_is_not_counted(pair):
     leg.sock.setblocking(True)
     for _ in range(sent // size):
         assert client.wait_for("basic.deliver").body == b"w" * 50000
+
+
+@repeated_after_stall(1)
+def test_a_silent_client_has_three_intervals_as_at_the_broker(pair):
+    client, _ = pair(1, 0)
+    began = time.monotonic()
+    client.send_heartbeat()
+    client.expect_closed()
+    assert time.monotonic() - began > 2.9

@@ -131,7 +131,11 @@ TEST_CASE_METHOD(SilentLog, "after any order of events, a session whose client i
     for (int step = 0; step < 10 && !session.rig.is_released; ++step)
       events.append(session.take_step(random)).append(", ");
     if (!session.rig.is_released) session.end_client();
+    if (session.rig.state() == Lifecycle::State::lingering) session.rig.lifecycle.on_input_end();
     for (int wait = 0; wait < 6; ++wait) session.rig.wait_ms(5000);
+    // An upload that never ends keeps its session until a stop.
+    if (!session.rig.is_released && !session.rig.store().puts.empty()) session.rig.lifecycle.stop("now", 900);
+    for (int wait = 0; wait < 3; ++wait) session.rig.wait_ms(500);
     CAPTURE(events);
     REQUIRE(session.rig.is_released);
   }

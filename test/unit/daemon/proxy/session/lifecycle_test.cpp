@@ -57,6 +57,8 @@ TEST_CASE("a client's close waits for its uploads, and is answered after the bro
   }
   SECTION("the broker stays silent") {
     rig.wait_ms(5000);
+    CHECK((rig.sent_fin && rig.has_broker_socket));  // it may not have read the publish yet
+    rig.broker(connection_close_ok());
   }
   CHECK(rig.to_client() == "0 close-ok");
   CHECK((rig.sent_fin && rig.lifecycle.is_leaving() && !rig.has_broker_socket));
@@ -66,22 +68,27 @@ TEST_CASE("a client's close waits for its uploads, and is answered after the bro
   CHECK(rig.is_released);
 }
 
-TEST_CASE("a lost client's upload is waited for, but not for ever", "[lifecycle]") {
+TEST_CASE("a lost client's upload is waited for until a stop", "[lifecycle]") {
   SessionRig rig;
   rig.open();
   begin_upload(rig);
   rig.lifecycle.on_client_socket_end("reset");
   rig.lifecycle.on_input_end();
-  rig.wait_ms(4999);
+  rig.wait_ms(600'000);
   CHECK(rig.state() == State::lingering);
   CHECK((rig.session.deliveries_stopped && !rig.session.ending));
 
   SECTION("it ends in time") {
     rig.store().store(0, "key");
     rig.turn();
-    CHECK(rig.frames_to(Side::broker).size() == 4);
+    CHECK(rig.frames_to(Side::broker).size() == 3);
+    rig.turn();  // the socket has taken them
+    CHECK(rig.to_broker() == "0 close 200");
   }
   SECTION("it does not") {
+    rig.lifecycle.stop("now", 900);
+    rig.wait_ms(449);
+    CHECK(rig.to_broker().empty());
     rig.wait_ms(1);
     CHECK(rig.to_broker() == "0 close 200");
   }
