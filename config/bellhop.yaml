@@ -38,7 +38,7 @@ broker:
   password: ${RABBITMQ_PASSWORD:-guest}
   vhosts: ["/", prod]               # optional: what a client may open; default: any, the broker decides
   vhost_map: { "/": prod }          # optional: what the client asks for -> what the broker is asked for
-  heartbeat: 30s                    # default; whole seconds, 0 is off
+  heartbeat: 60s                    # for both legs; 0 is off. Default: 30s, and for clients the broker's offer
   connect_timeout: 8s               # default; below limits.handshake_timeout
   # For amqps:// URLs; an error without any. The files are PEM; bellhop reads them at start and at each reload.
   # An empty name means no file.
