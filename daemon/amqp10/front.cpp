@@ -317,7 +317,6 @@ void Front::publish(AmqpLink& link, const Arrival& arrival, Bytes payload) {
   if (const auto& address = publisher.target ? publisher.target : named)
     to = {address->exchange, address->key_is_subject ? facts.value().subject.substr(0, UINT8_MAX)
                                                      : std::string_view(address->routing_key)};
-  if (arrival.is_settled) bridge_.state.has_presettled_publishes = true;
   const uint64_t tag = ++publisher.last_tag;
   link.session.hold(publisher.publishes.add(
       tag, {arrival.delivery_id, arrival.is_settled, false, frames_of(*sections.value(), to),

@@ -195,6 +195,7 @@ def test_they_lock_out_no_client_and_are_bounded(site, slow, gate):
         channel.publish("", queue, LARGE)
         channel.client.abort()
     daemon.wait_log("session=1 .*more than 64 clients have left publishes behind")
+    daemon.wait_log("publish dropped session=1 ")
     gate.open()
     site.wait_count(queue, 65)
 
@@ -213,12 +214,12 @@ def test_a_silent_client_is_cut_off_while_its_publish_waits(site, slow, gate):
 def test_the_connection_to_a_broker_that_reads_late_stays(site, bellhop, rabbit, closes):
     queue = site.queue()
     with Proxy(rabbit.upstream) as proxy:
-        daemon = bellhop({"broker": {"url": proxy.url}}, env=short_waits(close=100, linger=100))
+        daemon = bellhop({"broker": {"url": proxy.url}}, env=short_waits(close=100, linger=100, long_wait=500))
         channel = channel_at(site, daemon.socket)
         proxy.stall("up")
         channel.publish("", queue, b"small")
         channel.client.close() if closes else channel.client.abort()
-        site.direct.expect_nothing(1)
+        daemon.wait_log("still waiting .*kind=publish")
         assert "session closed" not in daemon.log
         proxy.resume()
         site.wait_count(queue, 1)

@@ -86,9 +86,8 @@ struct SessionState {
   // Steps with `payload: read` or `none` whose payload went to a client that cannot name it by bellhop-ack.
   std::set<std::string> queues_read_without_ack;
 
-  bool has_presettled_publishes = false;  // AMQP 1.0, whose channels all have confirms in the relay
-  bool has_broker = false;                // logged in; with a spool a session goes on without
-  bool is_blocked = false;                // by a broker alarm
+  bool has_broker = false;  // logged in; with a spool a session goes on without
+  bool is_blocked = false;  // by a broker alarm
   bool deliveries_stopped =
       false;                 // no new delivery is begun: the session drains, closes or has lost its client
   bool is_draining = false;  // the process is shutting down

@@ -302,7 +302,7 @@ void Lifecycle::close_broker() {
 // A slow or blocked broker would lose the publishes that it has not read if the socket closed. But it
 // requeues deliveries only after that, and an alarm may last until someone consumes them.
 bool Lifecycle::may_await_broker() const {
-  return had_unproven_publishes_ && !had_deliveries_ && stop_within_ms_ == 0 && !session_.is_draining;
+  return had_unproven_publishes_ && !had_deliveries_ && stop_within_ms_ == 0;
 }
 
 void Lifecycle::advance() {

@@ -139,7 +139,7 @@ std::optional<uint64_t> Relay::tick() {
   return std::min(*fetch_in_ms, *park_in_ms);
 }
 
-uint64_t Relay::account_for_waits(const Link* broker) {
+uint64_t Relay::account_for_waits(const Link* broker, bool awaits_close_ok) {
   const bool is_connected = broker != nullptr && !broker->is_closed();
   const bool reads_broker = !is_connected || !broker->is_paused();
   waits_.begin(host_.now_ms());
@@ -155,7 +155,7 @@ uint64_t Relay::account_for_waits(const Link* broker) {
   if (reads_broker && !waits_.has_any()) {
     if (private_channel_ != nullptr && !private_channel_->is_idle())
       waits_.add_stuck({WaitKind::request}, {"private channel", 0}, private_channel_->progress());
-    if (is_connected && (state_.is_blocked || broker->is_blocked()))
+    if (is_connected && (awaits_close_ok || state_.is_blocked || broker->is_blocked()))
       waits_.add_stuck({WaitKind::publish}, {"socket", 0}, state_.is_blocked ? 0 : broker->last_written_ms());
   }
   for (const auto& channel : channels_.all()) {
@@ -197,8 +197,8 @@ bool Relay::has_working_handler() const {
 }
 
 bool Relay::has_published_unconfirmed() const {
-  return state_.has_presettled_publishes || channels_.any([](const Channel& channel) {
-    return !channel.confirm && !channel.tx && channel.published != 0;
+  return channels_.any([](const Channel& channel) {
+    return channel.in.is_presettled || (!channel.confirm && !channel.tx && channel.published != 0);
   });
 }
 

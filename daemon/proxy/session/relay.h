@@ -62,7 +62,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   // Retries what waited long enough. Milliseconds until something waits for its turn, or nothing.
   std::optional<uint64_t> tick();
   // Brings the WaitAccount up to date, and returns what its end() does. `broker` may be null.
-  uint64_t account_for_waits(const Link* broker);
+  uint64_t account_for_waits(const Link* broker, bool awaits_close_ok);
 
   // Where bellhop writes whole frames of its own for the client, of channel 0.
   Buffer& own_frames() { return to_client_.own(); }

@@ -158,7 +158,8 @@ void SessionBase::on_timer() {
     if (state_.deliveries_stopped) next_ms = std::min(next_ms, Lifecycle::closing_tick_ms);
   }
   if (Relay* const relay = lifecycle().relay())
-    next_ms = std::min(next_ms, relay->account_for_waits(broker_.get()));
+    next_ms = std::min(next_ms, relay->account_for_waits(
+                                    broker_.get(), lifecycle().deadlines().is_set(Deadline::broker_close)));
   wake_within(std::max<uint64_t>(std::min(next_ms, lifecycle().deadlines().next_in_ms()), 1));
   turn();
 }
