@@ -262,6 +262,7 @@ uint64_t Lifecycle::close_ok_wait_ms() {
     return wait_ms(close_wait_ms);
   io_.flush(Side::client);
   if (!io_.outbox(Side::client).empty()) return wait_ms(close_wait_ms);
+  io_.reset_client_at_close();  // after a FIN, one more write would succeed
   return relay_->has_published_unconfirmed() ? 1 : wait_ms(idle_close_wait_ms);
 }
 
