@@ -159,8 +159,10 @@ void Connection::tick() {
   if (broker_state_ == BrokerState::close_sent && !broker_heartbeat_.beat(*broker_, false, now_ms())) drop();
   if (!lifecycle_.is_open()) return;
   if (lifecycle_.outlives_client()) {
-    parts_->front.stop_receivers();
+    parts_->front.stop_receivers(StoppedConsumers::all);
     if (has_read_all_) parts_->front.requeue_unanswered();
+  } else if (lifecycle_.awaits_other_handlers()) {
+    parts_->front.stop_receivers(StoppedConsumers::with_acks);
   }
   if (lifecycle_.is_client_open() && !state_.client_gone &&
       !client_heartbeat_.beat(*client_, client_->outbox().empty(), now_ms()))
@@ -258,7 +260,7 @@ void Connection::turn() {
     for (int round = 0; again && round < rounds_max; ++round) again = run_round();
     if (again) mailbox_->post([] {});  // the next turn, after those of the others
     if (lifecycle_.state() == State::lingering && client_may_advance()) read_gone_client();
-    if (lifecycle_.state() == State::client_closing &&
+    if (lifecycle_.state() == State::client_closing && !state_.client_gone &&
         (state_.is_blocked || parts_->private_session.is_blocked()) && !may_close_wait())
       lifecycle_.close(proto::reply::connection_forced,
                        "CONNECTION_FORCED - a broker alarm holds up the connection's last messages");

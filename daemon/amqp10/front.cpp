@@ -66,18 +66,19 @@ bool Front::is_idle() const {
   });
 }
 
-void Front::stop_receivers() {
+void Front::stop_receivers(StoppedConsumers which) {
   for (auto& [channel, session] : bridge_.links.sessions()) {
     for (const auto& [handle, link] : session.links) {
-      if (!link->receiver || link->is_management || link->receiver->credit.left() == 0 ||
-          !bridge_.is_open(*link))
+      if (!link->receiver || link->is_management ||
+          (link->receiver->is_presettled && which != StoppedConsumers::all) ||
+          link->receiver->credit.left() == 0 || !bridge_.is_open(*link))
         continue;
       Composite flow;
       set_link_flow(flow, handle, link->receiver->credit.revoke());
       bridge_.flow_to_broker(session, flow);
     }
   }
-  bridge_.relay.stop_consumers();
+  bridge_.relay.stop_consumers(which);
 }
 
 void Front::requeue_unanswered() {

@@ -29,7 +29,7 @@ class Front {
   // Nothing that the client has sent whole waits here.
   bool is_idle() const;
   // As the relay's stop_consumers() and requeue_unanswered().
-  void stop_receivers();
+  void stop_receivers(StoppedConsumers which);
   void requeue_unanswered();
 
  private:

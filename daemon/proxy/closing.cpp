@@ -127,7 +127,8 @@ bool Closing::on_client_frame(Channel& channel, const Frame& frame) {
 void Closing::on_publish_after_close(Channel& channel) {
   static const uint64_t close_ok_wait_ms = fixed_wait_ms("close", 5000);
   uint64_t& since_ms = channel.end.ignored_since_ms_;
-  if (since_ms == 0) since_ms = host_.now_ms();
+  // The close-ok may be unread behind an upload of another channel.
+  if (since_ms == 0 || state_.client_gone || channels_.has_queued_publishes()) since_ms = host_.now_ms();
   if (host_.now_ms() - since_ms < close_ok_wait_ms) return;
   host_.close_connection(reply::connection_forced,
                          "CONNECTION_FORCED - the client goes on publishing on channel " +

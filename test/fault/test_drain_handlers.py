@@ -10,6 +10,7 @@ from support.gate import SUPPORT, preloaded
 from support.proxy import Proxy
 from support.publishing import KIB, open_payloads, pattern, publisher
 from support.rabbitmq import wait_until
+from support.retries import LONG, rule
 from support.stalls import repeated_after_stall
 
 LARGE = pattern(70 * KIB)
@@ -53,10 +54,25 @@ def test_a_new_connection_gets_no_delivery(site, bellhop):
     poller.send("basic.get", queue=others)
     consumer.client.expect_nothing()
     poller.client.expect_nothing()
+    site.wait_count(others, 2)  # for other sidecars' consumers
     worker.ack(1)
     poller.client.expect_close(320)
     assert daemon.wait() == 0 and "closes what is left" not in daemon.log
-    site.wait_count(others, 2)
+
+
+def test_a_get_behind_an_upload_and_the_last_ack_gets_nothing(site, bellhop):
+    jobs, daemon = site.queue(), bellhop()
+    site.put(jobs, b"one", b"two")
+    worker, witness = site.channel(daemon.socket), site.channel(daemon.socket)
+    worker.get_wait(jobs, no_ack=False)
+    drain(daemon)
+    site.channel(daemon.socket)  # the sessions have been told
+    worker.publish("", site.queue(word="results"), LARGE)
+    worker.ack(1)
+    worker.send("basic.get", queue=jobs)
+    witness.client.expect_close(320)
+    assert daemon.wait() == 0 and "closes what is left" not in daemon.log
+    assert not site.direct.get_wait(jobs).redelivered
 
 
 def test_a_handler_can_publish_by_http(door):
@@ -72,10 +88,10 @@ def test_a_handler_can_publish_by_http(door):
     assert door.direct.count(door.queue) == 1
 
 
-@pytest.mark.parametrize("settle", ["basic.ack", "basic.reject"])
+@pytest.mark.parametrize("settle", ["basic.ack", "basic.reject", "bellhop.fail"])
 @repeated_after_stall(0.2)
 def test_the_deadline_forwards_whole_publishes_and_takes_no_settlement(site, bellhop, gate, settle):
-    daemon = bellhop({"limits": {"drain_timeout": "4s"}}, env=gate.env)
+    daemon = bellhop({"limits": {"drain_timeout": "4s"}, **rule("#", LONG)}, env=gate.env)
     jobs, results = (site.queue(word=f"{word}{daemon.pid}") for word in ("jobs", "results"))
     worker, idle = holding(site, daemon, jobs), site.channel(daemon.socket)
     gate.close()
@@ -83,7 +99,10 @@ def test_the_deadline_forwards_whole_publishes_and_takes_no_settlement(site, bel
     wait_until(lambda: open_payloads(daemon, len(LARGE)), what="the upload")
     daemon.sigterm()
     idle.client.expect_close(320)
-    worker.send(settle, delivery_tag=1)  # as a handler does whose publish has failed
+    if settle == "bellhop.fail":
+        worker.publish(settle, "", headers={"bellhop-ack": 1})
+    else:
+        worker.send(settle, delivery_tag=1)  # as a handler does whose publish has failed
     gate.open()
     worker.client.expect_close(320)
     assert daemon.wait() == 0

@@ -62,6 +62,13 @@ class Channels {
   bool has_queued_publishes() const {
     return any([](const Channel& channel) { return channel.publishes.has_publishes(); });
   }
+  // The broker has deliveries to requeue when the connection ends, or may have by then.
+  bool may_hold_deliveries() const {
+    return any([](const Channel& channel) {
+      return channel.tags.client_unsettled() != 0 ||
+             channel.consumers.find_if([](const Consumer& each) { return !each.no_ack; }) != nullptr;
+    });
+  }
   // A publish has left the relay, and no confirm shows that the broker has read it.
   bool has_unproven_publishes() const {
     return any([](const Channel& channel) {

@@ -39,11 +39,10 @@ void Consumers::cancel(std::string_view tag, bool is_wanted) {
   found->second.is_cancelled = true;
 }
 
-std::vector<std::string> Consumers::stop_all_except(std::string_view queue) {
+std::vector<std::string> Consumers::stop_if(const std::function<bool(const Consumer&)>& is_it) {
   std::vector<std::string> tags;
   for (auto& [tag, known] : known_) {
-    if (known.is_cancelled || known.consumer.queue == queue || std::exchange(known.is_stopped, true))
-      continue;
+    if (known.is_cancelled || !is_it(known.consumer) || std::exchange(known.is_stopped, true)) continue;
     cancels_wanted_.push_back(false);
     known.cancels_awaited++;
     tags.push_back(tag);

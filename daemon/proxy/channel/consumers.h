@@ -36,7 +36,7 @@ class Consumers {
   void cancel(std::string_view tag, bool is_wanted);
   // Returns the tags for which bellhop is to send a basic.cancel of its own, each only once. They go on
   // counting as consuming, because the client's waiting frames were written before.
-  std::vector<std::string> stop_all_except(std::string_view queue);
+  std::vector<std::string> stop_if(const std::function<bool(const Consumer&)>& is_it);
   // basic.cancel-ok, or the broker's own basic.cancel (`is_asked` false). True: the client wants to hear it.
   bool end(std::string_view tag, bool is_asked);
 

@@ -112,7 +112,7 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
   if (out.stage != DeliveryAssembly::Stage::header || frame.payload.size() < 14) return false;
   out.header.borrow(frame.raw);
   out.body_bytes = load_u64(frame.payload.data() + 4);
-  if (state_.broker_version.first == 3 && mentions_header(frame.payload, "x-stream-offset"))
+  if (state_.broker_version.first == 3 && !out.no_ack && mentions_header(frame.payload, "x-stream-offset"))
     channel.refuses_requeues = true;
   if ((state_.deliveries_stopped || channel.end.is_held()) && out.kind == DeliveryKind::deliver &&
       !out.no_ack) {

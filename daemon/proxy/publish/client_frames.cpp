@@ -67,8 +67,6 @@ bool ClientFrames::on_channel_frame(Channel& channel, const Frame& frame) {
 
 // The connection's close is the answer to such a method. AMQP 1.0 refuses its outcomes when it reads them.
 bool ClientFrames::is_refused_by_drain(uint32_t method) const {
-  // A client that holds a delivery may be collecting a batch.
-  if (method == method::basic_get) return state_.local == nullptr && channels_.unacknowledged() == 0;
   return (is_settlement(method) || method == method::tx_commit) && !state_.is_translated &&
          state_.shared.refuses_settlements;
 }

@@ -226,6 +226,8 @@ bool ClientMethods::consume(Channel& channel, const proto::Frame& frame) {
 bool ClientMethods::get(Channel& channel, const proto::Frame& frame) {
   auto get = proto::decode_get(frame.payload);
   if (!get) return true;
+  // In a drain the close answers it. But a client that holds a delivery may be collecting a batch.
+  if (state_.is_draining && state_.local == nullptr && channels_.unacknowledged() == 0) return false;
   if (get.value().queue.empty()) get.value().queue = channel.last_queue;
   if ((get.value().no_ack || channel.tx) &&
       refuse_if_unfit(channel, state_.snapshot->routing->plan_for_queue(get.value().queue).get(),

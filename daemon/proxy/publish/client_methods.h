@@ -12,10 +12,12 @@ namespace bellhop {
 
 class ClientMethods {
  public:
-  ClientMethods(SessionState& state, SessionHost& host, BrokerWriter& to_broker, ProxyAcks& proxy_acks,
-                Closing& closing, RetryTopology& topology, Settler& settler, LowerHalf& lower)
+  ClientMethods(SessionState& state, SessionHost& host, const Channels& channels, BrokerWriter& to_broker,
+                ProxyAcks& proxy_acks, Closing& closing, RetryTopology& topology, Settler& settler,
+                LowerHalf& lower)
       : state_(state),
         host_(host),
+        channels_(channels),
         to_broker_(to_broker),
         proxy_acks_(proxy_acks),
         closing_(closing),
@@ -44,6 +46,7 @@ class ClientMethods {
 
   SessionState& state_;
   SessionHost& host_;
+  const Channels& channels_;
   BrokerWriter& to_broker_;
   ProxyAcks& proxy_acks_;
   Closing& closing_;

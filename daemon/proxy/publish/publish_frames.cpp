@@ -116,7 +116,14 @@ bool PublishFrames::on_header(Channel& channel, const proto::Frame& frame) {
   const config::Limits& limits = state_.config().limits;
   if (is_verdict_exchange(in.publish.exchange)) {
     std::erase(borrowing_, channel.id);
-    UploadJobs::push_verdict(channel);
+    if (!state_.shared.refuses_settlements || state_.is_translated) {
+      UploadJobs::push_verdict(channel);
+    } else if (channel.confirm) {
+      refuse(channel, nullptr, proto::reply::precondition_failed,
+             "PRECONDITION_FAILED - bellhop is shutting down, and requeues the delivery");
+    } else {
+      in.stage = PublishAssembly::Stage::dropping;  // a close would take later publishes along
+    }
   } else if (in.body_bytes > limits.message_bytes) {
     refuse(channel, plan_of(in), proto::reply::precondition_failed,
            "PRECONDITION_FAILED - message of " + std::to_string(in.body_bytes) +

@@ -104,6 +104,7 @@ void Lifecycle::on_client_silent(const std::string& reason) {
 
 void Lifecycle::lose_client() {
   session_.client_gone = true;
+  had_deliveries_ = relay_ != nullptr && relay_->channels().may_hold_deliveries();
   deadlines_.set(Deadline::linger, linger_ms);
   if (state_ == State::running || state_ == State::resting) move_to(State::lingering);
 }
@@ -122,11 +123,12 @@ bool Lifecycle::outlives_client() const {
 
 // Publishes have no deadline here: their store has its own, and Sessions bounds how many sessions wait.
 void Lifecycle::advance_gone_client() {
-  if (outlives_client()) {
+  if (outlives_client() && !prolongs_alarm()) {
     orphaned_.store(true, std::memory_order_relaxed);
     deadlines_.set(Deadline::linger, linger_ms);
     if (input_ended_) io_.close_socket(Side::client);  // one that was only silent must not write on
-  } else if (is_settled() || (deadlines_.is_due(Deadline::linger) && !session_.is_copying_payload)) {
+  } else if ((input_ended_ && is_settled()) ||
+             (deadlines_.is_due(Deadline::linger) && !session_.is_copying_payload)) {
     close_client();
   }
 }
@@ -258,7 +260,8 @@ uint64_t Lifecycle::close_ok_wait_ms() {
   const bool is_forced =
       pending_close_.size() >= code_at + 2 && load_u16(&pending_close_[code_at]) == reply::connection_forced;
   if (!is_forced || relay_ == nullptr || session_.is_translated || session_.local != nullptr ||
-      !relay_->may_publish_unconfirmed())
+      !relay_->may_publish_unconfirmed() ||
+      (!relay_->has_published_unconfirmed() && relay_->channels().may_hold_deliveries()))
     return wait_ms(close_wait_ms);
   io_.flush(Side::client);
   if (!io_.outbox(Side::client).empty()) return wait_ms(close_wait_ms);
@@ -292,18 +295,20 @@ void Lifecycle::close_client() {
 void Lifecycle::close_broker() {
   if (broker_.is_open() && relay_ != nullptr) {
     had_unproven_publishes_ = relay_->channels().has_unproven_publishes();
-    had_deliveries_ = relay_->channels().any([](const Channel& channel) {
-      return channel.consumers.size() != 0 || channel.tags.client_unsettled() != 0;
-    });
+    had_deliveries_ |= relay_->channels().may_hold_deliveries();
   }
   if (is_ending() && relay_ != nullptr) relay_->abandon();
   broker_.close(wait_ms(close_wait_ms));
 }
 
-// A slow or blocked broker would lose the publishes that it has not read if the socket closed. But it
-// requeues deliveries only after that, and an alarm may last until someone consumes them.
+// A blocked broker reads no nack, and its alarm may last until someone else gets those deliveries.
+bool Lifecycle::prolongs_alarm() const {
+  return session_.is_blocked && had_deliveries_;
+}
+
+// A slow or blocked broker would lose the publishes that it has not read if the socket closed.
 bool Lifecycle::may_await_broker() const {
-  return had_unproven_publishes_ && !had_deliveries_ && stop_within_ms_ == 0;
+  return had_unproven_publishes_ && !prolongs_alarm() && stop_within_ms_ == 0;
 }
 
 void Lifecycle::advance() {

@@ -88,6 +88,10 @@ class Lifecycle {
   bool has_input_ended() const { return input_ended_; }
   // The client is gone or has sent its close, and publishes that it wrote may still be in bellhop.
   bool outlives_client() const;
+  // A drain keeps the session open only because another one has a working handler.
+  bool awaits_other_handlers() const {
+    return state_ == State::running && session_.shared.awaits_handlers && !has_working_handler_;
+  }
   Deadlines& deadlines() { return deadlines_; }
   Relay* relay() const { return relay_.get(); }  // null before `running`
   void release_relay() { relay_.reset(); }
@@ -150,6 +154,7 @@ class Lifecycle {
   }
   void lose_client();
   void close_broker();
+  bool prolongs_alarm() const;
   bool may_await_broker() const;
   void advance_gone_client();
   void queue_close(Buffer frame);
@@ -173,7 +178,7 @@ class Lifecycle {
   uint64_t stop_within_ms_ = 0;  // 0: stop() was not called
   std::string stop_reason_;
   bool has_rested_ = false, input_ended_ = false, channels_dropped_ = false;
-  // As of the close at the broker.
+  // As of the client's end, or the close at the broker.
   bool had_unproven_publishes_ = false, had_deliveries_ = false;
   Buffer pending_close_;  // of State::close_pending
   std::string end_reason_;

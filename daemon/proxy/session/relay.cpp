@@ -81,7 +81,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       publish_writer_(state, to_broker_, tracker_, exchanges_),
       whole_publishes_(state, channels_, to_broker_, exchanges_, publish_writer_),
       publish_frames_(state, host, channels_, to_broker_, publish_writer_, jobs_, replies_),
-      methods_(state, host, to_broker_, proxy_acks_, closing_, topology_, settler_, *this),
+      methods_(state, host, channels_, to_broker_, proxy_acks_, closing_, topology_, settler_, *this),
       get_order_(state, host, *this),
       publish_pump_(state, channels_, memory, to_broker_, publish_writer_, refusals_, hops_, verdicts_,
                     resends_, replies_, methods_, get_order_),
@@ -236,15 +236,15 @@ void Relay::end_stream_to_gone_client() {
   body_stream_.cancel();  // or a read that is under way could hand it over once more
 }
 
-void Relay::stop_consumers() {
+void Relay::stop_consumers(StoppedConsumers which) {
   state_.deliveries_stopped = true;
   if (state_.client_gone) memory_.allow_overdraft();
-  park_all_unhanded();
+  if (which == StoppedConsumers::all) park_all_unhanded();
   end_stream_to_gone_client();
   for (const auto& channel : channels_.all()) {
     if (channel != nullptr) delivery_pump_.drop_undelivered(*channel);
   }
-  left_deliveries_.stop_consumers();
+  left_deliveries_.stop_consumers(which);
 }
 
 void Relay::park_all_unhanded() {

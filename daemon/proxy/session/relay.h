@@ -111,8 +111,8 @@ class Relay final : private UpperHalf, private LowerHalf {
   // Nothing more comes from the client: complete publishes stay, others are dropped; what no_ack consumers
   // were not handed is parked; its consumers have ended.
   void end_of_client_frames();
-  // These two are for a client that has left while its publishes wait (settle/left_deliveries.h).
-  void stop_consumers();
+  // For a session that stays although its client takes no more deliveries (settle/left_deliveries.h).
+  void stop_consumers(StoppedConsumers which);
   void requeue_unanswered(const LeftDeliveries::HasOutcome& has_outcome = {}) {
     left_deliveries_.requeue_unanswered(has_outcome);
   }

@@ -182,8 +182,9 @@ void Upstream::on_connection_frame(const Frame& frame) {
   const uint32_t number = method_of(frame);
   if (number == method::connection_close_ok) return drop();
   if (number == method::connection_close) return on_close(frame);
-  if (state_ == State::close_sent) return;
-  if (lifecycle_.is_opening()) {
+  if (state_ == State::close_sent) {
+    session_.is_blocked = number == method::connection_blocked;
+  } else if (lifecycle_.is_opening()) {
     if (!handshake_->awaits_open_ok() || !hold_open_ok(frame)) on_opening_frame(frame);
   } else if (number == method::connection_blocked || number == method::connection_unblocked) {
     session_.meter.blocked = session_.is_blocked = number == method::connection_blocked;

@@ -48,11 +48,14 @@ bool takes_own_methods(const std::unique_ptr<Channel>& channel) {
 
 }  // namespace
 
-void LeftDeliveries::stop_consumers() {
+void LeftDeliveries::stop_consumers(StoppedConsumers which) {
+  // The broker refuses a call whose channel has no consumer for the direct reply.
+  const auto is_stopped = [which](const Consumer& each) {
+    return which == StoppedConsumers::all ? each.queue != direct_reply_queue : !each.no_ack;
+  };
   for (const auto& channel : channels_.all()) {
     if (!takes_own_methods(channel)) continue;
-    // The broker refuses a call whose channel has no consumer for the direct reply.
-    for (const std::string& tag : channel->consumers.stop_all_except(direct_reply_queue))
+    for (const std::string& tag : channel->consumers.stop_if(is_stopped))
       proto::put_cancel(to_broker_.own(*channel), channel->id, tag);
     for (const uint64_t tag : std::exchange(channel->unhanded_tags, {})) {
       const Input* const input = channel->inputs.find(tag);

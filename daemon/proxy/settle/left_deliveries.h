@@ -11,6 +11,9 @@
 
 namespace bellhop {
 
+// A drain stops only consumers with acks: the others may await the replies that a handler needs.
+enum class StoppedConsumers : uint8_t { all, with_acks };
+
 class LeftDeliveries {
  public:
   // Whether the delivery has an outcome that waits outside the relay, as in AMQP 1.0. May be empty.
@@ -25,7 +28,7 @@ class LeftDeliveries {
         lost_workers_(lost_workers) {}
 
   // Cancels the consumers, and requeues what they were never handed. Both functions may be called repeatedly.
-  void stop_consumers();
+  void stop_consumers(StoppedConsumers which);
   // Requeues what the client was handed and has not answered. Precondition: all its frames have been read.
   void requeue_unanswered(const HasOutcome& has_outcome);
 

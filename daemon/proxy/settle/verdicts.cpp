@@ -10,9 +10,6 @@
 namespace bellhop {
 
 void Verdicts::release(Channel& channel, const PublishJob& job) {
-  if (state_.shared.refuses_settlements)
-    return refusals_.refuse(channel, job, proto::reply::precondition_failed,
-                            "PRECONDITION_FAILED - bellhop is shutting down, and requeues the delivery");
   const std::string exchange(proto::decode_publish(job.method()).value().exchange);
   if (channel.tx) {
     return refusals_.refuse(channel, job, proto::reply::not_implemented,
