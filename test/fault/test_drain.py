@@ -295,7 +295,8 @@ def test_a_store_that_stands_still_does_not_keep_the_process(waiting_for_its_sto
 
 
 def test_a_second_signal_ends_at_once_what_waits_for_a_store(waiting_for_its_store):
-    daemon, client = waiting_for_its_store("60s")
+    daemon, client = waiting_for_its_store("60s", long_wait=2000)
+    daemon.wait_log("still waiting")
     client.send(2, "channel.flow", active=True)  # a protocol error ends the session, and not its call to the store
     client.expect_close(504)
     drain(daemon)

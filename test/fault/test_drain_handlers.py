@@ -1,6 +1,7 @@
 """SIGTERM under a handler that has more than one connection, and under publishers without confirms."""
 
 import errno
+import tempfile
 
 import pytest
 
@@ -8,12 +9,19 @@ from support import amqp
 from support.bellhop import short_waits
 from support.gate import SUPPORT, preloaded
 from support.proxy import Proxy
-from support.publishing import KIB, open_payloads, pattern, publisher
+from support.publishing import KIB, pattern, publisher
 from support.rabbitmq import wait_until
 from support.retries import LONG, rule
 from support.stalls import repeated_after_stall
 
 LARGE = pattern(70 * KIB)
+
+
+@pytest.fixture(scope="module")
+def fast_store():
+    """A busy disk could use up the second that the deadline gives an upload."""
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as path:
+        yield {"claims": {"type": "filesystem", "path": path}}
 
 
 def drain(daemon):
@@ -90,13 +98,12 @@ def test_a_handler_can_publish_by_http(door):
 
 @pytest.mark.parametrize("settle", ["basic.ack", "basic.reject", "bellhop.fail"])
 @repeated_after_stall(0.2)
-def test_the_deadline_forwards_whole_publishes_and_takes_no_settlement(site, bellhop, gate, settle):
-    daemon = bellhop({"limits": {"drain_timeout": "4s"}, **rule("#", LONG)}, env=gate.env)
+def test_the_deadline_forwards_whole_publishes_and_takes_no_settlement(site, bellhop, gate, fast_store, settle):
+    daemon = bellhop({"limits": {"drain_timeout": "4s"}, "stores": fast_store, **rule("#", LONG)}, env=gate.env)
     jobs, results = (site.queue(word=f"{word}{daemon.pid}") for word in ("jobs", "results"))
     worker, idle = holding(site, daemon, jobs), site.channel(daemon.socket)
     gate.close()
     worker.client.channel().publish("", results, LARGE)
-    wait_until(lambda: open_payloads(daemon, len(LARGE)), what="the upload")
     daemon.sigterm()
     idle.client.expect_close(320)
     if settle == "bellhop.fail":
