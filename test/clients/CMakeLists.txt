@@ -8,7 +8,10 @@ target_compile_options(c_librabbitmq_client PRIVATE -Wall -Wextra -Wpedantic)
 add_executable(c_librabbitmq_worker c_librabbitmq/worker.c c_librabbitmq/connection.c)
 target_link_libraries(c_librabbitmq_worker PRIVATE rabbitmq::rabbitmq)
 target_compile_options(c_librabbitmq_worker PRIVATE -Wall -Wextra -Wpedantic)
-add_custom_target(client_programs DEPENDS c_librabbitmq_client c_librabbitmq_worker)
+add_executable(c_librabbitmq_defaults defaults/librabbitmq.c c_librabbitmq/connection.c)
+target_link_libraries(c_librabbitmq_defaults PRIVATE rabbitmq::rabbitmq)
+target_compile_options(c_librabbitmq_defaults PRIVATE -Wall -Wextra -Wpedantic)
+add_custom_target(client_programs DEPENDS c_librabbitmq_client c_librabbitmq_worker c_librabbitmq_defaults)
 
 # For test/fault: a body larger than memory.
 add_executable(c_librabbitmq_large_body c_librabbitmq/large_body.c c_librabbitmq/connection.c)
@@ -20,9 +23,10 @@ find_program(GO_COMPILER go)
 set(go_library /usr/share/gocode/src/github.com/rabbitmq/amqp091-go)
 if(GO_COMPILER AND EXISTS ${go_library})
   # Debian keeps the sources of Go's packages in one GOPATH.
-  foreach(program client worker)
-    set(source ${CMAKE_CURRENT_SOURCE_DIR}/go_amqp091/${program}.go)
-    set(output ${CMAKE_CURRENT_BINARY_DIR}/go_amqp091_${program})
+  foreach(program go_amqp091/client go_amqp091/worker defaults/amqp091)
+    set(source ${CMAKE_CURRENT_SOURCE_DIR}/${program}.go)
+    string(REPLACE / _ name ${program})
+    set(output ${CMAKE_CURRENT_BINARY_DIR}/${name})
     add_custom_command(OUTPUT ${output} DEPENDS ${source}
       COMMAND ${CMAKE_COMMAND} -E env GO111MODULE=off GOPATH=/usr/share/gocode
         GOCACHE=${CMAKE_CURRENT_BINARY_DIR}/go-cache ${GO_COMPILER} build -o ${output} ${source})
@@ -49,7 +53,7 @@ set(java_library /usr/share/java/amqp-client.jar)
 if(JAVA_COMPILER AND EXISTS ${java_library})
   set(java_sources ${CMAKE_CURRENT_SOURCE_DIR}/java_amqp_client/Client.java ${CMAKE_CURRENT_SOURCE_DIR}/java_amqp_client/UnixSocketFactory.java
     ${CMAKE_CURRENT_SOURCE_DIR}/habits/Container.java ${CMAKE_CURRENT_SOURCE_DIR}/habits/Forgetful.java
-    ${CMAKE_CURRENT_SOURCE_DIR}/java_amqp_client/StepWorker.java
+    ${CMAKE_CURRENT_SOURCE_DIR}/java_amqp_client/StepWorker.java ${CMAKE_CURRENT_SOURCE_DIR}/defaults/Defaults.java
     ${CMAKE_CURRENT_SOURCE_DIR}/frameworks/SpringWorker.java
     ${CMAKE_CURRENT_SOURCE_DIR}/crashing/Worker.java ${CMAKE_CURRENT_SOURCE_DIR}/crashing/RecoveringWorker.java
     ${CMAKE_CURRENT_SOURCE_DIR}/crashing/Listener.java ${CMAKE_CURRENT_SOURCE_DIR}/plain/Batches.java)
@@ -63,7 +67,9 @@ set(places BELLHOP_TEST_CLIENTS_DIR=$<TARGET_FILE_DIR:c_librabbitmq_client> BELL
 bellhop_python_tests(clients ${places} EXCEPT spool_rounds)
 # It starts a broker twenty times.
 bellhop_python_tests(long ${places} ONLY spool_rounds)
-bellhop_python_tests(long ${places} BELLHOP_TEST_FULL_SIZE=1 ONLY http_clients worker_restarts)
+bellhop_python_tests(long ${places} BELLHOP_TEST_FULL_SIZE=1 ONLY defaults http_clients worker_restarts)
+# It runs some 70 programs at once.
+set_tests_properties(long/defaults PROPERTIES RUN_SERIAL ON TIMEOUT 2400)
 set_tests_properties(long/spool_rounds PROPERTIES TIMEOUT 2400)
 # With an upper bound on the delays, which holds only on a machine that does little else.
 bellhop_python_tests(long ${places} BELLHOP_TEST_TIMED=1 ONLY retries)
