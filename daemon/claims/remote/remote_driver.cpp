@@ -56,13 +56,13 @@ const config::Store* longer_lived_neighbour(const config::Store& own, const Swee
 RemoteDriver::RemoteDriver(const config::Store& configured, const config::ObjectStore& settings, Traits own)
     : StoreDriver(configured, object_store_traits(std::move(own), settings)), settings_(settings) {}
 
-// Somebody waits at a terminal, and soon hears of a service that is down.
 Patience RemoteDriver::full_patience() const {
   return {.retries = settings_.retries,
           .credentials_wait_ms = settings_.timeout_ms,
           .outage_ms = settings_.has_own_retries ? 0 : fixed_wait_ms("store_outage", 60000)};
 }
 
+// Somebody waits at a terminal, and soon hears of a service that is down.
 Patience RemoteDriver::terminal_patience(uint32_t retries_max) const {
   return {std::min(settings_.retries, retries_max), settings_.timeout_ms, false};
 }
