@@ -20,12 +20,12 @@ set(BELLHOP_QUICK_TESTS "unit/.*"
   "broker/(publish_(confirms|routes|tx)|consume_restore|park_permanent|encryption|retention)"
   "broker/(slip_(pipeline|by_ack|by_reply|retry|undo|resends)|runs|fleet_steps)"
   "broker/(http_(publish|receive|work)|spool_(new_clients|commands))"
-  "broker/(admin_counts|traces|reload|check_broker|doctor|peek|replay|tap|where)"
+  "broker/(admin_counts|traces|reload|check_broker|doctor|peek|looks.*|replay|tap|where)"
   "fault/broker_lost")
 
 # The tests that .ci/run repeats with RabbitMQ 4.3 under the address sanitizer. They have the label core too.
 set(BELLHOP_CORE_TESTS
-  "broker/(journey|check_broker|explain|peek|replay|where|selectors|park_.*|slip_.*|step_queue|fleet_.*)"
+  "broker/(journey|check_broker|explain|peek|looks.*|replay|where|selectors|park_.*|slip_.*|step_queue|fleet_.*)"
   "broker/(publish_(bytes|confirms|ends|order|returns|routes|stamp|tx)|consume_(restore|no_ack|transactions))"
   "broker/same_(consuming|direct_reply|exclusive|methods|publishing|tables|transactions)"
   "broker/(http_(publish|receive)|spool_(sessions|new_clients))"

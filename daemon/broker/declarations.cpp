@@ -99,6 +99,7 @@ void put_declaration(Buffer& out, uint16_t channel, const Declaration& declarati
   if (declaration.kind == Kind::exchange)
     bits |= (declaration.auto_delete ? 4U : 0U) | (declaration.internal ? 8U : 0U);
   if (declaration.kind == Kind::queue && declaration.auto_delete) bits |= 8U;
+  if (declaration.kind == Kind::queue && declaration.exclusive) bits |= 4U;
   Buffer fields;
   for (const auto& [name, value] : declaration.arguments) put_argument(fields, name, value);
   put_topology_method(out, channel, declaration, bits, fields);

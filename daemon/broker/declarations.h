@@ -29,6 +29,7 @@ struct Declaration {
   // (inequivalence.h).
   std::string type = "direct";  // of an exchange
   bool durable = true, auto_delete = false, internal = false;
+  bool exclusive = false;  // of a queue
 
   std::string text() const;                                     // for logs: `queue fulfilment.validate`
   const ArgumentValue* argument(const std::string& key) const;  // null when there is none

@@ -27,6 +27,7 @@ struct QueueKind {
   // Of the queue's own arguments. A policy may set others, which nobody can see over AMQP.
   std::optional<int64_t> delivery_limit;
   std::optional<std::string> dead_letter_exchange, dead_letter_routing_key;
+  bool has_single_active_consumer = false, has_message_ttl = false;
   std::string delayed_retry;  // x-delayed-retry-type; empty: none
   std::string problem;        // why the type is unknown: mostly a missing permission to configure
 };

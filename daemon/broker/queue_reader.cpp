@@ -1,30 +1,30 @@
 #include "daemon/broker/queue_reader.h"
 
-#include <algorithm>
-#include <chrono>
-#include <thread>
+#include <fmt/format.h>
 
-#include "daemon/broker/existing.h"
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+#include "daemon/broker/reply_texts.h"
 #include "proto/table.h"
 
 namespace bellhop {
 
 namespace {
 
-constexpr uint16_t reading_channel = 2;
-constexpr uint64_t taken_per_channel = 512;
-constexpr uint16_t channel_max = 256;
-constexpr uint64_t all_tags = 0;
-constexpr uint64_t window_bytes_max = uint64_t{16} << 20;
-constexpr uint32_t answer_timeout_ms = 30000;
-// A stream does not say that it is at its end.
-constexpr uint32_t stream_silence_ms = 2000;
-constexpr std::chrono::milliseconds settling_stall_max{10000}, settling_poll{10};
+using Clock = std::chrono::steady_clock;
+using std::chrono::milliseconds;
+using AnswerKind = BrokerClient::Answer::Kind;
 
 // Channel 3 is the publisher's.
-uint16_t channel_at(size_t index) {
-  return static_cast<uint16_t>(reading_channel + index + (index != 0 ? 1 : 0));
-}
+constexpr uint16_t first_channel = 2, channel_max = 2047;
+constexpr uint64_t held_per_channel = 1024, batches_per_channel = 16;
+constexpr uint64_t all_tags = 0;
+constexpr uint32_t answer_timeout_ms = 30000;
+// Neither a stream nor a queue tells a consumer that it is at its end.
+constexpr uint32_t stream_silence_ms = 2000, queue_silence_ms = 500;
+constexpr milliseconds long_patience{5000}, short_patience{200};
 
 Buffer offset_field(const std::string& text) {
   Buffer field;
@@ -35,130 +35,244 @@ Buffer offset_field(const std::string& text) {
   return field;
 }
 
-// An error also for silence, and for the channel's close.
+// The close of any channel is an error.
+Result<std::optional<Incoming>> next_within(BrokerClient& connection, uint32_t timeout_ms) {
+  auto came = connection.next_incoming(timeout_ms);
+  if (came && came.value() && came.value()->kind == Incoming::Kind::channel_closed)
+    return Error{came.value()->reason()};
+  return came;
+}
+
 Result<Incoming> next_answer(BrokerClient& connection) {
-  auto came = connection.next_incoming(answer_timeout_ms);
+  auto came = next_within(connection, answer_timeout_ms);
   if (!came) return Error{came.error()};
   if (!came.value()) return connection.give_up("the broker does not answer");
-  if (came.value()->kind == Incoming::Kind::channel_closed) return Error{came.value()->reason()};
   return std::move(*came.value());
+}
+
+// Messages that come before the reply are added to `messages`.
+Result<void> await_method(BrokerClient& connection, uint32_t reply, std::vector<Incoming>& messages) {
+  while (true) {
+    auto came = next_answer(connection);
+    if (!came) return Error{came.error()};
+    if (proto::method_number(came.value().method) == reply) return {};
+    if (came.value().kind == Incoming::Kind::message) messages.push_back(std::move(came.value()));
+  }
+}
+
+Result<void> await_method(BrokerClient& connection, uint32_t reply) {
+  std::vector<Incoming> none;
+  return await_method(connection, reply, none);
+}
+
+Result<void> close_channel(BrokerClient& connection, uint16_t channel) {
+  proto::put_close(connection.out().tail(), proto::method::channel_close, channel,
+                   {proto::reply::success, "closed", 0, 0});
+  return await_method(connection, proto::method::channel_close_ok);
 }
 
 }  // namespace
 
-Result<QueueReader> QueueReader::open(BrokerClient& connection, std::string queue, uint64_t consumers) {
-  if (auto opened = connection.open_channel(reading_channel); !opened) return Error{opened.error()};
-  return QueueReader(connection, std::move(queue), consumers);
-}
-
-Result<QueueReader> QueueReader::open_stream(BrokerClient& connection, std::string stream,
-                                             const std::string& offset, uint16_t messages_max) {
-  auto reader = open(connection, std::move(stream), 0);
-  if (!reader) return reader;
-  reader.value().is_stream_ = true;
-  proto::put_qos(connection.out().tail(), reading_channel, messages_max);
-  proto::put_consume(connection.out().tail(), reading_channel, {reader.value().queue_, ""},
-                     offset_field(offset));
-  for (int replies = 0; replies < 2; ++replies) {
-    if (const auto answer = next_answer(connection); !answer) return Error{answer.error()};
-  }
-  return reader;
-}
-
-Result<std::optional<Incoming>> QueueReader::next() {
-  if (!is_stream_) {
-    auto taken = take(1);
-    if (!taken) return Error{taken.error()};
-    if (taken.value().empty()) return std::optional<Incoming>{};
-    return std::optional<Incoming>{std::move(taken.value().front())};
-  }
-  auto came = connection_->next_incoming(stream_silence_ms);
-  if (!came) return Error{came.error()};
-  if (!came.value()) return std::optional<Incoming>{};
-  if (came.value()->kind == Incoming::Kind::channel_closed) return Error{came.value()->reason()};
-  if (came.value()->kind != Incoming::Kind::message) return Error{"the stream was deleted"};
-  return came;
+QueueReader::QueueReader(BrokerClient& connection, std::string queue, QueueType type, QueueCounts counts,
+                         ReturnBy by)
+    : connection_(connection),
+      queue_(std::move(queue)),
+      is_quorum_(type == QueueType::quorum),
+      at_start_(counts),
+      return_by_(by) {
+  if (const auto limits = proto::decode_tune(connection.greeting().tune))
+    channels_max_ = std::clamp<size_t>(limits.value().channel_max, 3, channel_max) - first_channel;
 }
 
 Result<std::vector<Incoming>> QueueReader::take(size_t count) {
-  if (auto spread_out = spread(); !spread_out) return Error{spread_out.error()};
-  for (size_t i = 0; i < count; ++i)
-    proto::put_get(connection_->out().tail(), channel_at(taken_before_.size() - 1), {queue_, false});
-  std::vector<Incoming> out;
-  uint64_t bytes = 0;
-  for (size_t answers = 0; answers < count;) {
-    auto came = next_answer(*connection_);
-    if (!came) return Error{came.error()};
-    Incoming& answer = came.value();
-    if (answer.kind == Incoming::Kind::none_left) ++answers;
-    if (answer.kind != Incoming::Kind::message) continue;
-    ++answers;
-    answer.tag = ++taken_;
-    bytes += answer.header.size() + answer.body.size();
-    out.push_back(std::move(answer));
+  if (auto chosen = choose_channel(); !chosen) return Error{chosen.error()};
+  Channel& channel = channels_.back();
+  auto taken = is_quorum_ ? consume(channel.id, count) : get(channel.id, count);
+  if (!taken) return taken;
+  for (Incoming& message : taken.value()) message.tag = ++taken_;
+  channel.held_before_batch = channel.held;
+  channel.held += taken.value().size();
+  return taken;
+}
+
+void QueueReader::set_next_apart() {
+  if (!channels_.empty() && channels_.back().held != 0) channels_.back().is_full = true;
+}
+
+Result<void> QueueReader::choose_channel() {
+  if (!channels_.empty()) {
+    Channel& last = channels_.back();
+    if (is_quorum_ && last.held > last.held_before_batch) ++last.holding_batches;
+    const bool is_full =
+        last.is_full || last.holding_batches >= batches_per_channel ||
+        last.held >= std::max<uint64_t>(held_per_channel, at_start_.messages / channels_max_);
+    if (!is_full || channels_.size() == channels_max_) return {};
   }
-  if (!out.empty())
-    window_ =
-        static_cast<size_t>(std::clamp<uint64_t>(window_bytes_max / (bytes / out.size() + 1), 1, window_max));
+  const auto id = static_cast<uint16_t>(first_channel + channels_.size() + (channels_.empty() ? 0 : 1));
+  if (auto opened = connection_.open_channel(id); !opened) return opened;
+  channels_.push_back({.id = id, .tags_before = taken_});
+  return call(id, proto::method::tx_select, proto::method::tx_select_ok);
+}
+
+Result<std::vector<Incoming>> QueueReader::get(uint16_t channel, size_t count) {
+  for (size_t i = 0; i < count; ++i) proto::put_get(connection_.out().tail(), channel, {queue_, false});
+  std::vector<Incoming> out;
+  for (size_t empty = 0; out.size() + empty < count;) {
+    auto came = next_answer(connection_);
+    if (!came) return Error{came.error()};
+    if (came.value().kind == Incoming::Kind::none_left) ++empty;
+    if (came.value().kind == Incoming::Kind::message) out.push_back(std::move(came.value()));
+  }
   return out;
 }
 
-Result<void> QueueReader::spread() {
-  const uint64_t staying = taken_ - acknowledged_;
-  if (!spreads_ || acknowledged_ == 0 || staying < taken_per_channel * taken_before_.size()) return {};
-  const uint16_t next = channel_at(taken_before_.size());
-  const auto limits = proto::decode_tune(connection_->greeting().tune);
-  // Several channels would give a quorum queue's messages back out of order.
-  spreads_ = limits && next <= std::min(channel_max, limits.value().channel_max) &&
-             count_consumers().value_or(staying) < staying;
-  if (!spreads_) return {};
-  if (auto opened = connection_->open_channel(next); !opened) return opened;
-  taken_before_.push_back(taken_);
-  return {};
+Result<std::vector<Incoming>> QueueReader::consume(uint16_t channel, size_t count) {
+  std::vector<Incoming> out;
+  // The broker itself returns a delivery that crosses the cancel, so the consumer should have no room left.
+  const auto before = counts();
+  if (!before) return Error{before.error()};
+  count = std::min<size_t>({count, before.value().messages, UINT16_MAX});
+  if (count == 0) return out;
+  // Messages come back in the order of their consumers' tags.
+  const std::string tag = fmt::format("bellhop-{:012}", taken_);
+  proto::put_qos(connection_.out().tail(), channel, static_cast<uint16_t>(count));
+  proto::put_consume(connection_.out().tail(), channel, {queue_, tag}, {});
+  for (uint32_t silent_ms = 0, empty_ms = 0; out.size() < count;) {
+    auto came = next_within(connection_, queue_silence_ms);
+    if (!came) return Error{came.error()};
+    if (came.value()) {
+      if (came.value()->kind == Incoming::Kind::message) out.push_back(std::move(*came.value()));
+      silent_ms = empty_ms = 0;
+      continue;
+    }
+    // The rest has expired or gone to others, or another consumer is the single active one.
+    const auto now = counts();
+    if (!now) return Error{now.error()};
+    silent_ms += queue_silence_ms;
+    empty_ms = now.value().messages == 0 ? empty_ms + queue_silence_ms : 0;
+    if (milliseconds(empty_ms) >= long_patience || silent_ms >= answer_timeout_ms) break;
+  }
+  proto::put_cancel(connection_.out().tail(), channel, tag);
+  if (auto ended = await_method(connection_, proto::method::basic_cancel_ok, out); !ended)
+    return Error{ended.error()};
+  return out;
 }
 
 void QueueReader::acknowledge(uint64_t tag) {
-  const auto before = std::ranges::lower_bound(taken_before_, tag) - 1;
-  proto::put_ack(connection_->out().tail(), channel_at(static_cast<size_t>(before - taken_before_.begin())),
-                 tag - *before, false);
-  connection_->flush();
-  ++acknowledged_;
+  Channel& channel = *(std::ranges::lower_bound(channels_, tag, {}, &Channel::tags_before) - 1);
+  proto::put_ack(connection_.out().tail(), channel.id, tag - channel.tags_before, false);
+  --channel.held;
+  channel.has_uncommitted = true;
 }
 
-bool QueueReader::give_back_all(bool by_nack) {
-  const uint64_t staying = taken_ - acknowledged_;
-  // Fewer consumers show a classic queue. It takes seconds for thousands of nacks, but no time for a close.
-  const bool nacks =
-      by_nack && staying != 0 && taken_before_.size() == 1 && count_consumers().value_or(0) >= staying;
-  if (nacks) proto::put_nack(connection_->out().tail(), reading_channel, all_tags, true, true);
-  const bool is_settled = (!nacks && acknowledged_ == 0) || await_unsettled(nacks ? 0 : staying);
-  for (size_t i = 0; i < taken_before_.size(); ++i) {
-    proto::put_close(connection_->out().tail(), proto::method::channel_close, channel_at(i),
-                     {proto::reply::success, "closed", 0, 0});
-    connection_->await_reply(channel_at(i), proto::method::channel_close_ok);
+Result<void> QueueReader::commit() {
+  for (Channel& channel : channels_) {
+    if (!std::exchange(channel.has_uncommitted, false)) continue;
+    if (auto done = call(channel.id, proto::method::tx_commit, proto::method::tx_commit_ok); !done)
+      return done;
   }
-  // The next command must find them in the queue, and not take them for other consumers.
-  if (is_settled && !nacks && staying != 0) await_unsettled(0);
-  return is_settled;
+  return {};
 }
 
-std::optional<uint64_t> QueueReader::count_consumers() {
-  const auto counts = await_counts_of_queue(*connection_, queue_);
-  if (!counts) return std::nullopt;
-  return counts.value() ? counts.value()->consumers : 0;
+Result<void> QueueReader::call(uint16_t channel, uint32_t method, uint32_t reply) {
+  proto::put_empty_method(connection_.out().tail(), method, channel);
+  return await_method(connection_, reply);
 }
 
-bool QueueReader::await_unsettled(uint64_t count_max) {
-  uint64_t lowest = UINT64_MAX;
-  for (std::chrono::steady_clock::time_point fell_at; const auto consumers = count_consumers();) {
-    if (*consumers <= other_consumers_ + count_max) return true;
-    const auto now = std::chrono::steady_clock::now();
-    if (*consumers < lowest) fell_at = now;
-    lowest = std::min(lowest, *consumers);
-    if (now - fell_at >= settling_stall_max) break;
-    std::this_thread::sleep_for(settling_poll);
+Result<QueueCounts> QueueReader::give_back(const Channel& channel, milliseconds patience,
+                                           const Condition& is_done) {
+  const bool nacks = return_by_ == ReturnBy::nack && channel.held != 0;
+  if (nacks) proto::put_nack(connection_.out().tail(), channel.id, all_tags, true, true);
+  const auto sent = nacks ? call(channel.id, proto::method::tx_commit, proto::method::tx_commit_ok)
+                          : close_channel(connection_, channel.id);
+  if (!sent) return Error{sent.error()};
+  auto after = await_counts(patience, is_done);
+  if (auto closed = nacks ? close_channel(connection_, channel.id) : Result<void>{}; !closed)
+    return Error{closed.error()};
+  return after;
+}
+
+Result<bool> QueueReader::give_back_last_channel() {
+  const auto before = counts();
+  if (!before) return Error{before.error()};
+  const Channel last = channels_.back();
+  channels_.pop_back();
+  // Its tags must not be taken for those of the channel before it.
+  if (!channels_.empty()) channels_.back().is_full = true;
+  // A cancelled consumer goes with its last message, whether that is kept or dropped.
+  const auto after = give_back(last, milliseconds(answer_timeout_ms), [&before](const QueueCounts& now) {
+    return now.consumers < before.value().consumers;
+  });
+  if (!after) return Error{after.error()};
+  return after.value().messages > before.value().messages;
+}
+
+Result<uint64_t> QueueReader::give_back_all() {
+  const auto before = counts();
+  if (!before) return Error{before.error()};
+  uint64_t held = 0, ready = before.value().messages;
+  // The count cannot be relied on beside other consumers, or once it has fallen short.
+  milliseconds patience = at_start_.consumers == 0 ? long_patience : short_patience;
+  for (const Channel& channel : std::exchange(channels_, {})) {
+    const uint64_t expected = channel.held == 0 ? 0 : ready + channel.held;
+    const auto after =
+        give_back(channel, patience, [expected](const QueueCounts& now) { return now.messages >= expected; });
+    if (!after) return Error{after.error()};
+    ready = after.value().messages;
+    if (ready < expected) patience = short_patience;
+    held += channel.held;
   }
-  return false;
+  // The next command would take this one's cancelled consumers for a service's.
+  const auto after = await_counts(long_patience, [this](const QueueCounts& now) {
+    return !is_quorum_ || now.consumers <= at_start_.consumers;
+  });
+  if (!after) return Error{after.error()};
+  const uint64_t expected = before.value().messages + held;
+  return std::min(held, expected - std::min<uint64_t>(expected, after.value().messages));
+}
+
+Result<QueueCounts> QueueReader::counts() {
+  const auto found = await_counts_of_queue(connection_, queue_);
+  if (!found) return Error{found.error()};
+  if (!found.value()) return Error{"it was deleted, or its node is down"};
+  return *found.value();
+}
+
+Result<QueueCounts> QueueReader::await_counts(milliseconds patience, const Condition& is_done) {
+  const Clock::time_point began = Clock::now();
+  while (true) {
+    const auto waited = Clock::now() - began;
+    auto now = counts();
+    if (!now || is_done(now.value()) || waited >= patience) return now;
+    std::this_thread::sleep_for(milliseconds(1) + waited / 8);
+  }
+}
+
+// RabbitMQ names the type when it refuses an argument that only a stream takes.
+QueueType type_by_consuming(BrokerClient& connection, const std::string& queue) {
+  if (!connection.open_channel(first_channel)) return QueueType::unknown;
+  proto::put_consume(connection.out().tail(), first_channel, {queue, ""}, offset_field("next"));
+  const auto answer = connection.await_reply(first_channel, proto::method::basic_consume_ok);
+  if (answer.kind == AnswerKind::done) (void)close_channel(connection, first_channel);
+  if (says_queue_type(answer.text, "classic")) return QueueType::classic;
+  return says_queue_type(answer.text, "quorum") ? QueueType::quorum : QueueType::unknown;
+}
+
+Result<void> read_stream(BrokerClient& connection, const std::string& stream, const std::string& offset,
+                         uint64_t count, const std::function<void(const Incoming&)>& each) {
+  if (auto opened = connection.open_channel(first_channel); !opened) return opened;
+  proto::put_qos(connection.out().tail(), first_channel,
+                 static_cast<uint16_t>(std::clamp<uint64_t>(count, 1, UINT16_MAX)));
+  proto::put_consume(connection.out().tail(), first_channel, {stream, ""}, offset_field(offset));
+  if (auto begun = await_method(connection, proto::method::basic_consume_ok); !begun) return begun;
+  for (; count > 0; --count) {
+    const auto came = next_within(connection, stream_silence_ms);
+    if (!came) return Error{came.error()};
+    if (came.value() && came.value()->kind != Incoming::Kind::message) return Error{"the stream was deleted"};
+    if (!came.value()) break;
+    each(*came.value());
+  }
+  return {};
 }
 
 }  // namespace bellhop

@@ -1,60 +1,81 @@
-// Takes messages off a queue one after another and keeps them unacknowledged, so that it can give them back:
-// then the queue holds what it held, in its order. A stream is read from an offset, and nothing is taken off
-// it. For a thread that may wait.
+// Takes messages off a queue in batches and keeps them unacknowledged, so that it can give them back in their
+// order. It does not know what a return costs: commands use it through cli/inspect/queue_scan.h. For a thread
+// that may wait.
 //
-// A channel buffers acks and nacks while a quorum queue is busy, and its close drops them, with or without
-// `multiple`. AMQP confirms neither. But such a queue counts each unsettled basic.get as a consumer, so the
-// reader waits for that count to fall.
-//
-// For each ack, a channel goes through all that it holds. So a reader that removes a few messages from a long
-// classic queue spreads what it takes over channels, and numbers the tags through.
+// - A classic queue is read by basic.get, because a consumer's end would delete an auto-delete queue.
+// - A quorum queue makes a consumer of each get. So each batch is one consumer, whose prefetch is the batch's
+//   size and which is cancelled before the next begins. That suits a single active consumer too.
+// - A channel buffers what exceeds 32 commands to a quorum queue, and its close drops that. A transaction
+//   makes one command of all acks or nacks of a batch.
+// - A channel holds only a few batches: it searches all that it holds for each ack, and a quorum queue takes
+//   back the messages of more than 32 consumers in any order.
 #pragma once
 
 #include <string>
 #include <vector>
 
-#include "daemon/broker/broker_client.h"
+#include "daemon/broker/existing.h"
 
 namespace bellhop {
 
+// RabbitMQ 3.10 may put to a quorum queue's end what is nacked. 4.3 counts a close as a failed delivery.
+enum class ReturnBy { close, nack };
+
+// After an error, the connection or a channel is gone, and the broker takes the messages back.
 class QueueReader {
  public:
-  static constexpr size_t window_max = 256;
+  // `connection` must outlive it. `counts` are the queue's at the start.
+  QueueReader(BrokerClient& connection, std::string queue, QueueType type, QueueCounts counts, ReturnBy by);
 
-  // `connection` must outlive it. The queue must be there, with so many `consumers`.
-  static Result<QueueReader> open(BrokerClient& connection, std::string queue, uint64_t consumers);
-  // `offset`: first, last, next, or a number. At most `messages_max` come.
-  static Result<QueueReader> open_stream(BrokerClient& connection, std::string stream,
-                                         const std::string& offset, uint16_t messages_max);
-
-  // The next message; nothing when none is left. An error in the broker's words: the connection or the
-  // channel is gone, and everything that was taken is back in its queue.
-  Result<std::optional<Incoming>> next();
-  // The next `count` messages, or those that are left: asked for in one go. Not of a stream.
+  // The next `count` messages, or those that are to be had. Their tags are numbered through from 1.
   Result<std::vector<Incoming>> take(size_t count);
-  // A `count` for take() that keeps about 16 MiB in memory, going by the messages that came last.
-  size_t window() const { return window_; }
-  // Takes it off the queue for good.
+  // Takes it off the queue for good, with the next commit().
   void acknowledge(uint64_t tag);
-  // Gives back all that was taken and not acknowledged; nothing can be read any more. `by_nack`: how. A
-  // quorum queue of RabbitMQ 3.10 without a delivery limit puts to its end what is nacked, and to its front
-  // what a closed channel leaves; one of 4.3 counts the second as a delivery, and the first not.
-  // False: the queue has not shown that all took effect, so acknowledged messages may be in it again.
-  bool give_back_all(bool by_nack);
+  Result<void> commit();
+
+  // Lets the next batch have a channel of its own, if one is left.
+  void set_next_apart();
+  bool last_channel_holds_one() const { return !channels_.empty() && channels_.back().held == 1; }
+  // Gives that one back to a quorum queue. False: the count of ready messages did not rise.
+  Result<bool> give_back_last_channel();
+  // Gives back what was not acknowledged, waits until it is ready, and returns how many are not. Beside other
+  // consumers, that number means nothing.
+  Result<uint64_t> give_back_all();
 
  private:
-  QueueReader(BrokerClient& connection, std::string queue, uint64_t consumers)
-      : connection_(&connection), queue_(std::move(queue)), other_consumers_(consumers) {}
-  Result<void> spread();
-  std::optional<uint64_t> count_consumers();
-  bool await_unsettled(uint64_t count_max);
+  struct Channel {
+    uint16_t id = 0;
+    uint64_t tags_before = 0, held = 0;
+    uint64_t holding_batches = 0, held_before_batch = 0;
+    bool is_full = false, has_uncommitted = false;
+  };
 
-  BrokerClient* connection_;
-  std::string queue_;
-  uint64_t other_consumers_, taken_ = 0, acknowledged_ = 0;
-  std::vector<uint64_t> taken_before_{0};  // each of its channels
-  size_t window_ = 16;
-  bool is_stream_ = false, spreads_ = true;
+  Result<void> choose_channel();
+  Result<std::vector<Incoming>> get(uint16_t channel, size_t count);
+  Result<std::vector<Incoming>> consume(uint16_t channel, size_t count);
+  Result<void> call(uint16_t channel, uint32_t method, uint32_t reply);
+  using Condition = std::function<bool(const QueueCounts&)>;
+  Result<QueueCounts> give_back(const Channel& channel, std::chrono::milliseconds patience,
+                                const Condition& is_done);
+  Result<QueueCounts> counts();
+  Result<QueueCounts> await_counts(std::chrono::milliseconds patience, const Condition& is_done);
+
+  BrokerClient& connection_;
+  const std::string queue_;
+  const bool is_quorum_;
+  const QueueCounts at_start_;
+  const ReturnBy return_by_;
+  size_t channels_max_ = 1;
+  std::vector<Channel> channels_;
+  uint64_t taken_ = 0;
 };
+
+// For a user who may only read the queue, and so gets no answer from kind_of_queue(). Takes no message. A
+// stream is `unknown`.
+QueueType type_by_consuming(BrokerClient& connection, const std::string& queue);
+
+// Calls `each` for at most `count` messages from `offset` on: first, last, next, or a number.
+Result<void> read_stream(BrokerClient& connection, const std::string& stream, const std::string& offset,
+                         uint64_t count, const std::function<void(const Incoming&)>& each);
 
 }  // namespace bellhop

@@ -36,6 +36,9 @@ bool says_is_stream(std::string_view text) {
 bool says_not_a_stream(std::string_view text) {
   return has_words(text, "invalid arg 'x-stream-offset'");
 }
+bool says_queue_type(std::string_view text, const std::string& type) {
+  return text.ends_with("of queue type rabbit_" + type + "_queue");
+}
 bool says_shutdown(std::string_view text) {
   return text.ends_with("with reason 'shutdown'") || text.ends_with("put into maintenance mode");
 }

@@ -20,6 +20,8 @@ bool says_too_large(std::string_view text);
 bool says_is_stream(std::string_view text);
 // A queue was consumed from an offset.
 bool says_not_a_stream(std::string_view text);
+// That refusal names the queue's type: "classic" or "quorum".
+bool says_queue_type(std::string_view text, const std::string& type);
 // A node stops, or is drained for an upgrade. An operator's own 320 means the client.
 bool says_shutdown(std::string_view text);
 // Of a refused login: a node, virtual host or user is at its connection limit, or the virtual host is down.

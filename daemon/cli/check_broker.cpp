@@ -11,6 +11,7 @@
 #include "config/topic.h"
 #include "daemon/broker/broker_login.h"
 #include "daemon/broker/existing.h"
+#include "daemon/cli/inspect/return_cost.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -41,7 +42,14 @@ class Comparison {
           return false;
       }
     }
-    return true;
+    for (const config::Pipeline& pipeline : config_.pipelines) {
+      for (const std::string& step : pipeline.steps) {
+        if (!check_kept_queues(pipeline.queue_of(step))) return false;
+      }
+    }
+    return std::ranges::all_of(config_.queues, [this](const config::QueueRule& rule) {
+      return config::has_wildcard(rule.match_words) || check_kept_queues(rule.match);
+    });
   }
   const std::string& problem() const { return problem_; }
   size_t same() const { return same_; }
@@ -161,6 +169,38 @@ class Comparison {
       report_.line(warnings_.back());
     }
     return true;
+  }
+
+  // The queues in which the failed messages of `queue` end, whoever has declared them.
+  bool check_kept_queues(const std::string& queue) {
+    std::set<std::string> names{config::dead_letter_queue_of(queue),
+                                queue + std::string(config::parked_suffix)};
+    const auto own = kind_if_there(queue);
+    if (!own) return lost(queue_named(queue), own.error());
+    // Bindings cannot be seen, but the key is mostly the queue's name.
+    if (const auto& key = own.value().dead_letter_routing_key; key && *key != queue) names.insert(*key);
+    for (const std::string& name : names) {
+      if (other_queues_.contains(name) || !compared_.insert("limit of " + name).second) continue;
+      const auto kind = kind_if_there(name);
+      if (!kind) return lost(queue_named(name), kind.error());
+      const auto limit = cost_of_return(kind.value(), connection_.broker_version()).limit.value_or(INT32_MAX);
+      if (kind.value().type != QueueType::quorum || kind.value().has_message_ttl || limit >= INT32_MAX)
+        continue;
+      warnings_.push_back(
+          queue_named(name).text() + ": a quorum queue drops a message at its delivery limit, here " +
+          std::to_string(limit) +
+          " unless a policy sets another, and on RabbitMQ 4.3 a dead letter brings its count along. "
+          "A requeue by any tool may then lose it: declare the queue with x-delivery-limit " +
+          std::to_string(INT32_MAX));
+      report_.line(warnings_.back());
+    }
+    return true;
+  }
+
+  Result<QueueKind> kind_if_there(const std::string& queue) {
+    if (queue.empty() || connection_.declare_passive(queue_named(queue)).kind != Kind::done)
+      return QueueKind{};
+    return kind_of_queue(connection_, queue);
   }
 
   bool look_for(const Declaration& item, const std::string& when_absent, bool is_needed) {

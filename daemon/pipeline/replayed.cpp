@@ -28,8 +28,9 @@ bool keep_in_replay(const void* context, std::string_view name) {
          name != replay_count_header && !is_retry_header(name) && name != sent_at_header;
 }
 
-bool keep_in_copy(const void*, std::string_view name) {
-  return !is_delivery_header(name) && name != "CC" && name != "BCC" && name != user_id_header;
+bool keep_in_copy(const void* renames_user_id, std::string_view name) {
+  if (name == user_id_header) return !*static_cast<const bool*>(renames_user_id);
+  return !is_delivery_header(name) && name != "CC" && name != "BCC";
 }
 
 // What replayed_header finds among the fields.
@@ -104,6 +105,7 @@ std::optional<Buffer> copied_header(Bytes header_payload, std::string_view broke
   proto::HeaderEdits edits;
   edits.drop_user_id = put_renamed_fields(fields, header.value(), broker_user);
   edits.keep = keep_in_copy;
+  edits.keep_context = &edits.drop_user_id;
   edits.append = fields;
   return edited_header(header.value(), edits, frame_bytes_max);
 }

@@ -1,11 +1,10 @@
 """Commands that take many messages leave the queue as they report, however the broker handles their last words."""
 
 import json
-import subprocess
 
 import pytest
 
-from support.bellhop import Bellhop, binary, run_cli
+from support.bellhop import Bellhop, run_cli
 from support.rabbitmq import version, wait_until
 from support.retries import TIMEOUT_S, fill
 
@@ -82,20 +81,6 @@ def test_a_look_at_many_counts_no_delivery(site, command):
     for _ in range(3):
         assert len(json.loads(command("peek", dead, "-n", "200", "--json"))["shown"]) == 200
     assert counts(site, dead) == (200, 0)
-
-
-def test_a_replay_that_cannot_see_the_effect_of_its_acks_says_so(site, config):
-    dead, target = site.queue("quorum", "dead"), site.queue()
-    fill(site, dead, 1000, 20)
-    with subprocess.Popen([binary(), "replay", dead, "--to", f"/{target}", "--rate", "5/s", "--config", config],
-                          stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as replay:
-        try:
-            wait_until(lambda: site.count(target), TIMEOUT_S, "the first message")
-            site.direct.get_wait(dead, no_ack=False)
-        finally:
-            replay.terminate()
-        assert "the replayed messages may still be in it too" in replay.communicate(timeout=4 * TIMEOUT_S)[1]
-    assert replay.returncode == 1
 
 
 def test_a_worker_leaves_nothing_in_a_quorum_queue(site, bellhop, broker_keys):

@@ -12,7 +12,6 @@
 #include "daemon/base/problem_lines.h"
 #include "daemon/cli/inspect/command_events.h"
 #include "daemon/cli/inspect/field_json.h"
-#include "daemon/cli/inspect/interruption.h"
 #include "daemon/cli/inspect/payload_output.h"
 #include "daemon/cli/inspect/queue_summary.h"
 #include "daemon/cli/inspect/words.h"
@@ -63,17 +62,20 @@ class Discarding {
     visit_.needs_queue = true;
   }
 
-  // Changes nothing. A later run() takes no more than were counted here.
+  // Changes nothing. A later run() takes only the messages that were counted here.
   int count(QueueSummary& summary) {
     uint64_t selected = 0;
+    visit_.may_be_incomplete = !options_.dry_run;
     const int code = visit_queue(
         *config_, visit_, err_, [](const VisitedQueue&) {},
         [&](const MessageView& view, uint64_t) {
           ++selected;
+          if (!options_.dry_run) shown_.add(view.message());
           summary.add(view);
           return Visited::stays;
         });
     visit_.count = selected;
+    visit_.only = &shown_;
     return code;
   }
   uint64_t selected() const { return visit_.count; }
@@ -83,7 +85,6 @@ class Discarding {
     std::optional<CommandEvents> events;
     const auto begin = [&](const VisitedQueue& found) {
       events.emplace(config_, routing, found.login, visit_.queue);
-      catch_interruptions();
     };
     const int code =
         visit_queue(*config_, visit_, err_, begin, [&](const MessageView& view, uint64_t number) {
@@ -97,6 +98,9 @@ class Discarding {
           return Visited::goes;
         });
     if (events) events->finish(err_);
+    if (code == 0 && shown_.size() != 0)
+      return fail_with(1, err_,
+                       counted(shown_.size(), "message") + " of those shown had left the queue meanwhile");
     return code == 0 && staying_ != 0 ? 1 : code;
   }
 
@@ -123,6 +127,7 @@ class Discarding {
   const DiscardOptions& options_;
   VisitOptions visit_;
   std::ostream& err_;
+  MessageSet shown_;
   uint64_t discarded_ = 0, staying_ = 0;
 };
 

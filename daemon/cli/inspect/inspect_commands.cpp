@@ -24,13 +24,9 @@ constexpr const char* peek_footer =
     "order; they\n"
     "are marked as redelivered. A stream is read from --offset, and nothing is taken off it.\n"
     "\n"
-    "On a quorum queue before RabbitMQ 4.3 each look counts as a delivery, and the broker drops or "
-    "dead-letters a\n"
-    "message at the delivery limit (20 by default since RabbitMQ 4.0). peek warns first, and skips messages "
-    "near\n"
-    "the limit unless you give --force. A message that could not come back once more is "
-    "put to\n"
-    "the end of the queue instead, so it is never lost.\n"
+    "A quorum queue drops a message that comes back beyond its delivery limit, and before RabbitMQ 4.3\n"
+    "each look counts. So peek replaces a message that may be at a limit by a copy at the queue's end.\n"
+    "It stops near a limit, or if it may not write such a copy, unless you give --force.\n"
     "\n"
     "A quorum queue with delayed retry (RabbitMQ 4.3) hides a message that was looked at until its delay is "
     "over.\n"
@@ -150,7 +146,7 @@ void add_visit(CLI::App& command, VisitOptions& visit) {
   command.add_option("--vhost", visit.vhost, "Another virtual host than the configuration leads to")
       ->type_name("NAME");
   command.add_flag("--force", visit.force,
-                   "Also what is close to its queue's delivery limit, or would be delayed");
+                   "Also what is close to its queue's delivery limit, cannot be copied, or would be delayed");
 }
 
 void add_offset(CLI::App& command, VisitOptions& visit) {
@@ -272,6 +268,7 @@ void add_replay(Commands& commands) {
       ->type_name("NAME=VALUE");
   command.add_option("--rate", to->rate, "No faster than this")->type_name("N/s");
   command.add_flag("--dry-run", to->dry_run, "Only say where each would go");
+  command.add_flag("--force", to->force, "Also from a quorum queue to which no copy can be written");
   command.add_flag("--without-cc", to->without_cc,
                    "Send no copies: CC and BCC stay in bellhop-cc, bellhop-bcc");
   command.add_option("--vhost", to->vhost, "Another virtual host than the configuration leads to")

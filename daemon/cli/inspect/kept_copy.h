@@ -1,17 +1,36 @@
-// The way out for a message that its broker would drop if it came back once more (return_cost.h): a copy
-// takes its place.
+// The way out for a message that its broker might drop if it came back once more (return_cost.h): a copy,
+// with a delivery count of 0, takes its place. All calls wait.
 #pragma once
 
 #include <string>
 
 #include "daemon/broker/confirmed_publisher.h"
-#include "daemon/broker/queue_reader.h"
 
 namespace bellhop {
 
-// Puts a copy to the queue's end, with a delivery count of 0, and acknowledges the message once the broker
-// has confirmed it. An error says why not; the message then is as it was. Waits.
-Result<void> put_to_the_end(BrokerClient& connection, ConfirmedPublisher& publisher, QueueReader& reader,
-                            const std::string& queue, const Incoming& message);
+class KeptCopies {
+ public:
+  // Both must outlive it.
+  KeptCopies(BrokerClient& connection, ConfirmedPublisher& publisher, std::string queue)
+      : connection_(connection), publisher_(publisher), queue_(std::move(queue)) {}
+
+  // Whether the broker takes this user's publishes now. No queue gets a message.
+  Result<void> check_may_write();
+  // Returns once the broker has confirmed the copy.
+  Result<void> put_to_the_end(const Incoming& message);
+  // For a copy that its own queue does not take. Returns the name of the parked queue that has it.
+  Result<std::string> park(const Incoming& message);
+  // A copy has the queue's name in place of its routing key, for lack of a permission.
+  bool has_changed_a_key() const { return has_changed_a_key_; }
+
+ private:
+  std::string exchange_for(const Incoming& message);
+  Outcome publish(const Incoming& message, const std::string& exchange, const std::string& key);
+
+  BrokerClient& connection_;
+  ConfirmedPublisher& publisher_;
+  const std::string queue_;
+  bool has_return_exchange_ = false, is_exchange_refused_ = false, has_changed_a_key_ = false;
+};
 
 }  // namespace bellhop

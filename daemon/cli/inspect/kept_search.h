@@ -11,9 +11,9 @@
 namespace bellhop {
 
 // Does nothing unless the run is due at a step. If its message is in one of the two queues, `found` says so
-// afterwards. Messages are taken and given back as by `peek`, but never where that could drop or hide one.
+// afterwards. Messages are taken and given back as by `peek`, but never where that would wear or hide one.
 // Returns what was not searched and why, a sentence each. Waits.
-std::vector<std::string> search_kept_queues(const config::Broker& broker, const std::string& vhost,
+std::vector<std::string> search_kept_queues(const config::Config& config, const std::string& vhost,
                                             FoundRun& found);
 
 }  // namespace bellhop

@@ -150,10 +150,6 @@ std::optional<std::string> MessageView::text_of(std::string_view name) const {
   return field ? proto::field_text(*field) : std::nullopt;
 }
 
-int64_t MessageView::delivery_count() const {
-  return delivery_count_of(fields(), message_.redelivered);
-}
-
 Bytes MessageView::own_payload() const {
   const Bytes body = message_.body;
   return proto::framing_of(body) == proto::Framing::inlined ? body.subspan(proto::claim_prefix_bytes) : body;

@@ -21,8 +21,6 @@ class MessageView {
   Bytes fields() const { return header_.header_fields(); }
   // A header's text as routes compare it; nothing when it is not there or of another kind.
   std::optional<std::string> text_of(std::string_view name) const;
-  // How often it came back to a quorum queue already.
-  int64_t delivery_count() const;
   // What to look for in the stores, when it is a claim.
   const std::optional<WantedObject>& claim() const { return claim_; }
   // The payload when the message has it itself.

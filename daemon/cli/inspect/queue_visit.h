@@ -1,6 +1,5 @@
 // A look at the messages in front of a queue, in bounded memory: each is taken, shown if it is selected, and
-// in the end given back unless the command removes it. So the queue holds the others as before, in their
-// order.
+// in the end given back unless the command removes it. queue_scan.h does the reading.
 #pragma once
 
 #include <functional>
@@ -11,6 +10,7 @@
 #include "daemon/broker/broker_login.h"
 #include "daemon/broker/existing.h"
 #include "daemon/broker/incoming.h"
+#include "daemon/cli/inspect/fingerprint.h"
 #include "daemon/cli/inspect/selector.h"
 
 namespace bellhop {
@@ -22,6 +22,8 @@ struct VisitOptions {
   uint64_t count = 1;  // at most so many selected messages, of those that were there at the start
   bool force = false;  // also those whose next return is close to be their last, or is delayed
   Selector selector;
+  MessageSet* only = nullptr;        // if set, a selected message must be in it, and leaves it
+  bool may_be_incomplete = false;    // that is said, but is no failure
   std::ostream* progress = nullptr;  // a terminal; may be null
   bool prints_each = true;           // so the line of progress has to make room
   bool needs_queue = false;          // a stream is refused, as it is with a selector
@@ -44,7 +46,7 @@ std::string name_of(QueueType type);
 // Calls `begin` once the queue is found, then `each` for every selected message, with its place in the queue
 // from 1. Warnings and what went wrong go to `err`. Returns the exit code: 0; 1 when the broker or the queue
 // cannot be looked at, a message was not shown for what a return costs it, the selector expected a message in
-// vain, it was interrupted (interruption.h), or a removal is in doubt; 2 when the configuration has no
+// vain, it was interrupted (interruption.h), or it may have missed messages; 2 when the configuration has no
 // credentials.
 int visit_queue(const config::Config& config, const VisitOptions& options, std::ostream& err,
                 const std::function<void(const VisitedQueue&)>& begin, const VisitEach& each);

@@ -21,11 +21,10 @@
 #include "daemon/cli/inspect/correction.h"
 #include "daemon/cli/inspect/destinations.h"
 #include "daemon/cli/inspect/interruption.h"
-#include "daemon/cli/inspect/kept_copy.h"
 #include "daemon/cli/inspect/message_view.h"
+#include "daemon/cli/inspect/queue_scan.h"
 #include "daemon/cli/inspect/replay_report.h"
 #include "daemon/cli/inspect/replay_words.h"
-#include "daemon/cli/inspect/return_cost.h"
 #include "daemon/cli/inspect/ways_back.h"
 #include "daemon/cli/inspect/words.h"
 #include "daemon/os/random_bytes.h"
@@ -68,67 +67,64 @@ bool is_undone_run(const MessageView& view, std::string_view queue) {
 
 class Replaying {
  public:
-  Replaying(BrokerClient& connection, QueueReader& reader, ObjectSearch& search,
+  Replaying(BrokerClient& connection, ConfirmedPublisher& publisher, QueueScan& scan, ObjectSearch& search,
             const config::RoutingTable& routing, const ReplayOptions& options, Wishes& wishes,
-            const ReturnCost& cost, ReplayReport& report, CommandEvents& events, std::ostream& err)
+            ReplayReport& report, CommandEvents& events, std::ostream& err)
       : connection_(connection),
-        reader_(reader),
+        scan_(scan),
         search_(search),
         routing_(routing),
         options_(options),
         wishes_(wishes),
-        cost_(cost),
         report_(report),
         events_(events),
-        err_(err),
         destinations_(connection),
         ways_(connection, destinations_, routing, options, err),
-        publisher_(connection) {}
+        publisher_(publisher) {}
 
   // An error: the connection is gone. What was not acknowledged is in its queue again.
-  Result<void> run(uint64_t at_start) {
+  Result<void> run() {
     const Pace pace(options_.dry_run ? 0 : wishes_.per_second);
     const auto began = Clock::now();
-    uint64_t left = at_start;
-    while (left > 0 && is_interrupted == 0 && !stop_) {
+    while (is_interrupted == 0 && !stop_) {
       // A batch is sent before it is acknowledged, so as many may come twice when the program is killed.
-      auto count = std::min<uint64_t>({left, pace.batch_max(reader_.window())});
+      uint64_t count = pace.batch_max(QueueScan::batch_max);
       if (options_.limit != 0) count = std::min(count, options_.limit - std::min(options_.limit, chosen_));
       if (count == 0) break;
       const auto elapsed = std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - began);
       std::this_thread::sleep_for(
           std::chrono::milliseconds(pace.wait_ms(report_.sent(), static_cast<uint64_t>(elapsed.count()))));
-      auto taken = reader_.take(static_cast<size_t>(count));
+      const auto taken = scan_.next(count);
       if (!taken) return Error{taken.error()};
-      left -= taken.value().size();
-      const bool is_last = taken.value().size() < count;
-      if (auto done = batch(std::move(taken.value())); !done) return done;
+      if (taken.value().empty()) break;
+      if (auto done = batch(taken.value()); !done) return done;
       report_.show_progress(false);
-      if (is_last) break;
     }
-    if (held_.empty()) return {};
-    if (chosen_ == 1 && is_interrupted == 0) return forward(held_);
-    come_back(held_.front().message);
-    return {};
+    return chosen_ == 1 && is_interrupted == 0 ? forward(held_) : Result<void>{};
   }
   uint64_t chosen() const { return chosen_; }
   // The broker closed the channel on a batch, so the fate of its messages is unknown.
   bool has_stopped() const { return stop_; }
 
  private:
-  Result<void> batch(std::vector<Incoming> messages) {
+  Result<void> batch(std::span<const Incoming> messages) {
     std::vector<Item> items;
-    for (Incoming& message : messages) {
+    for (const Incoming& message : messages) {
+      ++number_;
+      if (!options_.selector.takes(MessageView(message))) {
+        report_.passes_over();
+        continue;
+      }
+      ++chosen_;
       Item item;
-      item.message = std::move(message);
-      item.number = ++number_;
-      if (!is_chosen(item)) continue;
-      if (!wishes_.correction.has_body())
+      item.message = message;
+      item.number = number_;
+      if (!wishes_.correction.has_body()) {
         items.push_back(std::move(item));
-      else if (held_.empty())
+      } else if (held_.empty()) {
         held_.push_back(std::move(item));
-      else
-        come_back(item.message);
+        scan_.postpone(message);
+      }
     }
     return forward(items);
   }
@@ -140,21 +136,10 @@ class Replaying {
     if (options_.dry_run) {
       for (const Item& item : items) {
         if (item.goes) report_.sent(item.way.to);
-        if (item.goes) come_back(item.message);
       }
       return {};
     }
     return send(items);
-  }
-
-  bool is_chosen(const Item& item) {
-    if (!options_.selector.takes(MessageView(item.message))) {
-      report_.passes_over();
-      come_back(item.message);
-      return false;
-    }
-    ++chosen_;
-    return true;
   }
 
   // Where it goes, and as what. One that cannot go stays.
@@ -265,7 +250,7 @@ class Replaying {
     switch (outcome.fate) {
       case Fate::confirmed:
         destinations_.prove(item.way.via);
-        reader_.acknowledge(item.message.tag);
+        scan_.remove(item.message);
         events_.replayed(MessageView(item.message),
                          {item.way.to, item.header, item.sent_at_ms, options_.step.has_value(),
                           wishes_.correction.has_body(), wishes_.correction.has_headers()});
@@ -302,32 +287,19 @@ class Replaying {
   void stay(Item& item, const std::string& why) {
     item.goes = false;
     report_.stays(MessageView(item.message).name(item.number), why);
-    come_back(item.message);
-  }
-
-  // It is given back at the end. Where that would be the message's end a copy takes its place now.
-  void come_back(const Incoming& message) {
-    if (risk_of(cost_, MessageView(message).delivery_count()) != Risk::last) return;
-    const std::string name = MessageView(message).name(number_);
-    if (auto kept = put_to_the_end(connection_, publisher_, reader_, options_.queue, message); !kept)
-      err_ << fmt::format(
-          "bellhop: {} comes back for the last time, so the broker drops or dead-letters it: {}\n", name,
-          printable(kept.error()));
   }
 
   BrokerClient& connection_;
-  QueueReader& reader_;
+  QueueScan& scan_;
   ObjectSearch& search_;
   const config::RoutingTable& routing_;
   const ReplayOptions& options_;
   Wishes& wishes_;
-  const ReturnCost& cost_;
   ReplayReport& report_;
   CommandEvents& events_;
-  std::ostream& err_;
   Destinations destinations_;
   WaysBack ways_;
-  ConfirmedPublisher publisher_;
+  ConfirmedPublisher& publisher_;
   proto::UuidGenerator uuids_{random_bytes};
   // By exchange and routing key. They get nothing more: a full queue may dead-letter a copy of what it nacks.
   std::set<std::pair<std::string, std::string>> nacking_;
@@ -412,36 +384,32 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
   for (const std::string& problem : login.problems) print_problem(err, "broker " + problem);
   if (login.connection == nullptr) return login.has_no_credentials ? 2 : 1;
   BrokerClient& connection = *login.connection;
-  const auto counts = await_counts_of_queue(connection, options.queue);
-  if (!counts) return fail(options, counts.error(), err);
-  if (!counts.value())
-    return fail(options, "is not in virtual host '" + connection.vhost() + "' (--vhost selects another)",
-                err);
-  const auto kind = kind_of_queue(connection, options.queue);
-  if (!kind) return fail(options, kind.error(), err);
-  if (kind.value().type == QueueType::stream)
+  ConfirmedPublisher publisher(connection);
+  QueueScan scan(connection, publisher, options.queue, err);
+  if (const auto opened = scan.open(*config); !opened) return fail(options, opened.error(), err);
+  if (scan.kind().type == QueueType::stream)
     return fail(options, "is a stream: nothing can be taken off it", err);
-  const ReturnCost cost = cost_of_return(kind.value(), connection.broker_version());
-  if (cost.wears() && counts.value()->messages > 0)
+  const ReturnCost& cost = scan.cost();
+  if (cost.wears() && scan.counts().messages > 0)
     err << fmt::format("bellhop: {} '{}': each message that stays counts one more delivery\n",
-                       kind.value().type == QueueType::quorum ? "quorum queue" : "what may be a quorum queue",
+                       scan.kind().type == QueueType::quorum ? "quorum queue" : "what may be a quorum queue",
                        printable(options.queue));
-  if (cost.delays && counts.value()->messages > 0)
+  if (cost.delays && scan.counts().messages > 0)
     err << fmt::format(
         "bellhop: queue '{}' has delayed retry: what stays is hidden until its delay is over\n",
         printable(options.queue));
-  auto reader = QueueReader::open(connection, options.queue, counts.value()->consumers);
-  if (!reader) return fail(options, reader.error(), err);
-  catch_interruptions();
+  const CaughtInterruptions caught;
   announce_alarm(connection, err, [] { return is_interrupted != 0; });
+  if (const auto begun = scan.begin(options.force, !options.selector.takes_all()); !begun)
+    return fail(options, begun.error(), err);
   const config::RoutingTable routing(config);
-  ReplayReport report(options.queue, counts.value()->messages, options.dry_run, progress);
+  ReplayReport report(options.queue, scan.counts().messages, options.dry_run, progress);
   CommandEvents events(config, routing, login, options.queue);
-  Replaying replaying(connection, reader.value(), *search.value(), routing, options, wishes, cost, report,
-                      events, err);
-  const auto done = replaying.run(counts.value()->messages);
+  Replaying replaying(connection, publisher, scan, *search.value(), routing, options, wishes, report, events,
+                      err);
+  const auto done = replaying.run();
   report.show_progress(true);
-  const bool is_settled = done && reader.value().give_back_all(!cost.counts);
+  const auto finished = done ? scan.finish() : Result<void>{};
   if (done) connection.close();
   events.finish(err);
   if (options.json)
@@ -454,17 +422,14 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
                 err);
   if (!done)
     return fail(options, done.error() + "; what was not replayed is in the queue again, run it again", err);
-  if (!is_settled && !options.dry_run && report.sent() != 0 && kind.value().type != QueueType::classic)
-    return fail(options,
-                "the replayed messages may still be in it too: it does not answer, or has new consumers; "
-                "peek at it before you run this again",
-                err);
+  if (!finished) return fail(options, finished.error() + "; peek at it before you run this again", err);
   if (replaying.has_stopped())
     return fail(options,
                 "stopped, since the broker closed the channel; the rest is in the queue. With --rate 10/s, "
                 "messages go one at a time, and only those that the broker refuses stay",
                 err);
   if (is_interrupted != 0) return fail(options, "stopped; the rest is in the queue", err);
+  if (const std::string gap = scan.why_incomplete(); !gap.empty()) return fail(options, gap, err);
   if (replaying.chosen() == 0 && options.selector.options().expects_some())
     return fail(options, "no message matches " + options.selector.options().words(), err);
   if (options.body && replaying.chosen() != 1)

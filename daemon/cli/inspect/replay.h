@@ -20,6 +20,7 @@ struct ReplayOptions {
   std::optional<std::string> body;   // a file that replaces the payload of the one message that is selected
   std::vector<std::string> headers;  // NAME=VALUE
   bool dry_run = false, without_cc = false, json = false;
+  bool force = false;  // also if no copy can be written of a message at its delivery limit
 };
 
 // Takes no more messages than were there at the start. Each is published mandatory, and acknowledged when the

@@ -2,27 +2,34 @@
 
 #include <algorithm>
 
+#include "daemon/pipeline/deaths.h"
+#include "proto/content_header.h"
+#include "proto/table.h"
+
 namespace bellhop {
 
 namespace {
 
 constexpr std::pair<int, int> first_with_a_limit{4, 0}, first_without_cost{4, 3};
 constexpr int64_t default_limit = 20;
+// Beyond this, sidecars hand a message over alone, and at 20 they fail it (proxy/deliver/redeliveries.cpp).
+constexpr int64_t harmless_acquisitions = 15;
 
-// So few returns left are called close: a quarter of them, two at least.
-int64_t close_from(int64_t limit) {
-  return std::max<int64_t>(limit / 4, 2);
+// A quarter of the returns, and at least two, are called close.
+Risk risk_within(int64_t limit, int64_t returns) {
+  if (returns >= limit) return Risk::last;
+  return limit - returns <= std::max<int64_t>(limit / 4, 2) ? Risk::close : Risk::fine;
 }
 
 }  // namespace
 
 ReturnCost cost_of_return(const QueueKind& kind, std::pair<int, int> broker_version) {
   ReturnCost out;
-  const bool may_be_quorum = kind.type == QueueType::quorum || kind.type == QueueType::unknown;
-  out.counts = may_be_quorum && broker_version < first_without_cost;
+  out.may_drop = kind.type == QueueType::quorum || kind.type == QueueType::unknown;
+  out.counts = out.may_drop && broker_version < first_without_cost;
   // Messages are given back by a nack there, which the type `failed` does not delay.
   out.delays = !out.counts && (kind.delayed_retry == "all" || kind.delayed_retry == "returned");
-  if (!out.counts) return out;
+  if (!out.may_drop) return out;
   out.limit = kind.delivery_limit;
   if (!out.limit && broker_version >= first_with_a_limit) out.limit = default_limit;
   // -1 is no limit from 4.0 on, and before the smallest of all.
@@ -30,15 +37,35 @@ ReturnCost cost_of_return(const QueueKind& kind, std::pair<int, int> broker_vers
   return out;
 }
 
-Risk risk_of(const ReturnCost& cost, int64_t deliveries) {
-  if (!cost.counts || !cost.limit) return Risk::fine;
-  const int64_t left = *cost.limit - deliveries;
-  if (left <= 0) return Risk::last;
-  return left <= close_from(*cost.limit) ? Risk::close : Risk::fine;
+ReturnHistory history_of(const Incoming& message) {
+  const auto header = proto::decode_content_header(message.header);
+  if (!header || !message.redelivered) return {};
+  const Bytes fields = header.value().header_fields();
+  const auto acquired = proto::find_field(fields, "x-acquired-count");
+  const int64_t deliveries = std::clamp<int64_t>(delivery_count_of(fields, true), 0, INT32_MAX);
+  const auto deaths = deaths_of(fields);
+  return {deliveries, acquired ? std::max<int64_t>(proto::field_integer(*acquired).value_or(0), 0) : 0,
+          !deaths.empty() && deaths.front().reason == "delivery_limit"};
+}
+
+Risk risk_of(const ReturnCost& cost, const ReturnHistory& history) {
+  if (cost.counts) return cost.limit ? risk_within(*cost.limit, history.deliveries) : Risk::fine;
+  if (cost.limit && history.deliveries > *cost.limit) return Risk::last;
+  return cost.costs_attempts ? risk_within(harmless_acquisitions, history.acquisitions) : Risk::fine;
+}
+
+int64_t limit_needed(const ReturnCost& cost, const ReturnHistory& history) {
+  return history.deliveries + (cost.counts ? 1 : 0);
+}
+
+// A message that died with a count of 1 shows that a limit of 0 is in use here.
+bool needs_proof(const ReturnCost& cost, const ReturnHistory& history, int64_t proven_limit) {
+  const int64_t assumed_limit = history.died_at_a_limit ? 0 : 1;
+  return cost.may_drop && limit_needed(cost, history) > std::max(proven_limit, assumed_limit);
 }
 
 bool is_always_close(const ReturnCost& cost) {
-  return risk_of(cost, 0) != Risk::fine;
+  return risk_of(cost, {}) != Risk::fine;
 }
 
 }  // namespace bellhop

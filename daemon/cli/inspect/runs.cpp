@@ -213,7 +213,7 @@ class RunsCommand {
     // A follower searches once: a later event shows that the run is on its way.
     const auto unsearched = std::exchange(has_searched_, true)
                                 ? std::vector<std::string>{}
-                                : search_kept_queues(config_.broker, options_.vhost, found);
+                                : search_kept_queues(config_, options_.vhost, found);
     print(found);
     for (const std::string& each : unsearched) print_problem(err_, each);
   }

@@ -121,7 +121,10 @@ bool WaysBack::is_dead_letter_of(const MessageView& message, const std::string& 
   const QueueKind& kind = known->second;
   const auto key = kind.dead_letter_routing_key ? kind.dead_letter_routing_key
                                                 : original_routing_key(message.fields(), "", queue);
-  return kind.dead_letter_exchange == message.message().exchange && key == message.message().routing_key;
+  // A copy that took a dead letter's place (kept_copy.h) has kept only the key.
+  const std::string& exchange = message.message().exchange;
+  const bool is_copy = kind.dead_letter_exchange && exchange == return_exchange_of(options_.queue);
+  return (is_copy || kind.dead_letter_exchange == exchange) && key == message.message().routing_key;
 }
 
 }  // namespace bellhop

@@ -77,6 +77,17 @@ def replay(bench, direct, count):
     return done
 
 
+def measure(bench, direct, queue_type, count):
+    direct.declare(DEAD, durable=True, arguments={"x-queue-type": queue_type} | (
+        {"x-delivery-limit": 2**31 - 1} if queue_type == "quorum" else {}))
+    fill(direct, count // 1000, range(10))
+    results = bench.interleaved({"bare": partial(read_bare, direct, count),
+                                 "peek --summary": partial(summary, bench, direct, count),
+                                 "replay --reason": partial(replay, bench, direct, count)})
+    direct.call("queue.delete", queue=DEAD)
+    return results
+
+
 def o1(bench):
     if not bench.bellhop_binary:
         return
@@ -87,17 +98,14 @@ def o1(bench):
         file.write(f"broker: {{ url: 'amqp://guest:guest@{address}' }}\n")
     direct.declare(TARGET, durable=True)
     for queue_type in bench.queue_types:
-        direct.declare(DEAD, durable=True, arguments={"x-queue-type": queue_type} | (
-            {"x-delivery-limit": 2**31 - 1} if queue_type == "quorum" else {}))
-        fill(direct, count // 1000, range(10))
-        results = bench.interleaved({"bare": partial(read_bare, direct, count),
-                                     "peek --summary": partial(summary, bench, direct, count),
-                                     "replay --reason": partial(replay, bench, direct, count)})
+        fewer = 1000 * max(count // 10_000, 1)
+        short, results = (measure(bench, direct, queue_type, each) for each in (fewer, count))
         bare = [each["ms"] for each in results.pop("bare")]
         for name, done in results.items():
             setting, peak = f"tcp, {queue_type}, {count:,} messages", max(each["MiB"] for each in done)
             ratio_line("O1", setting, f"{name} / a bare read", [each["ms"] for each in done], bare, "ms", at_most=2)
+            ratio_line("O1", setting, f"{name} / the same on {fewer:,}", [each["ms"] for each in done],
+                       [each["ms"] for each in short[name]], "ms", at_most=1.2 * count / fewer)
             line("O1", setting, f"{name}: peak memory", f"{peak:.1f} MiB",
                  verdict(peak <= MEMORY_MIB_MAX, f"<= {MEMORY_MIB_MAX} MiB"))
-        direct.call("queue.delete", queue=DEAD)
     direct.client.close()

@@ -36,17 +36,18 @@ TEST_CASE("the limit is the queue's own, or 20 from RabbitMQ 4.0 on", "[return_c
 
 TEST_CASE("the fewer returns are left the closer a message is to its end", "[return_cost]") {
   const ReturnCost twenty{true, 20};
-  CHECK(risk_of(twenty, 0) == Risk::fine);
-  CHECK(risk_of(twenty, 14) == Risk::fine);
-  CHECK(risk_of(twenty, 15) == Risk::close);
-  CHECK(risk_of(twenty, 19) == Risk::close);
-  CHECK(risk_of(twenty, 20) == Risk::last);
-  CHECK(risk_of(twenty, 25) == Risk::last);
+  CHECK(risk_of(twenty, {0}) == Risk::fine);
+  CHECK(risk_of(twenty, {14}) == Risk::fine);
+  CHECK(risk_of(twenty, {15}) == Risk::close);
+  CHECK(risk_of(twenty, {19}) == Risk::close);
+  CHECK(risk_of(twenty, {20}) == Risk::last);
+  CHECK(risk_of(twenty, {25}) == Risk::last);
   const ReturnCost two{true, 2}, three{true, 3}, none{true, {}}, free{false, 2};
   CHECK(is_always_close(two));
   CHECK_FALSE(is_always_close(three));
-  CHECK(risk_of(none, 1000) == Risk::fine);
-  CHECK(risk_of(free, 1000) == Risk::fine);
+  CHECK(risk_of(none, {1000}) == Risk::fine);
+  CHECK(risk_of(free, {2, 1000}) == Risk::fine);
+  CHECK(risk_of(free, {3}) == Risk::last);
 }
 
 TEST_CASE("delayed retry holds back what a nack returns, unless it is only for failures", "[return_cost]") {
@@ -57,4 +58,17 @@ TEST_CASE("delayed retry holds back what a nack returns, unless it is only for f
     CHECK(cost_of_return(kind, {4, 3}).delays == (type == "returned" || type == "all"));
     CHECK_FALSE(cost_of_return(kind, {4, 2}).delays);
   }
+}
+
+TEST_CASE("a limit above 1 has to be proven, whatever the queue's argument says", "[return_cost]") {
+  const ReturnCost old = cost(QueueType::quorum, INT32_MAX, {3, 10});
+  CHECK_FALSE(needs_proof(old, {0}, 0));
+  CHECK(needs_proof(old, {1}, 0));
+  CHECK_FALSE(needs_proof(old, {4}, 5));
+  CHECK(needs_proof(old, {5}, 5));
+  const ReturnCost later = cost(QueueType::quorum, INT32_MAX, {4, 3});
+  CHECK_FALSE(needs_proof(later, {1}, 0));
+  CHECK(needs_proof(later, {1, 1, true}, 0));
+  CHECK_FALSE(needs_proof(later, {21}, 21));
+  CHECK_FALSE(needs_proof(cost(QueueType::classic, {}, {4, 3}), {21}, 0));
 }

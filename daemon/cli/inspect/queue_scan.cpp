@@ -1,0 +1,297 @@
+#include "daemon/cli/inspect/queue_scan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+#include "config/queue_names.h"
+#include "config/routing_table.h"
+#include "daemon/base/fixed_wait.h"
+#include "daemon/broker/queue_lock.h"
+#include "daemon/cli/inspect/interruption.h"
+#include "daemon/cli/inspect/message_view.h"
+#include "daemon/cli/inspect/words.h"
+#include "daemon/pipeline/return_address.h"
+
+namespace bellhop {
+
+namespace {
+
+constexpr uint64_t window_bytes_max = uint64_t{8} << 20, first_classic_window = 16, window_growth = 4;
+constexpr uint64_t short_queue_max = 256;
+constexpr int probes_max = 16;
+constexpr uint64_t turn_poll_ms = 250;
+
+}  // namespace
+
+Result<void> QueueScan::open(const config::Config& config) {
+  const auto count = [this]() -> Result<void> {
+    const auto found = await_counts_of_queue(connection_, queue_);
+    if (!found) return Error{found.error()};
+    if (!found.value())
+      return Error{fmt::format("is not in virtual host '{}' (--vhost selects another)", connection_.vhost())};
+    counts_ = *found.value();
+    return {};
+  };
+  if (auto there = count(); !there) return there;
+  const auto kind = kind_of_queue(connection_, queue_);
+  if (!kind) return Error{kind.error()};
+  kind_ = kind.value();
+  if (kind_.type == QueueType::unknown) kind_.type = type_by_consuming(connection_, queue_);
+  if (kind_.type == QueueType::stream) return {};
+  cost_ = cost_of_return(kind_, connection_.broker_version());
+  const config::RoutingTable routing(std::make_shared<const config::Config>(config));
+  const auto plan = routing.plan_for_queue(queue_);
+  cost_.costs_attempts = cost_.may_drop && plan && plan->counts_crashes() && queue_beside(queue_).empty();
+  if (auto turn = await_turn(); !turn) return turn;
+  return count();
+}
+
+Result<void> QueueScan::await_turn() {
+  const uint64_t patience_ms = fixed_wait_ms("queue_in_use", 30'000);
+  for (uint64_t waited_ms = 0;; waited_ms += turn_poll_ms) {
+    const auto lock = try_lock_queue(connection_, queue_);
+    if (!lock) return Error{lock.error()};
+    if (lock.value() != QueueLock::in_use) return {};
+    if (waited_ms >= patience_ms || is_interrupted != 0)
+      return Error{"is in use by another bellhop command: run this one again when that has ended"};
+    if (waited_ms == 8 * turn_poll_ms) note("waiting for another bellhop command that reads it");
+    std::this_thread::sleep_for(std::chrono::milliseconds(turn_poll_ms));
+  }
+}
+
+Result<void> QueueScan::begin(bool force, bool is_search) {
+  is_search_ = is_search;
+  is_forced_ = force;
+  left_ = counts_.messages;
+  if (left_ != 0 && kind_.type == QueueType::quorum && kind_.has_single_active_consumer &&
+      counts_.consumers != 0)
+    return Error{"is in use: only its single active consumer gets messages, so stop its consumers first"};
+  if (left_ != 0 && cost_.may_drop && !force) {
+    if (const auto may = copies_.check_may_write(); !may)
+      return Error{fmt::format(
+          "nothing was taken: a quorum queue may drop a message that is given back, and bellhop could not "
+          "write a copy ({}). That needs the permission to write to amq.default, and no alarm. --force takes "
+          "the risk",
+          may.error())};
+  }
+  window_ = cost_.may_drop ? 1 : first_classic_window;
+  // A spare message must reach no consumer and no other queue. Copies also keep attempts from being used up.
+  const bool is_quiet = counts_.consumers == 0 && !kind_.dead_letter_exchange && !cost_.delays;
+  probes_left_ = is_quiet && !cost_.costs_attempts ? probes_max : 0;
+  may_have_limit_0_ = cost_.counts && counts_.consumers == 0 && !kind_.has_message_ttl;
+  reader_.emplace(connection_, queue_, kind_.type, counts_,
+                  cost_.may_drop && !cost_.counts ? ReturnBy::nack : ReturnBy::close);
+  return {};
+}
+
+Result<std::span<const Incoming>> QueueScan::next(uint64_t count) {
+  if (auto settled = settle(is_interrupted == 0); !settled) return Error{settled.error()};
+  if (!problem_.empty() || is_interrupted != 0) return std::span<const Incoming>();
+  if (auto taken = take(count); !taken) return Error{taken.error()};
+  is_at_end_ = batch_.empty();
+  return std::span<const Incoming>(batch_);
+}
+
+Result<void> QueueScan::take(uint64_t count) {
+  while (batch_.empty() && left_ != 0 && !has_run_dry_) {
+    auto taken = reader_->take(static_cast<size_t>(std::min({count, window_, left_})));
+    if (!taken) return Error{taken.error()};
+    has_run_dry_ = taken.value().empty();
+    batch_ = std::move(taken.value());
+    std::erase_if(batch_, [this](const Incoming& each) { return is_own(each); });
+  }
+  left_ -= batch_.size();
+  uint64_t largest = 1;
+  for (const Incoming& each : batch_)
+    largest = std::max<uint64_t>(largest, each.header.size() + each.body.size());
+  window_ = std::clamp<uint64_t>(window_bytes_max / largest, 1,
+                                 cost_.may_drop ? std::min(batch_max, window_ * window_growth) : batch_max);
+  return {};
+}
+
+// A copy stays, and a spare message goes.
+bool QueueScan::is_own(const Incoming& message) {
+  if (!message.redelivered) return copied_.remove(message);
+  if (spares_.empty() || spares_.extract({fingerprint_of(message), history_of(message).deliveries}).empty())
+    return false;
+  reader_->acknowledge(message.tag);
+  --left_;
+  return true;
+}
+
+bool QueueScan::is_at_risk(const Incoming& message) const {
+  if (!cost_.may_drop) return false;
+  const ReturnHistory history = history_of(message);
+  return risk_of(cost_, history) == Risk::last || needs_proof(cost_, history, proven_limit_);
+}
+
+Result<void> QueueScan::settle(bool may_probe) {
+  const std::vector<Incoming> batch = std::exchange(batch_, {});
+  bool wants_probe = false;
+  for (const Incoming& message : batch) {
+    const bool is_risky = is_at_risk(message);
+    if (is_risky && unprotected_ == 0) window_ = 1;
+    if (postponed_ && postponed_->tag == message.tag) continue;
+    if (removed_.erase(message.tag) == 0 && !((is_risky || is_rotating_) && replace(message))) {
+      hold(message);
+      continue;
+    }
+    wants_probe = may_probe && is_risky && is_worth_a_probe(message);
+    if (wants_probe && batch.size() == 1 && reader_->last_channel_holds_one()) return probe(message);
+    reader_->acknowledge(message.tag);
+  }
+  if (wants_probe) {
+    --probes_left_;
+    reader_->set_next_apart();
+  }
+  return reader_->commit();
+}
+
+void QueueScan::hold(const Incoming& message) {
+  if (moved_ != 0) is_order_lost_ = true;
+  if (!cost_.may_drop) return;
+  const ReturnHistory history = history_of(message);
+  is_among_returned_ = message.redelivered && risk_of(cost_, history) == Risk::fine && unprotected_ == 0;
+  if (!spares_.empty() && needs_proof(cost_, history, 0)) held_on_proof_.add(message);
+  if (!may_have_limit_0_) return;
+  // An expiry would look like a drop.
+  may_have_limit_0_ = !message.redelivered && !MessageView(message).header().has(proto::expiration);
+  if (may_have_limit_0_) held_.add(message);
+}
+
+// False: there is no copy, so the message has to be given back.
+bool QueueScan::replace(const Incoming& message) {
+  const auto copied = unprotected_ == 0 || !is_forced_ ? copies_.put_to_the_end(message) : Error{};
+  if (copied) {
+    copied_.add(message);
+    is_among_returned_ = false;
+    if (++moved_ == 1 && counts_.consumers == 0 && left_ < short_queue_max)
+      is_rotating_ = !cost_.counts || risk_of(cost_, history_of(message)) != Risk::last;
+    if (moved_ == 4 * short_queue_max)
+      note("its messages may be at a delivery limit, so each is replaced by a copy, which is slow");
+    return true;
+  }
+  is_rotating_ = false;
+  if (!is_at_risk(message)) return false;
+  const auto parked = unprotected_ == 0 ? copies_.park(message) : Error{};
+  if (parked) {
+    problem_ = fmt::format(
+        "stopped: a message may be at a delivery limit, and the queue took no copy ({0}). It is safe in "
+        "'{1}': when there is room, replay it from there with --to '/{2}'",
+        copied.error(), parked.value(), queue_);
+  } else if (++unprotected_ == 1 && !is_forced_) {
+    problem_ = "stopped, since no copy could be written: " + copied.error();
+  }
+  return static_cast<bool>(parked);
+}
+
+bool QueueScan::is_worth_a_probe(const Incoming& message) const {
+  // A policy can raise the default limit, but not the queue's own.
+  const int64_t own_limit = kind_.delivery_limit.value_or(-1);
+  const int64_t needed = limit_needed(cost_, history_of(message));
+  return probes_left_ > 0 && left_ >= short_queue_max && problem_.empty() && needed > proven_limit_ &&
+         (own_limit < 0 || needed <= own_limit);
+}
+
+Result<void> QueueScan::probe(const Incoming& spare) {
+  --probes_left_;
+  if (auto committed = reader_->commit(); !committed) return committed;
+  const auto is_back = reader_->give_back_last_channel();
+  if (!is_back) return Error{is_back.error()};
+  if (!is_back.value()) {
+    probes_left_ = 0;
+    note(
+        "it did not take back a spare copy of one message, so it has a delivery limit or delayed retry. If a "
+        "policy dead-letters or delays that copy, the message exists twice");
+    return {};
+  }
+  proven_limit_ = limit_needed(cost_, history_of(spare));
+  if (cost_.limit && *cost_.limit < proven_limit_) cost_.limit.reset();
+  spares_.emplace(fingerprint_of(spare), proven_limit_);
+  ++left_;
+  return {};
+}
+
+void QueueScan::replace_held_on_proof() {
+  note(
+      "a spare copy of one message was not found again. If a consumer or a policy took it, the message "
+      "exists twice");
+  uint64_t replaced = 0;
+  held_on_proof_.read([&](const Incoming& message) {
+    if (!copies_.put_to_the_end(message)) return;
+    reader_->acknowledge(message.tag);
+    replaced += reader_->commit() ? 1 : 0;
+  });
+  moved_ += replaced;
+  unprotected_ += held_on_proof_.added() - replaced;
+}
+
+Result<void> QueueScan::finish() {
+  if (postponed_ && std::ranges::find(batch_, postponed_->tag, &Incoming::tag) == batch_.end())
+    batch_.insert(batch_.begin(), std::move(*postponed_));
+  postponed_.reset();
+  const bool keeps_order = counts_.consumers == 0 && !cost_.delays && (is_search_ || left_ < short_queue_max);
+  while (true) {
+    if (auto settled = settle(!spares_.empty()); !settled) return settled;
+    const bool reads_on =
+        (is_rotating_ || (keeps_order && is_among_returned_)) && problem_.empty() && is_interrupted == 0;
+    if (left_ == 0 || has_run_dry_ || (!reads_on && spares_.empty())) break;
+    if (auto taken = take(batch_max); !taken) return taken;
+  }
+  if (!spares_.empty()) replace_held_on_proof();
+  const auto missing = reader_->give_back_all();
+  if (!missing) return Error{missing.error()};
+  if (moved_ != 0 && (is_order_lost_ || left_ != 0))
+    note(fmt::format(
+        "one more return might have harmed {}, so bellhop put {} to the end of the queue, with a count of 0",
+        counted(moved_, "message"), moved_ == 1 ? "it" : "them"));
+  if (copies_.has_changed_a_key())
+    note(fmt::format("copies have the queue's name as their routing key, since this user may not use '{}'",
+                     config::return_exchange_of(queue_)));
+  if (unprotected_ != 0)
+    note(counted(unprotected_, "message") + " went back without a copy, at the risk of a delivery limit");
+  if (missing.value() != 0 && counts_.consumers == 0 && !cost_.delays) account_for(missing.value());
+  return problem_.empty() ? Result<void>{} : Error{problem_};
+}
+
+void QueueScan::account_for(uint64_t missing) {
+  const auto now = await_counts_of_queue(connection_, queue_);
+  const bool is_alone = now && now.value() && now.value()->consumers == 0;
+  // New messages may hide a part of the loss.
+  if (may_have_limit_0_ && is_alone && held_.added() != 0 && missing > held_.added() / 2) {
+    uint64_t restored = 0;
+    held_.read([&](const Incoming& message) { restored += copies_.put_to_the_end(message) ? 1 : 0; });
+    problem_ = fmt::format(
+        "it dropped or dead-lettered what was given back, as a policy with `delivery-limit: 0` does. bellhop "
+        "restored {} of {} at its end. Raise that limit before the next command",
+        restored, counted(held_.added(), "message"));
+    return;
+  }
+  const std::string fewer = counted(missing, "message") + " fewer ready than before";
+  if (unprotected_ != 0)
+    problem_ = fewer + ": dropped or dead-lettered at a delivery limit";
+  else
+    note(fewer + ": expired, or taken by a consumer" +
+         (cost_.may_drop && !cost_.counts ? ", or hidden for a while by a policy with delayed retry" : ""));
+}
+
+std::string QueueScan::why_incomplete() const {
+  if (!is_at_end_) return {};
+  if (has_run_dry_)
+    return fmt::format("the selection may be incomplete: {} of its {} expired or went to others meanwhile",
+                       left_, counted(counts_.messages, "message"));
+  if (is_search_ && counts_.consumers != 0)
+    return fmt::format(
+        "the selection may be incomplete: it has {}, whose unacknowledged messages cannot be seen",
+        counted(counts_.consumers, "consumer"));
+  return {};
+}
+
+void QueueScan::note(const std::string& text) {
+  err_ << fmt::format("bellhop: queue '{}': {}\n", printable(queue_), printable(text, 1000));
+}
+
+}  // namespace bellhop

@@ -1,0 +1,103 @@
+// The one way in which commands read a classic or quorum queue: each message that was ready at the start is
+// taken once, and is in the queue afterwards unless the command removes it (docs/internals/commands.md).
+//
+// A policy may give a quorum queue a delivery limit that AMQP cannot see. So:
+//
+// 1. A message is given back only if the limit is known to allow that. Any other is replaced by a copy at the
+//    queue's end, and the next message is taken alone.
+// 2. In a short queue, the messages behind it are copied too, which keeps the order.
+// 3. In a long queue, the original of a copied or removed message is spare, and is given back as a probe. If
+//    it survives, so do all messages with at most its count. The count of ready messages tells at once, but a
+//    new message may deceive it. So the scan goes on until it meets the spare one, and removes it.
+// 4. The limit is taken to be at least 1. If it turns out to be 0, the messages are restored from a file.
+//
+// A quorum queue puts a returned message behind those that were returned before. To keep the order, a search,
+// or a look at a short queue, takes all of these.
+#pragma once
+
+#include <optional>
+#include <ostream>
+#include <set>
+#include <span>
+
+#include "config/config.h"
+#include "daemon/broker/queue_reader.h"
+#include "daemon/cli/inspect/fingerprint.h"
+#include "daemon/cli/inspect/held_file.h"
+#include "daemon/cli/inspect/kept_copy.h"
+#include "daemon/cli/inspect/return_cost.h"
+
+namespace bellhop {
+
+// All calls wait. An error is a sentence to follow the queue's name.
+class QueueScan {
+ public:
+  // So many removed messages may be in the queue again after a kill.
+  static constexpr uint64_t batch_max = 256;
+
+  // All must outlive it. `publisher` is the connection's only one. Notes go to `err`.
+  QueueScan(BrokerClient& connection, ConfirmedPublisher& publisher, std::string queue, std::ostream& err)
+      : connection_(connection),
+        queue_(std::move(queue)),
+        err_(err),
+        copies_(connection, publisher, queue_) {}
+
+  // Waits for its turn, which lasts as long as the connection, and learns the following. Takes no message.
+  Result<void> open(const config::Config& config);
+  const QueueCounts& counts() const { return counts_; }
+  const QueueKind& kind() const { return kind_; }
+  const ReturnCost& cost() const { return cost_; }
+
+  // Not for a stream. `force`: also if no copy can be written. `is_search`: the command is about the whole
+  // queue.
+  Result<void> begin(bool force, bool is_search);
+  // Settles the last batch, and takes one of at most `count` messages. It is valid until the next call.
+  // Empty: the end, or an interruption.
+  Result<std::span<const Incoming>> next(uint64_t count);
+  // Takes a message of this batch, or the postponed one, off the queue for good.
+  void remove(const Incoming& message) { removed_.insert(message.tag); }
+  // Leaves one message of this batch unsettled until finish().
+  void postpone(const Incoming& message) { postponed_ = message; }
+  // Returns when the other messages are back.
+  Result<void> finish();
+  // Why the command may have missed messages; empty if it has not.
+  std::string why_incomplete() const;
+
+ private:
+  Result<void> await_turn();
+  Result<void> take(uint64_t count);
+  Result<void> settle(bool may_probe);
+  bool is_at_risk(const Incoming& message) const;
+  bool replace(const Incoming& message);
+  void hold(const Incoming& message);
+  bool is_worth_a_probe(const Incoming& message) const;
+  Result<void> probe(const Incoming& spare);
+  bool is_own(const Incoming& message);
+  void replace_held_on_proof();
+  void account_for(uint64_t missing);
+  void note(const std::string& text);
+
+  BrokerClient& connection_;
+  const std::string queue_;
+  std::ostream& err_;
+  QueueCounts counts_;
+  QueueKind kind_;
+  ReturnCost cost_;
+  KeptCopies copies_;
+  std::optional<QueueReader> reader_;
+
+  std::vector<Incoming> batch_;
+  std::multiset<std::pair<uint64_t, int64_t>> spares_;  // in the queue, by fingerprint and delivery count
+  std::optional<Incoming> postponed_;
+  std::set<uint64_t> removed_;  // by tag
+  MessageSet copied_;           // a copy may overtake other messages by its priority
+  HeldFile held_, held_on_proof_;
+  uint64_t left_ = 0, window_ = 1, moved_ = 0, unprotected_ = 0;
+  int64_t proven_limit_ = 0;
+  int probes_left_ = 0;
+  std::string problem_;  // ends the scan
+  bool is_forced_ = false, is_rotating_ = false, is_order_lost_ = false, may_have_limit_0_ = false;
+  bool is_at_end_ = false, has_run_dry_ = false, is_search_ = false, is_among_returned_ = false;
+};
+
+}  // namespace bellhop

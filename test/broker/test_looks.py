@@ -1,0 +1,252 @@
+"""A command that reads a queue loses no message, whatever its delivery limit, and says if it may have missed one."""
+
+import contextlib
+import functools
+import os
+import pty
+
+import pytest
+
+from support.looks import LONG, UNLIMITED, Letters, ids
+from support.bellhop import run_cli, short_waits
+from support.rabbitmq import version, wait_until
+from support.retries import ATTEMPT, TIMEOUT_S, rule
+from support.runs import Tracked, run_of
+
+KINDS = pytest.mark.parametrize("kind", ["classic", "quorum"])
+CARRIES_COUNTS = version() >= (4, 3)
+
+
+@pytest.fixture
+def letters(site, tmp_path):
+    return functools.partial(Letters, site, tmp_path)
+
+
+def counted(queue, code=0):
+    return sum(group["count"] for group in queue.json("peek", "--summary", code=code)["groups"])
+
+
+def wear(queue, names):
+    """Fills it with messages that a policy's limit of 1 would drop at their next return."""
+    if CARRIES_COUNTS:
+        queue.poison(names, 1)
+    else:
+        queue.put(names)
+        assert counted(queue) == len(names)
+
+
+@pytest.mark.parametrize("command", ["peek", "peek --summary", "where", "replay --dry-run", "discard --all --dry-run",
+                                     "replay --id m3", "replay --id m3 --body FILE"])
+def test_poison_messages_outlast_each_command(letters, command):
+    queue = letters()
+    queue.poison(ids(6), 20)
+    queue.run(*command.replace("FILE", str(queue.config)).split())
+    sent = ["m3"] * ("m3" in command)
+    assert queue.drain(queue.target) == sent and sorted(queue.drain() + sent) == ids(6)
+
+
+def test_poison_messages_outlast_the_search_for_a_run(letters, site, bellhop):
+    line, queue = Tracked(site, bellhop, "pick"), letters("classic")
+    queue.dead = site.direct.declare(line.queue("pick.dlq"), durable=True, arguments={"x-queue-type": "quorum"})
+    queue.poison(ids(6), 20)
+    line.start()
+    assert line.history(run_of(line.take("pick")), 1)["state"] == "waiting"
+    assert sorted(queue.drain()) == ids(6)
+
+
+@pytest.mark.parametrize("policy", [1, 3])
+def test_a_policys_limit_costs_neither_messages_nor_their_order(letters, policy):
+    queue = letters(limit=UNLIMITED, policy=policy)
+    queue.put(ids(12))
+    for shown in (1, 12, 5, 12, 12):
+        assert len(queue.json("peek", "-n", shown)["shown"]) == shown
+    assert queue.drain() == ids(12)
+
+
+def test_what_a_policys_limit_of_0_drops_is_restored(letters):
+    queue = letters(policy=0)
+    queue.put(ids(8))
+    done = queue.run("peek", "--summary", code=0 if CARRIES_COUNTS else 1)
+    assert ("restored 8 of 8" in done.stderr) != CARRIES_COUNTS and queue.drain() == ids(8)
+
+
+@pytest.mark.parametrize("policy", [None, 1])
+def test_a_long_queue_is_probed_with_a_spare_message(letters, policy):
+    queue = letters(limit=UNLIMITED, policy=policy)
+    wear(queue, ids(LONG))
+    said = queue.run("peek", "--summary").stderr
+    assert ("did not take back a spare copy" if policy else "harmed 1 message,") in said
+    assert len(queue.json("peek", "--id", "m9")["shown"]) == 1 and counted(queue) == LONG
+    assert sorted(queue.drain()) == sorted(ids(LONG))
+
+
+def test_a_probe_whose_spare_message_is_not_found_again_proves_nothing(letters, site):
+    queue = letters(limit=UNLIMITED)
+    wear(queue, ids(2 * LONG))
+    assert counted(queue) == 2 * LONG
+    with queue.start("peek", "-n", 2 * LONG, pipesize=4096) as peek:
+        while "m5" not in peek.stdout.readline():
+            assert peek.poll() is None
+        taken = [each.body.decode() for each in iter(lambda: site.direct.get(queue.dead, no_ack=True), None)]
+        assert "was not found again" in peek.communicate()[1]
+    rest = list(iter(lambda: site.direct.get(queue.dead, no_ack=True), None))
+    assert rest and not any(each.headers.get("x-delivery-count", 0) > 1 for each in rest)
+    assert {*taken, *(each.body.decode() for each in rest)} == set(ids(2 * LONG))
+
+
+def test_a_copy_keeps_its_routing_key_and_its_way_back(letters, site):
+    queue = letters()
+    site.direct.call("queue.bind", queue=queue.dead, exchange="amq.topic", routing_key=f"{queue.dead}.eu")
+    source = site.queue("quorum", "source", **{
+        "x-delivery-limit": 1, "x-dead-letter-exchange": "amq.topic", "x-dead-letter-routing-key": f"{queue.dead}.eu"})
+    site.put(source, b"x", headers={"x-acemq-error": "old", "bellhop-user-id": "ana"})
+    for _ in range(2):
+        tag = site.direct.get_wait(source, no_ack=False).delivery_tag
+        site.direct.send("basic.reject", delivery_tag=tag, requeue=True)
+    site.wait_count(queue.dead, 1)
+    first, _, copy = (queue.json("peek")["shown"][0] for _ in range(3))
+    assert copy["exchange"] == f"bellhop.return.{queue.dead}" and copy["headers"]["bellhop-user-id"] == "ana"
+    assert (copy["routing_key"], copy["deaths"]) == (first["routing_key"], first["deaths"])
+    assert run_cli("replay", queue.dead, "--config", queue.config, timeout=TIMEOUT_S).returncode == 0
+    assert site.direct.get_wait(source).body == b"x"
+
+
+def test_a_message_whose_copy_a_full_queue_refuses_is_parked(letters):
+    queue = letters(policy=1, arguments={"x-max-length": 5, "x-overflow": "reject-publish"})
+    wear(queue, ids(6))
+    assert f"safe in '{queue.dead}.parked'" in queue.run("peek", "--summary", code=1).stderr
+    assert sorted(queue.drain() + queue.drain(queue.dead + ".parked")) == ids(6)
+
+
+def test_a_user_who_may_not_write_takes_nothing_without_force(letters, site, name):
+    queue, user = letters(), name("reader").replace(".", "")
+    site.node.add_user(user, "guest")
+    try:
+        site.node.set_permissions(user, vhost=site.vhost, configure="^$", write="^$")
+        queue.configure(user)
+        queue.put(ids(2))
+        for command in ("peek", "replay"):
+            assert "nothing was taken" in queue.run(command, code=1).stderr
+        assert [each["redelivered"] for each in queue.json("peek", "--force")["shown"]] == [False]
+        queue.run("peek", "--summary", "--force")
+        assert queue.drain() == ids(2)
+    finally:
+        site.node.delete_user(user)
+
+
+def test_a_closed_pipe_loses_nothing(letters):
+    queue = letters(policy=1)
+    wear(queue, ids(6))
+    unread, pipe = os.pipe()
+    os.close(unread)
+    with queue.start("peek", "-n", 6, "--force", stdout=pipe, stderr=None):
+        os.close(pipe)
+    assert sorted(queue.drain()) == ids(6)
+
+
+@pytest.mark.parametrize("limit, warns", [(20, True), (UNLIMITED, False)])
+def test_check_warns_of_a_services_dead_letter_queue_with_a_limit(letters, limit, warns):
+    queue = letters(limit=limit)
+    queue.configure(**rule(queue.poison(ids(1), 0)))
+    said = run_cli("check", "--broker", "--config", queue.config, timeout=TIMEOUT_S).stdout
+    assert (f"queue {queue.dead}: a quorum queue drops a message" in said) == warns, said
+
+
+@KINDS
+@pytest.mark.parametrize("single", [False, True], ids=["competing", "single active"])
+def test_a_search_keeps_the_order(letters, kind, single):
+    queue, names = letters(kind, arguments={"x-single-active-consumer": single}), ids(2400)
+    queue.put(names)
+    assert queue.json("replay", "--reason", "stock")["replayed"] == 800
+    assert queue.drain(queue.target) == names[::3]
+    assert queue.drain() == [name for number, name in enumerate(names) if number % 3]
+
+
+def test_a_command_right_after_another_sees_all(letters):
+    queue = letters("classic")
+    queue.put(ids(6000))
+    queue.run("replay", "--id", "m1")
+    assert queue.json("replay", "--reason", "stock")["replayed"] == 2000
+
+
+@pytest.mark.parametrize("kind, single, words", [
+    ("classic", False, "may be incomplete"), ("quorum", False, "may be incomplete"), ("quorum", True, "is in use")])
+def test_a_search_beside_a_consumer_fails(letters, site, kind, single, words):
+    queue = letters(kind, arguments={"x-single-active-consumer": single})
+    queue.put(ids(6))
+    site.direct.call("basic.qos", prefetch_count=1)
+    site.direct.call("basic.consume", queue=queue.dead)
+    site.wait_count(queue.dead, 5)
+    for command in ("peek --summary", "replay --reason stock", "discard --reason bank --yes"):
+        assert words in queue.run(*command.split(), code=1).stderr
+
+
+@contextlib.contextmanager
+def slow_replay(queue):
+    queue.put(ids(1000))
+    with queue.start("replay", "--rate", "2/s") as replay:
+        try:
+            wait_until(lambda: queue.site.count(queue.target), TIMEOUT_S, "the first message")
+            yield replay
+        finally:
+            replay.terminate()
+
+
+@KINDS
+def test_a_second_command_takes_its_turn_or_says_that_the_queue_is_in_use(letters, kind):
+    queue = letters(kind)
+    with slow_replay(queue) as replay:
+        with queue.start("peek", env={**os.environ, **short_waits(queue_in_use=1)}) as hasty:
+            assert "is in use" in hasty.communicate()[1] and hasty.returncode == 1
+        with queue.start("replay", env={**os.environ, **short_waits(queue_in_use=1000 * TIMEOUT_S)}) as patient:
+            assert "waiting for another" in patient.stderr.readline()
+            replay.terminate()
+            assert patient.wait() == 0
+    assert queue.drain(queue.target) == ids(1000)
+
+
+@KINDS
+def test_messages_that_leave_meanwhile_are_reported(letters, site, kind):
+    queue = letters(kind)
+    with slow_replay(queue) as replay:
+        site.direct.call("queue.purge", queue=queue.dead)
+        assert "may be incomplete" in replay.communicate()[1] and replay.returncode == 1
+
+
+def test_acks_take_effect_beside_a_new_consumer(letters, site):
+    queue = letters()
+    with slow_replay(queue):
+        held = site.direct.get_wait(queue.dead, no_ack=False).properties["message_id"]
+    assert sorted([held, *queue.drain(), *queue.drain(queue.target)]) == sorted(ids(1000))
+
+
+@KINDS
+def test_discard_removes_only_what_it_showed(letters, site, kind):
+    queue = letters(kind)
+    wear(queue, ids(3))
+    ours, theirs = pty.openpty()
+    with queue.start("discard", "--all", stdin=theirs, stderr=theirs) as process:
+        os.close(theirs)
+        asked = b""
+        while b"[y/N]" not in asked:
+            asked += os.read(ours, 4096)
+        site.direct.get_wait(queue.dead)
+        queue.put(ids(2, 3))
+        os.write(ours, b"y\n")
+        assert process.communicate()[0] == "2 messages discarded\n"
+    os.close(ours)
+    assert process.returncode == 1 and queue.drain() == ids(2, 3)
+
+
+@pytest.mark.parametrize("force", [[], ["--force"]])
+def test_searches_of_a_backlog_cost_no_attempt(letters, site, bellhop, force):
+    queue = letters()
+    queue.configure(**rule(queue.dead, "10ms"))
+    queue.put(ids(4))
+    said = [queue.run("peek", "--summary", *force, code=None).stderr for _ in range(22 if CARRIES_COUNTS else 8)]
+    assert any("cost it an attempt" in each for each in said) == (CARRIES_COUNTS and not force)
+    worker = site.worker(bellhop(queue.keys), queue.dead, prefetch=1)
+    for _ in range(4):
+        delivery = worker.deliver()
+        assert delivery.headers.get(ATTEMPT, 1) == 1
+        worker.send("basic.ack", delivery_tag=delivery.delivery_tag)
