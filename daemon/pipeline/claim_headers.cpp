@@ -1,14 +1,18 @@
 #include "daemon/pipeline/claim_headers.h"
 
 #include "daemon/pipeline/fill_in.h"
+#include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/stamp.h"
+#include "proto/routing_slip.h"
 #include "proto/table.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
 namespace {
 
 constexpr size_t claim_body_bytes_max = 65536;  // docs/wire-format.md, "Claim frame"
+constexpr size_t originals_max = 16;
 
 }  // namespace
 
@@ -38,6 +42,22 @@ ClaimHeaders claim_headers_of(Bytes header_fields, std::string_view key) {
   if (time && *time > 0) out.written_at_ms = *time;
   if (!xxh128.empty()) out.expected.xxh128 = std::string(xxh128);
   return out;
+}
+
+// The list ends with the claim's own key, because an older sidecar lets the header pass on to other payloads.
+std::vector<std::string> originals_of(Bytes header_fields, std::string_view key) {
+  std::vector<std::string> keys = proto::split_route(header_text(header_fields, claim_copies_header));
+  if (keys.empty() || keys.back() != key || keys.size() > originals_max + 1) return {};
+  keys.pop_back();
+  return keys;
+}
+
+void put_originals(Buffer& out, Bytes header_fields, const std::string& key, const std::string& copy_key) {
+  std::vector<std::string> keys = originals_of(header_fields, key);
+  if (copy_key != key) keys.push_back(key);
+  // Copies are a tenth of the failed store's retention apart, so the oldest of so many has expired.
+  if (keys.size() > originals_max) keys.erase(keys.begin() + 1);
+  if (!keys.empty()) proto::put_field(out, claim_copies_header, joined(keys, ",") + "," + copy_key);
 }
 
 SendOn how_to_send_on(const ClaimHeaders& headers, std::optional<uint64_t> retention_ms, int64_t now_ms) {

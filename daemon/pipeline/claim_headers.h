@@ -4,6 +4,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "daemon/claims/claim_store.h"
 
@@ -21,6 +22,11 @@ struct ClaimHeaders {
 
 // They count only if their key is the body's: consumers copy headers onto other messages.
 ClaimHeaders claim_headers_of(Bytes header_fields, std::string_view key);
+
+// The keys of the objects from which that of `key` was copied to failed_store, the oldest first.
+std::vector<std::string> originals_of(Bytes header_fields, std::string_view key);
+// Appends the header that says so, for a message with `header_fields` whose `key` becomes `copy_key`.
+void put_originals(Buffer& out, Bytes header_fields, const std::string& key, const std::string& copy_key);
 
 // Retention counts from the first write, so a claim is sent on only while it is young: a tenth of the store's
 // retention, or a day without one. An older one's object is copied to a new key first. A time that far in the

@@ -81,7 +81,7 @@ bool is_claim_header(std::string_view name) {
   return name.starts_with(claim_header_prefix) &&
          (name == claim_key_header || name == claim_store_header || name == claim_size_header ||
           name == claim_xxh128_header || name == claim_time_header || name == claim_type_header ||
-          name == claim_place_header);
+          name == claim_place_header || name == claim_copies_header);
 }
 
 bool keep_foreign(const void*, std::string_view name) {

@@ -54,6 +54,7 @@ inline constexpr std::string_view claim_xxh128_header = "bellhop-claim-xxh128";
 inline constexpr std::string_view claim_time_header = "bellhop-claim-time";
 inline constexpr std::string_view claim_type_header = "bellhop-claim-type";
 inline constexpr std::string_view claim_place_header = "bellhop-claim-place";
+inline constexpr std::string_view claim_copies_header = "bellhop-claim-copies";
 // The key's header comes first when the client's message had no headers table, else after the store's: so
 // that a restore can give back the absent table, or the empty one.
 void put_claim_headers(Buffer& out, const Claim& claim, bool had_table);

@@ -66,6 +66,7 @@ void FailedPayloads::use_claim(Move& move, const Claim& claim) const {
     proto::put_field(fields, claim_key_header, claim.key);
   }
   if (known.has_amqp10_type) proto::put_field(fields, claim_type_header, amqp10_type);
+  put_originals(fields, header.header_fields(), move.key, claim.key);
   put(body, proto::claim_check_prefix);
   put(body, as_bytes(claim.key));
   proto::HeaderEdits edits;

@@ -95,6 +95,43 @@ int where_is(const WhereOptions& options, ObjectSearch& search, KeyLookup lookup
   return is_good && !is_wrong ? 0 : 1;
 }
 
+// The objects of which a claim's is a copy. Whoever erases the payload must delete them too.
+class Originals {
+ public:
+  Originals(const MessageView& message, const WantedObject& claim, const config::Config& config,
+            ObjectSearch& search) {
+    for (const std::string& key : originals_of(message.fields(), claim.key)) {
+      // A store that deliveries do not read may have it too.
+      const std::vector<FoundObject> found = search.everywhere(key);
+      const auto telling = std::ranges::min_element(found, {}, [](const FoundObject& each) {
+        return std::pair(!each.is_there(), each.look.kind == ObjectLook::Kind::missing);
+      });
+      reports_.push_back({key, *telling, {}, {}});
+    }
+    is_unknown_ =
+        reports_.empty() && !config.failed_store.empty() && claim.headers.store == config.failed_store;
+  }
+
+  void add_to(Json& json, int64_t now_s) const {
+    if (is_unknown_) json["originals"] = nullptr;
+    for (const ClaimReport& report : reports_) json["originals"].push_back(json_of(report, now_s));
+  }
+
+  void show(int64_t now_s, std::ostream& out) const {
+    if (is_unknown_)
+      out << "  original  UNKNOWN: the message does not name it; to erase it, search the other stores by "
+             "content\n";
+    for (const ClaimReport& report : reports_) {
+      out << "its original, claim " << printable(report.key) << '\n';
+      print(report, now_s, out);
+    }
+  }
+
+ private:
+  std::vector<ClaimReport> reports_;
+  bool is_unknown_ = false;
+};
+
 // The claims of the messages in a queue, each with the first store that has it.
 int where_are(const config::Config& config, const WhereOptions& options, ObjectSearch& search,
               std::ostream& out, std::ostream& err) {
@@ -117,14 +154,17 @@ int where_are(const config::Config& config, const WhereOptions& options, ObjectS
             view.claim()->key, search.find({*view.claim()}).front(), view.claim()->headers.expected, {}};
         if (report.object.is_there()) report.checksum = checksum_of(search, report.object, *view.claim());
         wrong += report.is_good() ? 0 : 1;
+        const Originals originals(view, *view.claim(), config, search);
         const int64_t now_s = std::time(nullptr);
         if (options.json) {
           Json each = json_of(report, now_s);
           each["number"] = number;
+          originals.add_to(each, now_s);
           json["claims"].push_back(std::move(each));
         } else {
           out << view.name(number) << ", claim " << printable(report.key) << '\n';
           print(report, now_s, out);
+          originals.show(now_s, out);
           out << '\n' << std::flush;
         }
         return Visited::stays;
