@@ -5,6 +5,7 @@
 #include <charconv>
 
 #include "proto/json_members.h"
+#include "proto/stack_trace.h"
 #include "proto/text.h"
 
 namespace bellhop::proto {
@@ -80,7 +81,8 @@ void put_span(std::string& out, const Span& span) {
     out += "\"}]";
   }
   if (span.error) {
-    put_json_string(out += R"(,"status":{"code":2,"message":)", span.error->substr(0, span_text_bytes_max));
+    put_json_string(out += R"(,"status":{"code":2,"message":)",
+                    shortened_reason(*span.error, span_text_bytes_max));
     out += '}';
   }
   out += '}';

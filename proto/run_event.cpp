@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "proto/json_members.h"
+#include "proto/stack_trace.h"
 
 namespace bellhop::proto {
 
@@ -15,7 +16,7 @@ namespace {
 constexpr std::array<const char*, 11> outcome_names{"start", "replay", "retry", "failure", "park",   "undo",
                                                     "ack",   "hop",    "end",   "restart", "dropped"};
 constexpr std::string_view line_begin = R"({"v":1,"run":")";
-constexpr size_t name_bytes_max = 255, reason_bytes_max = 1024;
+constexpr size_t name_bytes_max = 255;
 // The year 9999 in milliseconds. Sums of such numbers cannot overflow.
 constexpr uint64_t event_number_max = 253'402'300'799'999;
 
@@ -171,7 +172,7 @@ void put_run_event(std::string& out, const RunEvent& event) {
   put_text(out, "message_id", event.message_id);
   put_text(out, "correlation_id", event.correlation_id);
   put_text(out, "trace_id", event.trace_id);
-  put_text(out, "reason", event.reason, reason_bytes_max);
+  put_text(out, "reason", shortened_reason(event.reason), reason_bytes_max);
   if (event.is_undoing) out += R"(,"undoing":true)";
   if (event.is_uncounted) out += R"(,"uncounted":true)";
   if (event.is_unconfirmed) out += R"(,"unconfirmed":true)";

@@ -35,4 +35,12 @@ size_t find_invalid_utf8(std::string_view text) {
   return text.empty() ? std::string_view::npos : size - text.size();
 }
 
+std::string_view cut_text(std::string_view text, size_t bytes_max) {
+  if (text.size() <= bytes_max) return text;
+  const auto continues = [text](size_t at) { return (static_cast<uint8_t>(text[at]) & 0xC0) == 0x80; };
+  size_t end = bytes_max;
+  while (end > 0 && bytes_max - end < 3 && continues(end)) --end;
+  return text.substr(0, end);
+}
+
 }  // namespace bellhop::proto

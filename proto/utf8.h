@@ -18,6 +18,9 @@ size_t utf8_length(std::string_view text);
 // The position of the first byte that is no part of a well-formed sequence; npos when there is none.
 size_t find_invalid_utf8(std::string_view text);
 
+// At most `bytes_max` bytes of it, without cutting a UTF-8 sequence in two.
+std::string_view cut_text(std::string_view text, size_t bytes_max);
+
 // C0, DEL and C1.
 inline bool is_control(uint32_t point) {
   return point < 0x20 || (point >= 0x7F && point < 0xA0);

@@ -58,17 +58,33 @@ std::string failed_runs_body(const RunList& list, std::vector<Json> groups, bool
   }
   return body_of({{"runs", runs},
                   {"groups", groups},
+                  {"ungrouped", list.ungrouped},
                   {"matched", list.matched},
                   {"unreadable_events", list.notes.unreadable},
                   {"dropped_events", list.notes.dropped},
                   {"with_texts", with_texts}});
 }
 
-std::string run_body(const FoundRun& found, bool with_texts) {
+std::string run_body(const FoundRun& found, const std::string& asked, bool with_texts) {
   Json json = to_json(*found.history, with_texts, found.counts);
+  if (const std::string& run = found.history->summary.run;
+      !with_texts && run != asked && !is_own_run_id(run)) {
+    json["run"] = nullptr;
+    json.erase("command");
+  }
   if (json.contains("command") && found.notes.vhost != "/")
     json["command"].get_ref<std::string&>() += " --vhost " + shell_word(found.notes.vhost);
   return body_of(json);
+}
+
+// The run of this id, or else the latest with it as a message or correlation id.
+Result<FoundRun> find_by_any_id(const RunSource& source, const std::string& id) {
+  auto found = find_run(source, id);
+  if (!found || found.value().history) return found;
+  const auto named = runs_named(source, id, {});
+  if (!named) return Error{named.error()};
+  if (named.value().empty()) return found;
+  return find_run(source, named.value().back());
 }
 
 }  // namespace
@@ -119,6 +135,7 @@ RunReports::Answer RunReports::read_failed(const config::Config& config, uint64_
     all.runs.insert(all.runs.end(), list.value().runs.begin(), list.value().runs.end());
     for (const RunGroup& group : list.value().groups)
       groups.push_back(group_json(group, list.value().notes.vhost));
+    all.ungrouped += list.value().ungrouped;
     all.matched += list.value().matched;
     all.notes.unreadable += list.value().notes.unreadable;
     all.notes.dropped += list.value().notes.dropped;
@@ -132,9 +149,10 @@ RunReports::Answer RunReports::read_failed(const config::Config& config, uint64_
 
 RunReports::Answer RunReports::read_run(const config::Config& config, const std::string& run) const {
   for (const std::string& vhost : vhosts_to_ask(sources_)) {
-    const auto found = find_run(source_of(config, vhost), run);
+    const auto found = find_by_any_id(source_of(config, vhost), run);
     if (!found) return unread(found.error());
-    if (found.value().history) return {run_body(found.value(), true), run_body(found.value(), false), {}};
+    if (found.value().history)
+      return {run_body(found.value(), run, true), run_body(found.value(), run, false), {}};
   }
   const std::string none = body_of({{"problem", "the stream has no event of this run"}});
   return {none, none, {}};

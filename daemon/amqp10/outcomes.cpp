@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "proto/stack_trace.h"
 #include "proto/table.h"
 
 namespace bellhop::amqp10 {
@@ -10,7 +11,6 @@ namespace bellhop::amqp10 {
 namespace {
 
 constexpr std::string_view reason_annotation = "x-bellhop-reason";
-constexpr size_t reason_bytes_max = 4096;  // the relay cuts it further
 constexpr uint64_t undecided_ms_max = 1000;
 
 Wish wish_of(const Composite& state, const Receiver& receiver) {
@@ -157,7 +157,7 @@ bool Outcomes::put_verdict(Channel& channel, uint64_t tag, const Delivering& del
                      {delivery.wish == Wish::retry ? retry_exchange : fail_exchange, ""});
   Buffer fields;
   proto::put_field(fields, ack_header, static_cast<int64_t>(tag));
-  proto::put_field(fields, reason_header, reason->substr(0, reason_bytes_max));
+  proto::put_field(fields, reason_header, proto::shortened_reason(*reason));
   proto::HeaderEdits edits;
   edits.append = fields;
   return proto::put_content_header(frames_, channel.id, {}, edits, bridge_.state.frame_bytes_max);

@@ -13,6 +13,8 @@
 #include "proto/http_message_names.h"
 #include "proto/percent.h"
 #include "proto/reply_codes.h"
+#include "proto/stack_trace.h"
+#include "proto/utf8.h"
 
 namespace bellhop {
 
@@ -79,7 +81,7 @@ std::vector<Fact> facts_of(const HeldMessage& message, Bytes fields) {
       facts.push_back({"Bellhop-Payload-Size", "payload_bytes", proto::field_integer(*size).value_or(0)});
   }
   const auto add_text = [&facts](const char* header, const char* member, std::string_view text) {
-    if (!text.empty()) facts.push_back({header, member, cut_text(text, error_reason_bytes_max)});
+    if (!text.empty()) facts.push_back({header, member, proto::cut_text(text, proto::reason_bytes_max)});
   };
   // Elsewhere such headers may have been copied from another message.
   if (is_undo(fields)) {

@@ -6,6 +6,7 @@
 #include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/park.h"
 #include "proto/method.h"
+#include "proto/stack_trace.h"
 #include "proto/table.h"
 #include "proto/utf8.h"
 #include "proto/writer.h"
@@ -17,7 +18,7 @@ using namespace proto;
 namespace {
 
 std::string reason_text(std::string_view reason) {
-  std::string text(cut_text(reason, error_reason_bytes_max));
+  std::string text = shortened_reason(reason);
   for (size_t at = find_invalid_utf8(text); at != std::string::npos; at = find_invalid_utf8(text))
     text[at] = '?';
   return text;

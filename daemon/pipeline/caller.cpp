@@ -17,6 +17,7 @@
 #include "proto/frame.h"
 #include "proto/json_members.h"
 #include "proto/routing_slip.h"
+#include "proto/stack_trace.h"
 #include "proto/text.h"
 #include "proto/trace_context.h"
 
@@ -102,7 +103,8 @@ bool put_failure_notice(Buffer& out, uint16_t channel, const proto::ContentHeade
                         const config::QueuePlan& plan, std::string_view reason, size_t frame_bytes_max) {
   using Kind = config::ErrorReply::Kind;
   const auto& [kind, name] = plan.failure_reply;
-  reason = cut_text(reason, error_reason_bytes_max);
+  const std::string shortened = proto::shortened_reason(reason);
+  reason = shortened;
   // Callers take an empty error for none, and a body must not look like a claim.
   const std::string_view error =
       reason.empty() || proto::framing_of(as_bytes(reason)) != proto::Framing::raw ? "failed" : reason;

@@ -4,10 +4,11 @@
 #include <tuple>
 #include <utility>
 #include "config/topic.h"
+#include "daemon/pipeline/framework_errors.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/park.h"
 #include "proto/routing_slip.h"
-#include "proto/utf8.h"
+#include "proto/stack_trace.h"
 
 namespace bellhop {
 
@@ -33,12 +34,8 @@ std::string_view run_in_slip(const proto::ContentHeader& header) {
 }
 
 std::string reason_of_copy(const proto::Publish& publish, const proto::ContentHeader& header) {
-  // Spring, MassTransit, NServiceBus and Watermill.
-  for (const char* name :
-       {"x-exception-message", "MT-Fault-Message", "NServiceBus.ExceptionInfo.Message", "reason_poisoned"}) {
-    const std::string_view text = cut_text(header_text(header.header_fields(), name), error_reason_bytes_max);
-    if (!text.empty() && proto::find_invalid_utf8(text) == std::string::npos) return std::string(text);
-  }
+  if (const std::string_view text = framework_error_message(header.header_fields()); !text.empty())
+    return proto::shortened_reason(text);
   return "its worker sent a copy to " + (publish.exchange.empty()
                                              ? "queue '" + std::string(publish.routing_key) + "'"
                                              : "exchange '" + std::string(publish.exchange) + "'");

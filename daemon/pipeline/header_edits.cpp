@@ -11,14 +11,6 @@ std::string_view header_text(Bytes fields, std::string_view name) {
   return field ? proto::field_string(*field).value_or(std::string_view{}) : std::string_view{};
 }
 
-std::string_view cut_text(std::string_view text, size_t bytes_max) {
-  if (text.size() <= bytes_max) return text;
-  const auto continues = [text](size_t at) { return (static_cast<uint8_t>(text[at]) & 0xC0) == 0x80; };
-  size_t end = bytes_max;
-  while (end > 0 && bytes_max - end < 3 && continues(end)) --end;
-  return text.substr(0, end);
-}
-
 void put_renamed(Buffer& fields, std::string_view name, const proto::Field& field) {
   put_shortstr(fields, name);
   put_u8(fields, static_cast<uint8_t>(field.type));

@@ -11,8 +11,6 @@ namespace bellhop {
 
 // The text of a string field; empty when there is none.
 std::string_view header_text(Bytes fields, std::string_view name);
-// At most `bytes_max` bytes of it, without cutting a UTF-8 sequence in two.
-std::string_view cut_text(std::string_view text, size_t bytes_max);
 
 // Appends the field's value under another name.
 void put_renamed(Buffer& fields, std::string_view name, const proto::Field& field);

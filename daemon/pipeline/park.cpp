@@ -4,6 +4,7 @@
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/stamp.h"
 #include "proto/method.h"
+#include "proto/stack_trace.h"
 #include "proto/table.h"
 
 namespace bellhop {
@@ -17,7 +18,7 @@ struct Form {
   size_t reason_bytes;  // 0: no reason
   bool with_deaths, with_claim_headers;
 };
-constexpr Form forms[] = {{error_reason_bytes_max, true, true},
+constexpr Form forms[] = {{proto::reason_bytes_max, true, true},
                           {100, true, true},
                           {100, false, true},
                           {100, false, false},
@@ -102,7 +103,7 @@ bool put_park(Buffer& out, uint16_t channel, std::string_view parked_queue, Byte
     edits.keep_context = &kept;
     fields.resize(fields_bytes);
     if (!reason.empty() && form.reason_bytes != 0)
-      proto::put_field(fields, error_header, cut_text(reason, form.reason_bytes));
+      proto::put_field(fields, error_header, proto::shortened_reason(reason, form.reason_bytes));
     if (routing_key && form.reason_bytes != 0) proto::put_field(fields, routing_key_header, *routing_key);
     edits.append = fields;
     if (proto::put_content_header(out, channel, header.value(), edits, frame_bytes_max)) return true;

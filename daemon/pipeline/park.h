@@ -11,8 +11,6 @@
 
 namespace bellhop {
 
-inline constexpr size_t error_reason_bytes_max = 1024;
-
 // The names of headers in which a broker says how a message died: x-death, x-first-death-*, x-last-death-*.
 bool is_death_header(std::string_view name);
 

@@ -12,6 +12,7 @@
 #include "proto/itinerary.h"
 #include "proto/json_members.h"
 #include "proto/routing_slip.h"
+#include "proto/stack_trace.h"
 #include "proto/text.h"
 #include "proto/utf8.h"
 
@@ -69,7 +70,7 @@ std::optional<Buffer> with_ticket(Bytes header_payload, std::string_view ticket)
   set_property(header, proto::reply_to, ticket, reply_to);
   const std::string_view run = header_text(header.header_fields(), proto::slip_id_header);
   if (header.text(proto::correlation_id).empty() && !run.empty())
-    set_property(header, proto::correlation_id, cut_text(run, UINT8_MAX), correlation_id);
+    set_property(header, proto::correlation_id, proto::cut_text(run, UINT8_MAX), correlation_id);
   Buffer fields;
   proto::HeaderEdits edits;
   if (proto::find_field(header.header_fields(), acemq_reply_to_header)) {
@@ -141,7 +142,7 @@ std::string error_in_reply(const config::ErrorReply& sign, const proto::ContentH
   }
   if (!error) return {};
   const bool is_text = !error->empty() && proto::find_invalid_utf8(*error) == std::string::npos;
-  return is_text ? std::string(cut_text(*error, error_reason_bytes_max)) : "error reply";
+  return is_text ? proto::shortened_reason(*error) : "error reply";
 }
 
 }  // namespace bellhop

@@ -9,6 +9,7 @@
 #include "daemon/pipeline/undo.h"
 #include "proto/frame.h"
 #include "proto/method.h"
+#include "proto/stack_trace.h"
 
 namespace bellhop {
 
@@ -188,8 +189,8 @@ bool put_retry(Buffer& out, const RepublishOn& on, const Attempt& attempt, uint3
   proto::HeaderEdits edits;
   rename_for_waiting(renamed, edits, header.value(), on.broker_user);
   edits.keep = keep_in_wait;
-  const std::string_view last_reason =
-      cut_text(reason.empty() ? std::string_view(attempt.last_reason) : reason, error_reason_bytes_max);
+  const std::string last_reason =
+      proto::shortened_reason(reason.empty() ? std::string_view(attempt.last_reason) : reason);
   const size_t before = out.size();
   const std::string wait = retry_exchange_of(attempt.queue, delay_ms);
   proto::put_publish(out, on.channel, {wait, attempt.routing_key, true, false});
@@ -197,10 +198,11 @@ bool put_retry(Buffer& out, const RepublishOn& on, const Attempt& attempt, uint3
     const Buffer set_aside =
         fields_named(header.value().header_fields(), is_whole ? is_set_aside : is_stand_in);
     Buffer fields = renamed;
-    put_retry_note(fields,
-                   {attempt.queue, attempt.exchange, attempt.routing_key,
-                    is_whole ? last_reason : std::string_view{}, next_number, set_aside, facts},
-                   with_annotation);
+    put_retry_note(
+        fields,
+        {attempt.queue, attempt.exchange, attempt.routing_key,
+         is_whole ? std::string_view(last_reason) : std::string_view{}, next_number, set_aside, facts},
+        with_annotation);
     edits.append = fields;
     if (proto::put_content_header(out, on.channel, header.value(), edits, on.frame_bytes_max)) return true;
   }

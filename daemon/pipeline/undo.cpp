@@ -10,6 +10,7 @@
 #include "daemon/pipeline/stamp.h"
 #include "proto/itinerary.h"
 #include "proto/method.h"
+#include "proto/stack_trace.h"
 
 namespace bellhop {
 
@@ -70,7 +71,7 @@ Result<std::optional<Undo>> undo_of(Bytes header_fields, const config::QueuePlan
     put(undo.fields, planned->raw);
   proto::put_field(undo.fields, failed_step_header, plan.step);
   proto::put_field(undo.fields, failed_route_header, slip->route());
-  if (!reason.empty()) proto::put_field(undo.fields, reason_header, cut_text(reason, error_reason_bytes_max));
+  if (!reason.empty()) proto::put_field(undo.fields, reason_header, proto::shortened_reason(reason));
   return std::optional<Undo>{std::move(undo)};
 }
 

@@ -1,61 +1,84 @@
 #include "daemon/runs/reason_groups.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 
-#include "proto/claim_frame.h"
+#include "daemon/runs/masked_message.h"
+#include "proto/stack_trace.h"
 #include "proto/text.h"
+#include "proto/utf8.h"
 
 namespace bellhop {
 
 namespace {
 
-constexpr size_t masked_bytes_max = 1024;  // a run event has no more of a reason
-constexpr size_t uuid_text_bytes = 36, hex_id_digits_min = 8;
+constexpr uint64_t fnv_prime = 0x100000001b3;
 
-bool is_decimal(char c) {
-  return c >= '0' && c <= '9';
+uint64_t fnv1a_of(std::string_view text) {
+  uint64_t hash = 0xcbf29ce484222325;
+  for (const char c : text) hash = (hash ^ static_cast<uint8_t>(c)) * fnv_prime;
+  return hash;
 }
 
-bool is_in_word(char c) {
-  return is_decimal(c) || (lower_letter(c) >= 'a' && lower_letter(c) <= 'z');
+std::string upper_digits(uint64_t hash) {
+  Buffer bytes(sizeof hash);
+  store_u64(bytes.data(), hash);
+  return to_hex(bytes).substr(0, group_id_digits);
 }
 
-bool is_number_or_id(std::string_view word) {
-  return std::ranges::any_of(word, is_decimal) ||
-         (word.size() >= hex_id_digits_min &&
-          std::ranges::all_of(word, [](char c) { return hex_value(c) >= 0; }));
+// Where a line was cut depends on the lengths of its values, so only the start of such a line counts.
+std::string masked_line(std::string_view line, std::string_view type) {
+  constexpr size_t start_bytes = 100;
+  std::string masked = masked_message(line, type);
+  const size_t omission = masked.find(proto::omitted_words);
+  if (omission != std::string::npos)
+    masked.resize(proto::cut_text(masked, std::min(omission, start_bytes)).size());
+  return masked;
+}
+
+std::string title_of_exception(const proto::ExceptionLine& exception) {
+  return std::string(exception.type) +
+         (exception.message.empty() ? "" : ": " + masked_line(exception.message, exception.type));
+}
+
+// A text of many lines is most likely a command's log, which has the failure near its end.
+std::string title_of_text(std::string_view text) {
+  constexpr size_t lines_max = 4;
+  if (const size_t omission = text.rfind(proto::omitted_lines); omission != std::string_view::npos)
+    text.remove_prefix(omission + proto::omitted_lines.size());
+  std::vector<std::string_view> lines;
+  while (!text.empty()) {
+    if (const std::string_view line = trimmed(take_line(text)); !line.empty()) lines.push_back(line);
+  }
+  return joined(std::span(lines).last(std::min(lines.size(), lines_max)), " ",
+                [](std::string_view line) { return masked_line(line, ""); });
 }
 
 }  // namespace
 
-std::string masked_reason(std::string_view reason) {
-  std::string out;
-  for (std::string_view rest = reason.substr(0, masked_bytes_max); !rest.empty();) {
-    // A part of a UUID may have no digit.
-    const bool is_uuid = rest.size() >= uuid_text_bytes && rest[8] == '-' &&
-                         proto::is_issued_key(rest.substr(0, uuid_text_bytes));
-    const auto word_bytes = static_cast<size_t>(std::ranges::find_if_not(rest, is_in_word) - rest.begin());
-    const std::string_view word = rest.substr(0, is_uuid ? uuid_text_bytes : std::max<size_t>(word_bytes, 1));
-    rest.remove_prefix(word.size());
-    if (!is_uuid && !is_number_or_id(word)) {
-      out += word;
-    } else if (out.ends_with("#.") || out.ends_with("#,") || out.ends_with("#:") || out.ends_with("#-")) {
-      out.pop_back();  // 1.5, a date or an address is one number
-    } else {
-      out += '#';
-    }
-  }
-  return out;
+std::string group_title_of(std::string_view reason) {
+  const std::string text = proto::shortened_reason(reason);  // a run event has no more of it
+  auto exceptions = proto::exceptions_in(text);
+  if (exceptions.empty()) return title_of_text(proto::without_preamble(text));
+  // Python and PHP print the cause first.
+  if (!exceptions.back().is_cause) std::ranges::reverse(exceptions);
+  std::string title = title_of_exception(exceptions.front());
+  if (exceptions.size() == 1) return title;
+  if (const std::string cause = title_of_exception(exceptions.back()); !title.ends_with(cause))
+    title.append(cause_separator).append(cause);
+  return title;
 }
 
-// The upper bits of FNV-1a, after one more round so that the last byte reaches them.
-std::string group_id_of(std::string_view masked) {
-  constexpr uint64_t prime = 0x100000001b3;
-  uint64_t hash = 0xcbf29ce484222325;
-  for (const char c : masked) hash = (hash ^ static_cast<uint8_t>(c)) * prime;
-  return fmt::format("{:016x}", (hash ^ (hash >> 32)) * prime).substr(0, group_id_digits);
+// SplitMix64's rounds mix the hash. With the legacy id's one round, similar titles would share an id too
+// often.
+std::string group_id_of(std::string_view title) {
+  uint64_t hash = fnv1a_of(title);
+  hash = (hash ^ (hash >> 30)) * 0xbf58476d1ce4e5b9;
+  return upper_digits((hash ^ (hash >> 27)) * 0x94d049bb133111eb);
+}
+
+std::string legacy_group_id_of(std::string_view reason) {
+  const uint64_t hash = fnv1a_of(masked_numbers(reason.substr(0, proto::reason_bytes_max)));
+  return upper_digits((hash ^ (hash >> 32)) * fnv_prime);
 }
 
 void GroupTotals::add(const GroupTotals& more) {

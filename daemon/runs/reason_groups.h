@@ -1,5 +1,5 @@
-// Failures that differ only in numbers and ids are one *group*. `peek --summary` finds the groups among a
-// queue's messages, and the status page among runs; both give a group the same id. Pure.
+// Failures with the same exception type and masked message are one *group*. `peek --summary` finds the groups
+// among a queue's messages, and the status page among runs; both give a group the same id. Pure.
 #pragma once
 
 #include <cstddef>
@@ -10,11 +10,15 @@
 namespace bellhop {
 
 inline constexpr size_t group_id_digits = 10;
+// In a title, between an exception and its root cause.
+inline constexpr std::string_view cause_separator = " <- ";
 
-// "timeout after 30 s calling bank-7" becomes "timeout after # s calling bank-#".
-std::string masked_reason(std::string_view reason);
-// Hexadecimal digits. People keep them in scripts, so they must stay the same in every release.
-std::string group_id_of(std::string_view masked);
+// What the failures of a group have in common, as one line of UTF-8: "ValueError: no customer '#'".
+std::string group_title_of(std::string_view reason);
+// Hexadecimal digits. People keep them in scripts, so they must select the same in every release.
+std::string group_id_of(std::string_view title);
+// The id that 0.6.0 printed, which stands for the whole reason with its numbers masked.
+std::string legacy_group_id_of(std::string_view reason);
 
 struct GroupTotals {
   uint64_t count = 0, payload_bytes = 0;

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <memory>
 #include <set>
 #include <tuple>
@@ -10,6 +9,7 @@
 
 #include "daemon/base/epoch.h"
 #include "daemon/runs/last_offsets.h"
+#include "daemon/runs/run_groups.h"
 #include "daemon/runs/run_table.h"
 
 namespace bellhop {
@@ -64,11 +64,7 @@ class Listing {
         list.matched += bucket[state];
       }
     }
-    for (const auto& [key, by_bucket] : groups_) {
-      RunGroup group{std::get<0>(key), std::get<1>(key), std::get<2>(key), {}};
-      for (const auto& [bucket, totals] : by_bucket) group.totals.add(totals);
-      if (group.totals.count != 0) list.groups.push_back(std::move(group));
-    }
+    groups_.add_largest_to(list, filter_.groups_max);
     list.notes = events_.notes();
     is_listed_ = true;
     return list;
@@ -137,7 +133,7 @@ class Listing {
     table_->forget_from(end_);
     if (last_offsets_) last_offsets_->forget_from(end_);
     std::fill(counts_.begin() + static_cast<ptrdiff_t>(end_), counts_.end(), Counts{});
-    for (auto& [key, by_bucket] : groups_) by_bucket.erase(by_bucket.lower_bound(end_), by_bucket.end());
+    groups_.forget_from(end_);
     std::erase_if(latest_, [this](const RunSummary& run) { return RunTable::bucket_of(run.run) >= end_; });
     std::make_heap(latest_.begin(), latest_.end(), is_later);
   }
@@ -156,12 +152,9 @@ class Listing {
 
   void add_to_group(const RunSummary& run) {
     if (filter_.groups_max == 0 || !run.has_failed() || run.is_under_way() || !run.new_run.empty()) return;
-    const GroupKey key{run.queue, masked_reason(run.reason), run.state == RunState::undone};
-    if (groups_.size() < filter_.groups_max || groups_.contains(key))
-      groups_[key][RunTable::bucket_of(run.run)].add({1, run.size_bytes, run.last_ms, run.last_ms});
+    groups_.add(run);
   }
 
-  using GroupKey = std::tuple<std::string, std::string, bool>;  // as RunGroup begins
   using Counts = std::array<uint64_t, run_state_count>;
   EventSource& events_;
   const RunFilter& filter_;
@@ -171,8 +164,8 @@ class Listing {
   std::optional<LastOffsets> last_offsets_;
   uint64_t full_at_ = 0;  // the offset at which the table was first full
   std::vector<Counts> counts_ = std::vector<Counts>(RunTable::buckets);
-  std::vector<RunSummary> latest_;                            // a heap with the oldest on top
-  std::map<GroupKey, std::map<size_t, GroupTotals>> groups_;  // by bucket, for narrow()
+  std::vector<RunSummary> latest_;  // a heap with the oldest on top
+  RunGroups groups_;
   bool is_listed_ = false;
 };
 

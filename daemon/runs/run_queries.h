@@ -24,7 +24,7 @@ struct RunFilter {
   bool failed = false;
   std::optional<uint64_t> stuck_ms;  // under way, and due at a worker for so long
   size_t limit = 100;
-  size_t groups_max = 0;  // of RunList::groups; runs of further ones are left out
+  size_t groups_max = 0;  // of RunList::groups
   // False: the beginnings of runs are not looked for long before `since_ms`, so such runs show a gap.
   bool reads_back = true;
   size_t memory_bytes = size_t{48} << 20;  // for events; half as much again for skimming
@@ -32,7 +32,7 @@ struct RunFilter {
   bool matches(const RunSummary& run, int64_t now_ms) const;
 };
 
-// Runs that have stopped in one queue for one masked reason.
+// Runs that have stopped in one queue with one group title.
 struct RunGroup {
   std::string queue;  // empty: in none that bellhop knows
   std::string reason;
@@ -41,7 +41,8 @@ struct RunGroup {
 };
 
 struct RunList {
-  std::vector<RunGroup> groups;  // of all failed runs that match
+  std::vector<RunGroup> groups;  // the largest among the failed runs that match, in that order
+  uint64_t ungrouped = 0;        // runs of the other groups
   std::vector<RunSummary> runs;  // the `limit` latest that match, by their last event, the oldest first
   uint64_t matched = 0;
   std::array<uint64_t, run_state_count> by_state{};  // of those that match

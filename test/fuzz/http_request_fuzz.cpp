@@ -12,6 +12,7 @@
 #include "daemon/pipeline/park.h"
 #include "proto/percent.h"
 #include "proto/problem_json.h"
+#include "proto/stack_trace.h"
 #include "proto/table.h"
 #include "proto/utf8.h"
 #include "test/fuzz/fuzz.h"
@@ -65,7 +66,7 @@ void settle(std::span<const HttpHeader> headers, std::string_view reason) {
   check(well_formed(result).body_bytes == 2);
   const Buffer park = park_header(well_formed(input.value()), reason, 1);
   const auto why = field_string(find_field(well_formed(park).header_fields(), error_header).value()).value();
-  check(why.size() <= error_reason_bytes_max && find_invalid_utf8(why) == std::string_view::npos);
+  check(why.size() <= reason_bytes_max && find_invalid_utf8(why) == std::string_view::npos);
 }
 
 }  // namespace

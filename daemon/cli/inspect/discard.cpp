@@ -111,7 +111,7 @@ class Discarding {
                                   {"dry_run", options_.dry_run},
                                   {"discarded", count},
                                   {"staying", staying_}};
-      if (options_.dry_run) summary.add_to(json);
+      if (options_.dry_run) return summary.print_json(json, out);
       out << json_output(json);
     } else if (options_.dry_run) {
       out << counted(count, "message") << " would be discarded\n" << summary.text();

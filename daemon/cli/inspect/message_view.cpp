@@ -9,6 +9,7 @@
 #include "daemon/cli/inspect/field_json.h"
 #include "daemon/cli/inspect/words.h"
 #include "daemon/pipeline/deaths.h"
+#include "daemon/pipeline/framework_errors.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/sent_time.h"
@@ -16,6 +17,7 @@
 #include "daemon/pipeline/undo.h"
 #include "proto/claim_frame.h"
 #include "proto/itinerary.h"
+#include "proto/stack_trace.h"
 
 namespace bellhop {
 
@@ -88,8 +90,16 @@ std::string place_in_words(std::string_view exchange, std::string_view routing_k
                      printable(routing_key));
 }
 
+// Empty also if bellhop has given a reason: a framework's header is then from an earlier failure.
+std::string framework_reason(const MessageView& view) {
+  if (proto::find_field(view.fields(), error_header) || is_undo(view.fields())) return {};
+  return framework_exception(view.fields());
+}
+
 std::string failures_in_words(const MessageView& view) {
   std::string out;
+  if (const std::string why = framework_reason(view); !why.empty())
+    out += line("failed because", printable_line(proto::shortened_reason(why)));
   if (const auto retry = retry_of(view)) {
     out += line("attempt",
                 fmt::format("{} in queue '{}', first published to {}", retry->attempt,
@@ -107,6 +117,7 @@ std::string failures_in_words(const MessageView& view) {
 }
 
 void add_failures(Json& out, const MessageView& view) {
+  if (const std::string why = framework_reason(view); !why.empty()) out["failed_because"] = json_text(why);
   if (const auto attempt = attempt_number_of(view)) out["attempt"] = *attempt;
   if (const auto retry = retry_of(view)) {
     out["retry"] = {{"queue", json_text(retry->queue)},
@@ -160,6 +171,16 @@ uint64_t MessageView::payload_bytes() const {
 }
 
 std::string MessageView::reason() const {
+  const std::string exception = framework_reason(*this);
+  return exception.empty() ? own_reason() : exception;
+}
+
+std::string MessageView::searched_reason() const {
+  const std::string exception = framework_reason(*this);
+  return exception.empty() ? own_reason() : exception + '\0' + own_reason();
+}
+
+std::string MessageView::own_reason() const {
   if (const auto error = text_of(error_header)) return *error;
   if (const auto why = text_of(reason_header); why && is_undo(fields())) return *why;
   const std::vector<Death> deaths = deaths_of(fields());
@@ -199,7 +220,8 @@ std::string in_words(const MessageView& view, uint64_t number, const ClaimReport
                                   (message.redelivered ? ", redelivered" : ""));
   const bool is_dead_letter = message.routing_key.ends_with(config::dead_letter_suffix);
   if (const auto why = view.text_of(error_header))
-    out += line(is_dead_letter ? "failed because" : "parked because", printable(*why, 2000));
+    out += line(is_dead_letter ? "failed because" : "parked because",
+                printable_line(proto::shortened_reason(*why, 2000)));
   out += failures_in_words(view);
   const auto deaths = deaths_of(view.fields());
   for (const Death& death : deaths) out += line(&death == &deaths.front() ? "died" : "", in_words(death));

@@ -29,6 +29,10 @@ class MessageView {
   uint64_t payload_bytes() const;
   // Why it failed, in the words of its run's event where the message has them.
   std::string reason() const;
+  // The same without regard to a framework's headers: what bellhop or the broker says.
+  std::string own_reason() const;
+  // What --reason searches: both, with a NUL between them if they differ.
+  std::string searched_reason() const;
   // The latest time that it carries, since 1970: no header says when it was parked. 0: it has none.
   int64_t time_ms(int64_t now_ms) const;
   // "message 3, message-id 8d0f...": how lines about it begin.

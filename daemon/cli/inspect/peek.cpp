@@ -59,8 +59,9 @@ class Peek {
   int end(int code) {
     if (json_.is_null()) return code;  // no such queue
     const bool may_have_more = options_.visit.selector.takes_all() || shown_ == options_.visit.count;
-    if (options_.json) {
-      if (options_.summary) summary_.add_to(json_);
+    if (options_.json && options_.summary) {
+      summary_.print_json(json_, out_);
+    } else if (options_.json) {
       out_ << json_output(json_);
     } else if (options_.summary) {
       out_ << summary_.text();

@@ -5,40 +5,49 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "daemon/base/json_output.h"
 #include "daemon/base/size_text.h"
 #include "daemon/base/text_table.h"
 #include "daemon/cli/inspect/field_json.h"
 #include "daemon/cli/inspect/words.h"
 #include "proto/text.h"
+#include "proto/utf8.h"
 
 namespace bellhop {
 
 namespace {
 
-constexpr size_t summary_groups_max = 5000, groups_by_reason_max = 20;
-constexpr size_t reasons_bytes_max = size_t{16} << 20, reason_overhead_bytes = 100;
-constexpr size_t reason_head_bytes = 20, reason_tail_bytes = 55;
+constexpr size_t summary_groups_max = 1'000'000, summary_lines_max = 20;
+constexpr size_t reasons_bytes_max = size_t{4} << 20, reason_overhead_bytes = 128;
+constexpr size_t titles_bytes_max = size_t{8} << 20;  // further titles are kept as a line shows them
+constexpr size_t shown_title_bytes = 120, typed_reason_bytes_max = 55;
 
-// A stack trace has its point at the end.
-std::string shortened(std::string_view reason) {
-  reason = trimmed(reason);
-  if (reason.size() <= reason_head_bytes + reason_tail_bytes + 5) return printable(reason);
-  return printable(reason.substr(0, reason_head_bytes)) + " ... " +
-         printable(reason.substr(reason.size() - reason_tail_bytes));
+// The package of the type goes first, then the middle of the message. A number there is a status or an error
+// code, and stays.
+std::string abbreviated(std::string_view text, size_t bytes_max) {
+  if (text.size() <= bytes_max) return std::string(text);
+  if (const std::string_view type = text.substr(0, text.find(' ')); type.ends_with(':'))
+    text.remove_prefix(type.find_last_of(".\\") + 1);
+  if (text.size() <= bytes_max) return std::string(text);
+  const size_t head_bytes = bytes_max * 2 / 3 - 5, tail_bytes = bytes_max / 3;
+  size_t tail_at = std::min(text.size() - tail_bytes, text.find_first_of("0123456789", head_bytes));
+  tail_at = proto::cut_text(text, text.find_last_not_of("0123456789", tail_at - 1) + 1).size();
+  const std::string_view tail = proto::cut_text(text.substr(tail_at), tail_bytes + 3);
+  return fmt::format("{} ... {}{}", trimmed(proto::cut_text(text, head_bytes)), trimmed(tail),
+                     tail_at + tail.size() < text.size() ? " ..." : "");
 }
 
-// The last line, after the last mask and its colon: of "exhausted # attempts: no stock" it is "no stock".
-// Empty: there is none that can be typed.
-std::string_view literal_end(std::string_view masked) {
-  masked = trimmed(masked);
-  masked.remove_prefix(masked.rfind('\n') + 1);
-  if (const size_t mask = masked.rfind('#'); mask != std::string_view::npos) {
-    const size_t colon = masked.find(": ", mask);
-    masked = colon == std::string_view::npos ? "" : masked.substr(colon + 2);
-  }
-  const bool can_be_typed =
-      masked.size() <= reason_tail_bytes && !masked.starts_with('-') && printable(masked) == masked;
-  return can_be_typed ? masked : "";
+std::string shown_title(std::string_view title) {
+  const size_t at = title.find(cause_separator);
+  if (title.size() <= shown_title_bytes || at == std::string_view::npos)
+    return abbreviated(title, shown_title_bytes);
+  const std::string outer = abbreviated(title.substr(0, at), shown_title_bytes / 2).append(cause_separator);
+  return outer + abbreviated(title.substr(at + cause_separator.size()), shown_title_bytes - outer.size());
+}
+
+bool can_be_typed(const std::string& text) {
+  return !text.empty() && text.size() <= typed_reason_bytes_max && !text.starts_with('-') &&
+         printable(text) == text;
 }
 
 std::string ages_text(const GroupTotals& totals, int64_t now_ms) {
@@ -50,76 +59,108 @@ std::string ages_text(const GroupTotals& totals, int64_t now_ms) {
 
 }  // namespace
 
-void QueueSummary::add(const MessageView& message) {
-  const std::string reason = message.reason();
-  if (reasons_bytes_ <= reasons_bytes_max && reasons_[reason]++ == 0)
-    reasons_bytes_ += reason.size() + reason_overhead_bytes;
-  const std::string masked = masked_reason(reason), id = group_id_of(masked);
-  if (!groups_.contains(id)) {
-    if (groups_.size() == summary_groups_max) {
-      ++ungrouped_;
-      return;
-    }
-    groups_[id] = {id, masked, {}, {}};
-  }
-  const int64_t time_ms = message.time_ms(now_ms_);
-  groups_[id].totals.add({1, message.payload_bytes(), time_ms, time_ms});
+QueueSummary::Entry* QueueSummary::group_of(std::string_view reason) {
+  const std::string title = group_title_of(reason), id = group_id_of(title);
+  if (const auto known = groups_.find(id); known != groups_.end()) return &*known;
+  if (groups_.size() == summary_groups_max) return nullptr;
+  titles_bytes_ += title.size();
+  return &*groups_.emplace(id, Group{titles_bytes_ <= titles_bytes_max ? title : shown_title(title), {}})
+               .first;
 }
 
-// --reason reads better, but serves only if no message of another group has that text.
-std::string QueueSummary::selector_of(const Group& group, bool tries_reason) const {
-  SelectorOptions selector = given_;
-  const std::string_view text = literal_end(group.reason);
-  uint64_t count = 0;
-  if (tries_reason && !text.empty() && !given_.reason && reasons_bytes_ <= reasons_bytes_max) {
-    for (const auto& [reason, times] : reasons_) count += reason.find(text) == std::string::npos ? 0 : times;
+void QueueSummary::add(const MessageView& message) {
+  std::string searched = message.searched_reason();
+  const auto known = reasons_.find(searched);
+  Entry* const entry = known != reasons_.end() ? known->second.group : group_of(message.reason());
+  if (known == reasons_.end() && reasons_bytes_ <= reasons_bytes_max) {
+    reasons_bytes_ += searched.capacity() + reason_overhead_bytes;
+    reasons_.emplace(std::move(searched), Membership{entry, legacy_group_id_of(message.own_reason())});
   }
-  if (count == group.totals.count)
-    selector.reason = text;
+  const int64_t time_ms = message.time_ms(now_ms_);
+  if (entry == nullptr)
+    ++ungrouped_;
   else
-    selector.group = group.id;
+    entry->second.totals.add({1, message.payload_bytes(), time_ms, time_ms});
+}
+
+// --reason reads better, and people know a group that 0.6.0 had too by its legacy id. Either serves only if
+// it takes the group's messages and no others.
+std::string QueueSummary::selector_of(const Entry& entry, bool is_shown) const {
+  SelectorOptions selector = given_;
+  const std::string& title = entry.second.title;
+  const auto is_exact = [&](auto takes) {
+    return is_shown && reasons_bytes_ <= reasons_bytes_max &&
+           std::ranges::all_of(
+               reasons_, [&](const auto& each) { return takes(each) == (each.second.group == &entry); });
+  };
+  // A legacy id ignores an HTTP status, so it could take another group's later messages.
+  const std::string legacy_id =
+      title.find_first_of("0123456789") == std::string::npos ? legacy_group_id_of(title) : "";
+  if (!given_.reason && can_be_typed(title) &&
+      is_exact([&](const auto& each) { return each.first.find(title) != std::string::npos; }))
+    selector.reason = title;
+  else if (given_.group.value_or(legacy_id) == legacy_id &&
+           is_exact([&](const auto& each) { return each.second.legacy_id == legacy_id; }))
+    selector.group = legacy_id;
+  else if (!given_.group)
+    selector.group = entry.first;
+  else if (given_.group->find(entry.first) == std::string::npos)
+    selector.group = *given_.group + "+" + entry.first;  // a legacy group may overlap several others
   return selector.words();
 }
 
-std::vector<QueueSummary::Group> QueueSummary::sorted_groups() const {
-  std::vector<Group> sorted;
+std::vector<const QueueSummary::Entry*> QueueSummary::largest_first() const {
+  std::vector<const Entry*> sorted;
   sorted.reserve(groups_.size());
-  for (const auto& [id, group] : groups_) sorted.push_back(group);
+  for (const Entry& entry : groups_) sorted.push_back(&entry);
   std::ranges::stable_sort(sorted, std::ranges::greater{},
-                           [](const Group& group) { return group.totals.count; });
-  for (size_t i = 0; i < sorted.size(); ++i)
-    sorted[i].selector = selector_of(sorted[i], i < groups_by_reason_max);
+                           [](const Entry* entry) { return entry->second.totals.count; });
   return sorted;
 }
 
 std::string QueueSummary::text() const {
   std::vector<TableRow> rows;
-  for (const Group& group : sorted_groups()) {
+  uint64_t rest = ungrouped_;
+  for (const Entry* entry : largest_first()) {
+    const Group& group = entry->second;
+    if (rows.size() == summary_lines_max) {
+      rest += group.totals.count;
+      continue;
+    }
     std::string count = counted(group.totals.count, "");
     count.resize(count.find(' '));
     rows.push_back({fmt::format("{:>{}}", count, rows.empty() ? count.size() : rows.front().front().size()),
-                    shortened(group.reason), ages_text(group.totals, now_ms_),
-                    size_text(group.totals.payload_bytes), printable_line(group.selector)});
+                    printable(shown_title(group.title)), ages_text(group.totals, now_ms_),
+                    size_text(group.totals.payload_bytes), printable_line(selector_of(*entry, true))});
   }
   std::string out = rows.empty() ? "" : "\n" + text_table(rows, Columns::Align::left);
-  if (ungrouped_ != 0) out += "\nand " + counted(ungrouped_, "message") + " in further groups\n";
+  if (rest != 0)
+    out += fmt::format("\nand {} in {}{}, which --json lists\n", counted(rest, "message"),
+                       ungrouped_ == 0 ? "" : "over ", counted(groups_.size() - rows.size(), "more group"));
   return out;
 }
 
-void QueueSummary::add_to(nlohmann::ordered_json& json) const {
+// One group at a time, because a document of them all would take several times their memory.
+void QueueSummary::print_json(nlohmann::ordered_json json, std::ostream& out) const {
   using Json = nlohmann::ordered_json;
   const auto known = [](int64_t time_ms) { return time_ms == 0 ? Json() : Json(time_ms); };
   json["ungrouped"] = ungrouped_;
-  Json& groups = json["groups"] = Json::array();
-  for (const Group& group : sorted_groups()) {
-    groups.push_back({{"group", group.id},
-                      {"reason", json_text(group.reason)},
-                      {"count", group.totals.count},
-                      {"oldest_ms", known(group.totals.oldest_ms)},
-                      {"newest_ms", known(group.totals.newest_ms)},
-                      {"payload_bytes", group.totals.payload_bytes},
-                      {"selector", json_text(group.selector)}});
+  out << trimmed(json_output(json), "\n}") << ",\n  \"groups\": [";
+  size_t rank = 0;
+  for (const Entry* entry : largest_first()) {
+    const Group& group = entry->second;
+    const std::string text =
+        json_output(Json{{"group", entry->first},
+                         {"reason", group.title},
+                         {"count", group.totals.count},
+                         {"oldest_ms", known(group.totals.oldest_ms)},
+                         {"newest_ms", known(group.totals.newest_ms)},
+                         {"payload_bytes", group.totals.payload_bytes},
+                         {"selector", json_text(selector_of(*entry, rank < summary_lines_max))}});
+    if (rank++ != 0) out << ',';
+    for (std::string_view lines = text; !lines.empty();) out << "\n    " << take_line(lines);
   }
+  out << (rank == 0 ? "]\n}\n" : "\n  ]\n}\n");
 }
 
 }  // namespace bellhop

@@ -1,10 +1,12 @@
-// `peek --summary`: a queue's messages by their masked reason, each group with a selector that takes exactly
-// its messages. In bounded memory.
+// `peek --summary`: a queue's messages by group (reason_groups.h), each group with a selector that takes
+// exactly its messages. In bounded memory.
 #pragma once
 
 #include <map>
 #include <nlohmann/json_fwd.hpp>
+#include <ostream>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "daemon/base/epoch.h"
@@ -19,23 +21,33 @@ class QueueSummary {
   explicit QueueSummary(const SelectorOptions& given) : given_(given) {}
 
   void add(const MessageView& message);
-  // Both have the largest group first.
+  // The largest groups, and one line for the rest.
   std::string text() const;
-  void add_to(nlohmann::ordered_json& json) const;
+  // Prints the object `json` with every group added, the largest first.
+  void print_json(nlohmann::ordered_json json, std::ostream& out) const;
 
  private:
   struct Group {
-    std::string id, reason, selector;
+    std::string title;
     GroupTotals totals;
   };
-  std::vector<Group> sorted_groups() const;
-  std::string selector_of(const Group& group, bool tries_reason) const;
+  using Entry = std::pair<const std::string, Group>;
+  struct Membership {
+    Entry* group;
+    std::string legacy_id;
+  };
+
+  // Null: there is no room for another group.
+  Entry* group_of(std::string_view reason);
+  std::vector<const Entry*> largest_first() const;
+  std::string selector_of(const Entry& entry, bool is_shown) const;
 
   const SelectorOptions& given_;
   const int64_t now_ms_ = epoch_ms();
-  std::map<std::string, Group> groups_;      // by id
-  std::map<std::string, uint64_t> reasons_;  // how often each came as it is, while `reasons_bytes_` allows
-  size_t reasons_bytes_ = 0;
+  std::map<std::string, Group> groups_;  // by id
+  // The group of each MessageView::searched_reason(), while `reasons_bytes_` allows.
+  std::unordered_map<std::string, Membership> reasons_;
+  size_t reasons_bytes_ = 0, titles_bytes_ = 0;
   uint64_t ungrouped_ = 0;
 };
 

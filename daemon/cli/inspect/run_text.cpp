@@ -6,6 +6,8 @@
 
 #include "daemon/base/duration_text.h"
 #include "daemon/cli/inspect/words.h"
+#include "daemon/runs/reason_groups.h"
+#include "proto/stack_trace.h"
 #include "proto/text.h"
 
 namespace bellhop {
@@ -72,7 +74,7 @@ std::string what_happened(const RunEntry& entry) {
   if (event.has_edited_headers) text += ", with edited headers";
   if (entry.is_duplicate) text = "a duplicate: " + text;
   if (entry.is_duplicate && !event.queue.empty()) text += " (" + name_text(event.queue) + ")";
-  return event.reason.empty() ? text : text + ": " + printable(event.reason, 1024);
+  return event.reason.empty() ? text : text + ": " + printable_line(proto::shortened_reason(event.reason));
 }
 
 // Waits as dots and work as hashes, end to end, so that no clock has to agree with another.
@@ -133,7 +135,11 @@ TableRow run_list_row(const RunSummary& run, int64_t now_ms) {
     notes.push_back(run.due_ms > now_ms ? "due in " + elapsed_text(now_ms, run.due_ms)
                                         : "for " + elapsed_text(run.due_ms, now_ms));
   }
-  if (!run.reason.empty()) notes.push_back(printable(run.reason, listed_reason_bytes_max));
+  // A trace's first line seldom names its exception.
+  const bool is_trace =
+      run.reason.find('\n') != std::string::npos && !proto::exceptions_in(run.reason).empty();
+  if (!run.reason.empty())
+    notes.push_back(printable(is_trace ? group_title_of(run.reason) : run.reason, listed_reason_bytes_max));
   return {printable(run.run),
           name_text(run.pipeline),
           name_of(run.state),
@@ -182,7 +188,7 @@ std::string timeline_text(const RunHistory& history, const RunAdvice& advice) {
   }
   if (history.is_found_in_queue)
     say("note", "its message was found in " + name_text(run.queue) +
-                    ", though no event says so: " + printable(run.reason, 1024));
+                    ", though no event says so: " + printable_line(proto::shortened_reason(run.reason)));
   say("now", advice.now);
   if (!advice.command.empty()) say("try", advice.command);
   return text;

@@ -12,13 +12,16 @@
 
 #include "daemon/os/errno_text.h"
 #include "daemon/os/write_fully.h"
+#include "proto/stack_trace.h"
 
 namespace bellhop {
 
 namespace {
 
 // With the exit code it fits a park's reason.
-constexpr size_t last_errors_bytes_max = 900;
+constexpr size_t errors_reason_bytes_max = 900;
+// Of standard error, this much of the end is searched for a trace.
+constexpr size_t last_errors_bytes_max = size_t{256} * 1024;
 constexpr size_t pipe_bytes = size_t{64} * 1024;
 
 bool open_pipe(FileDescriptor& read_end, FileDescriptor& write_end) {
@@ -126,8 +129,12 @@ void ChildProcess::pass_errors() {
   const std::string bytes = read_from(errors_);
   (void)write_fully(STDERR_FILENO, bytes);  // a lost log is not the message's fault
   last_errors_ += bytes;
-  if (last_errors_.size() > last_errors_bytes_max)
+  if (last_errors_.size() > 2 * last_errors_bytes_max)
     last_errors_.erase(0, last_errors_.size() - last_errors_bytes_max);
+}
+
+std::string ChildProcess::last_errors() const {
+  return proto::shortened_reason(last_errors_, errors_reason_bytes_max);
 }
 
 std::optional<ChildProcess::Exit> ChildProcess::exit() {

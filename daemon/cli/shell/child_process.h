@@ -41,8 +41,8 @@ class ChildProcess {
   // Nothing: it runs. After exit code 0 that includes whatever still has its standard output open.
   std::optional<Exit> exit();
   bool has_written_too_much() const { return has_written_too_much_; }
-  // The end of its standard error.
-  const std::string& last_errors() const { return last_errors_; }
+  // Its standard error, shortened to fit a reason.
+  std::string last_errors() const;
 
  private:
   Result<void> pass_output();

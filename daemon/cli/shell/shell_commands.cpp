@@ -46,7 +46,7 @@ constexpr const char* work_footer =
     "The command's exit code 0 acknowledges the message; if it has a slip, standard output goes to the\n"
     "next step. A code in --retry-on retries it, after the queue's next delay if it has `retry`. Any\n"
     "other is a failure: it starts an undo if earlier steps have one, and else parks the message in\n"
-    "QUEUE.parked. The end of standard error is the reason. A command that a signal or --timeout kills\n"
+    "QUEUE.parked. Standard error, shortened, is the reason. A command that a signal or --timeout kills\n"
     "has crashed: that is a retry if the queue has `retry`, and else a failure. A command that runs\n"
     "until http.lease_max is killed, and has failed.\n"
     "\n"

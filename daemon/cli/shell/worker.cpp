@@ -98,7 +98,7 @@ bool is_claim(int payload_fd) {
 }
 
 std::string with_errors(const std::string& what, const ChildProcess& child) {
-  const std::string& errors = child.last_errors();
+  const std::string errors = child.last_errors();
   return errors.empty() ? what : what + ": " + errors.substr(0, errors.find_last_not_of('\n') + 1);
 }
 

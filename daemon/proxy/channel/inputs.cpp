@@ -8,6 +8,7 @@
 #include "daemon/pipeline/park.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
+#include "proto/stack_trace.h"
 #include "proto/table.h"
 
 namespace bellhop {
@@ -109,7 +110,7 @@ void Inputs::note_refused_hop(uint64_t tag, RefusedHop how, std::string_view tex
   refusals_.erase(tag);
   if (text.starts_with(code_name)) text.remove_prefix(code_name.size());
   if (how == RefusedHop::for_good && refusals_.size() < refusals_max)
-    refusals_[tag] = cut_text(text, error_reason_bytes_max);
+    refusals_[tag] = proto::shortened_reason(text);
 }
 
 std::string Inputs::refusal_of(uint64_t tag) const {

@@ -6,6 +6,7 @@
 #include "daemon/pipeline/park.h"
 #include "daemon/proxy/channel/named_input.h"
 #include "proto/reply_codes.h"
+#include "proto/stack_trace.h"
 
 namespace bellhop {
 
@@ -42,11 +43,10 @@ void Verdicts::release(Channel& channel, const PublishJob& job) {
   if (input->refused_hop() != RefusedHop::no) topology_.on_refused_hop(input->plan);
   const bool is_reject = tracker_.take_intent(channel) == PublishIntent::reject;
   const uint64_t client_tag = channel.confirm ? tracker_.take_local_tag(channel) : 0;
-  Failure failure{
-      exchange == retry_exchange ? Verdict::retry
-      : is_reject                ? Verdict::reject
-                                 : Verdict::fail,
-      std::string(cut_text(header_text(header.header_fields(), reason_header), error_reason_bytes_max))};
+  Failure failure{exchange == retry_exchange ? Verdict::retry
+                  : is_reject                ? Verdict::reject
+                                             : Verdict::fail,
+                  proto::shortened_reason(header_text(header.header_fields(), reason_header))};
   if (state_.local != nullptr && failure.reason == "timeout") failure.cause = RetryReason::timeout;
   if (client_tag != 0) {
     failure.done = [this, id = channel.id, generation = channel.generation,
