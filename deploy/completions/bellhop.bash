@@ -98,6 +98,7 @@ _bellhop() {
     replay:--id) kind=value-nothing ;;
     replay:--older-than) kind=value-nothing ;;
     replay:--match) kind=value-nothing ;;
+    replay:--from) kind=value-folders ;;
     replay:--to) kind=value-nothing ;;
     replay:--step) kind=value-nothing ;;
     replay:-n|replay:--limit) kind=value-nothing ;;
@@ -190,7 +191,7 @@ _bellhop() {
     tap) options='-h --help -c --config --socket --route -n --limit --json' ;;
     peek) options='-h --help -c --config --socket --reason --group --id --older-than --match -n --limit --vhost --force --offset --body --save --summary --json' ;;
     where) options='-h --help -c --config --socket --reason --group --id --older-than --match --queue -n --limit --vhost --force --offset --xxh128 --json' ;;
-    replay) options='-h --help -c --config --socket --reason --group --id --older-than --match --to --step -n --limit --body --header --rate --dry-run --without-cc --vhost --json' ;;
+    replay) options='-h --help -c --config --socket --reason --group --id --older-than --match --from --to --step -n --limit --body --header --rate --dry-run --force --without-cc --vhost --json' ;;
     discard) options='-h --help -c --config --socket --reason --group --id --older-than --match --all -n --limit --vhost --force --save --dry-run --yes --json' ;;
     spool) options='-h --help -c --config --socket --vhost --waiting --set-aside --to --save -n --limit --json' ;;
     stores) options='-h --help -c --config --socket --json' ;;

@@ -14,6 +14,7 @@
 #include "daemon/cli/inspect/field_json.h"
 #include "daemon/cli/inspect/payload_output.h"
 #include "daemon/cli/inspect/queue_summary.h"
+#include "daemon/cli/inspect/saved_folder.h"
 #include "daemon/cli/inspect/words.h"
 #include "daemon/os/errno_text.h"
 #include "daemon/os/file_descriptor.h"
@@ -28,7 +29,8 @@ class Archive {
   Archive(std::string folder, std::unique_ptr<ObjectSearch> search)
       : folder_(std::move(folder)), search_(std::move(search)) {}
 
-  Result<void> save(const MessageView& view, uint64_t number) {
+  Result<void> save(const MessageView& view, uint64_t number, const std::string& queue,
+                    const std::string& vhost) {
     std::string json_path, payload_path;
     do {
       json_path = fmt::format("{}/{:04}.json", folder_, ++last_);
@@ -38,7 +40,8 @@ class Archive {
     // The payload comes first, so a .json stands only beside a whole one.
     if (auto saved = save_payload(view, claim ? &claim->object : nullptr, *search_, payload_path); !saved)
       return saved;
-    const auto json = json_of(view, number, claim ? &*claim : nullptr, std::time(nullptr));
+    auto json = json_of(view, number, claim ? &*claim : nullptr, std::time(nullptr));
+    if (auto added = add_replay_members(json, view, queue, vhost, payload_path); !added) return added;
     if (auto saved = save_text(json_output(json), json_path); !saved) return saved;
     for (const std::string& path : {payload_path, json_path, folder_}) {
       const FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
@@ -83,12 +86,16 @@ class Discarding {
   int run(Archive* archive) {
     const config::RoutingTable routing(config_);
     std::optional<CommandEvents> events;
+    std::string vhost;
     const auto begin = [&](const VisitedQueue& found) {
+      vhost = found.vhost;
       events.emplace(config_, routing, found.login, visit_.queue);
     };
     const int code =
         visit_queue(*config_, visit_, err_, begin, [&](const MessageView& view, uint64_t number) {
-          if (const auto saved = archive != nullptr ? archive->save(view, number) : Result<void>{}; !saved) {
+          if (const auto saved =
+                  archive != nullptr ? archive->save(view, number, visit_.queue, vhost) : Result<void>{};
+              !saved) {
             ++staying_;
             print_problem(err_, view.name(number) + " stays, since it cannot be saved: " + saved.error());
             return Visited::stays;

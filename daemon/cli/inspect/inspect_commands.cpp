@@ -71,6 +71,12 @@ constexpr const char* replay_footer =
     "Retries start again with the first delay. A run in PIPELINE.failed was undone, and its payload may no\n"
     "longer be the first one, so it needs --step: it gets its route back, at that step, and a new run id.\n"
     "\n"
+    "With --from, the messages come from a folder of `discard --save`, as if they were still in their "
+    "queue.\n"
+    "QUEUE is then needed only if the files name none, or several. A payload that has left its store is "
+    "stored\n"
+    "again. The NNNN.json of each message that was sent becomes NNNN.json.replayed.\n"
+    "\n"
     "No message is lost: each is acknowledged when the broker has confirmed it at its new place. What no "
     "queue takes,\n"
     "or has no object in a store, stays and is listed. No more are taken than were there at the start. If "
@@ -255,8 +261,8 @@ void add_replay(Commands& commands) {
       });
   command.footer(replay_footer);
   command.add_option("QUEUE", to->queue, "A .parked, .dlq, .failed or other dead-letter queue")
-      ->required()
       ->type_name("");
+  add_text(command, "--from", to->from, "DIR", "Send what discard --save kept in this folder");
   command.add_option("--to", to->to, "Send all of them there; /QUEUE is a queue")->type_name("EXCHANGE/KEY");
   command.add_option("--step", to->step, "For PIPELINE.failed: start each run again at this step")
       ->excludes("--to")

@@ -10,6 +10,7 @@
 #include "daemon/cli/inspect/message_view.h"
 #include "daemon/cli/inspect/payload_output.h"
 #include "daemon/cli/inspect/queue_summary.h"
+#include "daemon/cli/inspect/saved_folder.h"
 #include "daemon/cli/inspect/words.h"
 
 namespace bellhop {
@@ -83,11 +84,14 @@ class Peek {
     words += "  payload\n" + in_words(start.value());
   }
 
-  void save(const MessageView& view, uint64_t number, const FoundObject* object, const Json& json) {
+  void save(const MessageView& view, uint64_t number, const FoundObject* object, Json& json) {
     const std::string stem = fmt::format("{}/{:04}", *options_.save_dir, number);
+    auto payload = save_payload(view, object, search_, stem + ".payload");
+    if (payload)
+      payload = add_replay_members(json, view, options_.visit.queue, json_["vhost"].get<std::string>(),
+                                   stem + ".payload");
     if (auto saved = save_text(json_output(json), stem + ".json"); !saved) problem(saved.error());
-    if (auto saved = save_payload(view, object, search_, stem + ".payload"); !saved)
-      problem(view.name(number) + ": its payload is not saved: " + saved.error());
+    if (!payload) problem(view.name(number) + ": its payload is not saved: " + payload.error());
   }
 
   void problem(const std::string& text) {

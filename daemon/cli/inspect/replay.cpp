@@ -25,6 +25,7 @@
 #include "daemon/cli/inspect/queue_scan.h"
 #include "daemon/cli/inspect/replay_report.h"
 #include "daemon/cli/inspect/replay_words.h"
+#include "daemon/cli/inspect/saved_folder.h"
 #include "daemon/cli/inspect/ways_back.h"
 #include "daemon/cli/inspect/words.h"
 #include "daemon/os/random_bytes.h"
@@ -67,11 +68,14 @@ bool is_undone_run(const MessageView& view, std::string_view queue) {
 
 class Replaying {
  public:
-  Replaying(BrokerClient& connection, ConfirmedPublisher& publisher, QueueScan& scan, ObjectSearch& search,
-            const config::RoutingTable& routing, const ReplayOptions& options, Wishes& wishes,
-            ReplayReport& report, CommandEvents& events, std::ostream& err)
+  // With a `folder`, the messages come from there, and `scan` is not used.
+  Replaying(BrokerClient& connection, ConfirmedPublisher& publisher, QueueScan& scan,
+            const SavedFolder* folder, ObjectSearch& search, const config::RoutingTable& routing,
+            const ReplayOptions& options, Wishes& wishes, ReplayReport& report, CommandEvents& events,
+            std::ostream& err)
       : connection_(connection),
         scan_(scan),
+        folder_(folder),
         search_(search),
         routing_(routing),
         options_(options),
@@ -94,7 +98,7 @@ class Replaying {
       const auto elapsed = std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - began);
       std::this_thread::sleep_for(
           std::chrono::milliseconds(pace.wait_ms(report_.sent(), static_cast<uint64_t>(elapsed.count()))));
-      const auto taken = scan_.next(count);
+      const auto taken = folder_ != nullptr ? next_saved(count) : scan_.next(count);
       if (!taken) return Error{taken.error()};
       if (taken.value().empty()) break;
       if (auto done = batch(taken.value()); !done) return done;
@@ -107,6 +111,38 @@ class Replaying {
   bool has_stopped() const { return stop_; }
 
  private:
+  // A damaged file is reported whatever the selector, since it may have a selected message.
+  Result<std::span<const Incoming>> next_saved(uint64_t count) {
+    saved_.clear();
+    while (saved_.size() < count && files_read_ < folder_->tags().size()) {
+      const uint64_t tag = folder_->tags()[files_read_++];
+      if (auto message = folder_->read(tag))
+        saved_.push_back(std::move(message.value()));
+      else
+        report_.stays(fmt::format("message {}", tag), message.error());
+    }
+    return std::span<const Incoming>(saved_);
+  }
+
+  void restore_payloads(std::vector<Item>& items) {
+    for (Item& item : items) {
+      if (!item.goes) continue;
+      const config::Plan& plan =
+          routing_.find(item.way.to.exchange, item.way.to.routing_key, MessageView(item.message).fields());
+      const auto restored = folder_->restore_payload(item.message, plan.claim_check, search_,
+                                                     connection_.frame_bytes_max(), options_.dry_run);
+      if (restored)
+        address(item);  // its header has changed
+      else
+        stay(item, restored.error());
+    }
+  }
+
+  void remove(Item& item) {
+    if (folder_ == nullptr) return scan_.remove(item.message);
+    if (const auto marked = folder_->mark_replayed(item.message.tag); !marked) stay(item, marked.error());
+  }
+
   Result<void> batch(std::span<const Incoming> messages) {
     std::vector<Item> items;
     for (const Incoming& message : messages) {
@@ -118,12 +154,12 @@ class Replaying {
       ++chosen_;
       Item item;
       item.message = message;
-      item.number = number_;
+      item.number = folder_ != nullptr ? message.tag : number_;
       if (!wishes_.correction.has_body()) {
         items.push_back(std::move(item));
       } else if (held_.empty()) {
         held_.push_back(std::move(item));
-        scan_.postpone(message);
+        if (folder_ == nullptr) scan_.postpone(message);
       }
     }
     return forward(items);
@@ -131,7 +167,8 @@ class Replaying {
 
   Result<void> forward(std::vector<Item>& items) {
     for (Item& item : items) address(item);
-    if (!wishes_.correction.has_body()) look_for_objects(items);
+    if (!wishes_.correction.has_body())
+      folder_ != nullptr ? restore_payloads(items) : look_for_objects(items);
     if (destinations_.is_lost()) return Error{"the connection to the broker is lost"};
     if (options_.dry_run) {
       for (const Item& item : items) {
@@ -250,7 +287,7 @@ class Replaying {
     switch (outcome.fate) {
       case Fate::confirmed:
         destinations_.prove(item.way.via);
-        scan_.remove(item.message);
+        remove(item);
         events_.replayed(MessageView(item.message),
                          {item.way.to, item.header, item.sent_at_ms, options_.step.has_value(),
                           wishes_.correction.has_body(), wishes_.correction.has_headers()});
@@ -291,6 +328,9 @@ class Replaying {
 
   BrokerClient& connection_;
   QueueScan& scan_;
+  const SavedFolder* const folder_;
+  std::vector<Incoming> saved_;  // the folder's current batch
+  size_t files_read_ = 0;
   ObjectSearch& search_;
   const config::RoutingTable& routing_;
   const ReplayOptions& options_;
@@ -352,13 +392,29 @@ Result<std::string> pipeline_to_restart(const ReplayOptions& options, const conf
 }
 
 int fail(const ReplayOptions& options, const std::string& why, std::ostream& err) {
+  if (options.from) return fail_with(1, err, fmt::format("--from {}: {}", *options.from, why));
   return fail_with(1, err, fmt::format("queue '{}': {}", printable(options.queue), printable(why, 1000)));
 }
 
-}  // namespace
+Result<void> open_queue(QueueScan& scan, const config::Config& config, const ReplayOptions& options,
+                        std::ostream& err) {
+  if (const auto opened = scan.open(config); !opened) return Error{opened.error()};
+  if (scan.kind().type == QueueType::stream) return Error{"is a stream: nothing can be taken off it"};
+  const ReturnCost& cost = scan.cost();
+  if (cost.wears() && scan.counts().messages > 0)
+    err << fmt::format("bellhop: {} '{}': each message that stays counts one more delivery\n",
+                       scan.kind().type == QueueType::quorum ? "quorum queue" : "what may be a quorum queue",
+                       printable(options.queue));
+  if (cost.delays && scan.counts().messages > 0)
+    err << fmt::format(
+        "bellhop: queue '{}' has delayed retry: what stays is hidden until its delay is over\n",
+        printable(options.queue));
+  return {};
+}
 
-int replay(const config::Source& source, const ReplayOptions& options, std::ostream& out, std::ostream& err,
-           std::ostream* progress) {
+// `folder` is null unless it stands in for the queue.
+int replay_messages(const config::Source& source, const ReplayOptions& options, const SavedFolder* folder,
+                    std::ostream& out, std::ostream& err, std::ostream* progress) {
   Wishes wishes;
   if (!understand(options, wishes, err)) return 2;
   config::Loaded loaded = config::load(source);
@@ -386,50 +442,48 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
   BrokerClient& connection = *login.connection;
   ConfirmedPublisher publisher(connection);
   QueueScan scan(connection, publisher, options.queue, err);
-  if (const auto opened = scan.open(*config); !opened) return fail(options, opened.error(), err);
-  if (scan.kind().type == QueueType::stream)
-    return fail(options, "is a stream: nothing can be taken off it", err);
-  const ReturnCost& cost = scan.cost();
-  if (cost.wears() && scan.counts().messages > 0)
-    err << fmt::format("bellhop: {} '{}': each message that stays counts one more delivery\n",
-                       scan.kind().type == QueueType::quorum ? "quorum queue" : "what may be a quorum queue",
-                       printable(options.queue));
-  if (cost.delays && scan.counts().messages > 0)
-    err << fmt::format(
-        "bellhop: queue '{}' has delayed retry: what stays is hidden until its delay is over\n",
-        printable(options.queue));
+  if (const auto opened = folder != nullptr ? Result<void>{} : open_queue(scan, *config, options, err);
+      !opened)
+    return fail(options, opened.error(), err);
   const CaughtInterruptions caught;
   announce_alarm(connection, err, [] { return is_interrupted != 0; });
-  if (const auto begun = scan.begin(options.force, !options.selector.takes_all()); !begun)
+  if (const auto begun =
+          folder != nullptr ? Result<void>{} : scan.begin(options.force, !options.selector.takes_all());
+      !begun)
     return fail(options, begun.error(), err);
   const config::RoutingTable routing(config);
-  ReplayReport report(options.queue, scan.counts().messages, options.dry_run, progress);
+  ReplayReport report(options.queue, folder != nullptr ? folder->tags().size() : scan.counts().messages,
+                      options.dry_run, progress);
   CommandEvents events(config, routing, login, options.queue);
-  Replaying replaying(connection, publisher, scan, *search.value(), routing, options, wishes, report, events,
-                      err);
+  Replaying replaying(connection, publisher, scan, folder, *search.value(), routing, options, wishes, report,
+                      events, err);
   const auto done = replaying.run();
   report.show_progress(true);
-  const auto finished = done ? scan.finish() : Result<void>{};
+  const auto finished = done && folder == nullptr ? scan.finish() : Result<void>{};
   if (done) connection.close();
   events.finish(err);
   if (options.json)
     out << json_output(report.json());
   else
-    report.print(out);
+    report.print(out, options.from.value_or(options.queue));
+  const std::string place = folder != nullptr ? "the folder" : "the queue";
   // The broker does not read a blocked connection, so it may not even notice its end.
   if (!done && connection.is_blocked())
-    return fail(options, done.error() + "; run it again after the alarm, when the rest is back in the queue",
+    return fail(options, done.error() + "; run it again after the alarm, when the rest is back in " + place,
                 err);
   if (!done)
-    return fail(options, done.error() + "; what was not replayed is in the queue again, run it again", err);
+    return fail(options, done.error() + "; what was not replayed is in " + place + " again, run it again",
+                err);
   if (!finished) return fail(options, finished.error() + "; peek at it before you run this again", err);
   if (replaying.has_stopped())
     return fail(options,
-                "stopped, since the broker closed the channel; the rest is in the queue. With --rate 10/s, "
-                "messages go one at a time, and only those that the broker refuses stay",
+                "stopped, since the broker closed the channel; the rest is in " + place +
+                    ". With --rate 10/s, "
+                    "messages go one at a time, and only those that the broker refuses stay",
                 err);
-  if (is_interrupted != 0) return fail(options, "stopped; the rest is in the queue", err);
-  if (const std::string gap = scan.why_incomplete(); !gap.empty()) return fail(options, gap, err);
+  if (is_interrupted != 0) return fail(options, "stopped; the rest is in " + place, err);
+  if (const std::string gap = folder != nullptr ? "" : scan.why_incomplete(); !gap.empty())
+    return fail(options, gap, err);
   if (replaying.chosen() == 0 && options.selector.options().expects_some())
     return fail(options, "no message matches " + options.selector.options().words(), err);
   if (options.body && replaying.chosen() != 1)
@@ -438,6 +492,26 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
                     ": select it with --id",
                 err);
   return report.staying() == 0 ? 0 : 1;
+}
+
+}  // namespace
+
+int replay(const config::Source& source, const ReplayOptions& options, std::ostream& out, std::ostream& err,
+           std::ostream* progress) {
+  if (!options.from && options.queue.empty()) return fail_with(2, err, "QUEUE is required, or --from DIR");
+  if (!options.from) return replay_messages(source, options, nullptr, out, err, progress);
+  const auto folder = SavedFolder::open(*options.from, options.queue, options.vhost);
+  if (!folder) return fail_with(2, err, fmt::format("--from {}: {}", *options.from, folder.error()));
+  if (const auto locked = options.dry_run ? Result<void>{} : folder.value().lock(); !locked)
+    return fail(options, locked.error(), err);
+  if (folder.value().has_inferred_types())
+    print_problem(
+        err,
+        "warning: 0.6.0 saved headers without their types, so timestamps and decimals in them go as text");
+  ReplayOptions of_folder = options;
+  of_folder.queue = folder.value().queue();
+  of_folder.vhost = folder.value().vhost();
+  return replay_messages(source, of_folder, &folder.value(), out, err, progress);
 }
 
 }  // namespace bellhop

@@ -15,6 +15,7 @@ struct ReplayOptions {
   std::string queue, vhost;
   std::optional<std::string> to, rate;  // as the command line has them (replay_words.h)
   std::optional<std::string> step;      // of a pipeline's failed queue: where its runs start again
+  std::optional<std::string> from;      // a folder of `discard --save`, read in place of the queue
   uint64_t limit = 0;                   // at most so many messages; 0: all
   Selector selector;
   std::optional<std::string> body;   // a file that replaces the payload of the one message that is selected

@@ -42,7 +42,7 @@ void ReplayReport::show_progress(bool is_last) {
              << std::flush;
 }
 
-void ReplayReport::print(std::ostream& out) const {
+void ReplayReport::print(std::ostream& out, const std::string& place) const {
   out << fmt::format("{} {}\n", counted(sent_, "message"), dry_run_ ? "would be replayed" : "replayed");
   for (const auto& [to, count] : sent_to_)
     out << fmt::format("  {} to {}\n", count, in_words(Destination{to.first, to.second}));
@@ -51,7 +51,7 @@ void ReplayReport::print(std::ostream& out) const {
                        dry_run_        ? "would stay"
                        : staying_ == 1 ? "stays"
                                        : "stay",
-                       printable(queue_));
+                       printable(place));
     for (const Staying& each : listed_)
       out << fmt::format("  {}: {}\n", each.message, printable(each.why, 1000));
     if (staying_ > listed_.size()) out << fmt::format("  and {} more\n", staying_ - listed_.size());

@@ -29,7 +29,8 @@ class ReplayReport {
 
   uint64_t sent() const { return sent_; }
   uint64_t staying() const { return staying_; }
-  void print(std::ostream& out) const;
+  // `place` is the queue or folder in which messages stay.
+  void print(std::ostream& out, const std::string& place) const;
   nlohmann::ordered_json json() const;
 
  private:

@@ -1,0 +1,27 @@
+// Reads the NNNN.json that `discard --save` and `peek --save` write (docs/internals/commands.md, "Saved
+// messages"). Pure.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "proto/bytes.h"
+#include "proto/result.h"
+
+namespace bellhop {
+
+struct SavedMessage {
+  std::string queue, vhost, payload_xxh128;  // empty in a file of 0.6.0
+  std::string exchange, routing_key;
+  std::optional<std::string> claim_key;
+  std::optional<uint64_t> payload_bytes;
+  Buffer header;  // a well-formed content header's payload
+  // A file of 0.6.0 has the headers only as plain JSON, so their AMQP types are inferred.
+  bool has_inferred_types = false;
+};
+
+// An error names the member that is missing or wrong.
+Result<SavedMessage> parse_saved_message(std::string_view text);
+
+}  // namespace bellhop
