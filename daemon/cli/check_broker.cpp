@@ -11,7 +11,6 @@
 #include "config/topic.h"
 #include "daemon/broker/broker_login.h"
 #include "daemon/broker/existing.h"
-#include "daemon/cli/inspect/return_cost.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -183,7 +182,10 @@ class Comparison {
       if (other_queues_.contains(name) || !compared_.insert("limit of " + name).second) continue;
       const auto kind = kind_if_there(name);
       if (!kind) return lost(queue_named(name), kind.error());
-      const auto limit = cost_of_return(kind.value(), connection_.broker_version()).limit.value_or(INT32_MAX);
+      // RabbitMQ 4 has a default, and takes a negative limit for none.
+      const bool is_4 = connection_.broker_version().first >= 4;
+      const int64_t limit = kind.value().delivery_limit.value_or(is_4 ? 20 : INT32_MAX);
+      if (is_4 && limit < 0) continue;
       if (kind.value().type != QueueType::quorum || kind.value().has_message_ttl || limit >= INT32_MAX)
         continue;
       warnings_.push_back(
