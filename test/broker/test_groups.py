@@ -78,6 +78,15 @@ def test_a_frameworks_headers_give_the_reason_unless_bellhop_gave_one(desk, head
     assert (desk.bodies(desk.queue), desk.bodies()) == ([b"theirs"], [b"ours"])
 
 
+def test_reason_searches_a_frameworks_text_only_where_there_is_no_other(desk):
+    died = {"x-death": [{"queue": desk.queue, "reason": "rejected", "count": 1}]}
+    for body, (text, more) in enumerate([("card expired", {}), ("card expired", died), ("no stock", died)]):
+        desk.site.put(desk.dead, b"%d" % body, headers={"reason_poisoned": text, **more})
+    assert (selected(desk, "--reason", "expired"), selected(desk, "--reason", "rejected")) == (["0"], ["1", "2"])
+    groups = desk.json("peek", "--summary")["groups"]
+    assert [selected(desk, *shlex.split(group["selector"])) for group in groups] == [["0", "1"], ["2"]]
+
+
 def test_the_page_has_the_largest_groups_and_finds_a_message_id(rabbit, name, bellhop, tmp_path):
     with fresh_site(rabbit, name) as site:
         port = free_port()

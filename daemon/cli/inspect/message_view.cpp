@@ -177,7 +177,7 @@ std::string MessageView::reason() const {
 
 std::string MessageView::searched_reason() const {
   const std::string exception = framework_reason(*this);
-  return exception.empty() ? own_reason() : exception + '\0' + own_reason();
+  return exception.empty() || !deaths_of(fields()).empty() ? own_reason() : own_reason() + '\0' + exception;
 }
 
 std::string MessageView::own_reason() const {

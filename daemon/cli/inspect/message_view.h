@@ -31,7 +31,7 @@ class MessageView {
   std::string reason() const;
   // The same without regard to a framework's headers: what bellhop or the broker says.
   std::string own_reason() const;
-  // What --reason searches: both, with a NUL between them if they differ.
+  // What --reason searches: own_reason(), and only if that names none, a NUL and the framework's text.
   std::string searched_reason() const;
   // The latest time that it carries, since 1970: no header says when it was parked. 0: it has none.
   int64_t time_ms(int64_t now_ms) const;

@@ -69,12 +69,14 @@ QueueSummary::Entry* QueueSummary::group_of(std::string_view reason) {
 }
 
 void QueueSummary::add(const MessageView& message) {
-  std::string searched = message.searched_reason();
-  const auto known = reasons_.find(searched);
-  Entry* const entry = known != reasons_.end() ? known->second.group : group_of(message.reason());
+  const std::string own = message.own_reason(), reason = message.reason();
+  std::string both = reason == own ? own : own + '\0' + reason;
+  const auto known = reasons_.find(both);
+  Entry* const entry = known != reasons_.end() ? known->second.group : group_of(reason);
   if (known == reasons_.end() && reasons_bytes_ <= reasons_bytes_max) {
-    reasons_bytes_ += searched.capacity() + reason_overhead_bytes;
-    reasons_.emplace(std::move(searched), Membership{entry, legacy_group_id_of(message.own_reason())});
+    reasons_bytes_ += both.capacity() + reason_overhead_bytes;
+    reasons_.emplace(std::move(both),
+                     Membership{entry, legacy_group_id_of(own), message.searched_reason().size()});
   }
   const int64_t time_ms = message.time_ms(now_ms_);
   if (entry == nullptr)
@@ -96,8 +98,10 @@ std::string QueueSummary::selector_of(const Entry& entry, bool is_shown) const {
   // A legacy id ignores an HTTP status, so it could take another group's later messages.
   const std::string legacy_id =
       title.find_first_of("0123456789") == std::string::npos ? legacy_group_id_of(title) : "";
-  if (!given_.reason && can_be_typed(title) &&
-      is_exact([&](const auto& each) { return each.first.find(title) != std::string::npos; }))
+  if (!given_.reason && can_be_typed(title) && is_exact([&](const auto& each) {
+        return std::string_view(each.first).substr(0, each.second.searched_bytes).find(title) !=
+               std::string::npos;
+      }))
     selector.reason = title;
   else if (given_.group.value_or(legacy_id) == legacy_id &&
            is_exact([&](const auto& each) { return each.second.legacy_id == legacy_id; }))

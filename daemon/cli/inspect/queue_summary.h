@@ -35,6 +35,7 @@ class QueueSummary {
   struct Membership {
     Entry* group;
     std::string legacy_id;
+    size_t searched_bytes = 0;  // how much of the key --reason searches
   };
 
   // Null: there is no room for another group.
@@ -45,7 +46,7 @@ class QueueSummary {
   const SelectorOptions& given_;
   const int64_t now_ms_ = epoch_ms();
   std::map<std::string, Group> groups_;  // by id
-  // The group of each MessageView::searched_reason(), while `reasons_bytes_` allows.
+  // The group of each pair of own and framework's reason, while `reasons_bytes_` allows.
   std::unordered_map<std::string, Membership> reasons_;
   size_t reasons_bytes_ = 0, titles_bytes_ = 0;
   uint64_t ungrouped_ = 0;
