@@ -158,8 +158,12 @@ Result<std::vector<Incoming>> QueueReader::consume(uint16_t channel, size_t coun
   return out;
 }
 
+QueueReader::Channel& QueueReader::channel_of(uint64_t tag) {
+  return *(std::ranges::lower_bound(channels_, tag, {}, &Channel::tags_before) - 1);
+}
+
 void QueueReader::acknowledge(uint64_t tag) {
-  Channel& channel = *(std::ranges::lower_bound(channels_, tag, {}, &Channel::tags_before) - 1);
+  Channel& channel = channel_of(tag);
   proto::put_ack(connection_.out().tail(), channel.id, tag - channel.tags_before, false);
   --channel.held;
   channel.has_uncommitted = true;
@@ -192,15 +196,13 @@ Result<QueueCounts> QueueReader::give_back(const Channel& channel, milliseconds 
   return after;
 }
 
-Result<bool> QueueReader::give_back_last_channel() {
+Result<bool> QueueReader::give_back_alone(uint64_t tag) {
   const auto before = counts();
   if (!before) return Error{before.error()};
-  const Channel last = channels_.back();
-  channels_.pop_back();
-  // Its tags must not be taken for those of the channel before it.
-  if (!channels_.empty()) channels_.back().is_full = true;
+  Channel& channel = channel_of(tag);
+  channel.is_closed = true;
   // A cancelled consumer goes with its last message, whether that is kept or dropped.
-  const auto after = give_back(last, milliseconds(answer_timeout_ms), [&before](const QueueCounts& now) {
+  const auto after = give_back(channel, milliseconds(answer_timeout_ms), [&before](const QueueCounts& now) {
     return now.consumers < before.value().consumers;
   });
   if (!after) return Error{after.error()};
@@ -214,6 +216,7 @@ Result<uint64_t> QueueReader::give_back_all() {
   // The count cannot be relied on beside other consumers, or once it has fallen short.
   milliseconds patience = at_start_.consumers == 0 ? long_patience : short_patience;
   for (const Channel& channel : std::exchange(channels_, {})) {
+    if (channel.is_closed) continue;
     const uint64_t expected = channel.held == 0 ? 0 : ready + channel.held;
     const auto after =
         give_back(channel, patience, [expected](const QueueCounts& now) { return now.messages >= expected; });

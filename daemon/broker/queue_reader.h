@@ -35,9 +35,10 @@ class QueueReader {
 
   // Lets the next batch have a channel of its own, if one is left.
   void set_next_apart();
-  bool last_channel_holds_one() const { return !channels_.empty() && channels_.back().held == 1; }
-  // Gives that one back to a quorum queue. False: the count of ready messages did not rise.
-  Result<bool> give_back_last_channel();
+  bool is_alone_on_its_channel(uint64_t tag) { return channel_of(tag).held == 1; }
+  // Gives such a message of an earlier batch back to a quorum queue. False: the count of ready messages did
+  // not rise.
+  Result<bool> give_back_alone(uint64_t tag);
   // Gives back what was not acknowledged, waits until it is ready, and returns how many are not. Beside other
   // consumers, that number means nothing.
   Result<uint64_t> give_back_all();
@@ -47,10 +48,11 @@ class QueueReader {
     uint16_t id = 0;
     uint64_t tags_before = 0, held = 0;
     uint64_t holding_batches = 0, held_before_batch = 0;
-    bool is_full = false, has_uncommitted = false;
+    bool is_full = false, has_uncommitted = false, is_closed = false;
   };
 
   Result<void> choose_channel();
+  Channel& channel_of(uint64_t tag);
   Result<std::vector<Incoming>> get(uint16_t channel, size_t count);
   Result<std::vector<Incoming>> consume(uint16_t channel, size_t count);
   Result<void> call(uint16_t channel, uint32_t method, uint32_t reply);

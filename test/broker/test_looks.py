@@ -22,6 +22,19 @@ def letters(site, tmp_path):
     return functools.partial(Letters, site, tmp_path)
 
 
+@pytest.fixture
+def narrow(site, name):
+    """Lets a queue's commands run as a user who may configure nothing."""
+    user = name("reader").replace(".", "")
+    site.node.add_user(user, "guest")
+
+    def restrict(queue, write=".*"):
+        site.node.set_permissions(user, vhost=site.vhost, configure="^$", write=write)
+        queue.configure(user)
+    yield restrict
+    site.node.delete_user(user)
+
+
 def counted(queue, code=0):
     return sum(group["count"] for group in queue.json("peek", "--summary", code=code)["groups"])
 
@@ -80,6 +93,52 @@ def test_a_long_queue_is_probed_with_a_spare_message(letters, policy):
     assert sorted(queue.drain()) == sorted(ids(LONG))
 
 
+@pytest.mark.parametrize("key", ["x-max-length"] if CARRIES_COUNTS else ["x-max-length", "x-max-length-bytes"])
+def test_a_probe_pushes_nothing_out_of_a_full_queue(letters, key):
+    """The first message is larger than the second. On 4.3 the bodies' sizes do not tell when a queue is full."""
+    names = [*ids(1, LONG - 1), *ids(LONG - 1)]
+    queue = letters(limit=UNLIMITED, arguments={key: len("".join(names)) if "bytes" in key else LONG})
+    wear(queue, names)
+    said = queue.run("peek", "--summary").stderr
+    assert sorted(queue.drain()) == sorted(names) and "harmed 2 messages," in said
+
+
+@pytest.mark.skipif(not CARRIES_COUNTS, reason="a dead letter's count starts at 0")
+def test_a_command_stops_once_a_copy_has_pushed_messages_out(letters):
+    queue = letters(arguments={"x-max-length-bytes": 4000})
+    queue.poison(ids(60), 1)
+    assert "raise that limit first" in queue.run("peek", "--summary", code=1).stderr
+    assert queue.count() >= 45
+
+
+def test_nothing_is_restored_if_some_messages_came_back(letters):
+    queue = letters(arguments={"x-max-length": LONG})
+    queue.put(ids(LONG))
+    with queue.start("peek", "-n", LONG, pipesize=4096) as peek:
+        while "m90" not in peek.stdout.readline():
+            assert peek.poll() is None
+        queue.put(ids(200, LONG))
+        assert "200 messages fewer" in peek.communicate()[1]
+    left = queue.drain()
+    assert len(set(left)) == LONG and set(left) >= set(ids(200, LONG))
+
+
+@pytest.mark.skipif(not CARRIES_COUNTS, reason="a dead letter's count starts at 0")
+@pytest.mark.parametrize("policy, size", [(0, 6), (None, LONG)])
+def test_rejected_messages_outlast_a_limit_of_0_and_are_not_all_copied_without_one(letters, site, policy, size):
+    queue = letters(policy=policy)
+    source = site.queue("quorum", "source", **{"x-dead-letter-exchange": "", "x-dead-letter-routing-key": queue.dead})
+    queue.put(ids(size), source)
+    worker = site.channel(site.node.address)
+    worker.call("basic.consume", queue=source)
+    for _ in range(size):
+        worker.send("basic.reject", delivery_tag=worker.deliver().delivery_tag, requeue=False)
+    site.wait_count(queue.dead, size)
+    assert counted(queue) == size
+    left = queue.drain()
+    assert sorted(left) == sorted(ids(size)) and (left == ids(size)) == (policy == 0)
+
+
 def test_a_probe_whose_spare_message_is_not_found_again_proves_nothing(letters, site):
     queue = letters(limit=UNLIMITED)
     wear(queue, ids(2 * LONG))
@@ -118,20 +177,37 @@ def test_a_message_whose_copy_a_full_queue_refuses_is_parked(letters):
     assert sorted(queue.drain() + queue.drain(queue.dead + ".parked")) == ids(6)
 
 
-def test_a_user_who_may_not_write_takes_nothing_without_force(letters, site, name):
-    queue, user = letters(), name("reader").replace(".", "")
-    site.node.add_user(user, "guest")
-    try:
-        site.node.set_permissions(user, vhost=site.vhost, configure="^$", write="^$")
-        queue.configure(user)
-        queue.put(ids(2))
-        for command in ("peek", "replay"):
-            assert "nothing was taken" in queue.run(command, code=1).stderr
-        assert [each["redelivered"] for each in queue.json("peek", "--force")["shown"]] == [False]
-        queue.run("peek", "--summary", "--force")
-        assert queue.drain() == ids(2)
-    finally:
-        site.node.delete_user(user)
+def test_a_message_that_can_be_neither_copied_nor_parked_is_saved(letters, narrow, tmp_path):
+    queue = letters(policy=1, arguments={"x-max-length": 5, "x-overflow": "reject-publish"})
+    wear(queue, ids(6))
+    narrow(queue)
+    with queue.start("peek", "--summary", env={**os.environ, "TMPDIR": str(tmp_path)}) as peek:
+        said = peek.communicate()[1]
+    [folder] = tmp_path.glob("bellhop-saved-*")
+    assert peek.returncode == 1 and f"replay --from {folder}" in said
+    queue.run("replay", "--from", folder)
+    assert sorted(queue.drain() + queue.drain(queue.target)) == ids(6)
+
+
+def test_a_user_who_may_not_configure_has_no_lock_and_does_not_probe(letters, site, narrow):
+    beyond = site.queue("classic", "beyond")
+    queue = letters(policy=1, arguments={"x-dead-letter-exchange": "", "x-dead-letter-routing-key": beyond})
+    wear(queue, ids(LONG))
+    narrow(queue)
+    said = queue.run("peek", "--id", "m5", "-n", 1).stderr
+    assert "spare copy" not in said and "without a lock" in said
+    assert sorted(queue.drain() + queue.drain(beyond)) == sorted(ids(LONG))
+
+
+def test_a_user_who_may_not_write_takes_nothing_without_force(letters, narrow):
+    queue = letters()
+    narrow(queue, write="^$")
+    queue.put(ids(2))
+    for command in ("peek", "replay"):
+        assert "nothing was taken" in queue.run(command, code=1).stderr
+    assert [each["redelivered"] for each in queue.json("peek", "--force")["shown"]] == [False]
+    queue.run("peek", "--summary", "--force")
+    assert queue.drain() == ids(2)
 
 
 def test_a_closed_pipe_loses_nothing(letters):
@@ -236,6 +312,20 @@ def test_discard_removes_only_what_it_showed(letters, site, kind):
         assert process.communicate()[0] == "2 messages discarded\n"
     os.close(ours)
     assert process.returncode == 1 and queue.drain() == ids(2, 3)
+
+
+def test_a_discard_that_asks_beside_a_consumer_fails(letters, site):
+    queue = letters("classic")
+    queue.put(ids(3))
+    site.direct.call("basic.qos", prefetch_count=1)
+    site.direct.call("basic.consume", queue=queue.dead)
+    site.wait_count(queue.dead, 2)
+    ours, theirs = pty.openpty()
+    os.write(ours, b"y\n")
+    with queue.start("discard", "--all", stdin=theirs, stderr=theirs) as process:
+        os.close(theirs)
+        assert process.communicate()[0] == "2 messages discarded\n" and process.returncode == 1
+    os.close(ours)
 
 
 @pytest.mark.parametrize("force", [[], ["--force"]])

@@ -1,60 +1,21 @@
 #include "daemon/cli/inspect/discard.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <unistd.h>
 
-#include <cerrno>
-#include <ctime>
 #include <nlohmann/json.hpp>
 
 #include "daemon/base/json_output.h"
 #include "daemon/base/problem_lines.h"
+#include "daemon/cli/inspect/archive.h"
 #include "daemon/cli/inspect/command_events.h"
 #include "daemon/cli/inspect/field_json.h"
 #include "daemon/cli/inspect/payload_output.h"
 #include "daemon/cli/inspect/queue_summary.h"
-#include "daemon/cli/inspect/saved_folder.h"
 #include "daemon/cli/inspect/words.h"
-#include "daemon/os/errno_text.h"
-#include "daemon/os/file_descriptor.h"
 
 namespace bellhop {
 
 namespace {
-
-// Writes the files of `peek --save`, durably. Their numbers go on after those of an earlier call.
-class Archive {
- public:
-  Archive(std::string folder, std::unique_ptr<ObjectSearch> search)
-      : folder_(std::move(folder)), search_(std::move(search)) {}
-
-  Result<void> save(const MessageView& view, uint64_t number, const std::string& queue,
-                    const std::string& vhost) {
-    std::string json_path, payload_path;
-    do {
-      json_path = fmt::format("{}/{:04}.json", folder_, ++last_);
-      payload_path = fmt::format("{}/{:04}.payload", folder_, last_);
-    } while (::access(json_path.c_str(), F_OK) == 0 || ::access(payload_path.c_str(), F_OK) == 0);
-    const auto claim = claim_report_of(view, *search_);
-    // The payload comes first, so a .json stands only beside a whole one.
-    if (auto saved = save_payload(view, claim ? &claim->object : nullptr, *search_, payload_path); !saved)
-      return saved;
-    auto json = json_of(view, number, claim ? &*claim : nullptr, std::time(nullptr));
-    if (auto added = add_replay_members(json, view, queue, vhost, payload_path); !added) return added;
-    if (auto saved = save_text(json_output(json), json_path); !saved) return saved;
-    for (const std::string& path : {payload_path, json_path, folder_}) {
-      const FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-      if (!file.is_open() || ::fsync(file.get()) != 0) return Error{path + ": " + errno_text(errno)};
-    }
-    return {};
-  }
-
- private:
-  const std::string folder_;
-  const std::unique_ptr<ObjectSearch> search_;
-  uint64_t last_ = 0;
-};
 
 class Discarding {
  public:
@@ -68,7 +29,7 @@ class Discarding {
   // Changes nothing. A later run() takes only the messages that were counted here.
   int count(QueueSummary& summary) {
     uint64_t selected = 0;
-    visit_.may_be_incomplete = !options_.dry_run;
+    if (!options_.dry_run) visit_.is_incomplete = &is_incomplete_;
     const int code = visit_queue(
         *config_, visit_, err_, [](const VisitedQueue&) {},
         [&](const MessageView& view, uint64_t) {
@@ -82,6 +43,7 @@ class Discarding {
     return code;
   }
   uint64_t selected() const { return visit_.count; }
+  bool is_incomplete() const { return is_incomplete_; }
 
   int run(Archive* archive) {
     const config::RoutingTable routing(config_);
@@ -136,6 +98,7 @@ class Discarding {
   std::ostream& err_;
   MessageSet shown_;
   uint64_t discarded_ = 0, staying_ = 0;
+  bool is_incomplete_ = false;
 };
 
 }  // namespace
@@ -173,7 +136,7 @@ int discard(const config::Source& source, const DiscardOptions& options, std::is
   }
   if (goes_on) code = discarding.run(archive.get());
   discarding.report(summary, out);
-  return code;
+  return code == 0 && discarding.is_incomplete() ? 1 : code;
 }
 
 }  // namespace bellhop

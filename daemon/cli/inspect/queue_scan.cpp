@@ -21,7 +21,7 @@ namespace {
 
 constexpr uint64_t window_bytes_max = uint64_t{8} << 20, first_classic_window = 16, window_growth = 4;
 constexpr uint64_t short_queue_max = 256;
-constexpr int probes_max = 16;
+constexpr int probes_max = 64;
 constexpr uint64_t turn_poll_ms = 250;
 
 }  // namespace
@@ -42,7 +42,8 @@ Result<void> QueueScan::open(const config::Config& config) {
   if (kind_.type == QueueType::unknown) kind_.type = type_by_consuming(connection_, queue_);
   if (kind_.type == QueueType::stream) return {};
   cost_ = cost_of_return(kind_, connection_.broker_version());
-  const config::RoutingTable routing(std::make_shared<const config::Config>(config));
+  config_ = std::make_shared<const config::Config>(config);
+  const config::RoutingTable routing(config_);
   const auto plan = routing.plan_for_queue(queue_);
   cost_.costs_attempts = cost_.may_drop && plan && plan->counts_crashes() && queue_beside(queue_).empty();
   if (auto turn = await_turn(); !turn) return turn;
@@ -54,6 +55,7 @@ Result<void> QueueScan::await_turn() {
   for (uint64_t waited_ms = 0;; waited_ms += turn_poll_ms) {
     const auto lock = try_lock_queue(connection_, queue_);
     if (!lock) return Error{lock.error()};
+    has_lock_ = lock.value() == QueueLock::taken;
     if (lock.value() != QueueLock::in_use) return {};
     if (waited_ms >= patience_ms || is_interrupted != 0)
       return Error{"is in use by another bellhop command: run this one again when that has ended"};
@@ -77,9 +79,15 @@ Result<void> QueueScan::begin(bool force, bool is_search) {
           "the risk",
           may.error())};
   }
+  if (is_search && !has_lock_)
+    note(
+        fmt::format("read without a lock, since this user may not configure '{}.bellhop-lock': a command "
+                    "that runs at the same time can hide messages from this one",
+                    queue_));
   window_ = cost_.may_drop ? 1 : first_classic_window;
   // A spare message must reach no consumer and no other queue. Copies also keep attempts from being used up.
-  const bool is_quiet = counts_.consumers == 0 && !kind_.dead_letter_exchange && !cost_.delays;
+  const bool is_quiet =
+      counts_.consumers == 0 && kind_.problem.empty() && !kind_.dead_letter_exchange && !cost_.delays;
   probes_left_ = is_quiet && !cost_.costs_attempts ? probes_max : 0;
   may_have_limit_0_ = cost_.counts && counts_.consumers == 0 && !kind_.has_message_ttl;
   reader_.emplace(connection_, queue_, kind_.type, counts_,
@@ -109,7 +117,8 @@ Result<void> QueueScan::take(uint64_t count) {
     largest = std::max<uint64_t>(largest, each.header.size() + each.body.size());
   window_ = std::clamp<uint64_t>(window_bytes_max / largest, 1,
                                  cost_.may_drop ? std::min(batch_max, window_ * window_growth) : batch_max);
-  return {};
+  const auto spare = std::exchange(next_spare_, {});
+  return spare ? probe(*spare) : Result<void>{};
 }
 
 // A copy stays, and a spare message goes.
@@ -130,6 +139,7 @@ bool QueueScan::is_at_risk(const Incoming& message) const {
 
 Result<void> QueueScan::settle(bool may_probe) {
   const std::vector<Incoming> batch = std::exchange(batch_, {});
+  if (const auto unused = std::exchange(next_spare_, {})) reader_->acknowledge(unused->tag);
   bool wants_probe = false;
   for (const Incoming& message : batch) {
     const bool is_risky = is_at_risk(message);
@@ -140,8 +150,10 @@ Result<void> QueueScan::settle(bool may_probe) {
       continue;
     }
     wants_probe = may_probe && is_risky && is_worth_a_probe(message);
-    if (wants_probe && batch.size() == 1 && reader_->last_channel_holds_one()) return probe(message);
-    reader_->acknowledge(message.tag);
+    if (wants_probe && batch.size() == 1 && reader_->is_alone_on_its_channel(message.tag))
+      next_spare_ = message;
+    else
+      reader_->acknowledge(message.tag);
   }
   if (wants_probe) {
     --probes_left_;
@@ -162,10 +174,22 @@ void QueueScan::hold(const Incoming& message) {
   if (may_have_limit_0_) held_.add(message);
 }
 
+uint64_t QueueScan::ready_now() {
+  const auto now = await_counts_of_queue(connection_, queue_);
+  return now && now.value() ? now.value()->messages : 0;
+}
+
 // False: there is no copy, so the message has to be given back.
 bool QueueScan::replace(const Incoming& message) {
+  // RabbitMQ 4 counts headers toward max-length-bytes, and a dead letter's copy has more of them.
+  const bool watches = connection_.broker_version().first >= 4 && counts_.consumers == 0 && !is_forced_;
+  const uint64_t ready_before = watches ? ready_now() : 0;
   const auto copied = unprotected_ == 0 || !is_forced_ ? copies_.put_to_the_end(message) : Error{};
   if (copied) {
+    if (ready_before != 0 && ready_now() <= ready_before && problem_.empty())
+      problem_ =
+          "stopped: messages left it while a copy was written. If it is at its max-length-bytes, the copy "
+          "pushed them out: raise that limit first. If they expired, --force goes on";
     copied_.add(message);
     is_among_returned_ = false;
     if (++moved_ == 1 && counts_.consumers == 0 && left_ < short_queue_max)
@@ -185,21 +209,50 @@ bool QueueScan::replace(const Incoming& message) {
   } else if (++unprotected_ == 1 && !is_forced_) {
     problem_ = "stopped, since no copy could be written: " + copied.error();
   }
-  return static_cast<bool>(parked);
+  if (parked) return true;
+  if (const auto saved = is_forced_ ? Result<void>{} : save(message); !saved)
+    note("a message could not be saved in a file either: " + saved.error());
+  return false;
+}
+
+// The message goes back all the same: it may survive, and a temporary folder may not.
+Result<void> QueueScan::save(const Incoming& message) {
+  if (!archive_) {
+    auto made = Archive::in_new_folder(*config_);
+    if (!made) return Error{made.error()};
+    archive_ = std::move(made.value());
+  }
+  auto saved = archive_->save(MessageView(message), message.tag, queue_, connection_.vhost());
+  if (saved && ++saved_ == 1)
+    note(fmt::format(
+        "what goes back without a copy is saved in {0}. If the queue drops it, use `replay --from {0}`",
+        archive_->folder()));
+  return saved;
 }
 
 bool QueueScan::is_worth_a_probe(const Incoming& message) const {
   // A policy can raise the default limit, but not the queue's own.
   const int64_t own_limit = kind_.delivery_limit.value_or(-1);
   const int64_t needed = limit_needed(cost_, history_of(message));
-  return probes_left_ > 0 && left_ >= short_queue_max && problem_.empty() && needed > proven_limit_ &&
-         (own_limit < 0 || needed <= own_limit);
+  return probes_left_ > 0 && left_ >= short_queue_max && !has_run_dry_ && problem_.empty() &&
+         needed > proven_limit_ && (own_limit < 0 || needed <= own_limit);
+}
+
+// A length limit counts ready messages or their bytes. The message just taken makes room, unless it will need
+// a copy even after the probe.
+bool QueueScan::has_room_for(const Incoming& spare) const {
+  return std::ranges::any_of(batch_, [&](const Incoming& taken) {
+    return taken.body.size() >= spare.body.size() &&
+           taken.header.size() + taken.body.size() >= spare.header.size() + spare.body.size() &&
+           limit_needed(cost_, history_of(taken)) <= limit_needed(cost_, history_of(spare));
+  });
 }
 
 Result<void> QueueScan::probe(const Incoming& spare) {
-  --probes_left_;
-  if (auto committed = reader_->commit(); !committed) return committed;
-  const auto is_back = reader_->give_back_last_channel();
+  const bool may_return = has_room_for(spare) && reader_->is_alone_on_its_channel(spare.tag);
+  if (!may_return) reader_->acknowledge(spare.tag);
+  if (auto committed = reader_->commit(); !committed || !may_return) return committed;
+  const auto is_back = reader_->give_back_alone(spare.tag);
   if (!is_back) return Error{is_back.error()};
   if (!is_back.value()) {
     probes_left_ = 0;
@@ -244,6 +297,7 @@ Result<void> QueueScan::finish() {
   if (!spares_.empty()) replace_held_on_proof();
   const auto missing = reader_->give_back_all();
   if (!missing) return Error{missing.error()};
+  if (missing.value() != 0 && counts_.consumers == 0 && !cost_.delays) account_for(missing.value());
   if (moved_ != 0 && (is_order_lost_ || left_ != 0))
     note(fmt::format(
         "one more return might have harmed {}, so bellhop put {} to the end of the queue, with a count of 0",
@@ -253,20 +307,36 @@ Result<void> QueueScan::finish() {
                      config::return_exchange_of(queue_)));
   if (unprotected_ != 0)
     note(counted(unprotected_, "message") + " went back without a copy, at the risk of a delivery limit");
-  if (missing.value() != 0 && counts_.consumers == 0 && !cost_.delays) account_for(missing.value());
   return problem_.empty() ? Result<void>{} : Error{problem_};
+}
+
+// Returned messages are at the head. This look must cost nothing either, so the head is replaced by a copy.
+bool QueueScan::has_any_come_back() {
+  const auto taken = reader_->take(1);
+  if (!taken || taken.value().empty()) return false;
+  const Incoming& head = taken.value().front();
+  is_order_lost_ = true;
+  if (replace(head))
+    reader_->acknowledge(head.tag);
+  else
+    held_.add(head);
+  if (!reader_->commit() || !reader_->give_back_all())
+    problem_ = "the broker failed while its first message was replaced by a copy";
+  return head.redelivered;
 }
 
 void QueueScan::account_for(uint64_t missing) {
   const auto now = await_counts_of_queue(connection_, queue_);
   const bool is_alone = now && now.value() && now.value()->consumers == 0;
   // New messages may hide a part of the loss.
-  if (may_have_limit_0_ && is_alone && held_.added() != 0 && missing > held_.added() / 2) {
+  if (may_have_limit_0_ && is_alone && held_.added() != 0 && missing > held_.added() / 2 &&
+      (missing >= held_.added() || !has_any_come_back())) {
     uint64_t restored = 0;
     held_.read([&](const Incoming& message) { restored += copies_.put_to_the_end(message) ? 1 : 0; });
     problem_ = fmt::format(
         "it dropped or dead-lettered what was given back, as a policy with `delivery-limit: 0` does. bellhop "
-        "restored {} of {} at its end. Raise that limit before the next command",
+        "restored {} of {} at its end. Raise that limit before the next command. If they expired or another "
+        "program took them instead, these are duplicates",
         restored, counted(held_.added(), "message"));
     return;
   }

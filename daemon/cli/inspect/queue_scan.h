@@ -9,7 +9,8 @@
 // 3. In a long queue, the original of a copied or removed message is spare, and is given back as a probe. If
 //    it survives, so do all messages with at most its count. The count of ready messages tells at once, but a
 //    new message may deceive it. So the scan goes on until it meets the spare one, and removes it.
-// 4. The limit is taken to be at least 1. If it turns out to be 0, the messages are restored from a file.
+//    The queue may be full, so the next message is taken first, to make room.
+// 4. Before 4.3, the limit is taken to be at least 1. If it is 0, the messages are restored from a file.
 //
 // A quorum queue puts a returned message behind those that were returned before. To keep the order, a search,
 // or a look at a short queue, takes all of these.
@@ -22,6 +23,7 @@
 
 #include "config/config.h"
 #include "daemon/broker/queue_reader.h"
+#include "daemon/cli/inspect/archive.h"
 #include "daemon/cli/inspect/fingerprint.h"
 #include "daemon/cli/inspect/held_file.h"
 #include "daemon/cli/inspect/kept_copy.h"
@@ -68,34 +70,42 @@ class QueueScan {
   Result<void> take(uint64_t count);
   Result<void> settle(bool may_probe);
   bool is_at_risk(const Incoming& message) const;
+  uint64_t ready_now();
   bool replace(const Incoming& message);
+  Result<void> save(const Incoming& message);
   void hold(const Incoming& message);
   bool is_worth_a_probe(const Incoming& message) const;
+  bool has_room_for(const Incoming& spare) const;
   Result<void> probe(const Incoming& spare);
   bool is_own(const Incoming& message);
   void replace_held_on_proof();
+  bool has_any_come_back();
   void account_for(uint64_t missing);
   void note(const std::string& text);
 
   BrokerClient& connection_;
   const std::string queue_;
   std::ostream& err_;
+  std::shared_ptr<const config::Config> config_;
   QueueCounts counts_;
   QueueKind kind_;
   ReturnCost cost_;
   KeptCopies copies_;
   std::optional<QueueReader> reader_;
+  std::unique_ptr<Archive> archive_;
 
   std::vector<Incoming> batch_;
   std::multiset<std::pair<uint64_t, int64_t>> spares_;  // in the queue, by fingerprint and delivery count
   std::optional<Incoming> postponed_;
-  std::set<uint64_t> removed_;  // by tag
-  MessageSet copied_;           // a copy may overtake other messages by its priority
+  std::optional<Incoming> next_spare_;  // held until the next message is taken
+  std::set<uint64_t> removed_;          // by tag
+  MessageSet copied_;                   // a copy may overtake other messages by its priority
   HeldFile held_, held_on_proof_;
-  uint64_t left_ = 0, window_ = 1, moved_ = 0, unprotected_ = 0;
+  uint64_t left_ = 0, window_ = 1, moved_ = 0, unprotected_ = 0, saved_ = 0;
   int64_t proven_limit_ = 0;
   int probes_left_ = 0;
   std::string problem_;  // ends the scan
+  bool has_lock_ = false;
   bool is_forced_ = false, is_rotating_ = false, is_order_lost_ = false, may_have_limit_0_ = false;
   bool is_at_end_ = false, has_run_dry_ = false, is_search_ = false, is_among_returned_ = false;
 };

@@ -122,10 +122,11 @@ class Visit {
     if (is_interrupted != 0) return failed("stopped; the rest is in the queue");
     const std::string gap = is_search() ? scan_.why_incomplete() : "";
     if (!gap.empty()) say(gap);
+    if (!gap.empty() && options_.is_incomplete != nullptr) *options_.is_incomplete = true;
     if (selected_ == 0 && !is_stopped_ && options_.only == nullptr &&
         options_.selector.options().expects_some())
       return failed("no message matches " + options_.selector.options().words());
-    return is_stopped_ || (!gap.empty() && !options_.may_be_incomplete) ? 1 : 0;
+    return is_stopped_ || (!gap.empty() && options_.is_incomplete == nullptr) ? 1 : 0;
   }
 
   int broken(const std::string& why) {

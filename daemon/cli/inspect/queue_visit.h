@@ -23,7 +23,7 @@ struct VisitOptions {
   bool force = false;  // also those whose next return is close to be their last, or is delayed
   Selector selector;
   MessageSet* only = nullptr;        // if set, a selected message must be in it, and leaves it
-  bool may_be_incomplete = false;    // that is said, but is no failure
+  bool* is_incomplete = nullptr;     // if set, it learns of missed messages, in place of the exit code
   std::ostream* progress = nullptr;  // a terminal; may be null
   bool prints_each = true;           // so the line of progress has to make room
   bool needs_queue = false;          // a stream is refused, as it is with a selector

@@ -43,9 +43,7 @@ ReturnHistory history_of(const Incoming& message) {
   const Bytes fields = header.value().header_fields();
   const auto acquired = proto::find_field(fields, "x-acquired-count");
   const int64_t deliveries = std::clamp<int64_t>(delivery_count_of(fields, true), 0, INT32_MAX);
-  const auto deaths = deaths_of(fields);
-  return {deliveries, acquired ? std::max<int64_t>(proto::field_integer(*acquired).value_or(0), 0) : 0,
-          !deaths.empty() && deaths.front().reason == "delivery_limit"};
+  return {deliveries, acquired ? std::max<int64_t>(proto::field_integer(*acquired).value_or(0), 0) : 0};
 }
 
 Risk risk_of(const ReturnCost& cost, const ReturnHistory& history) {
@@ -58,9 +56,9 @@ int64_t limit_needed(const ReturnCost& cost, const ReturnHistory& history) {
   return history.deliveries + (cost.counts ? 1 : 0);
 }
 
-// A message that died with a count of 1 shows that a limit of 0 is in use here.
+// Where every return counts, a limit of 0 would put all messages at risk. The scan restores them instead.
 bool needs_proof(const ReturnCost& cost, const ReturnHistory& history, int64_t proven_limit) {
-  const int64_t assumed_limit = history.died_at_a_limit ? 0 : 1;
+  const int64_t assumed_limit = cost.counts ? 1 : 0;
   return cost.may_drop && limit_needed(cost, history) > std::max(proven_limit, assumed_limit);
 }
 

@@ -34,7 +34,6 @@ enum class Risk { fine, close, last };
 struct ReturnHistory {
   int64_t deliveries = 0;    // x-delivery-count
   int64_t acquisitions = 0;  // x-acquired-count, which counts nacks too from 4.3 on
-  bool died_at_a_limit = false;
 };
 ReturnHistory history_of(const Incoming& message);
 

@@ -60,15 +60,15 @@ TEST_CASE("delayed retry holds back what a nack returns, unless it is only for f
   }
 }
 
-TEST_CASE("a limit above 1 has to be proven, whatever the queue's argument says", "[return_cost]") {
+TEST_CASE("a limit has to be proven, whatever the queue's argument says", "[return_cost]") {
   const ReturnCost old = cost(QueueType::quorum, INT32_MAX, {3, 10});
   CHECK_FALSE(needs_proof(old, {0}, 0));
   CHECK(needs_proof(old, {1}, 0));
   CHECK_FALSE(needs_proof(old, {4}, 5));
   CHECK(needs_proof(old, {5}, 5));
   const ReturnCost later = cost(QueueType::quorum, INT32_MAX, {4, 3});
-  CHECK_FALSE(needs_proof(later, {1}, 0));
-  CHECK(needs_proof(later, {1, 1, true}, 0));
+  CHECK_FALSE(needs_proof(later, {0}, 0));
+  CHECK(needs_proof(later, {1}, 0));
   CHECK_FALSE(needs_proof(later, {21}, 21));
   CHECK_FALSE(needs_proof(cost(QueueType::classic, {}, {4, 3}), {21}, 0));
 }
