@@ -44,6 +44,8 @@ Result<QueueKind> kind_of_queue(BrokerClient& connection, const std::string& que
     if (!each.is_known || each.is_none) continue;
     if (each.what == "x-single-active-consumer") out.has_single_active_consumer = each.current == "true";
     if (each.what == "x-message-ttl") out.has_message_ttl = true;
+    if (each.what == "x-max-length-bytes") out.has_byte_limit = true;
+    if (each.what == "x-overflow") out.drops_head = each.current != "reject-publish";
     if (each.what == "x-delayed-retry-type") out.delayed_retry = each.current;
     if (each.what == "x-dead-letter-exchange") out.dead_letter_exchange = each.current;
     if (each.what == "x-dead-letter-routing-key") out.dead_letter_routing_key = each.current;

@@ -104,11 +104,19 @@ def test_a_probe_pushes_nothing_out_of_a_full_queue(letters, key):
 
 
 @pytest.mark.skipif(not CARRIES_COUNTS, reason="a dead letter's count starts at 0")
-def test_a_command_stops_once_a_copy_has_pushed_messages_out(letters):
+def test_a_command_stops_once_a_copy_has_pushed_messages_out(letters, site):
+    queue = letters()
+    with site.catch_all({"max-length-bytes": 4000}):
+        queue.poison(ids(60), 1)
+        assert "raise that limit first" in queue.run("peek", "--summary", code=1).stderr
+        assert queue.count() >= 45
+
+
+def test_no_copy_pushes_messages_out_of_a_queue_with_its_own_byte_limit(letters, site):
     queue = letters(arguments={"x-max-length-bytes": 4000})
     queue.poison(ids(60), 1)
-    assert "raise that limit first" in queue.run("peek", "--summary", code=1).stderr
-    assert queue.count() >= 45
+    queue.run("peek", "--summary", code=1 if CARRIES_COUNTS else 0)
+    assert queue.count() + (site.count(queue.dead + ".parked") or 0) == 60
 
 
 def test_nothing_is_restored_if_some_messages_came_back(letters):

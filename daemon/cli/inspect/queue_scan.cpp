@@ -89,6 +89,7 @@ Result<void> QueueScan::begin(bool force, bool is_search) {
   const bool is_quiet =
       counts_.consumers == 0 && kind_.problem.empty() && !kind_.dead_letter_exchange && !cost_.delays;
   probes_left_ = is_quiet && !cost_.costs_attempts ? probes_max : 0;
+  if (may_copy_displace()) proven_limit_ = 1;  // or every look would park a message that was rejected once
   may_have_limit_0_ = cost_.counts && counts_.consumers == 0 && !kind_.has_message_ttl;
   reader_.emplace(connection_, queue_, kind_.type, counts_,
                   cost_.may_drop && !cost_.counts ? ReturnBy::nack : ReturnBy::close);
@@ -179,12 +180,20 @@ uint64_t QueueScan::ready_now() {
   return now && now.value() ? now.value()->messages : 0;
 }
 
+// RabbitMQ 4.3 counts headers toward max-length-bytes, and a dead letter's copy has more of them.
+bool QueueScan::may_copy_displace() const {
+  return !cost_.counts && kind_.has_byte_limit && kind_.drops_head && !is_forced_;
+}
+
 // False: there is no copy, so the message has to be given back.
 bool QueueScan::replace(const Incoming& message) {
-  // RabbitMQ 4 counts headers toward max-length-bytes, and a dead letter's copy has more of them.
+  // A policy's byte limit shows only afterwards.
   const bool watches = connection_.broker_version().first >= 4 && counts_.consumers == 0 && !is_forced_;
   const uint64_t ready_before = watches ? ready_now() : 0;
-  const auto copied = unprotected_ == 0 || !is_forced_ ? copies_.put_to_the_end(message) : Error{};
+  Result<void> copied =
+      Error{"at its x-max-length-bytes, one would push others out; if it has room, use --force"};
+  if (!may_copy_displace())
+    copied = unprotected_ == 0 || !is_forced_ ? copies_.put_to_the_end(message) : Error{};
   if (copied) {
     if (ready_before != 0 && ready_now() <= ready_before && problem_.empty())
       problem_ =

@@ -71,6 +71,7 @@ class QueueScan {
   Result<void> settle(bool may_probe);
   bool is_at_risk(const Incoming& message) const;
   uint64_t ready_now();
+  bool may_copy_displace() const;
   bool replace(const Incoming& message);
   Result<void> save(const Incoming& message);
   void hold(const Incoming& message);
