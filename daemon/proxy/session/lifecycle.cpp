@@ -263,6 +263,8 @@ uint64_t Lifecycle::close_ok_wait_ms() {
       !relay_->may_publish_unconfirmed() ||
       (!relay_->has_published_unconfirmed() && relay_->channels().may_hold_deliveries()))
     return wait_ms(close_wait_ms);
+  // With a spool, clients may write on through an outage, and then read its confirms and the close.
+  if (session_.shared.spool != nullptr && !session_.is_draining) return wait_ms(close_wait_ms);
   io_.flush(Side::client);
   if (!io_.outbox(Side::client).empty()) return wait_ms(close_wait_ms);
   io_.reset_client_at_close();  // after a FIN, one more write would succeed
