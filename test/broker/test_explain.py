@@ -190,6 +190,7 @@ def test_a_sidecar_does_what_explain_says(site, bellhop, name, tmp_path, file):
         "queues": [{"match": f"*.{draw.choice(STEPS)}", "retry": random_retries(draw)}],
         "routes": [random_route(draw, f"r{number}", names.get, pipelines) for number in range([5, 10, 25][file])]})
     worker, seen = site.channel(daemon.socket), site.direct.declare(names["seen"], durable=True)
+    daemon.wait_log(f"pipelines declared .*vhost={site.vhost} ", timeout=90)  # a client waits only 5 s for that
     for exchange in EXCHANGES:
         site.direct.call("exchange.declare", exchange=names[exchange], type="fanout")
         site.direct.call("queue.bind", queue=seen, exchange=names[exchange])
