@@ -2,7 +2,8 @@
 // what is allowed.
 #pragma once
 
-#include <cassert>
+#include <cstdio>
+#include <cstdlib>
 #include <string>
 #include <utility>
 #include <variant>
@@ -13,7 +14,13 @@ struct Error {
   std::string text;
 };
 
-// Holds a T or an Error. Precondition of value(): ok(); of error(): !ok().
+[[noreturn, gnu::cold]] inline void abort_for_misused_result(const Error* error) {
+  std::fprintf(stderr, "bellhop: internal error: unchecked result: %s\n",
+               error ? error->text.c_str() : "it holds no error");
+  std::abort();
+}
+
+// Holds a T or an Error. Precondition of value(): ok(); of error(): !ok(). Every build checks both.
 template <typename T>
 class [[nodiscard]] Result {
  public:
@@ -23,15 +30,15 @@ class [[nodiscard]] Result {
   bool ok() const { return state_.index() == 0; }
   explicit operator bool() const { return ok(); }
   T& value() {
-    assert(ok());
+    if (!ok()) abort_for_misused_result(std::get_if<1>(&state_));
     return *std::get_if<0>(&state_);
   }
   const T& value() const {
-    assert(ok());
+    if (!ok()) abort_for_misused_result(std::get_if<1>(&state_));
     return *std::get_if<0>(&state_);
   }
   const std::string& error() const {
-    assert(!ok());
+    if (ok()) abort_for_misused_result(nullptr);
     return std::get_if<1>(&state_)->text;
   }
 
