@@ -5,6 +5,7 @@
 // walked to a bounded depth, and only what fits exactly is handed to it.
 
 #include <algorithm>
+#include <cassert>
 #include <initializer_list>
 
 #include "proto/method.h"
