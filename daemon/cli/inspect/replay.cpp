@@ -508,6 +508,8 @@ int replay(const config::Source& source, const ReplayOptions& options, std::ostr
     print_problem(
         err,
         "warning: 0.6.0 saved headers without their types, so timestamps and decimals in them go as text");
+  if (folder.value().tags().empty())
+    print_problem(err, "all messages of this folder have been replayed already");
   ReplayOptions of_folder = options;
   of_folder.queue = folder.value().queue();
   of_folder.vhost = folder.value().vhost();
