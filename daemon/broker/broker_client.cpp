@@ -192,4 +192,15 @@ BrokerClient::Answer BrokerClient::check_runs(const Declaration& queue) {
       proto::put_queue_touch(out().tail(), control_channel, queue.name, broker_version().first));
 }
 
+BrokerClient::Answer BrokerClient::delete_queue(std::string_view name) {
+  Buffer& frames = out().tail();
+  const size_t begin = proto::begin_frame(frames, proto::frame_method, control_channel);
+  put_u32(frames, proto::method::queue_delete);
+  frames.insert(frames.end(), 2, 0);  // reserved
+  put_shortstr(frames, name);
+  put_u8(frames, 0);  // with its messages
+  proto::end_frame(frames, begin);
+  return await_control_reply(proto::method::queue_delete + 1);  // delete-ok
+}
+
 }  // namespace bellhop

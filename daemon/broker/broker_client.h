@@ -64,6 +64,7 @@ class BrokerClient : public FrameConnection {
   Answer may_declare(const Declaration& item);
   // Whether a quorum queue runs. One that another connection is still creating does not: lost, with 541.
   Answer check_runs(const Declaration& queue);
+  Answer delete_queue(std::string_view name);
 
   // For the owner's channels, from 2 on.
   Result<void> open_channel(uint16_t channel);

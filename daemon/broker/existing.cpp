@@ -43,6 +43,7 @@ Result<QueueKind> kind_of_queue(BrokerClient& connection, const std::string& que
       out.delivery_limit = proto::decimal_integer(each.current);
     if (!each.is_known || each.is_none) continue;
     if (each.what == "x-single-active-consumer") out.has_single_active_consumer = each.current == "true";
+    if (each.what == "auto_delete") out.is_auto_delete = each.current == "true";
     if (each.what == "x-message-ttl") out.has_message_ttl = true;
     if (each.what == "x-max-length-bytes") out.has_byte_limit = true;
     if (each.what == "x-overflow") out.drops_head = each.current != "reject-publish";

@@ -28,7 +28,7 @@ struct QueueKind {
   std::optional<int64_t> delivery_limit;
   std::optional<std::string> dead_letter_exchange, dead_letter_routing_key;
   bool has_single_active_consumer = false, has_message_ttl = false;
-  bool has_byte_limit = false, drops_head = true;
+  bool has_byte_limit = false, drops_head = true, is_auto_delete = false;
   std::string delayed_retry;  // x-delayed-retry-type; empty: none
   std::string problem;        // why the type is unknown: mostly a missing permission to configure
 };

@@ -73,11 +73,13 @@ Result<void> close_channel(BrokerClient& connection, uint16_t channel) {
 
 }  // namespace
 
-QueueReader::QueueReader(BrokerClient& connection, std::string queue, QueueType type, QueueCounts counts,
-                         ReturnBy by)
+QueueReader::QueueReader(BrokerClient& connection, std::string queue, const QueueKind& kind,
+                         QueueCounts counts, ReturnBy by)
     : connection_(connection),
       queue_(std::move(queue)),
-      is_quorum_(type == QueueType::quorum),
+      is_quorum_(kind.type == QueueType::quorum),
+      consumes_(is_quorum_ || (kind.problem.empty() && !kind.is_auto_delete && counts.consumers == 0 &&
+                               counts.messages > held_per_channel)),
       at_start_(counts),
       return_by_(by) {
   if (const auto limits = proto::decode_tune(connection.greeting().tune))
@@ -87,9 +89,12 @@ QueueReader::QueueReader(BrokerClient& connection, std::string queue, QueueType 
 Result<std::vector<Incoming>> QueueReader::take(size_t count) {
   if (auto chosen = choose_channel(); !chosen) return Error{chosen.error()};
   Channel& channel = channels_.back();
-  auto taken = is_quorum_ ? consume(channel.id, count) : get(channel.id, count);
+  auto taken = consumes_ ? consume(channel.id, count) : get(channel.id, count);
   if (!taken) return taken;
-  for (Incoming& message : taken.value()) message.tag = ++taken_;
+  for (Incoming& message : taken.value()) {
+    is_held_.push_back(true);
+    message.tag = is_held_.size();
+  }
   channel.held_before_batch = channel.held;
   channel.held += taken.value().size();
   return taken;
@@ -110,7 +115,7 @@ Result<void> QueueReader::choose_channel() {
   }
   const auto id = static_cast<uint16_t>(first_channel + channels_.size() + (channels_.empty() ? 0 : 1));
   if (auto opened = connection_.open_channel(id); !opened) return opened;
-  channels_.push_back({.id = id, .tags_before = taken_});
+  channels_.push_back({.id = id, .tags_before = is_held_.size()});
   return call(id, proto::method::tx_select, proto::method::tx_select_ok);
 }
 
@@ -134,7 +139,7 @@ Result<std::vector<Incoming>> QueueReader::consume(uint16_t channel, size_t coun
   count = std::min<size_t>({count, before.value().messages, UINT16_MAX});
   if (count == 0) return out;
   // Messages come back in the order of their consumers' tags.
-  const std::string tag = fmt::format("bellhop-{:012}", taken_);
+  const std::string tag = fmt::format("bellhop-{:012}", is_held_.size());
   proto::put_qos(connection_.out().tail(), channel, static_cast<uint16_t>(count));
   proto::put_consume(connection_.out().tail(), channel, {queue_, tag}, {});
   for (uint32_t silent_ms = 0, empty_ms = 0; out.size() < count;) {
@@ -166,6 +171,7 @@ void QueueReader::acknowledge(uint64_t tag) {
   Channel& channel = channel_of(tag);
   proto::put_ack(connection_.out().tail(), channel.id, tag - channel.tags_before, false);
   --channel.held;
+  is_held_[tag - 1] = false;
   channel.has_uncommitted = true;
 }
 
@@ -196,17 +202,56 @@ Result<QueueCounts> QueueReader::give_back(const Channel& channel, milliseconds 
   return after;
 }
 
+Result<void> QueueReader::nack(uint64_t tag, bool multiple) {
+  Channel& channel = channel_of(tag);
+  for (uint64_t index = multiple ? channel.tags_before : tag - 1; index < tag; ++index) {
+    if (is_held_[index]) --channel.held;
+    is_held_[index] = false;
+  }
+  proto::put_nack(connection_.out().tail(), channel.id, tag - channel.tags_before, multiple, true);
+  return call(channel.id, proto::method::tx_commit, proto::method::tx_commit_ok);
+}
+
 Result<bool> QueueReader::give_back_alone(uint64_t tag) {
   const auto before = counts();
   if (!before) return Error{before.error()};
   Channel& channel = channel_of(tag);
-  channel.is_closed = true;
+  channel.is_closed = return_by_ == ReturnBy::close;
+  if (auto sent = channel.is_closed ? close_channel(connection_, channel.id) : nack(tag, false); !sent)
+    return Error{sent.error()};
+  if (channel.is_closed) channel.held = 0;
   // A cancelled consumer goes with its last message, whether that is kept or dropped.
-  const auto after = give_back(channel, milliseconds(answer_timeout_ms), [&before](const QueueCounts& now) {
-    return now.consumers < before.value().consumers;
-  });
+  const bool was_last = channel.held == 0;
+  const auto after =
+      await_counts(was_last ? milliseconds(answer_timeout_ms) : long_patience, [&](const QueueCounts& now) {
+        return now.consumers < before.value().consumers ||
+               (!was_last && now.messages > before.value().messages);
+      });
   if (!after) return Error{after.error()};
   return after.value().messages > before.value().messages;
+}
+
+// Gives back the messages whose first place was on this channel, each after those that came before it.
+Result<void> QueueReader::restore_places(const Channel& channel, uint64_t& ready) {
+  const auto nack_and_wait = [&](uint64_t tag, bool multiple) -> Result<void> {
+    const uint64_t held_before = channel_of(tag).held;
+    if (auto sent = nack(tag, multiple); !sent) return sent;
+    ready += held_before - channel_of(tag).held;
+    const auto after =
+        await_counts(long_patience, [&](const QueueCounts& now) { return now.messages >= ready; });
+    if (!after) return Error{after.error()};
+    ready = after.value().messages;
+    return {};
+  };
+  for (const auto& [first_tag, tag] : places_) {
+    if (&channel_of(first_tag) != &channel) continue;
+    uint64_t previous = first_tag;
+    while (previous > channel.tags_before && !is_held_[previous - 1]) --previous;
+    if (auto sent = previous > channel.tags_before ? nack_and_wait(previous, true) : Result<void>{}; !sent)
+      return sent;
+    if (auto sent = nack_and_wait(tag, false); !sent) return sent;
+  }
+  return {};
 }
 
 Result<uint64_t> QueueReader::give_back_all() {
@@ -215,16 +260,21 @@ Result<uint64_t> QueueReader::give_back_all() {
   uint64_t held = 0, ready = before.value().messages;
   // The count cannot be relied on beside other consumers, or once it has fallen short.
   milliseconds patience = at_start_.consumers == 0 ? long_patience : short_patience;
-  for (const Channel& channel : std::exchange(channels_, {})) {
+  for (const Channel& channel : channels_) held += channel.held;
+  // A classic queue finds a returned message's place by walking from its head.
+  if (consumes_ && !is_quorum_) std::ranges::reverse(channels_);
+  for (const Channel& channel : channels_) {
     if (channel.is_closed) continue;
+    if (auto restored = restore_places(channel, ready); !restored) return Error{restored.error()};
     const uint64_t expected = channel.held == 0 ? 0 : ready + channel.held;
     const auto after =
         give_back(channel, patience, [expected](const QueueCounts& now) { return now.messages >= expected; });
     if (!after) return Error{after.error()};
     ready = after.value().messages;
     if (ready < expected) patience = short_patience;
-    held += channel.held;
   }
+  channels_.clear();
+  places_.clear();
   // The next command would take this one's cancelled consumers for a service's.
   const auto after = await_counts(long_patience, [this](const QueueCounts& now) {
     return !is_quorum_ || now.consumers <= at_start_.consumers;

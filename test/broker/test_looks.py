@@ -88,7 +88,8 @@ def test_a_long_queue_is_probed_with_a_spare_message(letters, policy):
     queue = letters(limit=UNLIMITED, policy=policy)
     wear(queue, ids(LONG))
     said = queue.run("peek", "--summary").stderr
-    assert ("did not take back a spare copy" if policy else "harmed 1 message,") in said
+    assert ("did not take back a spare copy" in said) == bool(policy)
+    assert ("harmed 1 message," in said) == (not policy and not CARRIES_COUNTS)
     assert len(queue.json("peek", "--id", "m9")["shown"]) == 1 and counted(queue) == LONG
     assert sorted(queue.drain()) == sorted(ids(LONG))
 
@@ -100,22 +101,54 @@ def test_a_probe_pushes_nothing_out_of_a_full_queue(letters, key):
     queue = letters(limit=UNLIMITED, arguments={key: len("".join(names)) if "bytes" in key else LONG})
     wear(queue, names)
     said = queue.run("peek", "--summary").stderr
-    assert sorted(queue.drain()) == sorted(names) and "harmed 2 messages," in said
+    assert sorted(queue.drain()) == sorted(names) and ("harmed 2 messages," in said) != CARRIES_COUNTS
+
+
+@pytest.mark.skipif(not CARRIES_COUNTS, reason="a dead letter's count starts at 0")
+def test_looks_push_nothing_out_of_a_queue_that_is_full_by_a_policy(letters, site):
+    queue = letters()
+    with site.catch_all({"max-length-bytes": 4000}):
+        queue.poison(ids(60), 1)
+        for words in ("peek", "peek --summary", "replay --dry-run"):
+            queue.run(*words.split())
+        assert sorted(queue.drain()) == sorted(ids(60))
+
+
+@pytest.mark.skipif(not CARRIES_COUNTS, reason="a dead letter's count starts at 0")
+def test_a_probe_keeps_its_place_behind_healthy_messages(letters, site):
+    queue = letters()
+    queue.put(ids(7))
+    queue.poison(ids(1, 7), 1)
+    queue.put(ids(LONG, 8))
+    queue.poison(ids(1, LONG + 8), 3)
+    assert counted(queue) == counted(queue) == LONG + 9
+    assert queue.drain() == ids(LONG + 9) and site.count(queue.dead + ".bellhop-probe") is None
+
+
+@pytest.mark.skipif(not CARRIES_COUNTS, reason="a dead letter's count starts at 0")
+def test_the_copy_that_a_killed_command_left_is_named_and_kept(letters, site):
+    queue = letters()
+    queue.poison(ids(1), 1)
+    backups = site.direct.declare(queue.dead + ".bellhop-probe", durable=True, arguments={"x-queue-type": "classic"})
+    queue.put(["m9"], backups)
+    assert f"has left a copy in '{backups}'" in queue.run("peek").stderr
+    assert queue.drain() == ids(1) and queue.drain(backups) == ["m9"]
 
 
 @pytest.mark.skipif(not CARRIES_COUNTS, reason="a dead letter's count starts at 0")
 def test_a_command_stops_once_a_copy_has_pushed_messages_out(letters, site):
-    queue = letters()
+    queue = letters(limit=1)
     with site.catch_all({"max-length-bytes": 4000}):
         queue.poison(ids(60), 1)
         assert "raise that limit first" in queue.run("peek", "--summary", code=1).stderr
         assert queue.count() >= 45
 
 
-def test_no_copy_pushes_messages_out_of_a_queue_with_its_own_byte_limit(letters, site):
-    queue = letters(arguments={"x-max-length-bytes": 4000})
+@pytest.mark.parametrize("policy", [None, 1])
+def test_no_copy_pushes_messages_out_of_a_queue_with_its_own_byte_limit(letters, site, policy):
+    queue = letters(policy=policy, arguments={"x-max-length-bytes": 4000})
     queue.poison(ids(60), 1)
-    queue.run("peek", "--summary", code=1 if CARRIES_COUNTS else 0)
+    queue.run("peek", "--summary", code=1 if CARRIES_COUNTS and policy else 0)
     assert queue.count() + (site.count(queue.dead + ".parked") or 0) == 60
 
 
@@ -143,8 +176,7 @@ def test_rejected_messages_outlast_a_limit_of_0_and_are_not_all_copied_without_o
         worker.send("basic.reject", delivery_tag=worker.deliver().delivery_tag, requeue=False)
     site.wait_count(queue.dead, size)
     assert counted(queue) == size
-    left = queue.drain()
-    assert sorted(left) == sorted(ids(size)) and (left == ids(size)) == (policy == 0)
+    assert counted(queue) == size and queue.drain() == ids(size)
 
 
 def test_a_probe_whose_spare_message_is_not_found_again_proves_nothing(letters, site):
@@ -162,7 +194,7 @@ def test_a_probe_whose_spare_message_is_not_found_again_proves_nothing(letters, 
 
 
 def test_a_copy_keeps_its_routing_key_and_its_way_back(letters, site):
-    queue = letters()
+    queue = letters(policy=1)
     site.direct.call("queue.bind", queue=queue.dead, exchange="amq.topic", routing_key=f"{queue.dead}.eu")
     source = site.queue("quorum", "source", **{
         "x-delivery-limit": 1, "x-dead-letter-exchange": "amq.topic", "x-dead-letter-routing-key": f"{queue.dead}.eu"})
@@ -244,6 +276,13 @@ def test_a_search_keeps_the_order(letters, kind, single):
     assert queue.json("replay", "--reason", "stock")["replayed"] == 800
     assert queue.drain(queue.target) == names[::3]
     assert queue.drain() == [name for number, name in enumerate(names) if number % 3]
+
+
+def test_a_search_leaves_a_long_auto_delete_queue_in_place(letters, site):
+    queue = letters("classic")
+    queue.dead = site.direct.declare(site.name("brief"), durable=True, auto_delete=True)
+    queue.put(ids(1100))
+    assert counted(queue) == queue.count() == 1100
 
 
 def test_a_command_right_after_another_sees_all(letters):

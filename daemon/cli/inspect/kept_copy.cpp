@@ -1,6 +1,7 @@
 #include "daemon/cli/inspect/kept_copy.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "config/queue_names.h"
 #include "daemon/pipeline/park.h"
@@ -47,6 +48,24 @@ Result<std::string> KeptCopies::park(const Incoming& message) {
   connection_.declare(kept_queue_declaration(parked, config::KeptQueues::classic));
   if (auto sent = result_of(publish(message, "", parked)); !sent) return Error{sent.error()};
   return parked;
+}
+
+Result<bool> KeptCopies::back_up(const Incoming& message) {
+  if (backup_queue().size() > UINT8_MAX) return false;
+  if (!has_backups_) {
+    const auto answer =
+        connection_.declare(kept_queue_declaration(backup_queue(), config::KeptQueues::classic));
+    if (answer.kind != BrokerClient::Answer::Kind::done) return false;
+    if (answer.messages != 0)
+      return Error{"a killed command has left a copy in '" + backup_queue() +
+                   "': replay it if its original is gone, and otherwise discard it"};
+    has_backups_ = true;
+  }
+  return publish(message, "", backup_queue()).fate == Fate::confirmed;
+}
+
+void KeptCopies::delete_backups() {
+  if (std::exchange(has_backups_, false)) connection_.delete_queue(backup_queue());
 }
 
 // A fanout exchange that leads only to this queue keeps the routing key. Empty: the default exchange.

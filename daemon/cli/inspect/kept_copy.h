@@ -20,6 +20,11 @@ class KeptCopies {
   Result<void> put_to_the_end(const Incoming& message);
   // For a copy that its own queue does not take. Returns the name of the parked queue that has it.
   Result<std::string> park(const Incoming& message);
+  // Keeps a copy in a queue of its own, while the original is given back as a probe. False: this user may
+  // not. An error: a killed command has left a copy there.
+  Result<bool> back_up(const Incoming& message);
+  void delete_backups();
+  std::string backup_queue() const { return queue_ + ".bellhop-probe"; }
   // A copy has the queue's name in place of its routing key, for lack of a permission.
   bool has_changed_a_key() const { return has_changed_a_key_; }
 
@@ -30,7 +35,8 @@ class KeptCopies {
   BrokerClient& connection_;
   ConfirmedPublisher& publisher_;
   const std::string queue_;
-  bool has_return_exchange_ = false, is_exchange_refused_ = false, has_changed_a_key_ = false;
+  bool has_return_exchange_ = false, is_exchange_refused_ = false, has_changed_a_key_ = false,
+       has_backups_ = false;
 };
 
 }  // namespace bellhop

@@ -24,6 +24,10 @@ constexpr uint64_t short_queue_max = 256;
 constexpr int probes_max = 64;
 constexpr uint64_t turn_poll_ms = 250;
 
+std::pair<uint64_t, int64_t> probe_identity(const Incoming& message) {
+  return {fingerprint_of(message), history_of(message).deliveries};
+}
+
 }  // namespace
 
 Result<void> QueueScan::open(const config::Config& config) {
@@ -89,9 +93,11 @@ Result<void> QueueScan::begin(bool force, bool is_search) {
   const bool is_quiet =
       counts_.consumers == 0 && kind_.problem.empty() && !kind_.dead_letter_exchange && !cost_.delays;
   probes_left_ = is_quiet && !cost_.costs_attempts ? probes_max : 0;
-  if (may_copy_displace()) proven_limit_ = 1;  // or every look would park a message that was rejected once
+  may_probe_in_place_ = probes_left_ != 0 && !cost_.counts && has_lock_;
+  // Otherwise every look would park a message that was rejected once.
+  if (may_copy_displace() && !may_probe_in_place_) proven_limit_ = 1;
   may_have_limit_0_ = cost_.counts && counts_.consumers == 0 && !kind_.has_message_ttl;
-  reader_.emplace(connection_, queue_, kind_.type, counts_,
+  reader_.emplace(connection_, queue_, kind_, counts_,
                   cost_.may_drop && !cost_.counts ? ReturnBy::nack : ReturnBy::close);
   return {};
 }
@@ -122,12 +128,20 @@ Result<void> QueueScan::take(uint64_t count) {
   return spare ? probe(*spare) : Result<void>{};
 }
 
-// A copy stays, and a spare message goes.
+// A spare message goes. A copy or another probe stays.
 bool QueueScan::is_own(const Incoming& message) {
   if (!message.redelivered) return copied_.remove(message);
-  if (spares_.empty() || spares_.extract({fingerprint_of(message), history_of(message).deliveries}).empty())
+  if (!awaits_probes()) return false;
+  const auto staying = std::ranges::find(staying_probes_, probe_identity(message), probe_identity);
+  if (staying != staying_probes_.end()) {
+    reader_->keep_place(staying->tag, message.tag);
+    staying_probes_.erase(staying);
+    if (staying_probes_.empty() && !needs_backups_) copies_.delete_backups();
+  } else if (spares_.extract(probe_identity(message))) {
+    reader_->acknowledge(message.tag);
+  } else {
     return false;
-  reader_->acknowledge(message.tag);
+  }
   --left_;
   return true;
 }
@@ -146,7 +160,13 @@ Result<void> QueueScan::settle(bool may_probe) {
     const bool is_risky = is_at_risk(message);
     if (is_risky && unprotected_ == 0) window_ = 1;
     if (postponed_ && postponed_->tag == message.tag) continue;
-    if (removed_.erase(message.tag) == 0 && !((is_risky || is_rotating_) && replace(message))) {
+    const bool stays = removed_.erase(message.tag) == 0;
+    if (stays && is_risky) {
+      const auto is_settled = probe_in_place(message);
+      if (!is_settled) return Error{is_settled.error()};
+      if (is_settled.value()) continue;
+    }
+    if (stays && !((is_risky || is_rotating_) && replace(message))) {
       hold(message);
       continue;
     }
@@ -168,7 +188,7 @@ void QueueScan::hold(const Incoming& message) {
   if (!cost_.may_drop) return;
   const ReturnHistory history = history_of(message);
   is_among_returned_ = message.redelivered && risk_of(cost_, history) == Risk::fine && unprotected_ == 0;
-  if (!spares_.empty() && needs_proof(cost_, history, 0)) held_on_proof_.add(message);
+  if (awaits_probes() && needs_proof(cost_, history, 0)) held_on_proof_.add(message);
   if (!may_have_limit_0_) return;
   // An expiry would look like a drop.
   may_have_limit_0_ = !message.redelivered && !MessageView(message).header().has(proto::expiration);
@@ -264,10 +284,7 @@ Result<void> QueueScan::probe(const Incoming& spare) {
   const auto is_back = reader_->give_back_alone(spare.tag);
   if (!is_back) return Error{is_back.error()};
   if (!is_back.value()) {
-    probes_left_ = 0;
-    note(
-        "it did not take back a spare copy of one message, so it has a delivery limit or delayed retry. If a "
-        "policy dead-letters or delays that copy, the message exists twice");
+    stop_probing();
     return {};
   }
   proven_limit_ = limit_needed(cost_, history_of(spare));
@@ -277,10 +294,50 @@ Result<void> QueueScan::probe(const Incoming& spare) {
   return {};
 }
 
+// False: the message is still held.
+Result<bool> QueueScan::probe_in_place(const Incoming& message) {
+  const ReturnHistory history = history_of(message);
+  if (!may_probe_in_place_ || probes_left_ <= 0 || is_rotating_ || has_run_dry_ ||
+      risk_of(cost_, history) == Risk::last)
+    return false;
+  const auto is_backed_up = copies_.back_up(message);
+  if (!is_backed_up) note(is_backed_up.error());
+  may_probe_in_place_ = is_backed_up && is_backed_up.value();
+  if (!may_probe_in_place_) return false;
+  --probes_left_;
+  const auto is_back = reader_->give_back_alone(message.tag);
+  if (!is_back)
+    return Error{fmt::format("{}; '{}' has a copy of one message", is_back.error(), copies_.backup_queue())};
+  if (is_back.value()) {
+    proven_limit_ = limit_needed(cost_, history);
+    staying_probes_.push_back(message);
+    ++left_;
+  } else {
+    stop_probing();
+    restore(message);
+  }
+  return true;
+}
+
+void QueueScan::restore(const Incoming& lost_probe) {
+  if (replace(lost_probe)) return;
+  needs_backups_ = true;
+  problem_ = fmt::format("stopped: it took back neither a message nor its copy, which is safe in '{}'",
+                         copies_.backup_queue());
+}
+
+void QueueScan::stop_probing() {
+  probes_left_ = 0;
+  note(
+      "it did not take back a spare copy of one message, so it has a delivery limit or delayed retry. If a "
+      "policy dead-letters or delays that copy, the message exists twice");
+}
+
 void QueueScan::replace_held_on_proof() {
   note(
       "a spare copy of one message was not found again. If a consumer or a policy took it, the message "
       "exists twice");
+  for (const Incoming& each : staying_probes_) restore(each);
   uint64_t replaced = 0;
   held_on_proof_.read([&](const Incoming& message) {
     if (!copies_.put_to_the_end(message)) return;
@@ -297,19 +354,20 @@ Result<void> QueueScan::finish() {
   postponed_.reset();
   const bool keeps_order = counts_.consumers == 0 && !cost_.delays && (is_search_ || left_ < short_queue_max);
   while (true) {
-    if (auto settled = settle(!spares_.empty()); !settled) return settled;
+    if (auto settled = settle(awaits_probes()); !settled) return settled;
     const bool reads_on =
         (is_rotating_ || (keeps_order && is_among_returned_)) && problem_.empty() && is_interrupted == 0;
-    if (left_ == 0 || has_run_dry_ || (!reads_on && spares_.empty())) break;
+    if (left_ == 0 || has_run_dry_ || (!reads_on && !awaits_probes())) break;
     if (auto taken = take(batch_max); !taken) return taken;
   }
-  if (!spares_.empty()) replace_held_on_proof();
+  if (awaits_probes()) replace_held_on_proof();
+  if (!needs_backups_) copies_.delete_backups();
   const auto missing = reader_->give_back_all();
   if (!missing) return Error{missing.error()};
   if (missing.value() != 0 && counts_.consumers == 0 && !cost_.delays) account_for(missing.value());
   if (moved_ != 0 && (is_order_lost_ || left_ != 0))
     note(fmt::format(
-        "one more return might have harmed {}, so bellhop put {} to the end of the queue, with a count of 0",
+        "a delivery limit might have harmed {}, so bellhop put {} to the end of the queue, with a count of 0",
         counted(moved_, "message"), moved_ == 1 ? "it" : "them"));
   if (copies_.has_changed_a_key())
     note(fmt::format("copies have the queue's name as their routing key, since this user may not use '{}'",

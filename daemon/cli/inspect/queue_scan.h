@@ -10,7 +10,10 @@
 //    it survives, so do all messages with at most its count. The count of ready messages tells at once, but a
 //    new message may deceive it. So the scan goes on until it meets the spare one, and removes it.
 //    The queue may be full, so the next message is taken first, to make room.
-// 4. Before 4.3, the limit is taken to be at least 1. If it is 0, the messages are restored from a file.
+// 4. From 4.3 on a return adds nothing to the count, so the probe can stay. Its copy waits in another queue,
+//    which keeps the order and takes no room. That comes first, unless a visible limit would drop the
+//    message.
+// 5. Before 4.3, the limit is taken to be at least 1. If it is 0, the messages are restored from a file.
 //
 // A quorum queue puts a returned message behind those that were returned before. To keep the order, a search,
 // or a look at a short queue, takes all of these.
@@ -78,6 +81,10 @@ class QueueScan {
   bool is_worth_a_probe(const Incoming& message) const;
   bool has_room_for(const Incoming& spare) const;
   Result<void> probe(const Incoming& spare);
+  Result<bool> probe_in_place(const Incoming& message);
+  void restore(const Incoming& lost_probe);
+  void stop_probing();
+  bool awaits_probes() const { return !spares_.empty() || !staying_probes_.empty(); }
   bool is_own(const Incoming& message);
   void replace_held_on_proof();
   bool has_any_come_back();
@@ -97,6 +104,7 @@ class QueueScan {
 
   std::vector<Incoming> batch_;
   std::multiset<std::pair<uint64_t, int64_t>> spares_;  // in the queue, by fingerprint and delivery count
+  std::vector<Incoming> staying_probes_;                // in the queue, and backed up
   std::optional<Incoming> postponed_;
   std::optional<Incoming> next_spare_;  // held until the next message is taken
   std::set<uint64_t> removed_;          // by tag
@@ -106,7 +114,7 @@ class QueueScan {
   int64_t proven_limit_ = 0;
   int probes_left_ = 0;
   std::string problem_;  // ends the scan
-  bool has_lock_ = false;
+  bool has_lock_ = false, may_probe_in_place_ = false, needs_backups_ = false;
   bool is_forced_ = false, is_rotating_ = false, is_order_lost_ = false, may_have_limit_0_ = false;
   bool is_at_end_ = false, has_run_dry_ = false, is_search_ = false, is_among_returned_ = false;
 };
