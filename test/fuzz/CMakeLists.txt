@@ -14,7 +14,7 @@ target_link_options(fuzzed_proto PUBLIC -fsanitize=address,undefined)
 set(CMAKE_UNITY_BUILD OFF)
 add_custom_target(fuzz_targets)
 foreach(target IN ITEMS age_header amqp10_frame amqp10_view carried_fields frame table content_header claim_frame routing_slip run_event otlp itinerary xml http_message http_request config_text
-    stack_trace saved_message)
+    stack_trace saved_message body_marks)
   add_executable(fuzz_${target} EXCLUDE_FROM_ALL ${target}_fuzz.cpp)
   target_link_libraries(fuzz_${target} PRIVATE fuzzed_proto)
   target_link_options(fuzz_${target} PRIVATE -fsanitize=fuzzer)
@@ -40,3 +40,6 @@ target_link_libraries(fuzz_config_text PRIVATE yaml-cpp::yaml-cpp OpenSSL::Crypt
 target_sources(fuzz_stack_trace PRIVATE ${PROJECT_SOURCE_DIR}/daemon/runs/masked_message.cpp
   ${PROJECT_SOURCE_DIR}/daemon/runs/reason_groups.cpp)
 target_sources(fuzz_saved_message PRIVATE ${PROJECT_SOURCE_DIR}/daemon/cli/inspect/saved_message.cpp)
+target_sources(fuzz_body_marks PRIVATE ${PROJECT_SOURCE_DIR}/daemon/pipeline/body_marks.cpp
+  ${PROJECT_SOURCE_DIR}/daemon/claims/payload_hash.cpp)
+target_link_libraries(fuzz_body_marks PRIVATE PkgConfig::XXHASH)
