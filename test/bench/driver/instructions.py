@@ -21,6 +21,10 @@ def count(bench, stamps, messages, options):
                       wrapper=["valgrind", "--tool=callgrind", f"--callgrind-out-file={profile}"])
     bench.client.publish(bellhop.unix, count=messages, window=256, **options)
     bellhop.stop()
+    return by_function(profile)
+
+
+def by_function(profile):
     text = subprocess.run(["callgrind_annotate", "--threshold=100", profile], capture_output=True, text=True, errors="replace",
                           check=True).stdout
     functions = Counter()
