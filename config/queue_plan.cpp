@@ -90,7 +90,7 @@ QueuePlan plan_of_step(const Pipeline& pipeline, std::string_view step, const st
   plan.habits.fails_to = own.habits.fails_to;
   plan.habits.retry_exchanges = own.habits.retry_exchanges;
   plan.is_existing_queue = pipeline.existing_queues.contains(step);
-  if (plan.is_existing_queue) {
+  if (plan.is_existing_queue || is_undo) {
     QueuePlan plain = plan_of_queue(queue, rules);
     if (plain.has_rule) plan.without_slip = std::make_shared<QueuePlan>(std::move(plain));
   }

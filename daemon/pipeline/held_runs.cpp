@@ -11,67 +11,175 @@
 
 namespace bellhop {
 
-namespace {
-
-// A publisher may give all its messages one run id. More of them would only make each search longer.
-constexpr size_t holds_of_place_max = 16;
-
-uint64_t key_of_place(const HeldRuns::Place& place) {
-  return std::hash<std::string_view>{}(place.run) + place.position;
+HeldRuns::Range HeldRuns::find(uint64_t key, std::optional<uint64_t> message_hash) const {
+  return {holds_.lower_bound({key, message_hash.value_or(0), 0}),
+          holds_.upper_bound({key, message_hash.value_or(UINT64_MAX), UINT64_MAX})};
 }
 
-}  // namespace
+HopLog* HeldRuns::shared_hops(uint64_t key) const {
+  const auto found = shared_hops_.find(key);
+  return found != shared_hops_.end() ? found->second.get() : nullptr;
+}
 
-HeldRuns::Hop::Hop(HeldRuns& runs, const Place& place, std::string_view message_id)
-    : runs_(runs), key_(key_of_place(place)), message_hash_(std::hash<std::string_view>{}(message_id)) {
-  set(HopState::arriving);
+const std::shared_ptr<HopLog>& HeldRuns::make_shared_hops(uint64_t key) {
+  std::shared_ptr<HopLog>& log = shared_hops_[key];
+  if (log == nullptr) log = std::make_shared<HopLog>();
+  return log;
+}
+
+void HeldRuns::wake(const HopLog* log, uint64_t number) const {
+  const std::pair hop(log, number);
+  for (auto each = waiters_.lower_bound({hop, nullptr}); each != waiters_.end() && each->first == hop; ++each)
+    (*each->second->waker_)(each->second->input_);
+}
+
+HeldRuns::Hop::Hop(HeldRuns& runs, const Place& place, std::string_view message_id) : runs_(runs) {
+  const std::lock_guard lock(runs_.mutex_);
+  auto [first, end] = runs_.find(place.key(), std::hash<std::string_view>{}(message_id));
+  if (first == end || message_id.empty()) std::tie(first, end) = runs_.find(place.key());
+  if (first != end) begin(std::next(first) == end ? first->second : nullptr, place.key());
+}
+
+HeldRuns::Hop::Hop(Hold& input) : runs_(input.runs_) {
+  const std::lock_guard lock(runs_.mutex_);
+  begin(&input, input.key_);
+}
+
+void HeldRuns::Hop::begin(Hold* input, uint64_t key) {
+  is_shared_ = input == nullptr;
+  if (input != nullptr) {
+    if (input->own_hops_ == nullptr) input->own_hops_ = std::make_shared<HopLog>();
+    std::erase_if(input->own_hops_->failed, [](const auto& each) { return each.second.body_hash == 0; });
+    input->give_up_turn();
+    if (input->waker_ != nullptr) (*input->waker_)(input->input_);
+  }
+  log_ = input != nullptr ? input->own_hops_ : runs_.make_shared_hops(key);
+  number_ = ++log_->count;
+  log_->running[number_] = HopState::arriving;
+  log_->note_balance();
+  runs_.wake(log_.get(), number_);
 }
 
 HeldRuns::Hop::~Hop() {
-  if (is_running(state_)) set(HopState::none);
+  set(HopState::cut_off);
 }
 
 void HeldRuns::Hop::set(HopState state) {
-  state_ = state;
+  if (log_ == nullptr) return;
   const std::lock_guard lock(runs_.mutex_);
-  const auto [begin, end] = runs_.holds_.equal_range(key_);
-  const auto has_its_id = [this](const auto& each) { return each.second->message_hash_ == message_hash_; };
-  const bool is_of_all = std::none_of(begin, end, has_its_id);
-  for (auto each = begin; each != end; ++each) {
-    Hold& hold = *each->second;
-    if (!is_of_all && !has_its_id(*each) && hold.running_hop_ != this) continue;
-    if (state == HopState::arriving) {
-      hold.running_hop_ = this;
-      hold.has_lost_hop_ = false;
-    } else if (state == HopState::confirmed) {
-      hold.has_hopped_ = true;
-    } else if (!is_running(state)) {
-      hold.has_lost_hop_ = true;
-    }
-    if (hold.running_hop_ != this && hold.running_hop_ != nullptr) continue;
-    hold.hop_state_ = state;
-    hold.running_hop_ = is_running(state) ? this : nullptr;
-    if (!is_running(state) && hold.hop_ended_) std::exchange(hold.hop_ended_, nullptr)();
+  log_->running[number_] = state;
+  if (is_running(state)) return;
+  log_->running.erase(number_);
+  if (state == HopState::confirmed) log_->has_confirmed = true;
+  if (has_failed(state))
+    log_->add_failure(number_, {state, state == HopState::refused_for_now ? body_hash_ : 0});
+  runs_.wake(log_.get(), number_);
+  log_.reset();
+}
+
+void HeldRuns::Hop::set_body_hash(uint64_t hash) {
+  if (log_ == nullptr) return;
+  body_hash_ = hash;
+  const std::lock_guard lock(runs_.mutex_);
+  // A failure stays once a sibling's settlement may depend on it.
+  const auto repeated = std::find_if(log_->failed.upper_bound(log_->settled_count), log_->failed.end(),
+                                     [hash](const auto& each) { return each.second.body_hash == hash; });
+  if (repeated == log_->failed.end()) return;
+  log_->failed.erase(repeated);
+  if (is_shared_) log_->settled_count++;
+}
+
+HeldRuns::Hold::Hold(HeldRuns& runs, const Place& place, std::string_view message_id, uint64_t session_id)
+    : runs_(runs),
+      key_(place.key()),
+      message_hash_(std::hash<std::string_view>{}(message_id)),
+      session_id_(session_id) {
+  const std::lock_guard lock(runs_.mutex_);
+  serial_ = ++runs_.last_serial_;
+  const auto first = runs_.holds_.lower_bound({key_, 0, 0});
+  const auto is_here = [this](auto each) {
+    return each != runs_.holds_.end() && std::get<0>(each->first) == key_;
+  };
+  if (is_here(first)) {
+    // A single one with this id in another session may be the same message, before its redelivery.
+    has_older_sibling_ = first->second->session_id_ == session_id_ ||
+                         first->second->message_hash_ != message_hash_ || is_here(std::next(first));
+    if (const HopLog* const log = runs_.shared_hops(key_)) shared_after_ = log->count;
   }
-}
-
-bool HeldRuns::Hold::await_hop(std::function<void()> ended) {
-  const std::lock_guard lock(runs_.mutex_);
-  hop_ended_ = std::move(ended);
-  return is_running(hop_state_);
-}
-
-HeldRuns::Hold::Hold(HeldRuns& runs, const Place& place, std::string_view message_id)
-    : runs_(runs), key_(key_of_place(place)), message_hash_(std::hash<std::string_view>{}(message_id)) {
-  const std::lock_guard lock(runs_.mutex_);
-  if (runs_.holds_.count(key_) < holds_of_place_max) runs_.holds_.emplace(key_, this);
+  runs_.holds_.emplace_hint(first, std::tuple(key_, message_hash_, serial_), this);
 }
 
 HeldRuns::Hold::~Hold() {
   const std::lock_guard lock(runs_.mutex_);
-  runs_.erase(key_, this);
-  if (is_celery_task()) runs_.erase(source_.task_hash, this);
+  give_up_turn();
+  await(nullptr, 0);
+  runs_.holds_.erase({key_, message_hash_, serial_});
+  if (is_celery_task()) runs_.holds_.erase({source_.task_hash, message_hash_, serial_});
   if (source_.inbox != nullptr) runs_.resendable_count_--;
+  if (runs_.shared_hops(key_) == nullptr) return;
+  if (const auto [first, end] = runs_.find(key_); first == end) runs_.shared_hops_.erase(key_);
+}
+
+void HeldRuns::Hold::settle(Settled how, const std::shared_ptr<const Waker>& waker, const ChannelTag& input) {
+  if (waker_ != nullptr) return;  // only this thread writes it
+  const std::lock_guard lock(runs_.mutex_);
+  waker_ = waker;
+  input_ = input;
+  const bool expects_hop = how == Settled::by_overtaking_ack && own_hops_ == nullptr;
+  HopLog* const log = expects_hop ? runs_.make_shared_hops(key_).get() : runs_.shared_hops(key_);
+  shared_last_ = log != nullptr ? log->count : 0;
+  if (log == nullptr) return;
+  const bool takes_hop = own_hops_ == nullptr && log->count > std::max(log->settled_count, shared_after_);
+  // An ack that finds no hop left may have lost its own to a sibling's bare ack, so it keeps its whole range.
+  if (takes_hop || own_hops_ != nullptr || how == Settled::by_nack)
+    shared_after_ = std::max(shared_after_, log->balanced_at);
+  if (takes_hop) {
+    turn_ = ++log->settled_count;
+    log->note_balance();
+  } else if (expects_hop) {
+    turn_ = std::max(++log->settled_count, log->count + 1);
+    shared_last_ = UINT64_MAX;
+  }
+}
+
+HopState HeldRuns::Hold::hop_state() {
+  const std::lock_guard lock(runs_.mutex_);
+  HopState state = HopState::none;
+  const auto add = [&](const HopLog& log, HopLog::Found found, bool has_hop) {
+    if (found.running_number != 0) await(&log, found.running_number);
+    state =
+        std::max({state, found.state, has_hop && log.has_confirmed ? HopState::confirmed : HopState::none});
+  };
+  if (own_hops_ != nullptr) add(*own_hops_, own_hops_->find(0, UINT64_MAX), true);
+  const HopLog* const log = runs_.shared_hops(key_);
+  if (log == nullptr) return state;
+  if (waker_ == nullptr) {
+    add(*log, log->find(std::max(shared_after_, log->balanced_at), UINT64_MAX), false);
+  } else if (turn_ > log->count) {
+    add(*log, {HopState::expected, turn_}, false);
+  } else {
+    shared_last_ = std::min(shared_last_, log->count);
+    add(*log, log->find(shared_after_, shared_last_), turn_ != 0);
+  }
+  return state;
+}
+
+void HeldRuns::Hold::stop_expecting_hop() {
+  const std::lock_guard lock(runs_.mutex_);
+  give_up_turn();
+}
+
+void HeldRuns::Hold::give_up_turn() {
+  HopLog* const log = turn_ != 0 ? runs_.shared_hops(key_) : nullptr;
+  if (log == nullptr || turn_ <= log->count) return;
+  log->settled_count--;
+  turn_ = 0;
+}
+
+void HeldRuns::Hold::await(const HopLog* log, uint64_t number) {
+  if (awaited_.first != nullptr) runs_.waiters_.erase({awaited_, this});
+  awaited_ = {log, number};
+  if (log != nullptr && waker_ != nullptr) runs_.waiters_.emplace(awaited_, this);
 }
 
 void HeldRuns::Hold::expect_resend(Source source) {
@@ -79,8 +187,7 @@ void HeldRuns::Hold::expect_resend(Source source) {
   source_ = std::move(source);
   resend_state_ = ResendState::possible;
   runs_.resendable_count_++;
-  if (is_celery_task() && runs_.holds_.count(source_.task_hash) < holds_of_place_max)
-    runs_.holds_.emplace(source_.task_hash, this);
+  if (is_celery_task()) runs_.holds_.emplace(std::tuple(source_.task_hash, message_hash_, serial_), this);
 }
 
 bool HeldRuns::Hold::close() {
@@ -91,12 +198,6 @@ bool HeldRuns::Hold::close() {
 std::optional<Destination> HeldRuns::Hold::copied_to() const {
   const std::lock_guard lock(runs_.mutex_);
   return copied_to_ != nullptr ? std::optional(*copied_to_) : std::nullopt;
-}
-
-void HeldRuns::erase(uint64_t key, const Hold* hold) {
-  const auto [begin, end] = holds_.equal_range(key);
-  const auto own = std::find_if(begin, end, [hold](const auto& each) { return each.second == hold; });
-  if (own != end) holds_.erase(own);
 }
 
 bool HeldRuns::names_run_or_task(Bytes content_header) {
@@ -113,15 +214,14 @@ std::unique_ptr<ArrivingResend> HeldRuns::begin_resend(std::string_view exchange
   const std::string_view id = header.text(proto::message_id);
   const std::hash<std::string_view> hash;
   const std::lock_guard lock(mutex_);
-  const auto [begin, end] =
-      holds_.equal_range(slip ? key_of_place({slip->run_id(), slip->position()}) : task_hash);
+  const uint64_t key = slip ? Place{slip->run_id(), slip->position()}.key() : task_hash;
+  auto [begin, end] = task_hash != 0 || id.empty() ? find(key) : find(key, hash(id));
+  if (begin == end) std::tie(begin, end) = find(key, hash({}));
   for (auto each = begin; each != end; ++each) {
     Hold& hold = *each->second;
     const Source& source = hold.source_;
     // Frameworks copy headers onto new messages too.
-    const bool is_another =
-        task_hash != 0 ? task_hash != source.task_hash
-                       : !id.empty() && hold.message_hash_ != hash({}) && hold.message_hash_ != hash(id);
+    const bool is_another = task_hash != 0 && task_hash != source.task_hash;
     if (source.inbox == nullptr || source.vhost_hash != hash(vhost) || is_another) continue;
     const config::QueuePlan& plan = *source.plan;
     const bool is_direct = (exchange.empty() && routing_key == plan.queue) ||
@@ -157,12 +257,22 @@ std::unique_ptr<ArrivingResend> HeldRuns::begin_resend(std::string_view exchange
   return nullptr;
 }
 
-bool HeldRuns::holds_only_others(const Place& place, std::string_view message_id) const {
-  const uint64_t hash = std::hash<std::string_view>{}(message_id);
+bool HeldRuns::holds(const Place& place) const {
   const std::lock_guard lock(mutex_);
-  const auto [begin, end] = holds_.equal_range(key_of_place(place));
-  return begin != end &&
-         std::none_of(begin, end, [hash](const auto& each) { return each.second->message_hash_ == hash; });
+  const auto [begin, end] = find(place.key());
+  return begin != end;
+}
+
+bool HeldRuns::holds_only_others(const Place& place, std::string_view message_id) const {
+  const std::lock_guard lock(mutex_);
+  const HopLog* const log = shared_hops(place.key());
+  // A delivery that only expects a hop may have ended its run.
+  const auto has_any = [log](const Range& range) {
+    return std::any_of(range.first, range.second, [log](const auto& each) {
+      return log == nullptr || each.second->turn_ <= log->count;
+    });
+  };
+  return has_any(find(place.key())) && !has_any(find(place.key(), std::hash<std::string_view>{}(message_id)));
 }
 
 }  // namespace bellhop

@@ -1,15 +1,22 @@
-// HeldRuns: the runs of which this sidecar holds an unsettled delivery. They tell a slip that a worker copied
-// onto another message from one that resumes, and an acknowledgement that follows a hop from one that ends
-// its run. They also tell an input of a hop or a resend that came on another connection. Any thread.
+// HeldRuns is the index of unacknowledged deliveries by run, step and message id. It matches a publish on one
+// connection to a delivery on another. Any thread.
+//
+// *Siblings* share a run and a step. A hop belongs to the only delivery at its place, or to the only one with
+// its message id. Any other hop enters a log that the siblings share, and an ack depends on all hops there
+// that could be its own.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <mutex>
+#include <set>
 #include <string_view>
+#include <tuple>
 #include <unordered_map>
 #include "config/queue_plan.h"
+#include "daemon/pipeline/hop_log.h"
 #include "daemon/pipeline/resend.h"
 
 namespace bellhop {
@@ -20,13 +27,13 @@ class HeldRuns {
   struct Place {
     std::string_view run;
     uint64_t position = 0;
+    uint64_t key() const { return std::hash<std::string_view>{}(run) + position; }
   };
 
-  // Of a delivery's latest hop. none: also after one that was cut off.
-  enum class HopState : uint8_t { none, arriving, under_way, confirmed, refused_for_now, refused_for_good };
-  static bool is_running(HopState state) {
-    return state == HopState::arriving || state == HopState::under_way;
-  }
+  enum class Settled : uint8_t { by_nack, by_ack, by_overtaking_ack };
+  // Tells a session that the hops of its input have changed. It is called on any thread, under the mutex.
+  using Waker = std::function<void(const ChannelTag& input)>;
+  class Hold;
   enum class ResendState : uint8_t { possible, arriving, closed };
 
   // Where a delivery came from, and where its resend has to go.
@@ -44,36 +51,40 @@ class HeldRuns {
   // A hop that has not taken its input by its tag, from its first frames on. The HeldRuns outlives it.
   class Hop {
    public:
-    // It stands for the deliveries there that have its message id, or for all if none has.
     Hop(HeldRuns& runs, const Place& place, std::string_view message_id);
+    explicit Hop(Hold& input);
     ~Hop();
     Hop(const Hop&) = delete;
     Hop& operator=(const Hop&) = delete;
 
-    // Its deliveries remember an outcome until the next hop.
+    // `none` withdraws the hop. Precondition: it is running.
     void set(HopState state);
+    // The hop makes up for a refused one with the same body. With another body it may be a split's next part.
+    void set_body_hash(uint64_t hash);
 
    private:
+    void begin(Hold* input, uint64_t key);
+
     HeldRuns& runs_;
-    const uint64_t key_, message_hash_;
-    HopState state_ = HopState::none;
+    std::shared_ptr<HopLog> log_;  // null: it has no input here, or has ended
+    uint64_t number_ = 0, body_hash_ = 0;
+    bool is_shared_ = false;
   };
 
   // One delivery is held while this lives. The HeldRuns outlives it.
   class Hold {
    public:
-    Hold(HeldRuns& runs, const Place& place, std::string_view message_id);
+    Hold(HeldRuns& runs, const Place& place, std::string_view message_id, uint64_t session_id = 0);
     ~Hold();
     Hold(const Hold&) = delete;
     Hold& operator=(const Hold&) = delete;
 
-    bool has_hopped() const { return has_hopped_; }
-    HopState hop_state() const { return hop_state_; }
-    // One has failed since the latest began.
-    bool has_lost_hop() const { return has_lost_hop_; }
-    // `ended` is called once, on any thread and under the mutex, when the next hop has its outcome. True: one
-    // is running now.
-    bool await_hop(std::function<void()> ended);
+    bool has_older_sibling() const { return has_older_sibling_; }
+    // Fixes which shared hops can be this delivery's. Only the first call counts.
+    void settle(Settled how, const std::shared_ptr<const Waker>& waker, const ChannelTag& input);
+    // After settle(), the waker hears when a running or expected hop ends or begins.
+    HopState hop_state();
+    void stop_expecting_hop();
 
     // Once. From now on a publish may be its resend.
     void expect_resend(Source source);
@@ -90,18 +101,27 @@ class HeldRuns {
 
    private:
     friend class HeldRuns;
+    void give_up_turn();
+    void await(const HopLog* log, uint64_t number);
+
     HeldRuns& runs_;
-    const uint64_t key_, message_hash_;
-    const Hop* running_hop_ = nullptr;  // the latest; these two are under the mutex
-    std::function<void()> hop_ended_;
-    std::atomic<bool> has_hopped_{false}, has_lost_hop_{false};
-    std::atomic<HopState> hop_state_{HopState::none};
+    const uint64_t key_, message_hash_, session_id_;
+    bool has_older_sibling_ = false;
+    // These are under the mutex.
+    uint64_t serial_ = 0;
+    std::shared_ptr<HopLog> own_hops_;
+    uint64_t shared_after_ = 0, shared_last_ = UINT64_MAX;  // the shared hops that can be its own
+    uint64_t turn_ = 0;  // it has a hop once the shared log has this many; 0: it has none there
+    std::pair<const HopLog*, uint64_t> awaited_{};
+    std::shared_ptr<const Waker> waker_;  // null until it is settled
+    ChannelTag input_;
     Source source_;  // under the mutex, which its own session need not take to read it
     std::atomic<ResendState> resend_state_{ResendState::closed};
     std::atomic<bool> was_copied_{false};
     std::unique_ptr<Destination> copied_to_;  // under the mutex
   };
 
+  bool holds(const Place& place) const;
   // A delivery is held there, and none with this message id.
   bool holds_only_others(const Place& place, std::string_view message_id) const;
   // Cheap. False: a publish with this content header is no resend.
@@ -114,10 +134,18 @@ class HeldRuns {
 
  private:
   static bool names_run_or_task(Bytes content_header);
-  void erase(uint64_t key, const Hold* hold);
+  using Holds = std::map<std::tuple<uint64_t, uint64_t, uint64_t>, Hold*>;
+  using Range = std::pair<Holds::const_iterator, Holds::const_iterator>;
+  Range find(uint64_t key, std::optional<uint64_t> message_hash = {}) const;
+  HopLog* shared_hops(uint64_t key) const;
+  const std::shared_ptr<HopLog>& make_shared_hops(uint64_t key);
+  void wake(const HopLog* log, uint64_t number) const;
 
   mutable std::mutex mutex_;
-  std::unordered_multimap<uint64_t, Hold*> holds_;  // by place, and Celery's tasks by their hash too
+  Holds holds_;  // by place or Celery task, then by message id, then by age
+  uint64_t last_serial_ = 0;
+  std::unordered_map<uint64_t, std::shared_ptr<HopLog>> shared_hops_;  // while their place has a delivery
+  std::set<std::pair<std::pair<const HopLog*, uint64_t>, Hold*>> waiters_;
   std::atomic<size_t> resendable_count_{0};
 };
 

@@ -12,6 +12,12 @@
 
 namespace bellhop {
 
+// A delivery tag or a publish's tag, in one life of a channel.
+struct ChannelTag {
+  uint16_t channel = 0;
+  uint64_t generation = 0, tag = 0;
+};
+
 struct Resend {
   Resend() = default;
   ~Resend() {

@@ -242,6 +242,9 @@ void Closing::abandon(Channel& channel) {
   // Publishes of a transaction whose commit was never sent are in no queue.
   channel.sent.clear();
   lower_.abandon_deliveries(channel);
+  if (const size_t count = channel.inputs.acked_early_count(); count != 0)
+    log_warn("a channel ended with acknowledged inputs that have no confirmed hop: their runs may have ended",
+             state_.who({{"channel", channel.id}, {"count", count}}));
   channel.tags.clear();
   channel.inputs.clear();
 }

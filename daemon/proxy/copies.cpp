@@ -95,14 +95,14 @@ void Copies::append(CopyDraft& draft, Bytes body) {
   put(draft.bytes, body);
 }
 
-CopyPlace Copies::finish(CopyDraft& draft) {
+CopyPlace Copies::finish(CopyDraft& draft, uint64_t run_bytes) {
   if (!draft.place && draft.bytes.size() < packed_bytes && wants_scratch()) {
     draft.place = pack(draft.bytes);
   } else {
     end_block(draft);
   }
   CopyPlace place = std::exchange(draft, {}).place;
-  place.block->index.grow(index_entry_bytes);
+  place.block->index.grow(index_entry_bytes + run_bytes);
   return place;
 }
 

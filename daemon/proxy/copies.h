@@ -40,7 +40,8 @@ class Copies {
   // Makes a copy: begin, append each part of the body, finish. `attempt.header` is not used.
   static void begin(CopyDraft& draft, const Attempt& attempt, Bytes header_payload, uint64_t body_bytes);
   void append(CopyDraft& draft, Bytes body);
-  CopyPlace finish(CopyDraft& draft);
+  // `run_bytes` is what its input takes beyond an Input.
+  CopyPlace finish(CopyDraft& draft, uint64_t run_bytes = 0);
 
   // Calls `loaded` before it returns if the copy is in memory and no other load waits, else in a later turn.
   // Loads end in the order of their calls, and never after the session's end. Precondition: `place` is set.

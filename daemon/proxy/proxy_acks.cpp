@@ -13,7 +13,9 @@ void ProxyAcks::settle(Channel& channel, Channel::ProxyAck said, Whereabouts whe
   const Input* const input = channel.inputs.find(said.tag);
   const bool may_merge = input != nullptr && (input->plan->advance != config::Advance::publish ||
                                               input->state != InputState::in_hop);
+  const bool is_acked = input != nullptr && input->is_acked_early;
   if (!let_go(events_, channel, said.tag, where)) return requeue(channel, said.tag);
+  if (is_acked) return channel.tags.settle_own(said.tag);
   say(channel, said, may_merge);
 }
 

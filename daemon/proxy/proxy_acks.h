@@ -31,6 +31,12 @@ class ProxyAcks {
   void hand_back(Channel& channel, uint64_t tag) {
     settle(channel, {tag, Kind::reject, true}, Whereabouts::waiting);
   }
+  // Acknowledges an input that bellhop keeps (settle/late_hops.h). Precondition: no transaction.
+  void ack_early(Channel& channel, Input& input) {
+    put_ack(channel, input.tag, false);
+    channel.inputs.mark_acked_early(input);
+    channel.settled.add(events_.meter.now_ms);
+  }
   // Writes the client's own ack of the channel's oldest delivery, so that it can merge with the next.
   // Precondition: no transaction.
   void pass_ack(Channel& channel, uint64_t tag) { put_ack(channel, tag, true); }

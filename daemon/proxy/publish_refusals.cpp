@@ -13,7 +13,7 @@ void PublishRefusals::refuse(Channel& channel, const PublishJob& job, uint16_t c
   const bool is_park = job.input != nullptr && job.input->is_park;
   const bool may_pass = job.may_pass(code) || is_park;
   if (job.running != nullptr)
-    job.running->set(may_pass ? HeldRuns::HopState::refused_for_now : HeldRuns::HopState::refused_for_good);
+    job.running->set(may_pass ? HopState::refused_for_now : HopState::refused_for_good);
   const NamedInput named =
       job.hop ? input_named_by(state_, channels_, channel, proto::decode_content_header(job.header()).value())
               : NamedInput{};

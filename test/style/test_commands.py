@@ -38,9 +38,12 @@ def test_ci_begins_with_the_command_of_the_readme_and_does_not_repeat_it(ci):
 def test_the_weekly_run_has_exactly_the_labels_that_ci_leaves_out(ci):
     full = (ROOT / "test" / "run").read_text().partition("\nfull=(")[2].partition(")")[0].split()
     left_out = set(known_labels()).difference(full, *ci("run").calls)
-    *labels, sanitized = ci("weekly").calls
+    calls = ci("weekly").calls
+    labels, sanitized = calls[:-3], calls[-3:]
     assert sorted(labels) == [[label] for label in sorted(left_out)]
-    assert sanitized == ["--tsan", "-k", "broker/slip_resends"] and run("--packages", *sanitized).returncode == 0
+    assert sanitized == [["--tsan", "-k", f"broker/slip_{name}"]
+                         for name in ("resends", "failure_copies", "unawaited_hops")]
+    assert all(run("--packages", *call).returncode == 0 for call in sanitized)
 
 
 def test_the_weekly_run_goes_on_after_a_failure_and_names_it(ci):

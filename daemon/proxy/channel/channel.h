@@ -109,8 +109,16 @@ struct Channel {
   // What follows a worker's word will show shortly what the word means.
   bool has_open_words() const {
     using enum InputState;
-    return inputs.count_of(awaits_hop) + inputs.count_of(awaits_resend) + inputs.count_of(awaits_cancel) != 0;
+    return inputs.count_of(awaits_hop) + inputs.count_of(awaits_resend) + inputs.count_of(awaits_cancel) +
+               inputs.count_of(awaits_late_hop) + inputs.acked_early_count() !=
+           0;
   }
+  // What its worker's hops have shown so far (named_input.h, settle/late_hops.h).
+  struct {
+    bool come_here = false, keep_message_ids = false;
+    uint64_t newest_tag = 0, newest_ms = 0;  // of the acknowledged inputs that have one
+    uint64_t bare_ack_tag = 0;               // of the first input that has waited for one in vain
+  } hops;
   std::string ticket_stem;  // pipeline/reply.h; empty before its first ticket
   RepliedTags replied;
   uint64_t last_tag_with_credit = UINT64_MAX;  // AMQP 1.0: later deliveries stay in their queue

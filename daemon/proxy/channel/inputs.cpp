@@ -39,13 +39,13 @@ bool may_move(const Input& input, InputState to) {
 }  // namespace
 
 RefusedHop Input::refused_hop() const {
-  const bool is_for_now = run != nullptr && run->hold.hop_state() == HeldRuns::HopState::refused_for_now;
+  const bool is_for_now = run != nullptr && run->hold.hop_state() == HopState::refused_for_now;
   return noted_refusal == RefusedHop::no && is_for_now ? RefusedHop::for_now : noted_refusal;
 }
 
 bool Input::is_answer_under_way() const {
   return has_queued_outcome ||
-         (run != nullptr && (run->hold.hop_state() == HeldRuns::HopState::under_way ||
+         (run != nullptr && (run->hold.hop_state() == HopState::under_way ||
                              run->hold.resend_state() == HeldRuns::ResendState::arriving));
 }
 
@@ -130,6 +130,7 @@ void Inputs::remove(uint64_t tag) {
   Input* const input = find(tag);
   if (input == nullptr) return;
   end_wait(*input);
+  if (input->is_acked_early) acked_early_count_--;
   *input = {};
   input->tag = tag;
   count_--;

@@ -48,7 +48,7 @@ struct Input {
   Word word = Word::none;
   uint8_t unstored_replies = 0;              // in a row, before this delivery
   bool is_overdue : 1 = false;               // its present wait has been extended once
-  bool has_lost_hop : 1 = false;             // the hop that its word waited for has failed
+  bool is_acked_early : 1 = false;           // the broker has forgotten it, and only its copy is left
   bool is_answered : 1 = false;              // its work is counted
   bool has_queued_outcome : 1 = false;       // behind a publish; known for AMQP 1.0 and gone clients
   bool is_redelivered : 1 = false;           // by the broker, within this attempt
@@ -121,6 +121,11 @@ class Inputs {
   // The worker has answered. Its first answer ends the time that counts as the step's work.
   void end_work(uint64_t tag, const MessageEvents& events);
 
+  void mark_acked_early(Input& input) {
+    input.is_acked_early = true;
+    acked_early_count_++;
+  }
+  size_t acked_early_count() const { return acked_early_count_; }
   // For let_go().
   void remove(uint64_t tag);
   void remove_settled(const TagWindow& tags);
@@ -132,7 +137,7 @@ class Inputs {
 
   // By tag. A removed entry has no plan. Optional, because an empty deque allocates.
   std::optional<std::deque<Input>> entries_;
-  size_t count_ = 0;
+  size_t count_ = 0, acked_early_count_ = 0;
   std::map<uint64_t, std::string> refusals_;
   // Both are derived from the entries.
   std::set<std::pair<uint64_t, uint64_t>> deadlines_;  // due_ms and tag

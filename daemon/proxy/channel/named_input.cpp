@@ -20,7 +20,8 @@ FoundInput find_run(const Channels& channels, Channel& own, size_t count_max, co
     return channel.tx || !channel.end.is_open()
                ? nullptr
                : channel.inputs.find_oldest(count_max, [&](const Input& each) {
-                   return each.run != nullptr && each.takes_result() && is_it(*each.run);
+                   return each.run != nullptr && each.takes_result() &&
+                          (&channel != &own || each.state != InputState::awaits_late_hop) && is_it(each);
                  });
   };
   if (const Input* const input = find_on(own)) return {&own, input};
@@ -45,6 +46,17 @@ bool may_mean_tag(const proto::RoutingSlip& slip, const Channel& channel, const 
          channel.consumers.find_if([](const Consumer& each) { return each.plan == nullptr; }) == nullptr;
 }
 
+// The worker has given its hop a new run id, but the message id is that of the tagged input and of no other.
+bool is_new_run_of(const Input& tagged, std::string_view message_id, const Channel& channel) {
+  const auto has_id = [&](const Input& each) {
+    return each.run != nullptr && each.run->message_id == message_id;
+  };
+  return !message_id.empty() && has_id(tagged) &&
+         channel.inputs.find_oldest(searched_inputs_max, [&](const Input& each) {
+           return has_id(each) && each.run->id != tagged.run->id;
+         }) == nullptr;
+}
+
 }  // namespace
 
 NamedInput input_named_by(const SessionState& state, const Channels& channels, Channel& channel,
@@ -63,24 +75,52 @@ NamedInput input_named_by(const SessionState& state, const Channels& channels, C
     return as_tagged;
   const auto slip = proto::RoutingSlip::from(fields, {});
   if (!slip) return tag == 0 ? NamedInput{} : as_tagged;
-  const auto is_there = [&](const RunInput& each) {
-    return each.position == slip->position() && each.id == run;
-  };
-  if (tag == 0) return {find_run(channels, channel, searched_inputs_max, is_there)};
   if (!tag && proto::field_integer(*proto::find_field(fields, ack_header)).value_or(0) <= 0) return as_tagged;
-
-  // Several messages may have one run id.
-  FoundInput found = find_run(channels, channel, SIZE_MAX,
-                              [&](const RunInput& each) { return is_there(each) && each.message_id == id; });
+  const auto find_there = [&](const auto& is_it) {
+    return find_run(channels, channel, tag == 0 ? searched_inputs_max : SIZE_MAX, [&](const Input& each) {
+      return each.run->position == slip->position() && each.run->id == run && is_it(each);
+    });
+  };
+  const auto has_id = [&](const Input& each) { return each.run->message_id == id; };
+  const auto any = [](const Input&) { return true; };
+  FoundInput found = find_there(has_id);
+  if (tag == 0) return {found.input != nullptr ? found : find_there(any)};
   if (found.input == nullptr && is_its_run) return as_tagged;
-  if (found.input == nullptr) found = find_run(channels, channel, SIZE_MAX, is_there);
+  const bool is_ambiguous = state.shared.ambiguous_places.has(HeldRuns::Place{run, slip->position()}.key());
+  if (!is_ambiguous) {
+    if (found.input == nullptr) found = find_there(any);
+  } else if (found.input == nullptr || id.empty() || find_there([&](const Input& each) {
+                                                       return has_id(each) && &each != found.input;
+                                                     }).input != nullptr) {
+    // No message id breaks the tie. A tag with an offset must take some sibling, or that would never be
+    // settled.
+    const auto number = static_cast<uint64_t>(*proto::field_integer(*proto::find_field(fields, ack_header)));
+    const bool is_stale =
+        (!tag && number <= channel.out.tag) || (found.input == nullptr && channel.hops.keep_message_ids);
+    const FoundInput with_tag = find_there([number](const Input& each) { return each.tag == number; });
+    found = with_tag.input != nullptr || is_stale ? with_tag
+            : found.input != nullptr              ? found
+                                                  : find_there(any);
+  }
   if (found.input != nullptr) return {found, How::by_slip, found.input->tag};
-  if (tag && may_mean_tag(*slip, channel, tagged)) return as_tagged;
+  if (tag &&
+      (may_mean_tag(*slip, channel, tagged) || (tagged != nullptr && is_new_run_of(*tagged, id, channel))))
+    return as_tagged;
   // The tag cannot be meant for this channel, and no nack could tell the worker. Its ack will follow.
   if (!channel.confirm && channel.consumers.size() == 0 && channel.inputs.empty() &&
       channel.tags.client_unsettled() == 0)
     return {};
-  return {{}, How::gone};
+  return {{}, How::gone, 0, is_ambiguous && channel.out.tag != 0};
+}
+
+void note_match(const SessionState& state, const NamedInput& named, const proto::ContentHeader& header) {
+  const RunInput* const run = named.input->run.get();
+  const std::string_view id = header.text(proto::message_id);
+  if (run == nullptr || id.empty()) return;
+  named.channel->hops.keep_message_ids = id == run->message_id;
+  if ((named.how == NamedInput::How::by_slip && id != run->message_id) ||
+      header_text(header.header_fields(), proto::slip_id_header) != run->id)
+    state.shared.ambiguous_places.add(HeldRuns::Place{run->id, run->position}.key());
 }
 
 void take_from_worker(const NamedInput& named) {
@@ -92,28 +132,33 @@ void take_from_worker(const NamedInput& named) {
 std::unique_ptr<HeldRuns::Hop> begin_running_hop(const SessionState& state, const Channels& channels,
                                                  Channel& channel, const proto::ContentHeader& header) {
   const Bytes fields = header.header_fields();
-  if (proto::find_field(fields, ack_header) &&
-      input_named_by(state, channels, channel, header).how == NamedInput::How::by_tag)
-    return nullptr;
+  channel.hops.come_here = true;
+  const NamedInput named =
+      proto::find_field(fields, ack_header) ? input_named_by(state, channels, channel, header) : NamedInput{};
+  if (named.how == NamedInput::How::by_tag || named.is_forwarded) return nullptr;
   const auto slip = proto::RoutingSlip::from(fields, {});
   if (!slip) return nullptr;
-  if (!slip->is_finished() && channel.inputs.empty() &&
-      std::ranges::all_of(channels.all(), [](const auto& each) {
-        return each == nullptr || (each->consumers.size() == 0 && each->inputs.empty());
-      }))
+  if (!slip->is_finished() && channel.out.tag == 0)
     state.shared.steps_hopping_apart.add(std::hash<std::string_view>{}(*slip->current()));
-  return std::make_unique<HeldRuns::Hop>(state.shared.held_runs,
-                                         HeldRuns::Place{slip->run_id(), slip->position()},
-                                         header.text(proto::message_id));
+  const HeldRuns::Place place{std::string_view(slip->run_id()).substr(0, UINT8_MAX), slip->position()};
+  const std::string_view id = header.text(proto::message_id);
+  const Input* input = named.input;
+  // A hop with a new run id is known by its message id.
+  if (named.how == NamedInput::How::unnamed && !id.empty() && !state.shared.held_runs.holds(place))
+    input = find_run(channels, channel, searched_inputs_max, [&](const Input& each) {
+              return each.run->position == place.position && each.run->message_id == id;
+            }).input;
+  if (input != nullptr && input->run != nullptr) return std::make_unique<HeldRuns::Hop>(input->run->hold);
+  return std::make_unique<HeldRuns::Hop>(state.shared.held_runs, place, id);
 }
 
-void note_dropped_publish(const SessionState& state, Bytes header_payload) {
+void note_dropped_hop(const SessionState& state, Bytes header_payload) {
   const auto header = proto::decode_content_header(header_payload);
   const auto slip = header ? proto::RoutingSlip::from(header.value().header_fields(), {}) : std::nullopt;
   if (!slip) return;
   HeldRuns::Hop(state.shared.held_runs, {slip->run_id(), slip->position()},
                 header.value().text(proto::message_id))
-      .set(HeldRuns::HopState::refused_for_now);
+      .set(HopState::refused_for_now);
 }
 
 }  // namespace bellhop

@@ -20,7 +20,8 @@ struct NamedInput : FoundInput {
   How how = How::unnamed;
   uint64_t tag = 0;  // that bellhop is to settle, on `channel`; 0: none
 
-  // Why the publish is refused, if it is gone.
+  bool is_forwarded = false;  // although it is gone, since a sibling's hop may have taken its input
+                              // Why the publish is refused, if it is gone.
   static constexpr const char* gone_error =
       "PRECONDITION_FAILED - neither bellhop-ack nor the routing slip names an unacknowledged delivery of "
       "this "
@@ -31,10 +32,12 @@ NamedInput input_named_by(const SessionState& state, const Channels& channels, C
                           const proto::ContentHeader& header);
 // The publish is about to take its input. If that was found by its slip, its worker may still settle it.
 void take_from_worker(const NamedInput& named);
+// Remembers what a hop that takes this input shows of its worker.
+void note_match(const SessionState& state, const NamedInput& named, const proto::ContentHeader& header);
 // PublishJob::running, for a hop with this header. Null: it has no slip, or takes its input by its tag.
 std::unique_ptr<HeldRuns::Hop> begin_running_hop(const SessionState& state, const Channels& channels,
                                                  Channel& channel, const proto::ContentHeader& header);
-// Its channel is closing, which its worker may not know yet. If it has a slip, it counts as a refused hop.
-void note_dropped_publish(const SessionState& state, Bytes header_payload);
+// Counts a hop on a closing channel as refused, since its worker may not know of the close yet.
+void note_dropped_hop(const SessionState& state, Bytes header_payload);
 
 }  // namespace bellhop

@@ -32,7 +32,7 @@ class OneAtATime {
     for (; !tags_.empty(); tags_.erase(tags_.begin()), since_ms_ = now_ms) {
       const Input* const input = inputs.find(tags_.begin()->first);
       // If the sidecar may die with the next one, this one has to be settled at the broker first.
-      if (input != nullptr && (!input->is_answered || input->is_worn)) break;
+      if (input != nullptr && (!input->is_answered || (input->is_worn && !input->is_acked_early))) break;
     }
     if (tags_.empty()) return false;
     if (tag < tags_.begin()->first || (tag == tags_.begin()->first && !would_join_batch(tag, inputs))) {

@@ -38,6 +38,12 @@ inline bool is_virtual_exchange(std::string_view name) {
   return name == next_exchange || name == route_exchange || is_verdict_exchange(name);
 }
 
+inline bool is_hop_method(Bytes method) {
+  if (proto::method_number(method) != proto::method::basic_publish) return false;
+  const auto publish = proto::decode_publish(method);
+  return publish && publish.value().exchange == next_exchange;
+}
+
 // What a caller consumes to get direct replies.
 inline constexpr std::string_view direct_reply_queue = "amq.rabbitmq.reply-to";
 // To a client that waits for it (direct reply-to).

@@ -18,12 +18,6 @@
 
 namespace bellhop {
 
-// A delivery tag or a publish's tag, in one life of a channel.
-struct ChannelTag {
-  uint16_t channel = 0;
-  uint64_t generation = 0, tag = 0;
-};
-
 struct ReplyEnd {
   ChannelTag input;    // tag 0: it has none, or has passed it on
   ChannelTag confirm;  // tag 0: none is owed

@@ -20,7 +20,8 @@ namespace {
 
 using proto::RunEvent;
 
-constexpr size_t tracked_inputs_max = 65536;  // of a channel: the largest prefetch
+// These have no copies, whose room bounds the others. It is the largest prefetch.
+constexpr size_t transactional_inputs_max = 65536;
 constexpr size_t remembered_plan_bytes_max = 512;
 
 proto::SpanFacts* spans_of(const Input* input) {
@@ -40,7 +41,8 @@ void add_input_facts(RunEvent& event, const SessionState& state, const Input& in
 
 std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const Channel& channel) {
   const config::QueuePlan& plan = *channel.out.plan;
-  if (plan.pipeline.empty() || channel.inputs.size() >= tracked_inputs_max) return nullptr;
+  if (plan.pipeline.empty() || (channel.tx && channel.inputs.size() >= transactional_inputs_max))
+    return nullptr;
   const auto header = proto::decode_content_header(channel.out.header.payload());
   auto event = header ? run_event_at(header.value()) : std::nullopt;
   if (!event ||
@@ -50,7 +52,9 @@ std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const 
   const std::string_view route = header_text(header.value().header_fields(), proto::slip_route_header);
   const bool is_last = std::ranges::count(route, ',') <= event->position;
   proto::SpanFacts spans = std::move(event->spans);
-  auto run = std::make_shared<RunInput>(state.shared.held_runs, std::move(*event), is_last);
+  auto run = std::make_shared<RunInput>(state.shared.held_runs, std::move(*event), is_last, state.session_id);
+  if (run->hold.has_older_sibling())
+    state.shared.ambiguous_places.add(HeldRuns::Place{run->id, run->position}.key());
   if (const auto caller = plan.answers ? caller_at(header.value().text(proto::reply_to)) : std::nullopt) {
     run->has_caller = true;
     run->has_direct_caller = is_direct(*caller);
@@ -124,6 +128,14 @@ RunPlace place_in_run(const SessionState& state, const Input& input) {
   place.is_undoing = input.run->is_undoing;
   place.size_bytes = input.run->size_bytes;
   add_input_facts(place, state, input);
+  return place;
+}
+
+RunPlace backdated(RunPlace place, uint64_t ago_ms) {
+  if (!place) return place;
+  ago_ms = std::min(ago_ms, *place->work_ms);
+  place->time_ms -= static_cast<int64_t>(ago_ms);
+  *place->work_ms -= ago_ms;
   return place;
 }
 

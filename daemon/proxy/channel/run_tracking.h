@@ -18,7 +18,7 @@ namespace bellhop {
 
 // What a delivery's headers said. A reject names only its tag, and a worker may drop headers.
 struct RunInput {
-  RunInput(HeldRuns& held, proto::RunEvent&& at, bool is_last_step)
+  RunInput(HeldRuns& held, proto::RunEvent&& at, bool is_last_step, uint64_t session_id)
       : id(std::move(at.run)),
         message_id(std::move(at.message_id)),
         size_bytes(at.size_bytes.value_or(0)),
@@ -26,7 +26,7 @@ struct RunInput {
         replays(at.replays),
         is_undoing(at.is_undoing),
         is_last(is_last_step),
-        hold(held, {id, position}, message_id) {}
+        hold(held, {id, position}, message_id, session_id) {}
 
   std::string id, message_id;
   std::string plan_header;  // empty: none
@@ -36,13 +36,15 @@ struct RunInput {
   bool has_caller = false, has_direct_caller = false;  // under `result: reply`
   // Its starter expects the run to go on without a hop of the worker's, and this sidecar does not.
   bool is_planned = false;
+  mutable uint64_t acked_ms = 0;  // SessionHost::now_ms
   mutable HeldRuns::Hold hold;
   mutable std::unique_ptr<FailureCopies::Watch> watch;  // null without `fails_to`
   std::unique_ptr<proto::SpanFacts> spans;              // null without `traces`
 };
 
 // For the delivery that is arriving from a pipeline's queue, tracked or not. Null: it is not at that queue's
-// step of a run, or the channel has too many inputs. A step that the configuration does not know counts too.
+// step of a run, or a transactional channel has too many inputs. A step that the configuration does not know
+// counts too.
 std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const Channel& channel);
 
 // These add to an input's spans, if it has any.
@@ -62,6 +64,8 @@ RunPlace place_in_run(const SessionState& state, const std::string& pipeline,
                       const proto::ContentHeader& header, const Input* input);
 // For an answer that names only its tag.
 RunPlace place_in_run(const SessionState& state, const Input& input);
+// An event has the time of the worker's answer, not of what bellhop has awaited since.
+RunPlace backdated(RunPlace place, uint64_t ago_ms);
 RunPlace place_of_park(const SessionState& state, const Input* input, const proto::ContentHeader& header,
                        const std::string& parked_queue);
 

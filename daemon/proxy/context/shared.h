@@ -32,7 +32,8 @@ struct Shared : MessageOutlets {
   RecentHashes suspects, bystanders, witnesses, timed_out;  // by Input::identity; see settle/lost_workers.h
   RecentHashes acknowledged_steps;   // the queues of which the log has said that an ack ended a run
   RecentHashes retrying_steps;       // likewise, that their workers may need own_retries
-  RecentHashes steps_hopping_apart;  // the names of steps whose hops come on connections without their inputs
+  RecentHashes steps_hopping_apart;  // the names of steps whose hops come on channels without their inputs
+  RecentHashes ambiguous_places;     // HeldRuns::Place::key() where one message may be taken for another
   HeldRuns held_runs;
   FailureCopies failure_copies;
   StorePlaces store_places;

@@ -13,6 +13,7 @@
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/pipeline/reply.h"
 #include "daemon/pipeline/sent_time.h"
+#include "daemon/pipeline/stamp.h"
 #include "daemon/pipeline/undo.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
@@ -209,8 +210,9 @@ bool Arrivals::on_header(Channel& channel) {
     out.plan = state_.snapshot->routing->plan_for_delivery(out.plan, attempt.exchange);
   }
   if (out.may_have_waited) out.header.replace(frame_of(proto::frame_header, channel.id, attempt.header));
-  if (out.plan != nullptr && out.plan->is_existing_queue &&
-      !has_slip_for(*out.plan, out.header.payload(), state_.config()))
+  if (out.plan != nullptr &&
+      (out.plan->is_existing_queue ? !has_slip_for(*out.plan, out.header.payload(), state_.config())
+                                   : out.plan->is_undo_step && !carries_slip(table_of(out.header.payload()))))
     out.plan = std::shared_ptr(out.plan->without_slip);
   if (out.plan != nullptr && out.plan->habits.routing_key)
     readdress(channel, attempt, *out.plan->habits.routing_key);
@@ -236,7 +238,12 @@ bool Arrivals::on_header(Channel& channel) {
   // In AMQP 1.0 every message that has waited looks redelivered.
   const bool is_repeated = input.is_redelivered && !(state_.is_translated && attempt.has_waited);
   note_wait(input, report_wait(state_.events, channel, attempt, is_repeated));
-  if (!is_input || out.plan == nullptr) return true;
+  // No rule applies in a transaction, but an ack there still depends on its hop.
+  if (channel.tx && !out.no_ack && out.plan != nullptr) input.run = run_of_arrival(state_, channel);
+  if (!is_input || out.plan == nullptr) {
+    if (input.run != nullptr) add_input(channel, std::move(input), attempt);
+    return true;
+  }
   const bool has_past = input.is_redelivered || attempt.wait.is_suspect;
   add_input(channel, std::move(input), attempt);
   // The step of a redelivery may be done, and its hop made or only refused for now.
@@ -312,8 +319,11 @@ void Arrivals::set_reply_address(Channel& channel) {
 void Arrivals::on_body(Channel& channel, Bytes payload, bool is_last) {
   DeliveryAssembly& out = channel.out;
   copies_.append(out.copy, payload);
-  CopyPlace place = is_last ? copies_.finish(out.copy) : CopyPlace{};
   Input* const input = channel.inputs.find(out.tag);
+  constexpr uint64_t run_bytes = sizeof(RunInput) + 160;  // with its ids and its node in the index
+  CopyPlace place = is_last
+                        ? copies_.finish(out.copy, input != nullptr && input->run != nullptr ? run_bytes : 0)
+                        : CopyPlace{};
   if (input == nullptr) return;  // a recover has come meanwhile
   if (input->run != nullptr && input->run->watch != nullptr && out.payload != config::PayloadMode::none)
     input->run->watch->add(out.received_bytes == payload.size() ? inline_payload_of(payload) : payload);

@@ -42,7 +42,8 @@ bool ClientFrames::on_channel_frame(Channel& channel, const Frame& frame) {
     // The broker has the first frames of this publish, and cannot read anything else before the last one.
     if (frame.type == frame_body && !channel.end.is_local() && channel.is_half_sent())
       return publishes_.on_body(channel, frame);
-    if (frame.type == frame_header) note_dropped_publish(state_, frame.payload);
+    if (frame.type == frame_method) channel.in.hop = is_hop_method(frame.payload);
+    if (frame.type == frame_header && channel.in.hop) note_dropped_hop(state_, frame.payload);
     report_dropped_frame(state_, frame);
     return closing_.on_client_frame(channel, frame) ? on_frame(frame) : true;
   }

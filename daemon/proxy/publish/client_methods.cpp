@@ -64,6 +64,7 @@ bool ClientMethods::holds(Channel& channel, Bytes payload) {
   using namespace proto::method;
   const uint32_t number = proto::method_number(payload);
   if (number == channel_close) return closing_.holds_client_close(channel);
+  if (number == tx_commit) return settler_.holds_commit(channel);
   if (number != basic_recover && number != basic_recover_async) return false;
   return channel.awaits_failures() && closing_.may_wait_on(channel.recover_waits_until_ms);
 }
@@ -150,6 +151,7 @@ void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_b
 // The client's tx.commit or tx.rollback goes up. The broker takes what follows in order, so the next
 // transaction is open from here on.
 void ClientMethods::end_transaction(Channel& channel, bool committed) {
+  settler_.end_transaction(channel, committed);
   channel.tags.end_tx(committed);
   channel.inputs.remove_settled(channel.tags);
   if (committed) channel.proxy_acks.clear();

@@ -316,8 +316,10 @@ void PublishFrames::drop_incomplete(Channel& channel) {
 void PublishFrames::abandon(Channel& channel) {
   // The rest of a publish that the broker has half of still goes there.
   const bool half_sent = channel.is_half_sent();
-  if (channel.in.stage == PublishAssembly::Stage::start && channel.in.hop)
-    note_dropped_publish(state_, channel.in.header.payload());
+  if (channel.in.stage == PublishAssembly::Stage::header)
+    channel.in.hop = is_hop_method(channel.in.method.payload());
+  if (channel.in.stage == PublishAssembly::Stage::start && is_hop_method(channel.in.method.payload()))
+    note_dropped_hop(state_, channel.in.header.payload());
   report_abandoned_publishes(state_, channel);
   channel.publishes.clear();
   channel.in.job.reset();

@@ -145,7 +145,7 @@ void UploadJobs::add(const std::shared_ptr<PublishJob>& job, Bytes payload) {
 
 void UploadJobs::finish(const std::shared_ptr<PublishJob>& job) {
   if (const auto facts = std::exchange(job->body_facts, nullptr)) facts->correct(job->header_frame);
-  if (job->running != nullptr) job->running->set(HeldRuns::HopState::under_way);
+  if (job->running != nullptr) job->running->set(HopState::under_way);
   if (job->input != nullptr) hop_inputs_.finish(job->input);
   if (job->upload == nullptr) {
     job->reserved = {};

@@ -191,7 +191,8 @@ bool Relay::is_drained() const {
 bool Relay::has_working_handler() const {
   return to_client_.is_busy() || channels_.any([](const Channel& channel) {
     return channel.tags.client_unsettled() != 0 || channel.has_open_words() ||
-           channel.inputs.count_of(InputState::awaits_reply) != 0 || channel.has_open_get() ||
+           channel.inputs.count_of(InputState::awaits_reply) != 0 ||
+           channel.inputs.count_of(InputState::awaits_commit) != 0 || channel.has_open_get() ||
            (channel.out.stage == DeliveryAssembly::Stage::start && !channel.out.no_ack);
   });
 }

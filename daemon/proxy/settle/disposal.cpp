@@ -89,6 +89,14 @@ Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input
     disposal.retry = failure.cause;
     is_written = put_retry(frames, on, attempt, *delay_ms, attempt.number + (disposal.is_uncounted() ? 0 : 1),
                            failure.reason, wait_facts_of(state, input, failure, *delay_ms));
+  } else if (failure.verdict == Verdict::requeue) {
+    const config::QueuePlan& plan = *input.plan;
+    Resend copy;
+    copy.header = attempt.header;
+    disposal.outcome = FailureOutcome::retried;
+    disposal.to = copy.to = with_exchange({plan.pipeline, plan.step, plan.pipeline, plan.queue}, missing);
+    disposal.retry = RetryReason::hop_refused;
+    if (put_resend(frames, on, attempt, copy, &original.body, state.is_translated, false)) return disposal;
   } else if (failure.verdict == Verdict::resend) {
     disposal.outcome = FailureOutcome::retried;
     disposal.to = failure.resend->to;

@@ -20,6 +20,7 @@ enum class Verdict : uint8_t {
   expire,       // a retry that would come, or has come, after the message's expiration
   park,         // the configuration cannot take the run on
   resend,       // the worker's own retry
+  requeue,      // of an input that was acknowledged early, so its copy goes to its queue
 };
 
 struct Failure {

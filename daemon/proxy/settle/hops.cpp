@@ -181,7 +181,7 @@ void Hops::release(Channel& channel, PublishJob& job) {
     return refusals_.refuse(channel, job, proto::reply::internal_error, one_channel_error);
   const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
   const NamedInput worked_on = input_named_by(state_, channels_, channel, header);
-  if (worked_on.how == NamedInput::How::gone)
+  if (worked_on.how == NamedInput::How::gone && !worked_on.is_forwarded)
     return refusals_.refuse(channel, job, proto::reply::precondition_failed, NamedInput::gone_error);
   if (worked_on.how == NamedInput::How::wrongly) {
     return refusals_.refuse(
@@ -193,6 +193,7 @@ void Hops::release(Channel& channel, PublishJob& job) {
   const Input* const input = worked_on.tag != 0 ? worked_on.input : nullptr;
   if (input != nullptr) worked_on.channel->inputs.end_work(input->tag, state_.events);
   if (input != nullptr) clear_suspicion(state_.shared, *input);
+  if (input != nullptr) note_match(state_, worked_on, header);
 
   const proto::Publish publish = proto::decode_publish(job.method()).value();
   if (const auto refusal =
@@ -345,6 +346,14 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
   hop->input = worked_on.place();
   hop->is_input_by_slip = worked_on.how == NamedInput::How::by_slip;
   hop->running = std::move(job.running);
+  if (hop->is_input_by_slip) {
+    // Another sibling may have seemed its input when it began.
+    const auto announced = std::exchange(hop->running, std::make_unique<HeldRuns::Hop>(input->run->hold));
+    if (announced != nullptr) announced->set(HopState::none);
+    hop->running->set(HopState::under_way);
+  } else if (hop->running != nullptr) {
+    hop->running->set_body_hash(std::hash<std::string_view>{}(as_text(hop->body)) + header.body_bytes);
+  }
   hop->size_bytes = header.body_bytes;
   hop->routing_key = publish.routing_key;
   hop->route = job.plan->name;
@@ -380,7 +389,6 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
 
 // The worker's settlement of the input is judged by its latest hop.
 void Hops::note_outcome(Hop& hop, const Republisher::Outcome& outcome) const {
-  using HopState = HeldRuns::HopState;
   const RefusedHop refusal = refusal_of(outcome, hop.is_park);
   if (hop.running != nullptr) {
     hop.running->set(refusal == RefusedHop::no        ? HopState::confirmed

@@ -79,10 +79,11 @@ void Retries::complete(const Channel& channel, const Input& input, Failure& fail
 void Retries::take(Channel& channel, const Input& input, Failure failure) {
   complete(channel, input, failure);
   const auto delay_ms = delay_of(input, failure);
-  const Target target = delay_ms                        ? Target::wait
-                        : failure.resend != nullptr     ? Target::resend
-                        : is_rejection(failure.verdict) ? Target::rejected
-                                                        : Target::end;
+  const Target target = delay_ms                              ? Target::wait
+                        : failure.resend != nullptr           ? Target::resend
+                        : failure.verdict == Verdict::requeue ? Target::requeue
+                        : is_rejection(failure.verdict)       ? Target::rejected
+                                                              : Target::end;
   add(channel, input, lane_of(input.plan->queue, target, delay_ms.value_or(0)),
       {.failure = std::move(failure)});
 }
@@ -212,7 +213,8 @@ void Retries::pump(Lane& lane) {
 const Input* Retries::input_of(const Entry& entry) {
   const auto [channel, input] =
       channels_.find_input({entry.batch->channel, entry.batch->generation, entry.tag});
-  return input != nullptr && (entry.batch->is_hop || channel->revoked.queue_of(entry.tag) == nullptr)
+  return input != nullptr && (entry.batch->is_hop || input->is_acked_early ||
+                              channel->revoked.queue_of(entry.tag) == nullptr)
              ? input
              : nullptr;
 }
@@ -220,6 +222,7 @@ const Input* Retries::input_of(const Entry& entry) {
 bool Retries::prepare(const Input& input, const Failure& failure) {
   const config::QueuePlan& plan = *input.plan;
   if (failure.verdict == Verdict::park || failure.verdict == Verdict::resend) return true;
+  if (failure.verdict == Verdict::requeue) return exchanges_.know(plan.pipeline);
   topology_.on_failure(plan.queue);
   if (is_rejection(failure.verdict) && !plan.unknown_step.empty()) return topology_.prepare_rejects(plan);
   if (may_fit_no_copy(state_, input) &&
@@ -458,15 +461,10 @@ void Retries::report_confirmed(const Sending& sending) {
   if (plan.is_tracked)
     place = place_in_run(state_, plan.pipeline, proto::decode_content_header(sending.attempt.header).value(),
                          &sending.input);
-  if (place) {
-    // The event has the time of the worker's verdict, not of the broker's confirm.
-    const uint64_t ago_ms = std::min(host_.now_ms() - batch.began_ms, *place->work_ms);
-    place->time_ms -= static_cast<int64_t>(ago_ms);
-    *place->work_ms -= ago_ms;
-  }
   state_.events.report(
       event::Failed{plan, sending.disposal, sending.disposal.to.routing_key},
-      [&] { return facts_of(batch.channel, sending.attempt); }, std::move(place));
+      [&] { return facts_of(batch.channel, sending.attempt); },
+      backdated(std::move(place), host_.now_ms() - batch.began_ms));
 }
 
 // A quorum queue nacks while another connection is still creating it. True: the nack does not count as a
@@ -525,6 +523,13 @@ void Retries::hold(Lane& lane) {
     entry.batch->pending.end();
     const uint64_t give_up_at_ms = entry.batch->began_ms + state_.config().hold_max_ms;
     const Input* const input = input_of(entry);
+    // The broker cannot give such an input back, so its copy turns to its own queue at once, and never gives
+    // up.
+    if (input != nullptr && input->is_acked_early) {
+      if (entry.batch->failure.verdict == Verdict::requeue) return false;
+      pass_on(entry, FailureOutcome::requeued);
+      return true;
+    }
     // The close that passes it would count as one more delivery.
     const bool is_worn_out = input != nullptr && entry.batch->is_hop && input->is_worn &&
                              channels_.find(entry.batch->channel)->have_consumers_ended;
@@ -555,8 +560,11 @@ void Retries::pass_on(const Entry& entry, FailureOutcome outcome) {
   const Batch& batch = *entry.batch;
   Channel* const channel = channels_.find(batch.channel, batch.generation);
   if (channel != nullptr && channel->tags.owner(entry.tag) == TagWindow::Owner::bellhop) {
-    if (outcome == FailureOutcome::rejected) {
-      const Input* const input = input_of(entry);
+    const Input* const input = input_of(entry);
+    if (input != nullptr && input->is_acked_early) {
+      take(*channel, *input, {Verdict::requeue});
+      host_.wake_within(0);
+    } else if (outcome == FailureOutcome::rejected) {
       proxy_acks_.reject(*channel, entry.tag,
                          input != nullptr ? report_reject(state_, *input, batch.failure.reason, false)
                                           : Whereabouts::waiting);

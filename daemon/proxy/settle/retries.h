@@ -83,7 +83,7 @@ class Retries {
     bool is_reported = false;  // a copy is sent again if its wait queue has vanished
   };
   // rejected: may go to the broker after all. unwritable: the fault is the message's, wherever it goes.
-  enum class Target : uint8_t { wait, end, rejected, unwritable, hop, resend };
+  enum class Target : uint8_t { wait, end, rejected, unwritable, hop, resend, requeue };
   struct Lane {
     std::string queue;
     std::deque<Entry> entries;

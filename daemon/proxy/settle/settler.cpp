@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/proxy/channel/way_out.h"
+#include "daemon/proxy/settle/late_hops.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -39,18 +40,6 @@ Word word_of(uint32_t method, const proto::Settle& settle) {
   return method == proto::method::basic_reject || settle.delivery_tag == 0 ? Word::hand_back : Word::requeue;
 }
 
-// Few workers wait for the nack, so an ack does not say that they have heard of it.
-bool has_lost_hop(const Input& input) {
-  return input.run != nullptr && (input.has_lost_hop || input.run->hold.has_lost_hop());
-}
-
-// The step's workers publish on another connection, so this ack may have overtaken its hop.
-bool may_precede_hop(const SessionState& state, const Input& input) {
-  return input.state == InputState::with_worker && input.plan->advance == config::Advance::publish &&
-         input.run->hold.hop_state() == HeldRuns::HopState::none &&
-         state.shared.steps_hopping_apart.has(std::hash<std::string>{}(input.plan->step));
-}
-
 }  // namespace
 
 bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t number) {
@@ -70,14 +59,19 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
     if (others.empty()) return false;
     settle.delivery_tag = others.back();
   }
-  if (!channel.inputs.empty() && !channel.tx) {
+  if (!channel.inputs.empty() && (!channel.tx || number == method::basic_ack)) {
     const size_t nacked_count = number == method::basic_nack && settle.multiple
                                     ? channel.tags.covered_by_multiple(settle.delivery_tag).size()
                                     : 0;
     const auto left = take_tags(channel.tags, settle, [&](uint64_t tag) {
       Input* const input = channel.inputs.find(tag);
-      if (input == nullptr) return false;
+      if (input == nullptr || (channel.tx && input->run == nullptr)) return false;
       input->word = word_of(number, settle);
+      if (input->run != nullptr) input->run->acked_ms = host_.now_ms();
+      if (channel.tx) {
+        channel.move(*input, InputState::awaits_commit, UINT64_MAX);
+        return true;
+      }
       if (nacked_count > 1 && nacked_count <= OneAtATime::batch_count_max) input->is_from_batch = true;
       return take(channel, *input);
     });
@@ -121,43 +115,116 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
 // True: bellhop has the input. False: it is forgotten, and the word is to go to the broker.
 bool Settler::take(Channel& channel, Input& input) {
   const bool is_ack = input.word == Word::ack;
+  const HopState hop = input.run != nullptr ? hop_after_word(channel, input) : HopState::none;
   if (input.run != nullptr && input.copy) {
-    if (is_ack && HeldRuns::is_running(input.run->hold.hop_state()) &&
-        await_hop(channel, input, InputState::awaits_hop,
-                  host_.now_ms() + std::max<uint64_t>(state_.config().hold_max_ms, hop_pause_ms)))
-      return true;
-    if (resends_.defers(channel, input)) return true;
-    if (is_ack && may_precede_hop(state_, input)) {
-      channel.move(input, InputState::awaits_resend, host_.now_ms() + Resends::overtaken_ms);
+    if (is_ack && is_running(hop)) {
+      channel.inputs.end_work(input.tag, state_.events);
+      channel.move(input, InputState::awaits_hop,
+                   host_.now_ms() + std::max<uint64_t>(state_.config().hold_max_ms, hop_pause_ms));
       return true;
     }
+    if (resends_.defers(channel, input)) return true;
+    if (hop == HopState::expected && !input.run->is_planned)
+      return await_late_hop(channel, input) || take(channel, input);
   }
-  if (is_ack ? take_acked(channel, input) : take_nacked(channel, input)) return true;
+  if (is_ack ? take_acked(channel, input, hop) : take_nacked(channel, input)) return true;
   channel.inputs.end_work(input.tag, state_.events);
   if (is_ack) clear_suspicion(state_.shared, input);
-  if (let_go(state_.events, channel, input.tag, whereabouts_after_word(channel, input))) return false;
-  keep(channel, input);
+  if (let_go(state_.events, channel, input.tag, whereabouts_after_word(channel, input, hop))) return false;
+  keep(channel, input, hop);
   return true;
 }
 
-// The wait also ends when a hop of the input's run has its outcome. False: for awaits_hop, it has one by now.
-bool Settler::await_hop(Channel& channel, const Input& input, InputState state, uint64_t due_ms) {
-  const auto wake = [this, place = ChannelTag{channel.id, channel.generation, input.tag}] {
-    const auto [alive, waiting] = channels_.find_input(place);
-    if (waiting != nullptr &&
-        (waiting->state == InputState::awaits_hop || waiting->state == InputState::awaits_reload))
-      judge_again(*alive, *alive->inputs.find(place.tag));
-  };
-  if (!input.run->hold.await_hop([own = executor_, wake] { own->post(wake); }) &&
-      state == InputState::awaits_hop)
+std::shared_ptr<const HeldRuns::Waker> Settler::make_waker(std::shared_ptr<Executor> executor) {
+  return std::make_shared<const HeldRuns::Waker>([this, own = std::move(executor)](const ChannelTag& place) {
+    own->post([this, place] {
+      using enum InputState;
+      const auto [channel, input] = channels_.find_input(place);
+      if (input != nullptr &&
+          (input->state == awaits_hop || input->state == awaits_late_hop || input->state == awaits_reload))
+        judge_again(*channel, *channel->inputs.find(place.tag));
+    });
+  });
+}
+
+HopState Settler::hop_after_word(Channel& channel, const Input& input) {
+  using enum HeldRuns::Settled;
+  input.run->hold.settle(input.word != Word::ack                    ? by_nack
+                         : may_overtake_hop(state_, channel, input) ? by_overtaking_ack
+                                                                    : by_ack,
+                         waker_, {channel.id, channel.generation, input.tag});
+  const HopState hop = input.run->hold.hop_state();
+  if (hop != HopState::none && hop != HopState::expected && !channel.tx)
+    note_hop_begun(channel, input, host_.now_ms());
+  return hop;
+}
+
+// False: the wait is over.
+bool Settler::await_late_hop(Channel& channel, Input& input) {
+  const LateHopWait wait = late_hop_wait(state_, host_, channel, input);
+  const bool is_closing = channel.have_consumers_ended || channel.tx || state_.is_draining;
+  const bool holds_ack = is_closing || host_.now_ms() < wait.ack_until_ms;
+  const uint64_t due_ms = is_closing  ? wait.close_until_ms
+                          : holds_ack ? wait.ack_until_ms
+                                      : wait.copy_until_ms;
+  if (host_.now_ms() >= due_ms) {
+    input.run->hold.stop_expecting_hop();
     return false;
+  }
   channel.inputs.end_work(input.tag, state_.events);
-  channel.move(input, state, due_ms);
+  clear_suspicion(state_.shared, input);
+  channel.move(input, InputState::awaits_late_hop, due_ms);
+  if (holds_ack || input.is_acked_early) return true;
+  proxy_acks_.ack_early(channel, input);
+  if (channel.hops.bare_ack_tag == 0) channel.hops.bare_ack_tag = input.tag;
   return true;
+}
+
+bool Settler::holds_commit(Channel& channel) {
+  const uint64_t now_ms = host_.now_ms();
+  uint64_t due_ms = 0;
+  for (const uint64_t tag : channel.inputs.waiting()) {
+    const Input& input = *channel.inputs.find(tag);
+    if (input.state != InputState::awaits_commit) continue;
+    const HopState hop = hop_after_word(channel, input);
+    if (hop == HopState::expected)
+      due_ms = std::max(due_ms, late_hop_wait(state_, host_, channel, input).close_until_ms);
+    if (is_running(hop))
+      due_ms = std::max(due_ms,
+                        input.run->acked_ms + std::max<uint64_t>(state_.config().hold_max_ms, hop_pause_ms));
+    // A requeue comes back at once, so the step would run again without a pause.
+    if (const uint32_t age_ms = state_.meter.now_ms - input.arrived_ms;
+        has_failed(hop) && age_ms < hop_pause_ms)
+      due_ms = std::max(due_ms, now_ms + hop_pause_ms - age_ms);
+  }
+  if (due_ms > now_ms) host_.wake_within(due_ms - now_ms);
+  return due_ms > now_ms;
+}
+
+void Settler::end_transaction(Channel& channel, bool is_committed) {
+  for (const uint64_t tag : channel.inputs.waiting()) {
+    Input& input = *channel.inputs.find(tag);
+    if (input.state != InputState::awaits_commit) continue;
+    if (!is_committed) {
+      input.word = Word::none;
+      channel.move(input, InputState::with_worker);
+      continue;
+    }
+    input.run->hold.stop_expecting_hop();
+    const HopState hop = input.run->hold.hop_state();
+    // basic.reject counts towards a delivery limit, which ends a hop that can never succeed.
+    if (hop == HopState::refused_for_good) {
+      proxy_acks_.hand_back(channel, tag);
+    } else {
+      proxy_acks_.ack(channel, tag,
+                      has_failed(hop) || is_running(hop) ? Whereabouts::unknown
+                                                         : whereabouts_after_word(channel, input, hop));
+    }
+  }
 }
 
 // True: the ack completes the step, or a reply will.
-bool Settler::take_acked(Channel& channel, const Input& input) {
+bool Settler::take_acked(Channel& channel, const Input& input, HopState hop) {
   if (input.plan->advance == config::Advance::publish || !input.copy) return false;
   if (input.plan->advance == config::Advance::ack) {
     resends_.advise_fails_to(input);
@@ -165,9 +232,7 @@ bool Settler::take_acked(Channel& channel, const Input& input) {
     return true;
   }
   // A hop without bellhop-ack has taken the reply's place.
-  if (has_lost_hop(input) ||
-      (input.run != nullptr && input.run->hold.has_hopped() && input.refused_hop() == RefusedHop::no))
-    return false;
+  if (has_failed(hop) || (hop == HopState::confirmed && input.refused_hop() == RefusedHop::no)) return false;
   replies_.await(channel, input);
   return true;
 }
@@ -211,28 +276,30 @@ bool Settler::take_for_retry(Channel& channel, const Input& input) {
 }
 
 // Of a word that no rule has taken. Reports a run that it ends.
-Whereabouts Settler::whereabouts_after_word(const Channel& channel, const Input& input) const {
+Whereabouts Settler::whereabouts_after_word(const Channel& channel, const Input& input, HopState hop) const {
   if (input.word == Word::requeue || input.word == Word::hand_back ||
-      channel.revoked.queue_of(input.tag) != nullptr)
+      (!input.is_acked_early && channel.revoked.queue_of(input.tag) != nullptr))
     return Whereabouts::waiting;
   if (input.word == Word::reject) return report_reject(state_, input, {});
   const RunInput* const run = input.run.get();
   if (run == nullptr) return Whereabouts::next_step;
-  if (input.copy && has_lost_hop(input)) return Whereabouts::unknown;
-  if (run->hold.has_hopped()) return Whereabouts::next_step;
+  // Few workers wait for the nack, so an ack does not say that they have heard of it.
+  if (input.copy && has_failed(hop)) return Whereabouts::unknown;
+  if (hop == HopState::confirmed) return Whereabouts::next_step;
   if (input.copy && run->is_planned) return Whereabouts::unknown;
   if (!input.plan->step.empty()) {
     const bool is_first =
-        !run->is_last && state_.shared.acknowledged_steps.add(std::hash<std::string>{}(input.plan->queue));
-    state_.events.report(event::AckedWithoutHop{run->is_last, is_first}, input, place_in_run(state_, input));
+        state_.shared.acknowledged_steps.add(std::hash<std::string>{}(input.plan->queue)) && !run->is_last;
+    state_.events.report(event::AckedWithoutHop{run->is_last, is_first}, input,
+                         backdated(place_in_run(state_, input), host_.now_ms() - run->acked_ms));
   }
   return run->is_last ? Whereabouts::next_step : Whereabouts::ended_by_worker;
 }
 
 // For an ack that would end a run, although nobody has asked for that.
-void Settler::keep(Channel& channel, const Input& input) {
-  if (has_lost_hop(input)) {
-    const bool is_for_good = input.run->hold.hop_state() == HeldRuns::HopState::refused_for_good;
+void Settler::keep(Channel& channel, const Input& input, HopState hop) {
+  if (has_failed(hop)) {
+    const bool is_for_good = hop == HopState::refused_for_good;
     if (input.refused_hop() == RefusedHop::no)
       channel.inputs.note_refused_hop(input.tag, is_for_good ? RefusedHop::for_good : RefusedHop::for_now,
                                       "the log of its sidecar says why");
@@ -241,7 +308,7 @@ void Settler::keep(Channel& channel, const Input& input) {
   }
   if (follow_reload(channel, *channel.inputs.find(input.tag))) return;
   state_.events.report(event::AwaitsReload{}, input);
-  await_hop(channel, input, InputState::awaits_reload, host_.now_ms() + state_.config().hold_max_ms);
+  channel.move(input, InputState::awaits_reload, host_.now_ms() + state_.config().hold_max_ms);
 }
 
 // For an input that was acknowledged under `advance: publish`. True: its step has another `advance` now.
@@ -266,13 +333,11 @@ void Settler::requeue(Channel& channel, uint64_t tag) {
 }
 
 void Settler::judge_again(Channel& channel, Input& input) {
-  if (input.state == InputState::awaits_hop || input.state == InputState::awaits_reload) {
-    const HeldRuns::HopState hop = input.run->hold.hop_state();
-    input.has_lost_hop = hop != HeldRuns::HopState::confirmed && !HeldRuns::is_running(hop);
-  }
+  const bool is_acked = input.is_acked_early;
   const auto [tag, word] = std::pair(input.tag, input.word);
   if (take(channel, input)) return;
   // It has passed the way out.
+  if (is_acked) return channel.tags.settle_own(tag);
   if (word == Word::ack) return proxy_acks_.ack(channel, tag, Whereabouts::unknown);
   word == Word::reject ? proxy_acks_.reject(channel, tag, Whereabouts::unknown)
                        : proxy_acks_.requeue(channel, tag);
@@ -284,12 +349,11 @@ void Settler::end_wait(Channel& channel, Input& input, bool is_channel_end) {
   switch (input.state) {
     case InputState::awaits_hop:
       if (!input.copy) return proxy_acks_.requeue(channel, input.tag);  // no retry can be made of it
-      if (!HeldRuns::is_running(input.run->hold.hop_state())) return judge_again(channel, input);
       // A store or the broker has its own time limits, but a publisher may stall for ever.
-      if (input.run->hold.hop_state() == HeldRuns::HopState::under_way)
-        return channel.move(input, input.state, now_ms + hop_pause_ms);
-      input.has_lost_hop = true;
-      return keep(channel, input);
+      if (input.run->hold.hop_state() == HopState::arriving) return keep(channel, input, HopState::cut_off);
+      return judge_again(channel, input);
+    case InputState::awaits_late_hop:
+      return judge_again(channel, input);
     case InputState::awaits_resend:
       if (resends_.end_wait(channel, input)) judge_again(channel, input);
       return;
@@ -328,7 +392,12 @@ void Settler::on_channel_end(Channel& channel, bool is_clients_doing) {
   using enum InputState;
   for (const uint64_t tag : channel.inputs.waiting()) {
     Input& input = *channel.inputs.find(tag);
-    if (input.state == awaits_hop || input.state == awaits_resend || input.state == awaits_close) continue;
+    if (input.state == awaits_late_hop && !channel.have_consumers_ended) {
+      channel.move(input, input.state, host_.now_ms());  // its wait is shorter now
+      host_.wake_within(0);
+    }
+    if (input.state <= awaits_late_hop || input.state == awaits_commit || input.state == awaits_close)
+      continue;
     end_wait(channel, input, true);
     host_.wake_within(0);  // the turn's pump may be over, and a client that has ended brings no other
   }

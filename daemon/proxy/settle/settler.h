@@ -34,13 +34,17 @@ class Settler {
         replies_(replies),
         lost_workers_(lost_workers),
         resends_(resends),
-        executor_(std::move(executor)) {}
+        waker_(make_waker(std::move(executor))) {}
 
   // The turn of an ack, nack or reject in its channel's order. True: relay the frame as it is.
   bool on_settle(Channel& channel, const proto::Frame& frame, uint32_t number);
   void on_cancel(Channel& channel, uint32_t consumer) { lost_workers_.on_cancel(channel, consumer); }
   // Gives a delivery of the client's back to the broker, and counts no attempt.
   void requeue(Channel& channel, uint64_t tag);
+  // True: the client's tx.commit has to wait for the hop of an input that it acknowledges.
+  bool holds_commit(Channel& channel);
+  // Writes those acks before the commit, and requeues the inputs whose hops have failed.
+  void end_transaction(Channel& channel, bool is_committed);
   // The configuration is another now.
   void on_reload(Channel& channel);
   // The channel is about to close, and all that the client sent before has been applied. Called in each turn
@@ -53,12 +57,14 @@ class Settler {
 
  private:
   bool take(Channel& channel, Input& input);
-  bool await_hop(Channel& channel, const Input& input, InputState state, uint64_t due_ms);
-  bool take_acked(Channel& channel, const Input& input);
+  std::shared_ptr<const HeldRuns::Waker> make_waker(std::shared_ptr<Executor> executor);
+  HopState hop_after_word(Channel& channel, const Input& input);
+  bool await_late_hop(Channel& channel, Input& input);
+  bool take_acked(Channel& channel, const Input& input, HopState hop);
   bool take_nacked(Channel& channel, const Input& input);
   bool take_for_retry(Channel& channel, const Input& input);
-  Whereabouts whereabouts_after_word(const Channel& channel, const Input& input) const;
-  void keep(Channel& channel, const Input& input);
+  Whereabouts whereabouts_after_word(const Channel& channel, const Input& input, HopState hop) const;
+  void keep(Channel& channel, const Input& input, HopState hop);
   bool follow_reload(Channel& channel, Input& input);
   void end_wait(Channel& channel, Input& input, bool is_channel_end);
   void judge_again(Channel& channel, Input& input);
@@ -75,7 +81,7 @@ class Settler {
   Replies& replies_;
   LostWorkers& lost_workers_;
   Resends& resends_;
-  const std::shared_ptr<Executor> executor_;
+  const std::shared_ptr<const HeldRuns::Waker> waker_;
   bool has_client_ended_ = false;
 };
 

@@ -59,7 +59,7 @@ void Verdicts::release(Channel& channel, const PublishJob& job) {
     };
   }
   if (failure.verdict != Verdict::retry || input->refused_hop() == RefusedHop::for_good ||
-      topology_.has_retries(*input->plan))
+      input->is_acked_early || topology_.has_retries(*input->plan))
     return retries_.take(holder, *input, std::move(failure));
   holder.move(*input, InputState::in_lane);
   proxy_acks_.requeue(holder, named.tag);

@@ -224,7 +224,9 @@ TEST_CASE("a listener sees each answer of a worker, with its run's event", "[eve
   }
   SECTION("an acknowledgement") {
     rig.acknowledge(1);
+    rig.pass_ms(3000);  // it might have overtaken a hop
     CHECK(witness.seen() == "Answered, AckedWithoutHop (ack), EndedEarly");
+    CHECK(witness.run->work_ms == 30);
   }
   SECTION("a reject") {
     rig.reject(1, false);

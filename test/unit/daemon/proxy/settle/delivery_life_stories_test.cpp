@@ -16,7 +16,7 @@
 namespace bellhop::test::model {
 
 // What a story is like, as far as a trait may depend on it.
-enum Fact : uint16_t {
+enum Fact : uint32_t {
   by_ack = 1U << 0U,
   by_reply = 1U << 1U,
   by_hop = 1U << 2U,
@@ -24,17 +24,21 @@ enum Fact : uint16_t {
   withheld = 1U << 4U,  // payload: none
   retried = 1U << 5U,
   timed = 1U << 6U,
-  celery = 1U << 7U,      // messages have the headers task and id
-  delays = 1U << 8U,      // own_retries.exchanges
-  loops = 1U << 9U,       // own_retries: dead_letter
-  existing = 1U << 10U,   // the step has a queue of its own
-  ends = 1U << 11U,       // neither a step nor a caller follows
-  disagrees = 1U << 12U,  // the first sidecar has another file
+  celery = 1U << 7U,            // messages have the headers task and id
+  delays = 1U << 8U,            // own_retries.exchanges
+  loops = 1U << 9U,             // own_retries: dead_letter
+  existing = 1U << 10U,         // the step has a queue of its own
+  ends = 1U << 11U,             // neither a step nor a caller follows
+  disagrees = 1U << 12U,        // the first sidecar has another file
+  copies_failures = 1U << 13U,  // fails_to
+  loses_copies = 1U << 14U,     // a copy that only a sidecar has may never reach the broker
+  split = 1U << 15U,            // the jobs share a run id
+  slipless = 1U << 16U,         // the jobs are no runs, and wait on an undo queue
 };
 
 // A sidecar's pipelines. Runs have passed the step `zero`, and the workers serve `one`.
 struct File {
-  std::string advance, payload, retry, timeout, own_retries, queue, result;
+  std::string advance, payload, retry, timeout, own_retries, queue, result, fails_to, undo;
   std::string before, after, other_pipeline;
 
   std::string yaml() const {
@@ -43,8 +47,8 @@ struct File {
     };
     return "{ p: { declare: true" + key("result", result) + ", steps: [" + before + "{ name: one" +
            key("advance", advance) + key("payload", payload) + key("retry", retry) + key("timeout", timeout) +
-           key("own_retries", own_retries) + key("queue", queue) + " }" + after + "] }" + other_pipeline +
-           " }";
+           key("own_retries", own_retries) + key("queue", queue) + key("fails_to", fails_to) +
+           key("undo", undo) + " }" + after + "] }" + other_pipeline + " }";
   }
 };
 
@@ -87,10 +91,28 @@ class Story {
   }
   void has_longer_retry() { first_file_ = edited(&File::retry, "[2s, 2s, 2s]"); }
 
+  // --- backlogs ---
+  void has_pages_with_own_ids() {
+    facts_ |= split;
+    work_.is_split = true;
+  }
+  void has_pages_with_one_id() {
+    has_pages_with_own_ids();
+    shared_id_ = "book";
+  }
+  void has_no_slips() {
+    facts_ |= slipless;
+    file_.undo = "true";
+    broker_.queue = work_.queue = "p.one.undo";
+  }
+
   // --- incidents ---
   void fills_next_queue() { fill({"p.two"}, 4000); }
   void fills_next_queue_for_long() { fill({"p.two"}, 45'000); }
-  void fills_other_queues() { fill({"wait", ".dlq", ".parked", ".undo"}, 4000); }
+  void fills_other_queues() {
+    facts_ |= loses_copies;
+    fill({"wait", ".dlq", ".parked", ".undo"}, 4000);
+  }
   void slows_broker() {
     broker_.latency_ms_max = 120;
     work_.is_prompt = false;
@@ -134,6 +156,7 @@ class Story {
              [this] { broker_.full.clear(); });
   }
   void lose_connections(const std::string& how, void (Sidecar::*lose)()) {
+    facts_ |= loses_copies;
     may_repeat_ = true;
     incident(some_time_ms(), "sidecar 1 " + how, [this, lose] {
       (sidecars_.front().*lose)();
@@ -158,7 +181,7 @@ class Story {
   std::list<Sidecar> sidecars_;
   std::list<Worker> workers_;
   File file_;
-  std::string first_file_;
+  std::string first_file_, shared_id_;
   unsigned facts_ = 0;
   bool may_reload_ = true;
   // What the traits excuse in a healthy run.
@@ -174,9 +197,12 @@ struct Disagreement {
 struct Incident {
   void (Story::*act)();
 };
+struct Backlog {
+  void (Story::*act)();
+};
 struct Trait {
   std::string_view name;
-  std::variant<Habit, Stop, Disagreement, Incident> action;
+  std::variant<Habit, Stop, Disagreement, Incident, Backlog> action;
   unsigned needs = 0, shuns = 0;  // all of these facts, and none of those
 };
 
@@ -185,7 +211,7 @@ struct Trait {
 const std::vector<Trait> traits{
   {"acks", Habit{Habit::succeeds, &Worker::acks}, by_ack},
   {"acks with multiple", Habit{Habit::succeeds, &Worker::acks_multiple}, by_ack},
-  {"queues a next page", Habit{Habit::succeeds, &Worker::queues_next_page}, by_ack, withheld | celery | disagrees},
+  {"queues a next page", Habit{Habit::succeeds, &Worker::queues_next_page}, by_ack, withheld | celery | disagrees | slipless},
   {"replies and acks", Habit{Habit::succeeds, &Worker::replies_and_acks}, by_reply},
   {"replies on another channel", Habit{Habit::succeeds, &Worker::replies_on_another_channel}, by_reply},
   {"acks before it replies", Habit{Habit::succeeds, &Worker::acks_and_replies}, by_reply, celery | delays},
@@ -200,6 +226,12 @@ const std::vector<Trait> traits{
   {"names its tag on another connection", Habit{Habit::succeeds, &Worker::hops_with_tag_on_another_connection}, by_hop | changes},
   {"adds an offset to bellhop-ack", Habit{Habit::succeeds, &Worker::hops_with_offset}, by_hop},
   {"first hops for a lost delivery", Habit{Habit::succeeds, &Worker::hops_for_a_lost_delivery}, by_hop},
+  {"its ack overtakes another channel", Habit{Habit::succeeds, &Worker::acks_ahead_of_another_channel}, by_hop | changes, loses_copies},
+  {"its ack overtakes another connection", Habit{Habit::succeeds, &Worker::acks_ahead_of_another_connection}, by_hop | changes, loses_copies},
+  {"hops, and acks in a transaction", Habit{Habit::succeeds, &Worker::hops_and_commits}, by_hop | changes},
+  {"sends a notice on a closing channel", Habit{Habit::succeeds, &Worker::hops_and_loses_a_notice}, by_hop | changes},
+  {"gives its hop a new run id", Habit{Habit::succeeds, &Worker::hops_with_new_run_id}, by_hop, split},
+  {"a stale handler hops too", Habit{Habit::succeeds, &Worker::hops_twice}, split},
 
   {"resends and acks", Habit{Habit::resends, &Worker::resends}, 0, by_hop | disagrees},
   {"resends on another connection", Habit{Habit::resends, &Worker::resends_on_another_connection}, celery, by_hop | disagrees},
@@ -208,6 +240,8 @@ const std::vector<Trait> traits{
   {"nacks", Habit{Habit::fails, &Worker::nacks}},
   {"rejects with requeue", Habit{Habit::fails, &Worker::requeues}},
   {"publishes to bellhop.retry", Habit{Habit::fails, &Worker::asks_for_retry}, retried, disagrees},
+  {"copies to fails_to and acks", Habit{Habit::fails, &Worker::copies_failure}, copies_failures, disagrees},
+  {"its ack overtakes a copy to fails_to", Habit{Habit::fails, &Worker::acks_ahead_of_failure_copy}, copies_failures, disagrees},
   {"dies", Habit{Habit::fails, &Worker::dies}},
   {"closes its channel", Habit{Habit::fails, &Worker::closes_channel}},
   {"hangs", Habit{Habit::fails, &Worker::hangs}, timed, disagrees},
@@ -231,6 +265,10 @@ const std::vector<Trait> traits{
   {"file swaps ack and reply", Disagreement{&Story::has_ack_or_reply_swapped}, 0, by_hop},
   {"file has another pipeline that fits", Disagreement{&Story::has_fitting_pipeline}, existing, by_hop},
   {"file has a longer retry", Disagreement{&Story::has_longer_retry}, retried},
+
+  {"pages of one run", Backlog{&Story::has_pages_with_own_ids}, by_hop | changes, disagrees},
+  {"pages with one message id", Backlog{&Story::has_pages_with_one_id}, by_hop | changes, disagrees},
+  {"no slips on an undo queue", Backlog{&Story::has_no_slips}, by_ack, existing | disagrees | copies_failures},
 
   {"the next queue is full", Incident{&Story::fills_next_queue}},
   {"the next queue outlasts hold_max", Incident{&Story::fills_next_queue_for_long}, 0, by_hop},
@@ -258,7 +296,10 @@ void Story::choose_keys() {
   file_.result = any_of({"", "", "reply"});
   file_.before = any_of({"zero, ", "{ name: zero, undo: true }, "});
   file_.after = any_of({", two", ", two", ", two", ""});
-  const std::map<Fact, bool> facts{{by_ack, file_.advance == "ack"},
+  if (file_.advance == "ack" && file_.payload.empty())
+    file_.fails_to = any_of({"", "[{ exchange: errors }]"});
+  const std::map<Fact, bool> facts{{copies_failures, !file_.fails_to.empty()},
+                                   {by_ack, file_.advance == "ack"},
                                    {by_reply, file_.advance == "reply"},
                                    {by_hop, file_.advance == "publish"},
                                    {changes, file_.advance != "ack" && file_.payload.empty()},
@@ -305,6 +346,8 @@ void Story::choose_traits() {
     work_.is_prompt = false;
     may_repeat_ = true;
   }
+  if (const auto backlog = clock_.one_in(4) ? choose<Backlog>() : std::nullopt) (this->*backlog->act)();
+  if (has(by_hop) && clock_.one_in(4)) fills_next_queue();
   for (uint64_t count = clock_.below(3); count > 0; --count) {
     if (const auto chosen = choose<Incident>()) (this->*chosen->act)();
   }
@@ -314,8 +357,11 @@ void Story::choose_traits() {
   }
   const Habit success =
       choose<Habit>([](const Habit& each) { return each.effect == Habit::succeeds; }).value();
-  uint64_t mishaps_left = clock_.below(5);
-  for (uint64_t number = 1 + clock_.below(5); number > 0; --number) {
+  work_.is_transactional = success.act == &Worker::hops_and_commits;
+  if (work_.is_transactional) work_.stops_left = 0;
+  uint64_t mishaps_left =
+      work_.is_transactional || has(slipless) || !shared_id_.empty() ? 0 : clock_.below(5);
+  for (uint64_t number = has(split) ? 20 : 1 + clock_.below(5); number > 0; --number) {
     std::deque<Habit>& script = work_.jobs["job " + std::to_string(number)].script;
     for (; mishaps_left > 0 && clock_.one_in(2); --mishaps_left) {
       if (const auto mishap = choose<Habit>([](const Habit& each) { return each.effect != Habit::succeeds; }))
@@ -360,15 +406,18 @@ void Story::start() {
 
 void Story::start_run(const std::string& job, const config::Pipeline& pipeline) {
   Buffer fields, correlation_id, reply_to;
-  proto::RoutingSlip slip = proto::RoutingSlip::start_of(pipeline.steps, "run of " + job).value();
+  proto::RoutingSlip slip =
+      proto::RoutingSlip::start_of(pipeline.steps, has(split) ? "book" : "run of " + job).value();
   slip.advance();
   slip.to_headers(fields);
   config::put_plan_header(fields, pipeline);
   if (has(celery)) proto::put_field(fields, "task", "work");
   if (has(celery)) proto::put_field(fields, "id", job);
-  const Buffer frame = header_frame(1, job.size(), clock_.one_in(3) ? "" : job, fields);
+  if (has(slipless)) fields.clear();
+  const std::string id = !shared_id_.empty() ? shared_id_ : !has(split) && clock_.one_in(3) ? "" : job;
+  const Buffer frame = header_frame(1, job.size(), id, fields);
   proto::ContentHeader header = proto::decode_content_header(proto::whole_frame(frame).payload).value();
-  set_property(header, proto::correlation_id, job, correlation_id);
+  set_property(header, proto::correlation_id, shared_id_.empty() ? job : "job", correlation_id);
   if (pipeline.answers) set_property(header, proto::reply_to, "caller", reply_to);
   broker_.enqueue({"p", "one", edited_header(header, {}, 4096).value(), job});
 }
@@ -424,9 +473,12 @@ void Story::judge(const std::string& name, const Job& job) {
                   is_there + " with the body '" + message.body + "'");
   }
   // A worker does not see its run's reply_to, so its next page has no caller.
-  const bool is_last = has(ends) || (file_.after.empty() && name.find("page") != std::string::npos);
+  const bool is_last =
+      has(ends | slipless) || (file_.after.empty() && name.find("page") != std::string::npos);
   const bool has_ended = job.is_ended || (is_last && job.successes != 0);
   clock_.expect(copies != 0 || has_ended, name + " is lost");
+  if (!shared_id_.empty() && (may_repeat_ || work_.ends != 0))
+    return;  // any page may be repeated for another
   clock_.expect(copies <= 1 + job.spare_copies, name + " has " + std::to_string(copies) + " messages");
   clock_.expect(may_fail_ || job.attempt <= 1 + job.failures, name + " came to attempt " +
                                                                   std::to_string(job.attempt) + " after " +

@@ -50,6 +50,8 @@ void play(WorkerRig& rig, const std::string& step, const std::vector<Act>& acts,
     // A tag that the broker no longer has is the broker's matter.
     const bool has_tag = rig.unsettled.contains(1);
     if (act == Act::ack && has_tag) rig.acknowledge(1);
+    // The broker gets a bare ack only after the wait for an overtaken hop.
+    if (act == Act::ack && step == "payload: read") rig.pass_ms(250);
     if (act == Act::nack && has_tag) rig.nack(1);
     if ((act == Act::reject || act == Act::drop) && has_tag) rig.reject(1, act == Act::reject);
     if (act == Act::hop) rig.hop(1, replies ? "result" : "");

@@ -37,7 +37,7 @@ struct Job {
 struct Work {
   std::map<std::string, Job> jobs;
   std::string queue;
-  bool changes_payload = false;
+  bool changes_payload = false, is_transactional = false, is_split = false;
   bool is_prompt = true;  // nothing gives bellhop a reason to hold a delivery
   size_t stops_left = 0, ends = 0;
   void (Worker::*stop)() = nullptr;
@@ -94,7 +94,9 @@ class Worker {
   // --- steps with advance: publish ---
   void hops() { hop_or_requeue(hop(1, tag_), {}); }
   void hops_with_offset() {
-    hop_or_requeue(hop(1, tag_ + std::array{1U, 2U, 1000U}.at(clock_.below(3))), {});
+    // A small one would name another delivery with the same run and message id, which nobody could notice.
+    const bool has_twins = input_.properties().text(proto::message_id) == "book";
+    hop_or_requeue(hop(1, tag_ + std::array{1000U, 1U, 2U}.at(clock_.below(has_twins ? 1 : 3))), {});
   }
   void hops_and_acks_when_confirmed() { hop_or_requeue(hop(1, {}), ack(1, tag_)); }
   void hops_and_acks() {
@@ -105,13 +107,48 @@ class Worker {
   void hops_on_another_connection() { hop_elsewhere(second(), {}); }
   void hops_with_tag_on_another_channel() { hop_elsewhere(*first_, tag_); }
   void hops_with_tag_on_another_connection() { hop_elsewhere(second(), tag_); }
+  void acks_ahead_of_another_channel() { ack_before_hop(*first_); }
+  void acks_ahead_of_another_connection() { ack_before_hop(second()); }
+  void hops_and_commits() {
+    work_.jobs.at(job_).hops_elsewhere = true;
+    say(hop(open_channel(*first_), {}));
+    finish(joined({ack(1, tag_), method_frame(1, proto::method::tx_commit)}));
+  }
+  void hops_and_loses_a_notice() {
+    publish_confirmed(hop(1, {}), [this](bool is_acked) {
+      if (!is_acked) return later(1000, [this] { requeues(); });
+      const uint16_t side = open_channel(*first_);
+      say(joined({copy(side, "bellhop.route", "missing", "notice"), copy(side, "audit", "", "notice")}));
+      acks();
+    });
+  }
+  void hops_with_new_run_id() {
+    Buffer fields;
+    if (input_.properties().has(proto::message_id))
+      proto::put_field(fields, proto::slip_id_header, "new " + job_);
+    proto::put_field(fields, ack_header, static_cast<int64_t>(tag_));
+    hop_or_requeue(copy(1, "bellhop.next", "", work_.changes_payload ? job_ + " done" : "", fields), {});
+  }
+  // The second hop is that of a handler from before a reconnect.
+  void hops_twice() {
+    publish_confirmed(hop(1, tag_), [this](bool is_acked) {
+      if (!is_acked) return later(1000, [this] { requeues(); });
+      work_.jobs.at(job_).spare_copies++;
+      publish_confirmed(hop(1, tag_), [this](bool) { finish(); });
+    });
+  }
   // A handler from before a reconnect names a tag that is now another run's.
   void hops_for_a_lost_delivery() {
     Buffer fields;
     proto::put_field(fields, proto::slip_id_header, "lost");
     proto::put_field(fields, ack_header, static_cast<int64_t>(tag_));
+    proto::HeaderEdits edits;
+    edits.message_id = "lost";
+    const Buffer header =
+        std::exchange(input_.header, edited_header(input_.properties(), edits, 4096).value());
     publish_confirmed(copy(1, "bellhop.next", "", work_.changes_payload ? "job lost done" : "", fields),
-                      [this](bool is_acked) {
+                      [this, header](bool is_acked) {
+                        input_.header = header;
                         clock_.expect(!is_acked,
                                       "the hop of another run is confirmed with the tag of " + job_);
                         hops();
@@ -144,6 +181,15 @@ class Worker {
     Buffer frame;
     proto::put_reject(frame, 1, tag_, false);
     finish(frame, false);  // it may wait for a resend
+  }
+  void copies_failure() {
+    publish_confirmed(copy(1, "errors", "errors", input_.body));
+    acks();
+  }
+  void acks_ahead_of_failure_copy() {
+    say(ack(1, tag_));
+    say(copy(open_channel(second()), "errors", "errors", input_.body), second());
+    finish();
   }
   void asks_for_retry() { send_verdict("bellhop.retry"); }
   void asks_to_fail() { send_verdict("bellhop.fail"); }
@@ -194,7 +240,11 @@ class Worker {
     later(1 + clock_.below(100), [this] {
       first_ = &connect(true);
       Buffer frames;
-      proto::put_empty_method(frames, proto::method::confirm_select, open_channel(*first_), 1);
+      if (work_.is_transactional) {
+        frames = method_frame(open_channel(*first_), proto::method::tx_select);
+      } else {
+        proto::put_empty_method(frames, proto::method::confirm_select, open_channel(*first_), 1);
+      }
       proto::put_qos(frames, 1, prefetch_);
       say(joined({frames, consume(1, work_.queue, "c")}));
     });
@@ -357,6 +407,15 @@ class Worker {
     say(hop(open_channel(connection), tag), connection);
     acks();
   }
+  void ack_before_hop(Connection& connection) {
+    work_.jobs.at(job_).hops_elsewhere = true;
+    const uint16_t channel = open_channel(connection);
+    say(ack(1, tag_));
+    later(std::array{0U, 100U, 1000U}.at(clock_.below(3)), [this, &connection, channel] {
+      say(hop(channel, {}), connection);
+      finish();
+    });
+  }
   void send_verdict(std::string_view exchange) {
     Buffer fields;
     proto::put_field(fields, ack_header, static_cast<int64_t>(tag_));
@@ -367,7 +426,7 @@ class Worker {
   Clock& clock_;
   Work& work_;
   const std::string name_;
-  const uint16_t prefetch_ = clock_.one_in(3) ? 1 : 4;
+  const uint16_t prefetch_ = work_.is_split ? 32 : clock_.one_in(3) ? 1 : 4;
   const bool batches_ = clock_.one_in(2);
   uint64_t life_ = 0;  // counts its processes
   Connection *first_ = nullptr, *second_ = nullptr, *unsent_to_ = nullptr;

@@ -1,0 +1,65 @@
+// HopLog numbers the hops of one input, or of several that cannot be told apart, and remembers those that are
+// running or have failed. Its owner synchronises it.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+
+namespace bellhop {
+
+// The state of several hops is the greatest of theirs.
+enum class HopState : uint8_t {
+  none,
+  confirmed,
+  cut_off,
+  refused_for_now,
+  refused_for_good,
+  expected,  // the ack has come, and may have overtaken its hop
+  arriving,
+  under_way
+};
+constexpr bool is_running(HopState state) {
+  return state >= HopState::arriving;
+}
+constexpr bool has_failed(HopState state) {
+  return state >= HopState::cut_off && state <= HopState::refused_for_good;
+}
+
+struct HopLog {
+  struct Failed {
+    HopState state;
+    uint64_t body_hash;  // 0 unless a queue has refused it
+  };
+  struct Found {
+    HopState state = HopState::none;
+    uint64_t running_number = 0;
+  };
+
+  // Finds the last running hop, or else a failure, among the numbers in (after, last].
+  Found find(uint64_t after, uint64_t last) const {
+    if (auto hop = running.upper_bound(last); hop != running.begin() && (--hop)->first > after)
+      return {hop->second, hop->first};
+    if (const auto hop = failed.upper_bound(after); hop != failed.end() && hop->first <= last)
+      return {hop->second.state};
+    return {after < std::min(last, forgotten_up_to) ? HopState::refused_for_now : HopState::none};
+  }
+  // All hops up to a forgotten failure count as failed, so the bound can only repeat a step.
+  void add_failure(uint64_t number, Failed failure) {
+    constexpr size_t failures_max = 1024;
+    failed.emplace(number, failure);
+    if (failed.size() > failures_max)
+      forgotten_up_to = std::max(forgotten_up_to, failed.extract(failed.begin()).key());
+  }
+  // Once each hop has had its settlement, no later settlement can belong to one of them.
+  void note_balance() {
+    if (settled_count == count) balanced_at = count;
+  }
+
+  uint64_t count = 0, settled_count = 0, balanced_at = 0, forgotten_up_to = 0;
+  bool has_confirmed = false;
+  std::map<uint64_t, HopState> running;
+  std::map<uint64_t, Failed> failed;
+};
+
+}  // namespace bellhop
