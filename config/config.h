@@ -188,7 +188,8 @@ struct ClaimCheck {
   uint64_t threshold_bytes = 65536;
   bool inline_always = false;
   bool pass_already_framed = false;
-  bool replies = false;  // direct replies are offloaded too
+  bool replies = false;                // direct replies are offloaded too
+  uint64_t inline_fallback_bytes = 0;  // 0: off; see inline_fallback.h
   bool offloads() const { return enabled && !store.empty(); }
   bool operator==(const ClaimCheck&) const = default;
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "config/inline_fallback.h"
 #include "config/queue_plan.h"
 #include "config/units.h"
 
@@ -134,6 +135,14 @@ std::vector<std::string> store_warnings(const Config& config) {
       warnings.push_back("claim_check.failed_store has a shorter retention than " + name +
                          ", so dead letters lose their payloads sooner: raise it");
   }
+  const auto exceeds_broker = [&config](const ClaimCheck& rule) {
+    return falls_back(config, rule, (uint64_t{16} << 20) + 1);
+  };
+  const auto route = std::ranges::find_if(config.routes, exceeds_broker, &Route::claim_check);
+  if (const bool is_general = exceeds_broker(config.claim_check); is_general || route != config.routes.end())
+    warnings.push_back("claim_check.inline_fallback" + (is_general ? "" : " of route '" + route->name + "'") +
+                       " is above 16MiB, and by default RabbitMQ 4 closes the channel of a larger message: "
+                       "lower it, or raise max_message_size at the broker");
   return warnings;
 }
 

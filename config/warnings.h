@@ -26,7 +26,8 @@ std::vector<std::string> slip_warnings(const Config& config);
 std::vector<std::string> hold_warnings(const Config& config);
 
 // One sentence for each store that can be read encrypted but gets a step's results in the clear, and for each
-// whose payloads would be worse off in claim_check.failed_store.
+// whose payloads would be worse off in claim_check.failed_store. One more for an inline_fallback that
+// RabbitMQ 4 would refuse.
 std::vector<std::string> store_warnings(const Config& config);
 
 }  // namespace bellhop::config

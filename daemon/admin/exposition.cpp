@@ -229,6 +229,9 @@ void add_stores(Families& out, const Meter& meter) {
   }
   out.counter("bellhop_offload_bytes_total", "Bytes of payloads that went into a store.");
   for (size_t i = 0; i < names.size(); ++i) out.add(stores[i].uploaded_bytes, {{"store", names[i]}});
+  out.counter("bellhop_inline_fallbacks_total",
+              "Bodies that went to the broker because their store was unavailable or full.");
+  for (size_t i = 0; i < names.size(); ++i) out.add(stores[i].inline_fallbacks, {{"store", names[i]}});
   out.counter("bellhop_restores_total", "Payloads that a store was asked for, each attempt, by its answer.");
   for (size_t i = 0; i < names.size(); ++i)
     out.add_each(stores[i].fetches, store_result_names, "result", {{"store", names[i]}});

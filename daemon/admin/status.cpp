@@ -64,6 +64,8 @@ Json stores(const AdminSources& sources) {
                    {"works", !store.is_failing},
                    {"offloads", {{"ok", store.uploads}, {"failed", store.failed_uploads}}},
                    {"offload_bytes", store.uploaded_bytes},
+                   {"inline_fallbacks", store.inline_fallbacks},
+                   {"bypassed", store.bypassed_for_bytes.has_value()},
                    {"restores", by_name(store.fetches, store_result_names)}});
     if (const auto disk = sources.disk_space(configured))
       out.back()["disk"] = {{"size_bytes", disk->size_bytes}, {"free_bytes", disk->free_bytes}};

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/amqp10/front.h"
+#include "daemon/broker/size_limit.h"
 #include "proto/amqp10/view.h"
 
 namespace bellhop::amqp10 {
@@ -82,6 +83,7 @@ void Back::on_attach(AmqpLink& link, Composite& attach) {
     // Some libraries refuse a larger message themselves.
     const uint64_t own_bytes_max = bridge_.state.config().limits.message_bytes;
     const uint64_t broker_bytes_max = attach.u64(Attach::max_message_size);
+    note_broker_size_limit(broker_bytes_max);
     if (broker_bytes_max == 0 || broker_bytes_max > own_bytes_max || has_store(publisher)) {
       publisher.broker_bytes_max = broker_bytes_max;
       attach[Attach::max_message_size] = v1::ulong_value(own_bytes_max);

@@ -182,8 +182,13 @@ Result<void> Daemon::open_admin(const config::Admin& where) {
   sources.reload = &reload_;
   sources.http_workers = [this] { return reception_->http_workers().counts(); };
   sources.taps = &shared_.taps;
-  sources.inflight_bytes = [this] { return shared_.budget->used_bytes(); };
-  sources.scratch_bytes = [this] { return shared_.spill.quota->used_bytes() + stores_.scratch_bytes(); };
+  sources.inflight_bytes = [this] {
+    return shared_.budget->used_bytes() + shared_.spare_bodies.used_bytes();
+  };
+  sources.scratch_bytes = [this] {
+    return shared_.spill.quota->used_bytes() + shared_.spare_scratch.quota->used_bytes() +
+           stores_.scratch_bytes();
+  };
   sources.vhosts = [this] { return shared_.control.vhosts(); };
   sources.store_id = [this](const std::string& name) {
     const auto store = shared_.current.get()->stores->find(name);
@@ -275,6 +280,7 @@ void Daemon::watch_files(const std::vector<std::string>& files) {
 
 // After 200 sessions a third to a half of what is resident was free memory that the allocator kept.
 void Daemon::housekeeping() {
+  if (!is_draining()) probes_.start(*shared_.current.get(), *shared_.meter, mailbox_);
   retirement_.look();
   admin_->housekeeping();
   spool_.housekeeping(shared_.current.get()->config);
@@ -338,6 +344,7 @@ void Daemon::close_remaining_sessions() {
 void Daemon::close_stores() {
   enter(State::closing_stores);
   housekeeping_timer_.stop();  // it begins retirements
+  probes_.cancel();
   const uint64_t left_ms = drain_left_ms();
   const auto close = [this, left_ms] {
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(left_ms);

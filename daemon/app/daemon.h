@@ -28,6 +28,7 @@
 #include "daemon/app/retirement.h"
 #include "daemon/app/service_notices.h"
 #include "daemon/app/spool_side.h"
+#include "daemon/app/store_probes.h"
 #include "daemon/broker/broker_watch.h"
 #include "daemon/listen/listener.h"
 #include "daemon/os/signals.h"
@@ -92,6 +93,7 @@ class Daemon {
   Retirement retirement_{stores_};
   Shared shared_;
   SpoolSide spool_;
+  StoreProbes probes_;
   ReloadState reload_;
   std::atomic<State> state_{State::starting};
   uv_loop_t loop_{};

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/broker/size_limit.h"
 #include "daemon/log/assert.h"
 #include "daemon/wire/outbox.h"
 #include "proto/content_header.h"
@@ -219,6 +220,7 @@ void PrivateChannel::settle(uint64_t tag, bool multiple, bool nack) {
 
 void PrivateChannel::on_close(const proto::Frame& frame) {
   auto close = proto::decode_close(frame.payload);
+  if (close) note_size_refusal(close.value().reply_text);
   proto::put_empty_method(out_.tail(), proto::method::channel_close_ok, id_);
   move_to(State::closed);
   declaring_ = wants_close_ = false;

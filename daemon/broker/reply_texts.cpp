@@ -1,5 +1,7 @@
 #include "daemon/broker/reply_texts.h"
 
+#include "proto/text.h"
+
 namespace bellhop {
 
 namespace {
@@ -29,6 +31,10 @@ bool says_no_access_to(std::string_view text, const std::string& kind) {
 }
 bool says_too_large(std::string_view text) {
   return has_words(text, "larger than");
+}
+std::optional<uint64_t> parse_size_limit(std::string_view text) {
+  if (!text.starts_with("PRECONDITION_FAILED - message size ")) return {};
+  return whole_number<uint64_t>(text.substr(text.rfind(' ') + 1));
 }
 bool says_is_stream(std::string_view text) {
   return has_words(text, "stream");

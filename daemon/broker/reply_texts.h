@@ -2,6 +2,7 @@
 // A text may have something in front, such as the code. Pure.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,6 +17,9 @@ bool says_access_refused(std::string_view text);
 bool says_no_access_to(std::string_view text, const std::string& kind);
 // A message is larger than the broker's limit, or bellhop's.
 bool says_too_large(std::string_view text);
+// The limit in "PRECONDITION_FAILED - message size 9 is larger than configured max size 8". Nothing may stand
+// in front, since other refusals quote names that clients choose.
+std::optional<uint64_t> parse_size_limit(std::string_view text);
 // A stream was asked for what only a queue can do.
 bool says_is_stream(std::string_view text);
 // A queue was consumed from an offset.

@@ -7,6 +7,7 @@
 #include <type_traits>
 
 #include "config/host_port.h"
+#include "config/inline_fallback.h"
 #include "config/load.h"
 #include "config/problems.h"
 #include "config/queue_plan.h"
@@ -146,6 +147,15 @@ std::string describe(const config::ClaimCheck& claim_check) {
                                                 : ", already framed ones are escaped");
 }
 
+void print_claim_check(const config::Config& config, const config::ClaimCheck& rule, Report& report) {
+  report.line("  " + describe(rule));
+  if (!rule.offloads() || rule.inline_fallback_bytes == 0) return;
+  const std::string why_not(config::why_no_fallback(config, rule));
+  report.line(why_not.empty() ? "  while the store is unavailable or full, bodies of up to " +
+                                    exact_size_text(rule.inline_fallback_bytes) + " go through the broker"
+                              : "  inline_fallback does not apply: " + why_not);
+}
+
 std::string describe(const config::Stamp& stamp) {
   std::string out = "delivery mode as it is";
   if (stamp.delivery_mode == config::DeliveryMode::persistent) out = "delivery mode persistent when unset";
@@ -194,7 +204,7 @@ void print_routes(const config::Config& config, Report& report) {
     report.line(quoted(route.name) + " " + describe_match(route) +
                 (all_matched ? " (never reached, but by name)" : ""));
     report.line("  " + describe_target(config, route));
-    report.line("  " + describe(route.claim_check));
+    print_claim_check(config, route.claim_check, report);
     report.line("  " + describe(route.stamp));
     if (route.durability == config::Durability::spool)
       report.line("  while the broker is away, a publish is confirmed when it is on this host's disk");
@@ -209,7 +219,7 @@ void print_routes(const config::Config& config, Report& report) {
 void print_unmatched(const config::Config& config, Report& report) {
   report.section("other");
   report.line("publishes that no route matches go where the client sends them");
-  report.line("  " + describe(config.claim_check));
+  print_claim_check(config, config.claim_check, report);
   if (!config.failed_store.empty())
     report.line("the payloads of dead letters, parked messages and failed runs are copied to store " +
                 quoted(config.failed_store));

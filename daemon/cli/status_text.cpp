@@ -188,16 +188,24 @@ std::string stores(const Json& status) {
   if (status.at("stores").empty()) return "";
   std::vector<Row> rows{
       {"store", "", "offloaded", "failed", "bytes", "restored", "missing", "corrupt", "unavailable", "id"}};
+  std::string fallbacks;
   for (const Json& store : status.at("stores")) {
-    Row row{store.at("name").get<std::string>(), store.at("works").get<bool>() ? "works" : "FAILS",
+    const bool is_bypassed = store.value("bypassed", false);
+    Row row{store.at("name").get<std::string>(),
+            is_bypassed                     ? "BYPASSED"
+            : store.at("works").get<bool>() ? "works"
+                                            : "FAILS",
             count(store.at("offloads").at("ok")), count(store.at("offloads").at("failed")),
             size_text(store.at("offload_bytes").get<uint64_t>())};
     for (const Json& each : store.at("restores")) row.push_back(count(each));
     const std::string id = store.value("id", "");
     row.push_back(id.empty() ? "-" : id);
+    if (const uint64_t sent = store.value("inline_fallbacks", uint64_t{0}); sent != 0)
+      fallbacks +=
+          fmt::format("inline_fallback: {} sent through the broker instead of store {}\n", sent, row.front());
     rows.push_back(std::move(row));
   }
-  return "\n" + text_table(rows);
+  return "\n" + text_table(rows) + fallbacks;
 }
 
 std::string steps(const Json& status) {

@@ -89,6 +89,7 @@ TroubleBook& troubles();
 
 // Kinds that one place logs and another logs as over.
 inline constexpr const char* trouble_publish_refused = "publish refused";  // subject, for a store: store 'x'
+inline constexpr const char* trouble_store_bypassed = "store bypassed";
 inline constexpr const char* trouble_delivery_held = "delivery held";
 inline constexpr const char* trouble_no_broker = "no broker";
 inline constexpr const char* trouble_connection_refused = "connection refused";

@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdint>
 #include <mutex>
+#include <optional>
 
 #include "daemon/metrics/counter.h"
 
@@ -20,6 +21,9 @@ inline constexpr std::array<uint32_t, 5> claim_age_bounds{100, 250, 500, 750, 10
 
 struct StoreTotals {
   uint64_t uploads = 0, failed_uploads = 0, uploaded_bytes = 0;
+  uint64_t inline_fallbacks = 0;
+  // Set while bodies fall back without trying the store: the size of the upload that failed.
+  std::optional<uint64_t> bypassed_for_bytes;
   std::array<uint64_t, store_result_names.size()> fetches{};  // by StoreResult
   std::array<Durations, store_operation_names.size()> durations{};
   DurationsOf<claim_age_bounds> claim_ages;
@@ -34,6 +38,7 @@ class StoreMeter {
   void uploaded(uint64_t bytes, uint64_t ms) {
     const std::lock_guard<std::mutex> lock(mutex_);
     ++totals_.uploads;
+    totals_.bypassed_for_bytes.reset();
     totals_.uploaded_bytes += bytes;
     note(StoreOperation::upload, ms, true);
   }
@@ -41,6 +46,14 @@ class StoreMeter {
     const std::lock_guard<std::mutex> lock(mutex_);
     ++totals_.failed_uploads;
     note(StoreOperation::upload, ms, false);
+  }
+  void bypass(uint64_t failed_bytes) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    totals_.bypassed_for_bytes = failed_bytes;
+  }
+  void fell_back() {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    ++totals_.inline_fallbacks;
   }
   // A store that says no (missing, corrupt) works.
   void fetched(StoreResult result, uint64_t ms) {

@@ -31,8 +31,8 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "Store {{ $labels.store }} takes no payloads from bellhop at {{ $labels.instance }}"
-          description: "Publishes with large bodies are nacked. The log says why: mount the store, free its disk, mend its
-            network or credentials."
+          description: "Publishes with large bodies are nacked, or go through the broker with inline_fallback. The log
+            says why: mount the store, free its disk, mend its network or credentials."
           runbook: docs/troubleshooting.md#troubleshooting
       - alert: BellhopStoreUnavailable
         expr: increase(bellhop_restores_total{result="unavailable"}[10m]) > 0

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "config/inline_fallback.h"
 #include "config/units.h"
 #include "daemon/base/json_output.h"
 #include "daemon/base/problem_lines.h"
@@ -138,6 +139,16 @@ class Explanation {
     else
       text += " stays in the message";
     line("body", text);
+    if (!way_.store.empty() && rule.inline_fallback_bytes != 0) add_fallback(rule);
+  }
+
+  void add_fallback(const config::ClaimCheck& rule) {
+    const bool falls_back = config::falls_back(config_, rule, publish_.body_bytes);
+    json_["inline_fallback"] = falls_back;
+    std::string why_not(config::why_no_fallback(config_, rule));
+    if (why_not.empty()) why_not = "the body is above " + short_size_text(rule.inline_fallback_bytes);
+    line("", falls_back ? "it stays in the message while the store is unavailable or full (inline_fallback)"
+                        : "inline_fallback does not apply: " + why_not);
   }
 
   void add_destination() {

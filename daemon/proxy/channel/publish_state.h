@@ -54,6 +54,7 @@ inline bool is_direct_reply(const proto::Publish& publish) {
 class BodyFacts;
 class Digest;
 struct HopInput;
+struct SpareBody;
 struct TrackedStart;
 
 // A publish that cannot be relayed as its frames come: its body goes to a store, or it is a hop.
@@ -70,7 +71,7 @@ struct PublishJob {
   std::shared_ptr<Reply> reply;           // of a hop that is a publish to a ticket
   bool is_verdict = false;                // it has neither plan nor body, and is not counted
   Buffer body;                            // a hop below the threshold: the payload
-  std::unique_ptr<Upload> upload;         // null: the body is in `body`
+  std::unique_ptr<Upload> upload;         // null: the body is in `body` or `spare`
   std::shared_ptr<ClaimStore> store;
   std::shared_ptr<Digest> digest;  // of an upload that may repeat a nacked one
   int64_t upload_began_ms = 0;     // epoch
@@ -84,6 +85,9 @@ struct PublishJob {
   StoredClaim stored;
   std::unique_ptr<HeldRuns::Hop> running;                 // named_input.h; may be null
   std::unique_ptr<FailureCopies::Arriving> failure_copy;  // not null: it is confirmed and dropped
+
+  std::shared_ptr<SpareBody> spare;  // publish/inline_fallbacks.h; may be null
+  bool fell_back = false;            // `body` is large only because its store is down
 
   TransferSlot slot;    // of its upload
   QuotaShare reserved;  // of what hops may collect, until `body` is whole

@@ -48,6 +48,7 @@ struct Reply : ReplyEnd {
   std::optional<Buffer> inspected;
   std::optional<PayloadHash> hash;  // of a resend that needs its input's body, until they are compared
   bool is_too_large = false;        // HopInput::is_too_large
+  bool fell_back = false;           // PublishJob::fell_back
 
   // Once it is whole.
   Buffer header_frame, body;

@@ -48,6 +48,11 @@ struct Shared : MessageOutlets {
   std::unique_ptr<Quota> hop_bodies;
   // limits.inflight_bytes: of large spoolable publishes, until the broker or the disk has them.
   Quota spoolable_bodies{0};
+  // For publish/inline_fallbacks.h: limits.inflight_bytes of bodies in memory, the rest on disk, and the
+  // number of those that may be read back at a time.
+  Quota spare_bodies{0};
+  BodyScratch spare_scratch{"the scratch files of claim_check.inline_fallback are full"};
+  Quota loaded_spares{2};
   CurrentControl control;
   Quota tracked_starts{uint64_t{16} << 20};  // the events of starts that wait for the broker's answer
   // AMQP 1.0 messages that are not whole yet, or wait for a client's window: in memory, and beyond that.
@@ -62,6 +67,7 @@ struct Shared : MessageOutlets {
     budget->set_bytes_max(bytes_max);
     hop_bodies->set_bytes_max(bytes_max);
     spoolable_bodies.set_bytes_max(bytes_max);
+    spare_bodies.set_bytes_max(bytes_max);
   }
 };
 

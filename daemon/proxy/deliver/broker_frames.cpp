@@ -1,5 +1,6 @@
 #include "daemon/proxy/deliver/broker_frames.h"
 #include "daemon/broker/reply_texts.h"
+#include "daemon/broker/size_limit.h"
 
 namespace bellhop {
 
@@ -35,9 +36,10 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
       tracker_.on_nack(channel, frame);
       return true;
     case method::channel_close:
-      if (const auto close = decode_close(frame.payload);
-          close && says_consumer_timeout(close.value().reply_text))
-        lost_workers_.on_broker_timeout(channel, {});
+      if (const auto close = decode_close(frame.payload)) {
+        note_size_refusal(close.value().reply_text);
+        if (says_consumer_timeout(close.value().reply_text)) lost_workers_.on_broker_timeout(channel, {});
+      }
       starts_.on_broker_close(frame);
       closing_.on_broker_close(channel, frame);
       return true;

@@ -22,13 +22,14 @@ namespace bellhop {
 class PublishFrames {
  public:
   PublishFrames(SessionState& state, SessionHost& host, Channels& channels, BrokerWriter& to_broker,
-                PublishWriter& writer, UploadJobs& jobs, Replies& replies)
+                PublishWriter& writer, UploadJobs& jobs, InlineFallbacks& fallbacks, Replies& replies)
       : state_(state),
         host_(host),
         channels_(channels),
         to_broker_(to_broker),
         writer_(writer),
         jobs_(jobs),
+        fallbacks_(fallbacks),
         replies_(replies) {}
 
   void on_publish(Channel& channel, const proto::Frame& frame);
@@ -52,7 +53,7 @@ class PublishFrames {
   bool begin(Channel& channel, proto::Framing framing);
   bool waits_for_alarm(const config::Plan& plan);
   void begin_relay(Channel& channel, const config::Plan& plan, bool needs_prefix);
-  void begin_job(Channel& channel, const config::Plan& plan, bool offloaded);
+  void begin_job(Channel& channel, const config::Plan& plan, bool offloaded, bool may_fall_back);
   void refuse(Channel& channel, const config::Plan* plan, uint16_t code, std::string text,
               bool closes = false);
   void finish(Channel& channel);
@@ -68,6 +69,7 @@ class PublishFrames {
   BrokerWriter& to_broker_;
   PublishWriter& writer_;
   UploadJobs& jobs_;
+  InlineFallbacks& fallbacks_;
   Replies& replies_;
   std::vector<uint16_t> borrowing_;  // channels whose publish waits for frames behind this turn's
 };

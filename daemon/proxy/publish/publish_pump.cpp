@@ -99,7 +99,7 @@ void PublishPump::release_job(Channel& channel, PublishJob& job) {
   const proto::Publish publish = proto::decode_publish(job.method()).value();
   const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
   PublishRecord record;
-  // A body is in memory only if it was collected as a resend or a failure's copy, and is none.
+  // A body is in memory only if it fell back, or was collected as a resend or a failure's copy and is none.
   const StoredClaim* const stored = job.stored.claim() ? &job.stored : nullptr;
   const bool needs_prefix =
       stored == nullptr && needs_inline_prefix(job.plan->claim_check, proto::framing_of(job.body),
@@ -112,8 +112,8 @@ void PublishPump::release_job(Channel& channel, PublishJob& job) {
   if (stamped.refused_code != 0)
     return refusals_.refuse(channel, job, stamped.refused_code, stamped.refused_text);
   if (stored == nullptr) {
-    proto::put_body_frames(frames, channel.id, job.body, state_.frame_bytes_max);
     to_broker_.append(frames);
+    proto::put_body_frames(to_broker_.tail(), channel.id, job.body, state_.frame_bytes_max);
   }
   if (!channel.tx) job.stored.sent();
   if (record.sent != nullptr) record.sent->stored = std::move(job.stored);

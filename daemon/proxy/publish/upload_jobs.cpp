@@ -53,13 +53,15 @@ void UploadJobs::push(Channel& channel, std::shared_ptr<PublishJob> job) {
   channel.publishes.push(std::move(entry));
 }
 
-bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_ptr<ClaimStore> store) {
+bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_ptr<ClaimStore> store,
+                       bool may_fall_back) {
   PublishAssembly& in = channel.in;
   auto input = in.hop ? hop_inputs_.begin(channel, store != nullptr) : nullptr;
   const bool drops_body = input != nullptr && input->drops_body();
   if (input != nullptr && input->is_direct && !drops_body && !plan.claim_check.replies) {
     input->is_too_large = store != nullptr && in.body_bytes > state_.shared.hop_bodies->bytes_max();
     if (!input->is_too_large) store = nullptr;
+    may_fall_back = false;
   }
   if (drops_body) store = nullptr;
   QuotaShare reserved;
@@ -80,23 +82,29 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
   if (store == nullptr) {
     job->reserved = std::move(reserved);
   } else {
-    job->upload_began_ms = epoch_ms();
-    job->upload = store->begin(in.body_bytes, executor_);
-    if (!channel.confirm || in.is_presettled) job->upload->outlast_outages();
     job->store = std::move(store);
     job->slot = slots_.take(in.body_bytes);
-    if (nacked_.has_size(in.body_bytes)) {
-      // After a reload the same bytes may be due for other recipients.
-      job->digest = std::make_shared<Digest>(Digest::sha256());
-      job->digest->update(
-          as_bytes(std::to_string(job->snapshot->generation) + " " + job->store->name() + "/"));
-    }
+    if (may_fall_back) fallbacks_.keep_spare(channel, job);
+    if (!may_fall_back || !fallbacks_.is_bypassed(job->store->name())) begin_upload(channel, *job);
   }
   in.job = job;
   in.stage = PublishAssembly::Stage::job;
   push(channel, std::move(job));
   for (Bytes rest = in.start; !rest.empty();) add(in.job, take_frame(rest).payload);
   return true;
+}
+
+void UploadJobs::begin_upload(const Channel& channel, PublishJob& job) {
+  const PublishAssembly& in = channel.in;
+  job.upload_began_ms = epoch_ms();
+  job.upload = job.store->begin(in.body_bytes, executor_);
+  // A spare in a scratch file may yet be lost.
+  const bool has_safe_spare = job.spare != nullptr && job.spare->scratch == nullptr;
+  if ((!channel.confirm || in.is_presettled) && !has_safe_spare) job.upload->outlast_outages();
+  if (!nacked_.has_size(in.body_bytes)) return;
+  // After a reload the same bytes may be due for other recipients.
+  job.digest = std::make_shared<Digest>(Digest::sha256());
+  job.digest->update(as_bytes(std::to_string(job.snapshot->generation) + " " + job.store->name() + "/"));
 }
 
 void UploadJobs::refuse(Channel& channel, const config::Plan* plan, uint16_t code, std::string text,
@@ -125,6 +133,10 @@ void UploadJobs::add(const std::shared_ptr<PublishJob>& job, Bytes payload) {
   if (job->body_facts != nullptr) job->body_facts->add(payload);
   if (job->reply != nullptr && job->reply->inspected) put(*job->reply->inspected, payload);
   if (job->reply != nullptr && job->reply->hash) job->reply->hash->update(payload);
+  if (job->spare != nullptr) {
+    job->spare->add(payload);
+    if (job->upload == nullptr) return;
+  }
   // A hop may turn out to be the last only when its input's copy is loaded. An upload needs all its bytes.
   if (job->upload == nullptr && job->input != nullptr && job->input->drops_body()) {
     if (job->input->hash) job->input->hash->update(payload);
@@ -147,13 +159,14 @@ void UploadJobs::finish(const std::shared_ptr<PublishJob>& job) {
   if (const auto facts = std::exchange(job->body_facts, nullptr)) facts->correct(job->header_frame);
   if (job->running != nullptr) job->running->set(HopState::under_way);
   if (job->input != nullptr) hop_inputs_.finish(job->input);
-  if (job->upload == nullptr) {
+  if (job->store == nullptr) {
     job->reserved = {};
     job->memory.become(MemoryUse::publish);
     job->is_done = true;
     return;
   }
   job->slot.finish();
+  if (job->upload == nullptr) return;  // it falls back
   if (job->digest == nullptr) return commit(job, {});
   borrow_or_commit(job, job->digest->finish());
 }
@@ -193,6 +206,7 @@ void UploadJobs::commit(const std::shared_ptr<PublishJob>& job, Buffer fingerpri
 }
 
 void UploadJobs::uploaded(PublishJob& job, Result<Claim> result) {
+  if (!result && fallbacks_.take_over(job, result.error())) return;
   if (result) {
     result.value().upload_began_ms = job.upload_began_ms;
     result.value().written_at_ms = epoch_ms();
@@ -201,6 +215,8 @@ void UploadJobs::uploaded(PublishJob& job, Result<Claim> result) {
     if (has_trouble()) {
       const std::string store = "store '" + job.store->name() + "'";
       trouble_over(trouble_publish_refused, store, "store takes payloads again",
+                   {{"store", job.store->name()}});
+      trouble_over(trouble_store_bypassed, job.store->name(), "claims resume",
                    {{"store", job.store->name()}});
     }
   } else {

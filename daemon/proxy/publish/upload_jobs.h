@@ -11,6 +11,7 @@
 #include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/context/session_state.h"
 #include "daemon/proxy/nacked_payloads.h"
+#include "daemon/proxy/publish/inline_fallbacks.h"
 #include "daemon/proxy/settle/hop_inputs.h"
 
 namespace bellhop {
@@ -19,12 +20,13 @@ class UploadJobs {
  public:
   // `executor` runs what the stores answer on the session's thread.
   UploadJobs(const SessionState& state, SessionMemory& memory, TransferSlots& slots, HopInputs& hop_inputs,
-             const NackedPayloads& nacked, std::shared_ptr<Executor> executor)
+             const NackedPayloads& nacked, InlineFallbacks& fallbacks, std::shared_ptr<Executor> executor)
       : state_(state),
         memory_(memory),
         slots_(slots),
         hop_inputs_(hop_inputs),
         nacked_(nacked),
+        fallbacks_(fallbacks),
         executor_(std::move(executor)) {}
 
   // Whether an upload may begin. One that is still arriving is never kept waiting by others that are: only
@@ -35,7 +37,8 @@ class UploadJobs {
   }
   // The publish that is arriving becomes a job at the end of its channel's queue; without a store it is
   // collected in memory. False: there is no memory for it, and nothing was done.
-  bool begin(Channel& channel, const config::Plan& plan, std::shared_ptr<ClaimStore> store);
+  bool begin(Channel& channel, const config::Plan& plan, std::shared_ptr<ClaimStore> store,
+             bool may_fall_back = false);
   // The publish that is arriving is refused. A job of the channel's queue, since the refusal comes in its
   // turn. `plan` is null where no route has the name.
   void refuse(Channel& channel, const config::Plan* plan, uint16_t code, std::string text, bool closes);
@@ -52,6 +55,7 @@ class UploadJobs {
  private:
   static std::shared_ptr<PublishJob> job_of(const PublishAssembly& in);
   static void push(Channel& channel, std::shared_ptr<PublishJob> job);
+  void begin_upload(const Channel& channel, PublishJob& job);
   void borrow_or_commit(const std::shared_ptr<PublishJob>& job, const Buffer& fingerprint);
   void commit(const std::shared_ptr<PublishJob>& job, Buffer fingerprint);
   void uploaded(PublishJob& job, Result<Claim> result);
@@ -61,6 +65,7 @@ class UploadJobs {
   TransferSlots& slots_;
   HopInputs& hop_inputs_;
   const NackedPayloads& nacked_;
+  InlineFallbacks& fallbacks_;
   const std::shared_ptr<Executor> executor_;
 };
 

@@ -77,10 +77,11 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
                        handover_),
       broker_frames_(state, to_client_, tracker_, proxy_acks_, closing_, returned_starts_, delivery_frames_,
                      delivery_pump_, topology_, lost_workers_),
-      jobs_(state, memory, slots_, hop_inputs_, tracker_.nacked(), executor),
+      fallbacks_(state, host, memory, channels_, broker_outbox, executor),
+      jobs_(state, memory, slots_, hop_inputs_, tracker_.nacked(), fallbacks_, executor),
       publish_writer_(state, to_broker_, tracker_, exchanges_),
       whole_publishes_(state, channels_, to_broker_, exchanges_, publish_writer_),
-      publish_frames_(state, host, channels_, to_broker_, publish_writer_, jobs_, replies_),
+      publish_frames_(state, host, channels_, to_broker_, publish_writer_, jobs_, fallbacks_, replies_),
       methods_(state, host, channels_, to_broker_, proxy_acks_, closing_, topology_, settler_, *this),
       get_order_(state, host, *this),
       publish_pump_(state, channels_, memory, to_broker_, publish_writer_, refusals_, hops_, verdicts_,
@@ -104,6 +105,7 @@ void Relay::pump() {
     retries_.pump();
     again = closing_.pump();
     if (replies_.has_ends() || publish_pump_.pump()) again = true;
+    if (fallbacks_.pump()) again = true;
     if (renewals_.pump()) again = true;
     if (failed_payloads_.pump()) again = true;
     if (own_hops_.pump()) again = true;

@@ -180,6 +180,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   DeliveryFrames delivery_frames_;
   BrokerFrames broker_frames_;
 
+  InlineFallbacks fallbacks_;
   UploadJobs jobs_;
   PublishWriter publish_writer_;
   WholePublishes whole_publishes_;

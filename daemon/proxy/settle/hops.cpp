@@ -4,6 +4,7 @@
 
 #include "config/plan_header.h"
 #include "daemon/base/epoch.h"
+#include "daemon/broker/reply_texts.h"
 #include "daemon/pipeline/caller.h"
 #include "daemon/pipeline/carried_expiration.h"
 #include "daemon/pipeline/fill_in.h"
@@ -97,10 +98,10 @@ std::string unknown_step_error(const NextStop& next, const Input* input) {
 }
 
 // The broker answers 406 to a message that it never takes, such as one above its max_message_size.
-RefusedHop refusal_of(const Republisher::Outcome& outcome, bool is_park) {
+RefusedHop refusal_of(const Republisher::Outcome& outcome, bool may_pass) {
   if (outcome.is_confirmed()) return RefusedHop::no;
   const bool is_for_good = outcome.kind == Republisher::Outcome::Kind::refused &&
-                           outcome.code == proto::reply::precondition_failed && !is_park;
+                           outcome.code == proto::reply::precondition_failed && !may_pass;
   return is_for_good ? RefusedHop::for_good : RefusedHop::for_now;
 }
 
@@ -155,7 +156,7 @@ struct Hops::Hop {
   std::string pipeline;     // the name of that one
   uint64_t client_tag = 0;  // 0 without confirms
   bool mandatory = false;
-  bool is_park = false;
+  bool is_park = false, fell_back = false;
   std::optional<FetchFailure> lost;  // why bellhop parks the input of its own accord
   std::string routing_key, route, message_id;
   std::string parked_from;    // the queue of a park's input
@@ -355,6 +356,7 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
     hop->running->set_body_hash(std::hash<std::string_view>{}(as_text(hop->body)) + header.body_bytes);
   }
   hop->size_bytes = header.body_bytes;
+  hop->fell_back = job.fell_back;
   hop->routing_key = publish.routing_key;
   hop->route = job.plan->name;
   hop->message_id = message ? std::string_view(message->message_id) : header.text(proto::message_id);
@@ -389,7 +391,8 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
 
 // The worker's settlement of the input is judged by its latest hop.
 void Hops::note_outcome(Hop& hop, const Republisher::Outcome& outcome) const {
-  const RefusedHop refusal = refusal_of(outcome, hop.is_park);
+  const RefusedHop refusal =
+      refusal_of(outcome, hop.is_park || (hop.fell_back && says_too_large(outcome.text)));
   if (hop.running != nullptr) {
     hop.running->set(refusal == RefusedHop::no        ? HopState::confirmed
                      : refusal == RefusedHop::for_now ? HopState::refused_for_now

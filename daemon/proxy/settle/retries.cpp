@@ -425,7 +425,10 @@ void Retries::on_hop_answer(Sending& sending, Channel* channel, const Republishe
   if (outcome.kind == Kind::refused && (outcome.code == proto::reply::precondition_failed ||
                                         outcome.code == proto::reply::content_too_large)) {
     end(sending);
-    channel->inputs.note_refused_hop(input->tag, RefusedHop::for_good, outcome.text);
+    const Reply* const reply = sending.entry.batch->reply.get();
+    const bool may_pass = reply != nullptr && reply->fell_back && says_too_large(outcome.text);
+    channel->inputs.note_refused_hop(input->tag, may_pass ? RefusedHop::for_now : RefusedHop::for_good,
+                                     outcome.text);
     host_.wake_within(0);
     return take(*channel, *input, {});
   }

@@ -36,6 +36,7 @@ std::map<std::string, OptionCase> option_cases() {
       {"claim_check.enabled", {stored + ", enabled: false }", stored + " }"}},
       {"claim_check.store", {"claim_check: { store: second, threshold: 100B }", stored + " }"}},
       {"claim_check.threshold", {stored + " }"}},
+      {"claim_check.inline_fallback", {stored + ", inline_fallback: 1KiB }", stored + " }"}},
       {"claim_check.inline_framing", {"claim_check: { inline_framing: always }"}},
       {"claim_check.already_framed", {"claim_check: { already_framed: pass }"}},
       {"claim_check.replies", {stored + ", replies: true }", stored + " }", "match: { exchange: '' }"}},
@@ -92,6 +93,7 @@ std::string effect_of(const std::string& route, const Buffer& frames, bool is_wh
   rig.state->uuids = proto::UuidGenerator([count = uint8_t{0}](std::span<uint8_t> bytes) mutable {
     for (uint8_t& byte : bytes) byte = count++;
   });
+  rig.shared.meter->store(0).bypass(1);  // only inline_fallback heeds it
   rig.open_with_confirms();
   if (route.find("pipeline") != std::string::npos) {
     // The first start waits until the broker has said that the pipeline has its exchange.

@@ -1,0 +1,33 @@
+#include "daemon/app/store_probes.h"
+
+#include <algorithm>
+
+#include "daemon/log/trouble.h"
+
+namespace bellhop {
+
+void StoreProbes::start(const Snapshot& snapshot, const Meter& meter,
+                        const std::shared_ptr<Executor>& executor) {
+  constexpr uint64_t probe_bytes_max = uint64_t{1} << 20;
+  std::erase_if(uploads_,
+                [&](const auto& each) { return snapshot.stores->find(each.first->name()) != each.first; });
+  for (const auto& store : snapshot.stores->all()) {
+    const auto failed_bytes =
+        meter.store(*snapshot.names->stores.number(store->name())).totals().bypassed_for_bytes;
+    if (!failed_bytes || uploads_.contains(store)) continue;
+    // A nearly full disk would take a tiny probe.
+    const uint64_t size_bytes = std::min(*failed_bytes, probe_bytes_max);
+    Upload& upload = *(uploads_[store] = store->begin(size_bytes, executor));
+    upload.write(Buffer(size_bytes), [](size_t) {});
+    upload.finish([this, weak = std::weak_ptr(store)](const Result<Claim>& claim) {
+      const auto probed = weak.lock();
+      if (claim) {
+        probed->remove(proto::object_name(claim.value().key));
+        trouble_over(trouble_store_bypassed, probed->name(), "claims resume", {{"store", probed->name()}});
+      }
+      uploads_.erase(probed);
+    });
+  }
+}
+
+}  // namespace bellhop

@@ -1,0 +1,27 @@
+#include "daemon/broker/size_limit.h"
+
+#include <atomic>
+
+#include "daemon/broker/reply_texts.h"
+
+namespace bellhop {
+
+namespace {
+
+std::atomic<uint64_t> known_size_limit_bytes{UINT64_MAX};
+
+}  // namespace
+
+uint64_t broker_size_limit_bytes() {
+  return known_size_limit_bytes;
+}
+
+void note_broker_size_limit(uint64_t bytes) {
+  if (bytes != 0) known_size_limit_bytes = bytes;
+}
+
+void note_size_refusal(std::string_view reply_text) {
+  note_broker_size_limit(parse_size_limit(reply_text).value_or(0));
+}
+
+}  // namespace bellhop

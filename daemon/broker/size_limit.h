@@ -1,0 +1,17 @@
+// The broker's max_message_size, as far as this process has learnt it. AMQP 1.0 announces it, and AMQP 0-9-1
+// names it only in a refusal. Sessions and the spool's forwarders share it. Any thread.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+namespace bellhop {
+
+// UINT64_MAX while it is unknown.
+uint64_t broker_size_limit_bytes();
+// 0, which is AMQP 1.0's "no limit", changes nothing.
+void note_broker_size_limit(uint64_t bytes);
+// Takes the reply text of any channel.close of the broker.
+void note_size_refusal(std::string_view reply_text);
+
+}  // namespace bellhop
