@@ -127,11 +127,12 @@ def test_a_probe_keeps_its_place_behind_healthy_messages(letters, site):
 
 @pytest.mark.skipif(not CARRIES_COUNTS, reason="a dead letter's count starts at 0")
 def test_the_copy_that_a_killed_command_left_is_named_and_kept(letters, site):
-    queue = letters()
-    queue.poison(ids(1), 1)
+    queue = letters(arguments={"x-max-length-bytes": 4000})
     backups = site.direct.declare(queue.dead + ".bellhop-probe", durable=True, arguments={"x-queue-type": "classic"})
     queue.put(["m9"], backups)
     assert f"has left a copy in '{backups}'" in queue.run("peek").stderr
+    queue.poison(ids(1), 0)
+    queue.run("peek")
     assert queue.drain() == ids(1) and queue.drain(backups) == ["m9"]
 
 

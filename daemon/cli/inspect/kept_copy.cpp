@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "config/queue_names.h"
+#include "daemon/broker/queue_lock.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/replayed.h"
 #include "daemon/pipeline/retry.h"
@@ -50,18 +51,17 @@ Result<std::string> KeptCopies::park(const Incoming& message) {
   return parked;
 }
 
-Result<bool> KeptCopies::back_up(const Incoming& message) {
+bool KeptCopies::back_up(const Incoming& message) {
   if (backup_queue().size() > UINT8_MAX) return false;
   if (!has_backups_) {
+    // Another command may be holding a copy that a killed one has left there.
+    const auto lock = try_lock_queue(connection_, backup_queue());
+    if (!lock || lock.value() == QueueLock::in_use) return false;
     const auto answer =
         connection_.declare(kept_queue_declaration(backup_queue(), config::KeptQueues::classic));
-    if (answer.kind != BrokerClient::Answer::Kind::done) return false;
-    if (answer.messages != 0)
-      return Error{"a killed command has left a copy in '" + backup_queue() +
-                   "': replay it if its original is gone, and otherwise discard it"};
-    has_backups_ = true;
+    has_backups_ = answer.kind == BrokerClient::Answer::Kind::done && answer.messages == 0;
   }
-  return publish(message, "", backup_queue()).fate == Fate::confirmed;
+  return has_backups_ && publish(message, "", backup_queue()).fate == Fate::confirmed;
 }
 
 void KeptCopies::delete_backups() {

@@ -21,8 +21,8 @@ class KeptCopies {
   // For a copy that its own queue does not take. Returns the name of the parked queue that has it.
   Result<std::string> park(const Incoming& message);
   // Keeps a copy in a queue of its own, while the original is given back as a probe. False: this user may
-  // not. An error: a killed command has left a copy there.
-  Result<bool> back_up(const Incoming& message);
+  // not, or a killed command has left a copy there.
+  bool back_up(const Incoming& message);
   void delete_backups();
   std::string backup_queue() const { return queue_ + ".bellhop-probe"; }
   // A copy has the queue's name in place of its routing key, for lack of a permission.

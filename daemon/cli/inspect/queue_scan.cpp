@@ -93,9 +93,13 @@ Result<void> QueueScan::begin(bool force, bool is_search) {
   const bool is_quiet =
       counts_.consumers == 0 && kind_.problem.empty() && !kind_.dead_letter_exchange && !cost_.delays;
   probes_left_ = is_quiet && !cost_.costs_attempts ? probes_max : 0;
-  may_probe_in_place_ = probes_left_ != 0 && !cost_.counts && has_lock_;
-  // Otherwise every look would park a message that was rejected once.
-  if (may_copy_displace() && !may_probe_in_place_) proven_limit_ = 1;
+  if (probes_left_ == 0 || cost_.counts || !has_lock_) do_without_backups();
+  if (cost_.may_drop && !cost_.counts) {
+    const auto backups = counts_of_queue(connection_, copies_.backup_queue());
+    if (backups && backups.value() && backups.value()->messages != 0)
+      note("a killed command has left a copy in '" + copies_.backup_queue() +
+           "': replay it if its original is gone, and otherwise discard it");
+  }
   may_have_limit_0_ = cost_.counts && counts_.consumers == 0 && !kind_.has_message_ttl;
   reader_.emplace(connection_, queue_, kind_, counts_,
                   cost_.may_drop && !cost_.counts ? ReturnBy::nack : ReturnBy::close);
@@ -166,7 +170,7 @@ Result<void> QueueScan::settle(bool may_probe) {
       if (!is_settled) return Error{is_settled.error()};
       if (is_settled.value()) continue;
     }
-    if (stays && !((is_risky || is_rotating_) && replace(message))) {
+    if (stays && !((is_at_risk(message) || is_rotating_) && replace(message))) {
       hold(message);
       continue;
     }
@@ -300,10 +304,10 @@ Result<bool> QueueScan::probe_in_place(const Incoming& message) {
   if (!may_probe_in_place_ || probes_left_ <= 0 || is_rotating_ || has_run_dry_ ||
       risk_of(cost_, history) == Risk::last)
     return false;
-  const auto is_backed_up = copies_.back_up(message);
-  if (!is_backed_up) note(is_backed_up.error());
-  may_probe_in_place_ = is_backed_up && is_backed_up.value();
-  if (!may_probe_in_place_) return false;
+  if (!copies_.back_up(message)) {
+    do_without_backups();
+    return false;
+  }
   --probes_left_;
   const auto is_back = reader_->give_back_alone(message.tag);
   if (!is_back)
@@ -317,6 +321,12 @@ Result<bool> QueueScan::probe_in_place(const Incoming& message) {
     restore(message);
   }
   return true;
+}
+
+void QueueScan::do_without_backups() {
+  may_probe_in_place_ = false;
+  // Otherwise every look would park a message that was rejected once.
+  if (may_copy_displace()) proven_limit_ = std::max<int64_t>(proven_limit_, 1);
 }
 
 void QueueScan::restore(const Incoming& lost_probe) {
@@ -340,7 +350,7 @@ void QueueScan::replace_held_on_proof() {
   for (const Incoming& each : staying_probes_) restore(each);
   uint64_t replaced = 0;
   held_on_proof_.read([&](const Incoming& message) {
-    if (!copies_.put_to_the_end(message)) return;
+    if (may_copy_displace() || !copies_.put_to_the_end(message)) return;
     reader_->acknowledge(message.tag);
     replaced += reader_->commit() ? 1 : 0;
   });

@@ -82,6 +82,7 @@ class QueueScan {
   bool has_room_for(const Incoming& spare) const;
   Result<void> probe(const Incoming& spare);
   Result<bool> probe_in_place(const Incoming& message);
+  void do_without_backups();
   void restore(const Incoming& lost_probe);
   void stop_probing();
   bool awaits_probes() const { return !spares_.empty() || !staying_probes_.empty(); }
@@ -114,7 +115,7 @@ class QueueScan {
   int64_t proven_limit_ = 0;
   int probes_left_ = 0;
   std::string problem_;  // ends the scan
-  bool has_lock_ = false, may_probe_in_place_ = false, needs_backups_ = false;
+  bool has_lock_ = false, may_probe_in_place_ = true, needs_backups_ = false;
   bool is_forced_ = false, is_rotating_ = false, is_order_lost_ = false, may_have_limit_0_ = false;
   bool is_at_end_ = false, has_run_dry_ = false, is_search_ = false, is_among_returned_ = false;
 };
