@@ -123,7 +123,7 @@ pipelines:
   fulfilment:
     steps:                          # each a name (any text without commas), or a mapping
       - { name: validate, advance: ack, payload: read, queue: legacy.orders }   # queue: an existing one, not P.s
-      - { name: reserve, payload: none, undo: true, retry: [1m, 1h] }
+      - { name: reserve, payload: none, undo: true, undo_queue: restock, retry: [1m, 1h] }   # likewise, not P.s.undo
       - name: dispatch
         advance: reply
         timeout: 5m

@@ -281,7 +281,7 @@ struct Pipeline {
   std::vector<std::string> undo_steps = {};     // s.undo for each step s with `undo: true`
   bool track = false;                           // its runs write events to the stream bellhop.runs
   std::vector<std::string> retired_steps = {};  // those of `steps` that are left out of new slips
-  std::map<std::string, std::string, std::less<>> existing_queues = {};  // the key `queue`, by step
+  std::map<std::string, std::string, std::less<>> existing_queues = {};  // `queue`, `undo_queue`; by step
   bool envelope = false;                                                 // each hop gets a new x-acemq-id
   bool answers = false;                                                  // result: reply
   ErrorReply failure_reply = {};     // the form of the notice of a final failure

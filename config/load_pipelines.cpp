@@ -66,7 +66,7 @@ struct WrittenStep {
   std::string name;
   StepKeys keys;
   bool is_retired;
-  std::optional<Value> queue;
+  std::optional<Value> queue, undo_queue;
 };
 
 // Whether the step itself has the key.
@@ -88,7 +88,7 @@ void check_payload(const Value& step, const StepKeys& keys) {
 std::optional<WrittenStep> read_step(const Value& item, const StepKeys& defaults, bool is_last,
                                      const Config& config) {
   StepKeys keys = defaults;
-  std::optional<Value> at = item, queue;
+  std::optional<Value> at = item, queue, undo_queue;
   bool is_retired = false;
   if (item.is_mapping()) {
     Section section(item);
@@ -98,14 +98,20 @@ std::optional<WrittenStep> read_step(const Value& item, const StepKeys& defaults
     section.read("retired", is_retired);
     queue = section.find("queue");
     keys.options.habits = read_habits(section, keys.advance());
-    if (const auto undo = section.find("undo"); undo && is_last && keys.undo.value_or(false))
-      undo->warning("has no effect on the last step: only the steps before a failed one are undone");
+    undo_queue = section.find("undo_queue");
+    const auto undo = section.find("undo");
+    if (undo_queue && undo && keys.undo == false)
+      undo_queue->error("does not go with undo: false, allowed: one of the two");
+    if (undo_queue) keys.undo = true;
+    if ((undo || undo_queue) && is_last && keys.undo.value_or(false))
+      (undo ? undo : undo_queue)
+          ->warning("has no effect on the last step: only the steps before a failed one are undone");
     section.finish();
   }
   check_payload(item, keys);
   const auto name = at ? at->text() : std::nullopt;
   if (!name) return std::nullopt;
-  return WrittenStep{*at, *name, std::move(keys), is_retired, queue};
+  return WrittenStep{*at, *name, std::move(keys), is_retired, queue, undo_queue};
 }
 
 bool check_step(const WrittenStep& step, const Pipeline& pipeline) {
@@ -125,14 +131,15 @@ bool check_step(const WrittenStep& step, const Pipeline& pipeline) {
       step.at, step.keys.undo.value_or(false) ? queue + std::string(undo_suffix) : queue, step.keys.options);
 }
 
-void read_queue(const Value& value, const WrittenStep& step, Seen& seen, Pipeline& pipeline) {
+void read_queue(const Value& value, const std::string& step, const QueueOptions& options, Seen& seen,
+                Pipeline& pipeline) {
   const auto queue = value.text();
-  if (!queue || !check_name(value, *queue) || !check_room_in_name(value, *queue, step.keys.options)) return;
+  if (!queue || !check_name(value, *queue) || !check_room_in_name(value, *queue, options)) return;
   if (queue->starts_with("amq.") || queue->starts_with("bellhop.") || is_holding_queue(*queue))
     return value.error_with_value(
         "is reserved, allowed: a name that neither starts with amq. or bellhop. nor ends in .dlq or .parked");
-  pipeline.existing_queues.emplace(step.name, *queue);
-  seen.queues.push_back({value, pipeline.name, step.name, *queue});
+  pipeline.existing_queues.emplace(step, *queue);
+  seen.queues.push_back({value, pipeline.name, step, *queue});
 }
 
 // What else the queue is. Empty: nothing. Of two steps that name one queue, the later is reported.
@@ -181,7 +188,9 @@ void read_steps(const Value& value, const StepKeys& defaults, const Config& conf
     if (step.is_retired) pipeline.retired_steps.push_back(step.name);
     if (has_keys) pipeline.step_options.push_back(step.keys.options);
     if (step.keys.undo.value_or(false)) pipeline.undo_steps.push_back(step.name + std::string(undo_suffix));
-    if (step.queue) read_queue(*step.queue, step, seen, pipeline);
+    if (step.queue) read_queue(*step.queue, step.name, step.keys.options, seen, pipeline);
+    if (step.undo_queue)
+      read_queue(*step.undo_queue, pipeline.undo_steps.back(), step.keys.options, seen, pipeline);
   }
   std::set<std::string> names;
   bool good = steps.size() == items->size();

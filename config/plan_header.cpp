@@ -41,6 +41,9 @@ void put_plan_header(Buffer& fields, const Pipeline& pipeline) {
     text += "," + proto::percent_encoded(step);
     if (pipeline.existing_queues.contains(step))
       text += "=" + proto::percent_encoded(pipeline.queue_of(step));
+    if (const std::string* undo = pipeline.undo_step_of(step);
+        undo != nullptr && pipeline.existing_queues.contains(*undo))
+      text += "," + proto::percent_encoded(*undo) + "=" + proto::percent_encoded(pipeline.queue_of(*undo));
   }
   const std::string_view ending = pipeline.replies_by_exchange ? exchange_entries : reply_entry;
   if (text.size() + ending.size() > plan_bytes_max) text.resize(name_bytes);

@@ -13,6 +13,8 @@ namespace bellhop::proto {
 
 inline constexpr std::string_view run_stream = "bellhop.runs";
 inline constexpr size_t run_event_bytes_max = size_t{32} * 1024;
+// The reason of a `failure` whose run has reached no worker.
+inline constexpr std::string_view returned_start_reason = "no queue took its start";
 
 // `ack`: a worker acknowledged a step before the last without a hop.
 // `restart`: an undone run was replayed from its failed queue, as a new run.

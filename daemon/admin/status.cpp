@@ -5,6 +5,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "config/fails_to.h"
 #include "config/queue_plan.h"
 #include "config/rules_hash.h"
 #include "daemon/admin/process_numbers.h"
@@ -91,16 +92,34 @@ Json steps(const MetricNames& names, const Totals& totals) {
   return out;
 }
 
-// Without those of steps that have got the key since.
-Json acked_copies(const Meter& meter, const config::Config& config) {
-  Json out = Json::array();
-  for (const auto& [name, step, line] : meter.acked_copies()) {
-    const auto pipeline = std::ranges::find(config.pipelines, name, &config::Pipeline::name);
-    if (pipeline != config.pipelines.end() && pipeline->find_step(step) &&
-        config::plan_of_step(*pipeline, step, config.queues).habits.fails_to.empty())
-      out.push_back({{"pipeline", name}, {"step", step}, {"line", line}});
+std::optional<config::QueuePlan> current_plan(const config::Config& config, const std::string& name,
+                                              const std::string& step) {
+  const auto pipeline = std::ranges::find(config.pipelines, name, &config::Pipeline::name);
+  if (pipeline == config.pipelines.end() || pipeline->find_step(step) == nullptr) return std::nullopt;
+  return config::plan_of_step(*pipeline, step, config.queues);
+}
+
+// Leaves out the warnings that a reload has answered.
+void add_worker_warnings(Json& out, const Meter& meter, const config::Config& config) {
+  for (const char* key : {"acked_copies", "unmatched_copies", "requeue_loops"}) out[key] = Json::array();
+  for (const auto& [name, step, exchange, routing_key, old_rule] : meter.acked_copies()) {
+    const auto plan = current_plan(config, name, step);
+    if (!plan) continue;
+    const config::FailsTo* const rule = config::find_fails_to(plan->habits, exchange, routing_key);
+    if (rule != nullptr ? old_rule != *rule : old_rule.has_value()) continue;
+    const std::string entry = config::show_fails_to_entry(exchange, routing_key);
+    if (plan->habits.fails_to.empty())
+      out["acked_copies"].push_back(
+          {{"pipeline", name}, {"step", step}, {"line", "fails_to: [" + entry + "]"}});
+    else
+      out["unmatched_copies"].push_back(
+          {{"pipeline", name}, {"step", step}, {"entry", entry}, {"listed", rule != nullptr}});
   }
-  return out;
+  for (const auto& [name, step, run, requeues] : meter.requeue_loops().current(RequeueLoops::Clock::now())) {
+    if (const auto plan = current_plan(config, name, step); plan && plan->retry_ms.empty())
+      out["requeue_loops"].push_back(
+          {{"pipeline", name}, {"step", step}, {"run", run}, {"requeues", requeues}});
+  }
 }
 
 Json long_waits(const LongWaits& waits) {
@@ -216,7 +235,7 @@ std::string status_json(const AdminSources& sources, const nlohmann::ordered_jso
   for (const config::Pipeline& each : config->pipelines)
     out["rules"][each.name] = config::rules_hash(each, *config);
   out["steps"] = steps(names, totals);
-  out["acked_copies"] = acked_copies(meter, *config);
+  add_worker_warnings(out, meter, *config);
   out["slips_finished"] = by_name(totals.slips_finished, names.pipelines);
   if (depths != nullptr) out["depths"] = *depths;
   out["run_events"] = {{"tracked", sources.config()->tracks_runs()},

@@ -45,18 +45,39 @@ void make_printable(Json& json) {
   for (Json& each : json) make_printable(each);
 }
 
+std::string worker_warnings(const Json& status) {
+  const auto step = [](const Json& each) {
+    return each.value("pipeline", "") + "." + each.value("step", "");
+  };
+  std::string out;
+  const auto advise = [&](const Json& each, const std::string& addition) {
+    out += fmt::format("copy, ack     {} acknowledged after a copy; if that went to an error queue, add {}\n",
+                       step(each), addition);
+  };
+  for (const Json& each : status.value("acked_copies", Json::array())) advise(each, each.value("line", ""));
+  for (const Json& each : status.value("unmatched_copies", Json::array())) {
+    if (each.value("listed", false))
+      out += fmt::format(
+          "copy, ack     {} acknowledged after a publish to {} that fits no input;\n"
+          "              if that reported a failure, make the worker nack instead\n",
+          step(each), each.value("entry", ""));
+    else
+      advise(each, each.value("entry", "") + " to fails_to");
+  }
+  for (const Json& each : status.value("requeue_loops", Json::array()))
+    out += fmt::format("LOOPING       {} has requeued {} {} times; give the step `retry`\n", step(each),
+                       each.value("run", "").empty() ? "messages" : "run " + each.value("run", ""),
+                       count(each.at("requeues")));
+  return out;
+}
+
 // An older daemon reports none.
 std::string pipeline_rules(const Json& status) {
   std::string out;
   const Json rules = status.value("rules", Json::object());
   for (const auto& each : rules.items())
     out += fmt::format("pipeline      {}, rules {}\n", each.key(), each.value().get<std::string>());
-  for (const Json& each : status.value("acked_copies", Json::array()))
-    out +=
-        fmt::format("copy, ack     {}.{} acknowledged after a copy; if that went to an error queue, add {}\n",
-                    each.at("pipeline").get<std::string>(), each.at("step").get<std::string>(),
-                    each.at("line").get<std::string>());
-  return out;
+  return out + worker_warnings(status);
 }
 
 std::string long_wait_line(const Json& wait) {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "config/fails_to.h"
+
 namespace bellhop {
 
 Meter::Meter(const config::Config& config) : names_(std::make_shared<const MetricNames>()), ended_(*names_) {
@@ -46,8 +48,11 @@ void Meter::ends(SessionMeter& session) {
   ++ended_.sessions_ended[static_cast<size_t>(session.door_)][static_cast<size_t>(session.end_)];
 }
 
-bool Meter::note_acked_copy(AckedCopy copy) {
+bool Meter::note_acked_copy(const config::QueuePlan& plan, const std::string& exchange,
+                            const std::string& routing_key) {
   constexpr int64_t of_step_max = 8;  // a routing key may differ for each message
+  AckedCopy copy{plan.pipeline, plan.step, exchange, routing_key, {}};
+  if (const auto* rule = config::find_fails_to(plan.habits, exchange, routing_key)) copy.rule = *rule;
   const auto is_of_step = [&copy](const AckedCopy& each) {
     return each.pipeline == copy.pipeline && each.step == copy.step;
   };

@@ -13,8 +13,10 @@
 #include <utility>
 #include <vector>
 
+#include "config/queue_plan.h"
 #include "daemon/metrics/http_meter.h"
 #include "daemon/metrics/metric_names.h"
+#include "daemon/metrics/requeue_loops.h"
 #include "daemon/metrics/session_meter.h"
 #include "daemon/metrics/store_meter.h"
 #include "daemon/metrics/whereabouts.h"
@@ -69,14 +71,19 @@ class Meter {
   void note_holding_queue(QueueName queue);
   std::vector<QueueName> holding_queues() const;
 
-  // A step whose worker acknowledged after it had sent a copy of its input, and the `fails_to` for that.
+  // A step whose worker acknowledged after it had sent what may be a copy of its input.
   struct AckedCopy {
-    std::string pipeline, step, line;
+    std::string pipeline, step, exchange, routing_key;
+    std::optional<config::FailsTo> rule;  // the entry of `fails_to` that listed this destination
     bool operator==(const AckedCopy&) const = default;
   };
   // False: it is known, or its step has too many.
-  bool note_acked_copy(AckedCopy copy);
+  bool note_acked_copy(const config::QueuePlan& plan, const std::string& exchange,
+                       const std::string& routing_key);
   std::vector<AckedCopy> acked_copies() const;
+
+  RequeueLoops& requeue_loops() { return requeue_loops_; }
+  const RequeueLoops& requeue_loops() const { return requeue_loops_; }
 
   // A session reached a broker, or gave up.
   void connected_to_broker(bool reached) {
@@ -111,6 +118,7 @@ class Meter {
 
   HttpMeter http_;
   SpanCounts spans_;
+  RequeueLoops requeue_loops_;
   std::atomic<uint64_t> connects_{0}, failed_connects_{0}, unroutable_{0}, dropped_replies_{0};
   std::atomic<uint64_t> written_events_{0}, dropped_events_{0}, dropped_publishes_{0};
   std::array<std::atomic<uint64_t>, early_end_names.size()> early_ends_{};

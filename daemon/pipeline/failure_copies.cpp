@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <tuple>
 #include <utility>
-#include "config/topic.h"
+#include "config/fails_to.h"
 #include "daemon/pipeline/framework_errors.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/park.h"
@@ -14,18 +14,8 @@ namespace bellhop {
 
 namespace {
 
-bool goes_to(const config::FailsTo& rule, const proto::Publish& publish) {
-  const std::string_view name = rule.exchange;
-  return (name.ends_with('*') ? publish.exchange.starts_with(name.substr(0, name.size() - 1))
-                              : publish.exchange == name) &&
-         (!rule.routing_key || config::topic_matches(rule.routing_key_words, publish.routing_key));
-}
-
 const config::FailsTo* rule_for(const config::QueuePlan& plan, const proto::Publish& publish) {
-  for (const config::FailsTo& rule : plan.habits.fails_to) {
-    if (goes_to(rule, publish)) return &rule;
-  }
-  return nullptr;
+  return config::find_fails_to(plan.habits, publish.exchange, publish.routing_key);
 }
 
 // Empty without a slip. Only its id is read, because a framework may change the types of numbers.
@@ -57,6 +47,7 @@ struct FailureCopies::Watched {
   std::string failure = {};
   // The reasons of copies that fit other inputs too. The one that takes a reason empties it.
   std::vector<std::shared_ptr<std::string>> shared_failures = {};
+  std::optional<Destination> unmatched = {};
 };
 
 FailureCopies::Watch::Watch(FailureCopies& all, std::shared_ptr<const config::QueuePlan> plan,
@@ -103,6 +94,11 @@ std::string FailureCopies::Watch::take_failure(bool is_settled) {
   return std::exchange(input_->failure, {});
 }
 
+std::optional<Destination> FailureCopies::Watch::unmatched_publish() const {
+  const std::lock_guard lock(all_.mutex_);
+  return input_->unmatched;
+}
+
 bool FailureCopies::Watch::close() {
   const std::lock_guard lock(all_.mutex_);
   input_->is_closing = true;
@@ -125,6 +121,7 @@ std::unique_ptr<FailureCopies::Arriving> FailureCopies::begin(const proto::Publi
   const std::string_view run = run_in_slip(header), id = header.text(proto::message_id);
   auto copy = std::make_unique<Arriving>(*this);
   copy->reason_ = reason_of_copy(publish, header);
+  copy->to_ = {std::string(publish.exchange), std::string(publish.routing_key)};
   const std::lock_guard lock(mutex_);  // it ends before `copy`, whose end takes it
   copy->settled_before_count_ = settled_count_;
   for (const auto& [plan, inputs] : open_) {
@@ -138,6 +135,9 @@ std::unique_ptr<FailureCopies::Arriving> FailureCopies::begin(const proto::Publi
       const bool have_ids = !id.empty() && !input->message_id.empty();
       const bool has_id = have_ids && id == input->message_id, has_slip = !run.empty();
       const bool is_on_connection = input->session_id == sender.session_id;
+      // Other connections send new jobs to the step's own queue.
+      if (is_on_connection || !publish.exchange.empty() || publish.routing_key != plan->queue)
+        copy->open_inputs_.push_back(input);
       const bool may_have_body = !have_ids && header.body_bytes != 0 &&
                                  header.body_bytes == input->body.size_bytes &&
                                  (has_slip || is_on_connection);
@@ -160,6 +160,7 @@ bool FailureCopies::Arriving::end_body() {
     BodyMarks& original = each.input->body;
     const std::string &id = body.members[each.rule->id_member],
                       &original_id = original.members[each.rule->id_member];
+    if (!id.empty() && !original_id.empty()) open_inputs_.clear();  // the ids leave no doubt
     each.fits =
         each.input->is_open && (!id.empty() && !original_id.empty()
                                     ? id == original_id
@@ -171,6 +172,9 @@ bool FailureCopies::Arriving::end_body() {
 FailureCopies::Arriving::~Arriving() {
   const std::lock_guard lock(all_.mutex_);
   blame();
+  if (std::ranges::none_of(candidates_, &Candidate::fits)) {
+    for (const auto& input : open_inputs_) input->unmatched = to_;
+  }
   for (const Candidate& each : candidates_) {
     Watched& input = *each.input;
     input.arriving_count--;

@@ -14,6 +14,7 @@
 #include <unordered_set>
 #include "config/queue_plan.h"
 #include "daemon/pipeline/body_marks.h"
+#include "daemon/pipeline/resend.h"
 #include "proto/content_header.h"
 #include "proto/method.h"
 
@@ -51,6 +52,8 @@ class FailureCopies {
     // No later publish is its copy. False: one may be arriving, or has just come.
     bool close();
     bool is_closing() const;
+    // Where the latest publish to its `fails_to` went that was no input's copy.
+    std::optional<Destination> unmatched_publish() const;
 
    private:
     FailureCopies& all_;
@@ -85,6 +88,8 @@ class FailureCopies {
 
     FailureCopies& all_;
     std::vector<Candidate> candidates_;
+    std::vector<std::shared_ptr<Watched>> open_inputs_;  // they remember `to_` if no candidate fits
+    Destination to_;
     BodyMarksReader body_;
     std::string reason_;
     uint64_t settled_before_count_ = 0;

@@ -232,7 +232,8 @@ Result<FoundRun> find_run(const RunSource& source, const std::string& run, std::
 }
 
 Result<std::vector<std::string>> runs_named(const RunSource& source, const std::string& id,
-                                            std::optional<int64_t> since_ms) {
+                                            std::optional<int64_t> since_ms,
+                                            const std::function<bool()>& waits) {
   constexpr size_t named_max = 20;
   EventSource events(source);
   if (auto end = events.find_end(); !end) return Error{end.error()};
@@ -247,8 +248,10 @@ Result<std::vector<std::string>> runs_named(const RunSource& source, const std::
     if (runs.size() == named_max) runs.erase(runs.begin());
     runs.push_back(std::move(event.run));
   };
-  const auto read = events.read(
-      with_lead(since_ms), [&id](std::string_view) { return !id.empty(); }, add);
+  const auto wants = [&id](std::string_view) { return !id.empty(); };
+  auto read = events.read(with_lead(since_ms), wants, add);
+  if (read && runs.empty() && waits)
+    read = events.follow(wants, add, [&] { return runs.empty() && waits(); });
   if (!read) return Error{read.error()};
   return runs;
 }
@@ -300,7 +303,8 @@ Result<void> follow_runs(const RunSource& source, const RunFilter& filter,
 }
 
 Result<void> follow_run(const RunSource& source, const std::string& run, std::optional<int64_t> since_ms,
-                        const std::function<bool(const FoundRun&)>& found) {
+                        const std::function<bool(const FoundRun&)>& found,
+                        const std::function<bool()>& waits) {
   EventSource events(source);
   if (auto end = events.find_end(); !end) return Error{end.error()};
   OneRun one(events, run);
@@ -309,6 +313,7 @@ Result<void> follow_run(const RunSource& source, const std::string& run, std::op
   size_t shown = one.size(), seen = shown;
   Steady::time_point changed_at = Steady::now();
   return events.follow(one.wants(), one.adds(), [&] {
+    if (waits && !waits()) return false;
     if (std::exchange(seen, one.size()) == shown) changed_at = Steady::now();
     if (seen == shown || Steady::now() - changed_at < settle_pause) return true;
     shown = seen;

@@ -61,9 +61,10 @@ Result<FoundRun> find_run(const RunSource& source, const std::string& run,
                           std::optional<int64_t> since_ms = {});
 
 // The runs that have this id, or a message with it as message or correlation id: the 20 latest, in the order
-// of their first such event.
+// of their first such event. If there is none, it waits for one while `waits` returns true.
 Result<std::vector<std::string>> runs_named(const RunSource& source, const std::string& id,
-                                            std::optional<int64_t> since_ms);
+                                            std::optional<int64_t> since_ms,
+                                            const std::function<bool()>& waits = {});
 
 // Gives the list, and then each run that changes, or becomes stuck, and matches. `goes_on` is called several
 // times a second.
@@ -71,8 +72,9 @@ Result<void> follow_runs(const RunSource& source, const RunFilter& filter,
                          const std::function<void(const RunList&)>& listed,
                          const std::function<void(const RunSummary&)>& changed,
                          const std::function<bool(const StreamNotes&)>& goes_on);
-// Gives the run now and after each change, until `found` returns false.
+// Gives the run now and after each change, until `found` or `waits` returns false.
 Result<void> follow_run(const RunSource& source, const std::string& run, std::optional<int64_t> since_ms,
-                        const std::function<bool(const FoundRun&)>& found);
+                        const std::function<bool(const FoundRun&)>& found,
+                        const std::function<bool()>& waits = {});
 
 }  // namespace bellhop

@@ -60,6 +60,8 @@ _bellhop() {
     runs:--pipeline) kind=value-nothing ;;
     runs:--since) kind=value-nothing ;;
     runs:--stuck) kind=value-nothing ;;
+    runs:--expect-failure) kind=value-nothing ;;
+    runs:--timeout) kind=value-nothing ;;
     runs:-n|runs:--limit) kind=value-nothing ;;
     runs:--vhost) kind=value-nothing ;;
     tap:-c|tap:--config) kind=value-files ;;
@@ -187,7 +189,7 @@ _bellhop() {
     status) options='-h --help -c --config --socket --json --watch' ;;
     health) options='-h --help -c --config --socket --ready --json' ;;
     pipelines) options='-h --help -c --config --socket --vhost --watch --json' ;;
-    runs) options='-h --help -c --config --socket --pipeline --since --failed --stuck --follow -n --limit --vhost --json' ;;
+    runs) options='-h --help -c --config --socket --pipeline --since --failed --stuck --follow --expect-failure --timeout -n --limit --vhost --json' ;;
     tap) options='-h --help -c --config --socket --route -n --limit --json' ;;
     peek) options='-h --help -c --config --socket --reason --group --id --older-than --match -n --limit --vhost --force --offset --body --save --summary --json' ;;
     where) options='-h --help -c --config --socket --reason --group --id --older-than --match --queue -n --limit --vhost --force --offset --xxh128 --json' ;;

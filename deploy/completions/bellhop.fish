@@ -116,6 +116,8 @@ complete -c bellhop -n '__fish_seen_subcommand_from runs' -l since -x -d 'Only r
 complete -c bellhop -n '__fish_seen_subcommand_from runs' -l failed -d 'Only runs that are dead-lettered, parked, rejected, undone or being undone'
 complete -c bellhop -n '__fish_seen_subcommand_from runs' -l stuck -x -d 'Only runs that have been due at a step for so long, such as 10m'
 complete -c bellhop -n '__fish_seen_subcommand_from runs' -l follow -d 'Go on with runs as they change; with an ID, until it has stopped'
+complete -c bellhop -n '__fish_seen_subcommand_from runs' -l expect-failure -x -d 'Exit with 0 only if the run fails for good at this step'
+complete -c bellhop -n '__fish_seen_subcommand_from runs' -l timeout -x -d 'Wait so long for that failure (2m)'
 complete -c bellhop -n '__fish_seen_subcommand_from runs' -s n -l limit -x -d 'The latest so many (default: 100 on a terminal, else 10000)'
 complete -c bellhop -n '__fish_seen_subcommand_from runs' -l vhost -x -d 'Another virtual host than the configuration leads to'
 complete -c bellhop -n '__fish_seen_subcommand_from runs' -l json -d 'Print JSON; with --follow, one object a line'

@@ -15,7 +15,7 @@ OF_PIPELINES = {**INHERITED, "declare": [False, True], "dead_letter": [False, Tr
                 "envelope": ["none", "acemq"], "result": ["discard", "reply"],
                 "reply_address": ["queue", "exchange_and_key"], "failure_reply": FORMS}
 OF_STEPS = {**INHERITED, "queue": ["büro"], "routing_key": ["", "jobs"], "retired": [False, True], "error_reply": FORMS,
-            "own_retries": ["dead_letter", {"exchanges": ["later", "delays"]}],
+            "own_retries": ["dead_letter", {"exchanges": ["later", "delays"]}], "undo_queue": ["refunds"],
             "fails_to": [[{"exchange": "errors*"}, {"exchange": "", "routing_key": "failed", "id": {"json": "uuid"}}]]}
 
 
@@ -34,7 +34,7 @@ def configuration():
         pipelines[name] = {"steps": ["a", "b"]}
         queues.append({"match": f"{name}.a", **keys})
     # The order in which keys enter the hash shows only when they meet.
-    step = {key: values[-1] for key, values in OF_STEPS.items()} | {"name": "a", "queue": "all"}
+    step = {key: values[-1] for key, values in OF_STEPS.items()} | {"name": "a", "queue": "all", "undo_queue": "back"}
     pipelines["all"] = {key: values[-1] for key, values in OF_PIPELINES.items()} | {"steps": [step, "b"]}
     return {"pipelines": pipelines, "queues": queues}
 

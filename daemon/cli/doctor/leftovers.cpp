@@ -53,7 +53,9 @@ std::map<std::string, std::vector<uint32_t>> known_queues(const config::Config& 
   for (const config::QueuePlan& plan : config::plans_of_named_queues(config))
     queues[plan.queue] = plan.retry_ms;
   for (const config::Pipeline& pipeline : config.pipelines) {
-    for (const std::string& step : pipeline.undo_steps) queues.erase(pipeline.queue_of(step));
+    for (const std::string& step : pipeline.undo_steps) {
+      if (!pipeline.existing_queues.contains(step)) queues.erase(pipeline.queue_of(step));
+    }
     if (!pipeline.declare) continue;
     for (const std::string& step : pipeline.steps) {
       if (!pipeline.existing_queues.contains(step)) queues.erase(pipeline.queue_of(step));

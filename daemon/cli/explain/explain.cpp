@@ -193,6 +193,7 @@ class Explanation {
             {"advance", is_step ? Json(config::show_advance(plan.advance)) : Json()},
             {"payload", config::show_payload_mode(plan.payload)},
             {"retry_ms", plan.retry_ms},
+            {"on_nack", plan.retry_ms.empty() ? "requeue" : "retry"},
             {"timeout_ms", plan.timeout_ms != 0 ? Json(plan.timeout_ms) : Json()},
             {"on_timeout",
              plan.on_timeout == config::OnTimeout::close_channel ? "close_channel" : "close_connection"},
@@ -255,6 +256,7 @@ class Explanation {
     line("queue", plan->queue + " " + joined(what, ", and "));
     add_keys(*plan, queue);
     line("then", ending_text(row));
+    if (plan->retry_ms.empty()) line("", requeue_caveat);
   }
 
   void add_keys(const config::QueuePlan& plan, Json& queue) {

@@ -90,6 +90,11 @@ std::vector<std::string> step_table(const std::vector<StepRow>& rows) {
   }
   std::vector<std::string> lines;
   for (const TableRow& row : table) lines.emplace_back(columns.line(row)).pop_back();
+  std::vector<std::string> looping;
+  for (const StepRow& row : rows) {
+    if (row.plan.retry_ms.empty()) looping.push_back(printable_line(row.plan.step));
+  }
+  if (!looping.empty()) lines.push_back("at " + joined(looping, ", ") + ": " + requeue_caveat);
   return lines;
 }
 

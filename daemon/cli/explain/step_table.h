@@ -28,7 +28,11 @@ std::vector<StepRow> all_step_rows(const config::Pipeline& pipeline, const confi
 std::string delays_text(const std::vector<uint32_t>& delays_ms);
 // "undo charge, then p.failed", the dead-letter queue, or "left to the broker".
 std::string ending_text(const StepRow& row);
-// The lines of a table. It has the columns `payload` and `timeout` only if a step needs them.
+// Qualifies ending_text() for a queue without retries.
+inline constexpr const char* requeue_caveat =
+    "without `retry`, a nack with requeue comes back at once, and can loop for ever";
+// The lines of a table, and of that caveat. It has the columns `payload` and `timeout` only if a step needs
+// them.
 std::vector<std::string> step_table(const std::vector<StepRow>& rows);
 
 }  // namespace bellhop

@@ -111,7 +111,8 @@ constexpr const char* runs_footer =
     "hop is `ended`. Before it says that the run of an ID waits, it looks into the step's .dlq and .parked,\n"
     "which marks their messages as redelivered. It changes nothing else.\n"
     "\n"
-    "Exit codes: 0 done, 1 the stream cannot be read or has no such run, 2 wrong usage or configuration.";
+    "Exit codes: 0 done, 1 the stream cannot be read or has no such run, 2 wrong usage or configuration.\n"
+    "With --expect-failure also 1 if the run passes the step, stops elsewhere, never starts or is too slow.";
 
 std::ostream* terminal_for_progress() {
   return ::isatty(2) == 1 ? &std::cerr : nullptr;
@@ -246,6 +247,15 @@ void add_runs(Commands& commands) {
       ->type_name("TIME");
   command.add_flag("--follow", to->follow,
                    "Go on with runs as they change; with an ID, until it has stopped");
+  command
+      .add_option_function<std::string>(
+          "--expect-failure", [to](const std::string& step) { to->expected_failure = step; },
+          "Exit with 0 only if the run fails for good at this step")
+      ->needs("--follow")
+      ->type_name("STEP");
+  command.add_option("--timeout", to->timeout, "Wait so long for that failure (2m)")
+      ->needs("--expect-failure")
+      ->type_name("TIME");
   add_limit(command, to->limit, "The latest so many (default: 100 on a terminal, else 10000)", 1000000);
   command.add_option("--vhost", to->vhost, "Another virtual host than the configuration leads to")
       ->type_name("NAME");

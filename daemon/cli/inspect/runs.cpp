@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <csignal>
 #include <utility>
 
@@ -18,6 +19,7 @@
 #include "daemon/cli/inspect/run_text.h"
 #include "daemon/cli/inspect/words.h"
 #include "daemon/os/signals.h"
+#include "daemon/runs/expected_failure.h"
 #include "daemon/runs/run_json.h"
 #include "proto/text.h"
 
@@ -97,7 +99,56 @@ class RunsCommand {
     return followed ? 0 : fail(followed.error());
   }
 
+  int expect_failure(const std::string& step, std::optional<int64_t> since_ms, uint64_t timeout_ms) {
+    const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(timeout_ms);
+    const auto waits = [deadline] { return std::chrono::steady_clock::now() < deadline; };
+    const auto run = await_only_run(since_ms, waits);
+    if (!run) return fail(run.error());
+    const auto is_undecided = [&step](const FoundRun& found) {
+      const auto result = found.history ? check_expected_failure(*found.history, step) : std::nullopt;
+      return !result || result->is_provisional;
+    };
+    if (const auto followed = follow_run(stream_, run.value(), since_ms, is_undecided, waits); !followed)
+      return fail(followed.error());
+    const auto found = find(run.value(), since_ms);
+    if (!found) return fail(found.error());
+    if (!found.value().history) return fail(unknown_run(found.value().notes));
+    const RunHistory& history = *found.value().history;
+    const auto result = check_expected_failure(history, step);
+    if (!result)
+      return fail(
+          fmt::format("the run did not fail for good at step '{}' within {} (--timeout): it is {} at '{}'",
+                      step, options_.timeout, name_of(history.summary.state), history.summary.step));
+    if (!result->is_expected) return fail(result->text);
+    if (!options_.json) out_ << '\n' << printable_line(result->text) << '\n';
+    return 0;
+  }
+
  private:
+  // Several runs are an error, since the latest may fail although an earlier one has passed.
+  Result<std::string> await_only_run(std::optional<int64_t> since_ms, const std::function<bool()>& waits) {
+    const std::string& id = *options_.run;
+    bool is_announced = false;
+    const auto named = runs_named(stream_, id, since_ms, [&] {
+      reading_.clear();
+      if (!std::exchange(is_announced, true)) print_problem(err_, "waiting for a run with that id");
+      return waits();
+    });
+    if (!named) return Error{named.error()};
+    const std::vector<std::string>& ids = named.value();
+    if (ids.size() == 1) return ids.front();
+    if (std::ranges::count(ids, id) != 0) return id;
+    if (ids.empty())
+      return Error{
+          fmt::format("the run never started: none with the id '{}' came within {}; the publisher's "
+                      "sidecar needs a route that matches, and `track: true`",
+                      id, options_.timeout)};
+    return Error{
+        fmt::format("several runs have the id '{}' ({}): use a new id each time; if it was new, a "
+                    "worker's publishes have started runs",
+                    id, joined(ids, ", "))};
+  }
+
   bool show_progress(const ReadProgress& now) {
     if (now.events == 0) return true;
     reading_.show([&now] {
@@ -259,6 +310,8 @@ Result<std::optional<uint64_t>> time_option(const char* name, const std::optiona
 Result<RunFilter> filter_of(const RunsOptions& options) {
   if (options.run && (options.failed || options.stuck || !options.pipeline.empty() || options.limit != 0))
     return Error{"--pipeline, --failed, --stuck and --limit choose among runs: leave them out with an ID"};
+  if (options.expected_failure && !options.run)
+    return Error{"--expect-failure needs the ID of a run or its message"};
   const auto since = time_option("--since", options.since), stuck = time_option("--stuck", options.stuck);
   if (!since || !stuck) return Error{since ? stuck.error() : since.error()};
   RunFilter filter;
@@ -269,6 +322,20 @@ Result<RunFilter> filter_of(const RunsOptions& options) {
   filter.limit = options.is_terminal && !options.json ? terminal_limit : piped_limit;
   if (options.limit != 0) filter.limit = static_cast<size_t>(options.limit);
   return filter;
+}
+
+// A configuration without pipelines only names the broker, so it allows any step.
+Result<void> check_tracked_step(const config::Config& config, const std::string& step) {
+  std::vector<std::string> steps;
+  for (const config::Pipeline& pipeline : config.pipelines) {
+    if (!pipeline.track) continue;
+    if (pipeline.find_step(step) != nullptr) return {};
+    steps.insert(steps.end(), pipeline.steps.begin(), pipeline.steps.end());
+    steps.insert(steps.end(), pipeline.undo_steps.begin(), pipeline.undo_steps.end());
+  }
+  if (config.pipelines.empty()) return {};
+  return Error{fmt::format("--expect-failure: '{}' is no step of a pipeline with `track: true`{}", step,
+                           steps.empty() ? "" : ", allowed: " + joined(steps, ", "))};
 }
 
 }  // namespace
@@ -284,6 +351,14 @@ int runs(const config::Source& source, const RunsOptions& options, std::ostream&
                          " has no credentials for the broker (broker.username and password, in the URL, or "
                          "broker.tls.cert)");
   RunsCommand command(source, loaded.config, options, out, err);
+  // An interrupted check must not exit with 0, as other followers do.
+  if (const auto& step = options.expected_failure) {
+    const auto timeout = time_option("--timeout", options.timeout);
+    if (!timeout) return fail_with(2, err, timeout.error());
+    if (const auto known = check_tracked_step(loaded.config, *step); !known)
+      return fail_with(2, err, known.error());
+    return command.expect_failure(*step, filter.value().since_ms, *timeout.value());
+  }
   if (!options.follow)
     return options.run ? command.show(filter.value().since_ms) : command.list(filter.value());
   std::signal(SIGINT, [](int) { _exit(0); });

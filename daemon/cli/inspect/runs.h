@@ -14,15 +14,18 @@ namespace bellhop {
 struct RunsOptions {
   std::optional<std::string> run;  // nothing: the list
   std::string pipeline, vhost;
-  std::optional<std::string> since, stuck;  // as they were typed
-  uint64_t limit = 0;                       // 0: the default
+  std::optional<std::string> since, stuck;      // as they were typed
+  std::optional<std::string> expected_failure;  // a step
+  std::string timeout = "2m";                   // for that failure
+  uint64_t limit = 0;                           // 0: the default
   bool failed = false, follow = false, json = false;
   bool is_terminal = false;          // `out` is one
   std::ostream* progress = nullptr;  // a terminal for long reads; may be null
 };
 
 // Changes nothing, but may mark dead letters as redelivered (kept_search.h). Returns the exit code: 0, 1 when
-// the stream cannot be read or has no such run, 2 for wrong usage or configuration.
+// the stream cannot be read or has no such run or the expected failure did not come, 2 for wrong usage or
+// configuration.
 int runs(const config::Source& source, const RunsOptions& options, std::ostream& out, std::ostream& err);
 
 // For `where`: prints the timeline of options.run. False, and nothing is printed: there is no such run.

@@ -175,6 +175,23 @@ HopPlaces places_of_hop(const SessionState& state, const Input* input, const pro
   return places;
 }
 
+void report_settlement(const MessageEvents& events, Channel& channel, uint32_t method,
+                       const proto::Settle& settle, bool is_ignored) {
+  using event::Settled;
+  const auto kind = method == proto::method::basic_ack ? Settled::ack
+                    : settle.requeue                   ? Settled::requeue
+                                                       : Settled::reject;
+  for (const uint64_t tag : settle.multiple ? channel.tags.of_client_up_to(settle.delivery_tag)
+                                            : std::vector{settle.delivery_tag}) {
+    const Input* const input = channel.inputs.find(tag);
+    if (input != nullptr && !input->plan->step.empty() && channel.tags.owner(tag) == TagWindow::Owner::client)
+      events.report(Settled{kind, input->is_redelivered, input->plan.get()}, *input);
+  }
+  if (!is_ignored) return;
+  const Input* const taken = channel.inputs.find(settle.delivery_tag);
+  events.report(Settled{kind, false, nullptr}, taken != nullptr ? facts_of(*taken) : MessageFacts{});
+}
+
 Whereabouts report_reject(const SessionState& state, const Input& input, std::string_view reason,
                           bool may_reach_dlq) {
   event::Rejected rejected{reason.empty() ? "rejected by its worker" : reason, {}};

@@ -77,6 +77,11 @@ struct HopPlaces {
 HopPlaces places_of_hop(const SessionState& state, const Input* input, const proto::ContentHeader& header,
                         const NextStop& next);
 
+// Reports a client's basic.ack, nack or reject for each input of a step that it covers. `is_ignored`: a
+// reply, a resend or a failure's copy has taken the delivery that it names.
+void report_settlement(const MessageEvents& events, Channel& channel, uint32_t method,
+                       const proto::Settle& settle, bool is_ignored);
+
 // The input goes to the broker as rejected without requeue. Without a reason, its worker did that.
 // `may_reach_dlq`: false if its queue is known to lack bellhop's dead-letter arguments. Returns where that
 // leaves its run.

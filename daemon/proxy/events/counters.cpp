@@ -11,6 +11,15 @@ Counter& counter_of(StepFailures<Counter>& counters, const FailureFate& fate) {
   return by_reason[static_cast<size_t>(fate.failure)];
 }
 
+void count_requeue(const MessageEvent& event, const event::Settled& settled) {
+  const config::QueuePlan* const plan = settled.plan;
+  if (settled.kind != event::Settled::requeue || plan == nullptr || !plan->retry_ms.empty()) return;
+  // Messages without a run share one count, and a worker that stops requeues many of them once.
+  if (!settled.is_redelivered && event.message().run.empty()) return;
+  event.session.outlets.meter->requeue_loops().count(plan->pipeline, plan->step, event.message().run,
+                                                     RequeueLoops::Clock::now());
+}
+
 }  // namespace
 
 void count_event(const MessageEvent& event) {
@@ -39,6 +48,7 @@ void count_event(const MessageEvent& event) {
       },
       [&](const event::Waited& e) { meter.times(e.plan.pipeline, e.plan.step).wait.add(e.wait_ms); },
       [&](const event::Answered& e) { meter.times(e.plan.pipeline, e.plan.step).work.add(e.work_ms); },
+      [&](const event::Settled& e) { count_requeue(event, e); },
       [&](const event::Parked& e) { meter.parked(e.counted_as); },
       [&](const event::Hopped& e) {
         if (!e.is_discarded) meter.hopped(e.pipeline, e.step, e.outcome);

@@ -135,6 +135,13 @@ struct Answered {
   const config::QueuePlan& plan;
   uint64_t work_ms;
 };
+// Its ack, nack or reject on a step, before any rule applies. Only a requeue is reported while nobody
+// watches.
+struct Settled {
+  enum Kind : uint8_t { ack, requeue, reject } kind;
+  bool is_redelivered;
+  const config::QueuePlan* plan;  // null: it is ignored, since a publish has ended the attempt
+};
 struct AckedWithoutHop {
   bool is_last_step;
   bool is_first_of_step;  // in this process, for a step before the last
@@ -199,9 +206,11 @@ struct ResendDropped {
 struct LikelyOwnRetry {
   std::string_view value;  // for own_retries
 };
-// An ack has completed a step after a copy of its input went elsewhere. Once for each destination.
+// An ack has completed a step after a copy of its input went elsewhere, or after a publish to its `fails_to`
+// that fitted no input. Once for each destination.
 struct AckedAfterCopy {
-  std::string_view line;  // for the step
+  std::string_view exchange, routing_key;
+  const config::QueuePlan& plan;
 };
 // A run's result, or the notice of its failure, is dropped.
 struct CallerMissed {
@@ -224,6 +233,6 @@ using AnyEvent =
                  event::Failed, event::FailureHeld, event::FailureRequeued, event::ReplyUnroutable,
                  event::DamagedHeader, event::PayloadNotCopied, event::ClaimArrived, event::UnknownLastStep,
                  event::RejectNotKept, event::ResendDropped, event::LikelyOwnRetry, event::CallerMissed,
-                 event::AwaitsReload, event::EndedEarly, event::AckedAfterCopy>;
+                 event::AwaitsReload, event::EndedEarly, event::AckedAfterCopy, event::Settled>;
 
 }  // namespace bellhop

@@ -1,5 +1,6 @@
 // What the log says of each event. A line names its message so that all lines about one can be found:
 // whose it is, where it goes or comes from, its run, its id, its trace, and its claim.
+#include "config/fails_to.h"
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/events/listeners.h"
 
@@ -299,11 +300,18 @@ void write_log(const MessageEvent& event, const event::LikelyOwnRetry& retry) {
 }
 
 void write_log(const MessageEvent& event, const event::AckedAfterCopy& acked) {
-  log_warn(
-      "a worker sent a copy of its input and then acknowledged, so the run went on: if that is an error "
-      "queue, give the step `" +
-          std::string(acked.line) + "`",
-      event.session.who({{"queue", event.message().queue}, {"run", event.message().run}}));
+  const config::Habits& habits = acked.plan.habits;
+  const std::string entry = config::show_fails_to_entry(acked.exchange, acked.routing_key);
+  const std::string advice = habits.fails_to.empty() ? "give the step `fails_to: [" + entry + "]`"
+                                                     : "add `" + entry + "` to the step's `fails_to`";
+  log_warn(config::find_fails_to(habits, acked.exchange, acked.routing_key) != nullptr
+               ? "a publish to `fails_to` fitted no input, and an ack followed, so the run went on: if the "
+                 "publish to `" +
+                     entry + "` reported a failure, make the worker nack instead"
+               : "a worker sent a copy of its input and then acknowledged, so the run went on: if that is an "
+                 "error queue, " +
+                     advice,
+           event.session.who({{"queue", event.message().queue}, {"run", event.message().run}}));
 }
 
 void write_log(const MessageEvent& event, const event::CallerMissed& missed) {

@@ -48,7 +48,7 @@ void add_outcome(RunEvent& run, const AnyEvent& what) {
   };
   match(
       what, [&](const event::Started&) { run.outcome = RunOutcome::start; },
-      [&](const event::StartReturned&) { left_in(RunOutcome::failure, {}, "no queue took its start"); },
+      [&](const event::StartReturned&) { left_in(RunOutcome::failure, {}, proto::returned_start_reason); },
       [&](const event::Parked& e) { left_in(RunOutcome::park, e.parked_queue, e.reason); },
       [&](const event::Rejected& e) {
         left_in(e.is_retry ? RunOutcome::retry : RunOutcome::failure, e.dead_letter_queue, e.reason);

@@ -53,6 +53,16 @@ void tap_delivery(const MessageEvent& event) {
   send_line(event, fields);
 }
 
+void tap_settlement(const MessageEvent& event, const event::Settled& settled) {
+  constexpr std::array names{"ack", "requeue", "reject"};
+  const MessageFacts& message = event.message();
+  LogFields fields = begin_line(event, "settle", names.at(settled.kind));
+  fields.add(if_known("queue", message.queue));
+  if (message.attempt) fields.add({"attempt", *message.attempt});
+  if (settled.plan == nullptr) fields.add({"reason", "ignored: a publish has ended the attempt"});
+  send_line(event, fields);
+}
+
 void tap_park(const MessageEvent& event, const event::Parked& parked) {
   const MessageFacts& message = event.message();
   send_line(event, begin_line(event, "failure", "parked")
@@ -70,6 +80,7 @@ void tap_event(const MessageEvent& event) {
       [&](const event::Hopped& e) { tap_publish(event, e.is_discarded ? "discarded" : name(e.outcome)); },
       [&](const event::HopFailed& e) { tap_publish(event, name(e.outcome)); },
       [&](const event::Delivered&) { tap_delivery(event); },
+      [&](const event::Settled& e) { tap_settlement(event, e); },
       [&](const event::Parked& e) { tap_park(event, e); },
       [&](const event::Failed& e) {
         LogFields fields = begin_line(event, "failure", name_of(e.fate.outcome));

@@ -6,7 +6,6 @@
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
 #include "daemon/proxy/settle/hop_inputs.h"
-#include "proto/json_members.h"
 
 namespace bellhop {
 
@@ -147,14 +146,13 @@ void Resends::wake(Channel& channel, const Input& input) {
 }
 
 void Resends::advise_fails_to(const Input& input) const {
-  if (input.run == nullptr || !input.run->hold.was_copied() || !input.plan->habits.fails_to.empty()) return;
-  const std::optional<Destination> to = input.run->hold.copied_to();
-  if (!to) return;
-  const std::string line =
-      "fails_to: [{ exchange: " + proto::json_quoted(to->exchange) +
-      (to->routing_key.empty() ? "" : ", routing_key: " + proto::json_quoted(to->routing_key)) + " }]";
-  if (state_.shared.meter->note_acked_copy({input.plan->pipeline, input.plan->step, line}))
-    state_.events.report(event::AckedAfterCopy{line}, input);
+  if (input.run == nullptr) return;
+  const auto warn = [&, &plan = *input.plan](const std::optional<Destination>& to) {
+    if (to && state_.shared.meter->note_acked_copy(plan, to->exchange, to->routing_key))
+      state_.events.report(event::AckedAfterCopy{to->exchange, to->routing_key, plan}, input);
+  };
+  if (input.run->hold.was_copied()) warn(input.run->hold.copied_to());
+  if (input.run->watch != nullptr) warn(input.run->watch->unmatched_publish());
 }
 
 void Resends::expect(const Channel& channel, const Input& input, const Attempt& attempt,

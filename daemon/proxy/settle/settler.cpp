@@ -53,6 +53,8 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
   const bool is_replied = !channel.replied.empty() &&
                           channel.replied.settle(settle.delivery_tag, settle.multiple) &&
                           channel.tags.owner(settle.delivery_tag) != TagWindow::Owner::client;
+  if (settle.requeue || state_.events.is_watched())
+    report_settlement(state_.events, channel, number, settle, is_replied);
   if (is_replied) {
     if (!settle.multiple) return false;
     const std::vector<uint64_t> others = channel.tags.of_client_up_to(settle.delivery_tag);

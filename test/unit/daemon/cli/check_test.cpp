@@ -129,6 +129,7 @@ pipeline      'fulfilment': validate, reserve; declared at the broker
                 step      queue                advance  retries  then
                 validate  fulfilment.validate  publish  none     fulfilment.validate.dlq
                 reserve   fulfilment.reserve   publish  none     fulfilment.reserve.dlq
+                at validate, reserve: without `retry`, a nack with requeue comes back at once, and can loop for ever
 slip          a carried itinerary may send a message to exchange 'fulfilment', exchange 'orders', exchange 'e', exchange 'late'; to queues by the default exchange only when slip.allowed_exchanges lists ""
 queues        missing dead-letter, parked and failed queues are declared as classic queues
 consume       a message that cannot be delivered is parked; a delivery waits up to 10m for an unavailable store

@@ -18,7 +18,7 @@ constexpr std::array event_names{"Published",     "PublishRefused",   "PublishDr
                                  "Failed",        "FailureHeld",      "FailureRequeued", "ReplyUnroutable",
                                  "DamagedHeader", "PayloadNotCopied", "ClaimArrived",    "UnknownLastStep",
                                  "RejectNotKept", "ResendDropped",    "LikelyOwnRetry",  "CallerMissed",
-                                 "AwaitsReload",  "EndedEarly",       "AckedAfterCopy"};
+                                 "AwaitsReload",  "EndedEarly",       "AckedAfterCopy",  "Settled"};
 static_assert(event_names.size() == std::variant_size_v<AnyEvent>);
 
 // A listener of the test's own.
@@ -225,22 +225,22 @@ TEST_CASE("a listener sees each answer of a worker, with its run's event", "[eve
   SECTION("an acknowledgement") {
     rig.acknowledge(1);
     rig.pass_ms(3000);  // it might have overtaken a hop
-    CHECK(witness.seen() == "Answered, AckedWithoutHop (ack), EndedEarly");
+    CHECK(witness.seen() == "Settled, Answered, AckedWithoutHop (ack), EndedEarly");
     CHECK(witness.run->work_ms == 30);
   }
   SECTION("a reject") {
     rig.reject(1, false);
-    CHECK(witness.seen() == "Answered, Rejected (failure), EndedEarly");
+    CHECK(witness.seen() == "Settled, Answered, Rejected (failure), EndedEarly");
   }
   SECTION("nacks, until no attempt is left") {
     rig.nack(1);
-    CHECK(witness.seen() == "Answered, Failed (retry)");
+    CHECK(witness.seen() == "Settled, Answered, Failed (retry)");
     rig.end_waits();
     rig.deliver_ready();
     CHECK(witness.seen() == "RetryReturned, Waited, Delivered");
     CHECK(witness.message.attempt == 2);
     rig.nack(2);
-    CHECK(witness.seen() == "Answered, EndedEarly, Failed (failure)");
+    CHECK(witness.seen() == "Settled, Answered, EndedEarly, Failed (failure)");
     CHECK(witness.run->queue == "p.one.dlq");
   }
   SECTION("a nack whose copy the broker does not take") {
@@ -248,7 +248,7 @@ TEST_CASE("a listener sees each answer of a worker, with its run's event", "[eve
     rig.nack(1);
     for (int i = 0; i < 100 && rig.ready.empty(); ++i) rig.pass_ms(rig.config->hold_max_ms / 20);
     const std::string seen = witness.seen();
-    CHECK(seen.starts_with("Answered, FailureHeld"));
+    CHECK(seen.starts_with("Settled, Answered, FailureHeld"));
     CHECK(seen.ends_with("FailureHeld, FailureRequeued"));
   }
 }
