@@ -1,6 +1,6 @@
 """Frameworks that copy a failed message and then acknowledge, as the step charge of reserve, charge and ship.
 
-Each step has its line from docs/failure-copies.md. The workers are in copying/.
+Each step has its line from docs/frameworks.md. The workers are in copying/.
 """
 
 import collections
@@ -58,8 +58,8 @@ FRAMEWORKS = {
 
 
 def line_of(framework, queue):
-    page = text_of(ROOT / "docs/failure-copies.md")
-    [keys] = re.findall(rf"^\| {framework} \| `([^|]*fails_to[^|]*)` \|", page, flags=re.M)
+    section = text_of(ROOT / "docs/frameworks.md").split(f"# {framework}\n")[1].split("\n#")[0]
+    [keys] = re.findall(r"`([^`\n]*fails_to: [^`]*)`", section)
     return {"name": "charge", "queue": queue, "retry": ["20ms", "20ms"],
             **yaml.safe_load("{" + keys.replace("billing", queue) + "}")}
 
