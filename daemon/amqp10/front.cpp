@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "config/inline_fallback.h"
 #include "daemon/amqp10/client_requests.h"
 #include "daemon/proxy/channel/dropped_publishes.h"
 #include "daemon/proxy/settle/replies.h"
@@ -279,7 +280,10 @@ uint32_t Front::frames_of(const v1::Sections& sections, const proto::Publish& to
       proto::decode_content_header(proto::whole_frame(header_).payload).value().header_fields();
   const config::ClaimCheck& check =
       bridge_.state.snapshot->routing->find(to.exchange, to.routing_key, fields).claim_check;
-  if (check.offloads() && sections.body_bytes >= check.threshold_bytes) return 1;
+  // Any upload may be the one that meets a failure, and then needs all its frames.
+  if (check.offloads() && sections.body_bytes >= check.threshold_bytes &&
+      !config::falls_back(bridge_.state.config(), check, sections.body_bytes))
+    return 1;
   return static_cast<uint32_t>(std::min<uint64_t>(frames, client_window_frames_max));
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "daemon/log/trouble.h"
+#include "daemon/os/random_bytes.h"
 
 namespace bellhop {
 
@@ -15,10 +16,11 @@ void StoreProbes::start(const Snapshot& snapshot, const Meter& meter,
     const auto failed_bytes =
         meter.store(*snapshot.names->stores.number(store->name())).totals().bypassed_for_bytes;
     if (!failed_bytes || uploads_.contains(store)) continue;
-    // A nearly full disk would take a tiny probe.
-    const uint64_t size_bytes = std::min(*failed_bytes, probe_bytes_max);
-    Upload& upload = *(uploads_[store] = store->begin(size_bytes, executor));
-    upload.write(Buffer(size_bytes), [](size_t) {});
+    // A nearly full disk would take a probe that is tiny, or that compresses well.
+    Buffer payload(std::min(*failed_bytes, probe_bytes_max));
+    random_bytes(payload);
+    Upload& upload = *(uploads_[store] = store->begin(payload.size(), executor));
+    upload.write(std::move(payload), [](size_t) {});
     upload.finish([this, weak = std::weak_ptr(store)](const Result<Claim>& claim) {
       const auto probed = weak.lock();
       if (claim) {

@@ -27,6 +27,7 @@ groups:
           runbook: docs/troubleshooting.md#troubleshooting
       - alert: BellhopStoreFails
         expr: increase(bellhop_offloads_total{result="failed"}[10m]) > 0
+          or ignoring (result) increase(bellhop_inline_fallbacks_total[10m]) > 0
         for: 2m
         labels: { severity: page }
         annotations:

@@ -73,6 +73,18 @@ tests:
             value: 1
       - { expr: ALERTS, eval_time: 30m, exp_samples: [] }
 
+  - name: BellhopStoreFails while a hung store is bypassed, and no upload fails
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_inline_fallbacks_total{instance="a", store="claims"}', values: "0x4 0+1x10 10x60" }
+    promql_expr_test:
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 6m
+        exp_samples:
+          - labels: 'ALERTS{alertname="BellhopStoreFails", alertstate="firing", instance="a", store="claims", severity="page"}'
+            value: 1
+      - { expr: ALERTS, eval_time: 30m, exp_samples: [] }
+
   - name: BellhopStoreUnavailable and BellhopHolds
     interval: 30s
     input_series:

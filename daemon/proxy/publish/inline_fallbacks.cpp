@@ -12,7 +12,9 @@ namespace bellhop {
 namespace {
 
 constexpr uint64_t upload_watch_ms = 250, spare_room_poll_ms = 10;
-constexpr size_t spare_read_bytes = size_t{512} << 10, drained_outbox_bytes = size_t{256} << 10;
+constexpr size_t spare_read_bytes = size_t{512} << 10;
+// The same as SessionBase::outbox_bytes_high, so that a flush below it is followed by another pump().
+constexpr size_t drained_outbox_bytes = size_t{256} << 10;
 
 void end_upload(PublishJob& job) {
   job.upload.reset();
