@@ -57,6 +57,7 @@ stores:
     mode: "0640"                    # default; of the files
     group: app                      # optional
     fsync: true                     # default
+    timeout: 2m                     # default: none; once the mount has hung so long, publishes with confirms are nacked
     marker: required                # default; existing: bellhop never creates the marker, for a store in use;
                                     # optional: for a directory that bellhop only reads
     keys: issued                    # default; any: also other names that look like a file's

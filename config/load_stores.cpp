@@ -25,6 +25,7 @@ FilesystemStore read_filesystem(Section& section, const std::string& service) {
     if (const auto bits = mode->mode()) out.mode = *bits;
   section.read("group", out.group);
   section.read("fsync", out.fsync);
+  section.read_time_ms("timeout", out.timeout_ms, 1000);
   enum class Marker { required, optional, existing } marker = Marker::required;
   section.read_choice<Marker>(
       "marker", marker,

@@ -20,6 +20,8 @@ stores:
     path: /var/lib/bellhop/claims
     # Payloads older than this are removed. Choose more than any message waits in a queue.
     retention: 30d
+    # If a mount hangs for so long, publishes with confirms are nacked. Without this key they wait.
+    timeout: 2m
 
 # Where clients connect. Their users are members of the group bellhop (adduser USER bellhop).
 listen:

@@ -205,16 +205,24 @@ void add_http(Families& out, const HttpMeter& http) {
   });
 }
 
-void add_disks(Families& out, const AdminSources& sources) {
+void add_store_states(Families& out, const AdminSources& sources) {
   const auto config = sources.config();
   std::map<std::string, DiskSpace> disks;
+  out.gauge("bellhop_store_available", "1 if the store works, 0 if it hangs, fails or is missing.");
   for (const config::Store& store : config->stores) {
+    out.add(check_store(sources, store.name).ok ? 1.0 : 0.0, {{"store", store.name}});
     if (const auto disk = sources.disk_space(store)) disks[store.name] = *disk;
   }
   out.gauge("bellhop_store_free_bytes", "The room that is left on the disk of a filesystem store.");
   for (const auto& [name, disk] : disks) out.add(disk.free_bytes, {{"store", name}});
   out.gauge("bellhop_store_size_bytes", "The size of that disk, without what is reserved for root.");
   for (const auto& [name, disk] : disks) out.add(disk.size_bytes, {{"store", name}});
+  out.gauge("bellhop_store_free_inodes_ratio", "The share of that disk's inodes that is free.");
+  for (const auto& [name, disk] : disks) {
+    const double ratio =
+        disk.inodes == 0 ? 1.0 : static_cast<double>(disk.free_inodes) / static_cast<double>(disk.inodes);
+    out.add(ratio, {{"store", name}});
+  }
 }
 
 void add_stores(Families& out, const Meter& meter) {
@@ -307,7 +315,7 @@ std::string exposition(const AdminSources& sources) {
   add_failures(out, *names, totals, shown);
   add_runs(out, *sources.meter, *names, totals, shown);
   add_stores(out, *sources.meter);
-  add_disks(out, sources);
+  add_store_states(out, sources);
   add_http(out, sources.meter->http());
   add_spool(out, sources.spool ? sources.spool() : SpoolState{});
   add_process(out, sources);

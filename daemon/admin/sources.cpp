@@ -37,6 +37,18 @@ std::vector<std::string> vhosts_to_ask(const AdminSources& sources) {
   return vhosts;
 }
 
+ReadyCheck check_store(const AdminSources& sources, const std::string& store) {
+  const std::string name = "store '" + store + "'";
+  if (const std::string silence = sources.store_silence(store); !silence.empty())
+    return {name, silence, false};
+  const auto number = sources.meter->names()->stores.number(store);
+  if (number && sources.meter->store(*number).totals().is_failing)
+    return {name, "its last three operations failed; the log says why", false};
+  if (std::ranges::count(what_is_waited_for(), name) != 0)
+    return {name, "not available since the start; the log says why", false};
+  return {name, "works", true};
+}
+
 std::vector<ReadyCheck> ready_checks(const AdminSources& sources) {
   std::vector<ReadyCheck> checks;
   const Meter::BrokerState broker = sources.meter->broker();
@@ -48,20 +60,8 @@ std::vector<ReadyCheck> ready_checks(const AdminSources& sources) {
       checks.back() = {"broker", "no broker can be reached; the spool stands in for it", true};
     checks.push_back(check_of(spool));
   }
-  const auto names = sources.meter->names();
-  const std::vector<std::string> waits = what_is_waited_for();
   const auto config = sources.config();  // a reload must not end it meanwhile
-  for (const config::Store& store : config->stores) {
-    const auto number = names->stores.number(store.name);
-    const std::string name = "store '" + store.name + "'";
-    const bool is_failing = number && sources.meter->store(*number).totals().is_failing;
-    const bool is_waited_for = std::find(waits.begin(), waits.end(), name) != waits.end();
-    checks.push_back({name,
-                      is_failing      ? "its last three operations failed; the log says why"
-                      : is_waited_for ? "not available since the start; the log says why"
-                                      : "works",
-                      !is_failing && !is_waited_for});
-  }
+  for (const config::Store& store : config->stores) checks.push_back(check_store(sources, store.name));
   const bool draining = sources.is_draining();
   checks.push_back({"draining", draining ? "bellhop is shutting down" : "no", !draining});
   return checks;

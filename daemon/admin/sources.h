@@ -30,6 +30,7 @@ struct AdminSources {
   std::function<uint64_t()> inflight_bytes, scratch_bytes;
   std::function<std::vector<std::string>()> vhosts;  // that sessions have used
   std::function<std::string(const std::string& store)> store_id = [](const std::string&) { return ""; };
+  std::function<std::string(const std::string& store)> store_silence = [](const std::string&) { return ""; };
   std::function<std::optional<DiskSpace>(const config::Store&)> disk_space = [](const config::Store&) {
     return std::optional<DiskSpace>();
   };
@@ -55,6 +56,7 @@ struct ReadyCheck {
   std::string name, text;
   bool ok = false;
 };
+ReadyCheck check_store(const AdminSources& sources, const std::string& store);
 std::vector<ReadyCheck> ready_checks(const AdminSources& sources);
 
 }  // namespace bellhop

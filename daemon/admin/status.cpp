@@ -62,14 +62,17 @@ Json stores(const AdminSources& sources) {
     const StoreTotals store = sources.meter->store(*number).totals();
     out.push_back({{"name", configured.name},
                    {"id", sources.store_id(configured.name)},
-                   {"works", !store.is_failing},
+                   {"works", !store.is_failing && sources.store_silence(configured.name).empty()},
                    {"offloads", {{"ok", store.uploads}, {"failed", store.failed_uploads}}},
                    {"offload_bytes", store.uploaded_bytes},
                    {"inline_fallbacks", store.inline_fallbacks},
                    {"bypassed", store.bypassed_for_bytes.has_value()},
                    {"restores", by_name(store.fetches, store_result_names)}});
     if (const auto disk = sources.disk_space(configured))
-      out.back()["disk"] = {{"size_bytes", disk->size_bytes}, {"free_bytes", disk->free_bytes}};
+      out.back()["disk"] = {{"size_bytes", disk->size_bytes},
+                            {"free_bytes", disk->free_bytes},
+                            {"inodes", disk->inodes},
+                            {"free_inodes", disk->free_inodes}};
   }
   return out;
 }

@@ -30,11 +30,6 @@ const uint64_t housekeeping_ms = fixed_wait_ms("housekeeping", 5000);
 constexpr unsigned trims_after_shrinking = 2;  // threads that have just ended give some back only later
 constexpr std::chrono::milliseconds daemon_last_wait{1000};
 
-int cannot_start(const std::string& why) {
-  log_error("cannot start", {{"reason", why}});
-  return 1;
-}
-
 EventOutlet event_outlet_of(Shared& shared) {
   const auto access = [&shared] {
     const auto snapshot = shared.current.get();
@@ -80,6 +75,13 @@ Daemon::~Daemon() {
 }
 
 int Daemon::run(const std::function<void(const std::vector<std::string>&)>& listening) {
+  const auto cannot_start = [this](const std::string& why) {
+    log_error("cannot start", {{"reason", why}});
+    if (stores_.close_all()) return 1;
+    listener_.reset();
+    finish_log(last_lines_wait);
+    _exit(1);  // a store's destructor would wait for its mount
+  };
   if (auto opened = open_stores_and_spool(); !opened) return cannot_start(opened.error());
   if (auto opened = open_loop(); !opened) return cannot_start(opened.error());
   if (auto opened = open_listeners(); !opened) return cannot_start(opened.error());
@@ -112,11 +114,9 @@ Result<void> Daemon::open_stores_and_spool() {
   shared_.limit_inflight(config.limits.inflight_bytes);
   auto made = make_snapshot(config_, *shared_.meter, nullptr);
   if (!made) return Error{made.error()};
+  for (const auto& store : made.value()->stores->all()) stores_.keep(store);
   if (auto opened = spool_.open(config); !opened) return Error{opened.error()};
-  for (const auto& store : made.value()->stores->all()) {
-    stores_.keep(store);
-    store->begin_upkeep(spool_.renewer());
-  }
+  for (const auto& store : made.value()->stores->all()) store->begin_upkeep(spool_.renewer());
   shared_.spool = spool_.spool();
   shared_.control.exchange(make_control(*made.value()));
   shared_.run_events = std::make_shared<EventSender>(event_outlet_of(shared_));
@@ -193,6 +193,10 @@ Result<void> Daemon::open_admin(const config::Admin& where) {
   sources.store_id = [this](const std::string& name) {
     const auto store = shared_.current.get()->stores->find(name);
     return store != nullptr ? store->place_id() : "";
+  };
+  sources.store_silence = [this](const std::string& name) {
+    const auto store = shared_.current.get()->stores->find(name);
+    return store != nullptr ? store->silence() : "";
   };
   sources.disk_space = [watch = std::make_shared<DiskWatch>()](const config::Store& store) {
     return watch->space_of(store.name, driver_of(store)->traits.disk_space);
@@ -346,7 +350,7 @@ void Daemon::close_stores() {
   housekeeping_timer_.stop();  // it begins retirements
   probes_.cancel();
   const uint64_t left_ms = drain_left_ms();
-  const auto close = [this, left_ms] {
+  const auto close = [this, left_ms, mailbox = mailbox_] {
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(left_ms);
     spool_.finish(left_ms - std::min(left_ms, last_closes_ms_max));
     const auto half_the_rest = [deadline] {
@@ -356,22 +360,21 @@ void Daemon::close_stores() {
     };
     shared_.run_events->finish(half_the_rest());
     shared_.spans->finish(half_the_rest());
-    stores_.close_all();
+    const bool are_stores_closed = stores_.close_all();
     shared_.control.exchange(nullptr)->stop();
     // Nobody needs what these do any more: one that stands still is left.
     if (!reloader_->stop(daemon_last_wait) || !retirement_.is_over(daemon_last_wait) ||
         !sessions_->end_loops(daemon_last_wait) || !admin_->stop_asking(daemon_last_wait))
       exit_drained();
-  };
-  const auto done = [this, mailbox = mailbox_] { mailbox->post([this] { finish(); }); };
-  try {
-    closer_ = std::thread([close, done] {
-      close();
-      done();
+    mailbox->post([this, are_stores_closed] {
+      finish();
+      if (!are_stores_closed) exit_drained();
     });
+  };
+  try {
+    closer_ = std::thread(close);
   } catch (const std::system_error&) {
     close();
-    done();
   }
 }
 
@@ -393,7 +396,7 @@ void Daemon::finish() {
   mailbox_->close();
 }
 
-// All sessions have ended well, and so have the stores in use.
+// All sessions have ended well, and no store in use has an object to remove.
 void Daemon::exit_drained() {
   log_stopped();
   finish_log(last_lines_wait);

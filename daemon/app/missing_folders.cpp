@@ -33,7 +33,9 @@ std::vector<std::string> missing_folders(const config::Config& config) {
   for (const config::Store& store : config.stores) {
     const std::string directory = driver_of(store)->traits.directory;
     if (directory.empty()) continue;
-    if (const std::string wrong = what_is_wrong(directory); !wrong.empty())
+    if (const auto mount = driver_of(store)->check_mount(); !mount)
+      out.push_back(mount.error());
+    else if (const std::string wrong = what_is_wrong(directory); !wrong.empty())
       out.push_back("store " + quoted(store.name) + ": " + quoted(directory) + " " + wrong +
                     ": mount or create it before bellhop starts (bellhop does not, because a missing folder "
                     "is mostly a "

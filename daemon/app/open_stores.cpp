@@ -4,9 +4,7 @@
 
 #include <algorithm>
 
-#include "daemon/app/slow_step.h"
 #include "daemon/claims/transforms.h"
-#include "daemon/log/log_line.h"
 
 namespace bellhop {
 
@@ -47,12 +45,7 @@ Result<std::unique_ptr<Stores>> open_stores(const config::Config& config, Meter*
   for (size_t i = 0; i < all.size(); ++i) {
     if (opened[i] == nullptr) continue;
     const std::string& name = config.stores[i].name;
-    {
-      const auto driver = drivers(config.stores[i]);
-      const SlowStep step(
-          {{"store", name}, {"key", "stores." + name}, if_known("path", driver->traits.directory)});
-      opened[i]->prepare(before == nullptr || before->stores.find(name) == nullptr);
-    }
+    opened[i]->prepare(before == nullptr || before->stores.find(name) == nullptr);
     if (meter != nullptr) opened[i]->count_in(meter->store(*meter->names()->stores.number(name)));
     all[i] = std::move(opened[i]);
   }

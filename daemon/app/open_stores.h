@@ -17,8 +17,8 @@ struct StoresBefore {
   const Stores& stores;
 };
 
-// Makes every configured store, or takes one of `before` whose settings are the same. Blocks as long as the
-// filesystem does. Their upkeep has not begun. Errors name the store: a path that is no directory, a group
+// Makes every configured store, or takes one of `before` whose settings are the same. Waits some seconds for
+// a hung mount. Their upkeep has not begun. Errors name the store: a path that is no directory, a group
 // that does not exist. A directory that is missing or not writable now is only a warning in the log: it may
 // be mounted later. A `meter`, which outlives the stores, counts what they do, and gets the configuration's
 // names.

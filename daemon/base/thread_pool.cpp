@@ -1,5 +1,6 @@
 // A sized pool with threads that come and go. What it promises is in the header.
 #include "daemon/base/thread_pool.h"
+#include "daemon/base/mount_watch.h"
 
 #include <sys/resource.h>
 #include <unistd.h>
@@ -16,10 +17,12 @@ namespace {
 constexpr size_t stack_bytes = 256 * 1024;
 }  // namespace
 
-ThreadPool::ThreadPool(ThreadShares shares, std::chrono::milliseconds idle_max, std::function<void()> on_idle)
+ThreadPool::ThreadPool(ThreadShares shares, std::chrono::milliseconds idle_max, std::function<void()> on_idle,
+                       MountWatch* watch)
     : shares_(shares),
       idle_max_(idle_max),
       on_idle_(std::move(on_idle)),
+      watch_(watch),
       turns_({.all_max = shares.threads_max,
               .one_kind_max = shares.one_kind_max,
               .one_line_max = shares.one_line_max}) {}
@@ -28,26 +31,35 @@ ThreadPool::~ThreadPool() {
   stop();
 }
 
-void ThreadPool::run(const void* owner, Work work, std::function<void()> job) {
+void ThreadPool::run(const void* owner, Work work, std::function<void()> job,
+                     std::function<bool()> is_wanted) {
   std::unique_lock lock(mutex_);
   if (!stopping_ || live_ != 0) {
-    const bool wakes = turns_.may_run(turns_.push_back(owner, work, std::move(job))) && call_thread();
+    const bool wakes =
+        turns_.may_run(turns_.push_back(owner, work, {std::move(job), std::move(is_wanted)})) &&
+        call_thread();
     if (live_ != 0) {
       lock.unlock();
       if (wakes) wake_.notify_one();
       return;
     }
     // No thread could be had at all: better slow than never.
-    job = turns_.pop_back(owner, work);
+    job = turns_.pop_back(owner, work).run;
   }
   lock.unlock();
   job();
 }
 
+void ThreadPool::drop_unwanted() {
+  std::unique_lock lock(mutex_);
+  const auto dropped = turns_.extract_if([](const Job& job) { return job.is_wanted && !job.is_wanted(); });
+  lock.unlock();  // what they own may queue a job as it ends
+}
+
 bool ThreadPool::go_on(const void* owner, Work work, std::function<void()> job) {
   std::unique_lock lock(mutex_);
   if (live_ == 0) return false;
-  const bool wakes = turns_.may_run(turns_.push_front(owner, work, std::move(job))) && call_thread();
+  const bool wakes = turns_.may_run(turns_.push_front(owner, work, {std::move(job), {}})) && call_thread();
   lock.unlock();
   if (wakes) wake_.notify_one();
   return true;
@@ -99,8 +111,11 @@ void ThreadPool::do_jobs() {
       const bool wakes = turns_.has_next() && call_thread();
       lock.unlock();
       if (wakes) wake_.notify_one();
-      taken->job();
-      taken->job = nullptr;
+      {
+        const MountWatch::Call call(watch_);
+        taken->job.run();
+        taken->job = {};
+      }
       lock.lock();
       turns_.ended(taken->owner, taken->work);
       continue;

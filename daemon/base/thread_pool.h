@@ -18,6 +18,8 @@
 
 namespace bellhop {
 
+class MountWatch;
+
 // How many threads there are, how many of them may work at the same time for one kind, and how many for one
 // owner and kind. The rest is free for the others at once.
 struct ThreadShares {
@@ -31,9 +33,9 @@ struct ThreadShares {
 class ThreadPool {
  public:
   // Starts a thread when there is work and none is idle; a thread ends after `idle_max` without work, and
-  // calls `on_idle` before, which must be quick and must not use the pool.
+  // calls `on_idle` before, which must be quick and must not use the pool. Each job is a call of `watch`.
   explicit ThreadPool(ThreadShares shares, std::chrono::milliseconds idle_max = std::chrono::seconds(10),
-                      std::function<void()> on_idle = {});
+                      std::function<void()> on_idle = {}, MountWatch* watch = nullptr);
   // Precondition: not on one of its own threads.
   ~ThreadPool();
   ThreadPool(const ThreadPool&) = delete;
@@ -42,7 +44,10 @@ class ThreadPool {
   // Any thread, its own too. Never waits. The queue has no bound of its own: callers bound what they have
   // under way. `owner` says who waits for the job and is only compared: a session's executor, or null. A job
   // must not throw. After stop() it runs `job` here and now.
-  void run(const void* owner, Work work, std::function<void()> job);
+  void run(const void* owner, Work work, std::function<void()> job, std::function<bool()> is_wanted = {});
+  // For when the threads are stuck: destroys the queued jobs whose `is_wanted` says no. That must take no
+  // lock.
+  void drop_unwanted();
   // For a job: queues its next part before what waits in its line, and behind one job of each other line.
   // False: there is no thread for it, so the caller does it itself.
   [[nodiscard]] bool go_on(const void* owner, Work work, std::function<void()> job);
@@ -52,7 +57,10 @@ class ThreadPool {
   size_t thread_count() const;
 
  private:
-  using Job = std::function<void()>;
+  struct Job {
+    std::function<void()> run;
+    std::function<bool()> is_wanted;
+  };
 
   static void* thread_main(void* pool);
   void do_jobs();
@@ -63,6 +71,7 @@ class ThreadPool {
   const ThreadShares shares_;
   const std::chrono::milliseconds idle_max_;
   const std::function<void()> on_idle_;
+  MountWatch* const watch_;
   mutable std::mutex mutex_;
   std::condition_variable wake_;   // work, or stop
   std::condition_variable quiet_;  // the last thread has ended

@@ -83,6 +83,19 @@ class Turns {
     queued_ -= std::erase(line->jobs, job);
     forget_if_empty(line);
   }
+  // Removes the queued jobs for which `matches` is true, and returns them.
+  template <typename Predicate>
+  std::deque<Job> extract_if(const Predicate& matches) {
+    std::deque<Job> extracted;
+    for (auto line = lines_.begin(); line != lines_.end(); forget_if_empty(line++)) {
+      for (Job& job : std::exchange(line->jobs, {})) {
+        std::deque<Job>& target = matches(job) ? extracted : line->jobs;
+        target.push_back(std::move(job));
+      }
+    }
+    queued_ -= extracted.size();
+    return extracted;
+  }
 
   // The next job; it counts as under way until ended(). None: no job may run now.
   std::optional<Taken> take() {

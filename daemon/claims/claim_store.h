@@ -23,6 +23,7 @@
 
 namespace bellhop {
 
+class MountWatch;
 struct Transforms;
 
 // What stands for a payload in a message. Its form on the wire is in docs/wire-format.md, "Claim frame" and
@@ -60,7 +61,8 @@ class Upload {
   // removes the object again if it comes to be, because its message was never sent.
   virtual ~Upload() = default;
   // Before the first write(), for a payload that nobody would send again. A store that can tell passing
-  // errors from lasting ones then retries them for longer (remote/remote_client.h).
+  // errors from lasting ones then retries them for longer (remote/remote_client.h). A directory ignores
+  // its timeout.
   virtual void outlast_outages() {}
   // Appends a piece. `written` gets its size in bytes when it no longer counts against the session. The store
   // may keep it longer, within a bound of its own. After a failure pieces are dropped, and still reported.
@@ -164,6 +166,10 @@ class ClaimStore {
   proto::KeyRule key_rule() const { return keys_; }
   // Any thread; never blocks. The same for all sidecars that use one directory or bucket. Empty: it has none.
   virtual std::string place_id() const { return {}; }
+  // Any thread; neither blocks. A directory's calls may hang. silence() is empty unless that has made the
+  // store unavailable, and then says so. Other stores have no watch.
+  virtual std::string silence() const { return {}; }
+  virtual const MountWatch* watch() const { return nullptr; }
   // Any thread. Begins an upload of a payload of `size_bytes`.
   virtual std::unique_ptr<Upload> begin(uint64_t size_bytes, std::shared_ptr<Executor> executor) = 0;
   // Any thread. Refuses a key that this store does not redeem before it builds any path or URL. When `wanted`

@@ -75,6 +75,8 @@ class StoreBackend : public ClaimStore {
   virtual std::string locate(const std::string& key) const = 0;
 
  protected:
+  StoreMeter* meter() const { return meter_; }
+
   // What a service made by itself. Empty `key`: nothing. `undo` removes it, and may outlive the store.
   struct ServerCopy {
     std::string key = {};

@@ -72,6 +72,8 @@ class StoreDriver {
   // Blocks. Tries the service behind the store, for `check --stores`. Error: why it cannot be used. Nothing:
   // there is no service.
   virtual std::optional<Result<ProbeFinding>> probe() const { return {}; }
+  // Blocks for a bounded time. Call it before touching Traits::directory. Error: its mount hangs.
+  virtual Result<void> check_mount() const { return {}; }
   // Blocks. Does what `bellhop sweep` does, and returns its exit code.
   virtual int sweep(const SweepJob& job) const = 0;
   // Blocks. Lists the store, and changes nothing. Errors name the store. Nothing: it cannot be listed from

@@ -2,7 +2,16 @@
 
 #include <algorithm>
 
+#include "daemon/base/mount_watch.h"
+
 namespace bellhop {
+
+bool close_unless_silent(const std::shared_ptr<ClaimStore>& store) {
+  if (const MountWatch* const watch = store->watch())
+    return watch->await([store] { store->close(); }, MountWatch::silent_after_ms());
+  store->close();
+  return true;
+}
 
 void StoreKeeper::keep(const std::shared_ptr<ClaimStore>& store) {
   const std::lock_guard<std::mutex> lock(mutex_);
@@ -25,13 +34,20 @@ void StoreKeeper::closed(const std::shared_ptr<ClaimStore>& store) {
   std::erase(taken_, store);
 }
 
-void StoreKeeper::close_all() {
+bool StoreKeeper::close_all() {
   std::vector<std::shared_ptr<ClaimStore>> stores;
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     stores = stores_;
   }
-  for (const auto& store : stores) store->close();
+  bool are_closed = true;
+  for (const auto& store : stores) {
+    if (store->uploads_under_way().empty())
+      are_closed = close_unless_silent(store) && are_closed;
+    else
+      store->close();
+  }
+  return are_closed;
 }
 
 std::vector<std::shared_ptr<ClaimStore>> StoreKeeper::all() const {

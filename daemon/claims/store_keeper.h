@@ -12,6 +12,9 @@
 
 namespace bellhop {
 
+// False: its mount hangs, so a thread keeps the store and closes it when it can.
+bool close_unless_silent(const std::shared_ptr<ClaimStore>& store);
+
 // Any thread.
 class StoreKeeper {
  public:
@@ -21,8 +24,9 @@ class StoreKeeper {
   // way.
   std::vector<std::shared_ptr<ClaimStore>> take_unused();
   void closed(const std::shared_ptr<ClaimStore>& store);
-  // Closes all that were not taken. Precondition: no session is left.
-  void close_all();
+  // Closes all that were not taken. Precondition: no session is left. False: one hangs, and was left
+  // because it has no object to remove.
+  bool close_all();
   // Also those that are being closed.
   std::vector<std::shared_ptr<ClaimStore>> all() const;
   uint64_t scratch_bytes() const;  // of all

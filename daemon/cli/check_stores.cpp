@@ -15,7 +15,10 @@ int check_stores(const config::Source& source, std::ostream& out) {
   int exit_code = 0;
   for (const config::Store& store : loaded.config.stores) {
     const std::optional<Result<ProbeFinding>> found = driver_of(store)->probe();
-    if (!found) {
+    if (const auto mount = driver_of(store)->check_mount(); !mount) {
+      report.line(store.name + ": UNAVAILABLE: " + mount.error());
+      exit_code = 1;
+    } else if (!found) {
       report.line(store.name + ": is not a remote store, so there is nothing to ask");
     } else if (!*found) {
       report.line(store.name + ": UNAVAILABLE: " + found->error());

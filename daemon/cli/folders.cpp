@@ -2,6 +2,7 @@
 
 #include <filesystem>
 
+#include "daemon/base/mount_watch.h"
 #include "daemon/claims/drivers/driver_table.h"
 #include "daemon/cli/default_sockets.h"
 
@@ -10,10 +11,16 @@ namespace bellhop {
 Result<void> make_folders(const config::Config& config) {
   for (const config::Store& store : config.stores) {
     const std::string directory = driver_of(store)->traits.directory;
-    std::error_code error;
-    if (!directory.empty()) std::filesystem::create_directories(directory, error);
-    if (error)
-      return Error{"cannot make " + directory + " for the store: " + error.message() +
+    if (directory.empty()) continue;
+    const auto make = [directory] {
+      std::error_code error;
+      std::filesystem::create_directories(directory, error);
+      return error;
+    };
+    // A mount that hangs is reported when its store is prepared.
+    const auto answer = MountWatch::of(directory)->ask(make, MountWatch::silent_after_ms());
+    if (answer && answer.value())
+      return Error{"cannot make " + directory + " for the store: " + answer.value().message() +
                    "; --store DIR names another"};
   }
   for (const config::Listen& listen : config.listen) {

@@ -153,6 +153,9 @@ int init(const std::string& file, const Settings& settings, std::ostream& out, s
     out << *starter.value().text;
     return 0;
   }
+  for (const config::Store& store : loaded.config.stores) {
+    if (const auto mount = driver_of(store)->check_mount(); !mount) return fail_with(1, err, mount.error());
+  }
   const auto account = is_system_folder(path.parent_path()) ? find_service_account() : std::nullopt;
   if (const auto written =
           write_starter(path.empty() ? fs::path(file) : path, *starter.value().text, loaded.config, account);

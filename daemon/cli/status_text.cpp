@@ -138,12 +138,13 @@ std::string full_disks(const Json& status) {
   std::string out;
   for (const Json& store : status.at("stores")) {
     if (!store.contains("disk")) continue;
-    const DiskSpace disk{store.at("disk").at("size_bytes").get<uint64_t>(),
-                         store.at("disk").at("free_bytes").get<uint64_t>()};
+    const DiskSpace disk{
+        store.at("disk").at("size_bytes").get<uint64_t>(), store.at("disk").at("free_bytes").get<uint64_t>(),
+        store.at("disk").value("inodes", uint64_t{0}), store.at("disk").value("free_inodes", uint64_t{0})};
     if (disk.size_bytes != 0 && disk.used_percent() >= DiskSpace::warning_percent)
       out += fmt::format(
           "LOW ON SPACE  the disk of store '{}' is {} % full, with {} left; see `bellhop stores`\n",
-          store.at("name").get<std::string>(), disk.used_percent(), size_text(disk.free_bytes));
+          store.at("name").get<std::string>(), disk.used_percent(), disk.room_text());
   }
   return out;
 }

@@ -22,8 +22,8 @@ struct StoreLine {
   explicit StoreLine(const StoreDriver& driver) : row(heading.size(), "unknown") {
     json["name"] = row[0] = driver.store.name;
     json["type"] = row[1] = driver.traits.type;
-    for (const char* key : {"objects", "bytes", "oldest_seconds", "size_bytes", "free_bytes",
-                            "full_in_seconds", "retention", "retention_note"})
+    for (const char* key : {"objects", "bytes", "oldest_seconds", "size_bytes", "free_bytes", "inodes",
+                            "free_inodes", "full_in_seconds", "retention", "retention_note"})
       json[key] = nullptr;
   }
 
@@ -47,10 +47,16 @@ struct StoreLine {
     row[7] += " (" + printable_line(note) + ")";
   }
 
-  void show(const DiskSpace& disk, std::optional<uint64_t> full_in_s) {
+  void show(const DiskSpace& disk, const StoreUsage& usage) {
+    const auto full_in_s =
+        usage.full_in_s(disk.room_for(usage.objects == 0 ? 0 : usage.bytes / usage.objects));
     json["size_bytes"] = disk.size_bytes;
     json["free_bytes"] = disk.free_bytes;
-    row[5] = fmt::format("{} ({} % used)", size_text(disk.free_bytes), disk.used_percent());
+    if (disk.inodes != 0) {
+      json["inodes"] = disk.inodes;
+      json["free_inodes"] = disk.free_inodes;
+    }
+    row[5] = fmt::format("{} ({} % used)", disk.room_text(), disk.used_percent());
     if (full_in_s) json["full_in_seconds"] = *full_in_s;
     row[6] = !full_in_s        ? "not at this rate"
              : *full_in_s == 0 ? "now"
@@ -81,7 +87,7 @@ int show_stores(const config::Source& source, const std::string& only, bool as_j
     } else if (usage) {
       line.show(usage->value());
       if (const auto disk = driver->traits.disk_space ? driver->traits.disk_space() : std::nullopt)
-        line.show(*disk, usage->value().full_in_s(disk->free_bytes));
+        line.show(*disk, usage->value());
     }
     if (as_json) out << json_output(line.json, -1);
     rows.push_back(std::move(line.row));

@@ -60,6 +60,7 @@ int sweep(const config::Source& source, const std::string& store_name, const Swe
   for (const config::Store& store : loaded.config.stores) {
     if (store.name != store_name) continue;
     const auto driver = drivers(store);
+    if (const auto mount = driver->check_mount(); !mount) return fail_with(1, err, mount.error());
     if (driver->traits.touch && !options.dry_run) {
       if (const auto renewed = renew_payloads_at_rest(loaded.config, store.name, driver->traits.touch);
           !renewed)

@@ -15,7 +15,14 @@ struct DiskSpace {
   static constexpr uint64_t warning_percent = 90;
 
   uint64_t size_bytes = 0, free_bytes = 0;  // the size is never 0
-  uint64_t used_percent() const { return (size_bytes - free_bytes) * 100 / size_bytes; }
+  uint64_t inodes = 0, free_inodes = 0;     // both 0: the filesystem has no such limit
+
+  // Of the bytes or the inodes, whichever is higher.
+  uint64_t used_percent() const;
+  // "2.0 MiB", or "40 inodes" if these are scarcer.
+  std::string room_text() const;
+  // The bytes that still fit, in files of this size.
+  uint64_t room_for(uint64_t file_bytes) const;
 };
 
 // Blocks. Nothing: there is no disk, it is not mounted, or it does not tell.

@@ -61,6 +61,12 @@ class StoreMeter {
     ++totals_.fetches[static_cast<size_t>(result)];
     note(StoreOperation::fetch, ms, result != StoreResult::unavailable);
   }
+  // The cause of its failures is over. A pod that is not ready may get no traffic that would show that.
+  void recovered() {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    failures_in_a_row_ = 0;
+    totals_.is_failing = false;
+  }
   void claim_arrived(uint64_t age_thousandths) {
     const std::lock_guard<std::mutex> lock(mutex_);
     totals_.claim_ages.add(age_thousandths);

@@ -4,7 +4,7 @@ broker:
   username: ${RABBITMQ_USER}
   password: ${RABBITMQ_PASSWORD}
 stores:
-  claims: { type: filesystem, path: /var/lib/bellhop/claims, retention: 7d }
+  claims: { type: filesystem, path: /var/lib/bellhop/claims, retention: 7d, timeout: 2m }
 pipelines:
   fulfilment: { steps: [validate, dispatch], declare: true }
 routes:

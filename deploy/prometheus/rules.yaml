@@ -89,11 +89,14 @@ groups:
           description: "A longer backlog would lose payloads. Raise the store's retention, or add consumers."
           runbook: docs/stores.md#retention
       - alert: BellhopStoreFills
-        # The forecast needs a disk that is half full, or each burst of payloads would fire it.
+        # The forecast needs a disk that is half full, or each burst of payloads would fire it. It looks ahead four
+        # times as far as it has samples, since a new pod has too few to tell a burst from a trend.
         expr: >-
           bellhop_store_free_bytes <= 0.1 * bellhop_store_size_bytes
+          or bellhop_store_free_inodes_ratio <= 0.1
           or (bellhop_store_free_bytes < 0.5 * bellhop_store_size_bytes
-          and predict_linear(bellhop_store_free_bytes[1h], 4 * 3600) < 0)
+          and ((predict_linear(bellhop_store_free_bytes[1h], 4 * 3600) < 0 and bellhop_store_free_bytes offset 1h)
+          or (predict_linear(bellhop_store_free_bytes[1h], 3600) < 0 and bellhop_store_free_bytes offset 15m)))
         for: 5m
         labels: { severity: page }
         annotations:

@@ -157,6 +157,26 @@ tests:
           - { labels: 'ALERTS{alertname="BellhopStoreFills", alertstate="firing", instance="a", store="still", severity="page"}', value: 1 }
           - { labels: 'ALERTS{alertname="BellhopStoreFills", alertstate="firing", instance="a", store="fast", severity="page"}', value: 1 }
 
+  - name: BellhopStoreFills, for inodes and a steady trend, but not for what a new pod sees between two sweeps
+    interval: 1m
+    input_series:
+      - { series: 'bellhop_store_free_bytes{instance="a", store="burst"}', values: "450-20x3 390x70" }
+      - { series: 'bellhop_store_size_bytes{instance="a", store="burst"}', values: "1000x70" }
+      - { series: 'bellhop_store_free_bytes{instance="a", store="swept"}', values: "450-2x40 490-2x30" }
+      - { series: 'bellhop_store_size_bytes{instance="a", store="swept"}', values: "1000x70" }
+      - { series: 'bellhop_store_free_bytes{instance="a", store="trend"}', values: "450-2x70" }
+      - { series: 'bellhop_store_size_bytes{instance="a", store="trend"}', values: "1000x70" }
+      - { series: 'bellhop_store_free_inodes_ratio{instance="a", store="inodes"}', values: "0.2x50 0.04x20" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 8m, exp_samples: [] }
+      - { expr: ALERTS, eval_time: 16m, exp_samples: [] }
+      - { expr: ALERTS, eval_time: 40m, exp_samples: [] }
+      - expr: ALERTS
+        eval_time: 70m
+        exp_samples:
+          - { labels: 'ALERTS{alertname="BellhopStoreFills", alertstate="firing", instance="a", store="trend", severity="page"}', value: 1 }
+          - { labels: 'ALERTS{alertname="BellhopStoreFills", alertstate="firing", instance="a", store="inodes", severity="page"}', value: 1 }
+
   - name: BellhopParks, at once
     interval: 30s
     input_series:

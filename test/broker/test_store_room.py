@@ -72,7 +72,7 @@ def test_stores_counts_payloads_and_changes_nothing(bellhop, tmp_path):
 
 
 @pytest.mark.parametrize("own, recorded, applies", [
-    ("1h", "86400", "1d"), ("3d", "86400", "3d"), (None, "86400", "1d"), ("never", "86400", "never"),
+    ("1h", "86400", "1d"), ("3d", "86400", "1d"), (None, "86400", "1d"), ("never", "86400", "1d"),
     ("1h", "never", "never"), (None, None, "never")])
 def test_stores_shows_the_retention_that_applies(bellhop, tmp_path, own, recorded, applies):
     store = store_with(tmp_path / "claims", [60], **({"retention": own} if own else {}))
@@ -81,6 +81,14 @@ def test_stores_shows_the_retention_that_applies(bellhop, tmp_path, own, recorde
     [shown] = stores(bellhop({"stores": {"claims": store}}, start=False), "--json")
     assert shown["retention"] == applies
     assert shown["retention_note"] == ("recorded by service 'archive'" if recorded and applies != own else None)
+
+
+def test_a_record_that_no_writer_renews_does_not_apply_to_new_payloads(bellhop, tmp_path):
+    store = store_with(tmp_path / "claims", [90, 6 * HOUR_S], retention="30d")
+    for length in "60", "never":
+        (tmp_path / "claims" / f".bellhop-retention.{length}").write_text("shop\n")
+    aged(tmp_path / "claims" / ".bellhop-retention.never", 5 * HOUR_S)
+    assert "1m (recorded by service 'shop')" in stores(bellhop({"stores": {"claims": store}}, start=False))
 
 
 @needs_root

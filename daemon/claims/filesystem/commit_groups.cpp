@@ -21,12 +21,14 @@ bool CommitGroups::is_grouped(const UnfinishedObject& object) {
          object.directory().can.flush_at_once && can_fsync_at_once();
 }
 
+void CommitGroups::commit_alone(UnfinishedObject object, Done done) {
+  Group alone;
+  alone.add({std::move(object), std::move(done)});
+  commit_group(std::move(alone));
+}
+
 void CommitGroups::commit(const void* owner, UnfinishedObject object, Done done) {
-  if (!is_grouped(object)) {
-    Group alone;
-    alone.add({std::move(object), std::move(done)});
-    return commit_group(std::move(alone));
-  }
+  if (!is_grouped(object)) return commit_alone(std::move(object), std::move(done));
   std::unique_lock lock(mutex_);
   waiting_.push_back(owner, Work::write, {std::move(object), std::move(done)});
   // Another session does not wait for a flush that it has no part in.

@@ -29,6 +29,7 @@ class CommitGroups {
   // Any thread that may block. `done` is called once, here or by another caller. `owner` says who waits for
   // it, and is only compared. Precondition: the object is sealed.
   void commit(const void* owner, UnfinishedObject object, Done done);
+  void commit_alone(UnfinishedObject object, Done done);
 
  private:
   struct Waiting {

@@ -9,12 +9,14 @@
 #include <string>
 
 #include "daemon/base/buffer_pool.h"
+#include "daemon/base/mount_watch.h"
 #include "daemon/base/quota.h"
 #include "daemon/base/thread_pool.h"
 #include "daemon/claims/filesystem/commit_groups.h"
 #include "daemon/claims/filesystem/directory_abilities.h"
 #include "daemon/claims/filesystem/directory_id.h"
 #include "daemon/claims/filesystem/retention_records.h"
+#include "daemon/claims/filesystem/silence_alarm.h"
 #include "daemon/claims/filesystem/store_directory.h"
 #include "daemon/claims/filesystem/upload_directory.h"
 #include "daemon/claims/key_source.h"
@@ -28,9 +30,11 @@ struct FilesystemCore {
   FilesystemCore(StorePlace store_place, ThreadShares threads, ThreadShares verifying_threads)
       : place(std::move(store_place)),
         wait("store '" + place.name + "'"),
-        pool(threads, idle_max, [this] { buffers.drop_spares(); }),
-        verifying(verifying_threads),
-        reading_cached(for_cached(verifying_threads), idle_max, [this] { buffers.drop_spares(); }) {}
+        pool(
+            threads, idle_max, [this] { buffers.drop_spares(); }, watch.get()),
+        verifying(verifying_threads, idle_max, {}, watch.get()),
+        reading_cached(
+            for_cached(verifying_threads), idle_max, [this] { buffers.drop_spares(); }, watch.get()) {}
 
   // Any thread. The place can be used: told if it was missing at the start.
   void is_there() {
@@ -38,6 +42,7 @@ struct FilesystemCore {
   }
 
   const StorePlace place;
+  const std::shared_ptr<MountWatch> watch = MountWatch::of(place.path);
   Wait wait;  // it was missing at the start
   DirectoryAbilities abilities;
   DirectoryId id{place};
@@ -52,6 +57,7 @@ struct FilesystemCore {
   ThreadPool verifying;                    // large objects: work for the processors, and in nobody's way
   ThreadPool reading_cached;               // small objects, while `is_cache_warm`
   std::atomic<bool> is_cache_warm{false};  // the last small object was in this host's page cache
+  SilenceAlarm alarm{place, *watch, pool};
 
  private:
   static constexpr std::chrono::seconds idle_max{10};

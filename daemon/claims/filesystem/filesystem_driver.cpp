@@ -21,14 +21,39 @@ StorePlace place_without_group(const std::string& name, config::FilesystemStore 
 // A bare mount point would give the numbers of the disk beneath it.
 ReadDiskSpace disk_space_of(StorePlace place) {
   return [place = std::move(place)]() -> std::optional<DiskSpace> {
+    const MountWatch::Call call(MountWatch::of(place.path).get());
     const auto directory = StoreDirectory::open_marked(place);
     struct statvfs disk {};
     if (!directory || fstatvfs(directory.value().fd(), &disk) != 0) return {};
     const uint64_t size_bytes = (disk.f_blocks - disk.f_bfree + disk.f_bavail) * disk.f_frsize;
     if (size_bytes == 0) return {};
     const bool lacks_inodes = disk.f_files != 0 && disk.f_favail == 0;
-    return DiskSpace{size_bytes, lacks_inodes ? 0 : disk.f_bavail * disk.f_frsize};
+    return DiskSpace{size_bytes, lacks_inodes ? 0 : disk.f_bavail * disk.f_frsize, disk.f_files,
+                     std::min(disk.f_favail, disk.f_files)};
   };
+}
+
+// Only writers leave records, and their sweeps ignore a reader's retention. So the longest record of the
+// newest payload's time counts, and this configuration only where there is none.
+Result<StoreUsage> usage_of(const StorePlace& place) {
+  StoreUsage usage;
+  const std::atomic<bool> stop = false;
+  const auto swept = sweep_directory(place, {.age_max = {}, .dry_run = true, .usage = &usage}, stop);
+  if (!swept) return Error{swept.error()};
+  const auto& by_age = usage.bytes_by_age_minutes;
+  const time_t newest = ::time(nullptr) - (by_age.empty() ? 0 : by_age.rbegin()->first * 60);
+  constexpr uint64_t never = UINT64_MAX;
+  const uint64_t own_s = place.retention_s.value_or(place.recorded_service.empty() ? 0 : never);
+  uint64_t longest_s = 0;
+  for (const RetentionRecord& each : swept.value().value_or(SweepCounts()).records) {
+    const uint64_t length_s = each.length ? static_cast<uint64_t>(each.length->count()) : never;
+    if (length_s <= longest_s || !each.was_in_use_at(newest)) continue;
+    longest_s = length_s;
+    usage.retention_source = length_s == own_s ? "" : "recorded by service '" + each.service + "'";
+  }
+  if (longest_s == 0) longest_s = own_s;
+  if (longest_s != 0 && longest_s != never) usage.retention = std::optional(longest_s * 1000);
+  return usage;
 }
 
 class FilesystemDriver : public StoreDriver {
@@ -44,11 +69,20 @@ class FilesystemDriver : public StoreDriver {
 
   Result<std::unique_ptr<StoreBackend>> open(StoreUse use) const override;
   std::string describe() const override;
+  Result<void> check_mount() const override;
   // Removes now what retention would remove within the hour. Without an age it removes only unfinished files.
   int sweep(const SweepJob& job) const override;
   std::optional<Result<StoreUsage>> usage() const override;
 
  private:
+  // `work` returns a Result, and owns all that it uses.
+  template <typename Work>
+  auto unless_silent(const Work& work) const -> decltype(work()) {
+    auto answer = MountWatch::of(files_.path)->ask(work);
+    if (!answer) return Error{"store '" + store.name + "' is unavailable: " + answer.error()};
+    return std::move(answer.value());
+  }
+
   const config::FilesystemStore& files_;
 };
 
@@ -57,9 +91,17 @@ Result<std::unique_ptr<StoreBackend>> FilesystemDriver::open(StoreUse use) const
   if (!place) return Error{place.error()};
   if (use == StoreUse::trial) place.value().marker_required = false;
   if (use != StoreUse::serve) place.value().recorded_service.clear();
-  struct stat status {};
-  if (use == StoreUse::serve && ::stat(files_.path.c_str(), &status) == 0 && !S_ISDIR(status.st_mode))
-    return Error{"store '" + store.name + "': " + files_.path + " is not a directory"};
+  if (use == StoreUse::serve) {
+    const auto is_file = MountWatch::of(files_.path)
+                             ->ask(
+                                 [path = files_.path] {
+                                   struct stat status {};
+                                   return ::stat(path.c_str(), &status) == 0 && !S_ISDIR(status.st_mode);
+                                 },
+                                 FilesystemStore::slow_start_ms);
+    if (is_file && is_file.value())
+      return Error{"store '" + store.name + "': " + files_.path + " is not a directory"};
+  }
   return std::unique_ptr<StoreBackend>(
       new FilesystemStore(std::move(place.value()), store.keys, files_.retention_ms));
 }
@@ -68,6 +110,7 @@ std::string FilesystemDriver::describe() const {
   return "filesystem " + config::quoted(files_.path) + ", mode " + config::show_mode(files_.mode) +
          (files_.group.empty() ? "" : ", group " + config::quoted(files_.group)) +
          (files_.fsync ? ", fsync" : ", no fsync") +
+         (files_.timeout_ms != 0 ? ", timeout " + config::show_time(files_.timeout_ms) : "") +
          (!files_.marker_required ? ", marker optional"
           : files_.makes_marker   ? ", marker required"
                                   : ", marker must exist") +
@@ -86,8 +129,10 @@ int FilesystemDriver::sweep(const SweepJob& job) const {
   rule.dry_run = job.dry_run;
   rule.overrides_records = job.older_than_ms.has_value();
   if (older_than_ms) rule.age_max = std::chrono::seconds(*older_than_ms / 1000);
-  const std::atomic<bool> stop = false;
-  const auto swept = sweep_directory(place.value(), rule, stop);
+  const auto swept = unless_silent([place, rule] {
+    const std::atomic<bool> stop = false;
+    return sweep_directory(place.value(), rule, stop);
+  });
   if (!swept) {
     err << swept.error() << '\n';
     return 1;
@@ -114,24 +159,18 @@ int FilesystemDriver::sweep(const SweepJob& job) const {
   return counts.failed == 0 ? 0 : 1;
 }
 
-// A dry run for which every object is too old finds all records that cover one. The longest of them counts,
-// and a file without a retention is at the mercy of the others' sweeps.
+// Unlike stat, statvfs is never answered from a network mount's cache.
+Result<void> FilesystemDriver::check_mount() const {
+  return unless_silent([path = files_.path] {
+    struct statvfs disk {};
+    (void)statvfs(path.c_str(), &disk);
+    return Result<void>();
+  });
+}
+
 std::optional<Result<StoreUsage>> FilesystemDriver::usage() const {
-  StoreUsage usage;
-  const SweepRule rule{.age_max = std::chrono::seconds::min(), .dry_run = true, .usage = &usage};
-  const std::atomic<bool> stop = false;
-  const auto swept = sweep_directory(place_without_group(store.name, files_), rule, stop);
-  if (!swept) return Error{swept.error()};
-  constexpr uint64_t never = UINT64_MAX;
-  uint64_t longest_ms = files_.retention_ms.value_or(files_.recorded_service.empty() ? 0 : never);
-  for (const RetentionRecord& each : swept.value().value_or(SweepCounts()).records) {
-    const uint64_t length_ms = each.length ? static_cast<uint64_t>(each.length->count()) * 1000 : never;
-    if (length_ms <= longest_ms) continue;
-    longest_ms = length_ms;
-    usage.retention_source = "recorded by service '" + each.service + "'";
-  }
-  if (longest_ms != 0 && longest_ms != never) usage.retention = std::optional(longest_ms);
-  return usage;
+  if (const auto mount = check_mount(); !mount) return Error{mount.error()};
+  return unless_silent([place = place_without_group(store.name, files_)] { return usage_of(place); });
 }
 
 }  // namespace

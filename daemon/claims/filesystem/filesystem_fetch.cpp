@@ -45,7 +45,9 @@ class FilesystemFetch : public std::enable_shared_from_this<FilesystemFetch> {
 
  private:
   void run_on(ThreadPool& pool, Work work) {
-    pool.run(request_.executor.get(), work, [self = shared_from_this()] { self->run(); });
+    pool.run(
+        request_.executor.get(), work, [self = shared_from_this()] { self->run(); },
+        [this] { return file_ != nullptr || request_.is_wanted(); });  // closing a file may hang
   }
 
   void move_to_pool() {

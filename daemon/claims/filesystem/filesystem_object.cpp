@@ -44,6 +44,7 @@ Result<void> verify_again(int fd, const struct stat& verified, const std::string
     const auto piece = copy_piece(fd, offset, std::min(step_bytes, size_bytes - offset));
     if (!piece) return Error{piece.error()};
     hash.update(piece.value().bytes);
+    MountWatch::note_progress();
   }
   return hash.hex() == xxh128 ? Result<void>() : written;
 }

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <future>
 #include <span>
 #include <thread>
 #include <tuple>
@@ -13,6 +14,7 @@
 #include "daemon/claims/filesystem/file_names.h"
 #include "daemon/claims/filesystem/filesystem_fetch.h"
 #include "daemon/claims/filesystem/filesystem_upload.h"
+#include "daemon/claims/filesystem/timed_upload.h"
 #include "daemon/claims/left_behind.h"
 #include "daemon/log/log_line.h"
 #include "daemon/os/accounts.h"
@@ -60,6 +62,58 @@ ObjectLook stat_file(FilesystemCore& core, const std::string& key) {
   return {present, {}, static_cast<uint64_t>(status.st_size), int64_t{status.st_mtime}};
 }
 
+void prepare_directory(FilesystemCore& core, bool is_new) {
+  const StorePlace& place = core.place;
+  struct stat status {};
+  const auto directory = StoreDirectory::open(place);
+  if (!directory) {
+    log_warn("store is not there: until it is bellhop nacks publishes that need it, and holds deliveries",
+             {{"store", place.name},
+              {"key", "stores." + place.name + ".path"},
+              {"reason", directory.error()},
+              {"advice",
+               place.makes_marker
+                   ? "mount it; a new folder: create it and start bellhop again, which marks it as the store"
+               : place.marker_required ? "mount it"
+                                       : "mount or create it"}});
+    core.wait.begin();
+    return;
+  }
+  core.id.read(directory.value());
+  const auto marker_before = directory.value().check_marker(place);
+  if (faccessat(directory.value().fd(), ".", W_OK | X_OK, AT_EACCESS) != 0) {
+    const int error = errno;
+    fstat(directory.value().fd(), &status);
+    log_warn("store is read-only for bellhop: bellhop nacks publishes that need it",
+             {{"store", place.name},
+              {"key", "stores." + place.name + ".path"},
+              {"path", place.path},
+              {"reason", errno_text(error)},
+              {"owner", owner_and_mode(status)},
+              {"bellhop_uid", geteuid()},
+              if_known("advice", marker_before
+                                     ? ""
+                                     : "give the folder to bellhop's user and start bellhop again; where "
+                                       "no bellhop shall write, set marker: optional")});
+    if (!marker_before) core.wait.begin();
+    return;
+  }
+  const bool sync_directory =
+      core.abilities.of(place, directory.value(), plain_uuid()).sync_directory && place.fsync;
+  if (place.marker_required && place.makes_marker && is_new) {
+    auto written = directory.value().write_marker(place, sync_directory);
+    if (!written) log_warn("store gets no marker", {{"store", place.name}, {"reason", written.error()}});
+  }
+  if (place.marker_required) core.id.write_if_missing(directory.value());
+  if (auto marker = directory.value().check_marker(place); !marker) {
+    log_warn(place.makes_marker
+                 ? "store has no marker: set `marker: optional` for a directory that no bellhop writes to"
+                 : "store has no marker: mount its volume",
+             {{"store", place.name}, {"key", "stores." + place.name + ".path"}, {"reason", marker.error()}});
+    core.wait.begin();
+  }
+}
+
 }  // namespace
 
 void remove_object(const std::shared_ptr<FilesystemCore>& core, const std::string& key) {
@@ -84,7 +138,8 @@ Result<StorePlace> FilesystemStore::place_of(const std::string& name, const conf
                    .marker_required = config.marker_required,
                    .unnamed_files = true,
                    .makes_marker = config.makes_marker,
-                   .recorded_service = config.recorded_service};
+                   .recorded_service = config.recorded_service,
+                   .timeout_ms = config.timeout_ms};
   if (config.retention_ms) place.retention_s = *config.retention_ms / 1000;
   if (!config.group.empty()) {
     const auto group = group_id(config.group);
@@ -95,55 +150,20 @@ Result<StorePlace> FilesystemStore::place_of(const std::string& name, const conf
 }
 
 void FilesystemStore::prepare(bool is_new) {
-  const StorePlace& place = core_->place;
-  struct stat status {};
-  const auto directory = StoreDirectory::open(place);
-  if (!directory) {
-    log_warn("store is not there: until it is bellhop nacks publishes that need it, and holds deliveries",
-             {{"store", place.name},
-              {"key", "stores." + place.name + ".path"},
-              {"reason", directory.error()},
-              {"advice",
-               place.makes_marker
-                   ? "mount it; a new folder: create it and start bellhop again, which marks it as the store"
-               : place.marker_required ? "mount it"
-                                       : "mount or create it"}});
-    core_->wait.begin();
-    return;
-  }
-  core_->id.read(directory.value());
-  const auto marker_before = directory.value().check_marker(place);
-  if (faccessat(directory.value().fd(), ".", W_OK | X_OK, AT_EACCESS) != 0) {
-    const int error = errno;
-    fstat(directory.value().fd(), &status);
-    log_warn("store is read-only for bellhop: bellhop nacks publishes that need it",
-             {{"store", place.name},
-              {"key", "stores." + place.name + ".path"},
-              {"path", place.path},
-              {"reason", errno_text(error)},
-              {"owner", owner_and_mode(status)},
-              {"bellhop_uid", geteuid()},
-              if_known("advice", marker_before
-                                     ? ""
-                                     : "give the folder to bellhop's user and start bellhop again; where "
-                                       "no bellhop shall write, set marker: optional")});
-    if (!marker_before) core_->wait.begin();
-    return;
-  }
-  const bool sync_directory =
-      core_->abilities.of(place, directory.value(), plain_uuid()).sync_directory && place.fsync;
-  if (place.marker_required && place.makes_marker && is_new) {
-    auto written = directory.value().write_marker(place, sync_directory);
-    if (!written) log_warn("store gets no marker", {{"store", place.name}, {"reason", written.error()}});
-  }
-  if (place.marker_required) core_->id.write_if_missing(directory.value());
-  if (auto marker = directory.value().check_marker(place); !marker) {
-    log_warn(place.makes_marker
-                 ? "store has no marker: set `marker: optional` for a directory that no bellhop writes to"
-                 : "store has no marker: mount its volume",
-             {{"store", place.name}, {"key", "stores." + place.name + ".path"}, {"reason", marker.error()}});
-    core_->wait.begin();
-  }
+  const auto prepared = std::make_shared<std::promise<void>>();
+  const auto prepare_now = [core = core_, is_new, prepared] {
+    const MountWatch::Call call(core->watch.get());
+    const std::lock_guard lock(core->watch->preparing);
+    prepare_directory(*core, is_new);
+    prepared->set_value();
+  };
+  const std::shared_future<void> done = prepared->get_future();
+  if (core_->watch->await(prepare_now, slow_start_ms)) return;
+  const std::string key = "stores." + name();
+  const LogFields fields{{"store", name()}, {"key", key}, {"path", core_->place.path}};
+  log_warn("waits for a store that does not answer: is its mount dead?", fields);
+  if (core_->watch->await([done] { done.wait(); }, MountWatch::silent_after_ms()))
+    log_info("the store has answered", fields);
 }
 
 void FilesystemStore::begin_upkeep(const RenewPayloads& renew) {
@@ -151,6 +171,7 @@ void FilesystemStore::begin_upkeep(const RenewPayloads& renew) {
     retention_ =
         std::make_unique<Retention>(core_->place, std::chrono::seconds(*retention_ms_ / 1000), renew);
   if (std::exchange(has_upkeep_begun_, true)) return;
+  core_->alarm.start(meter());
   // In the background: a large directory must not delay the start.
   core_->pool.run(nullptr, Work::upkeep, [core = core_] {
     const auto directory = StoreDirectory::open(core->place);
@@ -171,25 +192,37 @@ FilesystemStore::FilesystemStore(StorePlace place, proto::KeyRule keys, std::opt
       retention_ms_(retention_ms) {}
 
 FilesystemStore::~FilesystemStore() {
-  core_->reading_cached.stop();
-  core_->verifying.stop();
-  core_->pool.stop();
+  FilesystemStore::close();
 }
 
 void FilesystemStore::close() {
   retention_.reset();
   core_->reading_cached.stop();
+  core_->verifying.stop();
   core_->pool.stop();
+  core_->alarm.stop();
 }
 
 std::shared_ptr<BackendUpload> FilesystemStore::make_upload(std::unique_ptr<PayloadEncoder> encoder,
                                                             std::shared_ptr<Executor> executor) {
-  return std::make_shared<FilesystemUpload>(core_, std::move(encoder), std::move(executor));
+  auto upload = std::make_shared<FilesystemUpload>(core_, std::move(encoder), executor);
+  if (core_->place.timeout_ms == 0) return upload;
+  return std::make_shared<TimedUpload>(core_, std::move(upload), std::move(executor));
 }
 
+// A publish may wait for this, so the timeout applies.
 void FilesystemStore::stat_redeemable(const std::string& key, std::function<void(ObjectLook)> done) {
-  core_->pool.run(nullptr, Work::fetch,
-                  [core = core_, key, done = std::move(done)] { done(stat_file(*core, key)); });
+  const auto is_answered = std::make_shared<std::atomic<bool>>(false);
+  const auto answer = [is_answered, done = std::move(done)](ObjectLook look) {
+    if (!is_answered->exchange(true)) done(std::move(look));
+  };
+  const auto timeout = core_->alarm.on_timeout([this, answer] {
+    if (watch()->silent_ms() >= core_->place.timeout_ms)
+      answer({ObjectLook::Kind::unavailable, watch()->reason()});
+  });
+  core_->pool.run(
+      nullptr, Work::fetch, [core = core_, key, answer, timeout] { answer(stat_file(*core, key)); },
+      [is_answered] { return !*is_answered; });
 }
 
 void FilesystemStore::fetch_verified(FetchRequest request) {

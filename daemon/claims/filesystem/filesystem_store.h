@@ -13,6 +13,9 @@ namespace bellhop {
 
 class FilesystemStore : public StoreBackend {
  public:
+  // A start says after this time that it waits for the directory.
+  static constexpr uint64_t slow_start_ms = 2000;
+
   // Touches nothing in the directory before prepare().
   FilesystemStore(StorePlace place, proto::KeyRule keys, std::optional<uint64_t> retention_ms);
   // What a store's configuration says, with the group looked up. Error: an unknown group.
@@ -22,12 +25,14 @@ class FilesystemStore : public StoreBackend {
 
   std::string locate(const std::string& key) const override { return core_->place.path + "/" + key; }
   std::string place_id() const override { return core_->id.get(); }
+  std::string silence() const override { return core_->watch->is_silent() ? core_->watch->reason() : ""; }
+  const MountWatch* watch() const override { return core_->watch.get(); }
   void remove(const std::string& key) override;
   // Looks at the directory, and writes the marker to a new one if bellhop may write there. In one that is
   // known a missing marker says that the mount is gone. A directory that is missing or not writable now is a
-  // warning in the log.
+  // warning in the log. One that is silent is prepared in the background.
   void prepare(bool is_new) override;
-  // Retention; at first also old unfinished objects are removed.
+  // Retention and the silence alarm; at first also old unfinished objects are removed.
   void begin_upkeep(const RenewPayloads& renew = {}) override;
   void end_upkeep() override;
   void close() override;

@@ -44,10 +44,12 @@ void FilesystemUpload::drop() {
 }
 
 void FilesystemUpload::start_strand(std::unique_lock<std::mutex>& lock) {
-  may_have_file_ = true;
+  const bool is_first = !std::exchange(may_have_file_, true);
   if (std::exchange(scheduled_, true)) return;
   lock.unlock();  // a pool that was stopped runs the job here and now
-  core_->pool.run(executor_.get(), Work::write, [this, self = shared_from_this()] { run(); });
+  core_->pool.run(
+      executor_.get(), Work::write, [this, self = shared_from_this()] { run(); },
+      [this, is_first] { return !is_first || !dropped_; });
 }
 
 void FilesystemUpload::run() {
@@ -107,6 +109,7 @@ void FilesystemUpload::gather(Buffer stored) {
 }
 
 void FilesystemUpload::create_file() {
+  { const std::lock_guard prepared(core_->watch->preparing); }
   key_ = core_->keys.next() + encoder_->name_suffix();
   under_way_ = core_->keys_under_way.add(key_);
   auto created = UnfinishedObject::create(core_->place, core_->directories, key_);
@@ -164,11 +167,15 @@ void FilesystemUpload::commit(Done done) {
                     claim = encoder_->claim(core_->place.name, key_),
                     done = std::move(done)](const Result<void>& outcome) mutable {
     under_way.reset();
+    MountWatch::note_progress();
     if (!outcome) return deliver(Error{outcome.error()}, std::move(done), {});
+    core_->watch->note_commit();
     deliver(std::move(claim), std::move(done), [core = core_, key = key_] { remove_object(core, key); });
   };
   UnfinishedObject file = std::move(*file_);
   let_go();
+  // Open files would pile up behind a group that hangs.
+  if (core_->watch->is_silent()) return core_->commits.commit_alone(std::move(file), std::move(committed));
   core_->commits.commit(executor_.get(), std::move(file), std::move(committed));
 }
 

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "daemon/base/mount_watch.h"
 #include "daemon/base/signals_blocked.h"
 #include "daemon/claims/filesystem/file_names.h"
 #include "daemon/log/log_line.h"
@@ -124,6 +125,7 @@ Result<std::optional<SweepCounts>> sweep_directory(const StorePlace& place, cons
   counts.records = read_retention_records(directory.value(), counts.damaged_records);
   while (const dirent* entry = readdir(entries.get())) {
     if (stop) break;
+    MountWatch::note_progress();
     const FileKind kind = kind_of_file(entry->d_name);
     if (kind == FileKind::foreign) continue;
     struct stat status {};
@@ -156,7 +158,8 @@ Result<std::optional<SweepCounts>> sweep_directory(const StorePlace& place, cons
       counts.removed_bytes += static_cast<uint64_t>(status.st_size);
     }
   }
-  std::erase_if(counts.records, [](const RetentionRecord& each) { return each.payloads == 0; });
+  if (rule.usage == nullptr)
+    std::erase_if(counts.records, [](const RetentionRecord& each) { return each.payloads == 0; });
   return std::optional<SweepCounts>(std::move(counts));
 }
 
@@ -183,6 +186,7 @@ std::string problem_of(const StorePlace& place, const SweepCounts& counts) {
 TouchPayload touch_in(StorePlace place) {
   return [place = std::move(place),
           recorder = std::make_shared<RetentionRecorder>()](const std::string& key) -> Result<void> {
+    const MountWatch::Call call(MountWatch::of(place.path).get());
     const std::string path = place.path + "/" + key;
     if (::utimensat(AT_FDCWD, path.c_str(), nullptr, AT_SYMLINK_NOFOLLOW) != 0)
       return errno == ENOENT ? Result<void>() : Error{errno_text(errno)};
@@ -225,7 +229,11 @@ Result<void> Retention::renew_if_due() {
   const time_t now = ::time(nullptr);
   if (!renew_ || std::chrono::abs(seconds(now - renewed_at_)) < renew_every) return {};
   // A store that is away now may come with old dates.
-  if (const auto directory = StoreDirectory::open_marked(place_); !directory) return Error{directory.error()};
+  {
+    const MountWatch::Call call(MountWatch::of(place_.path).get());
+    if (const auto directory = StoreDirectory::open_marked(place_); !directory)
+      return Error{directory.error()};
+  }
   Result<void> renewed = renew_(place_.name, touch_in(place_), stop_);
   if (renewed) renewed_at_ = now;
   return renewed;
@@ -234,6 +242,7 @@ Result<void> Retention::renew_if_due() {
 void Retention::sweep() {
   const Result<void> renewed = renew_if_due();
   if (stop_) return;
+  const MountWatch::Call call(MountWatch::of(place_.path).get());
   using Swept = Result<std::optional<SweepCounts>>;
   const Swept swept = renewed ? sweep_directory(place_, rule_, stop_) : Swept(Error{renewed.error()});
   std::string problem;

@@ -44,7 +44,7 @@ struct SweepCounts {
   // and not too old yet.
   uint64_t dated_ahead = 0;
   std::chrono::seconds lock_ahead{0};
-  std::vector<RetentionRecord> records;  // those that cover an object older than age_max
+  std::vector<RetentionRecord> records;  // those that cover an object older than age_max; with `usage`, all
   std::vector<std::string> damaged_records;
 };
 

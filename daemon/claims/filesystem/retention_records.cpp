@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <set>
 #include "config/units.h"
+#include "daemon/base/mount_watch.h"
 #include "daemon/claims/filesystem/file_names.h"
 #include "daemon/log/trouble.h"
 #include "daemon/os/errno_text.h"
@@ -66,6 +67,7 @@ bool add_record_names(const StoreDirectory& directory, std::set<std::string>& na
   const auto entries = directory.list();
   if (!entries) return false;
   for (errno = 0; const dirent* entry = readdir(entries.get()); errno = 0) {
+    MountWatch::note_progress();
     if (std::string_view(entry->d_name).starts_with(record_prefix)) names.emplace(entry->d_name);
   }
   return errno == 0;
@@ -80,8 +82,12 @@ std::string service_in(const StoreDirectory& directory, const char* name) {
 
 }  // namespace
 
+bool RetentionRecord::was_in_use_at(time_t time) const {
+  return time - covered_s <= renewed_at;
+}
+
 bool RetentionRecord::covers(time_t written_at, time_t now) const {
-  return written_at - covered_s <= renewed_at && (!length || now - written_at <= length->count());
+  return was_in_use_at(written_at) && (!length || now - written_at <= length->count());
 }
 
 std::string RetentionRecord::shown_length() const {

@@ -16,6 +16,7 @@ struct RetentionRecord {
   time_t renewed_at = 0;
   uint64_t payloads = 0;  // that a sweep spared for it, or removed in spite of it
 
+  bool was_in_use_at(time_t time) const;  // or later
   bool covers(time_t written_at, time_t now) const;
   std::string shown_length() const;
 };

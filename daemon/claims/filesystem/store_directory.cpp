@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <ctime>
 
+#include "daemon/base/mount_watch.h"
 #include "daemon/claims/filesystem/file_names.h"
 #include "daemon/os/accounts.h"
 #include "daemon/os/errno_text.h"
@@ -114,6 +115,7 @@ size_t sweep_unfinished(const StoreDirectory& directory) {
   size_t removed = 0;
   const time_t now = ::time(nullptr);
   while (const dirent* entry = readdir(entries.get())) {
+    MountWatch::note_progress();
     if (!is_unfinished_name(entry->d_name)) continue;
     struct stat status {};
     if (fstatat(directory.fd(), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) != 0) continue;

@@ -29,6 +29,7 @@ struct StorePlace {
   bool makes_marker = true;
   std::optional<uint64_t> retention_s = {};
   std::string recorded_service = {};  // empty: it leaves no record of its retention
+  uint32_t timeout_ms = 0;            // 0: none
 };
 
 // One opening of the directory. None is kept, so that bellhop notices when a mount went or came back.

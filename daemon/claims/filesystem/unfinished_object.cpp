@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "daemon/base/mount_watch.h"
 #include "daemon/claims/filesystem/file_names.h"
 #include "daemon/os/errno_text.h"
 
@@ -76,6 +77,7 @@ Result<void> UnfinishedObject::append(std::span<iovec> pieces) {
         writev(file_.get(), pieces.data(), static_cast<int>(std::min<size_t>(pieces.size(), IOV_MAX)));
     if (done < 0 && errno == EINTR) continue;
     if (done <= 0) return failed("write", done < 0 ? errno : EIO);
+    MountWatch::note_progress();
     written_bytes_ += static_cast<uint64_t>(done);
     auto left = static_cast<size_t>(done);
     while (left != 0) {

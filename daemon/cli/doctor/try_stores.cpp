@@ -9,8 +9,8 @@
 
 #include <nlohmann/json.hpp>
 #include "config/warnings.h"
+#include "daemon/base/mount_watch.h"
 #include "daemon/base/shell_word.h"
-#include "daemon/base/size_text.h"
 #include "daemon/claims/drivers/driver_table.h"
 #include "daemon/claims/transforms.h"
 #include "daemon/cli/admin_client.h"
@@ -106,6 +106,14 @@ StoreFaults faults_of(const config::Store& store, bool is_written) {
   return faults;
 }
 
+bool await_trial(const std::future<StoreFaults>& faults, const MountWatch& watch) {
+  const auto deadline = std::chrono::steady_clock::now() + trial_wait_max;
+  while (faults.wait_for(std::chrono::milliseconds(100)) != std::future_status::ready) {
+    if (watch.should_give_up() || std::chrono::steady_clock::now() >= deadline) return false;
+  }
+  return true;
+}
+
 // True: the trial failed for want of room.
 bool report_room(const config::Store& store, const StoreFaults& faults, bool is_written, Findings& findings) {
   const std::string fix = fmt::format(
@@ -121,7 +129,7 @@ bool report_room(const config::Store& store, const StoreFaults& faults, bool is_
   if (faults.disk && faults.disk->used_percent() >= DiskSpace::warning_percent)
     findings.warn("store",
                   fmt::format("the disk of '{}' is {} % full, with {} left", store.name,
-                              faults.disk->used_percent(), size_text(faults.disk->free_bytes)),
+                              faults.disk->used_percent(), faults.disk->room_text()),
                   fix);
   return false;
 }
@@ -197,7 +205,8 @@ bool try_stores(const config::Config& config, bool run_makes_folders, Findings& 
       continue;
     }
     const std::string directory = driver_of(store)->traits.directory;
-    if (run_makes_folders && !directory.empty() && ::access(directory.c_str(), F_OK) != 0) {
+    if (run_makes_folders && !directory.empty() && driver_of(store)->check_mount() &&
+        ::access(directory.c_str(), F_OK) != 0) {
       findings.skip("store", directory + " does not exist yet; `bellhop run` makes it");
       continue;
     }
@@ -206,14 +215,18 @@ bool try_stores(const config::Config& config, bool run_makes_folders, Findings& 
     std::packaged_task<StoreFaults()> task([store, is_written] { return faults_of(store, is_written); });
     std::future<StoreFaults> faults = task.get_future();
     std::thread thread(std::move(task));
-    if (faults.wait_for(trial_wait_max) == std::future_status::ready) {
+    const auto watch = MountWatch::of(directory);
+    if (await_trial(faults, *watch)) {
       thread.join();
       report_store(store, faults.get(), is_written, is_running, findings);
       continue;
     }
     thread.detach();
     have_all_ended = false;
-    findings.fail("store", fmt::format("'{}' has not answered for {} s", store.name, trial_wait_max.count()),
+    findings.fail("store",
+                  watch->should_give_up()
+                      ? fmt::format("'{}' is unavailable: {}", store.name, watch->reason())
+                      : fmt::format("'{}' has not answered for {} s", store.name, trial_wait_max.count()),
                   "check its mount, or the network to it");
   }
   return have_all_ended;

@@ -72,7 +72,7 @@ Result<Claim> Correction::upload(ClaimStore& store) const {
     auto piece = read(offset, uploaded_piece_bytes);
     if (!piece) return Error{piece.error()};
     upload->write(std::move(piece.value()), [&is_done](size_t) { is_done = true; });
-    executor->run_until(is_done);
+    if (!executor->run_until(is_done, store.watch())) return Error{store.watch()->reason()};
     is_done = false;
   }
   std::optional<Result<Claim>> stored;
@@ -80,7 +80,7 @@ Result<Claim> Correction::upload(ClaimStore& store) const {
     stored.emplace(std::move(claim));
     is_done = true;
   });
-  executor->run_until(is_done);
+  if (!executor->run_until(is_done, store.watch())) return Error{store.watch()->reason()};
   return std::move(*stored);
 }
 

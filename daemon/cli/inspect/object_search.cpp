@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <array>
 
+#include "daemon/claims/store_keeper.h"
 #include "daemon/claims/transforms.h"
 #include "daemon/cli/inspect/waiting_executor.h"
+#include "daemon/log/log_line.h"
 #include "proto/claim_frame.h"
 
 namespace bellhop {
@@ -15,6 +17,11 @@ using LookKind = ObjectLook::Kind;
 
 // One store's answers to several questions, as they come in.
 std::vector<ObjectLook> look_for(const InspectedStore& store, const std::vector<const std::string*>& keys) {
+  const MountWatch* const watch = store.backend->watch();
+  const auto silent = [&] {
+    return std::vector(keys.size(), ObjectLook{LookKind::unavailable, watch->reason()});
+  };
+  if (watch != nullptr && watch->should_give_up()) return silent();
   const auto executor = std::make_shared<WaitingExecutor>();
   std::vector<ObjectLook> looks(keys.size());
   size_t left = keys.size();
@@ -25,8 +32,12 @@ std::vector<ObjectLook> look_for(const InspectedStore& store, const std::vector<
       is_done = --left == 0;
     });
   }
-  executor->run_until(is_done);
+  if (!executor->run_until(is_done, watch)) return silent();
   return looks;
+}
+
+FetchResult silent_fetch(const std::string& reason) {
+  return {nullptr, {FetchFailure::Kind::unavailable, reason}};
 }
 
 // More telling comes first.
@@ -50,6 +61,14 @@ Result<std::unique_ptr<ObjectSearch>> ObjectSearch::open(const config::Config& c
     out->stores_.push_back({std::move(driver), std::move(opened.value())});
   }
   return out;
+}
+
+ObjectSearch::~ObjectSearch() {
+  for (const InspectedStore& store : stores_) {
+    const MountWatch* const watch = store.backend->watch();
+    if (watch != nullptr && !close_unless_silent(store.backend))
+      log_warn("store is unavailable", {{"store", store.backend->name()}, {"reason", watch->reason()}});
+  }
 }
 
 std::vector<const InspectedStore*> ObjectSearch::order(const std::string& named) const {
@@ -130,22 +149,29 @@ std::vector<FoundObject> ObjectSearch::find(const std::vector<WantedObject>& wan
 
 FetchResult ObjectSearch::fetch(const FoundObject& found, const WantedObject& wanted) {
   const auto watch = std::make_shared<FetchWatch>();
-  return await_store<FetchResult>([&](const auto& executor, const auto& done) {
-    found.store->backend->fetch(wanted.key, wanted.headers.expected, watch, executor, done);
-  });
+  fetched_from_ = found.store->backend->watch();
+  return await_store<FetchResult>(
+      [&](const auto& executor, const auto& done) {
+        found.store->backend->fetch(wanted.key, wanted.headers.expected, watch, executor, done);
+      },
+      fetched_from_, silent_fetch);
 }
 
 FetchResult ObjectSearch::fetch_stored(const FoundObject& found, const WantedObject& wanted) {
   const auto watch = std::make_shared<FetchWatch>();
-  return await_store<FetchResult>([&](const auto& executor, const auto& done) {
-    found.store->backend->fetch_stored(
-        {proto::object_name(wanted.key), {{}, wanted.headers.expected.xxh128}, watch, executor, done});
-  });
+  fetched_from_ = found.store->backend->watch();
+  return await_store<FetchResult>(
+      [&](const auto& executor, const auto& done) {
+        found.store->backend->fetch_stored(
+            {proto::object_name(wanted.key), {{}, wanted.headers.expected.xxh128}, watch, executor, done});
+      },
+      fetched_from_, silent_fetch);
 }
 
 Result<Piece> ObjectSearch::read(const std::shared_ptr<LocalObject>& object, uint64_t offset, size_t count) {
   return await_store<Result<Piece>>(
-      [&](const auto& executor, const auto& done) { object->read(offset, count, executor, done); });
+      [&](const auto& executor, const auto& done) { object->read(offset, count, executor, done); },
+      fetched_from_, [](const std::string& reason) { return Error{reason}; });
 }
 
 }  // namespace bellhop

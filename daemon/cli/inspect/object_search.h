@@ -13,7 +13,7 @@ namespace bellhop {
 
 struct InspectedStore {
   std::unique_ptr<StoreDriver> driver;
-  std::unique_ptr<StoreBackend> backend;
+  std::shared_ptr<StoreBackend> backend;
 };
 
 // Where a payload was looked for, and what is there.
@@ -35,6 +35,7 @@ class ObjectSearch {
   // `config` must outlive it.
   static Result<std::unique_ptr<ObjectSearch>> open(const config::Config& config,
                                                     DriverTable drivers = driver_of);
+  ~ObjectSearch();
 
   // Null: there is none of that name.
   StoreBackend* store_named(const std::string& name) const;
@@ -47,7 +48,7 @@ class ObjectSearch {
   FetchResult fetch(const FoundObject& found, const WantedObject& wanted);
   // The same for the object's own bytes, which needs no identity. Precondition: found.is_there().
   FetchResult fetch_stored(const FoundObject& found, const WantedObject& wanted);
-  // The bytes of a fetched payload from `offset` on. Waits.
+  // The bytes of the payload that was fetched last, from `offset` on. Waits.
   Result<Piece> read(const std::shared_ptr<LocalObject>& object, uint64_t offset, size_t count);
 
  private:
@@ -56,6 +57,7 @@ class ObjectSearch {
 
   const config::Config& config_;
   std::vector<InspectedStore> stores_;
+  const MountWatch* fetched_from_ = nullptr;
 };
 
 }  // namespace bellhop

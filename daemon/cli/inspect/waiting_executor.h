@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "daemon/base/executor.h"
+#include "daemon/base/mount_watch.h"
 
 namespace bellhop {
 
@@ -18,16 +19,20 @@ class WaitingExecutor : public Executor {
     tasks_.push_back(std::move(task));
     wake_.notify_one();
   }
-  // Runs what is posted until `is_done`, which only tasks change.
-  void run_until(const bool& is_done) {
+  // Runs what is posted until `is_done`, which only tasks change. False: the directory of `watch` hangs.
+  bool run_until(const bool& is_done, const MountWatch* watch) {
     while (!is_done) {
       std::unique_lock lock(mutex_);
-      wake_.wait(lock, [this] { return !tasks_.empty(); });
+      while (tasks_.empty()) {
+        if (watch != nullptr && watch->should_give_up()) return false;
+        wake_.wait_for(lock, std::chrono::milliseconds(100));
+      }
       const auto task = std::move(tasks_.front());
       tasks_.pop_front();
       lock.unlock();
       task();
     }
+    return true;
   }
 
  private:
@@ -36,9 +41,11 @@ class WaitingExecutor : public Executor {
   std::deque<std::function<void()>> tasks_;
 };
 
-// Calls `ask` with an executor and a callback, and waits for what the callback gets.
+// Calls `ask` with an executor and a callback, and waits for what the callback gets. If the directory of
+// `watch` hangs, `failure` makes the answer from the reason.
 template <typename Answer, typename Ask>
-Answer await_store(const Ask& ask) {
+Answer await_store(const Ask& ask, const MountWatch* watch = nullptr,
+                   const std::function<Answer(const std::string&)>& failure = {}) {
   const auto executor = std::make_shared<WaitingExecutor>();
   std::optional<Answer> answer;
   bool is_done = false;
@@ -46,7 +53,7 @@ Answer await_store(const Ask& ask) {
     answer.emplace(std::move(given));
     is_done = true;
   });
-  executor->run_until(is_done);
+  if (!executor->run_until(is_done, watch)) return failure(watch->reason());
   return std::move(*answer);
 }
 

@@ -75,7 +75,7 @@ TEST_CASE("an unknown key suggests the nearest, in every section", "[config]") {
       Lines{
           "f:2:14: stores.a.path: is missing, allowed: a directory's path",
           "f:2:34: stores.a.paht: unknown key (did you mean path?), allowed: type, keys, path, mode, group, "
-          "fsync, marker, retention, compress, encrypt"});
+          "fsync, timeout, marker, retention, compress, encrypt"});
   CHECK(
       errors_after_broker("routes: [{ name: a, match: { routing-key: x } }]") ==
       Lines{

@@ -9,7 +9,7 @@ broker:
   username: ${file:/run/secrets/bellhop/username}
   password: ${file:/run/secrets/bellhop/password}
 stores:
-  claims: { type: filesystem, path: /var/lib/bellhop/claims, retention: 30d }
+  claims: { type: filesystem, path: /var/lib/bellhop/claims, retention: 30d, timeout: 2m }
 admin:
   tcp: "0.0.0.0:9419"
   watch: true

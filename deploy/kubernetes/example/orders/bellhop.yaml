@@ -10,7 +10,7 @@ stores:
   # A volume that all pods mount. Or a bucket, which needs no volume:
   #   { type: s3, endpoint: "https://s3.example.com", bucket: claims, access_key: "${file:/run/secrets/bellhop/access_key}",
   #     secret_key: "${file:/run/secrets/bellhop/secret_key}" }
-  claims: { type: filesystem, path: /var/lib/bellhop/claims, retention: 30d }
+  claims: { type: filesystem, path: /var/lib/bellhop/claims, retention: 30d, timeout: 2m }
 claim_check:
   threshold: 64KiB
 limits:
