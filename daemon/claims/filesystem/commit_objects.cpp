@@ -58,7 +58,8 @@ void flush_objects(const StorePlace& place, const StoreDirectory& directory,
 
 std::vector<Result<void>> commit_objects(const StorePlace& place, std::vector<UnfinishedObject>&& sealed) {
   std::vector<UnfinishedObject> objects = std::move(sealed);
-  const auto now = StoreDirectory::open(place);
+  const bool is_network = objects.size() == 1 && objects.front().directory().can.is_network;
+  const auto now = StoreDirectory::open(place, is_network ? O_PATH : O_RDONLY);
   const Result<void> marker = now ? now.value().check_marker(place) : Result<void>{};
   std::vector<Result<void>> outcomes;
   for (UnfinishedObject& object : objects) {

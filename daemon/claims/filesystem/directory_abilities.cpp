@@ -2,8 +2,10 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 
 #include <cerrno>
 
@@ -21,6 +23,13 @@ bool is_trouble(int error) {
   return error == EIO || error == ENOSPC || error == EDQUOT || error == ESTALE || error == EINTR;
 }
 
+bool is_network_mount(int fd) {
+  struct statfs status {};
+  if (fstatfs(fd, &status) != 0) return false;
+  const auto type = static_cast<uint32_t>(status.f_type);
+  return type == NFS_SUPER_MAGIC || type == SMB2_SUPER_MAGIC || type == CIFS_SUPER_MAGIC;
+}
+
 // Makes `file` without a name, and gives it one. Returns what the mount lacks for that; empty: nothing.
 std::string try_unnamed(const StoreDirectory& directory, const std::string& name, FileDescriptor& file) {
   file = FileDescriptor(openat(directory.fd(), ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600));
@@ -34,9 +43,12 @@ std::optional<Abilities> try_abilities(const StorePlace& place, const StoreDirec
                                        const std::string& name) {
   Abilities found;
   found.flush_at_once = is_local(directory.fd());
+  found.is_network = is_network_mount(directory.fd());
+  found.sync_directory = !found.is_network;  // there Linux sends no request for it
+  const bool tries_unnamed = place.unnamed_files && !found.is_network;
   FileDescriptor file;
-  const std::string lack = place.unnamed_files ? try_unnamed(directory, name, file) : "";
-  found.unnamed_files = place.unnamed_files && lack.empty();
+  const std::string lack = tries_unnamed ? try_unnamed(directory, name, file) : "";
+  found.unnamed_files = tries_unnamed && lack.empty();
   if (!found.unnamed_files) {
     file = FileDescriptor(
         openat(directory.fd(), name.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600));
@@ -50,13 +62,14 @@ std::optional<Abilities> try_abilities(const StorePlace& place, const StoreDirec
     log_warn("the mount cannot set a file's mode: payloads get the mount's mode",
              {{"store", place.name}, {"path", place.path}, {"reason", errno_text(errno)}});
   }
-  if (place.fsync && fsync(directory.fd()) != 0 && !is_trouble(errno)) {
+  if (place.fsync && found.sync_directory && fsync(directory.fd()) != 0 && !is_trouble(errno)) {
     found.sync_directory = false;
     log_warn(
         "the mount cannot fsync a directory: after a crash of the host the names of new payloads may be "
         "missing",
         {{"store", place.name}, {"path", place.path}, {"reason", errno_text(errno)}});
   }
+  file = FileDescriptor();
   unlinkat(directory.fd(), name.c_str(), 0);
   return found;
 }

@@ -17,6 +17,7 @@ struct Abilities {
   bool sync_directory = true;  // fsync of a directory
   bool set_mode = true;        // fchmod
   bool flush_at_once = false;  // it is local (os/fsync_all.h)
+  bool is_network = false;     // NFS or SMB: each call is a round trip
 };
 
 class DirectoryAbilities {

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/sysmacros.h>
 
 #include <atomic>
 #include <cerrno>
@@ -29,8 +30,8 @@ std::string owner_and_mode(const struct stat& status) {
                      status.st_gid, group_name(status.st_gid), status.st_mode & 07777);
 }
 
-Result<StoreDirectory> StoreDirectory::open(const StorePlace& place) {
-  FileDescriptor fd(::open(place.path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+Result<StoreDirectory> StoreDirectory::open(const StorePlace& place, int access) {
+  FileDescriptor fd(::open(place.path.c_str(), access | O_DIRECTORY | O_CLOEXEC));
   if (fd.is_open()) return StoreDirectory(std::move(fd));
   const int error = errno;
   struct stat status {};
@@ -49,6 +50,14 @@ Result<StoreDirectory> StoreDirectory::open_marked(const StorePlace& place) {
 }
 
 StoreDirectory::StoreDirectory(FileDescriptor fd) : fd_(std::move(fd)) {
+#ifdef STATX_INO  // musl has no statx before 1.2.5
+  // fstat would ask a network mount's server for the times.
+  struct statx known {};
+  if (statx(fd_.get(), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO, &known) == 0) {
+    identity_ = {makedev(known.stx_dev_major, known.stx_dev_minor), known.stx_ino};
+    return;
+  }
+#endif
   struct stat status {};
   if (fstat(fd_.get(), &status) == 0) identity_ = {status.st_dev, status.st_ino};
 }

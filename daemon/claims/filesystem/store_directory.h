@@ -4,6 +4,7 @@
 #pragma once
 
 #include <dirent.h>
+#include <fcntl.h>
 #include <sys/stat.h>
 #include <sys/types.h>
 
@@ -35,8 +36,8 @@ struct StorePlace {
 // One opening of the directory. None is kept, so that bellhop notices when a mount went or came back.
 class StoreDirectory {
  public:
-  // Error: the store is unavailable, and why.
-  static Result<StoreDirectory> open(const StorePlace& place);
+  // Error: the store is unavailable, and why. With O_PATH it cannot be flushed, and NFS saves a request.
+  static Result<StoreDirectory> open(const StorePlace& place, int access = O_RDONLY);
   static Result<StoreDirectory> open_marked(const StorePlace& place);  // and check_marker()
 
   int fd() const { return fd_.get(); }

@@ -19,6 +19,17 @@ namespace bellhop {
 namespace {
 
 constexpr uint64_t writeback_bytes_min = 8 * 1024 * 1024;
+constexpr uint64_t unsent_bytes_max = 4 * writeback_bytes_min;
+constexpr std::chrono::seconds surely_unswept_for{5};
+
+// Linux holds the directory's lock for all round trips of a create or a rename. O_EXCL would add one, and a
+// random key cannot exist. Until seal() has set the configured group, no other group may read the file.
+int create_in(const StorePlace& place, const UploadDirectory& directory, const std::string& name) {
+  if (name.empty()) return openat(directory.fd(), ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, place.mode);
+  constexpr int flags = O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC;
+  if (!directory.can.is_network) return openat(directory.fd(), name.c_str(), flags | O_EXCL, 0600);
+  return openat(directory.fd(), name.c_str(), flags, place.group ? 0600 : place.mode);
+}
 
 }  // namespace
 
@@ -27,13 +38,11 @@ Result<UnfinishedObject> UnfinishedObject::create(const StorePlace& place, Uploa
   auto opened = directories.open(key);
   if (!opened) return Error{opened.error()};
   UploadDirectory& directory = *opened.value();
-  std::string dot_name = directory.can.unnamed_files ? std::string() : unfinished_name(key);
-  FileDescriptor file(directory.can.unnamed_files
-                          ? openat(directory.fd(), ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, place.mode)
-                          : openat(directory.fd(), dot_name.c_str(),
-                                   O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0600));
+  const Abilities& can = directory.can;
+  std::string name = can.unnamed_files ? std::string() : can.is_network ? key : unfinished_name(key);
+  FileDescriptor file(create_in(place, directory, name));
   if (file.is_open())
-    return UnfinishedObject(place, key, std::move(opened.value()), std::move(file), std::move(dot_name));
+    return UnfinishedObject(place, key, std::move(opened.value()), std::move(file), std::move(name));
   const int error = errno;
   directory.has_failed = true;
   return Error{
@@ -59,6 +68,7 @@ UnfinishedObject::UnfinishedObject(UnfinishedObject&& other) noexcept
       started_bytes_(other.started_bytes_) {}
 
 UnfinishedObject::~UnfinishedObject() {
+  file_ = FileDescriptor();  // NFS would only rename an open file
   if (!name_.empty()) unlinkat(directory_->fd(), name_.c_str(), 0);
 }
 
@@ -89,21 +99,27 @@ Result<void> UnfinishedObject::append(std::span<iovec> pieces) {
       if (piece.iov_len == 0) pieces = pieces.subspan(1);
     }
   }
-  start_writeback();
-  return {};
+  return start_writeback();
 }
 
-// A large file goes to the disk while it arrives, not all at once when the last byte has come. What fails
-// here is told by the fsync.
-void UnfinishedObject::start_writeback() {
-  if (!place_->fsync || written_bytes_ - started_bytes_ < writeback_bytes_min) return;
+// A large file goes to the disk while it arrives, not all at once when the last byte has come.
+Result<void> UnfinishedObject::start_writeback() {
+  const bool is_network = directory_->can.is_network;
+  if ((!place_->fsync && !is_network) || written_bytes_ - started_bytes_ < writeback_bytes_min) return {};
   sync_file_range(file_.get(), static_cast<off_t>(started_bytes_),
                   static_cast<off_t>(written_bytes_ - started_bytes_), SYNC_FILE_RANGE_WRITE);
   started_bytes_ = written_bytes_;
+  // A last flush of gigabytes would look like a hang. A wait takes the error that the fsync would report.
+  if (is_network && written_bytes_ > unsent_bytes_max &&
+      sync_file_range(file_.get(), 0, static_cast<off_t>(written_bytes_ - unsent_bytes_max),
+                      SYNC_FILE_RANGE_WAIT_BEFORE) != 0 &&
+      errno != ENOSYS && errno != EPERM)
+    return failed("write", errno);
+  return {};
 }
 
 Result<void> UnfinishedObject::seal() {
-  // Before it gets its name, so that no reader ever meets a file that it may not read.
+  // Before its key is known, so that no reader ever meets a file that it may not read.
   if (place_->group && fchown(file_.get(), static_cast<uid_t>(-1), *place_->group) != 0) {
     return failed("set the group of", errno);
   }
@@ -120,7 +136,7 @@ Result<void> UnfinishedObject::seal() {
 Result<void> UnfinishedObject::set_mode() {
   if (!directory_->can.set_mode || directory_->keeps_mode) return {};
   struct stat status {};
-  if (directory_->can.unnamed_files && !directory_->changes_mode) {
+  if ((directory_->can.unnamed_files || directory_->can.is_network) && !directory_->changes_mode) {
     const bool has_mode = fstat(file_.get(), &status) == 0 && (status.st_mode & 07777) == place_->mode;
     (has_mode ? directory_->keeps_mode : directory_->changes_mode) = true;
     if (has_mode) return {};
@@ -134,6 +150,11 @@ Result<void> UnfinishedObject::put_in_place() {
   if (name_.empty()) {
     if (const int error = link_unnamed(file_.get(), directory, key_); error != 0)
       return failed("link", error);
+  } else if (name_ == key_) {
+    // A sweep cannot tell a stalled upload from an old payload. Only an open asks the server for certain.
+    if (std::chrono::steady_clock::now() - directory_->opened_at > surely_unswept_for &&
+        !FileDescriptor(openat(directory, key_.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)).is_open())
+      return failed("find", errno);
   } else if (renameat(directory, name_.c_str(), directory, key_.c_str()) != 0) {
     return failed("rename", errno);
   }

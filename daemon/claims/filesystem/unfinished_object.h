@@ -1,5 +1,6 @@
 // An object that is being written and that no reader can see yet. It is a file without a name (O_TMPFILE)
 // where the filesystem can do that. Else it has a dot-name with host and process id, which is never a key.
+// On NFS and SMB it has its key from the start, which nobody knows before its message is sent.
 // Blocking calls, one thread at a time.
 //
 //   create ─► append* ─► seal ─► put_in_place ─► keep: an object under its key (commit_objects.h)
@@ -28,7 +29,7 @@ class UnfinishedObject {
 
   // Appends all pieces; changes `pieces` on the way. Error: the disk is full, or broken.
   Result<void> append(std::span<iovec> pieces);
-  // After the last piece. Gives the file its mode and group. One that has a dot-name is flushed too.
+  // After the last piece. Gives the file its mode and group. One that has a name is flushed too.
   Result<void> seal();
   // Gives the file its key as its name.
   Result<void> put_in_place();
@@ -46,7 +47,7 @@ class UnfinishedObject {
  private:
   UnfinishedObject(const StorePlace& place, std::string key, std::shared_ptr<UploadDirectory> directory,
                    FileDescriptor file, std::string name);
-  void start_writeback();
+  Result<void> start_writeback();
   Result<void> set_mode();
 
   const StorePlace* place_;

@@ -1,6 +1,7 @@
 // The opening of a store's directory that new files are made in. Uploads that begin within some milliseconds
-// share one, which saves each its own look at the path and the marker. The commit looks again in any case
-// (commit_objects.h). Nothing stays open between uploads, so the mount is not busy then.
+// (on a network mount, seconds) share one, which saves each its own look at the path and the marker. The
+// commit looks again in any case (commit_objects.h). Nothing stays open between uploads, so the mount is not
+// busy then.
 #pragma once
 
 #include <atomic>
