@@ -109,6 +109,18 @@ def test_a_hung_directory_and_a_client_that_has_left(bellhop, side, gate, confir
     assert side.count() == 0
 
 
+def test_a_hang_that_a_larger_body_has_met_is_not_timed_again(bellhop, side, gate):
+    daemon = bellhop({"claim_check": {"inline_fallback": "1MiB"}}, env={**gate.env, **short_waits(silent_store=1000)})
+    larger = publisher(daemon).channel
+    gate.close(100_000)
+    larger.publish("", side.queue, body_of(2 * MIB))
+    wait_until(lambda: not store_status(daemon)["works"], what="the notice of the hang")
+    assert publish(publisher(daemon).channel, "", side.queue, LARGE) == "ack"
+    assert "no upload has made progress" not in daemon.wait_log("store takes no payloads.*").group(0)
+    gate.open()
+    larger.expect("basic.ack")
+
+
 def test_later_publishes_do_not_try_the_store(bellhop, side):
     daemon = bellhop(FALLBACK, env=short_waits(housekeeping=600_000, silent_store=600_000))
     lose(daemon.store_path)

@@ -96,6 +96,7 @@ void InlineFallbacks::watch_upload(PublishJob& job) {
     if (obstacle_of(job).empty()) end_upload(job);
     return;
   }
+  if (const std::string silence = job.store->silence(); !silence.empty() && take_over(job, silence)) return;
   SpareBody& spare = *job.spare;
   const uint64_t progress =
       meter_of(job.store->name()).totals().uploads + spare.received_bytes - job.memory.bytes();
