@@ -40,6 +40,7 @@ broker:
   vhost_map: { "/": prod }          # optional: what the client asks for -> what the broker is asked for
   heartbeat: 60s                    # for both legs; 0 is off. Default: 30s, and for clients the broker's offer
   connect_timeout: 8s               # default; below limits.handshake_timeout
+  topology: declared                # default; external: the broker has what `bellhop topology` prints
   # For amqps:// URLs; an error without any. The files are PEM; bellhop reads them at start and at each reload.
   # An empty name means no file.
   tls:
@@ -206,6 +207,10 @@ queues:
                                     # it, and the worker gets an empty body
 
 kept_queues: classic                # default; quorum: the type of new .dlq, .parked and .failed queues
+
+role:                               # optional: what this service does, for `topology` and `doctor`
+  starts: [fulfilment]              # pipelines
+  serves: [fulfilment.dispatch]     # queues
 
 slip:
   # Where an itinerary that a message carries may send it. Default: the exchanges that this file names (pipelines, and routes'

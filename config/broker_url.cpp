@@ -38,15 +38,16 @@ Result<std::string> percent_decode(std::string_view text) {
   return decoded;
 }
 
-Result<void> read_credentials(std::string_view text, BrokerUrl& url) {
+Result<void> read_credentials(std::string_view text, bool has_password_key, BrokerUrl& url) {
   const size_t colon = text.find(':');
-  if (colon == std::string_view::npos) return problem("has a user without a password");
+  const bool is_bare = colon == std::string_view::npos;
+  if (is_bare && !has_password_key) return problem("has a user without a password");
   const Result<std::string> username = percent_decode(text.substr(0, colon));
   if (!username) return Error{username.error()};
-  const Result<std::string> password = percent_decode(text.substr(colon + 1));
+  const Result<std::string> password = percent_decode(is_bare ? "" : text.substr(colon + 1));
   if (!password) return Error{password.error()};
   if (username.value().empty()) return problem("has an empty user");
-  if (password.value().empty()) return problem("has an empty password");
+  if (!is_bare && password.value().empty()) return problem("has an empty password");
   url.username = username.value();
   url.password = password.value();
   return {};
@@ -135,7 +136,7 @@ const Scheme* scheme_of_port(std::string_view text) {
 }
 
 // Appends an entry for each host.
-Result<void> read_url(std::string_view text, std::vector<ParsedUrl>& out) {
+Result<void> read_url(std::string_view text, bool has_password_key, std::vector<ParsedUrl>& out) {
   const Scheme* scheme = scheme_in_front(text);
   if (scheme != nullptr) text.remove_prefix(scheme->begin.size());
   if (scheme == nullptr) scheme = scheme_of_port(text);
@@ -157,7 +158,8 @@ Result<void> read_url(std::string_view text, std::vector<ParsedUrl>& out) {
   ParsedUrl parsed;
   parsed.url.transport = scheme->transport;
   if (const size_t at = authority.rfind('@'); at != std::string_view::npos) {
-    if (Result<void> read = read_credentials(authority.substr(0, at), parsed.url); !read) return read;
+    if (Result<void> read = read_credentials(authority.substr(0, at), has_password_key, parsed.url); !read)
+      return read;
     authority.remove_prefix(at + 1);
   }
   if (Result<void> read = read_query(query, parsed); !read) return read;
@@ -204,10 +206,11 @@ std::vector<bool> credential_bytes(const Expansion& url) {
 
 }  // namespace
 
-Result<std::vector<ParsedUrl>> parse_broker_urls(std::string_view text) {
+Result<std::vector<ParsedUrl>> parse_broker_urls(std::string_view text, bool has_password_key) {
   std::vector<ParsedUrl> urls;
   do {
-    if (const Result<void> read = read_url(take_url(text), urls); !read) return Error{read.error()};
+    if (const Result<void> read = read_url(take_url(text), has_password_key, urls); !read)
+      return Error{read.error()};
   } while (!text.empty());
   return urls;
 }

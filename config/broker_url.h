@@ -31,7 +31,8 @@ struct ParsedUrl {
 // One URL, several joined by commas or semicolons, or one with several hosts: amqp://a:5672,b:5672/vhost.
 // User, password, vhost and path are percent-decoded. `/` alone names no vhost; `//`, `/%2F` and `?vhost=/`
 // name "/". Errors continue the key's name and never show the URL, because it may hold a password.
-Result<std::vector<ParsedUrl>> parse_broker_urls(std::string_view text);
+// With `has_password_key`, a user may stand without a password.
+Result<std::vector<ParsedUrl>> parse_broker_urls(std::string_view text, bool has_password_key = false);
 
 // Percent-encodes what a ${...} has put into a user or password and what would end it there. A valid %XX
 // stays, and so does a colon: one variable may hold user:password.

@@ -67,6 +67,9 @@ struct Broker {
   uint32_t heartbeat_ms = 30000;
   bool is_heartbeat_written = false;
   uint32_t connect_timeout_ms = 8000;
+  // The broker has what `bellhop topology` prints. Every pipeline then has `declare` set, and nothing is
+  // sent.
+  bool is_topology_external = false;
   // The interval for a client of a broker whose own is `brokers_ms`. 0 means none.
   uint64_t client_heartbeat_ms(uint64_t brokers_ms) const {
     if (is_heartbeat_written) return heartbeat_ms;
@@ -413,6 +416,12 @@ struct Traces {
   bool operator==(const Traces&) const = default;
 };
 
+// What this service does at the broker. It decides permissions, never what happens to a message.
+struct Role {
+  std::vector<std::string> starts, serves;  // pipelines; queues
+  bool operator==(const Role&) const = default;
+};
+
 enum class LogLevel { trace, debug, info, warn, error };
 
 struct Config {
@@ -439,6 +448,7 @@ struct Config {
   Admin admin;
   LogLevel log_level = LogLevel::info;
   bool log_json = false;
+  std::optional<Role> role;
   bool has_spooling_route() const {
     return std::ranges::find(routes, Durability::spool, &Route::durability) != routes.end();
   }

@@ -22,11 +22,11 @@ namespace {
 void name_sections(Section& root) {
   // In the sample's order, which is how an error lists them.
   for (const char* key : {"include",   "service", "listen", "broker", "stores", "claim_check", "stamp",
-                          "pipelines", "runs",    "traces", "routes", "queues", "kept_queues", "slip",
-                          "consume",   "spool",   "http",   "limits", "admin",  "log"}) {
+                          "pipelines", "runs",    "traces", "routes", "queues", "kept_queues", "role",
+                          "slip",      "consume", "spool",  "http",   "limits", "admin",       "log"}) {
     root.known(key);
     const std::string_view name = key;
-    if (name != "spool" && name != "kept_queues" && name != "traces") root.allow_empty(key);
+    if (name != "spool" && name != "kept_queues" && name != "traces" && name != "role") root.allow_empty(key);
   }
 }
 
@@ -58,6 +58,7 @@ void load_root(const YamlNode& tree, Config& config, Problems& problems) {
   load_runs(root, config);
   load_traces(root, config);
   load_queues(root, config);
+  load_role(root, config);
   load_spool(root, config);
   load_http(root, config);
   load_routes(root, config);
@@ -178,6 +179,7 @@ Loaded load_pipelines_only(const Source& source) {
   load_pipelines(root, part.config);
   load_runs(root, part.config);
   load_queues(root, part.config);
+  load_role(root, part.config);
   root.finish("x-");
   return problems.empty() ? part : whole;
 }

@@ -22,13 +22,13 @@ bool has_password(std::string_view url) {
 }
 
 // One value, which may hold several URLs.
-void read_urls(const Value& value, Broker& broker, UrlParameters& parameters) {
+void read_urls(const Value& value, bool has_password_key, Broker& broker, UrlParameters& parameters) {
   const auto marked = value.marked_text();
   if (!marked) return;
   if (marked->text == to_be_edited)
     return value.error(std::string("is still the placeholder: write your broker's address here, allowed: ") +
                        broker_url_form);
-  const auto urls = parse_broker_urls(escape_credentials(*marked));
+  const auto urls = parse_broker_urls(escape_credentials(*marked), has_password_key);
   if (!urls) return value.error(urls.error());
   if (has_password(written_in_file(value.node().text)))
     value.problems().note_secret(value.place(), value.path());
@@ -51,7 +51,8 @@ void load_urls(Section& section, Broker& broker, UrlParameters& parameters) {
     urls = *value->sequence("URLs");
     if (urls.empty()) return value->error(std::string("is an empty list, allowed: ") + broker_url_form);
   }
-  for (const Value& each : urls) read_urls(each, broker, parameters);
+  const bool has_password_key = !section.find("username") && section.find("password");
+  for (const Value& each : urls) read_urls(each, has_password_key, broker, parameters);
 }
 
 void load_credentials(Section& section, Broker& broker) {
@@ -68,7 +69,14 @@ void load_credentials(Section& section, Broker& broker) {
   if (password) take(password->secret(), broker.password);
 
   const bool in_url = !broker.urls.empty() && !broker.urls.front().username.empty();
-  if (in_url && (username || password)) {
+  const auto lacks_password = [](const BrokerUrl& url) {
+    return !url.username.empty() && url.password.empty();
+  };
+  if (password && !username && std::ranges::all_of(broker.urls, lacks_password)) {
+    if (are_read && broker.password.empty())
+      password->error("is empty, allowed: the password of the user in broker.url");
+    for (BrokerUrl& url : broker.urls) url.password = broker.password;
+  } else if (in_url && (username || password)) {
     (username ? *username : *password)
         .error("conflicts with a user:password in broker.url, allowed: one of the two");
   } else if (username && !password) {
@@ -142,6 +150,8 @@ void load_broker(Section& root, Config& config, UrlParameters& parameters) {
     }
   }
   section.read_time_ms("connect_timeout", broker.connect_timeout_ms, 1);
+  section.read_choice<bool>("topology", broker.is_topology_external,
+                            {{"declared", false}, {"external", true}});
   section.finish();
 }
 

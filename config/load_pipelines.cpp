@@ -271,6 +271,7 @@ void load_pipelines(Section& root, Config& config) {
         item.error(
             "declares an exchange whose name starts with amq., which the broker keeps for itself, allowed: "
             "another name or declare: false");
+      if (config.broker.is_topology_external) pipeline.declare = true;
       section.finish();
     }
     config.pipelines.push_back(std::move(pipeline));

@@ -23,6 +23,7 @@ void load_pipelines(Section& root, Config& config);  // after stores, consume
 void load_runs(Section& root, Config& config);
 void load_traces(Section& root, Config& config);   // after service, pipelines
 void load_queues(Section& root, Config& config);   // after pipelines
+void load_role(Section& root, Config& config);     // after pipelines
 void load_spool(Section& root, Config& config);    // after broker
 void load_http(Section& root, Config& config);     // after broker
 void load_routes(Section& root, Config& config);   // after stores, claim_check, stamp, pipelines, spool

@@ -17,6 +17,12 @@ std::string wait_queue_of(std::string_view queue, uint32_t delay_ms);
 // bellhop.return.Q. It is shorter than the name of any wait queue.
 std::string return_exchange_of(std::string_view queue);
 bool is_return_exchange_of(std::string_view exchange, std::string_view queue);
+// The fanout exchange that leads to this queue alone. An external topology uses it in place of the default
+// exchange, whose permission opens every queue. Empty, so the default exchange, if its name would be too
+// long.
+std::string exchange_into(std::string_view queue);
+// bellhop.lock.Q, for Q and for its holding queues. Queues whose long names begin alike share one.
+std::string lock_queue_of(std::string_view queue);
 // Q.dlq. Where a broker would refuse that name, bellhop.parked.
 std::string dead_letter_queue_of(std::string_view queue);
 // P.failed

@@ -43,6 +43,8 @@ struct QueuePlan {
   OnTimeout on_timeout = OnTimeout::close_channel;
   bool text_headers = false;
 
+  // The queue is part of its pipeline's topology.
+  bool is_pipelines_queue() const { return !step.empty() && !is_existing_queue; }
   // bellhop keeps a copy of each unsettled delivery.
   bool keeps_copies() const { return has_rule || !step.empty() || !unknown_step.empty(); }
   // bellhop.retry and bellhop.fail work.

@@ -29,7 +29,7 @@ struct Source {
 // Blocks as long as the files do.
 Loaded load(const Source& source);
 // For commands that only ask the broker. If only other sections are wrong, as when this shell lacks a store's
-// variable, the result has no errors, and only service, broker, pipelines, runs and queues are filled in.
+// variable, the result has no errors, and only service, broker, pipelines, runs, queues and role are set.
 Loaded load_pipelines_only(const Source& source);
 
 }  // namespace bellhop::config

@@ -235,6 +235,7 @@ int main(int argc, char** argv) {
   bellhop::add_init(commands);
   bellhop::add_check(commands);
   bellhop::add_explain(commands);
+  bellhop::add_topology(commands);
   bellhop::add_doctor(commands);
   bellhop::add_stores(commands);
   bellhop::add_sweep(commands);

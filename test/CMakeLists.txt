@@ -28,7 +28,7 @@ set(BELLHOP_CORE_TESTS
   "broker/(journey|check_broker|explain|peek|looks.*|replay|where|selectors|park_.*|slip_.*|step_queue|fleet_.*)"
   "broker/(publish_(bytes|confirms|ends|order|returns|routes|stamp|tx)|consume_(restore|no_ack|transactions))"
   "broker/same_(consuming|direct_reply|exclusive|methods|publishing|tables|transactions)"
-  "broker/(http_(publish|receive)|spool_(sessions|new_clients))"
+  "broker/(http_(publish|receive)|spool_(sessions|new_clients)|topology_(recipe|external))"
   "fault/(broker_lost|client_dies|same_consumer_timeout)" "clients/(retries|worker_crashes|plain_workers)"
   "amqp10/(credit|messages|steps)" "s3/requests" "releases/.*")
 

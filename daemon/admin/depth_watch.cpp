@@ -5,6 +5,7 @@
 
 #include "daemon/base/fixed_wait.h"
 #include "daemon/depths/depths_json.h"
+#include "daemon/topology/at_broker.h"
 
 namespace bellhop {
 
@@ -28,7 +29,8 @@ StepsAtSidecar steps_at_sidecar(const Meter& meter) {
 
 void DepthWatch::request() {
   const auto config = sources_.config();
-  const bool has_queues = names_queues(*config) || !sources_.meter->holding_queues().empty() ||
+  const bool has_queues = names_queues(*config) || config->broker.is_topology_external ||
+                          !sources_.meter->holding_queues().empty() ||
                           !sources_.reload->view().former_queues.empty();
   const std::lock_guard lock(mutex_);
   const Clock::time_point now = Clock::now();
@@ -128,6 +130,14 @@ Result<Depths> DepthWatch::look_in(const std::string& vhost, Logins& logins) con
   }
   for (const auto& former : sources_.reload->view().former_queues) holding_queues.push_back(former.first);
   auto depths = ask_depths(connection, *logins.config, holding_queues);
+  if (depths && logins.config->broker.is_topology_external) {
+    if (const auto survey = survey_topology(connection, *logins.config)) {
+      depths.value().missing = survey.value().missing;
+      std::ranges::copy(survey.value().missing_for_others, std::back_inserter(depths.value().missing));
+    } else {
+      depths = Error{survey.error()};
+    }
+  }
   if (!depths) logins.by_vhost.erase(vhost);
   return depths;
 }

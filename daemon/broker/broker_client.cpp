@@ -40,6 +40,17 @@ std::string default_vhost(const config::Broker& broker, const config::BrokerUrl&
   return mapped == broker.vhost_map.end() ? asked : mapped->second;
 }
 
+std::set<std::string> named_vhosts(const config::Broker& broker, const config::BrokerUrl& url) {
+  if (url.vhost) return {*url.vhost};
+  std::set<std::string> vhosts;
+  for (const auto& [asked, vhost] : broker.vhost_map) vhosts.insert(vhost);
+  for (const std::string& vhost : broker.vhosts) {
+    if (!broker.vhost_map.contains(vhost)) vhosts.insert(vhost);
+  }
+  if (vhosts.empty()) vhosts.insert(default_vhost(broker, url));
+  return vhosts;
+}
+
 Result<std::unique_ptr<BrokerClient>> BrokerClient::open(const config::Broker& broker,
                                                          const config::BrokerUrl& url,
                                                          const std::shared_ptr<const TlsContext>& tls,

@@ -5,6 +5,7 @@
 
 #include <list>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -19,6 +20,12 @@ namespace bellhop {
 // The virtual host that a client gets which asks for the default: the URL's own if it names one; else "/", or
 // the first of `vhosts` if those leave "/" out; through vhost_map.
 std::string default_vhost(const config::Broker& broker, const config::BrokerUrl& url);
+// Those that the configuration names, else the default one.
+std::set<std::string> named_vhosts(const config::Broker& broker, const config::BrokerUrl& url);
+// Whether a client may open others than these.
+inline bool clients_choose_vhost(const config::Broker& broker, const config::BrokerUrl& url) {
+  return !url.vhost && broker.vhosts.empty();
+}
 
 class BrokerClient : public FrameConnection {
  public:
@@ -47,6 +54,7 @@ class BrokerClient : public FrameConnection {
   bool refuses_vhost() const { return refusal_code_ == proto::reply::not_allowed; }
   // The refusal may end by itself: a connection limit is reached, or the virtual host is down.
   bool was_refused_for_now() const;
+  const config::Broker& broker() const { return broker_; }
   const config::BrokerUrl& url() const { return url_; }
   const std::string& vhost() const { return vhost_; }
   // Whom the broker takes it for; empty when that was the certificate's to say.

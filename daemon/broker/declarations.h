@@ -14,6 +14,9 @@
 namespace bellhop {
 
 inline constexpr const char* dead_letters_exchange = "acemq.dlx";
+// What to do about a refusal with `broker.topology: external`.
+inline constexpr const char* import_advice =
+    "broker.topology is external, so import what `bellhop topology` prints, and grant its --permissions";
 
 // The AMQP types that arguments of queues and exchanges have in practice.
 using ArgumentValue = std::variant<std::string, int32_t, int64_t, bool>;

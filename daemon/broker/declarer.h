@@ -25,7 +25,8 @@ class BrokerClient;
 
 class Declarer {
  public:
-  explicit Declarer(const config::Config& config) : all_(declarations_of(config)) {}
+  explicit Declarer(const config::Config& config)
+      : all_(config.broker.is_topology_external ? std::vector<Declaration>() : declarations_of(config)) {}
 
   bool is_empty() const { return all_.empty(); }
   // The connection is logged in. An error: it was lost. The next call then starts over, or goes on behind the

@@ -65,6 +65,9 @@ std::vector<Policy> advised_policies(const config::Config& config,
                            "a policy with message-ttl, max-length or expires empties the wait, dead-letter "
                            "and parked queues that it matches. If `rabbitmqctl list_policies` shows a "
                            "catch-all one, outrank it"}};
+  if (config.broker.is_topology_external)
+    all.push_back({"bellhop-locks", R"(^bellhop\.lock\.)", keeping_definition, keeping_priority,
+                   "a catch-all policy with expires deletes the commands' lock queues. Outrank it"});
   for (const config::Pipeline& pipeline : config.pipelines) {
     if (!pipeline.has_undo()) continue;
     const std::string failed = config::failed_queue_of(pipeline.name);
@@ -74,7 +77,7 @@ std::vector<Policy> advised_policies(const config::Config& config,
   for (const config::Pipeline& pipeline : config.pipelines) {
     if (auto policy = dead_letter_strategy(pipeline, other_queues)) all.push_back(std::move(*policy));
   }
-  if (config.pipelines.empty() && config.queues.empty()) return all;
+  if (config.pipelines.empty() && config.queues.empty() && !config.broker.is_topology_external) return all;
   all.push_back({"bellhop-local", R"(^bellhop\.(wait|return)\.|^acemq\.(dlx|retry)$)", keeping_definition,
                  keeping_priority,
                  "a policy that federates all exchanges multiplies retries and dead letters. Outrank it",

@@ -19,6 +19,9 @@ struct Policy {
   const char* applies_to = "queues";
 };
 
+inline constexpr const char* vhost_policy_advice =
+    "clients choose the virtual host, and a policy covers only one: set these in each that clients use";
+
 // Quoted for a POSIX shell.
 std::string policy_command(const std::string& vhost, const Policy& policy);
 // A regular expression that matches this text.

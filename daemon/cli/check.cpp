@@ -24,6 +24,7 @@
 #include "daemon/cli/explain/step_table.h"
 #include "daemon/cli/explain/way.h"
 #include "daemon/cli/report.h"
+#include "daemon/cli/topology.h"
 #include "daemon/log/log.h"
 #include "proto/text.h"
 
@@ -104,6 +105,8 @@ void print_broker(const config::Broker& broker, Report& report) {
     report.line("a client that asks for virtual host " + quoted(asked) + " gets " + quoted(sent));
   report.line("heartbeat " + (broker.heartbeat_ms == 0 ? "off" : show_time(broker.heartbeat_ms)) +
               ", connect_timeout " + show_time(broker.connect_timeout_ms));
+  if (broker.is_topology_external)
+    report.line("its topology is external: bellhop declares and binds nothing");
 }
 
 std::string describe_transforms(const config::Store& store) {
@@ -228,6 +231,7 @@ void print_unmatched(const config::Config& config, Report& report) {
 
 // Declaring is bellhop's own business with the broker, so it needs credentials of its own.
 const char* describe_declare(const config::Pipeline& pipeline, const config::Broker& broker) {
+  if (broker.is_topology_external) return "; imported at the broker";
   if (!pipeline.declare) return "; not declared";
   if (!broker.can_log_in()) return "; not declared, because the file has no credentials for the broker";
   return "; declared at the broker";
@@ -339,7 +343,8 @@ void print_queues(const config::Config& config, Report& report) {
                                       options.on_timeout.value_or(config::OnTimeout::close_channel),
                                       options.text_headers.value_or(false)));
   }
-  report.line(std::string("missing dead-letter, parked and failed queues are declared as ") +
+  report.line(std::string("missing dead-letter, parked and failed queues are ") +
+              (config.broker.is_topology_external ? "to be imported as " : "declared as ") +
               (config.kept_queues == config::KeptQueues::quorum ? "quorum" : "classic") + " queues");
 }
 
@@ -435,6 +440,8 @@ void print_shared(const config::Config& config, Report& report) {
 void print_all(const config::Config& config, DriverTable drivers, Report& report) {
   report.section("service");
   report.line(config.service);
+  if (config.role && !config.role->starts.empty()) report.line("starts " + quoted_list(config.role->starts));
+  if (config.role && !config.role->serves.empty()) report.line("serves " + quoted_list(config.role->serves));
   report.section("listen");
   for (const config::Listen& listen : config.listen)
     report.line(std::visit([](const auto& each) { return describe(each); }, listen));
@@ -488,6 +495,7 @@ bool print_changes(const config::Loaded& before, const config::Loaded& after, Re
       report.line("both files include " + quoted(file) +
                   ": to see its changes, compare with an old checkout");
   }
+  const bool needs_import = print_added_topology(before.config, after.config, report);
   std::vector<std::string> notes;
   std::vector<std::string> warnings = config::uncompared_keys(before.unchecked_keys, after.unchecked_keys);
   std::ranges::move(config::reload_warnings(before.config, after.config, &notes),
@@ -496,8 +504,8 @@ bool print_changes(const config::Loaded& before, const config::Loaded& after, Re
   for (const std::string& warning : warnings) report.line(warning);
   report.section("changes");
   for (const std::string& note : notes) report.line(note);
-  if (warnings.empty() && notes.empty()) report.line("none that concern messages under way");
-  return !warnings.empty();
+  if (!needs_import && warnings.empty() && notes.empty()) report.line("none that concern messages under way");
+  return needs_import || !warnings.empty();
 }
 
 }  // namespace

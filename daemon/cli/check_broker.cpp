@@ -11,6 +11,7 @@
 #include "config/topic.h"
 #include "daemon/broker/broker_login.h"
 #include "daemon/broker/existing.h"
+#include "daemon/topology/at_broker.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -27,6 +28,8 @@ class Comparison {
 
   // False: the connection was lost, and `problem` says why.
   bool run() {
+    if (is_external() && !list_missing()) return false;
+    if (is_external() && config_.role) return true;  // comparing arguments takes the permission to configure
     for (const Declaration& item : declarations_of(config_)) {
       if (!compare(item, "when it starts")) return false;
     }
@@ -59,6 +62,21 @@ class Comparison {
   std::vector<Policy> policies() const { return advised_policies(config_, other_queues_); }
 
  private:
+  bool is_external() const { return config_.broker.is_topology_external; }
+
+  bool list_missing() {
+    const auto survey = survey_topology(connection_, config_);
+    if (!survey) {
+      problem_ = survey.error();
+      return false;
+    }
+    same_ = survey.value().found;
+    for (const std::string& item : survey.value().missing) fault(item + ": not there");
+    for (const std::string& item : survey.value().missing_for_others)
+      report_.line(warnings_.emplace_back(item + ": not there, and the file's other services need it"));
+    return true;
+  }
+
   // What bellhop declares. A declaration of something that is there changes nothing; of what is not there,
   // and of a binding, only the permissions are tried.
   bool compare(const Declaration& item, const std::string& when, bool any_will_do = false) {
@@ -66,6 +84,10 @@ class Comparison {
     const bool is_binding = item.kind == Declaration::Kind::binding;
     auto answer = is_binding ? BrokerClient::Answer{} : connection_.declare_passive(item);
     const bool is_absent = answer.kind == Kind::refused && answer.code == proto::reply::not_found;
+    if (is_external()) {
+      if (is_binding || answer.kind == Kind::refused) return true;
+      if (same_ != 0) --same_;  // list_missing() has counted it
+    }
     if (is_binding || is_absent) answer = connection_.may_declare(item);
     if (answer.kind == Kind::done && is_binding) return true;
     if (answer.kind == Kind::done && is_absent) {
@@ -74,7 +96,7 @@ class Comparison {
       return true;
     }
     if (answer.kind == Kind::done && !any_will_do) answer = connection_.declare(item);
-    if (answer.kind == Kind::done) {
+    if (answer.kind == Kind::done || (is_external() && answer.code == proto::reply::access_refused)) {
       ++same_;
       return true;
     }
@@ -130,7 +152,7 @@ class Comparison {
   }
 
   bool check_existing_queues(const config::Pipeline& pipeline) {
-    if (pipeline.existing_queues.empty()) return true;
+    if (pipeline.existing_queues.empty() || is_external()) return true;
     const bool needs_bindings =
         !pipeline.declare && connection_.declare_passive(exchange_named(pipeline.name)).kind == Kind::done;
     for (const auto& [step, queue] : pipeline.existing_queues) {
@@ -276,7 +298,9 @@ bool check_broker(const config::Config& config, Report& report) {
               std::to_string(comparison.absent()) + " that bellhop will declare, " +
               std::to_string(comparison.faults().size()) + " different or missing" +
               (is_whole ? "" : "; the rest was not looked at"));
-  if (config.pipelines.empty() && config.queues.empty()) {
+  if (config.broker.is_topology_external) {
+    report.line(std::string("bindings cannot be seen over AMQP; ") + import_advice);
+  } else if (config.pipelines.empty() && config.queues.empty()) {
     report.line("the file has no pipelines, so there is nothing to compare");
   } else if (!config.pipelines.empty()) {
     report.line(
@@ -284,6 +308,7 @@ bool check_broker(const config::Config& config, Report& report) {
         "starts, `rabbitmqctl list_bindings` shows them");
   }
   advise(config, comparison, connection.vhost(), report);
+  if (!connection.url().vhost && config.broker.vhosts.size() != 1) report.line(vhost_policy_advice);
   if (is_whole) connection.close();
   return is_whole && comparison.faults().empty();
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "config/problems.h"
 #include "config/queue_names.h"
 #include "daemon/base/duration_text.h"
 #include "daemon/base/printable.h"
@@ -80,6 +81,10 @@ void add_column(std::vector<TableRow>& rows, const Json& steps, const char* head
 
 std::string findings_text(const nlohmann::ordered_json& depths) {
   std::string out;
+  for (const Json& missing : depths.value("missing", Json::array()))
+    out += fmt::format("MISSING       {}{}; import what `bellhop topology` prints\n",
+                       printable_line(config::listed(missing.at("items").get<std::vector<std::string>>())),
+                       in_vhost(depths, missing));
   for (const Json& finding : depths.at("findings")) {
     const std::string kind = finding.at("kind");
     const auto messages = finding.at("messages").get<uint64_t>();

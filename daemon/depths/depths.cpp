@@ -7,6 +7,7 @@
 #include "config/queue_plan.h"
 #include "daemon/broker/reply_texts.h"
 #include "daemon/pipeline/park.h"
+#include "daemon/topology/at_broker.h"
 
 namespace bellhop {
 
@@ -14,14 +15,16 @@ namespace {
 
 class DepthSurvey {
  public:
-  explicit DepthSurvey(BrokerClient& connection) : connection_(connection) {}
+  DepthSurvey(BrokerClient& connection, const config::Config& config)
+      : connection_(connection), is_askable_(askable_names(connection, config)) {}
 
   QueueDepth ask(const std::string& queue) {
     const auto [found, is_new] = answers_.try_emplace(queue, QueueDepth{queue});
     QueueDepth& depth = found->second;
     if (!is_new || loss_) return depth;
     using Kind = BrokerClient::Answer::Kind;
-    const auto answer = connection_.declare_passive(queue_named(queue));
+    const auto answer = is_askable_(queue) ? connection_.declare_passive(queue_named(queue))
+                                           : BrokerClient::Answer{Kind::refused};
     if (answer.kind == Kind::lost) {
       loss_ = answer.text;
     } else if (answer.kind == Kind::done) {
@@ -49,6 +52,7 @@ class DepthSurvey {
 
  private:
   BrokerClient& connection_;
+  const std::function<bool(const std::string&)> is_askable_;
   std::map<std::string, QueueDepth> answers_;
   std::optional<std::string> loss_;
 };
@@ -61,7 +65,7 @@ bool names_queues(const config::Config& config) {
 
 Result<Depths> ask_depths(BrokerClient& connection, const config::Config& config,
                           const std::vector<std::string>& holding_queues) {
-  DepthSurvey survey(connection);
+  DepthSurvey survey(connection, config);
   Depths depths;
   depths.vhost = connection.vhost();
   for (const config::Pipeline& pipeline : config.pipelines) {

@@ -47,6 +47,7 @@ struct Depths {
   std::vector<PipelineDepths> pipelines;
   std::vector<StepDepths> named_queues;
   std::vector<QueueDepth> other_holding_queues;
+  std::vector<std::string> missing = {};  // of an external topology, as in `queue shop.pick`
 };
 
 // False: ask_depths() would ask nothing without `holding_queues`.

@@ -112,7 +112,12 @@ nlohmann::ordered_json depths_json(const std::vector<Depths>& all, const StepsAt
     for (const StepDepths& queue : depths.named_queues) queues.push_back(writer.row(queue));
     for (const QueueDepth& queue : depths.other_holding_queues) writer.find_held(queue);
   }
-  return {{"vhosts", vhosts}, {"pipelines", pipelines}, {"queues", queues}, {"findings", findings}};
+  Json out{{"vhosts", vhosts}, {"pipelines", pipelines}, {"queues", queues}, {"findings", findings}};
+  for (const Depths& depths : all) {
+    if (!depths.missing.empty())
+      out["missing"].push_back(Json{{"vhost", depths.vhost}, {"items", depths.missing}});
+  }
+  return out;
 }
 
 }  // namespace bellhop

@@ -24,6 +24,13 @@ bool has_arrived(const std::unique_ptr<HeldMessage>& get) {
   return get->state() == State::arriving || get->state() == State::held;
 }
 
+// Such a queue is a plain quorum queue, and needs no probe.
+bool is_imported(const Snapshot& snapshot, const std::string& queue) {
+  const auto plan =
+      snapshot.config->broker.is_topology_external ? snapshot.routing->plan_for_queue(queue) : nullptr;
+  return plan != nullptr && plan->is_pipelines_queue();
+}
+
 }  // namespace
 
 WaitingLine::WaitingLine(Shared& shared, std::string vhost, std::string queue, std::function<void()> unused)
@@ -132,7 +139,7 @@ void WaitingLine::ask() {
     const auto get = each++;
     if ((*get)->state() == State::nothing && !(*get)->is_current()) take_out(get);
   }
-  if (probed_era_ != shared_.pool.era()) return probe();
+  if (probed_era_ != shared_.pool.era() && !is_imported(*shared_.pool.snapshot(), queue_)) return probe();
   auto idle = std::ranges::find(gets_, State::nothing, &HeldMessage::state);
   if (idle == gets_.end()) {
     AmqpConnection* const connection =
@@ -169,9 +176,11 @@ void WaitingLine::on_finding(QueueProbe::Finding finding, const AmqpEnd& end) {
   using Finding = QueueProbe::Finding;
   if (finding != Finding::failed) may_be_quorum_ = finding != Finding::classic;
   if (finding == Finding::unknown) {
+    const bool is_expected = shared_.pool.snapshot()->config->broker.is_topology_external;
     tell_trouble("queue not probed", "queue " + queue_,
                  "cannot tell whether a queue has a single active consumer, HTTP receives go ahead",
-                 {{"queue", queue_}, {"reason", end.text}});
+                 {{"queue", queue_}, {"reason", end.text}},
+                 is_expected ? spdlog::level::debug : spdlog::level::warn);
   } else if (finding != Finding::classic && finding != Finding::other_type) {
     probed_era_.reset();
     refuse_from(count(State::restoring), finding == Finding::failed   ? answer_of_no_message(end, queue_)

@@ -42,6 +42,7 @@ class AmqpPool final : public AmqpConnectionOwner {
   // Its transfer is over. It may have ended: the pool keeps it until now.
   void give_back(AmqpConnection& connection);
 
+  std::shared_ptr<const Snapshot> snapshot() const { return current_.get(); }
   // Both look at the configuration that counts now.
   uint64_t era();
   bool is_current(const AmqpConnection& connection) { return connection.era() == era(); }

@@ -26,7 +26,7 @@ bool has(const std::vector<std::string>& pipelines, const std::string& name) {
 bool BrokerExchanges::know(const std::string& pipeline) {
   if (private_channel_ == nullptr || has(known_, pipeline)) return true;
   ask(pipeline);
-  return false;
+  return has(known_, pipeline);
 }
 
 bool BrokerExchanges::ask_all() {
@@ -46,6 +46,7 @@ bool BrokerExchanges::look_at_all() const {
 
 void BrokerExchanges::ask(const std::string& pipeline) {
   if (has(known_, pipeline) || has(asked_, pipeline)) return;
+  if (state_.config().broker.is_topology_external) return learn(pipeline, "");
   asked_.push_back(pipeline);
   PrivateChannel::Item question;
   question.asks = true;
@@ -102,6 +103,8 @@ void BrokerExchanges::doubt(const std::string& pipeline) {
 
 std::optional<BrokerExchanges::Keeps> BrokerExchanges::what_it_keeps(const std::string& exchange) const {
   if (keeps_nothing(exchange)) return Keeps::nothing;
+  if (state_.config().broker.is_topology_external && state_.snapshot->routing->pipeline(exchange) != nullptr)
+    return Keeps::nothing;
   if (auto found = keeps_.find(exchange); found != keeps_.end()) return found->second;
   if (private_channel_ == nullptr) return Keeps::unknown;
   return {};

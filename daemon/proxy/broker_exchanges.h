@@ -2,7 +2,7 @@
 //
 // Whether a pipeline's exchange is there: where it is not (the AceMQ Pipelines of .NET declare none), a
 // step's messages go to its queue through the default exchange (docs/wire-format.md, "Pipeline"). Asked once
-// a session.
+// a session, and never of an external topology, which has them all.
 //
 // Whether an exchange that returned a hop or a start keeps messages for later: such a return says nothing,
 // and what is sent again because of it comes twice. Asked at the first return, once a session.

@@ -4,6 +4,7 @@
 
 #include "config/plan_header.h"
 #include "config/queue_names.h"
+#include "daemon/broker/kept_address.h"
 #include "daemon/broker/reply_texts.h"
 #include "daemon/pipeline/caller.h"
 #include "daemon/pipeline/header_edits.h"
@@ -169,6 +170,8 @@ void Republisher::post(const Handle& transaction) {
   item.shares_returns = message.is_copy || message.is_own;
   if (message.declares_queue)
     item.declare_queue = kept_queue_declaration(message.to.routing_key, state_.config().kept_queues);
+  if (message.declares_queue || (message.is_copy && !message.is_for_caller))
+    address_kept_queue(item, state_.config().broker);
   if (transaction->must_redirect)
     item.prepare = [this, transaction](PrivateChannel::Item& sent) { redirect(*transaction, sent); };
   item.done = [this, transaction](const PrivateChannel::Outcome& answer) { on_answer(transaction, answer); };

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "config/queue_names.h"
 #include "daemon/base/epoch.h"
 #include "daemon/broker/private_channel.h"
 #include "daemon/log/trouble.h"
@@ -15,8 +16,8 @@ namespace {
 
 constexpr const char *trouble_dropped = "events dropped", *trouble_waiting = "events wait";
 
-void put_batch(Buffer& frames, uint16_t channel, std::string_view lines, const std::string& id,
-               size_t frame_bytes_max) {
+void put_batch(PrivateChannel::Item& item, uint16_t channel, std::string_view lines, size_t frame_bytes_max) {
+  Buffer& frames = item.frames;
   Buffer content_type;
   put_shortstr(content_type, "application/x-ndjson");
   proto::ContentHeader header;
@@ -25,8 +26,8 @@ void put_batch(Buffer& frames, uint16_t channel, std::string_view lines, const s
   header.property[proto::content_type] = content_type;
   proto::HeaderEdits edits;
   edits.delivery_mode = uint8_t{2};
-  edits.message_id = id;
-  proto::put_publish(frames, channel, {"", proto::run_stream, true, false});
+  edits.message_id = item.message_id;
+  proto::put_publish(frames, channel, {item.exchange, item.routing_key, true, false});
   proto::put_content_header(frames, channel, header, edits, frame_bytes_max);
   proto::put_body_frames(frames, channel, as_bytes(lines), frame_bytes_max);
 }
@@ -105,14 +106,17 @@ void EventBatches::post(const Way& way, const std::string& service) {
   lock.unlock();
   for (uint64_t number = first; number < next_number_; ++number) {
     PrivateChannel::Item item;
+    if (way.is_topology_external) item.exchange = config::exchange_into(proto::run_stream);
     item.routing_key = proto::run_stream;
     item.message_id = std::to_string(number);
-    put_batch(item.frames, way.channel.id(), sent_[number].lines, item.message_id, way.frame_bytes_max);
-    item.done = [this, number, undeclared = way.undeclared](const PrivateChannel::Outcome& outcome) {
+    put_batch(item, way.channel.id(), sent_[number].lines, way.frame_bytes_max);
+    item.done = [this, number, undeclared = way.undeclared,
+                 awaits_import = way.is_topology_external](const PrivateChannel::Outcome& outcome) {
       using Kind = PrivateChannel::Outcome::Kind;
       // A stream that was there has been deleted: the next connection declares it again.
       const bool stays_missing = outcome.kind == Kind::returned && !undeclared.empty();
-      settle(number, outcome.kind == Kind::acked, outcome.kind == Kind::refused || stays_missing,
+      settle(number, outcome.kind == Kind::acked,
+             (outcome.kind == Kind::refused && !awaits_import) || stays_missing,
              stays_missing ? "stream 'bellhop.runs' is missing, and bellhop cannot declare it: " + undeclared
                            : "stream 'bellhop.runs' did not take them: " + outcome.text);
     };

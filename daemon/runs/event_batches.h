@@ -46,6 +46,7 @@ class EventBatches {
     PrivateChannel& channel;
     size_t frame_bytes_max;
     std::string undeclared;  // why the stream could not be declared; empty: it is there
+    bool is_topology_external = false;
   };
 
   // `outlet` and `unwritten`, which bounds the batches, outlive it.

@@ -24,6 +24,7 @@ constexpr uint16_t heartbeat_s = 30, events_channel = 2;
 
 // An existing stream is used as it is. Returns why it may be missing: empty if it is there.
 Result<std::string> declare_stream(BrokerClient& connection, uint64_t keep_ms) {
+  if (connection.broker().is_topology_external) return std::string();
   const Declaration stream = run_stream_declaration(keep_ms);
   const StreamAnswer answer = connection.declare(stream);
   if (answer.kind == StreamAnswer::Kind::lost) return Error{answer.text};
@@ -109,7 +110,8 @@ Result<void> StreamWriter::log_in(BrokerClient& connection, uint64_t keep_ms) {
 
 Result<void> StreamWriter::serve(FrameConnection& connection, const config::Broker& at_login) {
   PrivateChannel channel(events_channel, connection.out());
-  const EventBatches::Way way{channel, connection.frame_bytes_max(), undeclared_};
+  const EventBatches::Way way{channel, connection.frame_bytes_max(), undeclared_,
+                              at_login.is_topology_external};
   const auto take = [&channel](const proto::Frame& frame) {
     return frame.channel != channel.id() || channel.on_frame(frame);
   };

@@ -99,6 +99,7 @@ Result<void> Forwarder::forward() {
 Result<void> Forwarder::log_in(BrokerClient& connection, const config::Config& config) {
   if (auto logged_in = connection.log_in(lane_.vhost, heartbeat_s, frame_bytes_max); !logged_in)
     return logged_in;
+  if (config.broker.is_topology_external) return {};
   for (const Declaration& item : declarations_of(config)) {
     if (skipped_.contains(item.text())) continue;
     const auto answer = connection.declare(item);

@@ -10,7 +10,7 @@ _bellhop() {
   fi
   for ((i = 1; i < COMP_CWORD; i++)); do
     case ${COMP_WORDS[i]} in
-      init | check | explain | doctor | keygen | run | reload | drain | log-level | status | health | pipelines | runs | tap | peek | where | replay | discard | spool | stores | sweep | publish | receive | work | version | help) command=${COMP_WORDS[i]}; break ;;
+      init | check | explain | topology | doctor | keygen | run | reload | drain | log-level | status | health | pipelines | runs | tap | peek | where | replay | discard | spool | stores | sweep | publish | receive | work | version | help) command=${COMP_WORDS[i]}; break ;;
     esac
   done
   # What comes after an option that has a value, or else as a command's argument.
@@ -31,6 +31,11 @@ _bellhop() {
     explain:--route) kind=value-nothing ;;
     explain:-H|explain:--header) kind=value-nothing ;;
     explain:--size) kind=value-nothing ;;
+    topology:-c|topology:--config) kind=value-files ;;
+    topology:--socket) kind=value-files ;;
+    topology:--vhost) kind=value-nothing ;;
+    topology:--format) kind=value-nothing ;;
+    topology:--cluster) kind=value-nothing ;;
     doctor:-c|doctor:--config) kind=value-files ;;
     doctor:--socket) kind=value-files ;;
     doctor:--broker) kind=value-nothing ;;
@@ -158,6 +163,7 @@ _bellhop() {
     init:*) kind=files ;;
     check:*) kind=files ;;
     explain:*) kind=files ;;
+    topology:*) kind=files ;;
     keygen:*) kind=files ;;
     log-level:*) kind=words values='trace debug info warn error' ;;
     pipelines:*) kind=nothing ;;
@@ -173,13 +179,14 @@ _bellhop() {
     receive:*) kind=nothing ;;
     work:*) kind=nothing ;;
     help:*) kind=nothing ;;
-    :*) values='init check explain doctor keygen run reload drain log-level status health pipelines runs tap peek where replay discard spool stores sweep publish receive work version help' ;;
+    :*) values='init check explain topology doctor keygen run reload drain log-level status health pipelines runs tap peek where replay discard spool stores sweep publish receive work version help' ;;
   esac
   case $command in
     '') options='-h --help --version' ;;
     init) options='-h --help -c --config --broker --store --listen --socket --json' ;;
     check) options='-h --help -c --config --socket --no-secrets --shared --strict --tests --against --graph --broker --stores --json' ;;
     explain) options='-h --help -c --config --socket --no-secrets --shared --queue --exchange --key --routing-key --route -H --header --size --json' ;;
+    topology) options='-h --help -c --config --socket --no-secrets --shared --vhost --format --cluster --permissions --json' ;;
     doctor) options='-h --help -c --config --socket --broker --store --listen --json' ;;
     keygen) options='-h --help -c --config --socket --json' ;;
     run) options='-h --help -c --config --broker --store --listen --socket --expect-config' ;;

@@ -1,6 +1,7 @@
 """The form of the documents, and what their examples say when they are tried."""
 
 import os
+import re
 import subprocess
 
 import pytest
@@ -19,12 +20,15 @@ def test_lines_are_short_enough_to_read(path):
 
 def configurations():
     """The YAML examples that are whole files."""
-    return [pytest.param(text, id=f"{shown(path)}-{number}") for path in documents()
+    return [pytest.param(path, text, id=f"{shown(path)}-{number}") for path in documents()
             for number, text in enumerate(blocks(path, "yaml")) if "broker:" in text]
 
 
-@pytest.mark.parametrize("text", configurations())
-def test_an_example_of_a_configuration_is_good(text, tmp_path):
+@pytest.mark.parametrize("page, text", configurations())
+def test_an_example_of_a_configuration_is_good(page, text, tmp_path):
+    for block in blocks(page, "yaml"):  # the files that it may include
+        if named := re.match(r"# (\w+\.yaml)\n", block):
+            (tmp_path / named[1]).write_text(block)
     file = tmp_path / "bellhop.yaml"
     file.write_text(text)
     result = subprocess.run([binary(), "check", file], capture_output=True, text=True,

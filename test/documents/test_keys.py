@@ -38,7 +38,7 @@ def with_every_section(store):
         "stores": {"NAME": {**STORES[store], **({"encrypt": {"identities": [""]}} if store == "filesystem" else {})}},
         "claim_check": {}, "stamp": {}, "slip": {}, "consume": {}, "limits": {}, "admin": {}, "log": {}, "spool": {}, "http": {},
         "pipelines": {"NAME": {"steps": [{"name": "a"}, "b"], "retry": ["1s"]}},
-        "runs": {}, "traces": {},
+        "runs": {}, "traces": {}, "role": {},
         "queues": [{"match": "q", "retry": ["1s"]}],
         "routes": [{"name": "a", "match": {}}, {"name": "b", "to": {"exchange": "e"}},
                    {"name": "c", "slip": {"itinerary": [{"exchange": "e"}]}}],

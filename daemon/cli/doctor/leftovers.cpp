@@ -13,6 +13,7 @@
 #include "daemon/base/shell_word.h"
 #include "daemon/broker/reply_texts.h"
 #include "daemon/cli/admin_client.h"
+#include "daemon/topology/at_broker.h"
 
 namespace bellhop {
 
@@ -91,7 +92,9 @@ std::vector<std::string> found_around(BrokerClient& connection, const std::strin
 
 void find_leftovers(const config::Config& config, BrokerClient& connection, Findings& findings) {
   const std::string& vhost = connection.vhost();
+  const auto is_askable = askable_names(connection, config);
   for (const auto& [queue, delays_ms] : known_queues(config, vhost)) {
+    if (!is_askable(queue)) continue;
     const auto answer = connection.declare_passive(queue_named(queue));
     if (answer.kind == BrokerClient::Answer::Kind::lost) return findings.skip(leftovers_check, answer.text);
     if (!says_no_queue(answer.text)) continue;

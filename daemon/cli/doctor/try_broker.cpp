@@ -14,17 +14,6 @@ namespace bellhop {
 
 namespace {
 
-std::set<std::string> named_vhosts(const config::Broker& broker, const config::BrokerUrl& url) {
-  if (url.vhost) return {*url.vhost};
-  std::set<std::string> vhosts;
-  for (const auto& [asked, vhost] : broker.vhost_map) vhosts.insert(vhost);
-  for (const std::string& vhost : broker.vhosts) {
-    if (!broker.vhost_map.contains(vhost)) vhosts.insert(vhost);
-  }
-  if (vhosts.empty()) vhosts.insert(default_vhost(broker, url));
-  return vhosts;
-}
-
 std::string login_fix(const BrokerClient& connection, const config::BrokerUrl& url) {
   const std::string user = connection.user().empty() ? "USER" : shell_word(connection.user());
   if (connection.lacks_mechanism())

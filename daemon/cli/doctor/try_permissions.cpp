@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <map>
 #include <set>
 
 #include "config/problems.h"
@@ -12,6 +13,8 @@
 #include "daemon/broker/existing.h"
 #include "daemon/broker/reply_texts.h"
 #include "daemon/cli/check_broker.h"
+#include "daemon/topology/permissions.h"
+#include "daemon/topology/topology.h"
 #include "proto/run_event.h"
 
 namespace bellhop {
@@ -66,24 +69,27 @@ class PermissionTrial {
  public:
   explicit PermissionTrial(BrokerClient& connection) : connection_(connection) {}
 
-  bool may_write(const std::string& name) {
-    if (is_refused(name, name, "queue")) return false;
+  // With a name that the user should be able to read, a good answer leaves no refusal in the broker's log.
+  bool may_write(const std::string& name, const std::string& readable = "") {
+    if (is_refused({Declaration::Kind::binding, name, readable.empty() ? name : readable, ""}, "queue"))
+      return false;
     writable_ = name;
     return true;
   }
   // Nothing: it cannot be told, because the user may write to nothing that was tried.
   std::optional<bool> may_read(const std::string& name) {
     if (writable_.empty() && !may_write(name)) return std::nullopt;
-    return !is_refused(writable_, name, "exchange");
+    return !is_refused({Declaration::Kind::binding, writable_, name, ""}, "exchange");
   }
+  bool may_configure(const std::string& name) { return !is_refused(queue_named(name), "queue"); }
   // Empty: the connection has held.
   const std::string& loss() const { return loss_; }
 
  private:
-  bool is_refused(const std::string& queue, const std::string& exchange, const std::string& kind) {
+  bool is_refused(const Declaration& item, const std::string& kind) {
     using Kind = BrokerClient::Answer::Kind;
     if (!loss_.empty()) return false;
-    const auto answer = connection_.may_declare({Declaration::Kind::binding, queue, exchange, ""});
+    const auto answer = connection_.may_declare(item);
     if (answer.kind == Kind::lost) loss_ = answer.text;
     return answer.kind == Kind::refused && says_no_access_to(answer.text, kind);
   }
@@ -92,18 +98,32 @@ class PermissionTrial {
   std::string writable_, loss_;
 };
 
+bool is_missing_for_good(BrokerClient& connection, const std::string& queue) {
+  constexpr auto refused = BrokerClient::Answer::Kind::refused;
+  return connection.declare_passive(queue_named(queue)).kind == refused &&
+         connection.may_declare(queue_named(queue)).kind == refused;
+}
+
+std::vector<std::string> undeclarable_parked_queues(const config::Config& config, BrokerClient& connection) {
+  std::vector<config::QueuePlan> plans = served_queues(config);
+  if (plans.empty()) plans.emplace_back();  // the one for queues without a name stands for all
+  std::vector<std::string> names;
+  for (const config::QueuePlan& plan : plans) {
+    const std::string parked = kept_queues_of(plan).front();
+    if (is_missing_for_good(connection, parked)) names.push_back(parked);
+  }
+  return names;
+}
+
 // The dead-letter queues of the steps' own queues that the user cannot fill.
 std::vector<std::string> unwritable_dead_letters(const config::Config& config, BrokerClient& connection,
                                                  bool may_publish) {
-  constexpr auto refused = BrokerClient::Answer::Kind::refused;
   std::vector<std::string> names;
   for (const config::Pipeline& pipeline : config.pipelines) {
     for (const auto& [step, queue] : pipeline.existing_queues) {
       if (config::plan_of_step(pipeline, step, {}).habits.retries_by_dead_letter) continue;
-      const Declaration kept = queue_named(config::dead_letter_queue_of(queue));
-      if (!may_publish ||
-          (connection.declare_passive(kept).kind == refused && connection.may_declare(kept).kind == refused))
-        names.push_back(kept.name);
+      const std::string kept = config::dead_letter_queue_of(queue);
+      if (!may_publish || is_missing_for_good(connection, kept)) names.push_back(kept);
     }
   }
   return names;
@@ -116,11 +136,41 @@ bool is_no_stream(BrokerClient& connection, const std::string& queue) {
   return kind.value().type == QueueType::classic || kind.value().type == QueueType::quorum;
 }
 
-}  // namespace
-
-void try_permissions(const config::Config& config, BrokerClient& connection, Findings& findings) {
+// Tries exactly what `bellhop topology --permissions` prints. Here and below, false: the connection is lost.
+bool try_role(const config::Config& config, BrokerClient& connection, const std::string& place,
+              Findings& findings) {
   constexpr const char* check = "permissions";
-  const std::string place = "in virtual host '" + connection.vhost() + "' ";
+  const Permissions needs = permissions_of(config);
+  PermissionTrial trial(connection);
+  const std::string readable = needs.read.empty() ? "" : needs.read.begin()->first;
+  std::map<std::pair<std::string, std::string>, std::vector<std::string>> lacks;  // by purpose and kind
+  for (const auto& [kind, names] : needs.by_kind()) {
+    for (const auto& [name, purpose] : *names) {
+      const bool may =
+          name.size() > UINT8_MAX || (names == &needs.configure ? trial.may_configure(name)
+                                      : names == &needs.write   ? trial.may_write(name, readable)
+                                                                : trial.may_read(name).value_or(true));
+      if (!may) lacks[{purpose, kind}].push_back(name);
+    }
+  }
+  if (!trial.loss().empty()) {
+    findings.fail(check, place + trial.loss(), "see the broker's log");
+    return false;
+  }
+  for (const auto& [need, names] : lacks)
+    findings.fail(check,
+                  fmt::format("{}the user may not {} {}, so bellhop cannot {}", place, need.second,
+                              config::listed(names), need.first),
+                  std::string("grant what `bellhop topology --permissions` prints") +
+                      (config.role ? "" : ", or say in `role` what this service does"));
+  if (lacks.empty()) findings.ok(check, place + "the user has what `bellhop topology --permissions` prints");
+  return true;
+}
+
+// Without a role, the service may use whatever the file names. `refused`: what the user may not declare.
+bool try_named(const config::Config& config, BrokerClient& connection, const std::string& place,
+               const std::vector<std::string>& refused, Findings& findings) {
+  constexpr const char* check = "permissions";
   const auto widen = [&connection](const char* patterns) {
     return fmt::format("widen {} in `rabbitmqctl set_permissions -p {} {} CONFIGURE WRITE READ`", patterns,
                        shell_word(connection.vhost()),
@@ -139,19 +189,27 @@ void try_permissions(const config::Config& config, BrokerClient& connection, Fin
   }
   const bool may_read_runs =
       !config.tracks_runs() || trial.may_read(std::string(proto::run_stream)).value_or(true);
-  if (!trial.loss().empty()) return findings.fail(check, place + trial.loss(), "see the broker's log");
+  if (!trial.loss().empty()) {
+    findings.fail(check, place + trial.loss(), "see the broker's log");
+    return false;
+  }
 
   if (!unwritable.empty())
     findings.fail(check, place + "the user may not publish to " + config::listed(unwritable), widen("WRITE"));
   if (!unreadable.empty())
     findings.fail(check, place + "the user may not consume from " + config::listed(unreadable),
-                  widen("READ"));
+                  widen("READ") + " if this service consumes them; else say in `role` what it does");
   if (!untried.empty())
     findings.skip(check,
                   place + "reading " + config::listed(untried) + " cannot be tried without taking a message");
   if (!may_park && !named.exchanges.contains(default_exchange_permission))
     findings.warn(check, place + "the user may not publish to amq.default, so bellhop cannot park messages",
                   widen("WRITE"));
+  if (const auto names = undeclarable_parked_queues(config, connection); may_park && !names.empty())
+    findings.warn(check,
+                  place + "the user may not declare " + config::listed(names) +
+                      ", so bellhop cannot park messages there",
+                  widen("CONFIGURE"));
   if (const auto names = unwritable_dead_letters(config, connection, may_park); !names.empty())
     findings.warn(check,
                   place + "the user may not declare or write " + config::listed(names) +
@@ -160,6 +218,21 @@ void try_permissions(const config::Config& config, BrokerClient& connection, Fin
   if (!may_read_runs)
     findings.warn(check, place + "the user may not read bellhop.runs, so `runs` and the page show no runs",
                   widen("READ"));
+  if (!refused.empty())
+    findings.fail(check, place + "the user may not declare " + config::listed(refused),
+                  widen("all three patterns"));
+  if (unwritable.empty() && unreadable.empty() && refused.empty() && untried.empty() && may_park &&
+      may_read_runs)
+    findings.ok(check,
+                place + "the user may declare, publish to and consume from what the configuration names");
+  return true;
+}
+
+}  // namespace
+
+void try_permissions(const config::Config& config, BrokerClient& connection, Findings& findings) {
+  const std::string place = "in virtual host '" + connection.vhost() + "' ";
+  const bool is_external = config.broker.is_topology_external;
   const BrokerFindings compared = compare_with_broker(config, connection);
   std::vector<std::string> refused;
   for (const std::string& fault : compared.faults) {
@@ -167,10 +240,12 @@ void try_permissions(const config::Config& config, BrokerClient& connection, Fin
       refused.push_back(fault.substr(0, fault.find(": ")));
     else
       findings.fail("topology", place + fault,
-                    "make the broker and the file agree; `bellhop check --broker` compares them");
+                    is_external && fault.ends_with(": not there")
+                        ? "import what `bellhop topology` prints, after the queues that it names"
+                        : "make the broker and the file agree; `bellhop check --broker` compares them");
   }
   for (const std::string& warning : compared.warnings) findings.warn("topology", place + warning, "");
-  if (config.tracks_runs()) {
+  if (config.tracks_runs() && !is_external) {
     const Declaration stream = queue_named(proto::run_stream);
     using Kind = BrokerClient::Answer::Kind;
     const Kind found = connection.declare_passive(stream).kind;
@@ -180,19 +255,21 @@ void try_permissions(const config::Config& config, BrokerClient& connection, Fin
       findings.fail("topology", place + "queue 'bellhop.runs' is not a stream, so no run is tracked",
                     "delete it, and bellhop declares the stream");
   }
-  if (!refused.empty())
-    findings.fail(check, place + "the user may not declare " + config::listed(refused),
-                  widen("all three patterns"));
-  if (unwritable.empty() && unreadable.empty() && refused.empty() && untried.empty() && may_park &&
-      may_read_runs)
-    findings.ok(check,
-                place + "the user may declare, publish to and consume from what the configuration names");
+  if (!(config.role || is_external ? try_role(config, connection, place, findings)
+                                   : try_named(config, connection, place, refused, findings)))
+    return;
+  const bool is_vhost_open = clients_choose_vhost(config.broker, connection.url());
+  if (is_external)
+    return findings.skip("topology",
+                         place + "AMQP cannot see bindings and policies, which are part of the import" +
+                             (is_vhost_open ? "; list the virtual hosts of clients in broker.vhosts" : ""));
   for (const std::string& binding : compared.unseen_bindings) findings.skip("topology", place + binding);
   // A first file has neither, and its check-up should end without a task.
   if (config.pipelines.empty() && config.queues.empty()) return;
+  if (is_vhost_open) findings.skip("policy", std::string(vhost_policy_advice) + ", in place of VHOST");
   for (const Policy& policy : compared.policies)
     findings.skip("policy", "AMQP cannot see policies, and " + policy.purpose + ": " +
-                                policy_command(connection.vhost(), policy));
+                                policy_command(is_vhost_open ? "VHOST" : connection.vhost(), policy));
 }
 
 }  // namespace bellhop

@@ -8,6 +8,7 @@
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/replayed.h"
 #include "daemon/pipeline/retry.h"
+#include "daemon/pipeline/return_address.h"
 #include "proto/content_header.h"
 
 namespace bellhop {
@@ -25,6 +26,13 @@ Result<void> result_of(const Outcome& outcome) {
 
 // No queue has an empty name.
 Result<void> KeptCopies::check_may_write() {
+  if (connection_.broker().is_topology_external) {
+    // The broker looks at the permission and the exchange before it refuses this expiration.
+    constexpr std::array<uint8_t, 16> invalid{0, 60, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 1, '?'};
+    const auto tried = publisher_.publish({{config::exchange_into(queue_), "", invalid, {}}});
+    if (!tried) return Error{tried.error()};
+    if (tried.value().front().code == proto::reply::precondition_failed) return {};
+  }
   constexpr std::array<uint8_t, proto::header_fixed_bytes> empty_header{0, 60};
   const auto outcomes = publisher_.publish({{"", "", empty_header, {}}});
   if (!outcomes) return Error{outcomes.error()};
@@ -44,10 +52,15 @@ Result<void> KeptCopies::put_to_the_end(const Incoming& message) {
 }
 
 Result<std::string> KeptCopies::park(const Incoming& message) {
-  const std::string parked = parked_queue_of(queue_, false);
+  const bool is_external = connection_.broker().is_topology_external;
+  // An external topology has no Q.dlq.parked.
+  const bool uses_neighbour = is_external && queue_.ends_with(config::dead_letter_suffix);
+  const std::string parked = parked_queue_of(uses_neighbour ? queue_beside(queue_) : queue_, false);
   // If this is refused, the queue may be there all the same.
-  connection_.declare(kept_queue_declaration(parked, config::KeptQueues::classic));
-  if (auto sent = result_of(publish(message, "", parked)); !sent) return Error{sent.error()};
+  if (!is_external) connection_.declare(kept_queue_declaration(parked, config::KeptQueues::classic));
+  if (auto sent = result_of(publish(message, is_external ? config::exchange_into(parked) : "", parked));
+      !sent)
+    return Error{sent.error()};
   return parked;
 }
 
@@ -55,7 +68,8 @@ bool KeptCopies::back_up(const Incoming& message) {
   if (backup_queue().size() > UINT8_MAX) return false;
   if (!has_backups_) {
     // Another command may be holding a copy that a killed one has left there.
-    const auto lock = try_lock_queue(connection_, backup_queue());
+    LockHolder unused;
+    const auto lock = try_lock_queue(connection_, backup_queue(), unused);
     if (!lock || lock.value() == QueueLock::in_use) return false;
     const auto answer =
         connection_.declare(kept_queue_declaration(backup_queue(), config::KeptQueues::classic));
@@ -70,7 +84,9 @@ void KeptCopies::delete_backups() {
 
 // A fanout exchange that leads only to this queue keeps the routing key. Empty: the default exchange.
 std::string KeptCopies::exchange_for(const Incoming& message) {
-  if (is_exchange_refused_ || (message.exchange.empty() && message.routing_key == queue_)) return {};
+  const bool is_external = connection_.broker().is_topology_external;
+  if (is_exchange_refused_ || (!is_external && message.exchange.empty() && message.routing_key == queue_))
+    return {};
   std::string exchange = config::return_exchange_of(queue_);
   if (message.exchange == exchange || (message.exchange == queue_ && queue_.starts_with(config::wait_prefix)))
     return message.exchange;
@@ -78,6 +94,7 @@ std::string KeptCopies::exchange_for(const Incoming& message) {
   const auto header = proto::decode_content_header(message.header);
   const auto note = header ? retry_note_in(header.value().header_fields()) : std::nullopt;
   if (note && note->queue == queue_) return {};
+  if (is_external) return config::exchange_into(queue_);
   has_return_exchange_ = has_return_exchange_ ||
                          std::ranges::all_of(return_declarations(queue_), [this](const Declaration& each) {
                            return connection_.declare(each).kind == BrokerClient::Answer::Kind::done;

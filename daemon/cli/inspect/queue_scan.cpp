@@ -9,11 +9,11 @@
 #include "config/queue_names.h"
 #include "config/routing_table.h"
 #include "daemon/base/fixed_wait.h"
-#include "daemon/broker/queue_lock.h"
 #include "daemon/cli/inspect/interruption.h"
 #include "daemon/cli/inspect/message_view.h"
 #include "daemon/cli/inspect/words.h"
 #include "daemon/pipeline/return_address.h"
+#include "daemon/topology/at_broker.h"
 
 namespace bellhop {
 
@@ -40,7 +40,7 @@ Result<void> QueueScan::open(const config::Config& config) {
     return {};
   };
   if (auto there = count(); !there) return there;
-  const auto kind = kind_of_queue(connection_, queue_);
+  const auto kind = kind_in_topology(connection_, config, queue_);
   if (!kind) return Error{kind.error()};
   kind_ = kind.value();
   if (kind_.type == QueueType::unknown) kind_.type = type_by_consuming(connection_, queue_);
@@ -57,7 +57,7 @@ Result<void> QueueScan::open(const config::Config& config) {
 Result<void> QueueScan::await_turn() {
   const uint64_t patience_ms = fixed_wait_ms("queue_in_use", 30'000);
   for (uint64_t waited_ms = 0;; waited_ms += turn_poll_ms) {
-    const auto lock = try_lock_queue(connection_, queue_);
+    const auto lock = try_lock_queue(connection_, queue_, lock_holder_);
     if (!lock) return Error{lock.error()};
     has_lock_ = lock.value() == QueueLock::taken;
     if (lock.value() != QueueLock::in_use) return {};
@@ -79,22 +79,25 @@ Result<void> QueueScan::begin(bool force, bool is_search) {
     if (const auto may = copies_.check_may_write(); !may)
       return Error{fmt::format(
           "nothing was taken: a quorum queue may drop a message that is given back, and bellhop could not "
-          "write a copy ({}). That needs the permission to write to amq.default, and no alarm. --force takes "
+          "write a copy ({}). That needs the permission to write to {}, and no alarm. --force takes "
           "the risk",
-          may.error())};
+          may.error(),
+          connection_.broker().is_topology_external ? config::exchange_into(queue_) : "amq.default")};
   }
   if (is_search && !has_lock_)
-    note(
-        fmt::format("read without a lock, since this user may not configure '{}.bellhop-lock': a command "
-                    "that runs at the same time can hide messages from this one",
-                    queue_));
+    note(fmt::format(
+        "read without a lock, since this user may not {}: a command "
+        "that runs at the same time can hide messages from this one",
+        connection_.broker().is_topology_external ? "consume '" + config::lock_queue_of(queue_) + "'"
+                                                  : "configure '" + queue_ + ".bellhop-lock'"));
   window_ = cost_.may_drop ? 1 : first_classic_window;
   // A spare message must reach no consumer and no other queue. Copies also keep attempts from being used up.
   const bool is_quiet =
       counts_.consumers == 0 && kind_.problem.empty() && !kind_.dead_letter_exchange && !cost_.delays;
   probes_left_ = is_quiet && !cost_.costs_attempts ? probes_max : 0;
-  if (probes_left_ == 0 || cost_.counts || !has_lock_) do_without_backups();
-  if (cost_.may_drop && !cost_.counts) {
+  const bool may_declare = !connection_.broker().is_topology_external;
+  if (probes_left_ == 0 || cost_.counts || !has_lock_ || !may_declare) do_without_backups();
+  if (cost_.may_drop && !cost_.counts && may_declare) {
     const auto backups = counts_of_queue(connection_, copies_.backup_queue());
     if (backups && backups.value() && backups.value()->messages != 0)
       note("a killed command has left a copy in '" + copies_.backup_queue() +

@@ -25,6 +25,7 @@
 #include <span>
 
 #include "config/config.h"
+#include "daemon/broker/queue_lock.h"
 #include "daemon/broker/queue_reader.h"
 #include "daemon/cli/inspect/archive.h"
 #include "daemon/cli/inspect/fingerprint.h"
@@ -92,6 +93,7 @@ class QueueScan {
   void account_for(uint64_t missing);
   void note(const std::string& text);
 
+  LockHolder lock_holder_;
   BrokerClient& connection_;
   const std::string queue_;
   std::ostream& err_;

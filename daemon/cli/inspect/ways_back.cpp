@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/base/problem_lines.h"
 #include "daemon/claims/digest.h"
 #include "daemon/cli/inspect/words.h"
 #include "daemon/pipeline/deaths.h"
@@ -84,12 +85,14 @@ Result<WayBack> WaysBack::directly(Destination to, bool keeps_cc_aside) {
   if (auto there = destinations_.settle(to); !there) return Error{there.error()};
   if (to.exchange.empty() && to.routing_key == options_.queue)
     return Error{"it came from this queue itself: name another place with --to"};
+  if (to.exchange.empty() && connection_.broker().is_topology_external && has_return_exchange(to.routing_key))
+    return WayBack{to, {return_exchange_of(to.routing_key), to.routing_key}, true, false};
   return WayBack{to, to, false, keeps_cc_aside};
 }
 
 bool WaysBack::has_return_exchange(const std::string& queue) {
   const auto [known, is_new] = return_exchanges_.try_emplace(queue, true);
-  if (!is_new || options_.dry_run) return known->second;
+  if (!is_new || options_.dry_run || connection_.broker().is_topology_external) return known->second;
   Declaration exchange = exchange_named(return_exchange_of(queue));
   exchange.type = "fanout";
   for (const Declaration& each :
@@ -104,6 +107,9 @@ bool WaysBack::has_return_exchange(const std::string& queue) {
 
 void WaysBack::give_up_return_exchange(const std::string& queue, const std::string& why) {
   if (!std::exchange(return_exchanges_[queue], false)) return;
+  if (connection_.broker().is_topology_external)
+    return print_problem(err_, fmt::format("warning: exchange '{}' cannot be used ({}): {}",
+                                           return_exchange_of(queue), why, import_advice));
   err_ << fmt::format(
       "bellhop: warning: exchange '{0}' cannot be used ({1}). Messages go to '{2}' by their slip, or else "
       "with "

@@ -8,12 +8,13 @@
 #include "daemon/cli/check_stores.h"
 #include "daemon/cli/explain/explain.h"
 #include "daemon/cli/piped_config.h"
+#include "daemon/cli/topology.h"
 
 namespace bellhop {
 
 namespace {
 
-// The file of either command.
+// The file of each command.
 struct FileArguments {
   std::string file;
   config::Leniency leniency;
@@ -102,6 +103,25 @@ struct ExplainArguments : FileArguments {
   }
 };
 
+struct TopologyArguments : FileArguments {
+  TopologyOptions options;
+  std::string format = "definitions";
+
+  // Empty: the flags go together.
+  std::string problem() const {
+    if (format != "definitions" && format != "operator")
+      return "--format " + config::quoted(format) + " is unknown, allowed: definitions, operator";
+    if ((format == "operator") != options.cluster.has_value() || options.cluster == "")
+      return "--format operator and --cluster NAME go together";
+    if (options.permissions && options.cluster)
+      return "--permissions excludes --format operator, since a Permission resource would replace the user's "
+             "own";
+    if (options.vhost && (options.vhost->empty() || options.vhost->size() > UINT8_MAX))
+      return "--vhost needs a name of 1 to 255 bytes";
+    return {};
+  }
+};
+
 // CLI11 would take an empty value, which names the default exchange, for none.
 CLI::Option* add_optional(CLI::App& command, const char* name, std::optional<std::string>& to,
                           const char* help) {
@@ -128,7 +148,8 @@ void add_check(Commands& commands) {
       });
   to->add_to(command);
   command.add_flag("--strict", to->options.is_strict,
-                   "Exit with 1 if there is a warning, or if --against finds that runs could be stranded");
+                   "Exit with 1 if there is a warning, or if --against finds that runs could be stranded or "
+                   "an import is due");
   command.add_option("--tests", to->tests, "Run the cases of this file. Exit code 1: one has failed")
       ->type_name("FILE")
       ->allow_extra_args(false);
@@ -143,6 +164,31 @@ void add_check(Commands& commands) {
                    "Also probe each bucket with a small object, and compare its lifecycle rules with its "
                    "retention. Exit code 1: a store cannot be used");
   commands.add_json_lines(command);
+}
+
+void add_topology(Commands& commands) {
+  const auto to = std::make_shared<TopologyArguments>();
+  CLI::App& command = commands.add(
+      "topology", "Print what a configuration needs at the broker, to import it (topology FILE)",
+      [&commands, to](const Location& location) {
+        if (const std::string problem = to->problem(); !problem.empty()) return commands.wrong_usage(problem);
+        return to->with_source(commands, location, find_config_or_ask, [to](const config::Source& source) {
+          return print_topology(source, to->options, std::cout, std::cerr);
+        });
+      });
+  to->add_to(command);
+  add_optional(command, "--vhost", to->options.vhost, "For this virtual host, not the file's")
+      ->type_name("VHOST");
+  command
+      .add_option("--format", to->format,
+                  "definitions, RabbitMQ's JSON, or operator, the topology operator's resources")
+      ->type_name("FORMAT");
+  add_optional(command, "--cluster", to->options.cluster, "The RabbitmqCluster of these resources")
+      ->type_name("NAME");
+  command.add_flag("--permissions", to->options.permissions,
+                   "Print the patterns that bellhop needs for the file's role instead");
+  add_json(command, to->options.json);
+  command.footer("It needs no broker, and prints no secret.");
 }
 
 void add_explain(Commands& commands) {

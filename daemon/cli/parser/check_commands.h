@@ -1,4 +1,4 @@
-// The options of `check` and `explain`, the commands that only read the configuration.
+// The options of `check`, `explain` and `topology`, the commands that only read the configuration.
 #pragma once
 
 #include "daemon/cli/parser/commands.h"
@@ -7,5 +7,6 @@ namespace bellhop {
 
 void add_check(Commands& commands);
 void add_explain(Commands& commands);
+void add_topology(Commands& commands);
 
 }  // namespace bellhop

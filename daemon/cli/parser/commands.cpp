@@ -31,7 +31,7 @@ class TaskFormatter : public CLI::Formatter {
   std::string make_subcommands(const CLI::App* app, CLI::AppFormatMode) const override {
     if (app->get_parent() != nullptr) return "";
     const std::vector<std::pair<const char*, std::vector<const char*>>> tasks{
-        {"Write and test a configuration", {"init", "check", "explain", "doctor", "keygen"}},
+        {"Write and test a configuration", {"init", "check", "explain", "topology", "doctor", "keygen"}},
         {"Run the sidecar", {"run", "reload", "drain", "log-level"}},
         {"See what happens", {"status", "health", "pipelines", "runs", "tap"}},
         {"Deal with failed or waiting messages", {"peek", "where", "replay", "discard", "spool"}},

@@ -7,7 +7,7 @@ namespace bellhop {
 
 namespace {
 
-constexpr uint64_t refusal_ms = 10000;
+constexpr uint64_t refusal_ms = 10000, import_wait_ms = 2000;
 constexpr size_t refusals_max = 1000;
 
 // Nothing for a delivery from a parked queue: the key that counts is in its header already.
@@ -32,15 +32,10 @@ void Parker::notify_caller(const Delivery& delivery, std::function<void()> then)
                              original_header_of(delivery), delivery.reason, std::move(then));
 }
 
-Result<Republisher::Message> Parker::message_for(const Delivery& delivery) {
+Result<Republisher::Message> Parker::message_for(const Delivery& delivery, const std::string& queue) {
   if (!republisher_.is_available()) {
     return Error{
         "the broker allows one channel a connection, and a park needs a second: raise its channel_max"};
-  }
-  const std::string queue = parked_queue_of(delivery.queue, state_.exclusive_queues.contains(delivery.queue));
-  if (auto refused = refused_until_ms_.find(queue); refused != refused_until_ms_.end()) {
-    if (host_.now_ms() < refused->second) return Error{"queue '" + queue + "' refused the one before it"};
-    refused_until_ms_.erase(refused);
   }
   Buffer frames;
   const Buffer& header = original_header_of(delivery);
@@ -60,7 +55,13 @@ void Parker::park(Channel& channel, const Delivery& delivery, bool holds_get, Do
   const uint64_t bytes = 3 * (uint64_t{delivery.header.size()} + delivery.body.size());
   const auto memory = std::make_shared<QuotaShare>(state_.shared.parks, bytes);
   if (!*memory) return done(Outcome::not_now, "too much is being parked at once");
-  auto message = message_for(delivery);
+  const std::string queue = parked_queue_of(delivery.queue, state_.exclusive_queues.contains(delivery.queue));
+  if (auto refused = refused_until_ms_.find(queue); refused != refused_until_ms_.end()) {
+    if (host_.now_ms() < refused->second)
+      return done(outcome_of_refusal(), "queue '" + queue + "' refused the one before it");
+    refused_until_ms_.erase(refused);
+  }
+  auto message = message_for(delivery, queue);
   if (!message) return done(Outcome::never, message.error());
   if (holds_get && state_.local != nullptr) {
     // Its own connection is blocked, so the receives go on with another.
@@ -75,19 +76,20 @@ void Parker::park(Channel& channel, const Delivery& delivery, bool holds_get, Do
   forgotten_ += delivery.no_ack ? 1 : 0;
   bytes_ += bytes;
   republisher_.begin(channel, delivery.no_ack ? 0 : delivery.tag, std::move(message.value()),
-                     [this, memory, bytes, holds_get, no_ack = delivery.no_ack, done = std::move(done)](
-                         Channel*, const Republisher::Outcome& outcome) {
+                     [this, queue, memory, bytes, holds_get, no_ack = delivery.no_ack,
+                      done = std::move(done)](Channel*, const Republisher::Outcome& outcome) {
                        parks_--;
                        gets_ -= holds_get ? 1 : 0;
                        forgotten_ -= no_ack ? 1 : 0;
                        bytes_ -= bytes;
                        *memory = {};
                        if (outcome.is_confirmed()) return done(Outcome::parked, {});
-                       const std::string& queue = outcome.to.routing_key;
                        const bool is_refused = outcome.kind == Republisher::Outcome::Kind::refused;
                        if (is_refused && refused_until_ms_.size() < refusals_max)
-                         refused_until_ms_[queue] = host_.now_ms() + refusal_ms;
-                       done(is_refused ? Outcome::never : Outcome::not_now,
+                         refused_until_ms_[queue] =
+                             host_.now_ms() +
+                             (outcome_of_refusal() == Outcome::never ? refusal_ms : import_wait_ms);
+                       done(is_refused ? outcome_of_refusal() : Outcome::not_now,
                             "queue '" + queue + "' did not take it: " + outcome.text);
                      });
 }

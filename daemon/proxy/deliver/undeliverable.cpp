@@ -135,11 +135,29 @@ void Undeliverable::parked(const std::shared_ptr<Delivery>& delivery, Parker::Ou
   if (channel == nullptr) return;
   if (outcome != Parker::Outcome::parked) return not_parked(*channel, delivery, outcome, why);
   finish(*channel, *delivery);
+  requeue_left(*channel, delivery->queue);
+}
+
+// The queue's parked queue takes messages again.
+void Undeliverable::requeue_left(Channel& channel, const std::string& queue) {
+  const auto found = left_.find({channel.generation, queue});
+  if (found == left_.end() || !channel.end.is_open()) return;
+  for (const uint64_t tag : std::exchange(found->second.awaiting_import, {})) {
+    found->second.count--;
+    if (channel.tags.owner(tag) == TagWindow::Owner::bellhop) proxy_acks_.requeue(channel, tag);
+  }
 }
 
 void Undeliverable::not_parked(Channel& channel, const std::shared_ptr<Delivery>& delivery,
                                Parker::Outcome outcome, const std::string& why) {
-  const bool again = outcome == Parker::Outcome::not_now && aside_.size() < aside_max;
+  const bool may_succeed = outcome == Parker::Outcome::not_now;
+  const bool awaits_import = may_succeed && state_.config().broker.is_topology_external;
+  // One delivery of each channel and queue keeps trying for those that are left.
+  const auto is_alike = [&delivery](const Aside& each) {
+    return each.delivery->generation == delivery->generation && each.delivery->queue == delivery->queue;
+  };
+  const bool again =
+      (may_succeed && aside_.size() < aside_max) || (awaits_import && std::ranges::none_of(aside_, is_alike));
   delivery->park_refusal = why;
   if (delivery->no_ack) {
     if (hand_over(channel, delivery)) return;
@@ -152,7 +170,7 @@ void Undeliverable::not_parked(Channel& channel, const std::shared_ptr<Delivery>
   }
   if (!std::exchange(delivery->is_reported, true))
     report(*delivery, again ? event::NotParked::retried : event::NotParked::left, why);
-  again ? set_aside(delivery) : leave(*delivery);
+  again ? set_aside(delivery) : leave(*delivery, awaits_import);
   if (delivery->kind == DeliveryKind::get_ok) finish(channel, *delivery);
 }
 
@@ -171,7 +189,7 @@ void Undeliverable::set_aside(const std::shared_ptr<Delivery>& delivery) {
   host_.wake_within(wait_ms);
 }
 
-void Undeliverable::leave(const Delivery& delivery) {
+void Undeliverable::leave(const Delivery& delivery, bool awaits_import) {
   forget_requeued();
   Left& left = left_[{delivery.generation, delivery.queue}];
   if (left.count == 0)
@@ -180,6 +198,7 @@ void Undeliverable::leave(const Delivery& delivery) {
             0,
             delivery.park_refusal};
   left.count++;
+  if (awaits_import) left.awaiting_import.push_back(delivery.tag);
 }
 
 void Undeliverable::forget_requeued() {

@@ -74,6 +74,7 @@ class Undeliverable {
     ChannelTag first;
     uint64_t since_ms = 0, count = 0;
     std::string refusal = {};
+    std::vector<uint64_t> awaiting_import = {};  // tags
   };
 
   void tell_caller(Channel& channel, const Delivery& reply);
@@ -83,7 +84,8 @@ class Undeliverable {
   void not_parked(Channel& channel, const std::shared_ptr<Delivery>& delivery, Parker::Outcome outcome,
                   const std::string& why);
   void set_aside(const std::shared_ptr<Delivery>& delivery);
-  void leave(const Delivery& delivery);
+  void leave(const Delivery& delivery, bool awaits_import);
+  void requeue_left(Channel& channel, const std::string& queue);
   void forget_requeued();
   bool hand_over(Channel& channel, const std::shared_ptr<Delivery>& delivery);
   void finish(Channel& channel, Delivery& delivery);

@@ -353,8 +353,9 @@ void Retries::on_answer(Sending& sending, const Republisher::Outcome& outcome) {
                       "the broker nacked the copy for " + place + ": a queue is full, perhaps by a policy");
   }
   const std::string refusal = topology_.refusal(lane.queue);
-  if (sending.disposal.passes_reject && (outcome.code == proto::reply::access_refused ||
-                                         (outcome.kind == Kind::returned && says_access_refused(refusal)))) {
+  if (sending.disposal.passes_reject && !state_.config().broker.is_topology_external &&
+      (outcome.code == proto::reply::access_refused ||
+       (outcome.kind == Kind::returned && says_access_refused(refusal)))) {
     state_.events.report(event::RejectNotKept{outcome.kind == Kind::returned ? refusal : outcome.text},
                          sending.input);
     topology_.doubt(lane.queue);

@@ -23,6 +23,11 @@ bool is_accepted(const TopologyOutcome& answer) {
   return answer.kind == TopologyOutcome::Kind::acked;
 }
 
+bool is_named_in(const config::Config& config, const std::string& queue) {
+  return (config.role && std::ranges::count(config.role->serves, queue) != 0) ||
+         std::ranges::count(config.queues, queue, &config::QueueRule::match) != 0;
+}
+
 }  // namespace
 
 RetryTopology::Entry& RetryTopology::entry_of(const std::string& queue) {
@@ -48,7 +53,8 @@ void RetryTopology::on_consumer(const Consumer& consumer) {
 // The queue's owner may have made it only now, or anew. On its own connection even an exclusive queue binds.
 void RetryTopology::bind_step(const config::QueuePlan& plan) {
   const config::Pipeline* const pipeline = state_.snapshot->routing->pipeline(plan.pipeline);
-  if (pipeline == nullptr || !pipeline->declare || !state_.config().broker.can_log_in()) return;
+  if (pipeline == nullptr || !pipeline->declare || !state_.config().broker.can_log_in() || is_external())
+    return;
   const Declaration binding{Declaration::Kind::binding, plan.queue, plan.pipeline, plan.step};
   ask(entry_of(plan.queue), binding, [this](const TopologyOutcome& answer) {
     if (!is_accepted(answer)) state_.shared.control.repair(state_.vhost);
@@ -150,6 +156,14 @@ void RetryTopology::bind_if_older(const config::QueuePlan& plan, uint64_t age_ms
     return;
   queue.checked_at_ms = host_.now_ms();
   queue.delays_ms = plan.retry_ms;
+  if (is_external()) {
+    // A client may have made it for itself, and no import could give such a queue retries.
+    if (plan.step.empty() && !is_named_in(state_.config(), plan.queue))
+      return ask_kind(entry, ArgumentProbe::of_queue_type(plan.queue));
+    queue.is_bound = plan.is_pipelines_queue();
+    for (const uint32_t delay_ms : plan.retry_ms) keeper_.watch(plan.queue, delay_ms);
+    return;
+  }
   ask(entry, return_declarations(plan.queue).back(), [this, &entry](const TopologyOutcome& answer) {
     if (is_accepted(answer)) return on_bound(entry);
     entry.second.is_bound = false;
@@ -180,6 +194,7 @@ void RetryTopology::ask_kind(Entry& entry, const ArgumentProbe& probe) {
 
 // The wait queues follow at once, since making one would lengthen the first delay.
 void RetryTopology::declare_return(Entry& entry) {
+  if (is_external()) return;
   const std::vector<Declaration> declarations = return_declarations(entry.first);
   ask(entry, declarations.front(),
       [this, &entry, binding = declarations.back()](const TopologyOutcome& exchange) {
@@ -201,6 +216,7 @@ void RetryTopology::on_bound(Entry& entry) {
 
 // The binding tells whether the consumer's queue is still there. If not, its wait queue stays deleted.
 void RetryTopology::restore_wait(const std::string& queue, uint32_t delay_ms) {
+  if (is_external()) return;
   Entry& entry = entry_of(queue);
   ask(entry, return_declarations(queue).back(), [this, &entry, delay_ms](const TopologyOutcome& answer) {
     if (!is_accepted(answer)) return keeper_.forget(entry.first, delay_ms);
@@ -212,7 +228,7 @@ void RetryTopology::tell_unbound(Entry& entry, const std::string& refusal) {
   entry.second.refusal = refusal;
   tell_trouble("return exchange", entry.first,
                "cannot declare or bind the return exchange, retries need it: grant the user the permissions "
-               "that docs/security.md lists",
+               "that `bellhop topology --permissions` prints",
                state_.who({{"queue", entry.first},
                            {"exchange", config::return_exchange_of(entry.first)},
                            {"reason", refusal}}));
@@ -239,7 +255,12 @@ bool RetryTopology::prepare_rejects(const config::QueuePlan& plan) {
   Entry& entry = entry_of(queue);
   Queue& known = entry.second;
   if (known.questions != 0) return false;
-  if (!known.rejects_checked_at_ms || host_.now_ms() >= *known.rejects_checked_at_ms + binding_age_ms) {
+  // Without the permission to configure, each question is an error in the broker's log.
+  const bool may_ask_again = !is_external() || known.dead_letter_exchange;
+  if (is_external() && plan.is_pipelines_queue()) {
+    known.has_own_dead_letters = plan.is_declared_with_dead_letters;
+  } else if (!known.rejects_checked_at_ms ||
+             (may_ask_again && host_.now_ms() >= *known.rejects_checked_at_ms + binding_age_ms)) {
     known.rejects_checked_at_ms = host_.now_ms();
     if (!plan.is_declared_with_dead_letters) {
       ask_dead_letter_exchange(entry, ArgumentProbe::of_queue_type(queue));
@@ -347,12 +368,14 @@ void RetryTopology::doubt(const std::string& queue) {
 }
 
 std::string RetryTopology::refusal(const std::string& queue) const {
+  if (is_external()) return import_advice;
   const auto found = queues_.find(queue);
   return found == queues_.end() ? std::string() : found->second.refusal;
 }
 
 // What is there with other arguments is used as it is.
 void RetryTopology::declare(Entry& entry, const std::vector<Declaration>& declarations) {
+  if (is_external()) return;
   for (const Declaration& each : declarations) {
     ask(entry, each, [this, &entry, name = each.name](const TopologyOutcome& answer) {
       if (is_accepted(answer)) return;

@@ -5,6 +5,7 @@
 // binding. Only if that exchange is missing does bellhop ask what kind of queue it is, and declare the rest.
 // Likewise, with `declare`, it binds the `queue` of a step to the pipeline's exchange.
 // A refused declaration stops nothing: somebody with more permissions may have made it.
+// With an external topology it only asks for the arguments of queues that are not part of that topology.
 //
 // A new quorum queue takes the broker some time, and a session may consume hundreds of queues. So questions
 // that no failure waits for go up one at a time, and those of a failure pass them. A queue with x-expires
@@ -103,6 +104,7 @@ class RetryTopology {
 
   Entry& entry_of(const std::string& queue);
   bool has_broker() const;
+  bool is_external() const { return state_.config().broker.is_topology_external; }
   void check_own_retries(const config::QueuePlan& plan);
   void bind_step(const config::QueuePlan& plan);
   void bind_if_older(const config::QueuePlan& plan, uint64_t age_ms);

@@ -103,6 +103,8 @@ void UnsentResults::park(const std::shared_ptr<Unsent>& result, const std::strin
           return park(result, own);
         }
         result->stored.undo();
+        if (state_.config().broker.is_topology_external && outcome.code != proto::reply::precondition_failed)
+          return result->fail(outcome.text);  // until the parked queue is imported
         finish(result, {});
       });
 }

@@ -19,10 +19,12 @@ constexpr size_t waits_max = 4096;
 }  // namespace
 
 void tell_wait_queue_gone(const SessionState& state, const std::string& queue, const std::string& place) {
-  tell_trouble("destination gone", place,
-               "a wait queue is gone, bellhop declares it again: unless somebody deleted it, check for a "
-               "policy with `expires`",
-               state.who({{"queue", queue}, {"destination", place}}));
+  tell_trouble(
+      "destination gone", place,
+      std::string("a wait queue is gone, ") +
+          (state.config().broker.is_topology_external ? "import it again" : "bellhop declares it again") +
+          ": unless somebody deleted it, check for a policy with `expires`",
+      state.who({{"queue", queue}, {"destination", place}}));
 }
 
 WaitQueueKeeper::Wait& WaitQueueKeeper::wait_of(const Key& key) {

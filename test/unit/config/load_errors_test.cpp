@@ -41,7 +41,7 @@ log: { level: loud }
 )") == Lines{"f:1:1: serivce: unknown key (did you mean service?), allowed: include, service, listen, "
              "broker, stores, "
              "claim_check, "
-             "stamp, pipelines, runs, traces, routes, queues, kept_queues, slip, consume, spool, http, "
+             "stamp, pipelines, runs, traces, routes, queues, kept_queues, role, slip, consume, spool, http, "
              "limits, admin, log",
              "f:4:14: broker.heartbeat: '30' is ambiguous: write 30s for seconds or 30ms for milliseconds",
              "f:5:21: limits.sessions: '0' is out of range, allowed: 1 to 1000000",

@@ -186,7 +186,7 @@ TEST_CASE("check prints every error and nothing else", "[cli]") {
           result.file + ":2:15: log.level: 'loud' is not known, allowed: trace, debug, info, warn, error\n" +
           result.file +
           ":3:1: adnim: unknown key, allowed: include, service, listen, broker, stores, claim_check, stamp, "
-          "pipelines, runs, traces, routes, queues, kept_queues, "
+          "pipelines, runs, traces, routes, queues, kept_queues, role, "
           "slip, consume, spool, http, limits, admin, log\n");
 }
 
