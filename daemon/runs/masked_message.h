@@ -1,5 +1,5 @@
 // Replaces with # whatever differs between two failures of one cause, and keeps what tells causes apart
-// (docs/internals/commands.md, "Groups"). A group's id depends on these rules. Pure.
+// (docs/reference/failures.md, "Groups"). A group's id depends on these rules. Pure.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
 // The one way in which commands read a classic or quorum queue: each message that was ready at the start is
-// taken once, and is in the queue afterwards unless the command removes it (docs/internals/commands.md).
+// taken once, and is in the queue afterwards unless the command removes it (docs/reference/failures.md).
 //
 // A policy may give a quorum queue a delivery limit that AMQP cannot see. So:
 //

@@ -1,4 +1,4 @@
-// Reads the NNNN.json that `discard --save` and `peek --save` write (docs/internals/commands.md, "Saved
+// Reads the NNNN.json that `discard --save` and `peek --save` write (docs/reference/failures.md, "Saved
 // messages"). Pure.
 #pragma once
 
