@@ -143,6 +143,7 @@ def test_a_script_that_exits_loses_nothing_to_a_distant_server(guest, nfs, sidec
     ("all_squash", 1, {"mode": "0666"}, "666 nobody nogroup"),
     ("root_squash", 1, {"mode": "0660", "group": "users"}, "660 daemon users")], ids=["root", "all", "group"])
 def test_squashed_users_share_a_store(guest, nfs, sidecar, side, export, user, keys, expected):
+    guest.run("gpasswd --members daemon,bin users; exportfs -f")  # Debian's server looks up a user's groups itself
     folder = nfs.export(export)
     writer, reader = (sidecar(nfs.mount(folder), user=each, **keys) for each in (user, 2 * user))
     assert writer.publish(side.queue, BODIES) == ["ack"] * len(BODIES)
