@@ -1,45 +1,14 @@
 #include "proto/routing_slip.h"
 
 #include <algorithm>
-#include <bit>
-#include <cmath>
-#include <limits>
 
-#include "proto/table.h"
+#include "proto/slip_headers.h"
 #include "proto/text.h"
 #include "proto/utf8.h"
 
 namespace bellhop::proto {
 
 namespace {
-
-constexpr uint64_t position_max = static_cast<uint64_t>(std::numeric_limits<int64_t>::max());
-
-// A float's whole part. What is no number at all is unreadable, so 0.
-uint64_t whole_part(double value) {
-  if (!(value >= 1) || std::isinf(value)) return 0;
-  // The comparison is exact: this limit is a power of two.
-  return value < 9223372036854775808.0 ? static_cast<uint64_t>(value) : position_max;
-}
-
-// Any integer width, a float, decimal digits in a string or a byte string.
-uint64_t position_of(const Field& field) {
-  const uint8_t* at = field.value.data();
-  switch (field.type) {
-    case 'L':
-      // A width that no signed number holds is past every route's end, not unreadable.
-      return std::min(load_u64(at), position_max);
-    case 'f':
-      return whole_part(std::bit_cast<float>(load_u32(at)));
-    case 'd':
-      return whole_part(std::bit_cast<double>(load_u64(at)));
-    default:
-      break;
-  }
-  const auto text = field_string(field);
-  const auto value = text ? decimal_integer(*text) : field_integer(field);
-  return value && *value > 0 ? static_cast<uint64_t>(*value) : 0;
-}
 
 // What the libraries' trims take off (those of Python and .NET all of Unicode's white space).
 bool is_blank(uint32_t point) {
@@ -52,12 +21,7 @@ bool is_blank(uint32_t point) {
 std::vector<std::string> split_route(std::string_view route) {
   std::vector<std::string> steps;
   steps.reserve(std::min(static_cast<size_t>(std::ranges::count(route, ',')) + 1, slip_steps_max));
-  while (!route.empty()) {
-    const size_t comma = std::min(route.find(','), route.size());
-    if (const auto name = trimmed(route.substr(0, comma), " \t\r\n\f\v"); !name.empty())
-      steps.emplace_back(name);
-    route.remove_prefix(std::min(comma + 1, route.size()));
-  }
+  for (auto step = take_step(route); !step.empty(); step = take_step(route)) steps.emplace_back(step);
   return steps;
 }
 
@@ -92,15 +56,9 @@ Result<RoutingSlip> RoutingSlip::start_of(std::vector<std::string> steps, std::s
 }
 
 std::optional<RoutingSlip> RoutingSlip::from(Bytes header_fields, std::string_view fresh_run_id) {
-  std::string_view route, run_id;
-  uint64_t position = 0;
-  TableCursor cursor(header_fields);
-  // Of a header that is there twice the last one counts, as it does for a reader that makes a map of them.
-  while (const auto field = cursor.next()) {
-    if (field->name == slip_route_header) route = field_string(*field).value_or(std::string_view{});
-    if (field->name == slip_position_header) position = position_of(*field);
-    if (field->name == slip_id_header) run_id = field_string(*field).value_or(std::string_view{});
-  }
+  SlipHeaders headers;
+  for (TableCursor cursor(header_fields); const auto field = cursor.next();) headers.read(*field);
+  const auto& [route, run_id, position] = headers;
   RoutingSlip slip;
   slip.steps_ = split_route(route);
   if (slip.steps_.empty()) return std::nullopt;
@@ -124,9 +82,7 @@ std::string RoutingSlip::route() const {
 }
 
 void RoutingSlip::to_headers(Buffer& out) const {
-  put_field(out, slip_route_header, joined(steps_, ","));
-  put_field(out, slip_position_header, static_cast<int64_t>(std::min(position_, position_max)));
-  put_field(out, slip_id_header, run_id_);
+  SlipHeaders{route(), run_id_, position_}.write(out);
 }
 
 }  // namespace bellhop::proto

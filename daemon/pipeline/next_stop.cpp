@@ -6,12 +6,14 @@
 #include "daemon/claims/payload_hash.h"
 #include "daemon/pipeline/deaths.h"
 #include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/known_fields.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/pipeline/undo.h"
 #include "proto/itinerary.h"
 #include "proto/routing_slip.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -101,7 +103,8 @@ Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
                            const config::PipelineStep& input, const config::RoutingTable& routing,
                            std::string_view fresh_run_id, int64_t now_s, bool ends_early) {
   NextStop next;
-  if (auto json = proto::itinerary_text(header_fields)) {
+  KnownFields known(header_fields);
+  if (const auto json = known.itinerary) {
     auto itinerary = proto::Itinerary::parse(*json);
     if (!itinerary) return Error{itinerary.error()};
     next.was_finished = itinerary.value().is_finished();
@@ -112,38 +115,40 @@ Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
     auto to = destination_of(*itinerary.value().current(), routing);
     if (!to) return Error{to.error()};
     next.step = itinerary.value().current()->name;
-    next.to = to.value();
+    next.to = std::move(to.value());
     return next;
   }
-  auto slip = proto::RoutingSlip::from(header_fields, fresh_run_id);
   next.fields.reserve(header_fields.size());
-  if (slip) {
-    put_slip_companions(next.fields, header_fields, *slip);
+  proto::SlipHeaders& slip = known.slip;
+  if (slip.run_id.empty()) slip.run_id = fresh_run_id;
+  Buffer given_fields;
+  if (!known.last_step.empty()) {
+    put_slip_companions(next.fields, header_fields, slip.run_id, known.is_undoing);
+  } else if (const auto given = slip_at(input, fresh_run_id)) {
+    if (input.pipeline->has_undo()) put_route_start(next.fields, *given);
+    config::put_plan_header(next.fields, *input.pipeline);
+    given->to_headers(given_fields);
+    known = KnownFields(given_fields);
   } else {
-    slip = slip_at(input, fresh_run_id);
-    if (slip && input.pipeline->has_undo()) put_route_start(next.fields, *slip);
-    if (slip) config::put_plan_header(next.fields, *input.pipeline);
-  }
-  if (!slip) {
     return Error{
         "routing slip: the message has none, and bellhop-ack names no delivery from a step's queue; pass on "
         "the headers of the input"};
   }
-  next.was_finished = slip->is_finished();
-  if (!next.was_finished) {
-    next.result_of = *slip->current();
-    slip->advance();
-  }
-  next.is_finished = slip->is_finished() || (ends_early && !is_undo(header_fields));
-  slip->to_headers(next.fields);
-  next.run_id = slip->run_id();
+  next.result_of = known.step;
+  next.was_finished = known.step.empty();
+  next.is_finished = known.next_step.empty() || (ends_early && !known.is_undoing);
+  if (!next.was_finished) slip.position++;
+  std::string trimmed_route;
+  if (!known.is_route_trimmed) slip.route = trimmed_route = joined(proto::split_route(slip.route), ",");
+  slip.write(next.fields);
+  next.run_id = slip.run_id;
   next.pipeline = routing.pipeline(routing_key);
   if (next.pipeline == nullptr) next.pipeline = input.pipeline;
   if (next.is_finished) {
     if (next.pipeline == nullptr) next.pipeline = routing.only_pipeline_with(next.result_of);
     return next;
   }
-  std::string_view step = *slip->current();
+  const std::string_view step = known.next_step;
   next.step = step;
   if (next.pipeline == nullptr) {
     next.pipeline = routing.only_pipeline_with(step);
@@ -154,7 +159,7 @@ Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
   }
   auto to = destination_of(step, next.pipeline);
   if (!to) return Error{to.error()};
-  next.to = to.value();
+  next.to = std::move(to.value());
   return next;
 }
 
@@ -171,8 +176,7 @@ void renew_envelope_id(NextStop& next, const proto::ContentHeader& header) {
   if (cause.empty()) cause = header.text(proto::message_id);
   if (cause.empty()) cause = next.run_id;
   PayloadHash hash;
-  hash.update(as_bytes(std::string(cause) + ":" +
-                       std::to_string(proto::RoutingSlip::from(next.fields, {})->position())));
+  hash.update(as_bytes(std::string(cause) + ":" + std::to_string(KnownFields(next.fields).slip.position)));
   std::string id = hash.hex();
   id[12] = id[16] = '8';  // a UUID of version 8 (RFC 9562)
   for (const size_t at : {20U, 16U, 12U, 8U}) id.insert(at, 1, '-');

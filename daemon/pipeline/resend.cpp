@@ -45,7 +45,7 @@ Buffer merged_fields(Bytes own, Bytes input, bool with_inputs_claim, bool is_vie
 }  // namespace
 
 bool put_resend(Buffer& out, const RepublishOn& on, const Attempt& attempt, const Resend& resend,
-                const Buffer* withheld_body, bool is_view, bool carries_expiration) {
+                const Bytes* withheld_body, bool is_view, bool carries_expiration) {
   const proto::ContentHeader input = proto::decode_content_header(attempt.header).value();
   proto::ContentHeader header = proto::decode_content_header(resend.header).value();
   if (parse_ticket(header.text(proto::reply_to))) restore_reply_address(header, input);
@@ -73,7 +73,7 @@ bool put_resend(Buffer& out, const RepublishOn& on, const Attempt& attempt, cons
     put(framed, proto::claim_inline_prefix);
     put(framed, resend.body);
   }
-  const Buffer& body = withheld_body != nullptr ? *withheld_body : framed.empty() ? resend.body : framed;
+  const Bytes body = withheld_body != nullptr ? *withheld_body : Bytes(framed.empty() ? resend.body : framed);
   edits.body_bytes = body.size();
   edits.keep = [](const void*, std::string_view) { return false; };
   edits.append = fields;

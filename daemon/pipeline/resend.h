@@ -74,6 +74,6 @@ class ArrivingResend {
 // carried_expiration.h. False: the header is malformed or too
 // large.
 bool put_resend(Buffer& out, const RepublishOn& on, const Attempt& attempt, const Resend& resend,
-                const Buffer* withheld_body, bool is_view, bool carries_expiration);
+                const Bytes* withheld_body, bool is_view, bool carries_expiration);
 
 }  // namespace bellhop

@@ -6,6 +6,7 @@
 #include "config/problems.h"
 #include "config/units.h"
 #include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/known_fields.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/stamp.h"
 #include "proto/itinerary.h"
@@ -15,10 +16,6 @@
 namespace bellhop {
 
 namespace {
-
-bool is_undo_slip(const proto::RoutingSlip& slip, Bytes header_fields) {
-  return slip.steps().back() == config::failed_step && proto::find_field(header_fields, failed_step_header);
-}
 
 // The undo steps of those that ran, the latest first.
 Result<std::vector<std::string>> steps_to_undo(const proto::RoutingSlip& slip, uint64_t start,
@@ -42,10 +39,7 @@ bool keep_in_undo(const void* context, std::string_view name) {
 }  // namespace
 
 bool is_undo(Bytes header_fields) {
-  if (!proto::find_field(header_fields, failed_step_header) || proto::itinerary_text(header_fields))
-    return false;
-  const auto slip = proto::RoutingSlip::from(header_fields, {});
-  return slip && is_undo_slip(*slip, header_fields);
+  return proto::find_field(header_fields, failed_step_header) && KnownFields(header_fields).is_undoing;
 }
 
 Result<std::optional<Undo>> undo_of(Bytes header_fields, const config::QueuePlan& plan,
@@ -59,7 +53,7 @@ Result<std::optional<Undo>> undo_of(Bytes header_fields, const config::QueuePlan
                  (reason.empty() ? "" : "; it failed with: " + std::string(reason))};
   };
   const config::Pipeline* const pipeline = routing.pipeline(plan.pipeline);
-  auto steps = steps_to_undo(*slip, route_start_of(header_fields, *slip), pipeline);
+  auto steps = steps_to_undo(*slip, route_start_of(header_fields, slip->run_id()), pipeline);
   if (!steps) return cannot(steps.error());
   if (steps.value().empty()) return std::optional<Undo>{};
   Undo undo{step_destination(*pipeline, steps.value().front()), steps.value(), slip->run_id(), {}};
@@ -95,10 +89,10 @@ bool put_undo(Buffer& out, const RepublishOn& on, const Attempt& attempt, const 
 }
 
 // bellhop-route-start is "<position>:<run id>", so that it says nothing on a message of another run.
-uint64_t route_start_of(Bytes header_fields, const proto::RoutingSlip& slip) {
+uint64_t route_start_of(Bytes header_fields, std::string_view run_id) {
   const std::string_view text = header_text(header_fields, route_start_header);
   const size_t colon = text.find(':');
-  if (colon == std::string_view::npos || text.substr(colon + 1) != slip.run_id()) return 0;
+  if (colon == std::string_view::npos || text.substr(colon + 1) != run_id) return 0;
   const auto position = config::parse_integer(text.substr(0, colon));
   return position ? position.value() : 0;
 }
@@ -108,12 +102,11 @@ void put_route_start(Buffer& fields, const proto::RoutingSlip& slip) {
     proto::put_field(fields, route_start_header, std::to_string(slip.position()) + ":" + slip.run_id());
 }
 
-void put_slip_companions(Buffer& fields, Bytes header_fields, const proto::RoutingSlip& slip) {
-  const bool in_undo = is_undo_slip(slip, header_fields);
+void put_slip_companions(Buffer& fields, Bytes header_fields, std::string_view run_id, bool in_undo) {
   proto::TableCursor cursor(header_fields);
   while (const auto field = cursor.next()) {
     if (!is_slip_companion(field->name)) continue;
-    if (field->name == route_start_header ? route_start_of(header_fields, slip) != 0
+    if (field->name == route_start_header ? route_start_of(header_fields, run_id) != 0
                                           : in_undo || field->name == config::plan_header)
       put(fields, field->raw);
   }

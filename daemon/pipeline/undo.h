@@ -33,12 +33,12 @@ Result<std::optional<Undo>> undo_of(Bytes header_fields, const config::QueuePlan
 bool put_undo(Buffer& out, const RepublishOn& on, const Attempt& attempt, const Undo& undo);
 
 // The position at which the slip's run began.
-uint64_t route_start_of(Bytes header_fields, const proto::RoutingSlip& slip);
+uint64_t route_start_of(Bytes header_fields, std::string_view run_id);
 // Appends the field which says that the slip's run begins at its present position, unless that is 0.
 void put_route_start(Buffer& fields, const proto::RoutingSlip& slip);
 // Appends those of `header_fields` that belong to their slip and travel on with it: its plan, where its run
 // began, and in an undo what failed and why.
-void put_slip_companions(Buffer& fields, Bytes header_fields, const proto::RoutingSlip& slip);
+void put_slip_companions(Buffer& fields, Bytes header_fields, std::string_view run_id, bool in_undo);
 // The names of those.
 bool is_slip_companion(std::string_view name);
 

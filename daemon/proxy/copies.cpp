@@ -9,7 +9,7 @@ namespace bellhop {
 
 // Holds one copy, several small ones, or a part of a large one. A copy is:
 //
-//   has_waited u8 | attempt u32 | queue, exchange, key shortstr | last reason, header longstr | body
+//   header longstr | has_waited u8 | attempt u32 | queue, exchange, key shortstr | last reason longstr | body
 struct CopyBlock {
   Buffer bytes;  // empty while only the file has them
   MemoryLease memory;
@@ -18,6 +18,7 @@ struct CopyBlock {
   uint64_t file_offset = 0;
   size_t file_bytes = 0;
   std::shared_ptr<CopyBlock> next;  // the rest of a large copy
+  bool is_resident = false;         // `bytes` will never change
 };
 
 namespace {
@@ -32,24 +33,34 @@ constexpr uint64_t floor_bytes = uint64_t{1} << 20, index_floor_bytes = uint64_t
 constexpr uint64_t session_bytes_max = uint64_t{16} << 20, process_bytes_max = uint64_t{48} << 20;
 constexpr uint64_t index_bytes_max = uint64_t{80} << 20;
 
-Original original_of(Buffer copy) {
-  Original original;
-  Attempt& attempt = original.attempt;
-  Reader reader(copy);
-  attempt.has_waited = reader.u8() != 0;
-  attempt.number = reader.u32();
-  attempt.queue = reader.shortstr();
-  attempt.exchange = reader.shortstr();
-  attempt.routing_key = reader.shortstr();
-  attempt.last_reason = as_text(reader.longstr());
-  put(attempt.header, reader.longstr());
+}  // namespace
+
+Original::Original(std::shared_ptr<const Buffer> copy) : bytes(std::move(copy)) {
+  Reader reader(*bytes);
+  header = reader.longstr();
+  reader.bytes(1 + 4);
+  for (int names = 0; names < 3; ++names) reader.shortstr();
+  reader.longstr();
   BELLHOP_ASSERT(reader.ok(), "a copy is read as it was written");
-  copy.erase(copy.begin(), copy.end() - static_cast<ptrdiff_t>(reader.rest().size()));
-  original.body = std::move(copy);
-  return original;
+  body = reader.rest();
 }
 
-}  // namespace
+Attempt Original::attempt() const {
+  Attempt read;
+  Reader reader(*bytes);
+  put(read.header, reader.longstr());
+  read.has_waited = reader.u8() != 0;
+  read.number = reader.u32();
+  read.queue = reader.shortstr();
+  read.exchange = reader.shortstr();
+  read.routing_key = reader.shortstr();
+  read.last_reason = as_text(reader.longstr());
+  return read;
+}
+
+void Original::drop_body() {
+  *this = Original(std::make_shared<Buffer>(bytes->data(), body.data()));
+}
 
 bool Copies::is_over(uint64_t divisor) const {
   const uint64_t own_bytes = memory_.copy_bytes();
@@ -78,13 +89,13 @@ void Copies::begin(CopyDraft& draft, const Attempt& attempt, Bytes header_payloa
   out.reserve(fixed_bytes + attempt.queue.size() + attempt.exchange.size() + attempt.routing_key.size() +
               attempt.last_reason.size() + header_payload.size() +
               std::min<uint64_t>(body_bytes, part_bytes));
+  put_longstr(out, as_text(header_payload));
   put_u8(out, attempt.has_waited ? 1 : 0);
   put_u32(out, static_cast<uint32_t>(attempt.number));
   put_shortstr(out, attempt.queue);
   put_shortstr(out, attempt.exchange);
   put_shortstr(out, attempt.routing_key);
   put_longstr(out, attempt.last_reason);
-  put_longstr(out, as_text(header_payload));
 }
 
 void Copies::append(CopyDraft& draft, Bytes body) {
@@ -119,7 +130,8 @@ void Copies::end_block(CopyDraft& draft) {
   const auto block = make_block(std::exchange(draft.bytes, {}));
   (draft.last != nullptr ? draft.last->next : draft.place.block) = block;
   draft.last = block;
-  if (wants_scratch()) write(block);
+  block->is_resident = !wants_scratch();
+  if (!block->is_resident) write(block);
 }
 
 CopyPlace Copies::pack(Bytes copy) {
@@ -178,9 +190,10 @@ void Copies::on_written(const std::shared_ptr<CopyBlock>& block, const Result<vo
   block->file.reset();
 }
 
-void Copies::load(const CopyPlace& place, Loaded loaded) {
-  loads_.push_back({place, {}, std::move(loaded)});
-  if (!std::exchange(is_loading_, true)) advance_loads();
+// Null: the copy has to be put together, or would overtake one that is being read.
+std::shared_ptr<const Buffer> Copies::share(const CopyPlace& place) const {
+  if (is_loading_ || !place.block->is_resident || place.block->next != nullptr) return nullptr;
+  return {place.block, &place.block->bytes};
 }
 
 void Copies::advance_loads() {
@@ -196,7 +209,7 @@ void Copies::advance_loads() {
     }
     Load whole = std::move(load);
     loads_.pop_front();
-    whole.loaded(original_of(std::move(whole.bytes)));
+    whole.loaded(Original(std::make_shared<Buffer>(std::move(whole.bytes))));
   }
   is_loading_ = false;
 }

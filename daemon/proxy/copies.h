@@ -12,6 +12,7 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <utility>
 
 #include "daemon/base/executor.h"
 #include "daemon/pipeline/retry.h"
@@ -22,9 +23,15 @@
 namespace bellhop {
 
 // A delivery without the traces of its wait, and its body as the broker sent it: raw, inline or a claim.
+// It points into the copy's block, or into what was read back from a scratch file.
 struct Original {
-  Attempt attempt;
-  Buffer body;
+  explicit Original(std::shared_ptr<const Buffer> copy);
+  Attempt attempt() const;
+  // Frees the body, unless the copy's block has it.
+  void drop_body();
+
+  std::shared_ptr<const Buffer> bytes;
+  Bytes header, body;
 };
 
 class Copies {
@@ -45,7 +52,11 @@ class Copies {
 
   // Calls `loaded` before it returns if the copy is in memory and no other load waits, else in a later turn.
   // Loads end in the order of their calls, and never after the session's end. Precondition: `place` is set.
-  void load(const CopyPlace& place, Loaded loaded);
+  void load(const CopyPlace& place, auto loaded) {
+    if (auto bytes = share(place)) return loaded(Result<Original>(Original(std::move(bytes))));
+    loads_.push_back({place, {}, std::move(loaded)});
+    if (!std::exchange(is_loading_, true)) advance_loads();
+  }
 
   // No further copy should begin.
   bool is_full() const { return is_over(1); }
@@ -60,6 +71,7 @@ class Copies {
     Loaded loaded;
   };
 
+  std::shared_ptr<const Buffer> share(const CopyPlace& place) const;
   bool is_over(uint64_t divisor) const;
   bool wants_scratch() const;
   std::shared_ptr<CopyBlock> make_block(Buffer bytes);

@@ -41,17 +41,13 @@ struct HopInput {
 
   // The outcome, once it is whole and not pending.
   std::optional<Original> original;  // if the hop needs it
+  proto::ContentHeader header;       // of `original`
   MemoryLease memory;                // of `original`
   StoredClaim stored;                // the claim to send, if the input is one
   bool is_amqp10_claim = false;
   std::optional<FetchFailure> lost;  // the input's object is missing or damaged: the input is parked
   uint16_t refused_code = 0;
   std::string refused_text;
-
-  // Precondition: original.
-  proto::ContentHeader header() const {
-    return proto::decode_content_header(original->attempt.header).value();
-  }
 };
 
 }  // namespace bellhop

@@ -39,33 +39,28 @@ void add_input_facts(RunEvent& event, const SessionState& state, const Input& in
 
 }  // namespace
 
-std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const Channel& channel) {
+std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const Channel& channel,
+                                               const proto::ContentHeader& header, const KnownFields& known) {
   const config::QueuePlan& plan = *channel.out.plan;
   if (plan.pipeline.empty() || (channel.tx && channel.inputs.size() >= transactional_inputs_max))
     return nullptr;
-  const auto header = proto::decode_content_header(channel.out.header.payload());
-  auto event = header ? run_event_at(header.value()) : std::nullopt;
-  if (!event ||
-      (plan.step.empty() ? plan.queue != plan.pipeline + "." + event->step : plan.step != event->step))
+  if (!known.is_in_run() || (plan.step.empty() ? plan.queue != plan.pipeline + "." + std::string(known.step)
+                                               : plan.step != known.step))
     return nullptr;
-  if (event->run.size() > UINT8_MAX) event->run = event->run.substr(0, UINT8_MAX);
-  const std::string_view route = header_text(header.value().header_fields(), proto::slip_route_header);
-  const bool is_last = std::ranges::count(route, ',') <= event->position;
-  proto::SpanFacts spans = std::move(event->spans);
-  auto run = std::make_shared<RunInput>(state.shared.held_runs, std::move(*event), is_last, state.session_id);
+  auto run = std::make_shared<RunInput>(state.shared.held_runs, header, known, state.session_id);
   if (run->hold.has_older_sibling())
     state.shared.ambiguous_places.add(HeldRuns::Place{run->id, run->position}.key());
-  if (const auto caller = plan.answers ? caller_at(header.value().text(proto::reply_to)) : std::nullopt) {
+  if (const auto caller = plan.answers ? caller_at(header.text(proto::reply_to)) : std::nullopt) {
     run->has_caller = true;
     run->has_direct_caller = is_direct(*caller);
   }
-  const std::string_view planned = header_text(header.value().header_fields(), config::plan_header);
+  const std::string_view planned = known.plan.value_or("");
   if (planned.size() <= remembered_plan_bytes_max) run->plan_header = planned;
   run->is_planned = plan.advance == config::Advance::publish && !planned.empty() &&
-                    (!is_last || config::plans_reply(header.value().header_fields())) &&
+                    (!run->is_last || config::plans_reply(header.header_fields())) &&
                     config::plans_step(planned, plan.pipeline, plan.step);
   if (plan.is_tracked && state.config().traces) {
-    run->spans = std::make_unique<proto::SpanFacts>(std::move(spans));
+    run->spans = std::make_unique<proto::SpanFacts>(run_event_at(header)->spans);
     run->spans->queue = plan.queue;
   }
   return run;
@@ -159,7 +154,7 @@ HopPlaces places_of_hop(const SessionState& state, const Input* input, const pro
     start.run = next.run_id;
     start.pipeline = next.pipeline->name;
     start.step = next.result_of;
-    start.position = static_cast<uint32_t>(proto::RoutingSlip::from(next.fields, {})->position() - 1);
+    start.position = static_cast<uint32_t>(KnownFields(next.fields).slip.position - 1);
     start.message_id = header.text(proto::message_id);
     start.correlation_id = header.text(proto::correlation_id);
     start.replays = replays_of(header.header_fields());

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "daemon/pipeline/known_fields.h"
 #include "daemon/pipeline/next_stop.h"
 #include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/context/session_state.h"
@@ -18,14 +19,14 @@ namespace bellhop {
 
 // What a delivery's headers said. A reject names only its tag, and a worker may drop headers.
 struct RunInput {
-  RunInput(HeldRuns& held, proto::RunEvent&& at, bool is_last_step, uint64_t session_id)
-      : id(std::move(at.run)),
-        message_id(std::move(at.message_id)),
-        size_bytes(at.size_bytes.value_or(0)),
-        position(at.position),
-        replays(at.replays),
-        is_undoing(at.is_undoing),
-        is_last(is_last_step),
+  RunInput(HeldRuns& held, const proto::ContentHeader& header, const KnownFields& known, uint64_t session_id)
+      : id(known.slip.run_id.substr(0, UINT8_MAX)),
+        message_id(header.text(proto::message_id)),
+        size_bytes(known.payload_bytes(header.body_bytes)),
+        position(static_cast<uint32_t>(known.slip.position)),
+        replays(known.replays),
+        is_undoing(known.is_undoing),
+        is_last(known.next_step.empty()),
         hold(held, {id, position}, message_id, session_id) {}
 
   std::string id, message_id;
@@ -45,7 +46,8 @@ struct RunInput {
 // For the delivery that is arriving from a pipeline's queue, tracked or not. Null: it is not at that queue's
 // step of a run, or a transactional channel has too many inputs. A step that the configuration does not know
 // counts too.
-std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const Channel& channel);
+std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const Channel& channel,
+                                               const proto::ContentHeader& header, const KnownFields& known);
 
 // These add to an input's spans, if it has any.
 void note_wait(const Input& input, std::optional<uint64_t> wait_ms);

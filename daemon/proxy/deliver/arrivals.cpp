@@ -12,7 +12,6 @@
 #include "daemon/pipeline/identity.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/pipeline/reply.h"
-#include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/pipeline/undo.h"
 #include "daemon/proxy/channel/read_facts.h"
@@ -79,14 +78,14 @@ bool is_redelivered(const DeliveryAssembly& out) {
 
 // Returns the wait, if it is known and not negative.
 std::optional<uint64_t> report_wait(const MessageEvents& events, const Channel& channel,
-                                    const Attempt& attempt, bool is_redelivered) {
+                                    const Attempt& attempt, int64_t sent_at_ms, bool is_redelivered) {
   const DeliveryAssembly& out = channel.out;
   const auto facts = [&channel] { return facts_of_arrival(channel); };
   const int64_t due_at_ms = attempt.wait.due_at_ms;
   if (due_at_ms > 0) events.report(event::RetryReturned{attempt.queue, due_at_ms - epoch_ms()}, facts);
   // A redelivery's wait includes an earlier worker's time.
   if (is_redelivered || out.plan == nullptr || out.plan->step.empty()) return std::nullopt;
-  const int64_t since_ms = attempt.has_waited ? due_at_ms : sent_at_ms_of(out.header.payload());
+  const int64_t since_ms = attempt.has_waited ? due_at_ms : sent_at_ms;
   if (since_ms <= 0) return std::nullopt;
   // The sender's clock may be ahead.
   const int64_t now_ms = epoch_ms();
@@ -221,8 +220,15 @@ bool Arrivals::on_header(Channel& channel) {
     if (const auto restored = with_carried_expiration(out.header.payload(), epoch_ms(), is_late))
       out.header.replace(frame_of(proto::frame_header, channel.id, *restored));
   }
+  static const proto::ContentHeader unreadable;
+  const auto decoded = proto::decode_content_header(out.header.payload());
+  const proto::ContentHeader& header = decoded ? decoded.value() : unreadable;
+  const KnownFields known(out.plan != nullptr && !out.plan->pipeline.empty() ? header.header_fields()
+                                                                             : Bytes{});
+  // No rule applies in a transaction, but an ack there still depends on its hop.
+  if (!out.no_ack && !out.settle_when_handed && out.plan != nullptr)
+    input.run = run_of_arrival(state_, channel, header, known);
   if (is_input && out.plan != nullptr) {
-    input.run = run_of_arrival(state_, channel);
     // The worker of a step that was removed may still leave the payload out.
     const bool is_removed_step = input.run != nullptr && out.plan->step.empty();
     out.has_copy = out.plan->keeps_copies() || is_removed_step;
@@ -237,26 +243,24 @@ bool Arrivals::on_header(Channel& channel) {
   }
   // In AMQP 1.0 every message that has waited looks redelivered.
   const bool is_repeated = input.is_redelivered && !(state_.is_translated && attempt.has_waited);
-  note_wait(input, report_wait(state_.events, channel, attempt, is_repeated));
-  // No rule applies in a transaction, but an ack there still depends on its hop.
-  if (channel.tx && !out.no_ack && out.plan != nullptr) input.run = run_of_arrival(state_, channel);
+  note_wait(input, report_wait(state_.events, channel, attempt, known.sent_at_ms, is_repeated));
   if (!is_input || out.plan == nullptr) {
-    if (input.run != nullptr) add_input(channel, std::move(input), attempt);
+    if (input.run != nullptr) add_input(channel, std::move(input), attempt, header);
     return true;
   }
   const bool has_past = input.is_redelivered || attempt.wait.is_suspect;
-  add_input(channel, std::move(input), attempt);
+  add_input(channel, std::move(input), attempt, header);
   // The step of a redelivery may be done, and its hop made or only refused for now.
   out.is_expired = out.has_copy && !is_repeated && (is_late || has_expired(attempt));
   // An HTTP client has no connection to reply on.
   const bool gets_ticket = out.plan->advance == config::Advance::reply && state_.local == nullptr;
-  out.is_packed = out.has_copy && gets_ticket && is_packed(table_of(out.header.payload()));
+  out.is_packed = out.has_copy && gets_ticket && is_packed(header.header_fields());
   const bool is_kept = out.is_expired || out.is_packed;
   if (is_kept) keep_from_client(channel);
   const Input* const redelivery = has_past ? channel.inputs.find(out.tag) : nullptr;
   if (redelivery != nullptr && out.has_copy && !is_kept && out.plan->counts_crashes() &&
       topology_.has_retries(*out.plan))
-    out.wear = wear_of(state_, *redelivery, table_of(out.header.payload()), out.digests_body);
+    out.wear = wear_of(state_, *redelivery, header.header_fields(), out.digests_body);
   if (out.has_copy) begin_copy(channel, attempt);
   if (is_kept) return false;
   if (attempt.wait.is_from_batch && origin_of(channel).consumer != 0)
@@ -267,7 +271,8 @@ bool Arrivals::on_header(Channel& channel) {
   return true;
 }
 
-void Arrivals::add_input(Channel& channel, Input input, const Attempt& attempt) const {
+void Arrivals::add_input(Channel& channel, Input input, const Attempt& attempt,
+                         const proto::ContentHeader& header) const {
   DeliveryAssembly& out = channel.out;
   input.plan = out.plan;
   input.attempt = static_cast<uint16_t>(std::min<int64_t>(attempt.number, UINT16_MAX));
@@ -279,13 +284,11 @@ void Arrivals::add_input(Channel& channel, Input input, const Attempt& attempt) 
   input.arrived_ms = state_.meter.now_ms;
   out.digests_body = false;
   if (!out.plan->retry_ms.empty() || out.plan->timeout_ms != 0) {
-    if (const auto header = proto::decode_content_header(out.header.payload())) {
-      if (header.value().has(proto::expiration)) input.expires_in_ms = expires_in_ms(header.value(), attempt);
-      input.identity = static_cast<uint32_t>(identity_of(state_.vhost, attempt, header.value()));
-      if (const int64_t eta_ms = celery_task_of(header.value().header_fields()).eta_ms; eta_ms != 0)
-        input.eta_in_ms = static_cast<uint32_t>(std::clamp<int64_t>(eta_ms - epoch_ms(), 0, UINT32_MAX));
-      out.digests_body = header.value().text(proto::message_id).empty();
-    }
+    if (header.has(proto::expiration)) input.expires_in_ms = expires_in_ms(header, attempt);
+    input.identity = static_cast<uint32_t>(identity_of(state_.vhost, attempt, header));
+    if (const int64_t eta_ms = celery_task_of(header.header_fields()).eta_ms; eta_ms != 0)
+      input.eta_in_ms = static_cast<uint32_t>(std::clamp<int64_t>(eta_ms - epoch_ms(), 0, UINT32_MAX));
+    out.digests_body = header.text(proto::message_id).empty();
   }
   if (out.has_copy) resends_.expect(channel, input, attempt, out.header.payload());
   channel.inputs.add(std::move(input));

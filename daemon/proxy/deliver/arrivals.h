@@ -60,7 +60,8 @@ class Arrivals {
   };
 
   bool may_be_of_stream(const Channel& channel) const;
-  void add_input(Channel& channel, Input input, const Attempt& attempt) const;
+  void add_input(Channel& channel, Input input, const Attempt& attempt,
+                 const proto::ContentHeader& header) const;
   void begin_copy(Channel& channel, const Attempt& attempt);
   void set_reply_address(Channel& channel);
   void defer(Channel& channel);

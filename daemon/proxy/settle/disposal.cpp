@@ -71,9 +71,9 @@ std::optional<int64_t> life_left_ms(const SessionState& state, const Input& inpu
   return int64_t{input.expires_in_ms} - (state.meter.now_ms - input.arrived_ms);
 }
 
-Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input, const Original& original,
-                         const Failure& failure, const std::vector<std::string>& missing, RejectsGo rejects) {
-  const Attempt& attempt = original.attempt;
+Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input, const Attempt& attempt,
+                         Bytes body, const Failure& failure, const std::vector<std::string>& missing,
+                         RejectsGo rejects) {
   const RepublishOn on{state.private_channel_id, state.broker_user, state.broker_frame_bytes_max};
   Disposal disposal;
   if (is_rejection(failure.verdict) && input.plan->habits.retries_by_dead_letter) return disposal;
@@ -96,7 +96,7 @@ Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input
     disposal.outcome = FailureOutcome::retried;
     disposal.to = copy.to = with_exchange({plan.pipeline, plan.step, plan.pipeline, plan.queue}, missing);
     disposal.retry = RetryReason::hop_refused;
-    if (put_resend(frames, on, attempt, copy, &original.body, state.is_translated, false)) return disposal;
+    if (put_resend(frames, on, attempt, copy, &body, state.is_translated, false)) return disposal;
   } else if (failure.verdict == Verdict::resend) {
     disposal.outcome = FailureOutcome::retried;
     disposal.to = failure.resend->to;
@@ -106,8 +106,8 @@ Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input
     // For a delay exchange the expiration is the delay.
     const bool carries = (input.plan->may_start_undo || input.plan->answers) &&
                          disposal.to.exchange.empty() && input.run->position != 0;
-    if (put_resend(frames, on, attempt, *failure.resend, is_withheld ? &original.body : nullptr,
-                   state.is_translated, carries))
+    if (put_resend(frames, on, attempt, *failure.resend, is_withheld ? &body : nullptr, state.is_translated,
+                   carries))
       return disposal;
   } else if (failure.verdict == Verdict::park || is_at_unknown_step) {
     // The step's own rules might have started an undo, so the run is kept for a replay.
@@ -118,7 +118,7 @@ Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input
     disposal.reason = !is_at_unknown_step ? failure.reason
                                           : "rejected by its worker, and the sidecar's configuration lacks " +
                                                 input.plan->unknown_step;
-    is_written = put_park(frames, on.channel, disposal.to.routing_key, attempt.header, original.body.size(),
+    is_written = put_park(frames, on.channel, disposal.to.routing_key, attempt.header, body.size(),
                           disposal.reason, on.broker_user, on.frame_bytes_max, attempt.routing_key);
   } else {
     disposal = failed_for_good(attempt, failure);
@@ -157,22 +157,22 @@ Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input
     return Error{"its headers are malformed, or do not fit the broker's frame_max (" +
                  std::to_string(on.frame_bytes_max) + " bytes)"};
   }
-  proto::put_body_frames(frames, on.channel, original.body, on.frame_bytes_max);
+  proto::put_body_frames(frames, on.channel, body, on.frame_bytes_max);
   return disposal;
 }
 
-Result<Disposal> dispose_of_oversized(Buffer& frames, const SessionState& state, const Original& original,
-                                      const std::string& error, bool rejects_reach_dlq) {
+Result<Disposal> dispose_of_oversized(Buffer& frames, const SessionState& state, const Attempt& attempt,
+                                      Bytes body, const std::string& error, bool rejects_reach_dlq) {
   Disposal disposal;
   disposal.reason = error;
   if (rejects_reach_dlq) return disposal;
   const RepublishOn on{state.private_channel_id, state.broker_user, state.broker_frame_bytes_max};
   frames.clear();
-  if (!put_dead_letter(frames, on, original.attempt, error)) return Error{error};
-  proto::put_body_frames(frames, on.channel, original.body, on.frame_bytes_max);
+  if (!put_dead_letter(frames, on, attempt, error)) return Error{error};
+  proto::put_body_frames(frames, on.channel, body, on.frame_bytes_max);
   disposal.outcome = FailureOutcome::dead_lettered;
   disposal.failure = FailureReason::failed;
-  disposal.to = {"", config::dead_letter_queue_of(original.attempt.queue)};
+  disposal.to = {"", config::dead_letter_queue_of(attempt.queue)};
   return disposal;
 }
 

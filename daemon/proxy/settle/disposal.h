@@ -19,11 +19,12 @@ enum class RejectsGo : uint8_t { to_dlq, elsewhere, perhaps_nowhere };
 
 // Appends the publish to `frames`, for the private channel; nothing if the outcome is `rejected`. `missing`:
 // the pipelines without an exchange. An error: the header cannot be written.
-Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input, const Original& original,
-                         const Failure& failure, const std::vector<std::string>& missing, RejectsGo rejects);
+Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input, const Attempt& attempt,
+                         Bytes body, const Failure& failure, const std::vector<std::string>& missing,
+                         RejectsGo rejects);
 // For a run whose headers leave no room for that copy, as `error` says. It is rejected if that surely keeps
 // it, and else copied to the dead-letter queue first. An error: not even that fits.
-Result<Disposal> dispose_of_oversized(Buffer& frames, const SessionState& state, const Original& original,
-                                      const std::string& error, bool rejects_reach_dlq);
+Result<Disposal> dispose_of_oversized(Buffer& frames, const SessionState& state, const Attempt& attempt,
+                                      Bytes body, const std::string& error, bool rejects_reach_dlq);
 
 }  // namespace bellhop

@@ -44,7 +44,7 @@ void refuse_hop(HopInput& input, uint16_t code, std::string text) {
 
 // What the input's headers say of its claim, and what its delivery found out.
 ClaimHeaders known_claim(const Original& original, const Claim* found, const std::string& key) {
-  ClaimHeaders known = claim_headers_of(table_of(original.attempt.header), key);
+  ClaimHeaders known = claim_headers_of(table_of(original.header), key);
   if (found != nullptr) {
     known.store = found->store;
     known.expected.size_bytes = found->size_bytes;
@@ -165,15 +165,17 @@ void HopInputs::load(const std::shared_ptr<HopInput>& input, const CopyPlace& co
 }
 
 void HopInputs::keep(HopInput& input, Original original) {
-  if (!proto::decode_content_header(original.attempt.header))
+  if (!input.sends_input) original.drop_body();
+  const auto header = proto::decode_content_header(original.header);
+  if (!header)
     return refuse_hop(input, proto::reply::precondition_failed,
                       "PRECONDITION_FAILED - the input's content header is malformed");
   input.original = std::move(original);
-  if (!input.sends_input) Buffer().swap(input.original->body);
+  input.header = header.value();
   input.memory = MemoryLease(memory_, input.is_whole ? MemoryUse::publish : MemoryUse::arriving_hop,
-                             input.original->attempt.header.size() + input.original->body.size());
-  if (input.borrows_slip && input.plan->answers) input.reply_to = input.header().text(proto::reply_to);
-  if (input.borrows_slip) find_end(input, input.header().header_fields());
+                             input.original->header.size() + input.original->body.size());
+  if (input.borrows_slip && input.plan->answers) input.reply_to = input.header.text(proto::reply_to);
+  if (input.borrows_slip) find_end(input, input.header.header_fields());
   if (input.is_whole) prepare(input);
 }
 
@@ -202,7 +204,7 @@ void HopInputs::renew(HopInput& input, std::string key, ClaimHeaders known) {
   const config::RoutingTable& routing = *input.snapshot->routing;
   const bool is_inline =
       input.is_direct &&
-      !routing.find(next_exchange, input.routing_key, input.header().header_fields()).claim_check.replies;
+      !routing.find(next_exchange, input.routing_key, input.header.header_fields()).claim_check.replies;
   Quota& quota = *state_.shared.hop_bodies;
   const uint64_t size_bytes = known.expected.size_bytes.value_or(INT64_MAX);
   input.is_too_large = is_inline && size_bytes > quota.bytes_max();
@@ -216,7 +218,7 @@ void HopInputs::renew(HopInput& input, std::string key, ClaimHeaders known) {
   const auto done = [&input, fetches](StoredClaim stored, FetchFailure failure) {
     input.renewal.reset();
     if (stored.claim() && fetches) {
-      input.original->body = std::move(input.fetched);
+      input.original->body = input.fetched;
     } else if (stored.claim()) {
       input.stored = std::move(stored);
     } else if (failure.kind == FetchFailure::Kind::unavailable) {

@@ -82,7 +82,7 @@ ParkReason park_reason_of(const FetchFailure& failure) {
 // The hop's header with the slip that counts, which may be its input's.
 proto::ContentHeader with_slip(const proto::ContentHeader& header, const HopInput* taken) {
   if (taken == nullptr || !taken->borrows_slip) return header;
-  proto::ContentHeader borrowed = taken->header();
+  proto::ContentHeader borrowed = taken->header;
   borrowed.body_bytes = header.body_bytes;
   return borrowed;
 }
@@ -124,8 +124,8 @@ struct Hops::Request {
   // The header that counts for reply_to and correlation_id, unless that is the hop's own.
   std::optional<proto::ContentHeader> other_address() const {
     const bool has_original = taken != nullptr && taken->original;
-    if (has_ticket(header)) return has_original ? taken->header() : proto::ContentHeader{};
-    if (has_original && worked_on.input != nullptr && worked_on.input->plan->answers) return taken->header();
+    if (has_ticket(header)) return has_original ? taken->header : proto::ContentHeader{};
+    if (has_original && worked_on.input != nullptr && worked_on.input->plan->answers) return taken->header;
     return {};
   }
   // Of a run that ends here. Both this sidecar and the one that started it must have `result: reply`.
@@ -284,7 +284,7 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
   const bool may_expire = carries_expiration(next.pipeline) && request.header.has(proto::expiration);
   if (measures_waits(next.pipeline) || may_expire) proto::put_field(next.fields, sent_at_header, epoch_ms());
   if (request.sends_input() && (hop.is_park || taken->lost)) {
-    const std::string& queue = taken->original->attempt.queue;
+    const std::string queue = taken->original->attempt().queue;
     auto park = hop.is_park
                     ? park_of_input(*taken, next.to.routing_key,
                                     header_text(request.header.header_fields(), error_header))
@@ -314,7 +314,7 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
     config::put_plan_header(next.fields, *next.pipeline);
   }
   if (next.pipeline != nullptr && next.pipeline->envelope)
-    renew_envelope_id(next, taken != nullptr && taken->original ? taken->header() : request.header);
+    renew_envelope_id(next, taken != nullptr && taken->original ? taken->header : request.header);
   hop.stored = std::move(request.sends_input() ? taken->stored : request.job.stored);
   hop.body = std::move(request.job.body);
   if (request.sends_input() && request.header.body_bytes != 0 && !hop.stored.claim())
@@ -334,7 +334,7 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
   NextStop& next = hop->next;
   if (hop->is_park) {
     hop->places.hop =
-        place_of_park(state_, input, taken->sends_input ? taken->header() : header, message->to.routing_key);
+        place_of_park(state_, input, taken->sends_input ? taken->header : header, message->to.routing_key);
     if (input != nullptr) hop->parked_from = input->plan->queue;
   } else {
     hop->places = places_of_hop(state_, worked_on.input, with_slip(header, taken), next);
@@ -428,7 +428,8 @@ std::string Hops::ackless_error(const NextStop& next, const proto::ContentHeader
 
 Result<Republisher::Message> Hops::park_of_input(const HopInput& input, std::string queue,
                                                  std::string_view reason) const {
-  const auto& [attempt, body] = *input.original;
+  const Attempt attempt = input.original->attempt();
+  const Bytes body = input.original->body;
   std::optional<std::string_view> routing_key;
   if (!is_parked_queue(attempt.queue)) routing_key = attempt.routing_key;
   Buffer frames;
@@ -438,7 +439,7 @@ Result<Republisher::Message> Hops::park_of_input(const HopInput& input, std::str
         "the input cannot be parked: its headers are malformed, or larger than the broker's frame_max"};
   proto::put_body_frames(frames, state_.private_channel_id, body, state_.broker_frame_bytes_max);
   return Republisher::Message{
-      {"", std::move(queue)}, std::string(input.header().text(proto::message_id)), std::move(frames), true};
+      {"", std::move(queue)}, std::string(input.header.text(proto::message_id)), std::move(frames), true};
 }
 
 void Hops::report(Hop& hop, const Republisher::Outcome& outcome) const {
@@ -485,7 +486,7 @@ bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request&
   const config::Plan& plan = *request.job.plan;
   const HopInput* const sent_on = request.sends_input() ? request.taken : nullptr;
   proto::ContentHeader header = request.header;
-  if (sent_on != nullptr) keep_payload_properties(header, sent_on->header(), sent_on->is_amqp10_claim);
+  if (sent_on != nullptr) keep_payload_properties(header, sent_on->header, sent_on->is_amqp10_claim);
   if (const auto address = request.other_address()) restore_reply_address(header, *address);
   const bool is_result = message.is_for_caller;
   if (is_result) set_encoded(header, proto::reply_to, {});
@@ -515,8 +516,9 @@ bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request&
     put(body, proto::claim_inline_prefix);
     put(body, hop.body);
   }
-  Bytes sent_body =
-      claim || frame_it ? Bytes(body) : Bytes(sent_on != nullptr ? sent_on->original->body : hop.body);
+  Bytes sent_body = claim || frame_it    ? Bytes(body)
+                    : sent_on != nullptr ? sent_on->original->body
+                                         : Bytes(hop.body);
   // The caller of a direct reply may have no bellhop to remove its input's inline frame.
   if (sent_on != nullptr && is_result && is_direct(message.to) &&
       proto::framing_of(inline_payload_of(sent_body)) == proto::Framing::raw)

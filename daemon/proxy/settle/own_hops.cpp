@@ -49,7 +49,7 @@ void OwnHops::send(Waiting hop) {
   PublishJob job;
   if (Reply* const reply = hop.reply) {
     const auto header =
-        header_of_reply(hop.taken->header(),
+        header_of_reply(hop.taken->header,
                         proto::decode_content_header(proto::whole_frame(reply->header_frame).payload).value(),
                         reply->ends_run);
     if (!header) return refuse(proto::reply::precondition_failed, "the reply's headers are malformed");
@@ -64,8 +64,8 @@ void OwnHops::send(Waiting hop) {
       done(alive, outcome);
     };
   } else {
-    job.header_frame.reserve(hop.taken->original->attempt.header.size() + proto::frame_overhead_bytes);
-    proto::put_frame(job.header_frame, proto::frame_header, channel->id, hop.taken->original->attempt.header);
+    job.header_frame.reserve(hop.taken->original->header.size() + proto::frame_overhead_bytes);
+    proto::put_frame(job.header_frame, proto::frame_header, channel->id, hop.taken->original->header);
     store_u64(job.header_frame.data() + proto::frame_head_bytes + 4,
               0);  // an empty body stands for the input's
   }

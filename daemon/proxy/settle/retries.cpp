@@ -267,19 +267,19 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
                            });
   }
   Buffer frames;
+  sending->attempt = original.value().attempt();
   const config::QueuePlan& plan = *sending->input.plan;
   const Failure& failure = entry.batch->failure;
   const bool is_in_loop = is_rejection(failure.verdict) && rejects_of(plan) == RejectsGo::perhaps_nowhere &&
-                          has_looped(original.value().attempt);
-  auto disposal = dispose(frames, state_, sending->input, original.value(), failure, exchanges_.missing(),
-                          is_in_loop ? RejectsGo::elsewhere : rejects_of(plan));
+                          has_looped(sending->attempt);
+  auto disposal = dispose(frames, state_, sending->input, sending->attempt, original.value().body, failure,
+                          exchanges_.missing(), is_in_loop ? RejectsGo::elsewhere : rejects_of(plan));
   if (!disposal && may_fit_no_copy(state_, sending->input) && failure.resend == nullptr) {
     log_warn("a run fits no retry and no undo",
              state_.who({{"queue", plan.queue}, {"reason", disposal.error()}}));
-    disposal = dispose_of_oversized(frames, state_, original.value(), disposal.error(),
+    disposal = dispose_of_oversized(frames, state_, sending->attempt, original.value().body, disposal.error(),
                                     topology_.rejects_reach_dlq(plan));
   }
-  sending->attempt = std::move(original.value().attempt);
   if (!disposal) return set_aside(*sending, disposal.error());
   if (failure.verdict == Verdict::reject)
     advise_own_retries(sending->input, disposal.value().outcome, is_in_loop);

@@ -63,11 +63,14 @@ TEST_CASE("a copy comes back with its attempt, and frees its memory", "[retry]")
   CopiesRig rig;
   const std::string body = numbered_body(1, GENERATE(0U, 1U, 700'000U));
   CopyPlace place = rig.keep(body);
-  const Original original = rig.load(place);
-  CHECK(as_text(original.body) == body);
-  CHECK(as_text(original.attempt.header) == "header");
-  CHECK(std::tie(original.attempt.exchange, original.attempt.number, original.attempt.last_reason) ==
-        std::tuple("orders", 3, "busy"));
+  {
+    const Original original = rig.load(place);
+    const Attempt attempt = original.attempt();
+    CHECK(as_text(original.body) == body);
+    CHECK(as_text(attempt.header) == "header");
+    CHECK(std::tie(attempt.exchange, attempt.number, attempt.last_reason) == std::tuple("orders", 3, "busy"));
+    CHECK((rig.load(place).bytes == original.bytes) == (body.size() <= 1));
+  }
   place = {};
   CHECK(rig.memory->copy_bytes() + rig.memory->copy_index_bytes() == 0);
 }
