@@ -59,6 +59,32 @@ class Republisher {
   // `channel` is null if it has ended meanwhile.
   using Done = std::function<void(Channel* channel, const Outcome& outcome)>;
 
+  // The record of whatever replaces an input, until the broker's answer. A caller may derive its own from it.
+  // `done` and the message's callbacks may then point to it, but must not own it.
+  struct Replacement {
+    enum class Step : uint8_t {
+      begun,
+      checking_input,
+      copying_payload,
+      publishing,
+      judging_return,
+      securing,
+      ended
+    };
+    void move_to(Step next);
+
+    std::optional<Message> message;
+    Done done;
+    // The republisher sets the rest.
+    Step step = Step::begun;
+    ChannelTag replaced;
+    uint64_t began_ms = 0;
+    bool input_was_clients = false;
+    bool must_redirect = false;  // the broker was still to say whether the pipeline has an exchange
+    Pending pending;
+  };
+  using Handle = std::shared_ptr<Replacement>;
+
   // `private_channel` is null where the broker allows one channel only.
   Republisher(const SessionState& state, SessionHost& host, Channels& channels,
               PrivateChannel* private_channel, BrokerExchanges& exchanges, ProxyAcks& proxy_acks,
@@ -76,7 +102,8 @@ class Republisher {
   // failure the tag has its former owner again. Without a message the input is only acknowledged, perhaps
   // before this returns. `done` is called once, after the input is settled; never if the session ends first.
   // Precondition: is_available().
-  void begin(Channel& channel, uint64_t input_tag, std::optional<Message> message, Done done);
+  void begin(Channel& channel, uint64_t input_tag, const Handle& record);
+  void begin(Channel& channel, uint64_t input_tag, Message message, Done done);
 
   // Under `result: reply`, tells the caller of the input, whose header this is, that its step has failed for
   // good. Calls `then` once that has succeeded or failed, or at once if nobody waits. `caller` replaces the
@@ -90,16 +117,14 @@ class Republisher {
   void add_waits(WaitAccount& account);
 
  private:
-  struct Transaction;
-  using Handle = std::shared_ptr<Transaction>;
   void add_notice(Channel& channel, uint64_t input_tag, Message& message);
-  void check_input(const Handle& transaction, const std::string& queue);
-  void publish(const Handle& transaction);
-  void post(const Handle& transaction);
-  void redirect(Transaction& transaction, PrivateChannel::Item& item) const;
+  void check_input(const Handle& record, const std::string& queue);
+  void publish(const Handle& record);
+  void post(const Handle& record);
+  void redirect(Replacement& record, PrivateChannel::Item& item) const;
   bool drops_reply(const Handle& handle, const PrivateChannel::Outcome& answer);
-  void on_answer(const Handle& transaction, const PrivateChannel::Outcome& answer);
-  void end(Transaction& transaction, const PrivateChannel::Outcome& answer, bool no_queue_has_it = false);
+  void on_answer(const Handle& record, const PrivateChannel::Outcome& answer);
+  void end(Replacement& record, const PrivateChannel::Outcome& answer, bool no_queue_has_it = false);
 
   const SessionState& state_;
   SessionHost& host_;
@@ -108,7 +133,7 @@ class Republisher {
   BrokerExchanges& exchanges_;
   ProxyAcks& proxy_acks_;
   FailedPayloads& failed_payloads_;
-  WeakList<Transaction> client_hops_;
+  WeakList<Replacement> client_hops_;
 };
 
 }  // namespace bellhop

@@ -51,10 +51,9 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       hops_(state, channels_, memory, republisher_, exchanges_, tracker_, closing_, refusals_,
             unsent_results_, *this),
       hop_inputs_(state, channels_, memory, tracker_, copies_, renewals_),
-      own_hops_(state, channels_, hop_inputs_, hops_),
       topology_(state, host, private_channel_.get(), exchanges_),
       retries_(state, host, memory, channels_, copies_, topology_, exchanges_, republisher_, proxy_acks_,
-               own_hops_),
+               hop_inputs_, hops_),
       resends_(state, host, memory, channels_, copies_, tracker_, retries_, executor),
       replies_(state, host, memory, channels_, tracker_, closing_, hops_, retries_, resends_),
       lost_workers_(state, host, topology_, retries_, proxy_acks_),
@@ -108,7 +107,7 @@ void Relay::pump() {
     if (fallbacks_.pump()) again = true;
     if (renewals_.pump()) again = true;
     if (failed_payloads_.pump()) again = true;
-    if (own_hops_.pump()) again = true;
+    if (retries_.send_renewed()) again = true;
     if (settler_.pump()) again = true;
   }
   if (host_.now_ms() >= copies_awaited_until_ms_) {

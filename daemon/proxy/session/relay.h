@@ -6,7 +6,7 @@
 //  publish/  client_frames ─► publish_frames ─► jobs    broker_frames ─► contents ─► fetcher   deliver/
 //            publish_pump ─► methods                    delivery_pump ─► body_stream, undeliverable
 //            whole_publishes, publish_writer
-//   settle/  settler ─► replies, lost_workers; these and hung_workers ─► retries ─► own_hops ─► hops
+//   settle/  settler ─► replies, lost_workers; these and hung_workers ─► retries ─► hops
 //    beside  copies, closing, republisher, tracker, proxy_acks, private_channel, the two writers
 //
 // One thread (the session's).
@@ -22,7 +22,6 @@
 #include "daemon/proxy/settle/hops.h"
 #include "daemon/proxy/settle/hung_workers.h"
 #include "daemon/proxy/settle/left_deliveries.h"
-#include "daemon/proxy/settle/own_hops.h"
 
 namespace bellhop {
 
@@ -158,7 +157,6 @@ class Relay final : private UpperHalf, private LowerHalf {
   UnsentResults unsent_results_;
   Hops hops_;
   HopInputs hop_inputs_;
-  OwnHops own_hops_;
   RetryTopology topology_;
   Retries retries_;
   Resends resends_;

@@ -138,17 +138,15 @@ std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) 
   return input;
 }
 
-std::shared_ptr<HopInput> HopInputs::of_own_hop(const Input& delivery, Original original, bool sends_input) {
-  auto input = std::make_shared<HopInput>();
-  input->snapshot = state_.snapshot;
-  input->found = delivery.found;
-  input->is_last = delivery.run != nullptr && delivery.run->is_last && !delivery.run->has_caller;
-  input->is_direct = delivery.run != nullptr && delivery.run->is_last && delivery.run->has_direct_caller;
-  if (input->is_direct) input->routing_key = delivery.plan->pipeline;
-  input->sends_input = sends_input;
-  input->is_whole = true;
-  keep(*input, std::move(original));
-  return input;
+void HopInputs::begin_own(HopInput& input, const Input& delivery, Original original, bool sends_input) {
+  input.snapshot = state_.snapshot;
+  input.found = delivery.found;
+  input.is_last = delivery.run != nullptr && delivery.run->is_last && !delivery.run->has_caller;
+  input.is_direct = delivery.run != nullptr && delivery.run->is_last && delivery.run->has_direct_caller;
+  if (input.is_direct) input.routing_key = delivery.plan->pipeline;
+  input.sends_input = sends_input;
+  input.is_whole = true;
+  keep(input, std::move(original));
 }
 
 void HopInputs::load(const std::shared_ptr<HopInput>& input, const CopyPlace& copy) {

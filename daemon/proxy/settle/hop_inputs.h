@@ -46,7 +46,7 @@ class HopInputs {
   // PublishJob::running for the publish that is arriving: acknowledgements of its run wait for it.
   std::unique_ptr<HeldRuns::Hop> announce(Channel& channel) const;
   // For a hop that bellhop makes for a worker. `sends_input`: it has no reply.
-  std::shared_ptr<HopInput> of_own_hop(const Input& delivery, Original original, bool sends_input);
+  void begin_own(HopInput& input, const Input& delivery, Original original, bool sends_input);
   // Its last byte came.
   void finish(const std::shared_ptr<HopInput>& input);
 

@@ -107,17 +107,18 @@ RefusedHop refusal_of(const Republisher::Outcome& outcome, bool may_pass) {
 
 }  // namespace
 
-// A hop as the client sent it, while it is released.
+// What a hop is made of, while it is released.
 struct Hops::Request {
   Channel& channel;
-  PublishJob& job;
+  PublishJob* job;  // null: bellhop makes the hop
+  const std::shared_ptr<const Snapshot>& snapshot;
+  const config::Plan& plan;
   proto::Publish publish;
-  proto::ContentHeader header;
-  uint64_t input_tag;                 // that bellhop-ack names; 0 without that header
-  const Input* input;                 // of that tag; may be null
-  NamedInput worked_on;               // the same, or without a tag the one that the slip leads to
-  HopInput* taken;                    // job.input
-  Republisher::Done* done = nullptr;  // null: the hop is the client's
+  const proto::ContentHeader& header;
+  uint64_t input_tag;    // that bellhop-ack names; 0 without that header
+  const Input* input;    // of that tag; may be null
+  NamedInput worked_on;  // the same, or without a tag the one that the slip leads to
+  HopInput* taken;       // may be null
 
   bool is_park() const { return taken != nullptr && taken->is_park; }
   bool sends_input() const { return taken != nullptr && taken->sends_input; }
@@ -129,7 +130,8 @@ struct Hops::Request {
     return {};
   }
   // Of a run that ends here. Both this sidecar and the one that started it must have `result: reply`.
-  std::optional<Destination> caller(const NextStop& next, const MessageEvents& events) const {
+  std::optional<Destination> caller(const Hop& hop, const MessageEvents& events) const {
+    const NextStop& next = hop.next;
     const proto::ContentHeader address = other_address().value_or(header);
     const std::string_view reply_to = address.text(proto::reply_to);
     if (reply_to.empty() || next.was_finished || is_undo(next.fields)) return {};
@@ -139,37 +141,13 @@ struct Hops::Request {
     if (found.has_value() ==
         (config::plans_reply(next.fields) || config::plans_reply(address.header_fields())))
       return found;
-    MessageFacts facts = read_facts(channel.id, job.header(), next.fields);
+    MessageFacts facts = read_facts(channel.id, hop.header, next.fields);
     facts.address = {"", std::string(reply_to)};
     events.report(event::CallerMissed{found ? "the sidecar that started the run lacks result: reply"
                                             : "this sidecar lacks result: reply"},
                   facts);
     return {};
   }
-};
-
-// What is kept of it until the broker's outcome.
-struct Hops::Hop {
-  uint16_t channel = 0;
-  uint64_t generation = 0;
-  NextStop next;            // but its `pipeline`, which a reload may end
-  std::string pipeline;     // the name of that one
-  uint64_t client_tag = 0;  // 0 without confirms
-  bool mandatory = false;
-  bool is_park = false, fell_back = false;
-  std::optional<FetchFailure> lost;  // why bellhop parks the input of its own accord
-  std::string routing_key, route, message_id;
-  std::string parked_from;    // the queue of a park's input
-  uint64_t size_bytes = 0;    // of the client's body
-  Buffer header_frame, body;  // the client's, for a return
-  StoredClaim stored;
-  MemoryLease memory;
-  HopPlaces places;
-  ChannelTag input;
-  bool is_input_by_slip = false;
-  Pending pending;  // of its channel, if that is not its input's
-  std::unique_ptr<HeldRuns::Hop> running;
-  Republisher::Done done;  // of one that is bellhop's own
 };
 
 struct Hops::Refusal {
@@ -197,48 +175,62 @@ void Hops::release(Channel& channel, PublishJob& job) {
   if (input != nullptr) note_match(state_, worked_on, header);
 
   const proto::Publish publish = proto::decode_publish(job.method()).value();
-  if (const auto refusal =
-          start({channel, job, publish, header, worked_on.tag, input, worked_on, job.input.get()}))
+  const auto hop = std::make_shared<Hop>();
+  hop->header = job.header();
+  if (const auto refusal = start({channel, &job, job.snapshot, *job.plan, publish, header, worked_on.tag,
+                                  input, worked_on, job.input.get()},
+                                 hop))
     refusals_.refuse(channel, job, refusal->code, refusal->text);
 }
 
-void Hops::release_own(Channel& channel, PublishJob& job, const Input& input, Republisher::Done done) {
-  const std::shared_ptr<const config::QueuePlan> plan = input.plan;
-  const proto::Publish publish{next_exchange, plan->pipeline};
-  const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
-  job.plan = &job.snapshot->routing->find(publish.exchange, publish.routing_key, header.header_fields());
-  const auto refusal = republisher_.is_available() ? start({channel,
-                                                            job,
-                                                            publish,
-                                                            header,
-                                                            input.tag,
-                                                            &input,
-                                                            {{&channel, &input}},
-                                                            job.input.get(),
-                                                            &done})
+void Hops::release_own(Channel& channel, const Input& input, HopInput& taken, const Reply* reply,
+                       const std::shared_ptr<Hop>& hop) {
+  const auto refuse = [&](uint16_t code, const std::string& text) {
+    hop->own_done(&channel, {{Republisher::Outcome::Kind::refused, code, text}, {}, true});
+  };
+  if (taken.refused_code != 0) return refuse(taken.refused_code, taken.refused_text);
+  proto::ContentHeader header = taken.header;
+  header.body_bytes = 0;  // an empty body stands for the input's
+  hop->header = taken.original->header;
+  if (reply != nullptr) {
+    const auto merged = header_of_reply(
+        taken.header, proto::decode_content_header(proto::whole_frame(reply->header_frame).payload).value(),
+        reply->ends_run);
+    if (!merged) return refuse(proto::reply::precondition_failed, "the reply's headers are malformed");
+    proto::put_frame(hop->header_frame, proto::frame_header, channel.id, *merged);
+    hop->header = proto::whole_frame(hop->header_frame).payload;
+    header = proto::decode_content_header(hop->header).value();
+    hop->body = reply->body;
+    taken.is_too_large = reply->is_too_large;
+    if (reply->stored.claim()) hop->stored.borrowed(reply->stored.store(), *reply->stored.claim());
+  }
+  const proto::Publish publish{next_exchange, input.plan->pipeline};
+  const config::Plan& plan =
+      state_.snapshot->routing->find(publish.exchange, publish.routing_key, header.header_fields());
+  const Request request{channel,   nullptr, state_.snapshot,      plan,  publish, header,
+                        input.tag, &input,  {{&channel, &input}}, &taken};
+  const auto refusal = republisher_.is_available() ? start(request, hop)
                                                    : Refusal{proto::reply::internal_error, one_channel_error};
   if (!refusal) return;
-  state_.events.report(event::HopRefused{plan->pipeline, plan->step}, input);
-  done(&channel, {{Republisher::Outcome::Kind::refused, refusal->code, refusal->text}, {}, true});
+  state_.events.report(event::HopRefused{input.plan->pipeline, input.plan->step}, input);
+  refuse(refusal->code, refusal->text);
 }
 
-std::optional<Hops::Refusal> Hops::start(const Request& request) {
-  const auto hop = std::make_shared<Hop>();
-  std::optional<Republisher::Message> message;
+std::optional<Hops::Refusal> Hops::start(const Request& request, const std::shared_ptr<Hop>& hop) {
   if (auto refusal = decide(request, hop->next)) return refusal;
-  if (auto refusal = write(request, *hop, message)) return refusal;
-  send(request, hop, std::move(message));
+  if (auto refusal = write(request, *hop)) return refusal;
+  send(request, hop);
   return {};
 }
 
 // Finds the next stop, and whether the hop may go there.
 std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next) {
-  const auto& [channel, job, publish, header, input_tag, input, worked_on, taken, done] = request;
+  const auto& [channel, job, snapshot, plan, publish, header, input_tag, input, worked_on, taken] = request;
   if (taken != nullptr && taken->refused_code != 0) return Refusal{taken->refused_code, taken->refused_text};
-  const config::RoutingTable& routing = *job.snapshot->routing;
+  const config::RoutingTable& routing = *snapshot->routing;
   const config::PipelineStep step = input == nullptr ? config::PipelineStep{} : routing.step_of(*input->plan);
   // An acknowledgement has no headers of its own.
-  const bool ends_early = !(done != nullptr && request.sends_input()) && asks_to_end(header.header_fields());
+  const bool ends_early = !(job == nullptr && request.sends_input()) && asks_to_end(header.header_fields());
   auto found = request.is_park()
                    ? parked_stop(publish.routing_key)
                    : next_stop(with_slip(header, taken).header_fields(), publish.routing_key, step, routing,
@@ -249,11 +241,11 @@ std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next
   const bool needs_input =
       input != nullptr && input->plan->payload != config::PayloadMode::change && !request.sends_input();
   const bool is_anothers =
-      done == nullptr && taken != nullptr && taken->place.tag != 0 &&
+      job != nullptr && taken != nullptr && taken->place.tag != 0 &&
       (taken->place.tag != input_tag || taken->place.generation != worked_on.place().generation);
   if ((needs_input && input->copy) || is_anothers ||
       (taken != nullptr && taken->is_last && !next.is_finished)) {
-    job.refusal_may_pass = true;
+    if (job != nullptr) job->refusal_may_pass = true;
     return Refusal{proto::reply::precondition_failed,
                    "PRECONDITION_FAILED - the hop came while an earlier one held its input: send it again"};
   }
@@ -268,7 +260,7 @@ std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next
       // PublishRefusals knows the step only by the input.
       if (next.pipeline != nullptr && worked_on.input == nullptr)
         state_.events.report(event::HopRefused{next.pipeline->name, next.result_of},
-                             facts_of(channel.id, job));
+                             facts_of(channel.id, *job));
       return Refusal{proto::reply::precondition_failed, "PRECONDITION_FAILED - " + error};
     }
   }
@@ -276,8 +268,8 @@ std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next
 }
 
 // Writes the message for the broker: the result, or a park. A slip that ends here has one only for a caller.
-std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
-                                         std::optional<Republisher::Message>& message) {
+std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop) {
+  std::optional<Republisher::Message>& message = hop.message;
   NextStop& next = hop.next;
   HopInput* const taken = request.taken;
   hop.is_park = request.is_park();
@@ -298,15 +290,15 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
   }
   hop.mandatory = request.publish.mandatory;
   if (next.is_finished) {
-    auto caller = request.caller(next, state_.events);
+    auto caller = request.caller(hop, state_.events);
     if (!caller || (taken != nullptr && taken->is_last)) return {};
     next.to = std::move(*caller);
   }
-  if (const auto address = request.other_address(); address && request.done == nullptr)
+  if (const auto address = request.other_address(); address && request.job != nullptr)
     keep_address_fields(next.fields, request.header, *address);
   if (!hop.is_park) keep_run_headers(next.fields, request.worked_on.input, request.header);
   // A worker that names another pipeline in its routing key takes the run there.
-  if (next.pipeline != nullptr && request.done == nullptr &&
+  if (next.pipeline != nullptr && request.job != nullptr &&
       request.publish.routing_key == next.pipeline->name &&
       config::plans_another(next.fields, next.pipeline->name)) {
     next.fields =
@@ -315,8 +307,9 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
   }
   if (next.pipeline != nullptr && next.pipeline->envelope)
     renew_envelope_id(next, taken != nullptr && taken->original ? taken->header : request.header);
-  hop.stored = std::move(request.sends_input() ? taken->stored : request.job.stored);
-  hop.body = std::move(request.job.body);
+  if (request.job != nullptr) hop.body = std::move(request.job->body);
+  if (request.sends_input() || request.job != nullptr)
+    hop.stored = std::move(request.sends_input() ? taken->stored : request.job->stored);
   if (request.sends_input() && request.header.body_bytes != 0 && !hop.stored.claim())
     put(hop.body, inline_payload_of(taken->original->body));
   message = {with_exchange(std::move(next.to), exchanges_.missing()), {}, {}, hop.is_park};
@@ -328,9 +321,9 @@ std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop,
 }
 
 // Keeps what the report and the answer will need, and hands the message to the republisher.
-void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
-                std::optional<Republisher::Message> message) {
-  const auto& [channel, job, publish, header, input_tag, input, worked_on, taken, done] = request;
+void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop) {
+  std::optional<Republisher::Message>& message = hop->message;
+  const auto& [channel, job, snapshot, plan, publish, header, input_tag, input, worked_on, taken] = request;
   NextStop& next = hop->next;
   if (hop->is_park) {
     hop->places.hop =
@@ -344,9 +337,12 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
   if (const auto* pipeline = std::exchange(next.pipeline, nullptr)) hop->pipeline = pipeline->name;
   hop->channel = channel.id;
   hop->generation = channel.generation;
-  hop->input = worked_on.place();
+  hop->input_place = worked_on.place();
   hop->is_input_by_slip = worked_on.how == NamedInput::How::by_slip;
-  hop->running = std::move(job.running);
+  if (job != nullptr) {
+    hop->running = std::move(job->running);
+    hop->header_frame = std::move(job->header_frame);
+  }
   if (hop->is_input_by_slip) {
     // Another sibling may have seemed its input when it began.
     const auto announced = std::exchange(hop->running, std::make_unique<HeldRuns::Hop>(input->run->hold));
@@ -356,37 +352,33 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop,
     hop->running->set_body_hash(std::hash<std::string_view>{}(as_text(hop->body)) + header.body_bytes);
   }
   hop->size_bytes = header.body_bytes;
-  hop->fell_back = job.fell_back;
+  hop->fell_back = job != nullptr && job->fell_back;
   hop->routing_key = publish.routing_key;
-  hop->route = job.plan->name;
+  hop->route = plan.name;
   hop->message_id = message ? std::string_view(message->message_id) : header.text(proto::message_id);
-  hop->header_frame = std::move(job.header_frame);
   if (message) {
+    message->is_own = job == nullptr;
     hop->stored.sent();
     hop->memory = MemoryLease(memory_, MemoryUse::publish, message->frames.size() + hop->body.size());
   }
-  if (done != nullptr) {
-    if (message) message->is_own = true;
-    hop->done = std::move(*done);
-  }
-  if (channel.confirm && done == nullptr) hop->client_tag = tracker_.take_local_tag(channel);
+  if (channel.confirm && job != nullptr) hop->client_tag = tracker_.take_local_tag(channel);
   Channel& holder = input_tag != 0 ? *worked_on.channel : channel;
-  if (&holder != &channel) hop->pending = Pending(channel.pending);
+  if (&holder != &channel) hop->own_pending = Pending(channel.pending);
   take_from_worker(worked_on);
-  republisher_.begin(holder, input_tag, std::move(message),
-                     [this, hop](Channel*, const Republisher::Outcome& outcome) {
-                       Channel* const alive = channels_.find(hop->channel, hop->generation);
-                       hop->pending.end();
-                       hop->memory.end();
-                       report(*hop, outcome);
-                       if (hop->done) {
-                         hop->done(alive, outcome);
-                       } else {
-                         note_outcome(*hop, outcome);
-                         if (alive != nullptr) answer(*alive, *hop, outcome);
-                       }
-                       if (outcome.no_queue_has_it) hop->stored.undo();
-                     });
+  hop->done = [this, &sent = *hop](Channel*, const Republisher::Outcome& outcome) {
+    Channel* const alive = channels_.find(sent.channel, sent.generation);
+    sent.own_pending.end();
+    sent.memory.end();
+    report(sent, outcome);
+    if (sent.own_done) {
+      sent.own_done(alive, outcome);
+    } else {
+      note_outcome(sent, outcome);
+      if (alive != nullptr) answer(*alive, sent, outcome);
+    }
+    if (outcome.no_queue_has_it) sent.stored.undo();
+  };
+  republisher_.begin(holder, input_tag, hop);
 }
 
 // The worker's settlement of the input is judged by its latest hop.
@@ -398,7 +390,7 @@ void Hops::note_outcome(Hop& hop, const Republisher::Outcome& outcome) const {
                      : refusal == RefusedHop::for_now ? HopState::refused_for_now
                                                       : HopState::refused_for_good);
   }
-  const auto [holder, input] = channels_.find_input(hop.input);
+  const auto [holder, input] = channels_.find_input(hop.input_place);
   if (input == nullptr) return;
   holder->inputs.note_refused_hop(input->tag, refusal, outcome.text);
   // The tag is the client's again, but a worker that has settled it meanwhile will not do so twice.
@@ -443,11 +435,12 @@ Result<Republisher::Message> Hops::park_of_input(const HopInput& input, std::str
 }
 
 void Hops::report(Hop& hop, const Republisher::Outcome& outcome) const {
-  const Bytes header = proto::whole_frame(hop.header_frame).payload;
+  const Bytes header = hop.header;
   const auto facts = [&] {
     MessageFacts read = read_facts(hop.channel, header, hop.next.fields);
     read.address = {std::string(next_exchange), hop.routing_key};
     if (hop.is_park || !hop.next.is_finished) read.sent_to = {outcome.to.exchange, outcome.to.routing_key};
+    read.size_bytes = hop.size_bytes;
     read.route = hop.route;
     read.queue = hop.parked_from;
     read.message_id = hop.message_id;
@@ -483,7 +476,7 @@ void Hops::report(Hop& hop, const Republisher::Outcome& outcome) const {
 
 // Writes the message's frames and id. False: its header does not fit, or is malformed.
 bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request& request) {
-  const config::Plan& plan = *request.job.plan;
+  const config::Plan& plan = request.plan;
   const HopInput* const sent_on = request.sends_input() ? request.taken : nullptr;
   proto::ContentHeader header = request.header;
   if (sent_on != nullptr) keep_payload_properties(header, sent_on->header, sent_on->is_amqp10_claim);
@@ -530,7 +523,7 @@ bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request&
   const uint16_t id = state_.private_channel_id;
   Buffer& frames = message.frames;
   constexpr size_t spare_bytes = 128;  // for the method, and the frames' heads
-  frames.reserve(request.job.header_frame.size() + fields.size() + sent_body.size() + spare_bytes);
+  frames.reserve(hop.header.size() + fields.size() + sent_body.size() + spare_bytes);
   if (hop.is_park) {
     message.message_id = header.text(proto::message_id);  // a park gets no new one
     if (!put_asked_park(frames, id, message.to.routing_key, header, claim, sent_body.size(), state_))
@@ -544,7 +537,7 @@ bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request&
   if (is_result) {
     const bool is_too_large = request.taken != nullptr && request.taken->is_too_large;
     message.rescue = results_.rescue_of(request.channel, request.worked_on.place(), message.to,
-                                        header_in(frames), sent_body, request.job.snapshot, plan.claim_check);
+                                        header_in(frames), sent_body, request.snapshot, plan.claim_check);
     if (is_too_large) message.unsendable = direct_reply_error;
   }
   return true;

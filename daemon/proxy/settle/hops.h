@@ -8,6 +8,8 @@
 #pragma once
 
 #include "daemon/proxy/channel/channels.h"
+#include "daemon/proxy/channel/run_tracking.h"
+#include "daemon/proxy/hop_input.h"
 #include "daemon/proxy/publish_refusals.h"
 #include "daemon/proxy/settle/unsent_results.h"
 
@@ -15,6 +17,31 @@ namespace bellhop {
 
 class Hops {
  public:
+  // What a hop's report and answer need.
+  struct Hop : Republisher::Replacement {
+    uint16_t channel = 0;
+    uint64_t generation = 0;
+    NextStop next;            // but its `pipeline`, which a reload may end
+    std::string pipeline;     // the name of that one
+    uint64_t client_tag = 0;  // 0 without confirms
+    bool mandatory = false;
+    bool is_park = false, fell_back = false;
+    std::optional<FetchFailure> lost;  // why bellhop parks the input of its own accord
+    std::string routing_key, route, message_id;
+    std::string parked_from;    // the queue of a park's input
+    uint64_t size_bytes = 0;    // of the client's body
+    Bytes header;               // in `header_frame`, or in the input's copy
+    Buffer header_frame, body;  // the client's, for a return
+    StoredClaim stored;
+    MemoryLease memory;
+    HopPlaces places;
+    ChannelTag input_place;
+    bool is_input_by_slip = false;
+    Pending own_pending;  // of its channel, if that is not its input's
+    std::unique_ptr<HeldRuns::Hop> running;
+    Republisher::Done own_done;  // of one that is bellhop's own
+  };
+
   Hops(SessionState& state, const Channels& channels, SessionMemory& memory, Republisher& republisher,
        const BrokerExchanges& exchanges, PublishTracker& tracker, Closing& closing, PublishRefusals& refusals,
        UnsentResults& results, LowerHalf& lower)
@@ -31,27 +58,25 @@ class Hops {
   // A hop's turn in its channel's order; its payload is in memory or in a store. Takes what it needs out of
   // the job.
   void release(Channel& channel, PublishJob& job);
-  // The same for a hop that bellhop makes for a worker (settle/own_hops.h). The job has neither method nor
-  // plan, and the outcome goes to `done` instead of the client.
-  void release_own(Channel& channel, PublishJob& job, const Input& input, Republisher::Done done);
+  // Sends `reply` on for a worker, or the input if that is null. The outcome goes to the hop's `own_done`.
+  // `taken` lives until then.
+  void release_own(Channel& channel, const Input& input, HopInput& taken, const Reply* reply,
+                   const std::shared_ptr<Hop>& hop);
   // Gives the client back a publish that was collected as a hop, and has no destination.
   void return_unroutable(Channel& channel, PublishJob& job, uint64_t client_tag);
 
  private:
   struct Request;
-  struct Hop;
   struct Refusal;
-  std::optional<Refusal> start(const Request& request);
+  std::optional<Refusal> start(const Request& request, const std::shared_ptr<Hop>& hop);
   std::optional<Refusal> decide(const Request& request, NextStop& next);
   std::string ackless_error(const NextStop& next, const proto::ContentHeader& header,
                             const config::RoutingTable& routing) const;
-  std::optional<Refusal> write(const Request& request, Hop& hop,
-                               std::optional<Republisher::Message>& message);
+  std::optional<Refusal> write(const Request& request, Hop& hop);
   Result<Republisher::Message> park_of_input(const HopInput& input, std::string queue,
                                              std::string_view reason) const;
   bool put_hop(Republisher::Message& message, const Hop& hop, const Request& request);
-  void send(const Request& request, const std::shared_ptr<Hop>& hop,
-            std::optional<Republisher::Message> message);
+  void send(const Request& request, const std::shared_ptr<Hop>& hop);
   void note_outcome(Hop& hop, const Republisher::Outcome& outcome) const;
   void report(Hop& hop, const Republisher::Outcome& outcome) const;
   void answer(Channel& channel, Hop& hop, const Republisher::Outcome& outcome);

@@ -1,6 +1,7 @@
 #include "daemon/proxy/settle/retries.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "daemon/base/backoff.h"
@@ -10,6 +11,7 @@
 #include "daemon/pipeline/deaths.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
+#include "daemon/proxy/claim_renewal.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -42,13 +44,14 @@ bool has_looped(const Attempt& attempt) {
 
 }  // namespace
 
-// One copy on its way.
-struct Retries::Sending {
+// One hop or copy, from its lane until the broker's answer.
+struct Retries::Sending : Hops::Hop {
   Lane* lane = nullptr;  // stays while it has any on their way
   uint64_t round = 0;
   Entry entry{};
   Input input;
-  QuotaShare memory;
+  QuotaShare quota;
+  HopInput taken;
   Attempt attempt;
   Disposal disposal;
   bool has_ended = false;
@@ -199,7 +202,7 @@ void Retries::pump(Lane& lane) {
     sending->round = lane.round;
     sending->entry = std::move(lane.entries.front());
     sending->input = *input;
-    sending->memory = std::move(memory);
+    sending->quota = std::move(memory);
     lane.entries.pop_front();
     lane.sending++;
     sending_bytes_ += input->copy.size_bytes;
@@ -260,11 +263,10 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
   }
   if (!original) return set_aside(*sending, original.error());
   if (entry.batch->is_hop) {
-    return own_hops_.begin(*channels_.find(entry.batch->channel), sending->input, std::move(original.value()),
-                           entry.batch->reply.get(),
-                           [this, sending](Channel* channel, const Republisher::Outcome& outcome) {
-                             on_hop_answer(*sending, channel, outcome);
-                           });
+    hop_inputs_.begin_own(sending->taken, sending->input, std::move(original.value()),
+                          entry.batch->reply == nullptr);
+    return renewing_.empty() && !sending->taken.is_pending() ? send_hop(sending)
+                                                             : renewing_.push_back(sending);
   }
   Buffer frames;
   sending->attempt = original.value().attempt();
@@ -299,8 +301,9 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
   }
   sending->disposal = std::move(disposal.value());
   const auto header = proto::decode_content_header(header_in(frames));
-  Republisher::Message message{sending->disposal.to, std::string(header.value().text(proto::message_id)),
-                               std::move(frames)};
+  sending->message = {sending->disposal.to, std::string(header.value().text(proto::message_id)),
+                      std::move(frames)};
+  Republisher::Message& message = *sending->message;
   message.is_own = entry.batch->failure.resend != nullptr;
   message.is_copy = !message.is_own;
   if (sending->disposal.outcome != FailureOutcome::retried) message.failure = sending->disposal.reason;
@@ -311,15 +314,50 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
   message.declares_queue = sending->disposal.outcome == FailureOutcome::parked;
   if (sending->disposal.delay_ms != 0) {
     topology_.keeper().before_copy(sending->lane->queue, sending->disposal.delay_ms);
-    message.secure = [this, sending](Republisher::Secured secured) {
+    message.secure = [this, sending = sending.get()](Republisher::Secured secured) {
       // After a short delay the retry is back before the renewal's answer.
       if (!std::exchange(sending->entry.is_reported, true)) report_confirmed(*sending);
       topology_.keeper().after_copy(sending->lane->queue, sending->disposal.delay_ms, std::move(secured));
     };
   }
-  republisher_.begin(
-      *channels_.find(entry.batch->channel), entry.tag, std::move(message),
-      [this, sending](Channel*, const Republisher::Outcome& outcome) { on_answer(*sending, outcome); });
+  sending->done = [this, &sent = *sending](Channel*, const Republisher::Outcome& outcome) {
+    on_answer(sent, outcome);
+  };
+  republisher_.begin(*channels_.find(entry.batch->channel), entry.tag, sending);
+}
+
+bool Retries::send_renewed() {
+  const size_t count = renewing_.size();
+  std::set<uint16_t> held_channels;
+  renewing_.remove_if([&](const std::shared_ptr<Sending>& each) {
+    const auto& renewal = each->taken.renewal;
+    if (renewal != nullptr && !renewal->is_stalled) held_channels.insert(each->entry.batch->channel);
+    if (state_.ending || renewal != nullptr || held_channels.contains(each->entry.batch->channel))
+      return false;
+    send_hop(each);
+    return true;
+  });
+  return renewing_.size() != count;
+}
+
+void Retries::send_hop(const std::shared_ptr<Sending>& sending) {
+  const Batch& batch = *sending->entry.batch;
+  const Input* const input = input_of(sending->entry);
+  if (input == nullptr) {
+    end(*sending);
+    return pass_on(sending->entry, FailureOutcome::requeued);
+  }
+  if (batch.reply != nullptr) batch.reply->hops_maybe_queued++;
+  sending->own_done = [this, &sent = *sending](Channel* channel, const Republisher::Outcome& outcome) {
+    on_hop_answer(sent, channel, outcome);
+  };
+  HopInput& taken = sending->taken;
+  hops_.release_own(*channels_.find(batch.channel), *input, taken, batch.reply.get(), sending);
+  // The frames have the body now.
+  taken.memory.end();
+  taken.reserved = {};
+  taken.fetched = Buffer();
+  taken.snapshot.reset();
 }
 
 void Retries::end(Sending& sending) {
@@ -327,7 +365,7 @@ void Retries::end(Sending& sending) {
                  "a copy that was sent ends once");
   sending.lane->sending--;
   sending_bytes_ -= sending.input.copy.size_bytes;
-  sending.memory = {};
+  sending.quota = {};
   sending.has_ended = true;
 }
 
@@ -415,6 +453,10 @@ void Retries::on_confirmed(Sending& sending) {
 
 void Retries::on_hop_answer(Sending& sending, Channel* channel, const Republisher::Outcome& outcome) {
   using Kind = Republisher::Outcome::Kind;
+  if (Reply* const reply = sending.entry.batch->reply.get()) {
+    if (outcome.no_queue_has_it) reply->hops_maybe_queued--;
+    reply->is_confirmed = outcome.is_confirmed();
+  }
   if (outcome.is_confirmed()) return on_confirmed(sending);
   const Input* const input = input_of(sending.entry);
   if (input == nullptr || (outcome.code == proto::reply::precondition_failed &&

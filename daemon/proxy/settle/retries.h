@@ -12,11 +12,13 @@
 // A retry that is due to renew its wait queue goes alone, and its input is acknowledged after the renewal.
 //
 // The hops that bellhop makes for a worker have lanes too, because no worker would try those again.
+// A channel's hops keep their order while a claim is renewed, unless its store hangs.
 //
 // One thread (the session's).
 #pragma once
 
 #include <deque>
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -28,7 +30,8 @@
 #include "daemon/proxy/context/wait_account.h"
 #include "daemon/proxy/republisher.h"
 #include "daemon/proxy/settle/disposal.h"
-#include "daemon/proxy/settle/own_hops.h"
+#include "daemon/proxy/settle/hop_inputs.h"
+#include "daemon/proxy/settle/hops.h"
 #include "daemon/proxy/settle/retry_topology.h"
 
 namespace bellhop {
@@ -37,7 +40,7 @@ class Retries {
  public:
   Retries(SessionState& state, SessionHost& host, SessionMemory& memory, Channels& channels, Copies& copies,
           RetryTopology& topology, BrokerExchanges& exchanges, Republisher& republisher,
-          ProxyAcks& proxy_acks, OwnHops& own_hops)
+          ProxyAcks& proxy_acks, HopInputs& hop_inputs, Hops& hops)
       : state_(state),
         host_(host),
         memory_(memory),
@@ -47,7 +50,8 @@ class Retries {
         exchanges_(exchanges),
         republisher_(republisher),
         proxy_acks_(proxy_acks),
-        own_hops_(own_hops),
+        hop_inputs_(hop_inputs),
+        hops_(hops),
         jitter_(static_cast<uint32_t>(state.session_id * 2654435761U + 3)) {}
 
   // Moves the input into its lane. Nothing else happens before pump(). Precondition:
@@ -59,6 +63,8 @@ class Retries {
   // The same for an input whose worker's own retry cannot be sent.
   void take_refused_resend(Channel& channel, const Input& input, const std::string& why);
   void pump();
+  // Sends the hops that have waited for a claim's renewal. True: there was one.
+  bool send_renewed();
   // `store` is the one that copies a payload just now, or null.
   void add_waits(WaitAccount& account, const ClaimStore* store);
 
@@ -108,6 +114,7 @@ class Retries {
   void advise_own_retries(const Input& input, FailureOutcome outcome, bool is_in_loop) const;
   void on_refused_resend(Sending& sending, const std::string& why);
   void on_loaded(const std::shared_ptr<Sending>& sending, Result<Original> original);
+  void send_hop(const std::shared_ptr<Sending>& sending);
   void on_answer(Sending& sending, const Republisher::Outcome& outcome);
   void on_hop_answer(Sending& sending, Channel* channel, const Republisher::Outcome& outcome);
   void on_confirmed(Sending& sending);
@@ -129,11 +136,13 @@ class Retries {
   BrokerExchanges& exchanges_;
   Republisher& republisher_;
   ProxyAcks& proxy_acks_;
-  OwnHops& own_hops_;
+  HopInputs& hop_inputs_;
+  Hops& hops_;
   std::minstd_rand jitter_;
   std::map<std::tuple<std::string, Target, uint32_t>, Lane> lanes_;
   uint64_t sending_bytes_ = 0;
   WeakList<Sending> under_way_;
+  std::list<std::shared_ptr<Sending>> renewing_;  // and the hops behind them
 };
 
 }  // namespace bellhop

@@ -21,11 +21,13 @@ struct Republishing {
   void begin(std::optional<Destination> to, uint64_t input_tag = 5) {
     std::optional<Republisher::Message> message;
     if (to) message = {*to, "id", publish(own_id, to->exchange, to->routing_key, "copy", true, "id")};
-    republisher.begin(channel, input_tag, std::move(message),
-                      [this](Channel* alive, const Republisher::Outcome& outcome) {
-                        outcomes.push_back(outcome);
-                        had_channel = alive != nullptr;
-                      });
+    const auto record = std::make_shared<Republisher::Replacement>();
+    record->message = std::move(message);
+    record->done = [this](Channel* alive, const Republisher::Outcome& outcome) {
+      outcomes.push_back(outcome);
+      had_channel = alive != nullptr;
+    };
+    republisher.begin(channel, input_tag, record);
   }
   void broker(const Buffer& frames) {
     for (const Buffer& raw : split(frames)) REQUIRE(private_channel.on_frame(proto::whole_frame(raw)));
