@@ -11,11 +11,26 @@
 #include <optional>
 #include <string_view>
 
-#include "daemon/pipeline/held_runs.h"
 #include "daemon/pipeline/next_stop.h"
 #include "proto/content_header.h"
 
 namespace bellhop {
+
+// A run at one position of its slip.
+struct RunPosition {
+  std::string_view run;
+  uint64_t position = 0;
+  uint64_t key() const { return std::hash<std::string_view>{}(run) + position; }
+};
+
+class HeldRuns {
+ public:
+  // The sidecar holds a delivery there, and none with this message id.
+  virtual bool holds_only_others(const RunPosition& place, std::string_view message_id) const = 0;
+
+ protected:
+  ~HeldRuns() = default;
+};
 
 struct CarriedSlip {
   bool is_copied = false;

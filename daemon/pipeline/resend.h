@@ -26,8 +26,7 @@ struct Resend {
   Resend(const Resend&) = delete;
   Resend& operator=(const Resend&) = delete;
 
-  uint16_t channel = 0;  // these three: of its input
-  uint64_t generation = 0, tag = 0;
+  ChannelTag input;
   Destination to;
   Buffer header, body;                     // the worker's
   std::optional<Claim> claim;              // in place of the body
@@ -37,36 +36,6 @@ struct Resend {
   bool is_new_message = false;  // so its input stays as it is
   bool is_confirmed = false;
   std::function<void(bool is_confirmed)> answer;  // any thread
-};
-
-// Takes a resend to its input's session. Any thread.
-using ResendInbox = std::function<void(std::shared_ptr<Resend>)>;
-
-// A resend that is arriving. It goes to its input when this ends, whole or not.
-class ArrivingResend {
- public:
-  ArrivingResend(std::shared_ptr<const ResendInbox> inbox, std::string of_pipeline)
-      : pipeline(std::move(of_pipeline)), inbox_(std::move(inbox)) {}
-  ~ArrivingResend() { (*inbox_)(std::move(resend)); }
-  ArrivingResend(const ArrivingResend&) = delete;
-  ArrivingResend& operator=(const ArrivingResend&) = delete;
-
-  // Asks the input's session whether that is the input's body. `answer` is called once, on any thread.
-  void compare(Expected body, std::function<void(bool is_same)> answer) const {
-    auto question = std::make_shared<Resend>();
-    std::tie(question->channel, question->generation, question->tag) =
-        std::tie(resend->channel, resend->generation, resend->tag);
-    question->compared = std::move(body);
-    question->answer = std::move(answer);
-    (*inbox_)(std::move(question));
-  }
-
-  std::shared_ptr<Resend> resend = std::make_shared<Resend>();
-  const std::string pipeline;
-  bool needs_inputs_body = false;  // with another one it is a new message; false once that is known
-
- private:
-  const std::shared_ptr<const ResendInbox> inbox_;
 };
 
 // Appends the whole publish, with what the worker lost of its input. `withheld_body`: the input's, if the

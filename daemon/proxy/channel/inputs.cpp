@@ -39,14 +39,14 @@ bool may_move(const Input& input, InputState to) {
 }  // namespace
 
 RefusedHop Input::refused_hop() const {
-  const bool is_for_now = run != nullptr && run->hold.hop_state() == HopState::refused_for_now;
+  const bool is_for_now = run != nullptr && run->entry.hop_state() == HopState::refused_for_now;
   return noted_refusal == RefusedHop::no && is_for_now ? RefusedHop::for_now : noted_refusal;
 }
 
 bool Input::is_answer_under_way() const {
   return has_queued_outcome ||
-         (run != nullptr && (run->hold.hop_state() == HopState::under_way ||
-                             run->hold.resend_state() == HeldRuns::ResendState::arriving));
+         (run != nullptr && (run->entry.hop_state() == HopState::under_way ||
+                             run->entry.resend_state() == InputIndex::ResendState::arriving));
 }
 
 void Inputs::add(Input input) {

@@ -86,7 +86,7 @@ NamedInput input_named_by(const SessionState& state, const Channels& channels, C
   FoundInput found = find_there(has_id);
   if (tag == 0) return {found.input != nullptr ? found : find_there(any)};
   if (found.input == nullptr && is_its_run) return as_tagged;
-  const bool is_ambiguous = state.shared.ambiguous_places.has(HeldRuns::Place{run, slip->position()}.key());
+  const bool is_ambiguous = state.shared.ambiguous_places.has(RunPosition{run, slip->position()}.key());
   if (!is_ambiguous) {
     if (found.input == nullptr) found = find_there(any);
   } else if (found.input == nullptr || id.empty() || find_there([&](const Input& each) {
@@ -120,7 +120,7 @@ void note_match(const SessionState& state, const NamedInput& named, const proto:
   named.channel->hops.keep_message_ids = id == run->message_id;
   if ((named.how == NamedInput::How::by_slip && id != run->message_id) ||
       header_text(header.header_fields(), proto::slip_id_header) != run->id)
-    state.shared.ambiguous_places.add(HeldRuns::Place{run->id, run->position}.key());
+    state.shared.ambiguous_places.add(RunPosition{run->id, run->position}.key());
 }
 
 void take_from_worker(const NamedInput& named) {
@@ -129,8 +129,8 @@ void take_from_worker(const NamedInput& named) {
   named.channel->move(*named.input, InputState::with_worker);
 }
 
-std::unique_ptr<HeldRuns::Hop> begin_running_hop(const SessionState& state, const Channels& channels,
-                                                 Channel& channel, const proto::ContentHeader& header) {
+std::unique_ptr<InputIndex::Hop> begin_running_hop(const SessionState& state, const Channels& channels,
+                                                   Channel& channel, const proto::ContentHeader& header) {
   const Bytes fields = header.header_fields();
   channel.hops.come_here = true;
   const NamedInput named =
@@ -140,24 +140,24 @@ std::unique_ptr<HeldRuns::Hop> begin_running_hop(const SessionState& state, cons
   if (!slip) return nullptr;
   if (!slip->is_finished() && channel.out.tag == 0)
     state.shared.steps_hopping_apart.add(std::hash<std::string_view>{}(*slip->current()));
-  const HeldRuns::Place place{std::string_view(slip->run_id()).substr(0, UINT8_MAX), slip->position()};
+  const RunPosition place{std::string_view(slip->run_id()).substr(0, UINT8_MAX), slip->position()};
   const std::string_view id = header.text(proto::message_id);
   const Input* input = named.input;
   // A hop with a new run id is known by its message id.
-  if (named.how == NamedInput::How::unnamed && !id.empty() && !state.shared.held_runs.holds(place))
+  if (named.how == NamedInput::How::unnamed && !id.empty() && !state.shared.input_index.holds(place))
     input = find_run(channels, channel, searched_inputs_max, [&](const Input& each) {
               return each.run->position == place.position && each.run->message_id == id;
             }).input;
-  if (input != nullptr && input->run != nullptr) return std::make_unique<HeldRuns::Hop>(input->run->hold);
-  return std::make_unique<HeldRuns::Hop>(state.shared.held_runs, place, id);
+  if (input != nullptr && input->run != nullptr) return std::make_unique<InputIndex::Hop>(input->run->entry);
+  return std::make_unique<InputIndex::Hop>(state.shared.input_index, place, id);
 }
 
 void note_dropped_hop(const SessionState& state, Bytes header_payload) {
   const auto header = proto::decode_content_header(header_payload);
   const auto slip = header ? proto::RoutingSlip::from(header.value().header_fields(), {}) : std::nullopt;
   if (!slip) return;
-  HeldRuns::Hop(state.shared.held_runs, {slip->run_id(), slip->position()},
-                header.value().text(proto::message_id))
+  InputIndex::Hop(state.shared.input_index, {slip->run_id(), slip->position()},
+                  header.value().text(proto::message_id))
       .set(HopState::refused_for_now);
 }
 

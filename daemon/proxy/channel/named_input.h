@@ -35,8 +35,8 @@ void take_from_worker(const NamedInput& named);
 // Remembers what a hop that takes this input shows of its worker.
 void note_match(const SessionState& state, const NamedInput& named, const proto::ContentHeader& header);
 // PublishJob::running, for a hop with this header. Null: it has no slip, or takes its input by its tag.
-std::unique_ptr<HeldRuns::Hop> begin_running_hop(const SessionState& state, const Channels& channels,
-                                                 Channel& channel, const proto::ContentHeader& header);
+std::unique_ptr<InputIndex::Hop> begin_running_hop(const SessionState& state, const Channels& channels,
+                                                   Channel& channel, const proto::ContentHeader& header);
 // Counts a hop on a closing channel as refused, since its worker may not know of the close yet.
 void note_dropped_hop(const SessionState& state, Bytes header_payload);
 

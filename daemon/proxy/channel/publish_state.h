@@ -11,11 +11,11 @@
 #include "daemon/base/quota.h"
 #include "daemon/claims/stored_claim.h"
 #include "daemon/metrics/session_meter.h"
-#include "daemon/pipeline/failure_copies.h"
-#include "daemon/pipeline/held_runs.h"
 #include "daemon/pipeline/retry.h"
 #include "daemon/proxy/channel/borrowed_frame.h"
 #include "daemon/proxy/channel/reply.h"
+#include "daemon/proxy/context/failure_copies.h"
+#include "daemon/proxy/context/input_index.h"
 #include "daemon/proxy/context/session_memory.h"
 #include "daemon/proxy/context/snapshot.h"
 #include "daemon/proxy/context/standby_link.h"
@@ -83,7 +83,7 @@ struct PublishJob {
   bool refusal_may_pass = false;  // the same publish may succeed later, as after any 541
   bool may_pass(uint16_t code) const { return code == proto::reply::internal_error || refusal_may_pass; }
   StoredClaim stored;
-  std::unique_ptr<HeldRuns::Hop> running;                 // named_input.h; may be null
+  std::unique_ptr<InputIndex::Hop> running;               // named_input.h; may be null
   std::unique_ptr<FailureCopies::Arriving> failure_copy;  // not null: it is confirmed and dropped
 
   std::shared_ptr<SpareBody> spare;  // publish/inline_fallbacks.h; may be null

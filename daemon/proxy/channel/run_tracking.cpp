@@ -47,9 +47,10 @@ std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const 
   if (!known.is_in_run() || (plan.step.empty() ? plan.queue != plan.pipeline + "." + std::string(known.step)
                                                : plan.step != known.step))
     return nullptr;
-  auto run = std::make_shared<RunInput>(state.shared.held_runs, header, known, state.session_id);
-  if (run->hold.has_older_sibling())
-    state.shared.ambiguous_places.add(HeldRuns::Place{run->id, run->position}.key());
+  auto run = std::make_shared<RunInput>(state.shared.input_index, header, known, state.session_id,
+                                        ChannelTag{channel.id, channel.generation, channel.out.tag});
+  if (run->entry.has_older_sibling())
+    state.shared.ambiguous_places.add(RunPosition{run->id, run->position}.key());
   if (const auto caller = plan.answers ? caller_at(header.text(proto::reply_to)) : std::nullopt) {
     run->has_caller = true;
     run->has_direct_caller = is_direct(*caller);

@@ -19,7 +19,8 @@ namespace bellhop {
 
 // What a delivery's headers said. A reject names only its tag, and a worker may drop headers.
 struct RunInput {
-  RunInput(HeldRuns& held, const proto::ContentHeader& header, const KnownFields& known, uint64_t session_id)
+  RunInput(InputIndex& index, const proto::ContentHeader& header, const KnownFields& known,
+           uint64_t session_id, const ChannelTag& input)
       : id(known.slip.run_id.substr(0, UINT8_MAX)),
         message_id(header.text(proto::message_id)),
         size_bytes(known.payload_bytes(header.body_bytes)),
@@ -27,7 +28,7 @@ struct RunInput {
         replays(known.replays),
         is_undoing(known.is_undoing),
         is_last(known.next_step.empty()),
-        hold(held, {id, position}, message_id, session_id) {}
+        entry(index, {id, position}, message_id, session_id, input) {}
 
   std::string id, message_id;
   std::string plan_header;  // empty: none
@@ -38,7 +39,7 @@ struct RunInput {
   // Its starter expects the run to go on without a hop of the worker's, and this sidecar does not.
   bool is_planned = false;
   mutable uint64_t acked_ms = 0;  // SessionHost::now_ms
-  mutable HeldRuns::Hold hold;
+  mutable InputIndex::Entry entry;
   mutable std::unique_ptr<FailureCopies::Watch> watch;  // null without `fails_to`
   std::unique_ptr<proto::SpanFacts> spans;              // null without `traces`
 };

@@ -9,8 +9,8 @@
 #include "daemon/base/quota.h"
 #include "daemon/broker/broker_nodes.h"
 #include "daemon/broker/current_control.h"
-#include "daemon/pipeline/failure_copies.h"
-#include "daemon/pipeline/held_runs.h"
+#include "daemon/proxy/context/failure_copies.h"
+#include "daemon/proxy/context/input_index.h"
 #include "daemon/proxy/context/kept_body.h"
 #include "daemon/proxy/context/recent_hashes.h"
 #include "daemon/proxy/context/session_memory.h"
@@ -33,8 +33,8 @@ struct Shared : MessageOutlets {
   RecentHashes acknowledged_steps;   // the queues of which the log has said that an ack ended a run
   RecentHashes retrying_steps;       // likewise, that their workers may need own_retries
   RecentHashes steps_hopping_apart;  // the names of steps whose hops come on channels without their inputs
-  RecentHashes ambiguous_places;     // HeldRuns::Place::key() where one message may be taken for another
-  HeldRuns held_runs;
+  RecentHashes ambiguous_places;     // RunPosition::key() where one message may be taken for another
+  InputIndex input_index;
   FailureCopies failure_copies;
   StorePlaces store_places;
   BrokerNodes nodes;

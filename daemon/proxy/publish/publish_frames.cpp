@@ -110,7 +110,7 @@ bool PublishFrames::on_header(Channel& channel, const proto::Frame& frame) {
     in.failure_copy = copies.begin(in.publish, in.content,
                                    {state_.vhost, state_.broker_user, state_.session_id, channel.id});
   }
-  if (in.reply == nullptr && state_.shared.held_runs.may_be_resend(frame.payload))
+  if (in.reply == nullptr && state_.shared.input_index.may_be_resend(frame.payload))
     in.reply = replies_.begin_resend(channel);
   in.hop = in.publish.exchange == next_exchange || in.reply != nullptr;
   const config::Limits& limits = state_.config().limits;

@@ -26,7 +26,7 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
       out, channel.id,
       {publish, message.header, *message.snapshot.routing, message.plan, message.snapshot.origin, claim,
        message.needs_prefix ? proto::claim_prefix_bytes : 0, publish.exchange == route_exchange,
-       &exchanges_.missing(), &state_.shared.held_runs, state_.carries_headers()},
+       &exchanges_.missing(), &state_.shared.input_index, state_.carries_headers()},
       state_.frame_bytes_max);
   if (stamped.refused_code != 0) return stamped;
   record.start_key = stamped.start_key;

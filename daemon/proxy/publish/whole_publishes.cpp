@@ -51,7 +51,7 @@ bool WholePublishes::send(Channel& channel, const proto::WholePublish& whole) {
     if (state_.events.is_watched()) add_facts(record, channel, whole.raw());
     to_broker_.relay(whole.raw());
   } else {
-    if (whole.has(proto::headers) && state_.shared.held_runs.may_be_resend(whole.header())) return false;
+    if (whole.has(proto::headers) && state_.shared.input_index.may_be_resend(whole.header())) return false;
     if (!stamp(channel, whole, record)) return false;
     to_broker_.relay(whole.body());
   }

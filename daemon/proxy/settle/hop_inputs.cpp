@@ -68,7 +68,7 @@ Expected payload_of(const Original& original, const Claim* found) {
   return {payload.size(), hash.hex()};
 }
 
-std::unique_ptr<HeldRuns::Hop> HopInputs::announce(Channel& channel) const {
+std::unique_ptr<InputIndex::Hop> HopInputs::announce(Channel& channel) const {
   const PublishAssembly& in = channel.in;
   return in.hop && in.reply == nullptr ? begin_running_hop(state_, channels_, channel, in.content) : nullptr;
 }

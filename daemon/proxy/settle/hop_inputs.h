@@ -44,7 +44,7 @@ class HopInputs {
   // input.
   std::shared_ptr<HopInput> begin(Channel& channel, bool is_offloaded);
   // PublishJob::running for the publish that is arriving: acknowledgements of its run wait for it.
-  std::unique_ptr<HeldRuns::Hop> announce(Channel& channel) const;
+  std::unique_ptr<InputIndex::Hop> announce(Channel& channel) const;
   // For a hop that bellhop makes for a worker. `sends_input`: it has no reply.
   void begin_own(HopInput& input, const Input& delivery, Original original, bool sends_input);
   // Its last byte came.

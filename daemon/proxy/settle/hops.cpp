@@ -345,7 +345,7 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop) {
   }
   if (hop->is_input_by_slip) {
     // Another sibling may have seemed its input when it began.
-    const auto announced = std::exchange(hop->running, std::make_unique<HeldRuns::Hop>(input->run->hold));
+    const auto announced = std::exchange(hop->running, std::make_unique<InputIndex::Hop>(input->run->entry));
     if (announced != nullptr) announced->set(HopState::none);
     hop->running->set(HopState::under_way);
   } else if (hop->running != nullptr) {

@@ -38,7 +38,7 @@ class Hops {
     ChannelTag input_place;
     bool is_input_by_slip = false;
     Pending own_pending;  // of its channel, if that is not its input's
-    std::unique_ptr<HeldRuns::Hop> running;
+    std::unique_ptr<InputIndex::Hop> running;
     Republisher::Done own_done;  // of one that is bellhop's own
   };
 

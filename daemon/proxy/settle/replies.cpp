@@ -47,8 +47,8 @@ std::shared_ptr<Reply> Replies::new_reply() {
 std::shared_ptr<Reply> Replies::begin_resend(const Channel& channel) {
   const proto::Publish& publish = channel.in.publish;
   if (channel.tx || is_virtual_exchange(publish.exchange)) return nullptr;
-  auto resend = state_.shared.held_runs.begin_resend(publish.exchange, publish.routing_key,
-                                                     channel.in.content, state_.vhost);
+  auto resend = state_.shared.input_index.begin_resend(publish.exchange, publish.routing_key,
+                                                       channel.in.content, state_.vhost);
   if (resend == nullptr) return nullptr;
   auto reply = new_reply();
   reply->pipeline = resend->pipeline;

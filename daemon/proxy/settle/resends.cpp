@@ -18,7 +18,7 @@ constexpr uint64_t overtaken_ms = Resends::overtaken_ms, announced_ms = 4000;
 uint64_t resend_wait_ms(const SessionState& state, const Input& input) {
   if (input.word == Word::requeue || input.word == Word::hand_back) return 0;
   if (std::ranges::all_of(input.plan->habits.retry_exchanges, &std::string::empty))
-    return input.run->watch != nullptr || (state.may_be_celery && input.run->hold.is_celery_task())
+    return input.run->watch != nullptr || (state.may_be_celery && input.run->entry.is_celery_task())
                ? overtaken_ms
                : 0;
   return input.word == Word::reject && (input.is_redelivered || input.has_waited) ? announced_ms
@@ -27,7 +27,7 @@ uint64_t resend_wait_ms(const SessionState& state, const Input& input) {
 
 // False: a resend or a failure's copy may be arriving.
 bool close_run(const RunInput& run) {
-  return (run.watch == nullptr || run.watch->close()) && run.hold.close();
+  return (run.watch == nullptr || run.watch->close()) && run.entry.close();
 }
 
 }  // namespace
@@ -70,8 +70,7 @@ bool Resends::is_comparing(const std::shared_ptr<PublishJob>& job) {
 }
 
 void Resends::compare(const std::shared_ptr<Resend>& question) {
-  const Input* const input =
-      channels_.find_input({question->channel, question->generation, question->tag}).input;
+  const Input* const input = channels_.find_input(question->input).input;
   if (input == nullptr || !input->copy) return;
   if (input->plan->payload == config::PayloadMode::none) {
     question->is_confirmed = question->compared->size_bytes == 0;  // that is what its worker got
@@ -132,7 +131,7 @@ bool Resends::take_failure(Channel& channel, const Input& input, bool is_settled
   std::string reason = input.run->watch->take_failure(is_settled);
   if (reason.empty()) return false;
   if (!is_settled && input.state == InputState::with_worker) channel.replied.add(input.tag);
-  input.run->hold.close();
+  input.run->entry.close();
   retries_.take(channel, input, {.reason = std::move(reason)});
   host_.wake_within(0);
   return true;
@@ -151,7 +150,7 @@ void Resends::advise_fails_to(const Input& input) const {
     if (to && state_.shared.meter->note_acked_copy(plan, to->exchange, to->routing_key))
       state_.events.report(event::AckedAfterCopy{to->exchange, to->routing_key, plan}, input);
   };
-  if (input.run->hold.was_copied()) warn(input.run->hold.copied_to());
+  if (input.run->entry.was_copied()) warn(input.run->entry.copied_to());
   if (input.run->watch != nullptr) warn(input.run->watch->unmatched_publish());
 }
 
@@ -165,14 +164,13 @@ void Resends::expect(const Channel& channel, const Input& input, const Attempt& 
   const std::string& key = plan.habits.routing_key ? *plan.habits.routing_key : attempt.routing_key;
   const uint64_t task_hash =
       may_be_celery_task(header_payload) ? celery_task_of(table_of(header_payload)).hash : 0;
-  input.run->hold.expect_resend({input.plan, inbox_, destination_hash(attempt.exchange, key), task_hash,
-                                 channel.id, channel.generation, input.tag,
-                                 std::hash<std::string_view>{}(state_.vhost), input.run->size_bytes});
+  input.run->entry.expect_resend({input.plan, inbox_, destination_hash(attempt.exchange, key), task_hash,
+                                  std::hash<std::string_view>{}(state_.vhost), input.run->size_bytes});
 }
 
 bool Resends::defers(Channel& channel, const Input& input) {
   if (take_failure(channel, input, true)) return true;
-  if (input.run->hold.resend_state() == HeldRuns::ResendState::closed &&
+  if (input.run->entry.resend_state() == InputIndex::ResendState::closed &&
       (input.run->watch == nullptr || input.run->watch->is_closing()))
     return false;
   const uint64_t wait_ms = resend_wait_ms(state_, input);
@@ -196,16 +194,16 @@ bool Resends::end_wait(Channel& channel, Input& input) {
 }
 
 void Resends::take(const std::shared_ptr<Resend>& resend) {
-  const auto [channel, input] = channels_.find_input({resend->channel, resend->generation, resend->tag});
+  const auto [channel, input] = channels_.find_input(resend->input);
   const bool is_awaited = input != nullptr && (input->state == InputState::awaits_resend ||
                                                input->state == InputState::awaits_hop);
   if (resend->is_new_message || input == nullptr || !input->copy ||
       (!is_awaited && channel->tags.owner(input->tag) != TagWindow::Owner::client)) {
-    if (input != nullptr) input->run->hold.reopen();
+    if (input != nullptr) input->run->entry.reopen();
     if (input != nullptr) wake(*channel, *input);
     if (resend->is_new_message) return;
     return state_.events.report(event::ResendDropped{"its input has failed or was requeued meanwhile"},
-                                read_facts(resend->channel, resend->header));
+                                read_facts(resend->input.channel, resend->header));
   }
   if (!is_awaited) channel->replied.add(input->tag);
   if (!resend->refusal.empty()) return retries_.take_refused_resend(*channel, *input, resend->refusal);

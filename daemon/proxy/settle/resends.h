@@ -4,7 +4,7 @@
 //   its session:   begin ─► compare ─► release ──┐                ┌─► confirm or nack
 //   the input's:   expect ─► (settlement waits) ─┴─► retries.h ───┘
 //
-// The copy of a failure (pipeline/failure_copies.h) shares that wait, but nothing of it is sent.
+// The copy of a failure (proxy/context/failure_copies.h) shares that wait, but nothing of it is sent.
 //
 // One thread (the session's). A Resend belongs to one thread at a time.
 #pragma once

@@ -431,7 +431,7 @@ void Retries::advise_own_retries(const Input& input, FailureOutcome outcome, boo
   const config::QueuePlan& plan = *input.plan;
   if (input.run == nullptr || !plan.habits.retry_exchanges.empty() || plan.habits.retries_by_dead_letter)
     return;
-  const bool was_copied = input.run->hold.was_copied();
+  const bool was_copied = input.run->entry.was_copied();
   const bool is_likely = was_copied || is_in_loop ||
                          (outcome == FailureOutcome::undone && topology_.dead_letter_exchange(plan.queue));
   if (is_likely && state_.shared.retrying_steps.add(std::hash<std::string>{}(plan.queue)))

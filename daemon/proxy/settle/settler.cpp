@@ -137,8 +137,9 @@ bool Settler::take(Channel& channel, Input& input) {
   return true;
 }
 
-std::shared_ptr<const HeldRuns::Waker> Settler::make_waker(std::shared_ptr<Executor> executor) {
-  return std::make_shared<const HeldRuns::Waker>([this, own = std::move(executor)](const ChannelTag& place) {
+std::shared_ptr<const InputIndex::Waker> Settler::make_waker(std::shared_ptr<Executor> executor) {
+  return std::make_shared<const InputIndex::Waker>([this,
+                                                    own = std::move(executor)](const ChannelTag& place) {
     own->post([this, place] {
       using enum InputState;
       const auto [channel, input] = channels_.find_input(place);
@@ -150,12 +151,12 @@ std::shared_ptr<const HeldRuns::Waker> Settler::make_waker(std::shared_ptr<Execu
 }
 
 HopState Settler::hop_after_word(Channel& channel, const Input& input) {
-  using enum HeldRuns::Settled;
-  input.run->hold.settle(input.word != Word::ack                    ? by_nack
-                         : may_overtake_hop(state_, channel, input) ? by_overtaking_ack
-                                                                    : by_ack,
-                         waker_, {channel.id, channel.generation, input.tag});
-  const HopState hop = input.run->hold.hop_state();
+  using enum InputIndex::Settled;
+  input.run->entry.settle(input.word != Word::ack                    ? by_nack
+                          : may_overtake_hop(state_, channel, input) ? by_overtaking_ack
+                                                                     : by_ack,
+                          waker_);
+  const HopState hop = input.run->entry.hop_state();
   if (hop != HopState::none && hop != HopState::expected && !channel.tx)
     note_hop_begun(channel, input, host_.now_ms());
   return hop;
@@ -170,7 +171,7 @@ bool Settler::await_late_hop(Channel& channel, Input& input) {
                           : holds_ack ? wait.ack_until_ms
                                       : wait.copy_until_ms;
   if (host_.now_ms() >= due_ms) {
-    input.run->hold.stop_expecting_hop();
+    input.run->entry.stop_expecting_hop();
     return false;
   }
   channel.inputs.end_work(input.tag, state_.events);
@@ -212,8 +213,8 @@ void Settler::end_transaction(Channel& channel, bool is_committed) {
       channel.move(input, InputState::with_worker);
       continue;
     }
-    input.run->hold.stop_expecting_hop();
-    const HopState hop = input.run->hold.hop_state();
+    input.run->entry.stop_expecting_hop();
+    const HopState hop = input.run->entry.hop_state();
     // basic.reject counts towards a delivery limit, which ends a hop that can never succeed.
     if (hop == HopState::refused_for_good) {
       proxy_acks_.hand_back(channel, tag);
@@ -352,7 +353,7 @@ void Settler::end_wait(Channel& channel, Input& input, bool is_channel_end) {
     case InputState::awaits_hop:
       if (!input.copy) return proxy_acks_.requeue(channel, input.tag);  // no retry can be made of it
       // A store or the broker has its own time limits, but a publisher may stall for ever.
-      if (input.run->hold.hop_state() == HopState::arriving) return keep(channel, input, HopState::cut_off);
+      if (input.run->entry.hop_state() == HopState::arriving) return keep(channel, input, HopState::cut_off);
       return judge_again(channel, input);
     case InputState::awaits_late_hop:
       return judge_again(channel, input);

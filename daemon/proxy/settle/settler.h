@@ -57,7 +57,7 @@ class Settler {
 
  private:
   bool take(Channel& channel, Input& input);
-  std::shared_ptr<const HeldRuns::Waker> make_waker(std::shared_ptr<Executor> executor);
+  std::shared_ptr<const InputIndex::Waker> make_waker(std::shared_ptr<Executor> executor);
   HopState hop_after_word(Channel& channel, const Input& input);
   bool await_late_hop(Channel& channel, Input& input);
   bool take_acked(Channel& channel, const Input& input, HopState hop);
@@ -81,7 +81,7 @@ class Settler {
   Replies& replies_;
   LostWorkers& lost_workers_;
   Resends& resends_;
-  const std::shared_ptr<const HeldRuns::Waker> waker_;
+  const std::shared_ptr<const InputIndex::Waker> waker_;
   bool has_client_ended_ = false;
 };
 

@@ -4,6 +4,7 @@
 #include "config/load.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/pipeline/start_key.h"
+#include "daemon/proxy/context/input_index.h"
 #include "test/support/catch.h"
 #include "test/support/random_words.h"
 #include "test/unit/daemon/pipeline/republished.h"
@@ -53,7 +54,7 @@ HeaderTexts tour_of(const std::string& stops, const std::string& done = "") {
 }
 
 // "copied", "finished", "refused", or where it resumes.
-std::string fate_on(std::string_view route, const HeaderTexts& headers, const HeldRuns* held = nullptr,
+std::string fate_on(std::string_view route, const HeaderTexts& headers, const InputIndex* held = nullptr,
                     std::string_view message_id = {}) {
   const config::RoutingTable& routing = routes_with_slips();
   const auto slip = carried_slip(encoded_fields(headers), *routing.by_name(route), routing, held, message_id);
@@ -130,10 +131,10 @@ TEST_CASE("a declared route resumes on a route whose itinerary leads to its step
 }
 
 TEST_CASE("a slip is copied while another message of its run is held at its position", "[copied_slip]") {
-  HeldRuns held;
+  InputIndex held;
   const HeaderTexts at_pay = run_at("check,pay,ship", 1);
   {
-    const HeldRuns::Hold input(held, {"old", 1}, "input");
+    const InputIndex::Entry input(held, {"old", 1}, "input");
     CHECK(fate_on("shop", at_pay, &held, "another") == "copied");
     CHECK(fate_on("shop", at_pay, &held, "") == "copied");
     CHECK(fate_on("tour", at_pay, &held, "another") == "copied");
@@ -142,7 +143,7 @@ TEST_CASE("a slip is copied while another message of its run is held at its posi
     CHECK(fate_on("shop", run_at("check,pay,ship", 1, "other run"), &held, "another") == "shop|pay");
   }
   CHECK(fate_on("shop", at_pay, &held, "another") == "shop|pay");
-  const HeldRuns::Hold without_run(held, {"", 1}, "input");
+  const InputIndex::Entry without_run(held, {"", 1}, "input");
   CHECK(fate_on("shop", run_at("check,pay,ship", 1, ""), &held, "another") == "shop|pay");
 }
 

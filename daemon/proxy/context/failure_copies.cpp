@@ -1,4 +1,4 @@
-#include "daemon/pipeline/failure_copies.h"
+#include "daemon/proxy/context/failure_copies.h"
 
 #include <algorithm>
 #include <tuple>

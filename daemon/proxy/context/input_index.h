@@ -1,5 +1,5 @@
-// HeldRuns is the index of unacknowledged deliveries by run, step and message id. It matches a publish on one
-// connection to a delivery on another. Any thread.
+// InputIndex is the index of unacknowledged deliveries by run, step and message id. It matches a publish on
+// one connection to a delivery on another. Any thread.
 //
 // *Siblings* share a run and a step. A hop belongs to the only delivery at its place, or to the only one with
 // its message id. Any other hop enters a log that the siblings share, and an ack depends on all hops there
@@ -16,24 +16,47 @@
 #include <tuple>
 #include <unordered_map>
 #include "config/queue_plan.h"
-#include "daemon/pipeline/hop_log.h"
+#include "daemon/pipeline/copied_slip.h"
 #include "daemon/pipeline/resend.h"
+#include "daemon/proxy/context/hop_log.h"
 
 namespace bellhop {
 
-class HeldRuns {
- public:
-  // A run at one position of its slip.
-  struct Place {
-    std::string_view run;
-    uint64_t position = 0;
-    uint64_t key() const { return std::hash<std::string_view>{}(run) + position; }
-  };
+// Takes a resend to its input's session. Any thread.
+using ResendInbox = std::function<void(std::shared_ptr<Resend>)>;
 
+// A resend that is arriving. It goes to its input when this ends, whole or not.
+class ArrivingResend {
+ public:
+  ArrivingResend(std::shared_ptr<const ResendInbox> inbox, std::string of_pipeline)
+      : pipeline(std::move(of_pipeline)), inbox_(std::move(inbox)) {}
+  ~ArrivingResend() { (*inbox_)(std::move(resend)); }
+  ArrivingResend(const ArrivingResend&) = delete;
+  ArrivingResend& operator=(const ArrivingResend&) = delete;
+
+  // Asks the input's session whether that is the input's body. `answer` is called once, on any thread.
+  void compare(Expected body, std::function<void(bool is_same)> answer) const {
+    auto question = std::make_shared<Resend>();
+    question->input = resend->input;
+    question->compared = std::move(body);
+    question->answer = std::move(answer);
+    (*inbox_)(std::move(question));
+  }
+
+  std::shared_ptr<Resend> resend = std::make_shared<Resend>();
+  const std::string pipeline;
+  bool needs_inputs_body = false;  // with another one it is a new message; false once that is known
+
+ private:
+  const std::shared_ptr<const ResendInbox> inbox_;
+};
+
+class InputIndex final : public HeldRuns {
+ public:
   enum class Settled : uint8_t { by_nack, by_ack, by_overtaking_ack };
   // Tells a session that the hops of its input have changed. It is called on any thread, under the mutex.
   using Waker = std::function<void(const ChannelTag& input)>;
-  class Hold;
+  class Entry;
   enum class ResendState : uint8_t { possible, arriving, closed };
 
   // Where a delivery came from, and where its resend has to go.
@@ -42,17 +65,15 @@ class HeldRuns {
     std::shared_ptr<const ResendInbox> inbox;
     uint64_t address_hash = 0;  // destination_hash() of what the worker saw
     uint64_t task_hash = 0;     // CeleryTask::hash
-    uint16_t channel = 0;
-    uint64_t generation = 0, tag = 0;
     uint64_t vhost_hash = 0;
     uint64_t size_bytes = 0;  // of its payload
   };
 
-  // A hop that has not taken its input by its tag, from its first frames on. The HeldRuns outlives it.
+  // A hop that has not taken its input by its tag, from its first frames on. The InputIndex outlives it.
   class Hop {
    public:
-    Hop(HeldRuns& runs, const Place& place, std::string_view message_id);
-    explicit Hop(Hold& input);
+    Hop(InputIndex& index, const RunPosition& place, std::string_view message_id);
+    explicit Hop(Entry& input);
     ~Hop();
     Hop(const Hop&) = delete;
     Hop& operator=(const Hop&) = delete;
@@ -63,25 +84,26 @@ class HeldRuns {
     void set_body_hash(uint64_t hash);
 
    private:
-    void begin(Hold* input, uint64_t key);
+    void begin(Entry* input, uint64_t key);
 
-    HeldRuns& runs_;
+    InputIndex& index_;
     std::shared_ptr<HopLog> log_;  // null: it has no input here, or has ended
     uint64_t number_ = 0, body_hash_ = 0;
     bool is_shared_ = false;
   };
 
-  // One delivery is held while this lives. The HeldRuns outlives it.
-  class Hold {
+  // One delivery is held while this lives. The InputIndex outlives it.
+  class Entry {
    public:
-    Hold(HeldRuns& runs, const Place& place, std::string_view message_id, uint64_t session_id = 0);
-    ~Hold();
-    Hold(const Hold&) = delete;
-    Hold& operator=(const Hold&) = delete;
+    Entry(InputIndex& index, const RunPosition& place, std::string_view message_id, uint64_t session_id = 0,
+          const ChannelTag& input = {});
+    ~Entry();
+    Entry(const Entry&) = delete;
+    Entry& operator=(const Entry&) = delete;
 
     bool has_older_sibling() const { return has_older_sibling_; }
     // Fixes which shared hops can be this delivery's. Only the first call counts.
-    void settle(Settled how, const std::shared_ptr<const Waker>& waker, const ChannelTag& input);
+    void settle(Settled how, const std::shared_ptr<const Waker>& waker);
     // After settle(), the waker hears when a running or expected hop ends or begins.
     HopState hop_state();
     void stop_expecting_hop();
@@ -100,12 +122,13 @@ class HeldRuns {
     std::optional<Destination> copied_to() const;
 
    private:
-    friend class HeldRuns;
+    friend class InputIndex;
     void give_up_turn();
     void await(const HopLog* log, uint64_t number);
 
-    HeldRuns& runs_;
+    InputIndex& index_;
     const uint64_t key_, message_hash_, session_id_;
+    const ChannelTag input_;
     bool has_older_sibling_ = false;
     // These are under the mutex.
     uint64_t serial_ = 0;
@@ -114,16 +137,14 @@ class HeldRuns {
     uint64_t turn_ = 0;  // it has a hop once the shared log has this many; 0: it has none there
     std::pair<const HopLog*, uint64_t> awaited_{};
     std::shared_ptr<const Waker> waker_;  // null until it is settled
-    ChannelTag input_;
-    Source source_;  // under the mutex, which its own session need not take to read it
+    Source source_;                       // under the mutex, which its own session need not take to read it
     std::atomic<ResendState> resend_state_{ResendState::closed};
     std::atomic<bool> was_copied_{false};
     std::unique_ptr<Destination> copied_to_;  // under the mutex
   };
 
-  bool holds(const Place& place) const;
-  // A delivery is held there, and none with this message id.
-  bool holds_only_others(const Place& place, std::string_view message_id) const;
+  bool holds(const RunPosition& place) const;
+  bool holds_only_others(const RunPosition& place, std::string_view message_id) const override;
   // Cheap. False: a publish with this content header is no resend.
   bool may_be_resend(Bytes content_header) const {
     return resendable_count_.load(std::memory_order_relaxed) != 0 && names_run_or_task(content_header);
@@ -134,18 +155,18 @@ class HeldRuns {
 
  private:
   static bool names_run_or_task(Bytes content_header);
-  using Holds = std::map<std::tuple<uint64_t, uint64_t, uint64_t>, Hold*>;
-  using Range = std::pair<Holds::const_iterator, Holds::const_iterator>;
+  using Entries = std::map<std::tuple<uint64_t, uint64_t, uint64_t>, Entry*>;
+  using Range = std::pair<Entries::const_iterator, Entries::const_iterator>;
   Range find(uint64_t key, std::optional<uint64_t> message_hash = {}) const;
   HopLog* shared_hops(uint64_t key) const;
   const std::shared_ptr<HopLog>& make_shared_hops(uint64_t key);
   void wake(const HopLog* log, uint64_t number) const;
 
   mutable std::mutex mutex_;
-  Holds holds_;  // by place or Celery task, then by message id, then by age
+  Entries entries_;  // by place or Celery task, then by message id, then by age
   uint64_t last_serial_ = 0;
   std::unordered_map<uint64_t, std::shared_ptr<HopLog>> shared_hops_;  // while their place has a delivery
-  std::set<std::pair<std::pair<const HopLog*, uint64_t>, Hold*>> waiters_;
+  std::set<std::pair<std::pair<const HopLog*, uint64_t>, Entry*>> waiters_;
   std::atomic<size_t> resendable_count_{0};
 };
 

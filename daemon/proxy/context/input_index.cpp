@@ -1,4 +1,4 @@
-#include "daemon/pipeline/held_runs.h"
+#include "daemon/proxy/context/input_index.h"
 
 #include <algorithm>
 #include <functional>
@@ -11,41 +11,42 @@
 
 namespace bellhop {
 
-HeldRuns::Range HeldRuns::find(uint64_t key, std::optional<uint64_t> message_hash) const {
-  return {holds_.lower_bound({key, message_hash.value_or(0), 0}),
-          holds_.upper_bound({key, message_hash.value_or(UINT64_MAX), UINT64_MAX})};
+InputIndex::Range InputIndex::find(uint64_t key, std::optional<uint64_t> message_hash) const {
+  return {entries_.lower_bound({key, message_hash.value_or(0), 0}),
+          entries_.upper_bound({key, message_hash.value_or(UINT64_MAX), UINT64_MAX})};
 }
 
-HopLog* HeldRuns::shared_hops(uint64_t key) const {
+HopLog* InputIndex::shared_hops(uint64_t key) const {
   const auto found = shared_hops_.find(key);
   return found != shared_hops_.end() ? found->second.get() : nullptr;
 }
 
-const std::shared_ptr<HopLog>& HeldRuns::make_shared_hops(uint64_t key) {
+const std::shared_ptr<HopLog>& InputIndex::make_shared_hops(uint64_t key) {
   std::shared_ptr<HopLog>& log = shared_hops_[key];
   if (log == nullptr) log = std::make_shared<HopLog>();
   return log;
 }
 
-void HeldRuns::wake(const HopLog* log, uint64_t number) const {
+void InputIndex::wake(const HopLog* log, uint64_t number) const {
   const std::pair hop(log, number);
   for (auto each = waiters_.lower_bound({hop, nullptr}); each != waiters_.end() && each->first == hop; ++each)
     (*each->second->waker_)(each->second->input_);
 }
 
-HeldRuns::Hop::Hop(HeldRuns& runs, const Place& place, std::string_view message_id) : runs_(runs) {
-  const std::lock_guard lock(runs_.mutex_);
-  auto [first, end] = runs_.find(place.key(), std::hash<std::string_view>{}(message_id));
-  if (first == end || message_id.empty()) std::tie(first, end) = runs_.find(place.key());
+InputIndex::Hop::Hop(InputIndex& index, const RunPosition& place, std::string_view message_id)
+    : index_(index) {
+  const std::lock_guard lock(index_.mutex_);
+  auto [first, end] = index_.find(place.key(), std::hash<std::string_view>{}(message_id));
+  if (first == end || message_id.empty()) std::tie(first, end) = index_.find(place.key());
   if (first != end) begin(std::next(first) == end ? first->second : nullptr, place.key());
 }
 
-HeldRuns::Hop::Hop(Hold& input) : runs_(input.runs_) {
-  const std::lock_guard lock(runs_.mutex_);
+InputIndex::Hop::Hop(Entry& input) : index_(input.index_) {
+  const std::lock_guard lock(index_.mutex_);
   begin(&input, input.key_);
 }
 
-void HeldRuns::Hop::begin(Hold* input, uint64_t key) {
+void InputIndex::Hop::begin(Entry* input, uint64_t key) {
   is_shared_ = input == nullptr;
   if (input != nullptr) {
     if (input->own_hops_ == nullptr) input->own_hops_ = std::make_shared<HopLog>();
@@ -53,34 +54,34 @@ void HeldRuns::Hop::begin(Hold* input, uint64_t key) {
     input->give_up_turn();
     if (input->waker_ != nullptr) (*input->waker_)(input->input_);
   }
-  log_ = input != nullptr ? input->own_hops_ : runs_.make_shared_hops(key);
+  log_ = input != nullptr ? input->own_hops_ : index_.make_shared_hops(key);
   number_ = ++log_->count;
   log_->running[number_] = HopState::arriving;
   log_->note_balance();
-  runs_.wake(log_.get(), number_);
+  index_.wake(log_.get(), number_);
 }
 
-HeldRuns::Hop::~Hop() {
+InputIndex::Hop::~Hop() {
   set(HopState::cut_off);
 }
 
-void HeldRuns::Hop::set(HopState state) {
+void InputIndex::Hop::set(HopState state) {
   if (log_ == nullptr) return;
-  const std::lock_guard lock(runs_.mutex_);
+  const std::lock_guard lock(index_.mutex_);
   log_->running[number_] = state;
   if (is_running(state)) return;
   log_->running.erase(number_);
   if (state == HopState::confirmed) log_->has_confirmed = true;
   if (has_failed(state))
     log_->add_failure(number_, {state, state == HopState::refused_for_now ? body_hash_ : 0});
-  runs_.wake(log_.get(), number_);
+  index_.wake(log_.get(), number_);
   log_.reset();
 }
 
-void HeldRuns::Hop::set_body_hash(uint64_t hash) {
+void InputIndex::Hop::set_body_hash(uint64_t hash) {
   if (log_ == nullptr) return;
   body_hash_ = hash;
-  const std::lock_guard lock(runs_.mutex_);
+  const std::lock_guard lock(index_.mutex_);
   // A failure stays once a sibling's settlement may depend on it.
   const auto repeated = std::find_if(log_->failed.upper_bound(log_->settled_count), log_->failed.end(),
                                      [hash](const auto& each) { return each.second.body_hash == hash; });
@@ -89,44 +90,45 @@ void HeldRuns::Hop::set_body_hash(uint64_t hash) {
   if (is_shared_) log_->settled_count++;
 }
 
-HeldRuns::Hold::Hold(HeldRuns& runs, const Place& place, std::string_view message_id, uint64_t session_id)
-    : runs_(runs),
+InputIndex::Entry::Entry(InputIndex& index, const RunPosition& place, std::string_view message_id,
+                         uint64_t session_id, const ChannelTag& input)
+    : index_(index),
       key_(place.key()),
       message_hash_(std::hash<std::string_view>{}(message_id)),
-      session_id_(session_id) {
-  const std::lock_guard lock(runs_.mutex_);
-  serial_ = ++runs_.last_serial_;
-  const auto first = runs_.holds_.lower_bound({key_, 0, 0});
+      session_id_(session_id),
+      input_(input) {
+  const std::lock_guard lock(index_.mutex_);
+  serial_ = ++index_.last_serial_;
+  const auto first = index_.entries_.lower_bound({key_, 0, 0});
   const auto is_here = [this](auto each) {
-    return each != runs_.holds_.end() && std::get<0>(each->first) == key_;
+    return each != index_.entries_.end() && std::get<0>(each->first) == key_;
   };
   if (is_here(first)) {
     // A single one with this id in another session may be the same message, before its redelivery.
     has_older_sibling_ = first->second->session_id_ == session_id_ ||
                          first->second->message_hash_ != message_hash_ || is_here(std::next(first));
-    if (const HopLog* const log = runs_.shared_hops(key_)) shared_after_ = log->count;
+    if (const HopLog* const log = index_.shared_hops(key_)) shared_after_ = log->count;
   }
-  runs_.holds_.emplace_hint(first, std::tuple(key_, message_hash_, serial_), this);
+  index_.entries_.emplace_hint(first, std::tuple(key_, message_hash_, serial_), this);
 }
 
-HeldRuns::Hold::~Hold() {
-  const std::lock_guard lock(runs_.mutex_);
+InputIndex::Entry::~Entry() {
+  const std::lock_guard lock(index_.mutex_);
   give_up_turn();
   await(nullptr, 0);
-  runs_.holds_.erase({key_, message_hash_, serial_});
-  if (is_celery_task()) runs_.holds_.erase({source_.task_hash, message_hash_, serial_});
-  if (source_.inbox != nullptr) runs_.resendable_count_--;
-  if (runs_.shared_hops(key_) == nullptr) return;
-  if (const auto [first, end] = runs_.find(key_); first == end) runs_.shared_hops_.erase(key_);
+  index_.entries_.erase({key_, message_hash_, serial_});
+  if (is_celery_task()) index_.entries_.erase({source_.task_hash, message_hash_, serial_});
+  if (source_.inbox != nullptr) index_.resendable_count_--;
+  if (index_.shared_hops(key_) == nullptr) return;
+  if (const auto [first, end] = index_.find(key_); first == end) index_.shared_hops_.erase(key_);
 }
 
-void HeldRuns::Hold::settle(Settled how, const std::shared_ptr<const Waker>& waker, const ChannelTag& input) {
+void InputIndex::Entry::settle(Settled how, const std::shared_ptr<const Waker>& waker) {
   if (waker_ != nullptr) return;  // only this thread writes it
-  const std::lock_guard lock(runs_.mutex_);
+  const std::lock_guard lock(index_.mutex_);
   waker_ = waker;
-  input_ = input;
   const bool expects_hop = how == Settled::by_overtaking_ack && own_hops_ == nullptr;
-  HopLog* const log = expects_hop ? runs_.make_shared_hops(key_).get() : runs_.shared_hops(key_);
+  HopLog* const log = expects_hop ? index_.make_shared_hops(key_).get() : index_.shared_hops(key_);
   shared_last_ = log != nullptr ? log->count : 0;
   if (log == nullptr) return;
   const bool takes_hop = own_hops_ == nullptr && log->count > std::max(log->settled_count, shared_after_);
@@ -142,8 +144,8 @@ void HeldRuns::Hold::settle(Settled how, const std::shared_ptr<const Waker>& wak
   }
 }
 
-HopState HeldRuns::Hold::hop_state() {
-  const std::lock_guard lock(runs_.mutex_);
+HopState InputIndex::Entry::hop_state() {
+  const std::lock_guard lock(index_.mutex_);
   HopState state = HopState::none;
   const auto add = [&](const HopLog& log, HopLog::Found found, bool has_hop) {
     if (found.running_number != 0) await(&log, found.running_number);
@@ -151,7 +153,7 @@ HopState HeldRuns::Hold::hop_state() {
         std::max({state, found.state, has_hop && log.has_confirmed ? HopState::confirmed : HopState::none});
   };
   if (own_hops_ != nullptr) add(*own_hops_, own_hops_->find(0, UINT64_MAX), true);
-  const HopLog* const log = runs_.shared_hops(key_);
+  const HopLog* const log = index_.shared_hops(key_);
   if (log == nullptr) return state;
   if (waker_ == nullptr) {
     add(*log, log->find(std::max(shared_after_, log->balanced_at), UINT64_MAX), false);
@@ -164,62 +166,62 @@ HopState HeldRuns::Hold::hop_state() {
   return state;
 }
 
-void HeldRuns::Hold::stop_expecting_hop() {
-  const std::lock_guard lock(runs_.mutex_);
+void InputIndex::Entry::stop_expecting_hop() {
+  const std::lock_guard lock(index_.mutex_);
   give_up_turn();
 }
 
-void HeldRuns::Hold::give_up_turn() {
-  HopLog* const log = turn_ != 0 ? runs_.shared_hops(key_) : nullptr;
+void InputIndex::Entry::give_up_turn() {
+  HopLog* const log = turn_ != 0 ? index_.shared_hops(key_) : nullptr;
   if (log == nullptr || turn_ <= log->count) return;
   log->settled_count--;
   turn_ = 0;
 }
 
-void HeldRuns::Hold::await(const HopLog* log, uint64_t number) {
-  if (awaited_.first != nullptr) runs_.waiters_.erase({awaited_, this});
+void InputIndex::Entry::await(const HopLog* log, uint64_t number) {
+  if (awaited_.first != nullptr) index_.waiters_.erase({awaited_, this});
   awaited_ = {log, number};
-  if (log != nullptr && waker_ != nullptr) runs_.waiters_.emplace(awaited_, this);
+  if (log != nullptr && waker_ != nullptr) index_.waiters_.emplace(awaited_, this);
 }
 
-void HeldRuns::Hold::expect_resend(Source source) {
-  const std::lock_guard lock(runs_.mutex_);
+void InputIndex::Entry::expect_resend(Source source) {
+  const std::lock_guard lock(index_.mutex_);
   source_ = std::move(source);
   resend_state_ = ResendState::possible;
-  runs_.resendable_count_++;
-  if (is_celery_task()) runs_.holds_.emplace(std::tuple(source_.task_hash, message_hash_, serial_), this);
+  index_.resendable_count_++;
+  if (is_celery_task()) index_.entries_.emplace(std::tuple(source_.task_hash, message_hash_, serial_), this);
 }
 
-bool HeldRuns::Hold::close() {
+bool InputIndex::Entry::close() {
   ResendState state = ResendState::possible;
   return resend_state_.compare_exchange_strong(state, ResendState::closed) || state == ResendState::closed;
 }
 
-std::optional<Destination> HeldRuns::Hold::copied_to() const {
-  const std::lock_guard lock(runs_.mutex_);
+std::optional<Destination> InputIndex::Entry::copied_to() const {
+  const std::lock_guard lock(index_.mutex_);
   return copied_to_ != nullptr ? std::optional(*copied_to_) : std::nullopt;
 }
 
-bool HeldRuns::names_run_or_task(Bytes content_header) {
+bool InputIndex::names_run_or_task(Bytes content_header) {
   return as_text(content_header).find(proto::slip_id_header) != std::string_view::npos ||
          may_be_celery_task(content_header);
 }
 
-std::unique_ptr<ArrivingResend> HeldRuns::begin_resend(std::string_view exchange,
-                                                       std::string_view routing_key,
-                                                       const proto::ContentHeader& header,
-                                                       std::string_view vhost) {
+std::unique_ptr<ArrivingResend> InputIndex::begin_resend(std::string_view exchange,
+                                                         std::string_view routing_key,
+                                                         const proto::ContentHeader& header,
+                                                         std::string_view vhost) {
   const auto slip = proto::RoutingSlip::from(header.header_fields(), {});
   const uint64_t task_hash = celery_task_of(header.header_fields()).hash;
   const std::string_view id = header.text(proto::message_id);
   const std::hash<std::string_view> hash;
   const std::lock_guard lock(mutex_);
-  const uint64_t key = slip ? Place{slip->run_id(), slip->position()}.key() : task_hash;
+  const uint64_t key = slip ? RunPosition{slip->run_id(), slip->position()}.key() : task_hash;
   auto [begin, end] = task_hash != 0 || id.empty() ? find(key) : find(key, hash(id));
   if (begin == end) std::tie(begin, end) = find(key, hash({}));
   for (auto each = begin; each != end; ++each) {
-    Hold& hold = *each->second;
-    const Source& source = hold.source_;
+    Entry& entry = *each->second;
+    const Source& source = entry.source_;
     // Frameworks copy headers onto new messages too.
     const bool is_another = task_hash != 0 && task_hash != source.task_hash;
     if (source.inbox == nullptr || source.vhost_hash != hash(vhost) || is_another) continue;
@@ -232,24 +234,23 @@ std::unique_ptr<ArrivingResend> HeldRuns::begin_resend(std::string_view exchange
     // With quorum queues, Celery delays a task in a chain of exchanges of its own.
     const bool is_delayed = (!exchange.empty() && is_listed(exchange)) ||
                             (task_hash != 0 && exchange.starts_with("celery_delayed_"));
-    const bool has_id = task_hash != 0 || (!id.empty() && hold.message_hash_ == hash(id));
+    const bool has_id = task_hash != 0 || (!id.empty() && entry.message_hash_ == hash(id));
     if (!is_direct && !is_delayed) {
-      hold.was_copied_ = true;
+      entry.was_copied_ = true;
       if (has_id || (header.body_bytes != 0 && header.body_bytes == source.size_bytes))
-        hold.copied_to_ =
+        entry.copied_to_ =
             std::make_unique<Destination>(Destination{std::string(exchange), std::string(routing_key)});
     }
     // A publisher may write one run id into all its slips, so the slip alone proves no copy.
     const bool is_copy = has_id || proto::find_field(header.header_fields(), config::plan_header);
     ResendState state = ResendState::possible;
     if (!(is_delayed || (is_direct && is_copy)) ||
-        !hold.resend_state_.compare_exchange_strong(state, ResendState::arriving))
+        !entry.resend_state_.compare_exchange_strong(state, ResendState::arriving))
       continue;
     auto arriving = std::make_unique<ArrivingResend>(source.inbox, plan.pipeline);
     arriving->needs_inputs_body = !is_delayed && task_hash == 0 && !is_listed("");
     Resend& resend = *arriving->resend;
-    std::tie(resend.channel, resend.generation, resend.tag) =
-        std::tie(source.channel, source.generation, source.tag);
+    resend.input = entry.input_;
     resend.to = is_delayed ? Destination{std::string(exchange), std::string(routing_key)}
                            : Destination{"", plan.queue};
     return arriving;
@@ -257,13 +258,13 @@ std::unique_ptr<ArrivingResend> HeldRuns::begin_resend(std::string_view exchange
   return nullptr;
 }
 
-bool HeldRuns::holds(const Place& place) const {
+bool InputIndex::holds(const RunPosition& place) const {
   const std::lock_guard lock(mutex_);
   const auto [begin, end] = find(place.key());
   return begin != end;
 }
 
-bool HeldRuns::holds_only_others(const Place& place, std::string_view message_id) const {
+bool InputIndex::holds_only_others(const RunPosition& place, std::string_view message_id) const {
   const std::lock_guard lock(mutex_);
   const HopLog* const log = shared_hops(place.key());
   // A delivery that only expects a hop may have ended its run.
