@@ -3,6 +3,7 @@
 import pytest
 
 from support import slips
+from support.bellhop import short_waits
 from support.claims import body_of
 from support.plain_steps import Steps, round_trip
 from support.retries import ATTEMPT
@@ -29,7 +30,7 @@ def hop_page(channel, got, ids, **options):
                                                 ("connection", [], body_of(200_000))], ids=["retry", "plain", "claim"])
 @pytest.mark.parametrize("is_passed_on", [False, True], ids=["ack is held", "broker has the ack"])
 def test_a_refused_hop_keeps_the_run_whose_ack_overtook_it(site, bellhop, place, retry, body, is_passed_on):
-    line = Steps(site, bellhop, {}, {}, retry=retry)
+    line = Steps(site, lambda config: bellhop(config, env=short_waits(late_hop=600_000)), {}, {}, retry=retry)
     line.obstruct("b", "full")
     put_runs(line, b"first", *[b"second"] * is_passed_on)
     worker = line.worker(prefetch=1)
@@ -43,6 +44,7 @@ def test_a_refused_hop_keeps_the_run_whose_ack_overtook_it(site, bellhop, place,
     again = worker.deliver()
     assert (again.body, again.headers[slips.RUN]) == (b"first", got.headers[slips.RUN])
     assert again.headers.get(ATTEMPT, 1) == 1
+    worker.close()
 
 
 def test_an_overtaken_hop_ends_no_run(site, bellhop):
@@ -120,17 +122,35 @@ def test_tags_with_an_offset_strand_no_page(site, bellhop, ids):
     line.assert_left(worker, b=len(PAGES))
 
 
+@pytest.mark.parametrize("repeats", [1, 40_000], ids=["small", "claim"])
 @pytest.mark.parametrize("second, left", [(b"page 1", 0), (b"page 2", 1)])
-def test_only_the_same_body_makes_up_for_a_refused_hop(site, bellhop, second, left):
+def test_only_the_same_body_makes_up_for_a_refused_hop(site, bellhop, second, left, repeats):
     line = Steps(site, bellhop, {}, {})
     mend = line.obstruct("b", "missing")
     put_runs(line, b"book")
     worker = line.worker(confirms=True)
     got = worker.deliver()
-    slips.hop(worker, got, b"page 1", ack=False)
+    slips.hop(worker, got, b"page 1" * repeats, ack=False)
     worker.expect("basic.nack")
     mend()
-    slips.hop(worker, got, second, ack=False)
+    slips.hop(worker, got, second * repeats, ack=False)
+    worker.ack(got.delivery_tag)
+    line.assert_left(worker, a=left, b=1)
+
+
+@pytest.mark.parametrize("second_bytes, left", [(200_000, 0), (300_000, 1)])
+def test_only_the_same_size_makes_up_for_a_hop_that_was_not_stored(site, bellhop, tmp_path, second_bytes, left):
+    (tmp_path / "claims").mkdir()
+    store = {"type": "filesystem", "path": str(tmp_path / "claims")}
+    line = Steps(site, bellhop, {}, {}, config={"stores": {"claims": store}})
+    put_runs(line, b"book")
+    worker = line.worker(confirms=True)
+    got = worker.deliver()
+    (tmp_path / "claims").rename(tmp_path / "away")
+    slips.hop(worker, got, body_of(200_000), ack=False)
+    worker.expect("basic.nack")
+    (tmp_path / "away").rename(tmp_path / "claims")
+    slips.hop(worker, got, body_of(second_bytes), ack=False)
     worker.ack(got.delivery_tag)
     line.assert_left(worker, a=left, b=1)
 

@@ -30,14 +30,15 @@ enum class InputState : uint8_t {
   awaits_reply,     // settle/replies.h
   awaits_reload,    // its plan header has the step advance by itself, and the file does not
   awaits_commit,    // of its channel's transaction
-                    // Given back, or to be tried again.
-  awaits_cancel,    // which makes its reject free (settle/lost_workers.h)
-  awaits_credit,    // AMQP 1.0: which shows that its worker goes on (amqp10/outcomes.h)
-  awaits_close,     // which requeues it at its place
-  awaits_store,     // which has refused its reply
-  in_hop,           // of the client's
-  in_reply,         // which is arriving
-  in_lane,          // settle/retries.h
+
+  // Given back, or to be tried again.
+  awaits_cancel,  // which makes its reject free (settle/lost_workers.h)
+  awaits_credit,  // AMQP 1.0: which shows that its worker goes on (amqp10/outcomes.h)
+  awaits_close,   // which requeues it at its place
+  awaits_store,   // which has refused its reply
+  in_hop,         // of the client's
+  in_reply,       // which is arriving
+  in_lane,        // settle/retries.h
 };
 
 constexpr bool is_waiting(InputState state) {

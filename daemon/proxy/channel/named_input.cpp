@@ -104,7 +104,8 @@ NamedInput input_named_by(const SessionState& state, const Channels& channels, C
   }
   if (found.input != nullptr) return {found, How::by_slip, found.input->tag};
   if (tag &&
-      (may_mean_tag(*slip, channel, tagged) || (tagged != nullptr && is_new_run_of(*tagged, id, channel))))
+      (may_mean_tag(*slip, channel, tagged) || (tagged != nullptr && is_new_run_of(*tagged, id, channel) &&
+                                                !state.shared.input_index.holds({run, slip->position()}))))
     return as_tagged;
   // The tag cannot be meant for this channel, and no nack could tell the worker. Its ack will follow.
   if (!channel.confirm && channel.consumers.size() == 0 && channel.inputs.empty() &&
@@ -138,8 +139,12 @@ std::unique_ptr<InputIndex::Hop> begin_running_hop(const SessionState& state, co
   if (named.how == NamedInput::How::by_tag || named.is_forwarded) return nullptr;
   const auto slip = proto::RoutingSlip::from(fields, {});
   if (!slip) return nullptr;
-  if (!slip->is_finished() && channel.out.tag == 0)
-    state.shared.steps_hopping_apart.add(std::hash<std::string_view>{}(*slip->current()));
+  if (!slip->is_finished() && channel.out.tag == 0) {
+    const uint64_t step_hash = std::hash<std::string_view>{}(*slip->current());
+    state.shared.steps_hopping_apart.add(step_hash);
+    if (!channels.any([](const Channel& each) { return each.out.tag != 0; }))
+      state.shared.steps_with_publishing_connections.add(step_hash);
+  }
   const RunPosition place{std::string_view(slip->run_id()).substr(0, UINT8_MAX), slip->position()};
   const std::string_view id = header.text(proto::message_id);
   const Input* input = named.input;

@@ -21,7 +21,8 @@ struct NamedInput : FoundInput {
   uint64_t tag = 0;  // that bellhop is to settle, on `channel`; 0: none
 
   bool is_forwarded = false;  // although it is gone, since a sibling's hop may have taken its input
-                              // Why the publish is refused, if it is gone.
+
+  // Why the publish is refused, if it is gone.
   static constexpr const char* gone_error =
       "PRECONDITION_FAILED - neither bellhop-ack nor the routing slip names an unacknowledged delivery of "
       "this "

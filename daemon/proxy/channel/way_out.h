@@ -1,5 +1,5 @@
 // The way out: whatever settles a delivery at the broker, for the client or for bellhop, passes let_go() and
-// says where the message's run is now. Only a client's transaction does not, which bellhop relays as it is.
+// says where the message's run is now. Only a nack in a transaction does not: bellhop relays it as it is.
 // One thread (the session's).
 #pragma once
 

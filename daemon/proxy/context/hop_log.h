@@ -29,7 +29,7 @@ constexpr bool has_failed(HopState state) {
 struct HopLog {
   struct Failed {
     HopState state;
-    uint64_t body_hash;  // 0 unless a queue has refused it
+    uint64_t body_hash;  // 0: any later hop makes up for it
   };
   struct Found {
     HopState state = HopState::none;

@@ -73,14 +73,14 @@ void InputIndex::Hop::set(HopState state) {
   log_->running.erase(number_);
   if (state == HopState::confirmed) log_->has_confirmed = true;
   if (has_failed(state))
-    log_->add_failure(number_, {state, state == HopState::refused_for_now ? body_hash_ : 0});
+    log_->add_failure(number_, {state, state != HopState::refused_for_good ? body_hash_ : 0});
   index_.wake(log_.get(), number_);
   log_.reset();
 }
 
 void InputIndex::Hop::set_body_hash(uint64_t hash) {
   if (log_ == nullptr) return;
-  body_hash_ = hash;
+  if (std::exchange(body_hash_, hash) == 0 && is_shared_) return;  // a size says too little among siblings
   const std::lock_guard lock(index_.mutex_);
   // A failure stays once a sibling's settlement may depend on it.
   const auto repeated = std::find_if(log_->failed.upper_bound(log_->settled_count), log_->failed.end(),

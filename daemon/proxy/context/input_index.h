@@ -81,6 +81,7 @@ class InputIndex final : public HeldRuns {
     // `none` withdraws the hop. Precondition: it is running.
     void set(HopState state);
     // The hop makes up for a refused one with the same body. With another body it may be a split's next part.
+    // The first call has only the body's size to hash, and the second its bytes.
     void set_body_hash(uint64_t hash);
 
    private:

@@ -33,7 +33,8 @@ struct Shared : MessageOutlets {
   RecentHashes acknowledged_steps;   // the queues of which the log has said that an ack ended a run
   RecentHashes retrying_steps;       // likewise, that their workers may need own_retries
   RecentHashes steps_hopping_apart;  // the names of steps whose hops come on channels without their inputs
-  RecentHashes ambiguous_places;     // RunPosition::key() where one message may be taken for another
+  RecentHashes steps_with_publishing_connections;  // those of them whose hops' connections get no deliveries
+  RecentHashes ambiguous_places;  // RunPosition::key() where one message may be taken for another
   InputIndex input_index;
   FailureCopies failure_copies;
   StorePlaces store_places;

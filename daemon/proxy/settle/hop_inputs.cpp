@@ -70,7 +70,10 @@ Expected payload_of(const Original& original, const Claim* found) {
 
 std::unique_ptr<InputIndex::Hop> HopInputs::announce(Channel& channel) const {
   const PublishAssembly& in = channel.in;
-  return in.hop && in.reply == nullptr ? begin_running_hop(state_, channels_, channel, in.content) : nullptr;
+  auto hop =
+      in.hop && in.reply == nullptr ? begin_running_hop(state_, channels_, channel, in.content) : nullptr;
+  if (hop != nullptr) hop->set_body_hash(~in.body_bytes);
+  return hop;
 }
 
 std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) {

@@ -349,7 +349,9 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop) {
     if (announced != nullptr) announced->set(HopState::none);
     hop->running->set(HopState::under_way);
   } else if (hop->running != nullptr) {
-    hop->running->set_body_hash(std::hash<std::string_view>{}(as_text(hop->body)) + header.body_bytes);
+    const auto& claim = hop->stored.claim();
+    hop->running->set_body_hash(
+        std::hash<std::string_view>{}(claim ? std::string_view(claim->xxh128) : as_text(hop->body)));
   }
   hop->size_bytes = header.body_bytes;
   hop->fell_back = job != nullptr && job->fell_back;
@@ -381,7 +383,7 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop) {
   republisher_.begin(holder, input_tag, hop);
 }
 
-// The worker's settlement of the input is judged by its latest hop.
+// The worker's settlement of the input is judged by this outcome.
 void Hops::note_outcome(Hop& hop, const Republisher::Outcome& outcome) const {
   const RefusedHop refusal =
       refusal_of(outcome, hop.is_park || (hop.fell_back && says_too_large(outcome.text)));

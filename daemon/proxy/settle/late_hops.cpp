@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "daemon/base/fixed_wait.h"
 #include "daemon/proxy/channel/run_tracking.h"
 #include "daemon/proxy/settle/resends.h"
 
@@ -33,7 +34,8 @@ void note_hop_begun(Channel& channel, const Input& input, uint64_t now_ms) {
 
 LateHopWait late_hop_wait(const SessionState& state, const SessionHost& host, const Channel& channel,
                           const Input& input) {
-  constexpr uint64_t ack_ms = 250, copy_ms = 3000;
+  constexpr uint64_t ack_ms = 250;
+  static const uint64_t copy_ms = fixed_wait_ms("late_hop", 3000);
   uint64_t since_ms = input.run->acked_ms;
   if (input.tag > channel.hops.newest_tag)
     since_ms = channel.inputs.count_of(InputState::awaits_hop) != 0
@@ -42,7 +44,12 @@ LateHopWait late_hop_wait(const SessionState& state, const SessionHost& host, co
   const bool ends_runs = channel.hops.bare_ack_tag != 0 ||
                          state.shared.acknowledged_steps.has(std::hash<std::string>{}(input.plan->queue));
   if (!ends_runs) return {since_ms + ack_ms, since_ms + copy_ms, since_ms + ack_ms};
-  return {since_ms, since_ms + copy_ms, since_ms + (hops_apart(state, input) ? Resends::overtaken_ms : 0)};
+  // Two threads race for most acks of such a step, and the broker keeps an input more safely than a copy
+  // does.
+  const bool races =
+      state.shared.steps_with_publishing_connections.has(std::hash<std::string>{}(input.plan->step));
+  return {since_ms + (races ? Resends::overtaken_ms : 0), since_ms + copy_ms,
+          since_ms + (hops_apart(state, input) ? Resends::overtaken_ms : 0)};
 }
 
 }  // namespace bellhop
