@@ -138,8 +138,7 @@ def test_only_the_same_body_makes_up_for_a_refused_hop(site, bellhop, second, le
     line.assert_left(worker, a=left, b=1)
 
 
-@pytest.mark.parametrize("second_bytes, left", [(200_000, 0), (300_000, 1)])
-def test_only_the_same_size_makes_up_for_a_hop_that_was_not_stored(site, bellhop, tmp_path, second_bytes, left):
+def test_a_page_of_the_same_size_does_not_make_up_for_one_that_was_not_stored(site, bellhop, tmp_path):
     (tmp_path / "claims").mkdir()
     store = {"type": "filesystem", "path": str(tmp_path / "claims")}
     line = Steps(site, bellhop, {}, {}, config={"stores": {"claims": store}})
@@ -150,9 +149,9 @@ def test_only_the_same_size_makes_up_for_a_hop_that_was_not_stored(site, bellhop
     slips.hop(worker, got, body_of(200_000), ack=False)
     worker.expect("basic.nack")
     (tmp_path / "away").rename(tmp_path / "claims")
-    slips.hop(worker, got, body_of(second_bytes), ack=False)
+    slips.hop(worker, got, b"2" * 200_000, ack=False)
     worker.ack(got.delivery_tag)
-    line.assert_left(worker, a=left, b=1)
+    line.assert_left(worker, a=1, b=1)
 
 
 @pytest.mark.parametrize("awaits_confirm", [False, True])
@@ -185,6 +184,21 @@ def test_a_hop_with_a_new_run_id_is_known_by_its_message_id(site, bellhop, names
         worker.ack(got.delivery_tag)
     line.assert_left(worker, b=1)
     assert line.arrived().headers[slips.RUN] == "new" and "without a hop" not in line.daemon.log
+
+
+def test_a_stale_hop_settles_no_other_run_with_its_message_id(site, bellhop):
+    line = Steps(site, bellhop, {}, {})
+    put_runs(line, b"order")
+    before = line.worker()
+    stale = before.deliver()
+    before.close()
+    site.direct.get_wait(line.queue("a"))  # another pod
+    put_runs(line, b"order")
+    worker = line.worker(confirms=True)
+    assert worker.deliver().delivery_tag == stale.delivery_tag
+    slips.hop(worker, stale, b"result", message_id="order")
+    worker.expect("basic.nack")
+    line.assert_left(worker, a=1)
 
 
 def test_a_message_without_a_slip_on_an_undo_queue_is_handled_once(site, bellhop):

@@ -103,9 +103,9 @@ NamedInput input_named_by(const SessionState& state, const Channels& channels, C
                                                   : find_there(any);
   }
   if (found.input != nullptr) return {found, How::by_slip, found.input->tag};
-  if (tag &&
-      (may_mean_tag(*slip, channel, tagged) || (tagged != nullptr && is_new_run_of(*tagged, id, channel) &&
-                                                !state.shared.input_index.holds({run, slip->position()}))))
+  if (tag && (may_mean_tag(*slip, channel, tagged) ||
+              (tagged != nullptr && is_new_run_of(*tagged, id, channel) &&
+               !state.shared.input_index.has_delivered({run, slip->position()}))))
     return as_tagged;
   // The tag cannot be meant for this channel, and no nack could tell the worker. Its ack will follow.
   if (!channel.confirm && channel.consumers.size() == 0 && channel.inputs.empty() &&
@@ -149,7 +149,7 @@ std::unique_ptr<InputIndex::Hop> begin_running_hop(const SessionState& state, co
   const std::string_view id = header.text(proto::message_id);
   const Input* input = named.input;
   // A hop with a new run id is known by its message id.
-  if (named.how == NamedInput::How::unnamed && !id.empty() && !state.shared.input_index.holds(place))
+  if (named.how == NamedInput::How::unnamed && !id.empty() && !state.shared.input_index.has_delivered(place))
     input = find_run(channels, channel, searched_inputs_max, [&](const Input& each) {
               return each.run->position == place.position && each.run->message_id == id;
             }).input;
@@ -161,9 +161,10 @@ void note_dropped_hop(const SessionState& state, Bytes header_payload) {
   const auto header = proto::decode_content_header(header_payload);
   const auto slip = header ? proto::RoutingSlip::from(header.value().header_fields(), {}) : std::nullopt;
   if (!slip) return;
-  InputIndex::Hop(state.shared.input_index, {slip->run_id(), slip->position()},
-                  header.value().text(proto::message_id))
-      .set(HopState::refused_for_now);
+  InputIndex::Hop hop(state.shared.input_index, {slip->run_id(), slip->position()},
+                      header.value().text(proto::message_id));
+  hop.set_body_unknown();
+  hop.set(HopState::refused_for_now);
 }
 
 }  // namespace bellhop

@@ -80,7 +80,7 @@ void InputIndex::Hop::set(HopState state) {
 
 void InputIndex::Hop::set_body_hash(uint64_t hash) {
   if (log_ == nullptr) return;
-  if (std::exchange(body_hash_, hash) == 0 && is_shared_) return;  // a size says too little among siblings
+  body_hash_ = hash;
   const std::lock_guard lock(index_.mutex_);
   // A failure stays once a sibling's settlement may depend on it.
   const auto repeated = std::find_if(log_->failed.upper_bound(log_->settled_count), log_->failed.end(),
@@ -117,6 +117,8 @@ InputIndex::Entry::~Entry() {
   give_up_turn();
   await(nullptr, 0);
   index_.entries_.erase({key_, message_hash_, serial_});
+  if (index_.ended_keys_.size() == ended_count_max) index_.ended_keys_.pop_front();
+  index_.ended_keys_.push_back(key_);
   if (is_celery_task()) index_.entries_.erase({source_.task_hash, message_hash_, serial_});
   if (source_.inbox != nullptr) index_.resendable_count_--;
   if (index_.shared_hops(key_) == nullptr) return;
@@ -258,10 +260,10 @@ std::unique_ptr<ArrivingResend> InputIndex::begin_resend(std::string_view exchan
   return nullptr;
 }
 
-bool InputIndex::holds(const RunPosition& place) const {
+bool InputIndex::has_delivered(const RunPosition& place) const {
   const std::lock_guard lock(mutex_);
   const auto [begin, end] = find(place.key());
-  return begin != end;
+  return begin != end || std::ranges::find(ended_keys_, place.key()) != ended_keys_.end();
 }
 
 bool InputIndex::holds_only_others(const RunPosition& place, std::string_view message_id) const {

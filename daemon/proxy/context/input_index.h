@@ -8,6 +8,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <mutex>
@@ -81,8 +82,9 @@ class InputIndex final : public HeldRuns {
     // `none` withdraws the hop. Precondition: it is running.
     void set(HopState state);
     // The hop makes up for a refused one with the same body. With another body it may be a split's next part.
-    // The first call has only the body's size to hash, and the second its bytes.
     void set_body_hash(uint64_t hash);
+    // No later hop makes up for this one if it fails before set_body_hash().
+    void set_body_unknown() { body_hash_ = UINT64_MAX; }
 
    private:
     void begin(Entry* input, uint64_t key);
@@ -144,7 +146,8 @@ class InputIndex final : public HeldRuns {
     std::unique_ptr<Destination> copied_to_;  // under the mutex
   };
 
-  bool holds(const RunPosition& place) const;
+  // Whether a delivery at that place is held, or was among the last `ended_count_max` to end.
+  bool has_delivered(const RunPosition& place) const;
   bool holds_only_others(const RunPosition& place, std::string_view message_id) const override;
   // Cheap. False: a publish with this content header is no resend.
   bool may_be_resend(Bytes content_header) const {
@@ -163,7 +166,10 @@ class InputIndex final : public HeldRuns {
   const std::shared_ptr<HopLog>& make_shared_hops(uint64_t key);
   void wake(const HopLog* log, uint64_t number) const;
 
+  static constexpr size_t ended_count_max = 8192;
+
   mutable std::mutex mutex_;
+  std::deque<uint64_t> ended_keys_;
   Entries entries_;  // by place or Celery task, then by message id, then by age
   uint64_t last_serial_ = 0;
   std::unordered_map<uint64_t, std::shared_ptr<HopLog>> shared_hops_;  // while their place has a delivery

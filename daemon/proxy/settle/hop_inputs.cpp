@@ -72,7 +72,7 @@ std::unique_ptr<InputIndex::Hop> HopInputs::announce(Channel& channel) const {
   const PublishAssembly& in = channel.in;
   auto hop =
       in.hop && in.reply == nullptr ? begin_running_hop(state_, channels_, channel, in.content) : nullptr;
-  if (hop != nullptr) hop->set_body_hash(~in.body_bytes);
+  if (hop != nullptr) hop->set_body_unknown();
   return hop;
 }
 

@@ -356,6 +356,7 @@ void Retries::send_hop(const std::shared_ptr<Sending>& sending) {
   // The frames have the body now.
   taken.memory.end();
   taken.reserved = {};
+  if (taken.original) taken.original->body = {};
   taken.fetched = Buffer();
   taken.snapshot.reset();
 }
