@@ -39,7 +39,7 @@ set(BELLHOP_SLOW_TESTS "clients/.*" "s3/(store_.*|scratch|faults|credentials)" "
   "amqp10_basics/.*" "s3/(answers|azure|ranges|requests)" "broker/(same_logins|spool_sessions|traces_collector)")
 
 include(python_tests.cmake)
-foreach(kind IN ITEMS unit documents style flow broker amqp10 s3 contract clients fault deploy kubernetes mounts releases last_release upgrade platforms lint bench)
+foreach(kind IN ITEMS unit documents style flow broker amqp10 s3 contract clients fault deploy kubernetes mounts pods releases last_release upgrade platforms lint bench)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${kind}/CMakeLists.txt)
     add_subdirectory(${kind})
   endif()

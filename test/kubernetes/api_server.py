@@ -43,7 +43,7 @@ class ApiServer:
         assert done.returncode == 0, done.stderr
         return done.stdout
 
-    def _start(self, *command):
+    def start(self, *command):
         with open(self.folder / "log", "a") as log:
             process = subprocess.Popen(["setpriv", "--pdeathsig=KILL", *command], stdout=log, stderr=log,
                                        cwd=self.folder)
@@ -52,19 +52,19 @@ class ApiServer:
 
     def _start_etcd(self):
         url, peer = (f"http://127.0.0.1:{free_port()}" for _ in range(2))
-        self._start("etcd", f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
-                    f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
-                    f"--initial-cluster=default={peer}")
+        self.start("etcd", f"--listen-client-urls={url}", f"--advertise-client-urls={url}",
+                   f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}",
+                   f"--initial-cluster=default={peer}")
         return url
 
     def _start_server(self, etcd):
         (self.folder / "key").write_text(self._output("openssl", "genrsa", "2048"))
         (self.folder / "tokens").write_text(f"{self.token},admin,1,system:masters\n")
         documented_flags = re.findall(r"--\S+=true", (self.policy / "kustomization.yaml").read_text())
-        self._start("kube-apiserver", f"--etcd-servers={etcd}", f"--secure-port={self.port}", "--cert-dir=.",
-                    "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
-                    "--token-auth-file=tokens", "--service-account-issuer=https://localhost",
-                    "--service-account-key-file=key", "--service-account-signing-key-file=key", *documented_flags)
+        self.start("kube-apiserver", f"--etcd-servers={etcd}", f"--secure-port={self.port}", "--cert-dir=.",
+                   "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
+                   "--token-auth-file=tokens", "--service-account-issuer=https://localhost",
+                   "--service-account-key-file=key", "--service-account-signing-key-file=key", *documented_flags)
 
     def _is_ready(self):
         assert all(each.poll() is None for each in self.processes), (self.folder / "log").read_text()[-3000:]

@@ -1,8 +1,8 @@
 """deploy/kubernetes at a real API server, and the pods that it returns in the imitation of a kubelet."""
 
 import copy
-import hashlib
 import json
+import re
 import subprocess
 
 import pytest
@@ -224,14 +224,14 @@ def test_20_mib_go_through_the_pods_that_the_server_returned(server, pods, folde
         assert list(complaints(returned, example())) == []
         return started(pods(returned))
 
-    scan = b"\x01" * (20 << 20)
-    orders = run(service("orders"), COUNT="1", BYTES=str(len(scan)))
-    orders.wait_log("worker", f"validated {len(scan)} bytes", TIMEOUT_S)
+    size = 20 << 20
+    orders = run(service("orders"), COUNT="1", BYTES=str(size))
+    orders.wait_log("worker", f"validated {size} bytes", TIMEOUT_S)
     wait_until(lambda: orders["publisher"].process.poll() is not None, TIMEOUT_S, "the publisher's end")
     assert metric(orders, "bellhop_offloads_total", "result=ok,store=claims") == 1
     assert orders.terminate() == {"publisher": 0, "worker": 0, "bellhop": 0}
     billing = run(service("billing", folder, kind))
-    billing.wait_log("worker", hashlib.sha256(scan).hexdigest(), TIMEOUT_S)
+    billing.wait_log("worker", re.search(r"SHA-256 \w{64}", orders["publisher"].log)[0], TIMEOUT_S)
     codes = billing.wait_completed() if kind == "ScaledJob" else billing.terminate()
     assert codes == {"worker": 0, "bellhop": 0}, billing["worker"].log
 

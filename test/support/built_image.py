@@ -44,4 +44,4 @@ def archive():
 def _build(engine, path):
     said = engine.run([ROOT / "deploy" / "image", "--with", "buildah", "--tag", NAME, "--base", base(), "--output", path], timeout=3000).stdout
     assert f"Built {NAME}: version {VERSION}" in said and "podman run" in said, said[-2000:]
-    assert "bellhop-build-base" not in engine.podman("images").stdout
+    assert "bellhop-build-base" not in engine.run(["buildah", "images"]).stdout

@@ -1,0 +1,9 @@
+"""These tests take the manifests from ../deploy, and the API server from ../kubernetes."""
+
+import pathlib
+import sys
+
+sys.path += [str(pathlib.Path(__file__).resolve().parents[1] / folder) for folder in ("deploy", "kubernetes")]
+
+from api_server import server  # noqa: E402, F401
+from kube_node import node  # noqa: E402, F401

@@ -1,0 +1,63 @@
+"""Images for the example's services. Their Dockerfiles need a registry, so these have the host's Node and Python."""
+
+import hashlib
+import json
+import pathlib
+import re
+import shutil
+import ssl
+import subprocess
+import sys
+import sysconfig
+import tarfile
+
+import pika
+
+from manifests import KUBERNETES, MODULES
+
+AMQPLIB = ("amqplib", "buffer-more-ints", "url-parse", "querystringify", "requires-port")
+
+
+def _with_libraries(name, program, *modules):
+    """{path in the image: path on the host}"""
+    listing = subprocess.check_output(["ldd", program, *modules], text=True)
+    return {f"/usr/bin/{name}": program, **{path: path for path in re.findall(r"(/\S+) \(0x", listing)}}
+
+
+def _orders():
+    files = _with_libraries("node", shutil.which("node"))
+    # Debian's Node keeps some built-in modules in files.
+    built_in = {path.decode() for file in files.values()
+                for path in re.findall(rb"/usr/share/nodejs/[\w/.-]+\.js", pathlib.Path(file).read_bytes())}
+    return {**files, **{path: path for path in built_in}, "/service": KUBERNETES / "example/orders",
+            "/service/late_publisher.js": pathlib.Path(__file__).with_name("late_publisher.js"),
+            **{f"/service/node_modules/{name}": MODULES / name for name in AMQPLIB}}
+
+
+def _billing():
+    library = [path for path in pathlib.Path(sysconfig.get_path("stdlib")).iterdir()
+               if not path.name.startswith(("config-", "test"))]
+    return {**_with_libraries("python3", sys.executable, ssl._ssl.__file__), **{path: path for path in library},
+            "/service": KUBERNETES / "example/billing", "/service/pika": pika.__path__[0]}
+
+
+def _write_image(folder, name, files, **config):
+    """Returns the image's entry for manifest.json."""
+    layer, settings = folder / f"{name}.tar", folder / f"{name}.json"
+    with tarfile.open(layer, "w", dereference=True) as tar:
+        for inside, source in files.items():
+            tar.add(source, str(inside))
+    settings.write_text(json.dumps({
+        "os": "linux", "architecture": "amd64", "config": {"User": "1000:1000", "Env": ["PATH=/usr/bin"], **config},
+        "rootfs": {"type": "layers", "diff_ids": [f"sha256:{hashlib.sha256(layer.read_bytes()).hexdigest()}"]}}))
+    return {"RepoTags": [f"{name}:1"], "Config": settings.name, "Layers": [layer.name]}
+
+
+def archive(folder):
+    """A file like that of `docker save`, with orders:1, billing:1, and pause:1, which holds a pod's namespaces."""
+    folder.mkdir()
+    (folder / "manifest.json").write_text(json.dumps([
+        _write_image(folder, "orders", _orders(), WorkingDir="/service"),
+        _write_image(folder, "billing", _billing(), WorkingDir="/service"),
+        _write_image(folder, "pause", _with_libraries("sleep", "/bin/sleep"), Entrypoint=["sleep", "infinity"])]))
+    return shutil.make_archive(folder, "tar", folder)
