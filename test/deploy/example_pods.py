@@ -9,11 +9,9 @@ import pytest
 
 from manifests import KUBERNETES, MODULES, example, one
 from pod import Image, Pod
-from sidecar_rules import config_text
 from support import amqp
 from support.admin import Admin
 from support.bellhop import SANITIZER, binary
-from support.documents import ROOT
 from support.rabbitmq import free_port
 
 AS_ROOT = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give each container its own user and mounts")
@@ -27,9 +25,7 @@ def images():
     return {"bellhop": Image({**SYSTEM, "/usr/bin/bellhop": binary(), "/etc/hosts": "/etc/hosts"},
                              ["/usr/bin/bellhop"]),
             **{name: Image({**service, "/service": KUBERNETES / "example" / name}, folder="/service")
-               for name in ("orders", "billing")},
-            "late": Image({**service, "/service/late_service.py": ROOT / "test/deploy/late_service.py",
-                           "/service/pika_unix.py": ROOT / "deploy/pika_unix.py"})}
+               for name in ("orders", "billing")}}
 
 
 @pytest.fixture(scope="module")
@@ -56,7 +52,7 @@ def pods(rabbit, vhost, broker, tmp_path):
     """pods(document) -> a pod that is not started. Its broker is the test's own, and its ports are free ones."""
     made = []
 
-    def make(document, url=f"{rabbit.url}/{vhost}", more=""):
+    def make(document, url=f"{rabbit.url}/{vhost}"):
         port = free_port()
         text = json.dumps([document, example()])
         for old, new in {"amqp://rabbitmq:5672": url, "127.0.0.1:5673": f"127.0.0.1:{free_port()}",
@@ -65,11 +61,10 @@ def pods(rabbit, vhost, broker, tmp_path):
             assert times, old
         document, documents = json.loads(text)
         one(documents, "Secret")["stringData"].update(username=vhost, password=PASSWORD)
-        one(documents, "ConfigMap", "bellhop")["data"]["bellhop.yaml"] += more
         folder = tmp_path / str(len(made))
         folder.mkdir()
         made.append(Pod(document, documents, folder, images()))
-        made[-1].port, made[-1].config = port, config_text(documents)
+        made[-1].port = port
         return made[-1]
 
     yield make

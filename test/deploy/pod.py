@@ -38,7 +38,6 @@ class Container:
         self.root = pod.folder / "roots" / self.name
         self.log_path = pod.folder / f"{self.name}.log"
         self.process = None
-        self.ended_at = None
         context = {**pod.spec.get("securityContext", {}), **spec.get("securityContext", {})}
         self.uid = context["runAsUser"]
         self.gid = context.get("runAsGroup", 0)
@@ -102,7 +101,6 @@ class Container:
         except subprocess.TimeoutExpired:
             self.process.kill()
             code = self.process.wait()
-        self.ended_at = self.ended_at or time.monotonic()
         return code
 
 
@@ -116,15 +114,11 @@ class Pod:
         self.groups = [self.spec["securityContext"]["fsGroup"]]
         self.grace_s = self.spec.get("terminationGracePeriodSeconds", DEFAULT_GRACE_S)
         self.volumes = {}
-        for volume in self._all_volumes(document):
+        for volume in self.spec["volumes"]:
             self._make_volume(volume, documents)
         self.sidecars = [Container(self, each, True) for each in self.spec.get("initContainers", [])]
         assert all(each.spec.get("restartPolicy") == "Always" for each in self.sidecars)
         self.containers = [Container(self, each, False) for each in self.spec["containers"]]
-
-    def _all_volumes(self, document):
-        claims = [{"name": each["metadata"]["name"], "persistentVolumeClaim": {}} for each in document["spec"].get("volumeClaimTemplates", [])]
-        return self.spec["volumes"] + claims
 
     def _make_volume(self, volume, documents):
         claim = volume.get("persistentVolumeClaim", {}).get("claimName")
@@ -138,12 +132,9 @@ class Pod:
             kind = "ConfigMap" if "configMap" in volume else "Secret"
             found = next(each for each in documents if each["kind"] == kind and each["metadata"]["name"] == source)
             mode = (volume.get("configMap") or volume["secret"]).get("defaultMode", 0o644)
-            self.write(volume["name"], {**found.get("data", {}), **found.get("stringData", {})}, mode)
+            write_volume(place, {**found.get("data", {}), **found.get("stringData", {})}, mode)
         else:
             assert {"emptyDir", "persistentVolumeClaim", "projected"} & set(volume), volume
-
-    def write(self, volume, files, mode=0o644):
-        write_volume(self.volumes[volume], files, mode)
 
     def __getitem__(self, name):
         return next(each for each in self.sidecars + self.containers if each.name == name)
