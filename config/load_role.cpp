@@ -5,6 +5,27 @@
 
 namespace bellhop::config {
 
+namespace {
+
+// The step's queue that `name` probably stands for. Empty: it is one, or is like none.
+std::string step_queue_meant_by(const std::string& name, const Config& config) {
+  std::string meant;
+  for (const Pipeline& pipeline : config.pipelines) {
+    if (pipeline.step_on_existing_queue(name) != nullptr) return {};
+    if (!name.starts_with(pipeline.name + ".") || name.ends_with(".dlq") || name.ends_with(".parked"))
+      continue;
+    std::vector<std::string> steps = pipeline.steps;
+    steps.insert(steps.end(), pipeline.undo_steps.begin(), pipeline.undo_steps.end());
+    const std::string written = name.substr(pipeline.name.size() + 1);
+    const std::string step = pipeline.has_stop(written) ? written : nearest(written, steps);
+    if (!step.empty()) meant = pipeline.queue_of(step);
+    if (meant == name) return {};
+  }
+  return meant;
+}
+
+}  // namespace
+
 void load_role(Section& root, Config& config) {
   const auto value = root.find("role");
   if (!value) return;
@@ -31,6 +52,8 @@ void load_role(Section& root, Config& config) {
     if (!name || !check_name(item, *name)) continue;
     if (has_wildcard(topic_words(*name)))
       item.warning("is taken as one queue's name: a role has no wildcards");
+    else if (const std::string meant = step_queue_meant_by(*name, config); !meant.empty())
+      item.warning("is not the queue of a step: did you mean " + quoted(meant) + "?");
     role.serves.push_back(*name);
   }
   section.finish();

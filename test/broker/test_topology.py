@@ -178,3 +178,12 @@ def test_the_output_is_what_a_sidecar_declares(shop, seed):
         shop.wait_count(queue + ".parked", 1)
     assert comparable(shop.exported()) - before == comparable(printed(daemon.config_path))
     assert complaints(daemon.log) == []
+
+
+@pytest.mark.parametrize("served, meant", [("loans.reserv", "loans.reserve"), ("loans.reserve.undo", "restock"),
+                                           ("loans.reserve, restock, loans.failed, loans.statistics", None)])
+def test_a_role_that_misses_a_steps_queue_gets_a_warning(file, served, meant):
+    done = run_cli("check", file(BROKER + "pipelines: {loans: {steps: [{name: reserve, undo_queue: restock}, pay]}}\n"
+                                 f"role: {{serves: [{served}]}}"))
+    said = done.stdout + done.stderr
+    assert done.returncode == 0 and (f"did you mean '{meant}'" in said if meant else "did you mean" not in said)

@@ -99,7 +99,7 @@ void find_leftovers(const config::Config& config, BrokerClient& connection, Find
     if (answer.kind == BrokerClient::Answer::Kind::lost) return findings.skip(leftovers_check, answer.text);
     if (!says_no_queue(answer.text)) continue;
     const std::vector<std::string> left = found_around(connection, queue, delays_ms);
-    if (left.empty()) continue;
+    if (left.empty() || config.broker.is_topology_external) continue;  // an import may come before its queue
     findings.warn(leftovers_check,
                   fmt::format("in virtual host '{}' queue '{}' is gone, and has left {}", vhost, queue,
                               fmt::join(left, ", ")),

@@ -31,9 +31,14 @@ std::pair<uint64_t, int64_t> probe_identity(const Incoming& message) {
 }  // namespace
 
 Result<void> QueueScan::open(const config::Config& config) {
-  const auto count = [this]() -> Result<void> {
+  const auto count = [this, &config]() -> Result<void> {
     const auto found = await_counts_of_queue(connection_, queue_);
-    if (!found) return Error{found.error()};
+    if (!found)
+      return Error{
+          found.error() +
+          (config.role
+               ? "; a role's permissions cover only the queues that it serves, and their failed messages"
+               : "")};
     if (!found.value())
       return Error{fmt::format("is not in virtual host '{}' (--vhost selects another)", connection_.vhost())};
     counts_ = *found.value();

@@ -108,8 +108,9 @@ bool WaysBack::has_return_exchange(const std::string& queue) {
 void WaysBack::give_up_return_exchange(const std::string& queue, const std::string& why) {
   if (!std::exchange(return_exchanges_[queue], false)) return;
   if (connection_.broker().is_topology_external)
-    return print_problem(err_, fmt::format("warning: exchange '{}' cannot be used ({}): {}",
-                                           return_exchange_of(queue), why, import_advice));
+    return print_problem(
+        err_, fmt::format("warning: exchange '{}' cannot be used ({}): {}, with '{}' in role.serves",
+                          return_exchange_of(queue), why, import_advice, queue));
   err_ << fmt::format(
       "bellhop: warning: exchange '{0}' cannot be used ({1}). Messages go to '{2}' by their slip, or else "
       "with "
