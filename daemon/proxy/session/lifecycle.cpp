@@ -17,6 +17,7 @@ namespace {
 constexpr uint64_t content_wait_ms = 5000;  // for returns that are being restored, before a connection.close
 constexpr uint64_t drain_wait_ms = 1000;    // for an answer while draining: the process waits with it
 constexpr uint64_t idle_close_wait_ms = 250;  // for the close-ok of a client that might begin to publish
+constexpr uint64_t body_read_wait_ms = 1000;  // for the close-ok behind a restored body
 constexpr uint64_t peer_end_wait_ms = 2000;   // for the end of a socket whose writes are shut
 
 const uint64_t close_wait_ms = fixed_wait_ms("close", 5000);  // for a close-ok
@@ -246,11 +247,13 @@ void Lifecycle::queue_close(Buffer frame) {
 }
 
 void Lifecycle::send_close() {
+  // The client needs time to read a restored body before it can answer.
+  const uint64_t wait_min_ms = deadlines_.is_set(Deadline::content) ? wait_ms(body_read_wait_ms) : 0;
   deadlines_.clear(Deadline::content);
   if (is_half_out()) return close_client();  // no frame may stand inside a content
   io_.outbox(Side::client).append(pending_close_);
   move_to(State::close_sent);
-  deadlines_.set(Deadline::client, close_ok_wait_ms());
+  deadlines_.set(Deadline::client, std::max(close_ok_wait_ms(), wait_min_ms));
 }
 
 // Some publishers without confirms never read. Only a failed write tells them of a shutdown, so the socket
