@@ -63,7 +63,10 @@ bool plans_reply_by_exchange(Bytes header_fields) {
 
 std::string planned_pipeline(Bytes header_fields) {
   const auto field = proto::find_field(header_fields, plan_header);
-  const std::string_view text = field ? proto::field_string(*field).value_or("") : "";
+  return planned_pipeline(field ? proto::field_string(*field).value_or("") : "");
+}
+
+std::string planned_pipeline(std::string_view text) {
   const size_t name_bytes = text.find(',');
   if (name_bytes >= text.size() || text.size() > plan_bytes_max || !proto::is_plain_header(text)) return {};
   auto name = proto::percent_decoded(text.substr(0, name_bytes));

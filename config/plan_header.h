@@ -29,6 +29,7 @@ bool plans_reply_by_exchange(Bytes header_fields);
 bool plans_step(std::string_view text, std::string_view pipeline, std::string_view step);
 
 // The pipeline that the run was started in. Empty: the header is missing or damaged.
+std::string planned_pipeline(std::string_view text);
 std::string planned_pipeline(Bytes header_fields);
 inline bool plans_another(Bytes header_fields, std::string_view pipeline) {
   const std::string planned = planned_pipeline(header_fields);

@@ -72,4 +72,17 @@ void put_body_frames(Buffer& out, uint16_t channel, Bytes body, size_t frame_byt
 size_t begin_frame(Buffer& out, uint8_t type, uint16_t channel);
 void end_frame(Buffer& out, size_t begin);
 
+// Takes the first frame off `frames`. Precondition: they are whole frames, at least one.
+inline Frame take_frame(Bytes& frames) {
+  const Bytes raw = frames.first(load_u32(frames.data() + 3) + frame_overhead_bytes);
+  frames = frames.subspan(raw.size());
+  return whole_frame(raw);
+}
+
+// The payload of the content header among a message's frames.
+inline Bytes header_in(Bytes frames) {
+  take_frame(frames);
+  return take_frame(frames).payload;
+}
+
 }  // namespace bellhop::proto

@@ -54,7 +54,7 @@ void Bridge::cancel(AmqpLink& link) {
 void Bridge::say_as_client(Bytes frames) {
   if (frames.empty()) return;
   while (!frames.empty() && !state.ending) {
-    const proto::Frame frame = take_frame(frames);
+    const proto::Frame frame = proto::take_frame(frames);
     const AmqpLink* const link = links.at(frame.channel);
     if (link == nullptr) continue;
     if (link->is_management) {
@@ -69,7 +69,7 @@ void Bridge::say_as_client(Bytes frames) {
 void Bridge::say_as_broker(Bytes frames) {
   if (frames.empty()) return;
   while (!frames.empty()) {
-    const proto::Frame frame = take_frame(frames);
+    const proto::Frame frame = proto::take_frame(frames);
     const AmqpLink* const link = links.at(frame.channel);
     if (frame.channel == private_channel_id) {
       relay.on_private_frame(frame);

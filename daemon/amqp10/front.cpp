@@ -365,7 +365,8 @@ bool Front::feed() {
     if (frames.value().empty() || !has_room()) return has_moved;
     Bytes left = frames.value();
     if (feed_.is_raw()) bridge_.up.outbox().append(std::exchange(left, {}));
-    for (Bytes next = left; !next.empty() && bridge_.relay.on_client_frame(take_frame(next));) left = next;
+    for (Bytes next = left; !next.empty() && bridge_.relay.on_client_frame(proto::take_frame(next));)
+      left = next;
     bridge_.end_client_borrows();
     feed_.drop_front(frames.value().size() - left.size());
     if (left.size() != frames.value().size()) has_moved = true;

@@ -20,10 +20,20 @@ bool is_about_existing_queue(const proto::Close& close) {
          (uint32_t{close.class_id} << 16 | close.method_id) == proto::method::queue_declare;
 }
 
+bool may_return_as(Bytes frames, std::string_view exchange, std::string_view routing_key,
+                   std::string_view message_id) {
+  const auto publish = proto::decode_publish(proto::split_frame(frames, frames.size()).frame.payload);
+  return publish && publish.value().mandatory && publish.value().exchange == exchange &&
+         publish.value().routing_key == routing_key &&
+         proto::decode_content_header(proto::header_in(frames)).value().text(proto::message_id) == message_id;
+}
+
 }  // namespace
 
 void PrivateChannel::post(Item item) {
-  waiting_.push_back(std::move(item));
+  if (spare_.empty()) spare_.emplace_back();
+  spare_.front() = std::move(item);
+  waiting_.splice(waiting_.end(), spare_, spare_.begin());
   pump();
 }
 
@@ -54,7 +64,7 @@ void PrivateChannel::close_when_idle() {
 
 void PrivateChannel::on_blocked() {
   std::vector<std::function<void()>> calls;  // they may post
-  for (Flying& flying : in_flight_) calls.push_back(std::exchange(flying.item.blocked, {}));
+  for (Item& item : in_flight_) calls.push_back(std::exchange(item.blocked, {}));
   for (Item& item : waiting_) calls.push_back(std::exchange(item.blocked, {}));
   for (const auto& call : calls) {
     if (call) call();
@@ -62,10 +72,8 @@ void PrivateChannel::on_blocked() {
 }
 
 std::list<PrivateChannel::Item> PrivateChannel::take_items() {
-  std::list<Item> items;
-  for (Flying& flying : std::exchange(in_flight_, {})) items.push_back(std::move(flying.item));
-  items.splice(items.end(), waiting_);
-  return items;
+  waiting_.splice(waiting_.begin(), in_flight_);
+  return std::exchange(waiting_, {});
 }
 
 void PrivateChannel::pump() {
@@ -78,25 +86,25 @@ void PrivateChannel::pump() {
   }
   while (state_ == State::ready && !waiting_.empty() && !declaring_ && in_flight_.size() < in_flight_max) {
     const bool alone =
-        alone_ > 0 || waiting_.front().asks || (!in_flight_.empty() && in_flight_.front().item.asks);
+        alone_ > 0 || waiting_.front().asks || (!in_flight_.empty() && in_flight_.front().asks);
     if (alone && !in_flight_.empty()) return;
-    Flying& flying = in_flight_.emplace_back();
-    Item& item = flying.item = std::move(waiting_.front());
-    waiting_.pop_front();
+    Item& item = waiting_.front();
+    in_flight_.splice(in_flight_.end(), waiting_, waiting_.begin());
+    item.returned.reset();
     if (item.prepare) item.prepare(item);
     if (item.declares) {
       declaring_ = true;
       put_declaration(out_.tail(), id_, *item.declare_queue);
     }
     out_.append(item.frames);
-    flying.tag = item.asks ? 0 : next_tag_++;
+    item.tag = item.asks ? 0 : next_tag_++;
   }
 }
 
 // The -ok to a question.
 void PrivateChannel::answered(uint32_t message_count) {
-  if (in_flight_.empty() || !in_flight_.front().item.asks) return;
-  Item item = std::move(in_flight_.front().item);
+  if (in_flight_.empty() || !in_flight_.front().asks) return;
+  Item item = std::move(in_flight_.front());
   in_flight_.pop_front();
   if (alone_ > 0) alone_--;
   item.done({Outcome::Kind::acked, 0, {}, message_count});
@@ -189,32 +197,36 @@ bool PrivateChannel::on_content(const proto::Frame& frame) {
 // A return carries no tag: it belongs to the earliest item in flight that looks like it. Items that look
 // alike share their fate.
 void PrivateChannel::on_return(std::string_view message_id) {
-  for (Flying& flying : in_flight_) {
-    if (flying.returned || flying.item.exchange != return_exchange_ ||
-        flying.item.routing_key != return_key_ || flying.item.message_id != message_id)
+  for (Item& item : in_flight_) {
+    if (item.returned || item.asks || !may_return_as(item.frames, return_exchange_, return_key_, message_id))
       continue;
-    flying.returned = return_;
-    if (!flying.item.shares_returns) return;
+    item.returned = return_;
+    if (!item.shares_returns) return;
   }
 }
 
 void PrivateChannel::settle(uint64_t tag, bool multiple, bool nack) {
-  std::list<Flying> settled;
+  std::list<Item> settled;
   for (auto next = in_flight_.begin(); next != in_flight_.end() && (tag == 0 || next->tag <= tag);) {
     const auto each = next++;
     if (multiple || each->tag == tag) settled.splice(settled.end(), in_flight_, each);
   }
   if (alone_ > 0 && !settled.empty()) alone_--;
-  for (Flying& flying : settled) {
-    if (flying.returned && flying.item.declare_queue && !flying.item.declares) {
-      flying.item.declares = true;
+  for (Item& item : settled) {
+    if (item.returned && item.declare_queue && !item.declares) {
+      item.declares = true;
       if (alone_ > 0) alone_++;
       // Behind those that were returned before it.
-      waiting_.insert(std::ranges::find_if_not(waiting_, &Item::declares), std::move(flying.item));
+      waiting_.insert(std::ranges::find_if_not(waiting_, &Item::declares), std::move(item));
       continue;
     }
-    flying.item.done(flying.returned.value_or(nack ? Outcome{Outcome::Kind::nacked, 0, "nack"} : Outcome{}));
+    item.frames = Buffer();
+    item.prepare = nullptr;
+    item.blocked = nullptr;
+    std::exchange(item.done,
+                  {})(item.returned.value_or(nack ? Outcome{Outcome::Kind::nacked, 0, "nack"} : Outcome{}));
   }
+  if (spare_.size() < in_flight_max) spare_.splice(spare_.begin(), settled);
   pump();
 }
 
@@ -225,10 +237,9 @@ void PrivateChannel::on_close(const proto::Frame& frame) {
   move_to(State::closed);
   declaring_ = wants_close_ = false;
   content_ = Content::none;
-  std::list<Flying> pending = std::exchange(in_flight_, {});
-  if (pending.size() == 1 && pending.front().item.declares && close &&
-      is_about_existing_queue(close.value())) {
-    Item& item = pending.front().item;
+  std::list<Item> pending = std::exchange(in_flight_, {});
+  if (pending.size() == 1 && pending.front().declares && close && is_about_existing_queue(close.value())) {
+    Item& item = pending.front();
     item.declares = false;
     item.declare_queue.reset();
     waiting_.push_front(std::move(item));
@@ -240,11 +251,10 @@ void PrivateChannel::on_close(const proto::Frame& frame) {
       outcome.code = close.value().reply_code;
       outcome.text = close.value().reply_text;
     }
-    pending.front().item.done(outcome);
+    pending.front().done(outcome);
   } else {
     alone_ = std::max(alone_, pending.size());
-    const auto before = waiting_.begin();
-    for (Flying& flying : pending) waiting_.insert(before, std::move(flying.item));
+    waiting_.splice(waiting_.begin(), pending);
   }
   pump();
 }

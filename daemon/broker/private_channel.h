@@ -35,7 +35,6 @@ class PrivateChannel {
     uint32_t message_count = 0;  // of a queue.declare-ok
   };
   struct Item {
-    std::string exchange, routing_key, message_id;  // tell which item a return belongs to
     // A question: `frames` has one declare, bind, get or cancel, which the broker answers (acked) or refuses
     // by closing the channel (refused). It is sent when nothing else of the channel is under way, and nothing
     // is sent before its answer. The message of a get is skipped.
@@ -50,7 +49,10 @@ class PrivateChannel {
     Buffer frames;                             // basic.publish (mandatory), header and body, on channel id()
     std::function<void(const Outcome&)> done;  // once, from on_frame; never when the session ends first
     std::function<void()> blocked;             // optional, see on_blocked()
-    bool declares = false;                     // the channel's own: it came back once
+                                               // The channel sets the rest.
+    bool declares = false;                     // it came back once
+    uint64_t tag = 0;
+    std::optional<Outcome> returned;
   };
 
   PrivateChannel(uint16_t id, Outbox& out) : id_(id), out_(out) {}
@@ -77,11 +79,6 @@ class PrivateChannel {
 
  private:
   enum class State { closed, opening, selecting, ready, closing };
-  struct Flying {
-    Item item;
-    uint64_t tag = 0;
-    std::optional<Outcome> returned;
-  };
 
   void move_to(State next);
   void pump();
@@ -94,8 +91,8 @@ class PrivateChannel {
   const uint16_t id_;
   Outbox& out_;
   State state_ = State::closed;
-  std::list<Item> waiting_;
-  std::list<Flying> in_flight_;
+  std::list<Item> waiting_, in_flight_;
+  std::list<Item> spare_;  // settled ones, whose nodes post() uses again
   uint64_t next_tag_ = 1, frame_count_ = 0;
   size_t alone_ = 0;  // so many items at the front of waiting_ are sent one at a time
   bool declaring_ = false;

@@ -1,7 +1,6 @@
 #include "daemon/pipeline/caller.h"
 
 #include "config/plan_header.h"
-#include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
@@ -14,7 +13,6 @@
 #include "proto/amqp10/head.h"
 #include "proto/amqp10/view.h"
 #include "proto/claim_frame.h"
-#include "proto/frame.h"
 #include "proto/json_members.h"
 #include "proto/routing_slip.h"
 #include "proto/stack_trace.h"
@@ -25,18 +23,18 @@ namespace bellhop {
 
 namespace {
 
-bool keep_in_small_notice(const void*, std::string_view name) {
-  return name == proto::traceparent_header || name == proto::amqp10::correlation_id_header ||
-         name == proto::amqp10::carried_header || name == proto::amqp10::original_header;
+bool is_dropped_by_small_notice(std::string_view name) {
+  return name != proto::traceparent_header && name != proto::amqp10::correlation_id_header &&
+         name != proto::amqp10::carried_header && name != proto::amqp10::original_header;
 }
 
 // Spring's correlationKey and golevelup's X-Request-ID match an answer by a header. But Spring's converters
 // would read the notice as the input's class (__TypeId__), and kombu would inflate it.
-bool keep_in_notice(const void* written, std::string_view name) {
-  return keep_in_small_notice(written, name) ||
-         !(is_run_header(name) || is_dropped_by_hop(name) || name.starts_with("bellhop-") ||
-           name.starts_with("x-bellhop-") || describes_body(name) || name.ends_with("TypeId__") ||
-           name == "compression" || proto::find_field(*static_cast<const Buffer*>(written), name));
+bool is_dropped_by_notice(std::string_view name) {
+  return is_dropped_by_small_notice(name) &&
+         (is_run_header(name) || is_dropped_by_hop(name) || name.starts_with("bellhop-") ||
+          name.starts_with("x-bellhop-") || describes_body(name) || name.ends_with("TypeId__") ||
+          name == "compression");
 }
 
 }  // namespace
@@ -74,33 +72,20 @@ bool is_run_header(std::string_view name) {
   return name.starts_with(proto::slip_route_header) || is_slip_companion(name) || name == sent_at_header;
 }
 
-void keep_address_fields(Buffer& fields, const proto::ContentHeader& hop, const proto::ContentHeader& input) {
-  const auto own = proto::find_field(hop.header_fields(), acemq_reply_to_header),
-             inputs = proto::find_field(input.header_fields(), acemq_reply_to_header);
-  if (inputs && (!own || is_ticket_field(*own))) put(fields, inputs->raw);
-  if (hop.has(proto::correlation_id)) return;
-  if (const auto carried = proto::find_field(input.header_fields(), proto::amqp10::carried_header))
-    put(fields, carried->raw);
-}
-
 std::optional<Buffer> with_hidden_reply_to(Bytes header_payload) {
   auto decoded = proto::decode_content_header(header_payload);
   if (!decoded || !is_call(decoded.value().header_fields())) return {};
-  proto::ContentHeader& header = decoded.value();
-  Buffer fields;
-  if (header.has(proto::reply_to))
-    proto::put_field(fields, hidden_reply_to_header, header.text(proto::reply_to));
-  set_encoded(header, proto::reply_to, {});
-  proto::HeaderEdits edits;
-  edits.append = fields;
-  edits.keep = [](const void*, std::string_view name) {
-    return name != hidden_reply_to_header && name != acemq_reply_to_header;
-  };
-  return edited_header(header, edits, proto::broker_header_frame_bytes_max);
+  HeaderRewrite hidden(decoded.value(), [](std::string_view name) {
+    return name == hidden_reply_to_header || name == acemq_reply_to_header;
+  });
+  if (hidden.header.has(proto::reply_to))
+    hidden.set(hidden_reply_to_header, hidden.header.text(proto::reply_to));
+  set_encoded(hidden.header, proto::reply_to, {});
+  return hidden.payload();
 }
 
-bool put_failure_notice(Buffer& out, uint16_t channel, const proto::ContentHeader& input,
-                        const config::QueuePlan& plan, std::string_view reason, size_t frame_bytes_max) {
+Republish failure_notice(Destination caller, const proto::ContentHeader& input, const config::QueuePlan& plan,
+                         std::string_view reason, const RepublishOn& on) {
   using Kind = config::ErrorReply::Kind;
   const auto& [kind, name] = plan.failure_reply;
   const std::string shortened = proto::shortened_reason(reason);
@@ -108,40 +93,29 @@ bool put_failure_notice(Buffer& out, uint16_t channel, const proto::ContentHeade
   // Callers take an empty error for none, and a body must not look like a claim.
   const std::string_view error =
       reason.empty() || proto::framing_of(as_bytes(reason)) != proto::Framing::raw ? "failed" : reason;
-  proto::ContentHeader notice;
+  Republish notice(std::move(caller), {}, {}, is_dropped_by_notice);
   for (const proto::Property which : {proto::headers, proto::delivery_mode, proto::correlation_id})
-    set_encoded(notice, which, input.property[which]);
-  Buffer fields, content_type;
-  proto::put_field(fields, failed_step_header, plan.step);
-  proto::put_field(fields, reason_header, reason);
-  proto::put_field(fields, acemq_error_header, error);
-  if (kind == Kind::header && !proto::find_field(fields, name)) proto::put_field(fields, name, error);
-  proto::HeaderEdits edits;
-  std::string body;
+    set_encoded(notice.header, which, input.property[which]);
+  notice.set(failed_step_header, plan.step);
+  notice.set(reason_header, reason);
+  notice.set(acemq_error_header, error);
+  if (kind == Kind::header && !proto::find_field(notice.fields, name)) notice.set(name, error);
   if (kind == Kind::json) {
-    body = "{" + proto::json_quoted(name) + ":" + proto::json_quoted(error) + "}";
-    set_property(notice, proto::content_type, "application/json", content_type);
+    notice.set_body({}, as_bytes("{" + proto::json_quoted(name) + ":" + proto::json_quoted(error) + "}"));
+    notice.set(proto::content_type, "application/json");
   } else if (kind == Kind::type) {
-    body = error;
-    edits.type = name;
-    set_property(notice, proto::content_type, "text/plain", content_type);
+    notice.set_body({}, as_bytes(error));
+    notice.type = name;
+    notice.set(proto::content_type, "text/plain");
   }
-  edits.body_bytes = body.size();
-  edits.append = fields;
-  edits.keep_context = &fields;
   // A notice without the caller's own headers is better than none.
-  for (const auto keep : {keep_in_notice, keep_in_small_notice}) {
-    edits.keep = keep;
-    if (!proto::put_content_header(out, channel, notice, edits, frame_bytes_max)) continue;
-    proto::put_body_frames(out, channel, as_bytes(body), frame_bytes_max);
-    return true;
-  }
-  return false;
+  if (!notice.fits(on)) notice.drops = is_dropped_by_small_notice;
+  return notice;
 }
 
 std::optional<Destination> caller_of(const NextStop& next, const config::QueuePlan* input,
                                      std::string_view reply_to, bool by_exchange) {
-  if (!next.is_finished || next.was_finished || next.pipeline == nullptr || is_undo(next.fields)) return {};
+  if (!next.is_finished || next.was_finished || next.pipeline == nullptr || next.is_undoing) return {};
   const auto caller_under = [&](const auto& rules) {
     return rules.answers ? caller_at(reply_to, by_exchange && rules.replies_by_exchange) : std::nullopt;
   };

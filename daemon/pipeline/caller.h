@@ -2,8 +2,7 @@
 #pragma once
 
 #include <optional>
-#include "daemon/pipeline/next_stop.h"
-#include "proto/content_header.h"
+#include "daemon/pipeline/republish.h"
 
 namespace bellhop {
 
@@ -23,19 +22,13 @@ bool is_call(Bytes header_fields);
 // The headers of a run, which its caller does not get.
 bool is_run_header(std::string_view name);
 
-// For a hop that gets its input's address. Appends the input's acemq-reply-to, unless the hop has one of its
-// own. Appends its carried fields if the hop has dropped the correlation id, since they hold that id's
-// AMQP 1.0 type.
-void keep_address_fields(Buffer& fields, const proto::ContentHeader& hop, const proto::ContentHeader& input);
-
 // A call's header for a step that hides_reply_to(): the address is in bellhop-reply-to, and nowhere else.
 // Nothing: it stays as it is.
 std::optional<Buffer> with_hidden_reply_to(Bytes header_payload);
 
-// Appends the content of the message that tells the input's caller of a final failure at the step of `plan`.
-// False: its header is too large.
-bool put_failure_notice(Buffer& out, uint16_t channel, const proto::ContentHeader& input,
-                        const config::QueuePlan& plan, std::string_view reason, size_t frame_bytes_max);
+// Tells the input's caller of a final failure at the step of `plan`.
+Republish failure_notice(Destination caller, const proto::ContentHeader& input, const config::QueuePlan& plan,
+                         std::string_view reason, const RepublishOn& on);
 
 // Of a hop that `next` was made of. `input`: the plan of its input, which outlasts a reload; may be null.
 // `by_exchange`: the run was started under `reply_address: exchange_and_key`.

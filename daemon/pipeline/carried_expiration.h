@@ -6,7 +6,8 @@
 #include <optional>
 
 #include "config/config.h"
-#include "proto/content_header.h"
+#include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/known_fields.h"
 
 namespace bellhop {
 
@@ -15,9 +16,9 @@ inline bool carries_expiration(const config::Pipeline* pipeline) {
 }
 
 // Moves the property into its header, if there is one.
-void carry_expiration(Buffer& fields, proto::HeaderEdits& edits, const proto::ContentHeader& header);
+void carry_expiration(HeaderRewrite& message);
 // The header of a delivery to a step, with its property back. Nothing: it carries none. Sets `is_late` if the
 // time has run out.
-std::optional<Buffer> with_carried_expiration(Bytes header_payload, int64_t now_ms, bool& is_late);
+std::optional<Buffer> with_carried_expiration(const ParsedHeader& header, int64_t now_ms, bool& is_late);
 
 }  // namespace bellhop

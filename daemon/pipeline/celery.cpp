@@ -22,12 +22,12 @@ int64_t eta_ms_of(const std::string& text) {
 
 }  // namespace
 
-CeleryTask celery_task_of(Bytes header_fields) {
-  if (!may_be_celery_task(header_fields)) return {};
-  const std::string_view task = header_text(header_fields, "task"), id = header_text(header_fields, "id");
+CeleryTask celery_task_of(const KnownFields& header) {
+  if (!header.has_task) return {};
+  const std::string_view task = header_text(header.table, "task"), id = header_text(header.table, "id");
   if (task.empty() || id.empty()) return {};
   return {identity_with(identity_with(0, as_bytes(task)), as_bytes(id)) | 1,
-          eta_ms_of(std::string(header_text(header_fields, "eta")))};
+          eta_ms_of(std::string(header_text(header.table, "eta")))};
 }
 
 }  // namespace bellhop

@@ -2,7 +2,7 @@
 #pragma once
 
 #include <cstdint>
-#include "proto/bytes.h"
+#include "daemon/pipeline/known_fields.h"
 
 namespace bellhop {
 
@@ -10,7 +10,7 @@ struct CeleryTask {
   uint64_t hash = 0;   // of `task` and `id`; 0: the message is no task
   int64_t eta_ms = 0;  // since 1970: its worker keeps it unacknowledged until then; 0: none
 };
-CeleryTask celery_task_of(Bytes header_fields);
+CeleryTask celery_task_of(const KnownFields& header);
 
 // Few messages are tasks, and a search is quicker than a walk.
 inline bool may_be_celery_task(Bytes header) {

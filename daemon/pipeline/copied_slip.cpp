@@ -74,15 +74,15 @@ const config::Pipeline* pipeline_on_route(const proto::RoutingSlip& slip, const 
 }
 
 // CC and BCC stay, as on any other start.
-bool keep_in_new_run(const void*, std::string_view name) {
-  if (name == "CC" || name == "BCC") return true;
+bool is_dropped_by_new_run(std::string_view name) {
+  if (name == "CC" || name == "BCC") return false;
   for (const std::string_view stale :
        {proto::slip_route_header, proto::slip_position_header, proto::slip_id_header, proto::itinerary_header,
         parent_run_header, replay_count_header, replayed_from_header, replayed_at_header, routing_key_header,
         expiration_header, user_id_header, cc_header, bcc_header}) {
-    if (name == stale) return false;
+    if (name == stale) return true;
   }
-  return !is_dropped_by_hop(name);
+  return is_dropped_by_hop(name);
 }
 
 }  // namespace
@@ -111,13 +111,10 @@ Result<CarriedSlip> carried_slip(Bytes header_fields, const config::Plan& plan,
 }
 
 std::optional<Buffer> without_copied_slip(const proto::ContentHeader& header, size_t frame_bytes_max) {
-  Buffer parent;
-  const auto slip = proto::RoutingSlip::from(header.header_fields(), {});
-  if (slip && !slip->run_id().empty()) proto::put_field(parent, parent_run_header, slip->run_id());
-  proto::HeaderEdits edits;
-  edits.keep = keep_in_new_run;
-  edits.append = parent;
-  return edited_header(header, edits, frame_bytes_max);
+  HeaderRewrite start(header, is_dropped_by_new_run);
+  const KnownFields old(header.header_fields());
+  if (old.has_route() && !old.slip.run_id.empty()) start.set(parent_run_header, old.slip.run_id);
+  return start.payload(frame_bytes_max);
 }
 
 }  // namespace bellhop

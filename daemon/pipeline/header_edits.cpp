@@ -1,7 +1,6 @@
 #include "daemon/pipeline/header_edits.h"
 
 #include "proto/amqp10/carried_fields.h"
-#include "proto/frame.h"
 #include "proto/header_json.h"
 
 namespace bellhop {
@@ -25,10 +24,30 @@ void set_property(proto::ContentHeader& header, proto::Property which, std::stri
   header.flags |= static_cast<uint16_t>(0x8000u >> which);
 }
 
-std::optional<Buffer> edited_header(const proto::ContentHeader& header, const proto::HeaderEdits& edits,
-                                    size_t frame_bytes_max) {
+bool HeaderRewrite::put_frame(Buffer& out, uint16_t channel, size_t frame_bytes_max) const {
+  HeaderEdits edits = static_cast<const HeaderEdits&>(*this);
+  Buffer both;
+  if (append.empty()) {
+    edits.append = fields;
+  } else if (!fields.empty()) {
+    put(both, append);
+    put(both, fields);
+    edits.append = both;
+  }
+  edits.keep_context = this;
+  if (drops || !edits.append.empty()) {
+    edits.keep = [](const void* context, std::string_view name) {
+      const auto& self = *static_cast<const HeaderRewrite*>(context);
+      return !proto::find_field(self.append, name) && !(self.drops && self.drops(name)) &&
+             !proto::find_field(self.fields, name);
+    };
+  }
+  return proto::put_content_header(out, channel, header, edits, frame_bytes_max);
+}
+
+std::optional<Buffer> HeaderRewrite::payload(size_t frame_bytes_max) const {
   Buffer out;
-  if (!proto::put_content_header(out, 1, header, edits, frame_bytes_max)) return std::nullopt;
+  if (!put_frame(out, 1, frame_bytes_max)) return std::nullopt;
   out.erase(out.begin(), out.begin() + static_cast<ptrdiff_t>(proto::frame_head_bytes));
   out.pop_back();  // the frame's end
   return out;
@@ -48,7 +67,7 @@ void make_headers_text(Buffer& frames, size_t at, size_t frame_bytes_max) {
   const proto::Frame old = proto::whole_frame(Bytes(frames).subspan(at));
   const auto header = proto::decode_content_header(old.payload);
   if (!header) return;
-  Buffer fields, frame;
+  HeaderRewrite texts(header.value(), [](std::string_view) { return true; });
   for (proto::TableCursor cursor(header.value().header_fields()); const auto field = cursor.next();) {
     auto text = proto::field_text(*field);
     if (!text) {
@@ -58,17 +77,15 @@ void make_headers_text(Buffer& frames, size_t at, size_t frame_bytes_max) {
       text = proto::json_of_header_fields(alone).substr(opening_bytes);
       text->pop_back();
     }
-    proto::put_field(fields, field->name, *text);
+    texts.set(field->name, *text);
   }
-  proto::HeaderEdits edits;
-  edits.append = fields;
-  edits.keep = [](const void*, std::string_view) { return false; };
-  if (!proto::put_content_header(frame, old.channel, header.value(), edits, frame_bytes_max)) return;
+  Buffer frame;
+  if (!texts.put_frame(frame, old.channel, frame_bytes_max)) return;
   frames.resize(at);
   put(frames, frame);
 }
 
-Buffer fields_named(Bytes fields, bool (*is_wanted)(std::string_view name)) {
+Buffer fields_named(Bytes fields, const NameTest& is_wanted) {
   Buffer out;
   proto::TableCursor cursor(fields);
   while (const auto field = cursor.next()) {

@@ -1,10 +1,13 @@
 // Small steps that parks, retries, undos and replays share when they rewrite a content header. Pure.
 #pragma once
 
+#include <functional>
+#include <memory>
 #include <optional>
 #include <string_view>
 
 #include "proto/content_header.h"
+#include "proto/frame.h"
 #include "proto/table.h"
 
 namespace bellhop {
@@ -17,9 +20,30 @@ void put_renamed(Buffer& fields, std::string_view name, const proto::Field& fiel
 // Sets a short string property. `encoded` holds its bytes, and must outlive the header.
 void set_property(proto::ContentHeader& header, proto::Property which, std::string_view text,
                   Buffer& encoded);
-// The payload of the frame that proto::put_content_header writes. Nothing where that fails.
-std::optional<Buffer> edited_header(const proto::ContentHeader& header, const proto::HeaderEdits& edits,
-                                    size_t frame_bytes_max);
+
+using NameTest = std::function<bool(std::string_view name)>;
+
+// A content header and its edits, with the storage that they need. The fields of `append` and `fields`
+// replace those of their names. It borrows the original header's bytes.
+struct HeaderRewrite : proto::HeaderEdits {
+  explicit HeaderRewrite(const proto::ContentHeader& original, NameTest is_dropped = {})
+      : header(original), drops(std::move(is_dropped)) {}
+
+  void set(std::string_view name, const auto& value) { proto::put_field(fields, name, value); }
+  void set(proto::Property which, std::string_view text) {
+    set_property(header, which, text, *properties_.emplace_back(std::make_unique<Buffer>()));
+  }
+  // These fail if the table is malformed, or the frame would be too large.
+  bool put_frame(Buffer& out, uint16_t channel, size_t frame_bytes_max) const;
+  std::optional<Buffer> payload(size_t frame_bytes_max = proto::broker_header_frame_bytes_max) const;
+
+  proto::ContentHeader header;
+  NameTest drops;  // may be empty
+  Buffer fields;
+
+ private:
+  std::vector<std::unique_ptr<Buffer>> properties_;
+};
 
 // Gives the header frame that begins at `at` its carried fields (proto/amqp10/carried_fields.h), if it has
 // any.
@@ -30,6 +54,6 @@ void add_carried_fields(Buffer& frames, size_t at, size_t frame_bytes_max);
 void make_headers_text(Buffer& frames, size_t at, size_t frame_bytes_max);
 
 // Those of the fields whose names are wanted.
-Buffer fields_named(Bytes fields, bool (*is_wanted)(std::string_view name));
+Buffer fields_named(Bytes fields, const NameTest& is_wanted);
 
 }  // namespace bellhop

@@ -13,7 +13,8 @@ uint64_t identity_with(uint64_t identity, Bytes more) {
   return (identity ^ identity >> 32) * 0x9E3779B97F4A7C15 + XXH3_64bits(more.data(), more.size());
 }
 
-uint64_t identity_of(std::string_view vhost, const Attempt& attempt, const proto::ContentHeader& header) {
+uint64_t identity_of(std::string_view vhost, const Attempt& attempt) {
+  const ParsedHeader& header = attempt.header;
   uint64_t identity = identity_with(static_cast<uint64_t>(attempt.number), as_bytes(vhost));
   identity = identity_with(identity, as_bytes(attempt.queue));
   if (!header.text(proto::message_id).empty())

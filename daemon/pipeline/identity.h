@@ -2,13 +2,12 @@
 // headers meanwhile. It comes from the message id, else from the whole message. Pure; hot path.
 #pragma once
 
-#include "daemon/pipeline/retry.h"
-#include "proto/content_header.h"
+#include "daemon/pipeline/attempt.h"
 
 namespace bellhop {
 
 // Without a message id, each frame of the body has to follow through identity_with().
-uint64_t identity_of(std::string_view vhost, const Attempt& attempt, const proto::ContentHeader& header);
+uint64_t identity_of(std::string_view vhost, const Attempt& attempt);
 uint64_t identity_with(uint64_t identity, Bytes more);
 
 }  // namespace bellhop

@@ -7,6 +7,7 @@
 #include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/stamp.h"
+#include "proto/amqp10/carried_fields.h"
 #include "proto/claim_frame.h"
 #include "proto/itinerary.h"
 #include "proto/trace_context.h"
@@ -14,7 +15,7 @@
 namespace bellhop {
 
 // Inlined, most of the comparisons are of lengths.
-[[gnu::flatten]] KnownFields::KnownFields(Bytes fields) {
+[[gnu::flatten]] KnownFields::KnownFields(Bytes fields) : table(fields) {
   for (proto::TableCursor cursor(fields); const auto field = cursor.next();) {
     if (slip.read(*field)) continue;
     const std::string_view name = field->name;
@@ -30,6 +31,12 @@ namespace bellhop {
     if (name == sent_at_header && sent_at_ms == 0) sent_at_ms = proto::field_integer(*field).value_or(0);
     if (name == attempt_header) attempt = count(1);
     if (name == replay_count_header) replays = count(0);
+    if (name == ack_header && !ack) ack = proto::field_integer(*field).value_or(0);
+    if (name == acemq_reply_to_header) acemq_reply_to = text();
+    if (name == expiration_header) carried_expiration = text();
+    if (name == proto::amqp10::carried_header) has_carried_fields = true;
+    if (name == "task") has_task = true;
+    if (is_retry_header(name)) has_retry = true;
     if (name == failed_step_header) is_undoing = true;
     if (name.ends_with(proto::traceparent_header)) is_traced = true;
   }
@@ -45,7 +52,12 @@ namespace bellhop {
   is_undoing = is_undoing && last_step == config::failed_step && !itinerary;
 }
 
-uint64_t KnownFields::payload_bytes(uint64_t body_bytes) const {
+ParsedHeader::ParsedHeader(const Result<proto::ContentHeader>& decoded)
+    : ContentHeader(decoded ? decoded.value() : ContentHeader{}),
+      KnownFields(header_fields()),
+      is_readable(decoded.ok()) {}
+
+uint64_t ParsedHeader::payload_bytes() const {
   const bool is_claim = claim_key && body_bytes == proto::claim_prefix_bytes + claim_key->size();
   return is_claim && claim_bytes >= 0 ? static_cast<uint64_t>(claim_bytes) : body_bytes;
 }

@@ -3,10 +3,7 @@
 #include <algorithm>
 
 #include "config/plan_header.h"
-#include "daemon/claims/payload_hash.h"
 #include "daemon/pipeline/deaths.h"
-#include "daemon/pipeline/header_edits.h"
-#include "daemon/pipeline/known_fields.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/stamp.h"
@@ -99,11 +96,11 @@ Result<std::optional<Destination>> current_stop(Bytes header_fields, const confi
   return std::optional<Destination>{to.value()};
 }
 
-Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
-                           const config::PipelineStep& input, const config::RoutingTable& routing,
-                           std::string_view fresh_run_id, int64_t now_s, bool ends_early) {
+Result<NextStop> next_stop(KnownFields known, std::string_view routing_key, const config::PipelineStep& input,
+                           const config::RoutingTable& routing, std::string_view fresh_run_id, int64_t now_s,
+                           bool ends_early) {
   NextStop next;
-  KnownFields known(header_fields);
+  const Bytes header_fields = known.table;
   if (const auto json = known.itinerary) {
     auto itinerary = proto::Itinerary::parse(*json);
     if (!itinerary) return Error{itinerary.error()};
@@ -122,7 +119,7 @@ Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
   proto::SlipHeaders& slip = known.slip;
   if (slip.run_id.empty()) slip.run_id = fresh_run_id;
   Buffer given_fields;
-  if (!known.last_step.empty()) {
+  if (known.has_route()) {
     put_slip_companions(next.fields, header_fields, slip.run_id, known.is_undoing);
   } else if (const auto given = slip_at(input, fresh_run_id)) {
     if (input.pipeline->has_undo()) put_route_start(next.fields, *given);
@@ -141,7 +138,7 @@ Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
   std::string trimmed_route;
   if (!known.is_route_trimmed) slip.route = trimmed_route = joined(proto::split_route(slip.route), ",");
   slip.write(next.fields);
-  next.run_id = slip.run_id;
+  next.is_undoing = known.is_undoing;
   next.pipeline = routing.pipeline(routing_key);
   if (next.pipeline == nullptr) next.pipeline = input.pipeline;
   if (next.is_finished) {
@@ -169,19 +166,6 @@ Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
          is_slip_companion(name) || name == error_header || name == ack_header || name == end_header ||
          name == attempt_header || is_retry_header(name) || name == payload_size_header ||
          name == sent_at_header || name == hidden_reply_to_header || name == "CC" || name == "BCC";
-}
-
-void renew_envelope_id(NextStop& next, const proto::ContentHeader& header) {
-  std::string_view cause = header_text(header.header_fields(), "x-acemq-id");
-  if (cause.empty()) cause = header.text(proto::message_id);
-  if (cause.empty()) cause = next.run_id;
-  PayloadHash hash;
-  hash.update(as_bytes(std::string(cause) + ":" + std::to_string(KnownFields(next.fields).slip.position)));
-  std::string id = hash.hex();
-  id[12] = id[16] = '8';  // a UUID of version 8 (RFC 9562)
-  for (const size_t at : {20U, 16U, 12U, 8U}) id.insert(at, 1, '-');
-  proto::put_field(next.fields, "x-acemq-id", id);
-  proto::put_field(next.fields, "x-acemq-causation", cause);
 }
 
 }  // namespace bellhop

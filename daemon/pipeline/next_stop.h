@@ -7,8 +7,7 @@
 #include <vector>
 
 #include "config/routing_table.h"
-#include "proto/content_header.h"
-#include "proto/result.h"
+#include "daemon/pipeline/known_fields.h"
 
 namespace bellhop {
 
@@ -34,7 +33,8 @@ struct NextStop {
   // What the message is the result of, as far as the configuration knows it: for a count.
   const config::Pipeline* pipeline = nullptr;
   std::string result_of;
-  std::string step, run_id;  // for a log: the step or stop that comes next, and the run
+  std::string step;  // for a log: the step or stop that comes next
+  bool is_undoing = false;
   Destination to;
   Buffer fields;  // encoded: a declared route with its companions (undo.h), or the itinerary
 };
@@ -49,15 +49,11 @@ Result<std::optional<Destination>> current_stop(Bytes header_fields, const confi
 // else the only one that has the step. A step that the configuration does not have is sent on all the same: a
 // message finishes along the route that it was given. Without a slip a message that came from a step's queue
 // stands at that step. `ends_early` finishes any slip but an undo's. Errors as above, and: no slip.
-Result<NextStop> next_stop(Bytes header_fields, std::string_view routing_key,
-                           const config::PipelineStep& input, const config::RoutingTable& routing,
-                           std::string_view fresh_run_id, int64_t now_s, bool ends_early = false);
+Result<NextStop> next_stop(KnownFields known, std::string_view routing_key, const config::PipelineStep& input,
+                           const config::RoutingTable& routing, std::string_view fresh_run_id, int64_t now_s,
+                           bool ends_early = false);
 
 // The headers that belong to one step's delivery, or that a hop writes anew.
 bool is_dropped_by_hop(std::string_view name);
-
-// For `envelope: acemq`: adds a new x-acemq-id to `next`, and that of `header` as its cause. A hop that is
-// repeated gets the same.
-void renew_envelope_id(NextStop& next, const proto::ContentHeader& header);
 
 }  // namespace bellhop

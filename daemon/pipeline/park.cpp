@@ -1,11 +1,8 @@
 #include "daemon/pipeline/park.h"
 
 #include "config/queue_names.h"
-#include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/stamp.h"
-#include "proto/method.h"
 #include "proto/stack_trace.h"
-#include "proto/table.h"
 
 namespace bellhop {
 
@@ -13,7 +10,7 @@ namespace {
 
 using config::parked_suffix;
 
-// What a park leaves out, more from form to form.
+// A park takes the first of these forms that fits a frame.
 struct Form {
   size_t reason_bytes;  // 0: no reason
   bool with_deaths, with_claim_headers;
@@ -23,21 +20,6 @@ constexpr Form forms[] = {{proto::reason_bytes_max, true, true},
                           {100, false, true},
                           {100, false, false},
                           {0, false, false}};
-
-struct Kept {
-  const Form& form;
-  bool old_reason;
-  bool has_claim_type;  // nothing else tells it, and it counts only with the key
-};
-
-bool keep_in_park(const void* context, std::string_view name) {
-  const auto& kept = *static_cast<const Kept*>(context);
-  if (name == error_header) return kept.old_reason;
-  if (is_death_header(name)) return kept.form.with_deaths;
-  if (kept.has_claim_type && (name == claim_type_header || name == claim_key_header)) return true;
-  if (is_claim_header(name)) return kept.form.with_claim_headers;
-  return name != "CC" && name != "BCC" && name != routing_key_header;
-}
 
 }  // namespace
 
@@ -61,55 +43,37 @@ bool is_parkable(Bytes header_payload) {
   return header && proto::table_is_well_formed(header.value().header_fields());
 }
 
-bool put_renamed_fields(Buffer& fields, const proto::ContentHeader& header, std::string_view broker_user) {
-  proto::TableCursor cursor(header.header_fields());
-  while (auto field = cursor.next()) {
-    if (field->name == "CC") put_renamed(fields, cc_header, *field);
-    if (field->name == "BCC") put_renamed(fields, bcc_header, *field);
-  }
-  if (!header.has(proto::user_id) || header.text(proto::user_id) == broker_user) return false;
-  proto::put_field(fields, user_id_header, header.text(proto::user_id));
-  return true;
-}
-
-void rename_for_waiting(Buffer& fields, proto::HeaderEdits& edits, const proto::ContentHeader& header,
-                        std::string_view broker_user) {
-  edits.drop_user_id = put_renamed_fields(fields, header, broker_user);
-  edits.drop_expiration = header.has(proto::expiration);
-  if (edits.drop_expiration) proto::put_field(fields, expiration_header, header.text(proto::expiration));
-}
-
-bool put_park(Buffer& out, uint16_t channel, std::string_view parked_queue, Bytes header_payload,
-              uint64_t body_bytes, std::string_view reason, std::string_view broker_user,
-              size_t frame_bytes_max, std::optional<std::string_view> routing_key) {
-  auto header = proto::decode_content_header(header_payload);
-  if (!header) return false;
-  if (const auto had = proto::find_field(header.value().header_fields(), routing_key_header);
-      had && !routing_key)
+Republish park_of(Republish message, std::string_view reason, const RepublishOn& on,
+                  std::optional<std::string_view> routing_key) {
+  const Bytes table = message.header.header_fields();
+  if (const auto had = proto::find_field(table, routing_key_header); had && !routing_key)
     routing_key = proto::field_string(*had);
-  if (routing_key && std::string(*routing_key).append(parked_suffix) == parked_queue) routing_key.reset();
-  Buffer fields;
-  proto::HeaderEdits edits;
-  rename_for_waiting(fields, edits, header.value(), broker_user);
-  edits.keep = keep_in_park;
-  edits.delivery_mode = uint8_t{2};
-  edits.body_bytes = body_bytes;
-  const size_t before = out.size(), fields_bytes = fields.size();
-  proto::put_publish(out, channel, {"", parked_queue, true, false});
-  const bool has_claim_type =
-      proto::find_field(header.value().header_fields(), claim_type_header).has_value();
+  if (routing_key && std::string(*routing_key).append(parked_suffix) == message.to.routing_key)
+    routing_key.reset();
+  rename_for_waiting(message, on.broker_user);
+  message.delivery_mode = uint8_t{2};
+  // Nothing else tells a claim's type, and it counts only with the key.
+  const bool has_claim_type = message.drop_type || proto::find_field(table, claim_type_header);
+  const Buffer added = message.fields;
+  const NameTest dropped = message.drops;
   for (const Form& form : forms) {
-    const Kept kept{form, reason.empty() && form.reason_bytes != 0, has_claim_type};
-    edits.keep_context = &kept;
-    fields.resize(fields_bytes);
+    const auto keeps = [form, has_claim_type](std::string_view name) {
+      if (name == error_header) return form.reason_bytes != 0;
+      if (is_death_header(name)) return form.with_deaths;
+      if (has_claim_type && (name == claim_type_header || name == claim_key_header)) return true;
+      if (is_claim_header(name)) return form.with_claim_headers;
+      return name != "CC" && name != "BCC" && name != routing_key_header;
+    };
+    message.drops = [keeps, dropped](std::string_view name) {
+      return !keeps(name) || (dropped && dropped(name));
+    };
+    message.fields = fields_named(added, keeps);
     if (!reason.empty() && form.reason_bytes != 0)
-      proto::put_field(fields, error_header, proto::shortened_reason(reason, form.reason_bytes));
-    if (routing_key && form.reason_bytes != 0) proto::put_field(fields, routing_key_header, *routing_key);
-    edits.append = fields;
-    if (proto::put_content_header(out, channel, header.value(), edits, frame_bytes_max)) return true;
+      message.set(error_header, proto::shortened_reason(reason, form.reason_bytes));
+    if (routing_key && form.reason_bytes != 0) message.set(routing_key_header, *routing_key);
+    if (message.fits(on)) break;
   }
-  out.resize(before);
-  return false;
+  return message;
 }
 
 }  // namespace bellhop

@@ -6,8 +6,7 @@
 #include <string>
 
 #include "daemon/pipeline/header_names.h"
-#include "proto/bytes.h"
-#include "proto/content_header.h"
+#include "daemon/pipeline/republish.h"
 
 namespace bellhop {
 
@@ -26,23 +25,10 @@ std::string parked_queue_of(std::string_view queue, bool is_exclusive);
 // Whether a park of it can be written at all: its headers can be read to their end.
 bool is_parkable(Bytes header_payload);
 
-// Appends the headers that stand for properties which would make a republished message vanish, spread or
-// fail: CC and BCC as bellhop-cc and bellhop-bcc, a user-id other than `broker_user` as bellhop-user-id. Says
-// whether the user-id has to go.
-bool put_renamed_fields(Buffer& fields, const proto::ContentHeader& header, std::string_view broker_user);
-// The same, and the expiration as bellhop-expiration, for a message that has to wait. Notes in `edits` which
-// properties go.
-void rename_for_waiting(Buffer& fields, proto::HeaderEdits& edits, const proto::ContentHeader& header,
-                        std::string_view broker_user);
-
-// Appends the publish and the header frame of a park; the body's frames, of body_bytes as the broker sent
-// them, are the caller's to append. The header payload is the broker's. Without a reason it keeps the one
-// that it has. Where all of it does not fit frame_bytes_max, the reason is shortened, then what is optional
-// goes: x-death and its kind, bellhop's own claim headers, the reason. False, and nothing appended: not even
-// that fits, or it is not parkable. `routing_key` is the delivery's, which a replay restores; without one it
-// keeps the one that it has. It is left out if it is the queue's name, and goes with the reason.
-bool put_park(Buffer& out, uint16_t channel, std::string_view parked_queue, Bytes header_payload,
-              uint64_t body_bytes, std::string_view reason, std::string_view broker_user,
-              size_t frame_bytes_max, std::optional<std::string_view> routing_key = {});
+// Makes a park of a message that is addressed to its parked queue. Without a `reason`, or the `routing_key`
+// that a replay restores, the message keeps the one that it has. A header that is too large gets a shorter
+// reason, and then loses its deaths, its claim headers, and at last the reason and the routing key.
+Republish park_of(Republish message, std::string_view reason, const RepublishOn& on,
+                  std::optional<std::string_view> routing_key = {});
 
 }  // namespace bellhop

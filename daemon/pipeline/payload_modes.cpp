@@ -7,24 +7,18 @@
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/stamp.h"
-#include "proto/frame.h"
 
 namespace bellhop {
 
 std::optional<Buffer> header_without_payload(Bytes header_payload, uint64_t payload_bytes) {
   const auto header = proto::decode_content_header(header_payload);
   if (!header) return std::nullopt;
-  Buffer size;
-  proto::put_field(size, payload_size_header, static_cast<int64_t>(payload_bytes));
-  proto::HeaderEdits edits;
+  HeaderRewrite edits(header.value(), is_claim_header);
+  edits.set(payload_size_header, static_cast<int64_t>(payload_bytes));
   edits.body_bytes = 0;
   // A 1.0 worker then gets a null value, which JMS takes for any kind of message.
   if (header_text(header.value().header_fields(), claim_type_header) == amqp10_type) edits.type = amqp10_type;
-  edits.append = size;
-  edits.keep = [](const void*, std::string_view name) {
-    return name != payload_size_header && !is_claim_header(name);
-  };
-  return edited_header(header.value(), edits, proto::broker_header_frame_bytes_max);
+  return edits.payload();
 }
 
 Bytes inline_payload_of(Bytes body) {

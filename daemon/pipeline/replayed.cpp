@@ -19,18 +19,12 @@ bool is_cc(std::string_view name) {
 }
 
 // Everything that is written anew, or that belongs to the failure which is over.
-bool keep_in_replay(const void* context, std::string_view name) {
-  const Bytes new_slip = static_cast<const Replay*>(context)->new_slip;
-  if (!new_slip.empty() && (is_slip_companion(name) || proto::find_field(new_slip, name))) return false;
+bool keep_in_replay(const Replay& replay, std::string_view name) {
+  if (!replay.new_slip.empty() && is_slip_companion(name)) return false;
   return !is_death_header(name) && !is_delivery_header(name) && !is_cc(name) && name != error_header &&
          name != attempt_header && name != expiration_header && name != user_id_header &&
          name != routing_key_header && name != replayed_from_header && name != replayed_at_header &&
          name != replay_count_header && !is_retry_header(name) && name != sent_at_header;
-}
-
-bool keep_in_copy(const void* renames_user_id, std::string_view name) {
-  if (name == user_id_header) return !*static_cast<const bool*>(renames_user_id);
-  return !is_delivery_header(name) && name != "CC" && name != "BCC";
 }
 
 // What replayed_header finds among the fields.
@@ -69,16 +63,16 @@ bool has_cc(Bytes header_fields) {
 std::optional<Buffer> replayed_header(Bytes header_payload, const Replay& replay, size_t frame_bytes_max) {
   auto decoded = proto::decode_content_header(header_payload);
   if (!decoded) return std::nullopt;
-  proto::ContentHeader& header = decoded.value();
-  Buffer fields, expiration, user_id;
+  const proto::ContentHeader& header = decoded.value();
+  HeaderRewrite edits(header, [&replay](std::string_view name) { return !keep_in_replay(replay, name); });
+  Buffer& fields = edits.fields;
   const Found found = take_fields(header.header_fields(), replay.without_cc, fields);
   if (!found.expiration.empty() && !header.has(proto::expiration))
-    set_property(header, proto::expiration, found.expiration, expiration);
+    edits.set(proto::expiration, found.expiration);
   // A broker refuses another user's name than the connection's own.
   std::string_view theirs = header.has(proto::user_id) ? header.text(proto::user_id) : found.user_id;
-  proto::HeaderEdits edits;
   if (!theirs.empty() && theirs == replay.broker_user) {
-    set_property(header, proto::user_id, theirs, user_id);
+    edits.set(proto::user_id, theirs);
   } else if (!theirs.empty()) {
     edits.drop_user_id = true;
     proto::put_field(fields, user_id_header, theirs);
@@ -89,25 +83,20 @@ std::optional<Buffer> replayed_header(Bytes header_payload, const Replay& replay
   proto::put_field(fields, replayed_from_header, replay.from_queue);
   proto::put_field(fields, replayed_at_header, replay.at);
   proto::put_field(fields, replay_count_header, std::max<int64_t>(found.replays, 0) + 1);
-  edits.keep = keep_in_replay;
-  edits.keep_context = &replay;
-  edits.append = fields;
-  if (auto out = edited_header(header, edits, frame_bytes_max)) return out;
-  edits.append = Bytes(fields).first(without_stamps);
-  return edited_header(header, edits, frame_bytes_max);
+  if (auto out = edits.payload(frame_bytes_max)) return out;
+  fields.resize(without_stamps);
+  return edits.payload(frame_bytes_max);
 }
 
 std::optional<Buffer> copied_header(Bytes header_payload, std::string_view broker_user,
                                     size_t frame_bytes_max) {
   const auto header = proto::decode_content_header(header_payload);
   if (!header) return std::nullopt;
-  Buffer fields;
-  proto::HeaderEdits edits;
-  edits.drop_user_id = put_renamed_fields(fields, header.value(), broker_user);
-  edits.keep = keep_in_copy;
-  edits.keep_context = &edits.drop_user_id;
-  edits.append = fields;
-  return edited_header(header.value(), edits, frame_bytes_max);
+  HeaderRewrite copy(header.value(), [](std::string_view name) {
+    return is_delivery_header(name) || name == "CC" || name == "BCC";
+  });
+  rename_for_publishing(copy, broker_user);
+  return copy.payload(frame_bytes_max);
 }
 
 }  // namespace bellhop

@@ -8,7 +8,6 @@
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "proto/amqp10/carried_fields.h"
-#include "proto/frame.h"
 #include "proto/itinerary.h"
 #include "proto/json_members.h"
 #include "proto/routing_slip.h"
@@ -65,30 +64,23 @@ std::optional<Ticket> parse_ticket(std::string_view text) {
 std::optional<Buffer> with_ticket(Bytes header_payload, std::string_view ticket) {
   auto decoded = proto::decode_content_header(header_payload);
   if (!decoded) return {};
-  proto::ContentHeader& header = decoded.value();
-  Buffer reply_to, correlation_id;
-  set_property(header, proto::reply_to, ticket, reply_to);
+  const proto::ContentHeader& header = decoded.value();
+  HeaderRewrite ticketed(header);
+  ticketed.set(proto::reply_to, ticket);
   const std::string_view run = header_text(header.header_fields(), proto::slip_id_header);
   if (header.text(proto::correlation_id).empty() && !run.empty())
-    set_property(header, proto::correlation_id, proto::cut_text(run, UINT8_MAX), correlation_id);
-  Buffer fields;
-  proto::HeaderEdits edits;
-  if (proto::find_field(header.header_fields(), acemq_reply_to_header)) {
-    proto::put_field(fields, acemq_reply_to_header, ticket);
-    edits.append = fields;
-    edits.keep = [](const void*, std::string_view name) { return name != acemq_reply_to_header; };
-  }
-  return edited_header(header, edits, proto::broker_header_frame_bytes_max);
+    ticketed.set(proto::correlation_id, proto::cut_text(run, UINT8_MAX));
+  if (proto::find_field(header.header_fields(), acemq_reply_to_header))
+    ticketed.set(acemq_reply_to_header, ticket);
+  return ticketed.payload();
 }
 
 bool is_ticket_field(const proto::Field& field) {
   return field.name == acemq_reply_to_header && parse_ticket(proto::field_string(field).value_or(""));
 }
 
-bool has_ticket(const proto::ContentHeader& hop) {
-  return parse_ticket(hop.has(proto::reply_to) ? hop.text(proto::reply_to)
-                                               : header_text(hop.header_fields(), acemq_reply_to_header))
-      .has_value();
+bool has_ticket(const ParsedHeader& hop) {
+  return parse_ticket(hop.has(proto::reply_to) ? hop.text(proto::reply_to) : hop.acemq_reply_to).has_value();
 }
 
 void restore_reply_address(proto::ContentHeader& hop, const proto::ContentHeader& input) {
@@ -106,26 +98,18 @@ bool describes_body(std::string_view name) {
 
 std::optional<Buffer> header_of_reply(const proto::ContentHeader& input, const proto::ContentHeader& reply,
                                       bool is_result) {
-  Buffer fields;
+  HeaderRewrite hop(input, [](std::string_view name) { return describes_body(name) || name == end_header; });
   proto::TableCursor cursor(reply.header_fields());
   while (const auto field = cursor.next()) {
     if ((may_come_from_reply(field->name) && !is_ticket_field(*field)) || field->name == end_header)
-      put(fields, field->raw);
+      put(hop.fields, field->raw);
   }
   if (!cursor.ok()) return {};
-  proto::ContentHeader header = input;
-  if (has_amqp10_body(input)) set_encoded(header, proto::type, {});
-  if (is_result) set_encoded(header, proto::type, reply.property[proto::type]);
-  keep_payload_properties(header, reply, false);
-  proto::HeaderEdits edits;
-  edits.body_bytes = reply.body_bytes;
-  edits.append = fields;
-  edits.keep = [](const void* replaced, std::string_view name) {
-    return !describes_body(name) && name != end_header &&
-           !proto::find_field(*static_cast<const Buffer*>(replaced), name);
-  };
-  edits.keep_context = &fields;
-  return edited_header(header, edits, proto::broker_header_frame_bytes_max);
+  if (has_amqp10_body(input)) set_encoded(hop.header, proto::type, {});
+  if (is_result) set_encoded(hop.header, proto::type, reply.property[proto::type]);
+  keep_payload_properties(hop.header, reply, false);
+  hop.body_bytes = reply.body_bytes;
+  return hop.payload();
 }
 
 std::string error_in_reply(const config::ErrorReply& sign, const proto::ContentHeader& reply, Bytes body) {

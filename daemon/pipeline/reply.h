@@ -9,8 +9,7 @@
 #include <string_view>
 
 #include "config/config.h"
-#include "proto/content_header.h"
-#include "proto/table.h"
+#include "daemon/pipeline/known_fields.h"
 
 namespace bellhop {
 
@@ -32,7 +31,7 @@ std::optional<Buffer> with_ticket(Bytes header_payload, std::string_view ticket)
 // Whether it is an acemq-reply-to that a worker has copied from such a delivery.
 bool is_ticket_field(const proto::Field& field);
 // Whether the address of a hop is a copied ticket, in either place.
-bool has_ticket(const proto::ContentHeader& hop);
+bool has_ticket(const ParsedHeader& hop);
 // Gives a hop that has copied a ticket the reply_to and correlation_id of its input, from which it borrows.
 void restore_reply_address(proto::ContentHeader& hop, const proto::ContentHeader& input);
 

@@ -1,17 +1,12 @@
 #include "daemon/pipeline/resend.h"
 
-#include "daemon/base/epoch.h"
-#include "daemon/pipeline/carried_expiration.h"
-#include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/pipeline/reply.h"
-#include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/pipeline/undo.h"
 #include "proto/amqp10/view.h"
-#include "proto/frame.h"
-#include "proto/method.h"
+#include "proto/claim_frame.h"
 #include "proto/routing_slip.h"
 
 namespace bellhop {
@@ -44,43 +39,29 @@ Buffer merged_fields(Bytes own, Bytes input, bool with_inputs_claim, bool is_vie
 
 }  // namespace
 
-bool put_resend(Buffer& out, const RepublishOn& on, const Attempt& attempt, const Resend& resend,
-                const Bytes* withheld_body, bool is_view, bool carries_expiration) {
-  const proto::ContentHeader input = proto::decode_content_header(attempt.header).value();
-  proto::ContentHeader header = proto::decode_content_header(resend.header).value();
-  if (parse_ticket(header.text(proto::reply_to))) restore_reply_address(header, input);
+Republish resend_of(const Attempt& input, const ResentMessage& resent, BodyFrom body, bool is_amqp10,
+                    std::string_view broker_user) {
+  Republish resend(resent.to, resent.header.empty() ? input.header : ParsedHeader(resent.header),
+                   body == BodyFrom::input ? input.body() : resent.body,
+                   [](std::string_view) { return true; });
+  proto::ContentHeader& header = resend.header;
+  if (parse_ticket(header.text(proto::reply_to))) restore_reply_address(header, input.header);
   for (const proto::Property which :
        {proto::reply_to, proto::correlation_id, proto::message_id, proto::delivery_mode}) {
-    if (!header.has(which)) set_encoded(header, which, input.property[which]);
+    if (!header.has(which)) set_encoded(header, which, input.header.property[which]);
   }
-  Buffer fields =
-      merged_fields(header.header_fields(), input.header_fields(), withheld_body != nullptr, is_view);
-  proto::put_field(fields, sent_at_header, epoch_ms());
-  if (attempt.number > 1) proto::put_field(fields, resent_attempt_header, attempt.number);
-  proto::HeaderEdits edits;
-  edits.drop_user_id = put_renamed_fields(fields, header, on.broker_user);
-  if (carries_expiration) carry_expiration(fields, edits, header);
-
-  Buffer framed;
-  if (withheld_body != nullptr) {
-    keep_payload_properties(header, input, false);
-  } else if (resend.claim) {
-    put_claim_headers(fields, *resend.claim, true);
-    move_payload_type(fields, edits, header);
-    put(framed, proto::claim_check_prefix);
-    put(framed, as_bytes(resend.claim->key));
-  } else if (proto::framing_of(resend.body) != proto::Framing::raw) {
-    put(framed, proto::claim_inline_prefix);
-    put(framed, resend.body);
+  resend.fields =
+      merged_fields(header.header_fields(), input.header.table, body == BodyFrom::input, is_amqp10);
+  if (input.number > 1) resend.set(resent_attempt_header, input.number);
+  rename_for_publishing(resend, broker_user);
+  if (body == BodyFrom::input) {
+    keep_payload_properties(header, input.header, false);
+  } else if (resent.claim) {
+    resend.set_claim(*resent.claim);
+  } else if (proto::framing_of(resent.body) != proto::Framing::raw) {
+    resend.set_body(proto::claim_inline_prefix, resent.body);
   }
-  const Bytes body = withheld_body != nullptr ? *withheld_body : Bytes(framed.empty() ? resend.body : framed);
-  edits.body_bytes = body.size();
-  edits.keep = [](const void*, std::string_view) { return false; };
-  edits.append = fields;
-  proto::put_publish(out, on.channel, {resend.to.exchange, resend.to.routing_key, true, false});
-  if (!proto::put_content_header(out, on.channel, header, edits, on.frame_bytes_max)) return false;
-  proto::put_body_frames(out, on.channel, body, on.frame_bytes_max);
-  return true;
+  return resend;
 }
 
 }  // namespace bellhop

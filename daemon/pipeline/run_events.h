@@ -5,14 +5,14 @@
 #include <string_view>
 
 #include "config/routing_table.h"
-#include "proto/content_header.h"
+#include "daemon/pipeline/known_fields.h"
 #include "proto/run_event.h"
 
 namespace bellhop {
 
 // Run, step, position, attempt, replays, message id, payload size and trace context of a message with this
 // header. Nothing: it has no declared route with a run id, or is past its last step.
-std::optional<proto::RunEvent> run_event_at(const proto::ContentHeader& header);
+std::optional<proto::RunEvent> run_event_at(const ParsedHeader& header);
 
 // How often the message has been replayed.
 uint32_t replays_of(Bytes header_fields);

@@ -5,12 +5,8 @@
 #include "config/plan_header.h"
 #include "config/problems.h"
 #include "config/units.h"
-#include "daemon/pipeline/header_edits.h"
-#include "daemon/pipeline/known_fields.h"
-#include "daemon/pipeline/park.h"
 #include "daemon/pipeline/stamp.h"
 #include "proto/itinerary.h"
-#include "proto/method.h"
 #include "proto/stack_trace.h"
 
 namespace bellhop {
@@ -28,12 +24,6 @@ Result<std::vector<std::string>> steps_to_undo(const proto::RoutingSlip& slip, u
     if (const std::string* undo = pipeline->undo_step_of(done)) steps.push_back(*undo);
   }
   return steps;
-}
-
-// `context`: the fields that are appended, which replace those of their names.
-bool keep_in_undo(const void* context, std::string_view name) {
-  return (is_claim_header(name) || !is_dropped_by_hop(name)) &&
-         !proto::find_field(*static_cast<const Buffer*>(context), name);
 }
 
 }  // namespace
@@ -69,23 +59,14 @@ Result<std::optional<Undo>> undo_of(Bytes header_fields, const config::QueuePlan
   return std::optional<Undo>{std::move(undo)};
 }
 
-bool put_undo(Buffer& out, const RepublishOn& on, const Attempt& attempt, const Undo& undo) {
-  const auto header = proto::decode_content_header(attempt.header);
-  if (!header) return false;
-  Buffer fields = undo.fields;
-  proto::HeaderEdits edits;
-  rename_for_waiting(fields, edits, header.value(), on.broker_user);
-  if (proto::find_field(header.value().header_fields(), attempt_header))
-    proto::put_field(fields, attempt_header, int64_t{1});
-  edits.delivery_mode = uint8_t{2};
-  edits.append = fields;
-  edits.keep = keep_in_undo;
-  edits.keep_context = &fields;
-  const size_t before = out.size();
-  proto::put_publish(out, on.channel, {undo.to.exchange, undo.to.routing_key, true, false});
-  if (proto::put_content_header(out, on.channel, header.value(), edits, on.frame_bytes_max)) return true;
-  out.resize(before);
-  return false;
+Republish start_of_undo(const Attempt& attempt, const Undo& undo, std::string_view broker_user) {
+  Republish start(undo.to, attempt.header, attempt.body(),
+                  [](std::string_view name) { return is_dropped_by_hop(name) && !is_claim_header(name); });
+  start.fields = undo.fields;
+  rename_for_waiting(start, broker_user);
+  if (attempt.header.attempt != 0) start.set(attempt_header, int64_t{1});
+  start.delivery_mode = uint8_t{2};
+  return start;
 }
 
 // bellhop-route-start is "<position>:<run id>", so that it says nothing on a message of another run.

@@ -29,8 +29,8 @@ struct Undo {
 Result<std::optional<Undo>> undo_of(Bytes header_fields, const config::QueuePlan& plan,
                                     const config::RoutingTable& routing, std::string_view reason,
                                     std::string_view fresh_run_id);
-// As the put_ functions of retry.h, to `undo.to`. The message is persistent, and does not expire.
-bool put_undo(Buffer& out, const RepublishOn& on, const Attempt& attempt, const Undo& undo);
+// Sends the input to the first undo step. It is persistent there, and does not expire.
+Republish start_of_undo(const Attempt& attempt, const Undo& undo, std::string_view broker_user);
 
 // The position at which the slip's run began.
 uint64_t route_start_of(Bytes header_fields, std::string_view run_id);

@@ -7,9 +7,7 @@
 
 namespace bellhop {
 
-// Holds one copy, several small ones, or a part of a large one. A copy is:
-//
-//   header longstr | has_waited u8 | attempt u32 | queue, exchange, key shortstr | last reason longstr | body
+// Holds one copy, several small ones, or a part of a large one.
 struct CopyBlock {
   Buffer bytes;  // empty while only the file has them
   MemoryLease memory;
@@ -18,12 +16,12 @@ struct CopyBlock {
   uint64_t file_offset = 0;
   size_t file_bytes = 0;
   std::shared_ptr<CopyBlock> next;  // the rest of a large copy
-  bool is_resident = false;         // `bytes` will never change
+  Attempt* parsed = nullptr;        // in place of `bytes`, for a copy that stays in memory
 };
 
 namespace {
 
-constexpr size_t packed_bytes = size_t{64} << 10, part_bytes = size_t{256} << 10;
+constexpr size_t packed_bytes = size_t{64} << 10;
 constexpr uint64_t file_bytes = uint64_t{16} << 20;
 constexpr uint64_t pause_ms = 1000;                        // after a failed write
 constexpr uint64_t index_entry_bytes = sizeof(Input) + 8;  // with its place in the TagWindow
@@ -33,34 +31,12 @@ constexpr uint64_t floor_bytes = uint64_t{1} << 20, index_floor_bytes = uint64_t
 constexpr uint64_t session_bytes_max = uint64_t{16} << 20, process_bytes_max = uint64_t{48} << 20;
 constexpr uint64_t index_bytes_max = uint64_t{80} << 20;
 
+struct ParsedBlock : CopyBlock {
+  explicit ParsedBlock(Attempt&& arrived) : attempt(std::move(arrived)) { parsed = &attempt; }
+  Attempt attempt;
+};
+
 }  // namespace
-
-Original::Original(std::shared_ptr<const Buffer> copy) : bytes(std::move(copy)) {
-  Reader reader(*bytes);
-  header = reader.longstr();
-  reader.bytes(1 + 4);
-  for (int names = 0; names < 3; ++names) reader.shortstr();
-  reader.longstr();
-  BELLHOP_ASSERT(reader.ok(), "a copy is read as it was written");
-  body = reader.rest();
-}
-
-Attempt Original::attempt() const {
-  Attempt read;
-  Reader reader(*bytes);
-  put(read.header, reader.longstr());
-  read.has_waited = reader.u8() != 0;
-  read.number = reader.u32();
-  read.queue = reader.shortstr();
-  read.exchange = reader.shortstr();
-  read.routing_key = reader.shortstr();
-  read.last_reason = as_text(reader.longstr());
-  return read;
-}
-
-void Original::drop_body() {
-  *this = Original(std::make_shared<Buffer>(bytes->data(), body.data()));
-}
 
 bool Copies::is_over(uint64_t divisor) const {
   const uint64_t own_bytes = memory_.copy_bytes();
@@ -81,24 +57,21 @@ bool Copies::wants_scratch() const {
          host_.now_ms() >= write_again_at_ms_;
 }
 
-void Copies::begin(CopyDraft& draft, const Attempt& attempt, Bytes header_payload, uint64_t body_bytes) {
-  constexpr size_t fixed_bytes = 16;
+void Copies::begin(CopyDraft& draft, Attempt&& attempt) {
   draft = {};
   draft.is_active = true;
-  Buffer& out = draft.bytes;
-  out.reserve(fixed_bytes + attempt.queue.size() + attempt.exchange.size() + attempt.routing_key.size() +
-              attempt.last_reason.size() + header_payload.size() +
-              std::min<uint64_t>(body_bytes, part_bytes));
-  put_longstr(out, as_text(header_payload));
-  put_u8(out, attempt.has_waited ? 1 : 0);
-  put_u32(out, static_cast<uint32_t>(attempt.number));
-  put_shortstr(out, attempt.queue);
-  put_shortstr(out, attempt.exchange);
-  put_shortstr(out, attempt.routing_key);
-  put_longstr(out, attempt.last_reason);
+  if (!attempt.header.is_readable || attempt.header.body_bytes > attempt.room_bytes() || wants_scratch()) {
+    draft.bytes = std::move(attempt.block);
+    return;
+  }
+  const auto size_bytes = static_cast<uint32_t>(attempt.block.capacity());
+  draft.place = {std::make_shared<ParsedBlock>(std::move(attempt)), 0, size_bytes};
+  draft.place.block->memory = MemoryLease(memory_, MemoryUse::copy, sizeof(ParsedBlock) + size_bytes);
+  draft.place.block->index = MemoryLease(memory_, MemoryUse::copy_index, 0);
 }
 
 void Copies::append(CopyDraft& draft, Bytes body) {
+  if (draft.place && draft.place.block->parsed != nullptr) return put(draft.place.block->parsed->block, body);
   if (!draft.bytes.empty() && body.size() > draft.bytes.capacity() - draft.bytes.size()) {
     end_block(draft);
     draft.bytes.reserve(part_bytes);
@@ -109,7 +82,7 @@ void Copies::append(CopyDraft& draft, Bytes body) {
 CopyPlace Copies::finish(CopyDraft& draft, uint64_t run_bytes) {
   if (!draft.place && draft.bytes.size() < packed_bytes && wants_scratch()) {
     draft.place = pack(draft.bytes);
-  } else {
+  } else if (!draft.bytes.empty()) {
     end_block(draft);
   }
   CopyPlace place = std::exchange(draft, {}).place;
@@ -130,8 +103,7 @@ void Copies::end_block(CopyDraft& draft) {
   const auto block = make_block(std::exchange(draft.bytes, {}));
   (draft.last != nullptr ? draft.last->next : draft.place.block) = block;
   draft.last = block;
-  block->is_resident = !wants_scratch();
-  if (!block->is_resident) write(block);
+  if (wants_scratch()) write(block);
 }
 
 CopyPlace Copies::pack(Bytes copy) {
@@ -190,15 +162,16 @@ void Copies::on_written(const std::shared_ptr<CopyBlock>& block, const Result<vo
   block->file.reset();
 }
 
-// Null: the copy has to be put together, or would overtake one that is being read.
-std::shared_ptr<const Buffer> Copies::share(const CopyPlace& place) const {
-  if (is_loading_ || !place.block->is_resident || place.block->next != nullptr) return nullptr;
-  return {place.block, &place.block->bytes};
+// Null: the copy has to be put together.
+SharedAttempt Copies::share(const CopyPlace& place) {
+  return place.block->parsed != nullptr ? SharedAttempt(place.block, place.block->parsed) : nullptr;
 }
 
 void Copies::advance_loads() {
   while (!loads_.empty()) {
     Load& load = loads_.front();
+    const SharedAttempt parsed = share(load.rest);
+    if (parsed != nullptr) load.rest = {};
     load.bytes.reserve(load.bytes.size() + load.rest.size_bytes);
     for (CopyPlace& rest = load.rest; rest.size_bytes != 0;) {
       if (rest.block->bytes.empty()) return read(*rest.block);
@@ -209,7 +182,7 @@ void Copies::advance_loads() {
     }
     Load whole = std::move(load);
     loads_.pop_front();
-    whole.loaded(Original(std::make_shared<Buffer>(std::move(whole.bytes))));
+    whole.loaded(parsed != nullptr ? parsed : std::make_shared<const Attempt>(std::move(whole.bytes)));
   }
   is_loading_ = false;
 }

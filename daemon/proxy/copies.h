@@ -2,9 +2,9 @@
 // publish it again (docs/internals/decisions.md, "A retry sends bellhop's copy"). A claim is only its headers
 // and key.
 //
-// A copy stays in memory while there is little. Beyond that, new ones are packed into blocks that go to
-// scratch files; the oldest stay, because the client settles those first. If the disk fails, blocks stay in
-// memory until is_full().
+// While there are few, a copy is the parsed delivery itself, and a load shares it. Beyond that, new ones are
+// packed into blocks that go to scratch files, and a load parses them again; the oldest stay, because the
+// client settles those first. If the disk fails, blocks stay in memory until is_full().
 //
 // One thread (the session's). The spill thread writes and reads the files.
 #pragma once
@@ -15,37 +15,30 @@
 #include <utility>
 
 #include "daemon/base/executor.h"
-#include "daemon/pipeline/retry.h"
+#include "daemon/pipeline/attempt.h"
 #include "daemon/proxy/channel/delivery_assembly.h"
 #include "daemon/proxy/context/session_host.h"
 #include "daemon/proxy/context/session_state.h"
 
 namespace bellhop {
 
-// A delivery without the traces of its wait, and its body as the broker sent it: raw, inline or a claim.
-// It points into the copy's block, or into what was read back from a scratch file.
-struct Original {
-  explicit Original(std::shared_ptr<const Buffer> copy);
-  Attempt attempt() const;
-  // Frees the body, unless the copy's block has it.
-  void drop_body();
-
-  std::shared_ptr<const Buffer> bytes;
-  Bytes header, body;
-};
+using SharedAttempt = std::shared_ptr<const Attempt>;
 
 class Copies {
  public:
   // An error: the scratch file cannot be read. The broker still has the message.
-  using Loaded = std::function<void(Result<Original> original)>;
+  using Loaded = std::function<void(Result<SharedAttempt> copy)>;
 
   // `executor` runs the spill thread's answers on the session's.
   Copies(const SessionState& state, SessionHost& host, SessionMemory& memory,
          std::shared_ptr<Executor> executor)
       : state_(state), host_(host), memory_(memory), executor_(std::move(executor)) {}
 
-  // Makes a copy: begin, append each part of the body, finish. `attempt.header` is not used.
-  static void begin(CopyDraft& draft, const Attempt& attempt, Bytes header_payload, uint64_t body_bytes);
+  // A larger body is kept in parts.
+  static constexpr size_t part_bytes = size_t{256} << 10;
+  // Makes a copy: begin, append each part of the body, finish. The attempt should have room for the first
+  // part.
+  void begin(CopyDraft& draft, Attempt&& attempt);
   void append(CopyDraft& draft, Bytes body);
   // `run_bytes` is what its input takes beyond an Input.
   CopyPlace finish(CopyDraft& draft, uint64_t run_bytes = 0);
@@ -53,7 +46,7 @@ class Copies {
   // Calls `loaded` before it returns if the copy is in memory and no other load waits, else in a later turn.
   // Loads end in the order of their calls, and never after the session's end. Precondition: `place` is set.
   void load(const CopyPlace& place, auto loaded) {
-    if (auto bytes = share(place)) return loaded(Result<Original>(Original(std::move(bytes))));
+    if (auto copy = share(place); copy && !is_loading_) return loaded(Result<SharedAttempt>(std::move(copy)));
     loads_.push_back({place, {}, std::move(loaded)});
     if (!std::exchange(is_loading_, true)) advance_loads();
   }
@@ -71,7 +64,7 @@ class Copies {
     Loaded loaded;
   };
 
-  std::shared_ptr<const Buffer> share(const CopyPlace& place) const;
+  static SharedAttempt share(const CopyPlace& place);
   bool is_over(uint64_t divisor) const;
   bool wants_scratch() const;
   std::shared_ptr<CopyBlock> make_block(Buffer bytes);

@@ -28,12 +28,12 @@ bool FailedPayloads::begin(const ChannelTag& input, const Destination& to, Buffe
   // Without an input only bellhop has the message, so the session's end must not find it here.
   if (!is_for_kept_queue(to) || state_.ending || (input.tag == 0 && state_.deliveries_stopped)) return false;
   Bytes rest = frames;
-  take_frame(rest);
-  const Bytes fields = table_of(take_frame(rest).payload);
-  const auto key = rest.empty() ? std::nullopt : claim_key_of(take_frame(rest).payload);
+  proto::take_frame(rest);
+  const Bytes fields = table_of(proto::take_frame(rest).payload);
+  const auto key = rest.empty() ? std::nullopt : claim_key_of(proto::take_frame(rest).payload);
   if (!key || !rest.empty()) return false;
 
-  Move& move = moves_.emplace_back(Move{input, frames, *key, std::move(done)});
+  Move& move = moves_.emplace_back(Move{input, to, frames, *key, std::move(done)});
   host_.wake_within(0);
   std::erase_if(recent_, [this](const auto& each) {
     return each.second.written_at_ms + state_.config().hold_max_ms < epoch_ms() ||
@@ -56,9 +56,10 @@ bool FailedPayloads::begin(const ChannelTag& input, const Destination& to, Buffe
 }
 
 void FailedPayloads::use_claim(Move& move, const Claim& claim) const {
-  const proto::ContentHeader header = proto::decode_content_header(header_in(move.frames)).value();
+  const proto::ContentHeader header = proto::decode_content_header(proto::header_in(move.frames)).value();
   const ClaimHeaders known = claim_headers_of(header.header_fields(), move.key);
-  Buffer fields, body, frames;
+  Republish copy(move.to, header, {}, is_claim_header);
+  Buffer& fields = copy.fields;
   // No store knows the size of a payload that is compressed or encrypted.
   if (known.expected.size_bytes || !proto::marks_of(move.key).any()) {
     put_claim_headers(fields, claim, true);
@@ -67,23 +68,14 @@ void FailedPayloads::use_claim(Move& move, const Claim& claim) const {
   }
   if (known.has_amqp10_type) proto::put_field(fields, claim_type_header, amqp10_type);
   put_originals(fields, header.header_fields(), move.key, claim.key);
-  put(body, proto::claim_check_prefix);
-  put(body, as_bytes(claim.key));
-  proto::HeaderEdits edits;
-  edits.body_bytes = body.size();
-  edits.keep = keep_foreign;
-  edits.append = fields;
-  Bytes old = move.frames;
-  put(frames, take_frame(old).raw);
-  if (!proto::put_content_header(frames, state_.private_channel_id, header, edits,
-                                 state_.broker_frame_bytes_max))
-    return report(move, "the new claim's headers do not fit the broker's frame_max");
-  proto::put_body_frames(frames, state_.private_channel_id, body, state_.broker_frame_bytes_max);
+  copy.set_body(proto::claim_check_prefix, as_bytes(claim.key));
+  Buffer frames = copy.frames(state_.private_channel());
+  if (frames.empty()) return report(move, "the new claim's headers do not fit the broker's frame_max");
   move.frames = std::move(frames);
 }
 
 void FailedPayloads::report(const Move& move, std::string_view reason) const {
-  MessageFacts facts = read_facts(move.input.channel, header_in(move.frames));
+  MessageFacts facts = read_facts(move.input.channel, proto::header_in(move.frames));
   facts.key = move.key;
   state_.events.report(event::PayloadNotCopied{reason}, facts);
 }

@@ -29,6 +29,7 @@ class FailedPayloads {
  private:
   struct Move {
     ChannelTag input;
+    Destination to;
     Buffer& frames;
     std::string key;
     std::function<void()> done;

@@ -14,6 +14,11 @@ namespace bellhop {
 
 class ClaimRenewal;
 
+struct HopRefusal {
+  uint16_t code;
+  std::string text;
+};
+
 struct HopInput {
   std::shared_ptr<const Snapshot> snapshot;
   std::string routing_key;                        // the hop's
@@ -40,14 +45,13 @@ struct HopInput {
   bool is_pending() const { return is_loading || renewal != nullptr; }
 
   // The outcome, once it is whole and not pending.
-  std::optional<Original> original;  // if the hop needs it
-  proto::ContentHeader header;       // of `original`
-  MemoryLease memory;                // of `original`
-  StoredClaim stored;                // the claim to send, if the input is one
+  SharedAttempt original;  // null if the hop does not need it
+  MemoryLease memory;      // of `original`
+  StoredClaim stored;      // the claim to send, if the input is one
   bool is_amqp10_claim = false;
   std::optional<FetchFailure> lost;  // the input's object is missing or damaged: the input is parked
-  uint16_t refused_code = 0;
-  std::string refused_text;
+  std::optional<HopRefusal> refusal;
+  Bytes body() const { return fetched.empty() ? original->body() : fetched; }
 };
 
 }  // namespace bellhop

@@ -52,18 +52,12 @@ void show_returned(Buffer& own, const ContentHeader& returned, size_t frame_byte
     const std::string_view text = header_text(own_fields, name);
     if (!text.empty() && text != header_text(returned.header_fields(), name)) return;  // so was its slip
   }
-  ContentHeader shown = returned;
-  shown.flags &= decoded.value().flags;
-  HeaderEdits edits;
+  HeaderRewrite edits(returned,
+                      [own_fields](std::string_view name) { return !find_field(own_fields, name); });
+  edits.header.flags &= decoded.value().flags;
   edits.body_bytes = decoded.value().body_bytes;
   edits.type = decoded.value().text(type);  // a claim may have gone without it
-  edits.keep = [](const void* fields, std::string_view name) {
-    return find_field(*static_cast<const Bytes*>(fields), name).has_value();
-  };
-  edits.keep_context = &own_fields;
-  Buffer frame;
-  if (put_content_header(frame, 0, shown, edits, frame_bytes_max))
-    own.assign(frame.begin() + frame_head_bytes, frame.end() - 1);
+  if (auto shown = edits.payload(frame_bytes_max)) own = std::move(*shown);
 }
 
 // Without confirms or a transaction nothing says when a publish can no longer be returned, so only the newest

@@ -4,10 +4,8 @@
 
 #include "config/plan_header.h"
 #include "config/queue_names.h"
-#include "daemon/broker/kept_address.h"
 #include "daemon/broker/reply_texts.h"
 #include "daemon/pipeline/caller.h"
-#include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/header_names.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/second_connection.h"
@@ -15,33 +13,47 @@
 
 namespace bellhop {
 
+namespace {
+
+void readdress_publish(Buffer& frames, std::string_view exchange, std::string_view routing_key) {
+  Bytes content = frames;
+  const proto::Frame method = proto::take_frame(content);
+  Buffer changed;
+  proto::put_publish(changed, method.channel,
+                     {exchange, routing_key, true, proto::decode_publish(method.payload).value().immediate});
+  put(changed, content);
+  frames = std::move(changed);
+}
+
+}  // namespace
+
 void Republisher::Replacement::move_to(Step next) {
   const bool follows_publish = next == Step::judging_return || next == Step::securing;
   BELLHOP_ASSERT(next > step && (!follows_publish || step == Step::publishing),
-                 "a republish takes its steps in order, and ends once");
+                 "a republish takes its steps in order");
   step = next;
 }
 
-void Republisher::begin(Channel& channel, uint64_t input_tag, Message message, Done done) {
-  const auto record = std::make_shared<Replacement>();
-  record->message = std::move(message);
-  record->done = std::move(done);
-  begin(channel, input_tag, record);
+bool Republisher::write(Replacement& record, Republish& message) const {
+  if (!exchanges_.missing().empty()) message.to = with_exchange(message.to, exchanges_.missing());
+  record.frames = message.frames(state_.private_channel());
+  record.to = std::move(message.to);
+  return !record.frames.empty();
 }
 
-void Republisher::begin(Channel& channel, uint64_t input_tag, const Handle& record) {
-  std::optional<Message>& message = record->message;
+void Republisher::begin(Channel& channel, uint64_t input_tag, std::shared_ptr<Replacement> owned) {
   BELLHOP_ASSERT(is_available(), "a republish needs the private channel");
-  if (message && (message->declares_queue || !message->failure.empty()))
-    add_notice(channel, input_tag, *message);
-  record->replaced = {channel.id, channel.generation, input_tag};
-  record->input_was_clients = channel.tags.owner(input_tag) == TagWindow::Owner::client;
-  record->must_redirect = message && !message->to.pipeline.empty() && !exchanges_.know(message->to.pipeline);
-  record->began_ms = host_.now_ms();
-  if (message && !message->is_copy && !message->is_own && !message->declares_queue) client_hops_.add(record);
-  record->pending = Pending(channel.pending);
-  if (record->input_was_clients) channel.take_from_client(input_tag, InputState::in_hop);
-  if (record->input_was_clients || (record->message && record->message->is_own)) {
+  owned->index = under_way_.size();
+  Replacement& record = *under_way_.emplace_back(std::move(owned));
+  record.replaced = {channel.id, channel.generation, input_tag};
+  if (record.is_park) record.where = Whereabouts::kept;
+  if (record.is_park || !record.failure.empty()) add_notice(record);
+  record.input_was_clients = channel.tags.owner(input_tag) == TagWindow::Owner::client;
+  record.must_redirect = !record.to.pipeline.empty() && !exchanges_.know(record.to.pipeline);
+  record.began_ms = host_.now_ms();
+  record.pending = Pending(channel.pending);
+  if (record.input_was_clients) channel.take_from_client(input_tag, InputState::in_hop);
+  if (record.input_was_clients || (record.kind == Replacement::Kind::own_hop && !record.frames.empty())) {
     if (const std::string* queue = channel.revoked.queue_of(input_tag)) return check_input(record, *queue);
   }
   publish(record);
@@ -49,14 +61,13 @@ void Republisher::begin(Channel& channel, uint64_t input_tag, const Handle& reco
 
 // The notice follows the copy, so that it is true, and precedes the acknowledgement, so that no crash loses
 // it.
-void Republisher::add_notice(Channel& channel, uint64_t input_tag, Message& message) {
-  const Input* const input = channel.inputs.find(input_tag);
+void Republisher::add_notice(Replacement& record) {
+  const Input* const input = channels_.find_input(record.replaced).input;
   if (input == nullptr || !input->plan->answers) return;
-  const Bytes header = header_in(message.frames);
-  if (message.failure.empty()) message.failure = header_text(table_of(header), error_header);
-  message.secure = [this, place = ChannelTag{channel.id, channel.generation, input_tag},
-                    kept = Buffer(header.begin(), header.end()), reason = message.failure](Secured secured) {
-    notify_caller(place, kept, reason, [then = std::move(secured)] { then({}); });
+  const Bytes header = proto::header_in(record.frames);
+  if (record.failure.empty()) record.failure = header_text(table_of(header), error_header);
+  record.secure = [this, &record, kept = Buffer(header.begin(), header.end())](Secured secured) {
+    notify_caller(record.replaced, kept, record.failure, [then = std::move(secured)] { then({}); });
   };
 }
 
@@ -73,20 +84,21 @@ void Republisher::notify_caller(const ChannelTag& input, Bytes header_payload, s
         header.value().text(proto::reply_to),
         plan.replies_by_exchange && config::plans_reply_by_exchange(header.value().header_fields()));
   if (!caller) return then();
-  Message notice{*caller, {}, {}};
-  notice.is_copy = notice.is_for_caller = true;
-  const uint16_t id = private_channel_->id();
-  proto::put_publish(notice.frames, id, {caller->exchange, caller->routing_key, true, false});
-  if (!put_failure_notice(notice.frames, id, header.value(), plan, reason, state_.broker_frame_bytes_max))
-    return then();
-  begin(*found.channel, 0, std::move(notice), [done = std::move(then)](Channel*, const Outcome&) { done(); });
+  Republish message = failure_notice(*caller, header.value(), plan, reason, state_.private_channel());
+  const auto notice = std::make_shared<Replacement>();
+  if (!write(*notice, message)) return then();
+  notice->kind = Replacement::Kind::copy;
+  notice->is_for_caller = true;
+  notice->done = [done = std::move(then)](const Outcome&) { done(); };
+  begin(*found.channel, 0, notice);
 }
 
 void Republisher::add_waits(WaitAccount& account) {
-  client_hops_.for_each([&](const Replacement& hop) {
-    const Input* const input = channels_.find_input(hop.replaced).input;
-    account.add({WaitKind::hop, input != nullptr ? input->plan->queue : ""}, hop.began_ms);
-  });
+  for (const auto& hop : under_way_) {
+    if (hop->kind != Replacement::Kind::clients_hop || hop->is_park) continue;
+    const Input* const input = channels_.find_input(hop->replaced).input;
+    account.add({WaitKind::hop, input != nullptr ? input->plan->queue : ""}, hop->began_ms);
+  }
 }
 
 // Copies may be on either connection.
@@ -97,103 +109,92 @@ void Republisher::renew_channel() {
 
 // The broker has cancelled the input's consumer. Unless it did so because the queue was deleted, it takes the
 // input back, and the message would exist beside it.
-void Republisher::check_input(const Handle& record, const std::string& queue) {
-  record->move_to(Replacement::Step::checking_input);
+void Republisher::check_input(Replacement& record, const std::string& queue) {
+  record.move_to(Replacement::Step::checking_input);
   const PrivateChannel::Outcome refusal{
       Outcome::Kind::refused, proto::reply::precondition_failed,
       "PRECONDITION_FAILED - the broker has cancelled the input's consumer, as it does at its "
       "consumer timeout: nack the input, it is delivered again"};
-  if (queue.empty()) return end(*record, refusal);
+  if (queue.empty()) return end(record, refusal);
   PrivateChannel::Item question;
   question.asks = true;
   put_passive_declaration(question.frames, private_channel_->id(), queue_named(queue));
-  question.done = [this, record, refusal](const PrivateChannel::Outcome& answer) {
+  question.done = [this, &record, refusal](const PrivateChannel::Outcome& answer) {
     // A queue whose node is down gives 404 too, in other words.
     if (answer.code == proto::reply::not_found && says_no_queue(answer.text)) return publish(record);
-    end(*record, refusal);
+    end(record, refusal);
   };
   private_channel_->post(std::move(question));
 }
 
-void Republisher::publish(const Handle& record) {
-  if (!record->message) return end(*record, {});
+void Republisher::publish(Replacement& record) {
+  if (record.frames.empty()) return end(record, {}, true);
   if (!state_.config().failed_store.empty() &&
-      failed_payloads_.begin(record->replaced, record->message->to, record->message->frames, [this, record] {
-        const Channel* const channel = channels_.find(record->replaced.channel, record->replaced.generation);
-        if (record->replaced.tag == 0 ||
-            (channel != nullptr && channel->tags.owner(record->replaced.tag) != TagWindow::Owner::settled))
+      failed_payloads_.begin(record.replaced, record.to, record.frames, [this, &record] {
+        const Channel* const channel = channels_.find(record.replaced.channel, record.replaced.generation);
+        if (record.replaced.tag == 0 ||
+            (channel != nullptr && channel->tags.owner(record.replaced.tag) != TagWindow::Owner::settled))
           return post(record);
-        end(*record, {Outcome::Kind::refused, proto::reply::internal_error,
-                      "INTERNAL_ERROR - the input was requeued meanwhile"});
+        end(record, {Outcome::Kind::refused, proto::reply::internal_error,
+                     "INTERNAL_ERROR - the input was requeued meanwhile"});
       }))
-    return record->move_to(Replacement::Step::copying_payload);
+    return record.move_to(Replacement::Step::copying_payload);
   post(record);
 }
 
-void Republisher::post(const Handle& record) {
-  const bool was_checked = record->step == Replacement::Step::checking_input;
-  record->move_to(Replacement::Step::publishing);
-  Message& message = *record->message;
-  if (!message.unsendable.empty())
+void Republisher::post(Replacement& record) {
+  const bool was_checked = record.step == Replacement::Step::checking_input;
+  record.move_to(Replacement::Step::publishing);
+  if (!record.unsendable.empty())
     return on_answer(
-        record, {Outcome::Kind::refused, proto::reply::precondition_failed, std::string(message.unsendable)});
+        record, {Outcome::Kind::refused, proto::reply::precondition_failed, std::string(record.unsendable)});
   PrivateChannel::Item item;
-  item.exchange = message.to.exchange;
-  item.routing_key = message.to.routing_key;
-  item.message_id = std::move(message.message_id);
-  item.frames = std::move(message.frames);
+  item.frames = std::move(record.frames);
   if (Bytes rest = item.frames; state_.carries_headers())
-    add_carried_fields(item.frames, take_frame(rest).raw.size(), state_.broker_frame_bytes_max);
-  item.shares_returns = message.is_copy || message.is_own;
-  if (message.declares_queue)
-    item.declare_queue = kept_queue_declaration(message.to.routing_key, state_.config().kept_queues);
-  if (message.declares_queue || (message.is_copy && !message.is_for_caller))
-    address_kept_queue(item, state_.config().broker);
-  if (record->must_redirect)
-    item.prepare = [this, record](PrivateChannel::Item& sent) { redirect(*record, sent); };
-  item.done = [this, record](const PrivateChannel::Outcome& answer) { on_answer(record, answer); };
-  item.blocked = std::move(message.blocked);
-  // A client's hop stays on its connection: it is the client's own publish, which an alarm is meant to stop.
-  if (message.is_copy || message.is_own || message.declares_queue) {
+    add_carried_fields(item.frames, proto::take_frame(rest).raw.size(), state_.broker_frame_bytes_max);
+  const Destination& to = record.to;
+  item.shares_returns = record.kind != Replacement::Kind::clients_hop;
+  const bool is_kept = record.is_park || (record.kind == Replacement::Kind::copy && !record.is_for_caller);
+  // An external topology has an exchange for each queue that keeps failed messages.
+  if (is_kept && state_.config().broker.is_topology_external && config::is_holding_queue(to.routing_key) &&
+      (to.exchange.empty() || to.exchange == dead_letters_exchange)) {
+    readdress_publish(item.frames, config::exchange_into(to.routing_key), to.routing_key);
+  } else if (record.is_park) {
+    item.declare_queue = kept_queue_declaration(to.routing_key, state_.config().kept_queues);
+  }
+  if (record.must_redirect) {
+    item.prepare = [this, &record](PrivateChannel::Item& sent) {
+      record.to = with_exchange(record.to, exchanges_.missing());
+      if (record.to.exchange.empty()) readdress_publish(sent.frames, "", record.to.routing_key);
+    };
+  }
+  item.done = [this, &record](const PrivateChannel::Outcome& answer) { on_answer(record, answer); };
+  item.blocked = std::move(record.blocked);
+  if (record.kind != Replacement::Kind::clients_hop || record.is_park) {
     if (SecondConnection* const second = host_.second_connection(*private_channel_))
-      return second->post(std::move(item), record->replaced.tag == 0 && !message.is_for_caller);
+      return second->post(std::move(item), record.replaced.tag == 0 && !record.is_for_caller);
   }
   // Later messages must not overtake one that waited for its check.
   if (was_checked) return private_channel_->post_first(std::move(item));
   private_channel_->post(std::move(item));
 }
 
-// Sends the message to the step's queue if the pipeline turned out to have no exchange.
-void Republisher::redirect(Replacement& record, PrivateChannel::Item& item) const {
-  Destination& to = record.message->to;
-  to = with_exchange(std::move(to), exchanges_.missing());
-  if (to.exchange == item.exchange) return;
-  Bytes content = item.frames;
-  const bool immediate = proto::decode_publish(take_frame(content).payload).value().immediate;
-  Buffer frames;
-  proto::put_publish(frames, private_channel_->id(), {to.exchange, to.routing_key, true, immediate});
-  put(frames, content);
-  item.frames = std::move(frames);
-  item.exchange = to.exchange;
-  item.routing_key = to.routing_key;
-}
-
 // For a message that its caller's queue has not taken. False: a result is refused through no fault of its
 // address, so its input stays.
-bool Republisher::drops_reply(const Handle& handle, const PrivateChannel::Outcome& answer) {
-  Replacement& record = *handle;
-  const Destination& to = record.message->to;
+bool Republisher::drops_reply(Replacement& record, const PrivateChannel::Outcome& answer) {
+  const Destination& to = record.to;
   const bool is_full = answer.kind == Outcome::Kind::nacked;
-  if (record.message->rescue && (is_full || answer.code == proto::reply::precondition_failed)) {
+  if (record.rescue && (is_full || answer.code == proto::reply::precondition_failed)) {
     record.move_to(Replacement::Step::securing);
-    std::exchange(record.message->rescue, nullptr)(
+    std::exchange(record.rescue, nullptr)(
         is_full ? "its queue is full or down" : answer.text,
-        [this, handle](const PrivateChannel::Outcome& outcome) { end(*handle, outcome); });
+        [this, &record](const PrivateChannel::Outcome& outcome) { end(record, outcome); });
     return true;
   }
   const bool is_bad_address = !to.exchange.empty() && (answer.code == proto::reply::not_found ||
                                                        answer.code == proto::reply::access_refused);
-  if (answer.kind == Outcome::Kind::refused && !record.message->is_copy && !is_bad_address) return false;
+  if (answer.kind == Outcome::Kind::refused && record.kind != Replacement::Kind::copy && !is_bad_address)
+    return false;
   const bool is_returned = answer.kind == Outcome::Kind::returned;
   // Before 4.2, RabbitMQ returns a direct reply even if it delivers it.
   if (!is_returned || !is_direct(to) || state_.broker_version >= std::pair(4, 2)) {
@@ -208,11 +209,10 @@ bool Republisher::drops_reply(const Handle& handle, const PrivateChannel::Outcom
   return true;
 }
 
-void Republisher::on_answer(const Handle& record, const PrivateChannel::Outcome& answer) {
-  if (record->message->is_for_caller && answer.kind != Outcome::Kind::acked && drops_reply(record, answer))
-    return;
+void Republisher::on_answer(Replacement& record, const PrivateChannel::Outcome& answer) {
+  if (record.is_for_caller && answer.kind != Outcome::Kind::acked && drops_reply(record, answer)) return;
   using Keeps = BrokerExchanges::Keeps;
-  const Destination& to = record->message->to;
+  const Destination& to = record.to;
   const bool is_returned = answer.kind == Outcome::Kind::returned;
   if (!to.pipeline.empty() && (is_returned || answer.kind == Outcome::Kind::refused)) {
     // The pipeline's exchange or queue has changed at the broker.
@@ -220,25 +220,29 @@ void Republisher::on_answer(const Handle& record, const PrivateChannel::Outcome&
     const config::Pipeline* const pipeline = state_.snapshot->routing->pipeline(to.pipeline);
     if (pipeline != nullptr && pipeline->declare) state_.shared.control.repair(state_.vhost);
   }
-  if (answer.kind == Outcome::Kind::acked && record->message->secure) {
-    record->move_to(Replacement::Step::securing);
-    return record->message->secure(
-        [this, record](const PrivateChannel::Outcome& outcome) { end(*record, outcome); });
+  if (answer.kind == Outcome::Kind::acked && record.secure) {
+    record.move_to(Replacement::Step::securing);
+    return std::exchange(record.secure, nullptr)(
+        [this, &record](const PrivateChannel::Outcome& outcome) { end(record, outcome); });
   }
   // A wait exchange keeps nothing.
-  if (!is_returned || (record->message->is_copy && to.pipeline.empty())) return end(*record, answer);
-  record->move_to(Replacement::Step::judging_return);
-  const auto judge = [this, record, answer](Keeps keeps) {
-    end(*record, keeps == Keeps::messages ? PrivateChannel::Outcome{} : answer, keeps == Keeps::nothing);
+  if (!is_returned || (record.kind == Replacement::Kind::copy && to.pipeline.empty()))
+    return end(record, answer);
+  record.move_to(Replacement::Step::judging_return);
+  const auto judge = [this, &record, answer](Keeps keeps) {
+    end(record, keeps == Keeps::messages ? PrivateChannel::Outcome{} : answer, keeps == Keeps::nothing);
   };
   if (const auto keeps = exchanges_.ask_what_it_keeps(to.exchange, judge)) judge(*keeps);
 }
 
 void Republisher::end(Replacement& record, const PrivateChannel::Outcome& answer, bool no_queue_has_it) {
-  record.move_to(Replacement::Step::ended);
+  const std::shared_ptr<Replacement> owned = under_way_[record.index];
+  under_way_.back()->index = record.index;
+  under_way_[record.index].swap(under_way_.back());
+  under_way_.pop_back();
   record.pending.end();
-  const Outcome outcome{answer, record.message ? std::move(record.message->to) : Destination{},
-                        no_queue_has_it || answer.kind == Outcome::Kind::refused || !record.message};
+  const Outcome outcome{answer, std::move(record.to),
+                        no_queue_has_it || answer.kind == Outcome::Kind::refused};
   if (outcome.is_confirmed() && outcome.to.exchange.empty() &&
       config::is_holding_queue(outcome.to.routing_key))
     state_.shared.meter->note_holding_queue({state_.vhost, outcome.to.routing_key});
@@ -246,19 +250,15 @@ void Republisher::end(Replacement& record, const PrivateChannel::Outcome& answer
   // A recover, or the channel's close, may have given the input back to the broker.
   if (channel != nullptr && (!channel->end.is_local() || channel->end.is_held()) &&
       channel->tags.owner(record.replaced.tag) == TagWindow::Owner::bellhop) {
-    const std::optional<Message>& sent = record.message;
-    const Whereabouts where = !sent                  ? Whereabouts::next_step
-                              : sent->declares_queue ? Whereabouts::kept
-                                                     : sent->where;
-    if (outcome.is_confirmed() && sent && sent->rejects_input) {
-      proxy_acks_.reject(*channel, record.replaced.tag, where);
+    if (outcome.is_confirmed() && record.rejects_input) {
+      proxy_acks_.reject(*channel, record.replaced.tag, record.where);
     } else if (outcome.is_confirmed()) {
-      proxy_acks_.ack(*channel, record.replaced.tag, where);
+      proxy_acks_.ack(*channel, record.replaced.tag, record.where);
     } else if (record.input_was_clients) {
       channel->give_to_client(record.replaced.tag);
     }
   }
-  record.done(channel, outcome);
+  record.done(outcome);
 }
 
 }  // namespace bellhop

@@ -1,7 +1,7 @@
-// Republisher: replaces a delivery by another message without losing either. It publishes the message on the
-// private channel, waits for the broker's confirm, and only then acknowledges the delivery, the *input*. Hops
-// and parks are such transactions. Parks, copies and bellhop's own hops take the session's SecondConnection
-// instead, where it has one. One thread (the session's).
+// Republisher replaces a delivery, the *input*, by another message without losing either. It publishes the
+// message on the private channel, owns its record until the broker's confirm, and only then acknowledges the
+// input. All but a client's hops take the session's SecondConnection, where it has one. One thread (the
+// session's).
 //
 //   begun ─► checking_input ─► copying_payload ─► publishing ─► judging_return or securing ─► ended
 //
@@ -14,9 +14,8 @@
 #include <memory>
 #include <optional>
 
-#include "daemon/base/weak_list.h"
 #include "daemon/broker/private_channel.h"
-#include "daemon/pipeline/next_stop.h"
+#include "daemon/pipeline/republish.h"
 #include "daemon/proxy/broker_exchanges.h"
 #include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/context/session_host.h"
@@ -29,61 +28,51 @@ namespace bellhop {
 class Republisher {
  public:
   using Secured = std::function<void(const PrivateChannel::Outcome& outcome)>;
-  struct Message {
-    Destination to;
-    std::string message_id;
-    Buffer frames;                // a mandatory publish to `to`, header and body, on the private channel
-    bool declares_queue = false;  // the routing key names a queue, which is declared if it is missing
-    bool is_copy = false;  // of a failed delivery. It may have no id, and look like others that are in flight
-    bool is_own = false;   // a hop that bellhop makes for a worker
-    // If set, it is called at the broker's confirm, and what it passes to its argument is the outcome.
-    std::function<void(Secured)> secure = {};
-    // If set, it is called at most once, perhaps before begin() returns: a broker alarm holds the message up.
-    std::function<void()> blocked = {};
-    bool rejects_input = false;                  // after the confirm, in place of the acknowledgement
-    Whereabouts where = Whereabouts::next_step;  // is the input's run then; a park's is kept
-    // It counts as confirmed if the caller has gone, and without `rescue` if it is not taken.
-    bool is_for_caller = false;
-    // Keeps a result that its caller's queue or the broker has not taken, for this reason. What it passes to
-    // its last argument is the outcome.
-    std::function<void(std::string reason, Secured)> rescue = {};
-    std::string_view unsendable = {};  // a literal. Not empty: `rescue` gets it for this reason, unsent
-    // Why the input's step has failed for good, for its caller. A park has that in its header.
-    std::string failure = {};
-  };
   struct Outcome : PrivateChannel::Outcome {
     Destination to = {};           // where it was sent: the step's queue, if the pipeline has no exchange
     bool no_queue_has_it = false;  // for certain, so a payload that was stored for it may be removed
     bool is_confirmed() const { return kind == Kind::acked; }
   };
-  // `channel` is null if it has ended meanwhile.
-  using Done = std::function<void(Channel* channel, const Outcome& outcome)>;
 
-  // The record of whatever replaces an input, until the broker's answer. A caller may derive its own from it.
-  // `done` and the message's callbacks may then point to it, but must not own it.
+  // The record of a hop, retry, undo or park. A caller may derive its own from it. The callbacks may point to
+  // the record, but must not own it.
   struct Replacement {
+    Destination to;
+    Buffer frames;  // empty: the input is only acknowledged
+    // A client's hop stays on its connection, because a broker alarm is meant to stop it. A copy needs no
+    // check of its input, and may look like others that are in flight.
+    enum class Kind : uint8_t { clients_hop, own_hop, copy } kind = Kind::clients_hop;
+    bool is_park = false;                        // its queue is declared if it is missing
+    bool is_for_caller = false;                  // it counts as confirmed if the caller has gone
+    bool rejects_input = false;                  // after the confirm, in place of the acknowledgement
+    Whereabouts where = Whereabouts::next_step;  // the input's run is then
+    std::string failure;  // why the step has failed for good, for its caller; a park has that in its header
+    std::string_view unsendable;  // a literal; if set, `rescue` gets the message unsent, for this reason
+    // It is called once, after the input is settled, unless the session ends first.
+    std::function<void(const Outcome& outcome)> done;
+    // These are optional. What they pass to their Secured becomes the outcome.
+    std::function<void(Secured)> secure;                      // at the broker's confirm
+    std::function<void(std::string reason, Secured)> rescue;  // for a result that its caller cannot get
+    std::function<void()> blocked;                            // at most once, if a broker alarm holds it up
+
+    // The republisher sets the rest.
     enum class Step : uint8_t {
       begun,
       checking_input,
       copying_payload,
       publishing,
       judging_return,
-      securing,
-      ended
+      securing
     };
     void move_to(Step next);
-
-    std::optional<Message> message;
-    Done done;
-    // The republisher sets the rest.
     Step step = Step::begun;
     ChannelTag replaced;
     uint64_t began_ms = 0;
+    size_t index = 0;  // among those under way
     bool input_was_clients = false;
     bool must_redirect = false;  // the broker was still to say whether the pipeline has an exchange
     Pending pending;
   };
-  using Handle = std::shared_ptr<Replacement>;
 
   // `private_channel` is null where the broker allows one channel only.
   Republisher(const SessionState& state, SessionHost& host, Channels& channels,
@@ -98,12 +87,12 @@ class Republisher {
         failed_payloads_(failed_payloads) {}
 
   bool is_available() const { return private_channel_ != nullptr; }
+  // Sets the record's destination and frames. False: the header is malformed or too large.
+  bool write(Replacement& record, Republish& message) const;
   // `input_tag` (0: none) is bellhop's until the outcome, and the channel's close waits for it. After a
-  // failure the tag has its former owner again. Without a message the input is only acknowledged, perhaps
-  // before this returns. `done` is called once, after the input is settled; never if the session ends first.
-  // Precondition: is_available().
-  void begin(Channel& channel, uint64_t input_tag, const Handle& record);
-  void begin(Channel& channel, uint64_t input_tag, Message message, Done done);
+  // failure the tag has its former owner again. The callbacks may run before this returns. Precondition:
+  // is_available().
+  void begin(Channel& channel, uint64_t input_tag, std::shared_ptr<Replacement> owned);
 
   // Under `result: reply`, tells the caller of the input, whose header this is, that its step has failed for
   // good. Calls `then` once that has succeeded or failed, or at once if nobody waits. `caller` replaces the
@@ -117,13 +106,12 @@ class Republisher {
   void add_waits(WaitAccount& account);
 
  private:
-  void add_notice(Channel& channel, uint64_t input_tag, Message& message);
-  void check_input(const Handle& record, const std::string& queue);
-  void publish(const Handle& record);
-  void post(const Handle& record);
-  void redirect(Replacement& record, PrivateChannel::Item& item) const;
-  bool drops_reply(const Handle& handle, const PrivateChannel::Outcome& answer);
-  void on_answer(const Handle& record, const PrivateChannel::Outcome& answer);
+  void add_notice(Replacement& record);
+  void check_input(Replacement& record, const std::string& queue);
+  void publish(Replacement& record);
+  void post(Replacement& record);
+  bool drops_reply(Replacement& record, const PrivateChannel::Outcome& answer);
+  void on_answer(Replacement& record, const PrivateChannel::Outcome& answer);
   void end(Replacement& record, const PrivateChannel::Outcome& answer, bool no_queue_has_it = false);
 
   const SessionState& state_;
@@ -133,7 +121,7 @@ class Republisher {
   BrokerExchanges& exchanges_;
   ProxyAcks& proxy_acks_;
   FailedPayloads& failed_payloads_;
-  WeakList<Replacement> client_hops_;
+  std::vector<std::shared_ptr<Replacement>> under_way_;
 };
 
 }  // namespace bellhop

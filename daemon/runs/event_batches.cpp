@@ -16,8 +16,8 @@ namespace {
 
 constexpr const char *trouble_dropped = "events dropped", *trouble_waiting = "events wait";
 
-void put_batch(PrivateChannel::Item& item, uint16_t channel, std::string_view lines, size_t frame_bytes_max) {
-  Buffer& frames = item.frames;
+void put_batch(Buffer& frames, uint16_t channel, std::string_view id, std::string_view lines,
+               size_t frame_bytes_max) {
   Buffer content_type;
   put_shortstr(content_type, "application/x-ndjson");
   proto::ContentHeader header;
@@ -26,8 +26,7 @@ void put_batch(PrivateChannel::Item& item, uint16_t channel, std::string_view li
   header.property[proto::content_type] = content_type;
   proto::HeaderEdits edits;
   edits.delivery_mode = uint8_t{2};
-  edits.message_id = item.message_id;
-  proto::put_publish(frames, channel, {item.exchange, item.routing_key, true, false});
+  edits.message_id = id;
   proto::put_content_header(frames, channel, header, edits, frame_bytes_max);
   proto::put_body_frames(frames, channel, as_bytes(lines), frame_bytes_max);
 }
@@ -106,10 +105,10 @@ void EventBatches::post(const Way& way, const std::string& service) {
   lock.unlock();
   for (uint64_t number = first; number < next_number_; ++number) {
     PrivateChannel::Item item;
-    if (way.is_topology_external) item.exchange = config::exchange_into(proto::run_stream);
-    item.routing_key = proto::run_stream;
-    item.message_id = std::to_string(number);
-    put_batch(item, way.channel.id(), sent_[number].lines, way.frame_bytes_max);
+    const std::string exchange = way.is_topology_external ? config::exchange_into(proto::run_stream) : "";
+    proto::put_publish(item.frames, way.channel.id(), {exchange, proto::run_stream, true, false});
+    put_batch(item.frames, way.channel.id(), std::to_string(number), sent_[number].lines,
+              way.frame_bytes_max);
     item.done = [this, number, undeclared = way.undeclared,
                  awaits_import = way.is_topology_external](const PrivateChannel::Outcome& outcome) {
       using Kind = PrivateChannel::Outcome::Kind;

@@ -20,7 +20,6 @@ constexpr size_t held_max = 10'000;
 constexpr uint64_t pause_ms_min = 1000, pause_ms_max = 30'000;
 constexpr uint64_t look_again_ms = 200;
 constexpr uint64_t burst_ms = 20;  // of drain_rate: what a late turn may catch up on
-constexpr size_t longer_than_any_id = 256;
 
 std::string text_of(const PrivateChannel::Outcome& outcome) {
   using Kind = PrivateChannel::Outcome::Kind;
@@ -176,8 +175,6 @@ LaneSender::Step LaneSender::send(const WaitingPublish& waiting) {
   // Where returns are likely they go one at a time, so that none is sent twice for another's sake.
   PrivateChannel::Item item;
   item.shares_returns = true;
-  item.exchange = publish.exchange;
-  item.routing_key = publish.routing_key;
   Flying flying{waiting.id,
                 waiting.bytes,
                 waiting.age_ms,
@@ -186,9 +183,8 @@ LaneSender::Step LaneSender::send(const WaitingPublish& waiting) {
                 needs_queue(publish),
                 required_.has_way_for(publish)};
   const bool is_mandatory = flying.needs_queue || flying.has_way;
-  item.message_id = is_mandatory ? message_id_of(publish) : std::string(longer_than_any_id, '-');
   if (is_mandatory) {
-    flying.looks = item.exchange + '/' + item.routing_key + '/' + item.message_id;
+    flying.looks = publish.exchange + '/' + publish.routing_key + '/' + message_id_of(publish);
     if ((flying.needs_queue || has_had_return_) && returnable_.contains(flying.looks)) return Step::waits;
   }
   if (!put_forwarded(item.frames, publishes_.id(), waiting, frame_bytes_max_, is_mandatory))

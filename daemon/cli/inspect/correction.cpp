@@ -123,15 +123,10 @@ std::optional<Buffer> Correction::corrected(Bytes header_payload, size_t frame_b
       proto::put_field(fields, name, text);
   }
   if (claim_) put_claim_headers(fields, *claim_, true);
-  proto::HeaderEdits edits;
+  HeaderRewrite edits(header.value(), is_loaded_ ? is_claim_header : nullptr);
   if (is_loaded_) edits.body_bytes = body_.size();
   edits.append = fields;
-  edits.keep_context = this;
-  edits.keep = [](const void* context, std::string_view name) {
-    const auto& self = *static_cast<const Correction*>(context);
-    return !self.headers_.contains(name) && !(self.is_loaded_ && is_claim_header(name));
-  };
-  return edited_header(header.value(), edits, frame_bytes_max);
+  return edits.payload(frame_bytes_max);
 }
 
 }  // namespace bellhop

@@ -11,8 +11,8 @@
 #include "daemon/pipeline/deaths.h"
 #include "daemon/pipeline/framework_errors.h"
 #include "daemon/pipeline/header_edits.h"
+#include "daemon/pipeline/known_fields.h"
 #include "daemon/pipeline/park.h"
-#include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/slip_view.h"
 #include "daemon/pipeline/undo.h"
 #include "proto/claim_frame.h"
@@ -197,7 +197,7 @@ int64_t MessageView::time_ms(int64_t now_ms) const {
     if (time > 0 && time <= (now_ms + skew_ms_max) / unit_ms) latest_ms = std::max(latest_ms, time * unit_ms);
   };
   for (const Death& death : deaths_of(fields())) add(death.first_at_s, 1000);
-  add(sent_at_ms_of(message_.header), 1);
+  add(KnownFields(fields()).sent_at_ms, 1);
   if (claim_) add(claim_->headers.written_at_ms, 1);
   if (header_.has(proto::timestamp))
     add(static_cast<int64_t>(load_u64(header_.property[proto::timestamp].data())), 1000);

@@ -213,11 +213,10 @@ Result<void> SavedFolder::restore_payload(Incoming& message, config::ClaimCheck 
     from = upload.value().corrected(message.header, frame_bytes_max);
     if (claim->headers.has_amqp10_type) proto::put_field(fields, claim_type_header, amqp10_type);
   }
-  proto::HeaderEdits edits;
+  HeaderRewrite edits(from ? proto::decode_content_header(*from).value() : proto::ContentHeader{});
   edits.body_bytes = message.body.size();
   edits.append = fields;
-  auto edited = from ? edited_header(proto::decode_content_header(*from).value(), edits, frame_bytes_max)
-                     : std::nullopt;
+  auto edited = from ? edits.payload(frame_bytes_max) : std::nullopt;
   if (!edited) return Error{"its headers are too large for this broker"};
   message.header = std::move(*edited);
   return {};

@@ -9,19 +9,6 @@
 
 namespace bellhop {
 
-// Takes the first frame off `frames`. Precondition: they are whole frames, at least one.
-inline proto::Frame take_frame(Bytes& frames) {
-  const Bytes raw = frames.first(load_u32(frames.data() + 3) + proto::frame_overhead_bytes);
-  frames = frames.subspan(raw.size());
-  return proto::whole_frame(raw);
-}
-
-// The payload of the content header among a message's frames.
-inline Bytes header_in(Bytes frames) {
-  take_frame(frames);
-  return take_frame(frames).payload;
-}
-
 class BorrowedFrame {
  public:
   void borrow(Bytes bytes) {

@@ -55,7 +55,7 @@ void report_abandoned_publishes(const SessionState& state, const Channel& channe
     if (entry.job != nullptr) {
       report_dropped(state, DropCause::closed, facts_of(channel.id, *entry.job), entry.job->mark);
     } else if (Bytes frames = entry.frames; entry.kind == PublishQueue::Entry::Kind::publish) {
-      const proto::Publish publish = proto::decode_publish(take_frame(frames).payload).value();
+      const proto::Publish publish = proto::decode_publish(proto::take_frame(frames).payload).value();
       report_dropped(state, DropCause::closed, facts_of_address(channel.id, publish), entry.record.mark);
     }
   }

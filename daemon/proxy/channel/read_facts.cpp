@@ -113,7 +113,7 @@ MessageFacts facts_of(const Delivery& delivery) {
 }
 
 MessageFacts facts_of(uint16_t channel, const Attempt& attempt) {
-  MessageFacts facts = read_facts(channel, attempt.header);
+  MessageFacts facts = read_facts(channel, attempt.header_payload);
   facts.address = address_in(attempt);
   facts.queue = attempt.queue;
   facts.attempt = attempt.number;

@@ -39,24 +39,38 @@ void add_input_facts(RunEvent& event, const SessionState& state, const Input& in
 
 }  // namespace
 
+RunInput::RunInput(const SessionState& state, const ParsedHeader& header, const ChannelTag& input)
+    : id(header.slip.run_id.substr(0, UINT8_MAX)),
+      message_id(header.text(proto::message_id)),
+      plan_header(header.plan && header.plan->size() <= remembered_plan_bytes_max ? *header.plan : ""),
+      size_bytes(header.payload_bytes()),
+      position(static_cast<uint32_t>(header.slip.position)),
+      replays(header.replays),
+      is_undoing(header.is_undoing),
+      is_last(header.next_step.empty()),
+      entry(state.shared.input_index, {id, position}, message_id, state.session_id, input) {
+  texts.reserve(id.size() + message_id.size() + plan_header.size());
+  for (std::string_view* const text : {&id, &message_id, &plan_header})
+    texts.append(std::exchange(*text, {texts.end(), text->size()}));
+}
+
 std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const Channel& channel,
-                                               const proto::ContentHeader& header, const KnownFields& known) {
+                                               const ParsedHeader& header) {
   const config::QueuePlan& plan = *channel.out.plan;
   if (plan.pipeline.empty() || (channel.tx && channel.inputs.size() >= transactional_inputs_max))
     return nullptr;
-  if (!known.is_in_run() || (plan.step.empty() ? plan.queue != plan.pipeline + "." + std::string(known.step)
-                                               : plan.step != known.step))
+  if (!header.is_in_run() || (plan.step.empty() ? plan.queue != plan.pipeline + "." + std::string(header.step)
+                                                : plan.step != header.step))
     return nullptr;
-  auto run = std::make_shared<RunInput>(state.shared.input_index, header, known, state.session_id,
-                                        ChannelTag{channel.id, channel.generation, channel.out.tag});
+  auto run =
+      std::make_shared<RunInput>(state, header, ChannelTag{channel.id, channel.generation, channel.out.tag});
   if (run->entry.has_older_sibling())
     state.shared.ambiguous_places.add(RunPosition{run->id, run->position}.key());
   if (const auto caller = plan.answers ? caller_at(header.text(proto::reply_to)) : std::nullopt) {
     run->has_caller = true;
     run->has_direct_caller = is_direct(*caller);
   }
-  const std::string_view planned = known.plan.value_or("");
-  if (planned.size() <= remembered_plan_bytes_max) run->plan_header = planned;
+  const std::string_view planned = header.plan.value_or("");
   run->is_planned = plan.advance == config::Advance::publish && !planned.empty() &&
                     (!run->is_last || config::plans_reply(header.header_fields())) &&
                     config::plans_step(planned, plan.pipeline, plan.step);
@@ -102,8 +116,8 @@ void keep_run_headers(Buffer& hop_fields, const Input* input, const proto::Conte
   if (!spans->trace_state.empty()) proto::put_field(hop_fields, proto::tracestate_header, spans->trace_state);
 }
 
-RunPlace place_in_run(const SessionState& state, const std::string& pipeline,
-                      const proto::ContentHeader& header, const Input* input) {
+RunPlace place_in_run(const SessionState& state, const std::string& pipeline, const ParsedHeader& header,
+                      const Input* input) {
   RunPlace place = run_event_at(header);
   // An undo has ended when it reaches its last stop, whatever that queue's consumer does.
   if (!place || (place->is_undoing && place->step == config::failed_step)) return std::nullopt;
@@ -135,7 +149,7 @@ RunPlace backdated(RunPlace place, uint64_t ago_ms) {
   return place;
 }
 
-RunPlace place_of_park(const SessionState& state, const Input* input, const proto::ContentHeader& header,
+RunPlace place_of_park(const SessionState& state, const Input* input, const ParsedHeader& header,
                        const std::string& parked_queue) {
   const config::Pipeline* const pipeline =
       state.snapshot->routing->step_of_queue(queue_beside(parked_queue)).pipeline;
@@ -143,29 +157,31 @@ RunPlace place_of_park(const SessionState& state, const Input* input, const prot
   return place_in_run(state, pipeline->name, header, input);
 }
 
-HopPlaces places_of_hop(const SessionState& state, const Input* input, const proto::ContentHeader& header,
-                        const NextStop& next) {
+std::unique_ptr<HopPlaces> places_of_hop(const SessionState& state, const Input* input,
+                                         const ParsedHeader& header, uint64_t body_bytes,
+                                         const NextStop& next) {
   if (next.was_finished || next.pipeline == nullptr || !next.pipeline->track) return {};
-  HopPlaces places{{}, place_in_run(state, next.pipeline->name, header, input)};
-  RunPlace& hop = places.hop;
+  auto places = std::make_unique<HopPlaces>();
+  RunPlace& hop = places->hop = place_in_run(state, next.pipeline->name, header, input);
   if (!hop) {
-    if (header_text(header.header_fields(), proto::slip_id_header) == next.run_id) return {};
+    const proto::SlipHeaders slip = KnownFields(next.fields).slip;
+    if (header.slip.run_id == slip.run_id) return {};
     // The run gets its id here.
-    RunEvent& start = places.start.emplace();
-    start.run = next.run_id;
+    RunEvent& start = places->start.emplace();
+    start.run = slip.run_id;
     start.pipeline = next.pipeline->name;
     start.step = next.result_of;
-    start.position = static_cast<uint32_t>(KnownFields(next.fields).slip.position - 1);
+    start.position = static_cast<uint32_t>(slip.position - 1);
     start.message_id = header.text(proto::message_id);
     start.correlation_id = header.text(proto::correlation_id);
-    start.replays = replays_of(header.header_fields());
+    start.replays = header.replays;
     start.spans.parent = proto::traceparent_in(header.header_fields());
     start.time_ms = epoch_ms();
     hop = start;
     if (input != nullptr) hop->work_ms = state.meter.now_ms - input->arrived_ms;
     start.time_ms -= static_cast<int64_t>(hop->work_ms.value_or(0));
   }
-  hop->size_bytes = header.body_bytes;
+  hop->size_bytes = body_bytes;
   if (input != nullptr && input->run != nullptr && input->plan->payload != config::PayloadMode::change)
     hop->size_bytes = input->run->size_bytes;
   return places;

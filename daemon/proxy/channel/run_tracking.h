@@ -3,6 +3,8 @@
 // One thread (the session's).
 #pragma once
 
+#include <fmt/format.h>
+
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -19,19 +21,11 @@ namespace bellhop {
 
 // What a delivery's headers said. A reject names only its tag, and a worker may drop headers.
 struct RunInput {
-  RunInput(InputIndex& index, const proto::ContentHeader& header, const KnownFields& known,
-           uint64_t session_id, const ChannelTag& input)
-      : id(known.slip.run_id.substr(0, UINT8_MAX)),
-        message_id(header.text(proto::message_id)),
-        size_bytes(known.payload_bytes(header.body_bytes)),
-        position(static_cast<uint32_t>(known.slip.position)),
-        replays(known.replays),
-        is_undoing(known.is_undoing),
-        is_last(known.next_step.empty()),
-        entry(index, {id, position}, message_id, session_id, input) {}
+  RunInput(const SessionState& state, const ParsedHeader& header, const ChannelTag& input);
 
-  std::string id, message_id;
-  std::string plan_header;  // empty: none
+  fmt::basic_memory_buffer<char, 96>
+      texts;  // the copy may go to a scratch file, so the next three point here
+  std::string_view id, message_id, plan_header;
   uint64_t size_bytes;
   uint32_t position, replays;
   bool is_undoing, is_last;
@@ -48,7 +42,7 @@ struct RunInput {
 // step of a run, or a transactional channel has too many inputs. A step that the configuration does not know
 // counts too.
 std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const Channel& channel,
-                                               const proto::ContentHeader& header, const KnownFields& known);
+                                               const ParsedHeader& header);
 
 // These add to an input's spans, if it has any.
 void note_wait(const Input& input, std::optional<uint64_t> wait_ms);
@@ -63,22 +57,23 @@ void keep_run_headers(Buffer& hop_fields, const Input* input, const proto::Conte
 
 // Of the message with this content header, at this moment. `input` may be null. Precondition: the pipeline is
 // tracked.
-RunPlace place_in_run(const SessionState& state, const std::string& pipeline,
-                      const proto::ContentHeader& header, const Input* input);
+RunPlace place_in_run(const SessionState& state, const std::string& pipeline, const ParsedHeader& header,
+                      const Input* input);
 // For an answer that names only its tag.
 RunPlace place_in_run(const SessionState& state, const Input& input);
 // An event has the time of the worker's answer, not of what bellhop has awaited since.
 RunPlace backdated(RunPlace place, uint64_t ago_ms);
-RunPlace place_of_park(const SessionState& state, const Input* input, const proto::ContentHeader& header,
+RunPlace place_of_park(const SessionState& state, const Input* input, const ParsedHeader& header,
                        const std::string& parked_queue);
 
 struct HopPlaces {
   RunPlace start;  // if the hop gives the message its slip
   RunPlace hop;
 };
-// `header` is the one that `next` was made of.
-HopPlaces places_of_hop(const SessionState& state, const Input* input, const proto::ContentHeader& header,
-                        const NextStop& next);
+// `header` is the one that `next` was made of. Null: the hop has no event.
+std::unique_ptr<HopPlaces> places_of_hop(const SessionState& state, const Input* input,
+                                         const ParsedHeader& header, uint64_t body_bytes,
+                                         const NextStop& next);
 
 // Reports a client's basic.ack, nack or reject for each input of a step that it covers. `is_ignored`: a
 // reply, a resend or a failure's copy has taken the delivery that it names.

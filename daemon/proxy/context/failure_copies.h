@@ -14,7 +14,7 @@
 #include <unordered_set>
 #include "config/queue_plan.h"
 #include "daemon/pipeline/body_marks.h"
-#include "daemon/pipeline/resend.h"
+#include "daemon/proxy/context/input_index.h"
 #include "proto/content_header.h"
 #include "proto/method.h"
 

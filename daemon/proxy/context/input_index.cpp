@@ -214,7 +214,7 @@ std::unique_ptr<ArrivingResend> InputIndex::begin_resend(std::string_view exchan
                                                          const proto::ContentHeader& header,
                                                          std::string_view vhost) {
   const auto slip = proto::RoutingSlip::from(header.header_fields(), {});
-  const uint64_t task_hash = celery_task_of(header.header_fields()).hash;
+  const uint64_t task_hash = celery_task_of(KnownFields(header.header_fields())).hash;
   const std::string_view id = header.text(proto::message_id);
   const std::hash<std::string_view> hash;
   const std::lock_guard lock(mutex_);

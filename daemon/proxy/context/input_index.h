@@ -23,6 +23,30 @@
 
 namespace bellhop {
 
+// A delivery tag or a publish's tag, in one life of a channel.
+struct ChannelTag {
+  uint16_t channel = 0;
+  uint64_t generation = 0, tag = 0;
+};
+
+// The session that a resend came on fills this in, and hands it to the input's.
+struct Resend : ResentMessage {
+  Resend() = default;
+  ~Resend() {
+    if (answer) answer(is_confirmed);
+  }
+  Resend(const Resend&) = delete;
+  Resend& operator=(const Resend&) = delete;
+
+  ChannelTag input;
+  std::string refusal = "it was cut off";  // empty: it is whole
+  // Only a question: whether a body of this size and hash is its input's. `is_confirmed` is the answer.
+  std::optional<Expected> compared;
+  bool is_new_message = false;  // so its input stays as it is
+  bool is_confirmed = false;
+  std::function<void(bool is_confirmed)> answer;  // any thread
+};
+
 // Takes a resend to its input's session. Any thread.
 using ResendInbox = std::function<void(std::shared_ptr<Resend>)>;
 

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "daemon/os/random_bytes.h"
+#include "daemon/pipeline/park.h"
 #include "daemon/proxy/context/local_link.h"
 #include "daemon/proxy/context/shared.h"
 #include "daemon/proxy/context/standby_link.h"
@@ -66,7 +67,8 @@ struct SessionState {
   std::pair<int, int> broker_version{0, 0};
   // Its starts and copies may reach an AMQP 1.0 worker (proto/amqp10/carried_fields.h).
   bool carries_headers() const { return !is_translated && broker_version.first >= 4; }
-  std::string broker_user;     // empty: not known (another mechanism than PLAIN or AMQPLAIN was passed on)
+  std::string broker_user;  // empty: not known (another mechanism than PLAIN or AMQPLAIN was passed on)
+  RepublishOn private_channel() const { return {private_channel_id, broker_user, broker_frame_bytes_max}; }
   bool has_own_login = false;  // bellhop is that user; else the client is, and the broker decides what it may
 
   // That the broker has let this connection declare, under names of the client's. A queue that the broker
@@ -82,6 +84,9 @@ struct SessionState {
     std::erase_if(exclusive_queues, [this](const auto& each) {
       return each.second.use_count() == 1 && *each.second + recent_count <= exclusive_count;
     });
+  }
+  std::string parked_queue_for(const std::string& queue) const {
+    return parked_queue_of(queue, exclusive_queues.contains(queue));
   }
   // Steps with `payload: read` or `none` whose payload went to a client that cannot name it by bellhop-ack.
   std::set<std::string> queues_read_without_ack;

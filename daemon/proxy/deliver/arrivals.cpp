@@ -18,6 +18,7 @@
 #include "daemon/proxy/channel/run_tracking.h"
 #include "daemon/proxy/context/local_link.h"
 #include "daemon/proxy/deliver/redeliveries.h"
+#include "proto/amqp10/carried_fields.h"
 #include "proto/routing_slip.h"
 
 namespace bellhop {
@@ -34,6 +35,7 @@ constexpr const char* packed_error =
 // Views into the method and the channel's books.
 struct Origin {
   std::string_view queue, exchange, routing_key;
+  bool is_redelivered;
   uint32_t consumer = 0;
 };
 
@@ -41,13 +43,13 @@ Origin origin_of(const Channel& channel) {
   const DeliveryAssembly& out = channel.out;
   if (out.kind == DeliveryKind::get_ok) {
     const proto::GetOk got = proto::decode_get_ok(out.method.payload()).value();
-    if (channel.gets_awaited.empty()) return {{}, got.exchange, got.routing_key};
-    return {channel.gets_awaited.front().queue, got.exchange, got.routing_key};
+    if (channel.gets_awaited.empty()) return {{}, got.exchange, got.routing_key, got.redelivered};
+    return {channel.gets_awaited.front().queue, got.exchange, got.routing_key, got.redelivered};
   }
   const proto::Deliver deliver = proto::decode_deliver(out.method.payload()).value();
   const Consumer* const consumer = channel.consumers.find(deliver.consumer_tag);
-  if (consumer == nullptr) return {{}, deliver.exchange, deliver.routing_key};
-  return {consumer->queue, deliver.exchange, deliver.routing_key, consumer->serial};
+  if (consumer == nullptr) return {{}, deliver.exchange, deliver.routing_key, deliver.redelivered};
+  return {consumer->queue, deliver.exchange, deliver.routing_key, deliver.redelivered, consumer->serial};
 }
 
 Buffer frame_of(uint8_t type, uint16_t channel, Bytes payload) {
@@ -71,21 +73,16 @@ void readdress(Channel& channel, const Attempt& attempt, std::string_view routin
   channel.out.method.replace(frame_of(proto::frame_method, channel.id, restored));
 }
 
-bool is_redelivered(const DeliveryAssembly& out) {
-  return out.kind == DeliveryKind::get_ok ? proto::decode_get_ok(out.method.payload()).value().redelivered
-                                          : proto::decode_deliver(out.method.payload()).value().redelivered;
-}
-
 // Returns the wait, if it is known and not negative.
 std::optional<uint64_t> report_wait(const MessageEvents& events, const Channel& channel,
-                                    const Attempt& attempt, int64_t sent_at_ms, bool is_redelivered) {
+                                    const Attempt& attempt, bool is_redelivered) {
   const DeliveryAssembly& out = channel.out;
   const auto facts = [&channel] { return facts_of_arrival(channel); };
   const int64_t due_at_ms = attempt.wait.due_at_ms;
   if (due_at_ms > 0) events.report(event::RetryReturned{attempt.queue, due_at_ms - epoch_ms()}, facts);
   // A redelivery's wait includes an earlier worker's time.
   if (is_redelivered || out.plan == nullptr || out.plan->step.empty()) return std::nullopt;
-  const int64_t since_ms = attempt.has_waited ? due_at_ms : sent_at_ms;
+  const int64_t since_ms = attempt.has_waited ? due_at_ms : attempt.header.sent_at_ms;
   if (since_ms <= 0) return std::nullopt;
   // The sender's clock may be ahead.
   const int64_t now_ms = epoch_ms();
@@ -95,10 +92,10 @@ std::optional<uint64_t> report_wait(const MessageEvents& events, const Channel& 
 }
 
 // The first delivery starts the clock of a message's expiration.
-uint32_t expires_in_ms(const proto::ContentHeader& header, const Attempt& attempt) {
+uint32_t expires_in_ms(const Attempt& attempt) {
   const auto life_ms = attempt.wait.expires_at_ms != 0
                            ? attempt.wait.expires_at_ms - epoch_ms()
-                           : proto::decimal_integer(header.text(proto::expiration));
+                           : proto::decimal_integer(attempt.header.text(proto::expiration));
   return static_cast<uint32_t>(
       std::clamp<int64_t>(life_ms.value_or(Input::never_expires), 0, Input::never_expires));
 }
@@ -114,13 +111,12 @@ bool has_expired(const Attempt& attempt) {
 GetRule rule_of_get(const DeliveryAssembly& out, const Attempt& attempt,
                     const config::RoutingTable& routing) {
   const config::QueuePlan& plan = *out.plan;
-  const auto header = proto::decode_content_header(out.header.payload());
-  const auto undo = undo_of(header ? header.value().header_fields() : Bytes{}, plan, routing, {}, {});
+  const auto undo = undo_of(attempt.header.table, plan, routing, {}, {});
   // An undo that is due but impossible counts too: its dead letter says why.
   return {plan.payload,
           attempt.number,
           std::ssize(plan.retry_ms) + 1,
-          attempt.last_reason,
+          std::string(attempt.last_reason),
           !undo || undo.value().has_value(),
           plan.is_undo_step,
           plan.advance,
@@ -129,16 +125,14 @@ GetRule rule_of_get(const DeliveryAssembly& out, const Attempt& attempt,
 
 // Only the plan header names a slip's pipeline. Without one, a slip counts as this pipeline's unless its
 // steps fit only another: it may have steps that were removed since.
-bool has_slip_for(const config::QueuePlan& plan, Bytes header_payload, const config::Config& config) {
-  const Bytes fields = table_of(header_payload);
-  const auto slip = proto::RoutingSlip::from(fields, {});
-  if (!slip || slip->is_finished() || *slip->current() != plan.step) return false;
-  if (const std::string named = config::planned_pipeline(fields); !named.empty())
+bool has_slip_for(const config::QueuePlan& plan, const KnownFields& header, const config::Config& config) {
+  if (header.step.empty() || header.step != plan.step) return false;
+  if (const std::string named = config::planned_pipeline(header.plan.value_or("")); !named.empty())
     return named == plan.pipeline;
+  const std::vector<std::string> steps = proto::split_route(header.slip.route);
   bool fits_another = false;
   for (const config::Pipeline& pipeline : config.pipelines) {
-    if (!std::ranges::all_of(slip->steps(), [&](const auto& step) { return pipeline.has_stop(step); }))
-      continue;
+    if (!std::ranges::all_of(steps, [&](const auto& step) { return pipeline.has_stop(step); })) continue;
     if (pipeline.name == plan.pipeline) return true;
     fits_another = true;
   }
@@ -149,24 +143,21 @@ bool has_slip_for(const config::QueuePlan& plan, Bytes header_payload, const con
 
 // Only a header tells a stream's deliveries, and a publisher can write that too. A stream's consumer needs a
 // prefetch, which has 16 bits.
-bool Arrivals::may_be_of_stream(const Channel& channel) const {
+bool Arrivals::may_be_of_stream(const Channel& channel, const Attempt& attempt) const {
   const DeliveryAssembly& out = channel.out;
-  const auto header = proto::decode_content_header(out.header.payload());
-  return out.kind == DeliveryKind::deliver && header && out.plan->advance == config::Advance::publish &&
-         proto::find_field(header.value().header_fields(), "x-stream-offset") &&
-         !topology_.is_bound(out.plan->queue) &&
+  return out.kind == DeliveryKind::deliver && out.plan->advance == config::Advance::publish &&
+         proto::find_field(attempt.header.table, "x-stream-offset") && !topology_.is_bound(out.plan->queue) &&
          channel.inputs.size() < UINT16_MAX * channel.consumers.size();
 }
 
-bool Arrivals::awaits_step(Channel& channel) const {
+bool Arrivals::awaits_step(Channel& channel, const Attempt& attempt) const {
   DeliveryAssembly& out = channel.out;
-  const Bytes fields = table_of(out.header.payload());
   const bool is_of_step = out.plan != nullptr && !out.plan->step.empty();
-  if (is_of_step && !out.plan->is_existing_queue && config::planned_pipeline(fields) == out.plan->pipeline)
+  if (is_of_step && !out.plan->is_existing_queue &&
+      config::planned_pipeline(*attempt.header.plan) == out.plan->pipeline)
     return false;
-  const std::string_view queue = origin_of(channel).queue;
   const auto facts = [&channel] { return facts_of_arrival(channel); };
-  const auto found = config::unknown_step_of(fields, queue, *state_.snapshot->routing);
+  const auto found = config::unknown_step_of(attempt.header.table, attempt.queue, *state_.snapshot->routing);
   if (!found) state_.events.report(event::DamagedHeader{config::plan_header}, facts);
   if (!found || !found.value()) return false;
   const auto& [name, is_last] = *found.value();
@@ -177,7 +168,7 @@ bool Arrivals::awaits_step(Channel& channel) const {
   state_.events.report(event::UnknownLastStep{name}, facts);
   const auto& plain = is_of_step ? out.plan->without_slip : out.plan;
   auto plan = std::make_shared<config::QueuePlan>(plain != nullptr ? *plain : config::QueuePlan{});
-  plan->queue = queue;
+  plan->queue = attempt.queue;
   plan->unknown_step = name;
   out.plan = std::move(plan);
   return false;
@@ -187,47 +178,60 @@ void Arrivals::note_unhanded(const Channel& channel) const {
   const DeliveryAssembly& out = channel.out;
   if (out.plan == nullptr || !out.plan->counts_crashes()) return;
   const Origin origin = origin_of(channel);
-  const Attempt attempt = attempt_of(origin.queue, origin.exchange, origin.routing_key,
-                                     out.may_have_waited ? out.header.payload() : Bytes{});
-  if (const auto header =
-          proto::decode_content_header(out.may_have_waited ? Bytes(attempt.header) : out.header.payload()))
-    state_.shared.bystanders.add(static_cast<uint32_t>(identity_of(state_.vhost, attempt, header.value())));
+  Attempt attempt({origin.queue, origin.exchange, origin.routing_key, out.header.payload()});
+  if (out.may_have_waited) remove_wait(attempt);
+  state_.shared.bystanders.add(static_cast<uint32_t>(identity_of(state_.vhost, attempt)));
 }
 
-bool Arrivals::on_header(Channel& channel) {
+Arrivals::Next Arrivals::on_header(Channel& channel) {
   DeliveryAssembly& out = channel.out;
-  const bool is_input = !out.no_ack && !out.settle_when_handed && !channel.tx;
+  const config::RoutingTable& routing = *state_.snapshot->routing;
+  const Origin origin = origin_of(channel);
+  Attempt attempt({origin.queue, origin.exchange, origin.routing_key, out.header.payload()},
+                  out.no_ack ? 0 : std::min<uint64_t>(out.body_bytes, Copies::part_bytes));
+  const ParsedHeader& header = attempt.header;
+  if (Buffer frame; header.has_carried_fields && !state_.is_translated &&
+                    proto::amqp10::put_restored_header(frame, channel.id, header)) {
+    out.header.replace(std::move(frame));
+    attempt.replace_header(out.header.payload());
+  }
+  if (header.plan && awaits_step(channel, attempt)) return Next::await_step;
   if (channel.tx && out.plan != nullptr && (!out.plan->retry_ms.empty() || out.plan->may_start_undo))
     topology_.tell_transactional(*out.plan);
-  const Origin origin = origin_of(channel);
-  const Attempt attempt = attempt_of(origin.queue, origin.exchange, origin.routing_key,
-                                     out.may_have_waited ? out.header.payload() : Bytes{});
-  Input input{out.tag, {}, {}, origin.consumer};
-  input.is_redelivered = is_redelivered(out);
+  // The broker may also have dead-lettered a retry as it was in its queue.
+  if (header.has_retry && (out.may_have_waited || routing.has_queue_plans())) {
+    remove_wait(attempt);
+    out.header.replace(frame_of(proto::frame_header, channel.id, attempt.header_payload));
+  }
   if (attempt.has_waited) {
     readdress(channel, attempt, attempt.routing_key);
-    out.plan = state_.snapshot->routing->plan_for_delivery(out.plan, attempt.exchange);
+    out.plan = routing.plan_for_delivery(out.plan, attempt.exchange);
   }
-  if (out.may_have_waited) out.header.replace(frame_of(proto::frame_header, channel.id, attempt.header));
   if (out.plan != nullptr &&
-      (out.plan->is_existing_queue ? !has_slip_for(*out.plan, out.header.payload(), state_.config())
-                                   : out.plan->is_undo_step && !carries_slip(table_of(out.header.payload()))))
+      (out.plan->is_existing_queue ? !has_slip_for(*out.plan, header, state_.config())
+                                   : out.plan->is_undo_step && !carries_slip(header.table)))
     out.plan = std::shared_ptr(out.plan->without_slip);
   if (out.plan != nullptr && out.plan->habits.routing_key)
     readdress(channel, attempt, *out.plan->habits.routing_key);
+  Input input{out.tag, {}, {}, origin.consumer};
+  input.is_redelivered = origin.is_redelivered;
+  return take_input(channel, std::move(input), attempt);
+}
+
+// The delivery has its final plan now, or none.
+Arrivals::Next Arrivals::take_input(Channel& channel, Input input, Attempt& attempt) {
+  DeliveryAssembly& out = channel.out;
+  const bool is_input = !out.no_ack && !out.settle_when_handed && !channel.tx;
   bool is_late = false;
   if (out.plan != nullptr && (out.plan->may_start_undo || out.plan->answers)) {
-    if (const auto restored = with_carried_expiration(out.header.payload(), epoch_ms(), is_late))
+    if (const auto restored = with_carried_expiration(attempt.header, epoch_ms(), is_late)) {
       out.header.replace(frame_of(proto::frame_header, channel.id, *restored));
+      attempt.replace_header(*restored);
+    }
   }
-  static const proto::ContentHeader unreadable;
-  const auto decoded = proto::decode_content_header(out.header.payload());
-  const proto::ContentHeader& header = decoded ? decoded.value() : unreadable;
-  const KnownFields known(out.plan != nullptr && !out.plan->pipeline.empty() ? header.header_fields()
-                                                                             : Bytes{});
   // No rule applies in a transaction, but an ack there still depends on its hop.
   if (!out.no_ack && !out.settle_when_handed && out.plan != nullptr)
-    input.run = run_of_arrival(state_, channel, header, known);
+    input.run = run_of_arrival(state_, channel, attempt.header);
   if (is_input && out.plan != nullptr) {
     // The worker of a step that was removed may still leave the payload out.
     const bool is_removed_step = input.run != nullptr && out.plan->step.empty();
@@ -235,44 +239,44 @@ bool Arrivals::on_header(Channel& channel) {
     // A stream takes nothing back, so its delivery goes on without a copy.
     if (out.has_copy && copies_.is_full()) {
       out.has_copy = false;
-      if (!may_be_of_stream(channel)) {
+      if (!may_be_of_stream(channel, attempt)) {
         defer(channel);
-        return false;
+        return Next::drop;
       }
     }
   }
   // In AMQP 1.0 every message that has waited looks redelivered.
   const bool is_repeated = input.is_redelivered && !(state_.is_translated && attempt.has_waited);
-  note_wait(input, report_wait(state_.events, channel, attempt, known.sent_at_ms, is_repeated));
+  note_wait(input, report_wait(state_.events, channel, attempt, is_repeated));
   if (!is_input || out.plan == nullptr) {
-    if (input.run != nullptr) add_input(channel, std::move(input), attempt, header);
-    return true;
+    if (input.run != nullptr) add_input(channel, std::move(input), attempt);
+    return Next::deliver;
   }
   const bool has_past = input.is_redelivered || attempt.wait.is_suspect;
-  add_input(channel, std::move(input), attempt, header);
+  add_input(channel, std::move(input), attempt);
   // The step of a redelivery may be done, and its hop made or only refused for now.
   out.is_expired = out.has_copy && !is_repeated && (is_late || has_expired(attempt));
   // An HTTP client has no connection to reply on.
   const bool gets_ticket = out.plan->advance == config::Advance::reply && state_.local == nullptr;
-  out.is_packed = out.has_copy && gets_ticket && is_packed(header.header_fields());
+  out.is_packed = out.has_copy && gets_ticket && is_packed(attempt.header.table);
   const bool is_kept = out.is_expired || out.is_packed;
   if (is_kept) keep_from_client(channel);
   const Input* const redelivery = has_past ? channel.inputs.find(out.tag) : nullptr;
   if (redelivery != nullptr && out.has_copy && !is_kept && out.plan->counts_crashes() &&
       topology_.has_retries(*out.plan))
-    out.wear = wear_of(state_, *redelivery, header.header_fields(), out.digests_body);
-  if (out.has_copy) begin_copy(channel, attempt);
-  if (is_kept) return false;
-  if (attempt.wait.is_from_batch && origin_of(channel).consumer != 0)
+    out.wear = wear_of(state_, *redelivery, attempt.header.table, out.digests_body);
+  if (!is_kept && attempt.wait.is_from_batch && origin_of(channel).consumer != 0)
     channel.one_at_a_time.add(out.tag, state_.meter.now_ms, OneAtATime::batch_wait_ms);
+  if (out.has_copy) begin_copy(channel, attempt);
+  if (is_kept) return Next::drop;
   if (gets_ticket ||
       (out.has_copy && out.plan->hides_reply_to() && state_.local == nullptr && !state_.is_translated))
     set_reply_address(channel);
-  return true;
+  return Next::deliver;
 }
 
-void Arrivals::add_input(Channel& channel, Input input, const Attempt& attempt,
-                         const proto::ContentHeader& header) const {
+void Arrivals::add_input(Channel& channel, Input input, const Attempt& attempt) const {
+  const ParsedHeader& header = attempt.header;
   DeliveryAssembly& out = channel.out;
   input.plan = out.plan;
   input.attempt = static_cast<uint16_t>(std::min<int64_t>(attempt.number, UINT16_MAX));
@@ -284,26 +288,27 @@ void Arrivals::add_input(Channel& channel, Input input, const Attempt& attempt,
   input.arrived_ms = state_.meter.now_ms;
   out.digests_body = false;
   if (!out.plan->retry_ms.empty() || out.plan->timeout_ms != 0) {
-    if (header.has(proto::expiration)) input.expires_in_ms = expires_in_ms(header, attempt);
-    input.identity = static_cast<uint32_t>(identity_of(state_.vhost, attempt, header));
-    if (const int64_t eta_ms = celery_task_of(header.header_fields()).eta_ms; eta_ms != 0)
+    if (header.has(proto::expiration)) input.expires_in_ms = expires_in_ms(attempt);
+    input.identity = static_cast<uint32_t>(identity_of(state_.vhost, attempt));
+    if (const int64_t eta_ms = celery_task_of(header).eta_ms; eta_ms != 0)
       input.eta_in_ms = static_cast<uint32_t>(std::clamp<int64_t>(eta_ms - epoch_ms(), 0, UINT32_MAX));
     out.digests_body = header.text(proto::message_id).empty();
   }
-  if (out.has_copy) resends_.expect(channel, input, attempt, out.header.payload());
+  if (out.has_copy) resends_.expect(channel, input, attempt);
   channel.inputs.add(std::move(input));
 }
 
-void Arrivals::begin_copy(Channel& channel, const Attempt& attempt) {
+// The copy takes the attempt.
+void Arrivals::begin_copy(Channel& channel, Attempt& attempt) {
   DeliveryAssembly& out = channel.out;
   if (state_.local != nullptr && !out.is_expired && out.plan->takes_verdicts())
     state_.local->report_rule(channel.id, rule_of_get(out, attempt, *state_.snapshot->routing));
-  Copies::begin(out.copy, attempt, out.header.payload(), out.body_bytes);
-  if (out.body_bytes == 0) on_body(channel, {}, true);
-  if (attempt.has_waited || out.plan->retry_ms.empty()) return;
-  const auto counted = with_first_attempt(out.header.payload());
+  const auto counted =
+      attempt.has_waited || out.plan->retry_ms.empty() ? std::nullopt : with_first_attempt(attempt.header);
   if (counted && counted->size() + proto::frame_overhead_bytes <= state_.frame_bytes_max)
     out.header.replace(frame_of(proto::frame_header, channel.id, *counted));
+  copies_.begin(out.copy, std::move(attempt));
+  if (out.body_bytes == 0) on_body(channel, {}, true);
 }
 
 // A `reply` step gets a ticket, and an `ack` step no address.
@@ -323,7 +328,7 @@ void Arrivals::on_body(Channel& channel, Bytes payload, bool is_last) {
   DeliveryAssembly& out = channel.out;
   copies_.append(out.copy, payload);
   Input* const input = channel.inputs.find(out.tag);
-  constexpr uint64_t run_bytes = sizeof(RunInput) + 160;  // with its ids and its node in the index
+  constexpr uint64_t run_bytes = sizeof(RunInput) + 96;  // with its node in the index
   CopyPlace place = is_last
                         ? copies_.finish(out.copy, input != nullptr && input->run != nullptr ? run_bytes : 0)
                         : CopyPlace{};

@@ -35,11 +35,10 @@ class Arrivals {
         retries_(retries),
         resends_(resends) {}
 
-  // Before on_header(), for a delivery that may have a plan header. True: it must wait for its step.
-  bool awaits_step(Channel& channel) const;
-  // `channel.out` has its method and header. False: it is deferred or has expired, and its frames are to be
-  // dropped.
-  bool on_header(Channel& channel);
+  // drop: it is deferred or has expired. await_step: the configuration lacks the step of its plan header.
+  enum class Next : uint8_t { deliver, drop, await_step };
+  // `channel.out` has its method and header.
+  Next on_header(Channel& channel);
   // Instead, for a delivery to a worker that has ended. Its redelivery is no sign of a crash elsewhere.
   void note_unhanded(const Channel& channel) const;
   // Precondition: channel.out.copy.is_active.
@@ -59,10 +58,11 @@ class Arrivals {
     uint64_t generation, first_tag, count, bytes;
   };
 
-  bool may_be_of_stream(const Channel& channel) const;
-  void add_input(Channel& channel, Input input, const Attempt& attempt,
-                 const proto::ContentHeader& header) const;
-  void begin_copy(Channel& channel, const Attempt& attempt);
+  bool awaits_step(Channel& channel, const Attempt& attempt) const;
+  bool may_be_of_stream(const Channel& channel, const Attempt& attempt) const;
+  Next take_input(Channel& channel, Input input, Attempt& attempt);
+  void add_input(Channel& channel, Input input, const Attempt& attempt) const;
+  void begin_copy(Channel& channel, Attempt& attempt);
   void set_reply_address(Channel& channel);
   void defer(Channel& channel);
   void keep_from_client(Channel& channel);

@@ -12,7 +12,6 @@
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/deliver/redeliveries.h"
-#include "proto/amqp10/carried_fields.h"
 #include "proto/claim_frame.h"
 
 namespace bellhop {
@@ -38,12 +37,6 @@ void put_original_return(Buffer& out, const Channel& channel) {
 bool mentions_header(Bytes header_payload, std::string_view name) {
   return (load_u16(header_payload.data() + header_fixed_bytes - 2) & 0x8000u >> headers) != 0 &&
          memmem(header_payload.data(), header_payload.size(), name.data(), name.size()) != nullptr;
-}
-
-void restore_carried_fields(Channel& channel) {
-  const auto header = decode_content_header(channel.out.header.payload());
-  if (Buffer frame; header && proto::amqp10::put_restored_header(frame, channel.id, header.value()))
-    channel.out.header.replace(std::move(frame));
 }
 
 bool is_late(const Channel& channel) {
@@ -134,21 +127,20 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
     drop(channel);
     return true;
   }
-  if (!state_.is_translated && out.kind != DeliveryKind::returned &&
-      mentions_header(frame.payload, proto::amqp10::carried_header))
-    restore_carried_fields(channel);
-  if (mentions_header(frame.payload, config::plan_header) && out.kind != DeliveryKind::returned &&
-      arrivals_.awaits_step(channel)) {
+  // Without a plan, a delivery is parsed only for carried fields, a plan header or the traces of a retry.
+  const bool is_parsed =
+      out.plan != nullptr || out.may_have_waited ||
+      (out.kind != DeliveryKind::returned &&
+       (mentions_header(frame.payload, "x-bellhop-") ||
+        (state_.snapshot->routing->has_queue_plans() && mentions_header(frame.payload, retry_header))));
+  const Arrivals::Next next = is_parsed ? arrivals_.on_header(channel) : Arrivals::Next::deliver;
+  if (next == Arrivals::Next::await_step) {
     out.stage = DeliveryAssembly::Stage::collecting;
     out.memory = MemoryLease(memory_, MemoryUse::arriving_claim, 0);
     if (out.body_bytes == 0) finish_claim(channel);
     return true;
   }
-  // The broker has dead-lettered a retry as it was in its queue.
-  if (state_.snapshot->routing->has_queue_plans() && out.kind != DeliveryKind::returned &&
-      mentions_retry(frame.payload))
-    out.may_have_waited = true;
-  if ((out.plan != nullptr || out.may_have_waited) && !arrivals_.on_header(channel)) {
+  if (next == Arrivals::Next::drop) {
     drop(channel);
     return true;
   }

@@ -32,66 +32,60 @@ void Parker::notify_caller(const Delivery& delivery, std::function<void()> then)
                              original_header_of(delivery), delivery.reason, std::move(then));
 }
 
-Result<Republisher::Message> Parker::message_for(const Delivery& delivery, const std::string& queue) {
-  if (!republisher_.is_available()) {
-    return Error{
-        "the broker allows one channel a connection, and a park needs a second: raise its channel_max"};
-  }
-  Buffer frames;
-  const Buffer& header = original_header_of(delivery);
-  if (!put_park(frames, state_.private_channel_id, queue, header, delivery.body.size(), delivery.reason,
-                state_.broker_user, state_.broker_frame_bytes_max, routing_key_to_keep(delivery))) {
-    return Error{"its headers do not fit the broker's frame_max (" +
-                 std::to_string(state_.broker_frame_bytes_max) + " bytes), not even without a reason"};
-  }
-  proto::put_body_frames(frames, state_.private_channel_id, delivery.body, state_.broker_frame_bytes_max);
-  std::string message_id(proto::decode_content_header(delivery.header).value().text(proto::message_id));
-  return Republisher::Message{{"", queue}, std::move(message_id), std::move(frames), true};
-}
-
 void Parker::park(Channel& channel, const Delivery& delivery, bool holds_get, Done done,
                   std::function<void()> release_get) {
   // The message, its frames, and these once more in the outbox.
   const uint64_t bytes = 3 * (uint64_t{delivery.header.size()} + delivery.body.size());
   const auto memory = std::make_shared<QuotaShare>(state_.shared.parks, bytes);
   if (!*memory) return done(Outcome::not_now, "too much is being parked at once");
-  const std::string queue = parked_queue_of(delivery.queue, state_.exclusive_queues.contains(delivery.queue));
+  const std::string queue = state_.parked_queue_for(delivery.queue);
   if (auto refused = refused_until_ms_.find(queue); refused != refused_until_ms_.end()) {
     if (host_.now_ms() < refused->second)
       return done(outcome_of_refusal(), "queue '" + queue + "' refused the one before it");
     refused_until_ms_.erase(refused);
   }
-  auto message = message_for(delivery, queue);
-  if (!message) return done(Outcome::never, message.error());
+  if (!republisher_.is_available())
+    return done(
+        Outcome::never,
+        "the broker allows one channel a connection, and a park needs a second: raise its channel_max");
+  const ParsedHeader header(original_header_of(delivery));
+  Republish message = park_of({{"", queue}, header, delivery.body}, delivery.reason, state_.private_channel(),
+                              routing_key_to_keep(delivery));
+  const auto park = std::make_shared<Republisher::Replacement>();
+  if (!header.is_readable || !republisher_.write(*park, message)) {
+    return done(Outcome::never, "its headers do not fit the broker's frame_max (" +
+                                    std::to_string(state_.broker_frame_bytes_max) +
+                                    " bytes), not even without a reason");
+  }
+  park->is_park = true;
   if (holds_get && state_.local != nullptr) {
     // Its own connection is blocked, so the receives go on with another.
-    message.value().blocked = [local = state_.local, id = channel.id] {
+    park->blocked = [local = state_.local, id = channel.id] {
       local->report_progress(id, GetProgress::park_blocked);
     };
   } else if (holds_get && !delivery.no_ack) {
-    message.value().blocked = std::move(release_get);
+    park->blocked = std::move(release_get);
   }
   parks_++;
   gets_ += holds_get ? 1 : 0;
   forgotten_ += delivery.no_ack ? 1 : 0;
   bytes_ += bytes;
-  republisher_.begin(channel, delivery.no_ack ? 0 : delivery.tag, std::move(message.value()),
-                     [this, queue, memory, bytes, holds_get, no_ack = delivery.no_ack,
-                      done = std::move(done)](Channel*, const Republisher::Outcome& outcome) {
-                       parks_--;
-                       gets_ -= holds_get ? 1 : 0;
-                       forgotten_ -= no_ack ? 1 : 0;
-                       bytes_ -= bytes;
-                       *memory = {};
-                       if (outcome.is_confirmed()) return done(Outcome::parked, {});
-                       const bool is_refused = outcome.kind == Republisher::Outcome::Kind::refused;
-                       if (is_refused && refused_until_ms_.size() < refusals_max)
-                         refused_until_ms_[queue] =
-                             host_.now_ms() +
-                             (outcome_of_refusal() == Outcome::never ? refusal_ms : import_wait_ms);
-                       done(is_refused ? outcome_of_refusal() : Outcome::not_now,
-                            "queue '" + queue + "' did not take it: " + outcome.text);
-                     });
+  park->done = [this, queue, memory, bytes, holds_get, no_ack = delivery.no_ack,
+                done = std::move(done)](const Republisher::Outcome& outcome) {
+    parks_--;
+    gets_ -= holds_get ? 1 : 0;
+    forgotten_ -= no_ack ? 1 : 0;
+    bytes_ -= bytes;
+    *memory = {};
+    if (outcome.is_confirmed()) return done(Outcome::parked, {});
+    const bool is_refused = outcome.kind == Republisher::Outcome::Kind::refused;
+    if (is_refused && refused_until_ms_.size() < refusals_max)
+      refused_until_ms_[queue] =
+          host_.now_ms() + (outcome_of_refusal() == Outcome::never ? refusal_ms : import_wait_ms);
+    done(is_refused ? outcome_of_refusal() : Outcome::not_now,
+         "queue '" + queue + "' did not take it: " + outcome.text);
+  };
+  republisher_.begin(channel, delivery.no_ack ? 0 : delivery.tag, park);
 }
 
 }  // namespace bellhop

@@ -42,7 +42,6 @@ class Parker {
   // RabbitMQ: 200 a channel, and what the sockets hold of large ones.
   static constexpr size_t on_their_way_max = 256;
 
-  Result<Republisher::Message> message_for(const Delivery& delivery, const std::string& queue);
   // What an external topology lacks may be imported at any time.
   Outcome outcome_of_refusal() const {
     return state_.config().broker.is_topology_external ? Outcome::not_now : Outcome::never;

@@ -23,7 +23,7 @@ void unframe(Delivery& delivery) {
   if (!delivery.header.empty()) delivery.frames = {};  // payload: none. It has kept both
   if (delivery.unframed) put(delivery.body, proto::claim_inline_prefix);
   for (Bytes rest = delivery.frames; !rest.empty();) {
-    const proto::Frame frame = take_frame(rest);
+    const proto::Frame frame = proto::take_frame(rest);
     if (frame.type == proto::frame_header) delivery.header.assign(frame.payload.begin(), frame.payload.end());
     if (frame.type == proto::frame_body) put(delivery.body, frame.payload);
   }

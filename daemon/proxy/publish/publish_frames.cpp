@@ -21,7 +21,7 @@ Bytes first_three(Bytes raw_frames, Bytes payload, uint8_t (&storage)[3]) {
       storage[have++] = byte;
     }
   };
-  while (!raw_frames.empty()) add(take_frame(raw_frames).payload);
+  while (!raw_frames.empty()) add(proto::take_frame(raw_frames).payload);
   add(payload);
   return {storage, have};
 }

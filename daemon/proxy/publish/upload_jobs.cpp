@@ -90,7 +90,7 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
   in.job = job;
   in.stage = PublishAssembly::Stage::job;
   push(channel, std::move(job));
-  for (Bytes rest = in.start; !rest.empty();) add(in.job, take_frame(rest).payload);
+  for (Bytes rest = in.start; !rest.empty();) add(in.job, proto::take_frame(rest).payload);
   return true;
 }
 

@@ -13,8 +13,8 @@ constexpr size_t stamped_bytes_max = size_t{256} * 1024;
 
 // For the shortcuts, which decode nothing. `sent` begins with the method and header frames for the broker.
 [[gnu::cold, gnu::noinline]] void add_facts(PublishRecord& record, const Channel& channel, Bytes sent) {
-  const proto::Publish publish = proto::decode_publish(take_frame(sent).payload).value();
-  const Bytes header = take_frame(sent).payload;
+  const proto::Publish publish = proto::decode_publish(proto::take_frame(sent).payload).value();
+  const Bytes header = proto::take_frame(sent).payload;
   record.facts = facts_of_sent(channel.id, channel.last_publish.publish, *channel.last_publish.plan, publish,
                                header, load_u64(header.data() + 4));
 }

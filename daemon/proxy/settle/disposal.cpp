@@ -3,14 +3,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "config/queue_names.h"
 #include "daemon/base/epoch.h"
-#include "daemon/broker/declarations.h"
+#include "daemon/pipeline/carried_expiration.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/undo.h"
-#include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -42,7 +41,7 @@ Disposal failed_for_good(const Attempt& attempt, const Failure& failure) {
     disposal.reason = failure.reason.empty() ? "failed by its worker" : failure.reason;
   } else if (failure.verdict == Verdict::expire) {
     disposal.failure = FailureReason::expired;
-    const std::string& last = failure.reason.empty() ? attempt.last_reason : failure.reason;
+    const std::string last(failure.reason.empty() ? attempt.last_reason : failure.reason);
     disposal.reason = last.empty() ? "expired" : "expired: " + last;
   } else {
     disposal.failure = FailureReason::rejected;
@@ -71,108 +70,74 @@ std::optional<int64_t> life_left_ms(const SessionState& state, const Input& inpu
   return int64_t{input.expires_in_ms} - (state.meter.now_ms - input.arrived_ms);
 }
 
-Result<Disposal> dispose(Buffer& frames, SessionState& state, const Input& input, const Attempt& attempt,
-                         Bytes body, const Failure& failure, const std::vector<std::string>& missing,
-                         RejectsGo rejects) {
-  const RepublishOn on{state.private_channel_id, state.broker_user, state.broker_frame_bytes_max};
+Disposal dispose(SessionState& state, const Input& input, const Attempt& attempt, const Failure& failure,
+                 RejectsGo rejects) {
+  const config::QueuePlan& plan = *input.plan;
+  const RepublishOn on = state.private_channel();
+  const bool is_rejected = is_rejection(failure.verdict);
   Disposal disposal;
-  if (is_rejection(failure.verdict) && input.plan->habits.retries_by_dead_letter) return disposal;
-  const bool is_at_unknown_step = is_rejection(failure.verdict) && !input.plan->unknown_step.empty();
-  bool is_written = false;
+  if (is_rejected && plan.habits.retries_by_dead_letter) return disposal;
+  disposal.retry = failure.cause;
   if (const auto delay_ms = delay_of(input, failure)) {
     disposal.outcome = FailureOutcome::retried;
-    disposal.to = {retry_exchange_of(attempt.queue, *delay_ms), attempt.routing_key};
     disposal.reason = failure.cause != RetryReason::redelivered ? failure.reason
                       : failure.marks_suspect                   ? "its worker ended"
                                                                 : "redelivered too often";
     disposal.delay_ms = *delay_ms;
-    disposal.retry = failure.cause;
-    is_written = put_retry(frames, on, attempt, *delay_ms, attempt.number + (disposal.is_uncounted() ? 0 : 1),
-                           failure.reason, wait_facts_of(state, input, failure, *delay_ms));
+    disposal.copy = retry_of(attempt, on, *delay_ms, attempt.number + (disposal.is_uncounted() ? 0 : 1),
+                             failure.reason, wait_facts_of(state, input, failure, *delay_ms));
   } else if (failure.verdict == Verdict::requeue) {
-    const config::QueuePlan& plan = *input.plan;
-    Resend copy;
-    copy.header = attempt.header;
     disposal.outcome = FailureOutcome::retried;
-    disposal.to = copy.to = with_exchange({plan.pipeline, plan.step, plan.pipeline, plan.queue}, missing);
     disposal.retry = RetryReason::hop_refused;
-    if (put_resend(frames, on, attempt, copy, &body, state.is_translated, false)) return disposal;
+    disposal.copy = resend_of(attempt, {{plan.pipeline, plan.step, plan.pipeline, plan.queue}},
+                              BodyFrom::input, state.is_translated, on.broker_user);
+    disposal.copy->set(sent_at_header, epoch_ms());
   } else if (failure.verdict == Verdict::resend) {
     disposal.outcome = FailureOutcome::retried;
-    disposal.to = failure.resend->to;
     disposal.reason = "resent by its worker";
-    disposal.retry = failure.cause;
-    const bool is_withheld = input.plan->payload == config::PayloadMode::none;
+    const BodyFrom body = plan.payload == config::PayloadMode::none ? BodyFrom::input : BodyFrom::worker;
+    disposal.copy = resend_of(attempt, *failure.resend, body, state.is_translated, on.broker_user);
+    disposal.copy->set(sent_at_header, epoch_ms());
     // For a delay exchange the expiration is the delay.
-    const bool carries = (input.plan->may_start_undo || input.plan->answers) &&
-                         disposal.to.exchange.empty() && input.run->position != 0;
-    if (put_resend(frames, on, attempt, *failure.resend, is_withheld ? &body : nullptr, state.is_translated,
-                   carries))
-      return disposal;
-  } else if (failure.verdict == Verdict::park || is_at_unknown_step) {
+    if ((plan.may_start_undo || plan.answers) && disposal.copy->to.exchange.empty() &&
+        input.run->position != 0)
+      carry_expiration(*disposal.copy);
+  } else if (failure.verdict == Verdict::park || (is_rejected && !plan.unknown_step.empty())) {
     // The step's own rules might have started an undo, so the run is kept for a replay.
-    if (is_at_unknown_step && rejects == RejectsGo::elsewhere) return disposal;
-    disposal.passes_reject = is_at_unknown_step && rejects == RejectsGo::perhaps_nowhere;
+    if (is_rejected && rejects == RejectsGo::elsewhere) return disposal;
+    disposal.passes_reject = is_rejected && rejects == RejectsGo::perhaps_nowhere;
     disposal.outcome = FailureOutcome::parked;
-    disposal.to = {"", parked_queue_of(attempt.queue, state.exclusive_queues.contains(attempt.queue))};
-    disposal.reason = !is_at_unknown_step ? failure.reason
-                                          : "rejected by its worker, and the sidecar's configuration lacks " +
-                                                input.plan->unknown_step;
-    is_written = put_park(frames, on.channel, disposal.to.routing_key, attempt.header, body.size(),
-                          disposal.reason, on.broker_user, on.frame_bytes_max, attempt.routing_key);
+    disposal.reason =
+        is_rejected ? "rejected by its worker, and the sidecar's configuration lacks " + plan.unknown_step
+                    : failure.reason;
+    disposal.copy =
+        park_of({{"", state.parked_queue_for(std::string(attempt.queue))}, attempt.header, attempt.body()},
+                disposal.reason, on, attempt.routing_key);
   } else {
     disposal = failed_for_good(attempt, failure);
-    const auto run_id = state.uuids.next();
     Result<std::optional<Undo>> undo = std::optional<Undo>{};
     if (failure.verdict != Verdict::dead_letter)
-      undo = undo_of(table_of(attempt.header), *input.plan, *state.snapshot->routing, disposal.reason,
-                     proto::view(run_id));
+      undo = undo_of(attempt.header.table, plan, *state.snapshot->routing, disposal.reason,
+                     proto::view(state.uuids.next()));
     if (undo && undo.value()) {
-      Undo& started = *undo.value();
       disposal.outcome = FailureOutcome::undone;
-      disposal.to = started.to = with_exchange(std::move(started.to), missing);
-      for (const std::string& step : started.steps)
-        disposal.undo_route += (disposal.undo_route.empty() ? "" : ",") + step;
-      proto::put_field(started.fields, sent_at_header, epoch_ms());
-      is_written = put_undo(frames, on, attempt, started);
-    } else if (undo && is_rejection(failure.verdict) && !input.plan->is_undo_step &&
-               rejects != RejectsGo::perhaps_nowhere) {
-      const Destination to{dead_letters_exchange, config::dead_letter_queue_of(attempt.queue)};
+      disposal.undo_route = joined(undo.value()->steps, ",");
+      disposal.copy = start_of_undo(attempt, *undo.value(), on.broker_user);
+      disposal.copy->set(sent_at_header, epoch_ms());
+    } else if (undo && is_rejected && !plan.is_undo_step && rejects != RejectsGo::perhaps_nowhere) {
+      Republish letter =
+          rejection_of(attempt, on, epoch_ms() / 1000, state.broker_version >= std::pair(3, 13));
       // The broker's own limit on headers is wider.
-      is_written =
-          rejects == RejectsGo::to_dlq && put_rejected(frames, on, attempt, to.exchange, epoch_ms() / 1000,
-                                                       state.broker_version >= std::pair(3, 13));
-      if (!is_written) return disposal;
+      if (rejects != RejectsGo::to_dlq || !attempt.header.is_readable || !letter.fits(on)) return disposal;
       disposal.outcome = FailureOutcome::dead_lettered;
-      disposal.to = to;
+      disposal.copy = std::move(letter);
     } else {
       if (!undo) disposal.reason = undo.error();
-      disposal.passes_reject = undo && is_rejection(failure.verdict) && rejects == RejectsGo::perhaps_nowhere;
+      disposal.passes_reject = undo && is_rejected && rejects == RejectsGo::perhaps_nowhere;
       disposal.outcome = FailureOutcome::dead_lettered;
-      disposal.to = {"", config::dead_letter_queue_of(attempt.queue)};
-      is_written = put_dead_letter(frames, on, attempt, disposal.reason);
+      disposal.copy = dead_letter_of(attempt, on, disposal.reason);
     }
   }
-  if (!is_written) {
-    return Error{"its headers are malformed, or do not fit the broker's frame_max (" +
-                 std::to_string(on.frame_bytes_max) + " bytes)"};
-  }
-  proto::put_body_frames(frames, on.channel, body, on.frame_bytes_max);
-  return disposal;
-}
-
-Result<Disposal> dispose_of_oversized(Buffer& frames, const SessionState& state, const Attempt& attempt,
-                                      Bytes body, const std::string& error, bool rejects_reach_dlq) {
-  Disposal disposal;
-  disposal.reason = error;
-  if (rejects_reach_dlq) return disposal;
-  const RepublishOn on{state.private_channel_id, state.broker_user, state.broker_frame_bytes_max};
-  frames.clear();
-  if (!put_dead_letter(frames, on, attempt, error)) return Error{error};
-  proto::put_body_frames(frames, on.channel, body, on.frame_bytes_max);
-  disposal.outcome = FailureOutcome::dead_lettered;
-  disposal.failure = FailureReason::failed;
-  disposal.to = {"", config::dead_letter_queue_of(attempt.queue)};
   return disposal;
 }
 

@@ -4,10 +4,8 @@
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <vector>
 
-#include "daemon/pipeline/next_stop.h"
-#include "daemon/pipeline/resend.h"
+#include "daemon/proxy/context/input_index.h"
 #include "daemon/proxy/events/event_types.h"
 
 namespace bellhop {
@@ -43,11 +41,5 @@ inline Failure fresh_copy() {
 inline bool is_rejection(Verdict verdict) {
   return verdict == Verdict::reject || verdict == Verdict::dead_letter;
 }
-
-// Where the copy of a failed delivery goes.
-struct Disposal : FailureFate {
-  Destination to;
-  bool passes_reject = false;  // the input is then rejected, not acknowledged
-};
 
 }  // namespace bellhop

@@ -21,7 +21,7 @@ namespace {
 // Below this a body that is not offloaded costs less than a second look at the slip.
 constexpr uint64_t large_hop_bytes = 65536;
 
-void find_end(HopInput& input, Bytes slip_fields) {
+void find_end(HopInput& input, const KnownFields& slip_fields) {
   const config::RoutingTable& routing = *input.snapshot->routing;
   const config::PipelineStep step =
       input.plan != nullptr ? routing.step_of(*input.plan) : config::PipelineStep{};
@@ -38,13 +38,12 @@ bool is_unknown_step(const Input& input, const config::RoutingTable& routing) {
 }
 
 void refuse_hop(HopInput& input, uint16_t code, std::string text) {
-  input.refused_code = code;
-  input.refused_text = std::move(text);
+  input.refusal = {code, std::move(text)};
 }
 
 // What the input's headers say of its claim, and what its delivery found out.
-ClaimHeaders known_claim(const Original& original, const Claim* found, const std::string& key) {
-  ClaimHeaders known = claim_headers_of(table_of(original.header), key);
+ClaimHeaders known_claim(const Attempt& original, const Claim* found, const std::string& key) {
+  ClaimHeaders known = claim_headers_of(original.header.table, key);
   if (found != nullptr) {
     known.store = found->store;
     known.expected.size_bytes = found->size_bytes;
@@ -56,13 +55,13 @@ ClaimHeaders known_claim(const Original& original, const Claim* found, const std
 
 }  // namespace
 
-Expected payload_of(const Original& original, const Claim* found) {
-  if (const auto key = claim_key_of(original.body)) {
+Expected payload_of(const Attempt& original, const Claim* found) {
+  if (const auto key = claim_key_of(original.body())) {
     Expected payload = known_claim(original, found, *key).expected;
     if (found != nullptr && !found->payload_xxh128.empty()) payload.xxh128 = found->payload_xxh128;
     return payload;
   }
-  const Bytes payload = inline_payload_of(original.body);
+  const Bytes payload = inline_payload_of(original.body());
   PayloadHash hash;
   hash.update(payload);
   return {payload.size(), hash.hex()};
@@ -83,16 +82,16 @@ std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) 
     if (input != nullptr) (in.reply->drops_body ? input->is_last : input->is_direct) = true;
     return input;
   }
-  const Bytes fields = in.content.header_fields();
+  const ParsedHeader header(in.content);
+  const Bytes fields = header.table;
   // The HTTP door has one publish at a time on a channel, so the next tag is this one's.
   const bool is_park = tracker_.take_intent(channel) == PublishIntent::park;
   const bool is_large = is_offloaded || in.body_bytes >= large_hop_bytes;
-  const bool is_ticketed = has_ticket(in.content);
+  const bool is_ticketed = has_ticket(header);
   const bool may_take_address =
       is_ticketed || std::ranges::any_of(state_.config().pipelines, &config::Pipeline::answers);
-  const NamedInput named = may_take_address || proto::find_field(fields, ack_header)
-                               ? input_named_by(state_, channels_, channel, in.content)
-                               : NamedInput{};
+  const NamedInput named =
+      may_take_address || header.ack ? input_named_by(state_, channels_, channel, header) : NamedInput{};
   const Input* const delivery = named.tag != 0 ? named.input : nullptr;
   const bool has_copy = delivery != nullptr && delivery->copy;
   const config::PayloadMode mode = has_copy ? delivery->plan->payload : config::PayloadMode::change;
@@ -125,7 +124,7 @@ std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) 
     input->has_caller = run->has_caller;
     input->is_direct = run->has_direct_caller && (run->is_last || input->ends_early);
   }
-  if (!is_park && !borrows_slip) find_end(*input, fields);
+  if (!is_park && !borrows_slip) find_end(*input, header);
   if (sends_input && !is_park && in.body_bytes != 0) {
     if (mode == config::PayloadMode::none) {
       refuse_hop(*input, proto::reply::precondition_failed, changed_body_error(input->plan->queue, mode));
@@ -141,7 +140,7 @@ std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) 
   return input;
 }
 
-void HopInputs::begin_own(HopInput& input, const Input& delivery, Original original, bool sends_input) {
+void HopInputs::begin_own(HopInput& input, const Input& delivery, SharedAttempt original, bool sends_input) {
   input.snapshot = state_.snapshot;
   input.found = delivery.found;
   input.is_last = delivery.run != nullptr && delivery.run->is_last && !delivery.run->has_caller;
@@ -154,7 +153,7 @@ void HopInputs::begin_own(HopInput& input, const Input& delivery, Original origi
 
 void HopInputs::load(const std::shared_ptr<HopInput>& input, const CopyPlace& copy) {
   input->is_loading = true;
-  copies_.load(copy, [this, weak = std::weak_ptr(input)](Result<Original> original) {
+  copies_.load(copy, [this, weak = std::weak_ptr(input)](Result<SharedAttempt> original) {
     const auto hop = weak.lock();
     if (hop == nullptr) return;
     hop->is_loading = false;
@@ -165,18 +164,20 @@ void HopInputs::load(const std::shared_ptr<HopInput>& input, const CopyPlace& co
   });
 }
 
-void HopInputs::keep(HopInput& input, Original original) {
-  if (!input.sends_input) original.drop_body();
-  const auto header = proto::decode_content_header(original.header);
-  if (!header)
+void HopInputs::keep(HopInput& input, SharedAttempt original) {
+  // A body that was read back from a scratch file takes memory of its own.
+  if (!input.sends_input && original.use_count() == 1)
+    original = std::make_shared<const Attempt>(*original, 0);
+  const ParsedHeader& header = original->header;
+  if (!header.is_readable)
     return refuse_hop(input, proto::reply::precondition_failed,
                       "PRECONDITION_FAILED - the input's content header is malformed");
   input.original = std::move(original);
-  input.header = header.value();
-  input.memory = MemoryLease(memory_, input.is_whole ? MemoryUse::publish : MemoryUse::arriving_hop,
-                             input.original->header.size() + input.original->body.size());
-  if (input.borrows_slip && input.plan->answers) input.reply_to = input.header.text(proto::reply_to);
-  if (input.borrows_slip) find_end(input, input.header.header_fields());
+  input.memory =
+      MemoryLease(memory_, input.is_whole ? MemoryUse::publish : MemoryUse::arriving_hop,
+                  input.sends_input ? input.original->block.size() : input.original->header_payload.size());
+  if (input.borrows_slip && input.plan->answers) input.reply_to = header.text(proto::reply_to);
+  if (input.borrows_slip) find_end(input, header);
   if (input.is_whole) prepare(input);
 }
 
@@ -196,7 +197,7 @@ void HopInputs::prepare(HopInput& input) {
       return refuse_hop(input, proto::reply::precondition_failed,
                         changed_body_error(input.plan->queue, input.plan->payload));
   }
-  if (const auto key = claim_key_of(input.original->body); key && !input.is_last)
+  if (const auto key = claim_key_of(input.original->body()); key && !input.is_last)
     renew(input, *key, known_claim(*input.original, input.found.get(), *key));
 }
 
@@ -205,7 +206,7 @@ void HopInputs::renew(HopInput& input, std::string key, ClaimHeaders known) {
   const config::RoutingTable& routing = *input.snapshot->routing;
   const bool is_inline =
       input.is_direct &&
-      !routing.find(next_exchange, input.routing_key, input.header.header_fields()).claim_check.replies;
+      !routing.find(next_exchange, input.routing_key, input.original->header.table).claim_check.replies;
   Quota& quota = *state_.shared.hop_bodies;
   const uint64_t size_bytes = known.expected.size_bytes.value_or(INT64_MAX);
   input.is_too_large = is_inline && size_bytes > quota.bytes_max();
@@ -218,10 +219,8 @@ void HopInputs::renew(HopInput& input, std::string key, ClaimHeaders known) {
   // The input owns its renewal, which calls nothing once it is destroyed.
   const auto done = [&input, fetches](StoredClaim stored, FetchFailure failure) {
     input.renewal.reset();
-    if (stored.claim() && fetches) {
-      input.original->body = input.fetched;
-    } else if (stored.claim()) {
-      input.stored = std::move(stored);
+    if (stored.claim()) {
+      if (!fetches) input.stored = std::move(stored);
     } else if (failure.kind == FetchFailure::Kind::unavailable) {
       refuse_hop(input, proto::reply::internal_error,
                  "INTERNAL_ERROR - the input's claim cannot be sent on: " + failure.reason);

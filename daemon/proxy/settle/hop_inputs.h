@@ -27,7 +27,7 @@ inline constexpr const char* direct_reply_error =
     "the direct reply does not fit limits.inflight_bytes: set claim_check.replies";
 
 // Size and hash of the payload of an input with this copy, as far as they are known. `found` is Input::found.
-Expected payload_of(const Original& original, const Claim* found);
+Expected payload_of(const Attempt& original, const Claim* found);
 
 class HopInputs {
  public:
@@ -46,13 +46,13 @@ class HopInputs {
   // PublishJob::running for the publish that is arriving: acknowledgements of its run wait for it.
   std::unique_ptr<InputIndex::Hop> announce(Channel& channel) const;
   // For a hop that bellhop makes for a worker. `sends_input`: it has no reply.
-  void begin_own(HopInput& input, const Input& delivery, Original original, bool sends_input);
+  void begin_own(HopInput& input, const Input& delivery, SharedAttempt original, bool sends_input);
   // Its last byte came.
   void finish(const std::shared_ptr<HopInput>& input);
 
  private:
   void load(const std::shared_ptr<HopInput>& input, const CopyPlace& copy);
-  void keep(HopInput& input, Original original);
+  void keep(HopInput& input, SharedAttempt original);
   void prepare(HopInput& input);
   void renew(HopInput& input, std::string key, ClaimHeaders known);
 

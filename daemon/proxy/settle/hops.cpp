@@ -6,26 +6,18 @@
 #include "daemon/base/epoch.h"
 #include "daemon/broker/reply_texts.h"
 #include "daemon/pipeline/caller.h"
-#include "daemon/pipeline/carried_expiration.h"
 #include "daemon/pipeline/fill_in.h"
-#include "daemon/pipeline/header_edits.h"
-#include "daemon/pipeline/next_stop.h"
+#include "daemon/pipeline/hop.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "daemon/pipeline/reply.h"
-#include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/stamp.h"
-#include "daemon/pipeline/undo.h"
 #include "daemon/proxy/channel/dropped_publishes.h"
 #include "daemon/proxy/channel/named_input.h"
 #include "daemon/proxy/channel/read_facts.h"
-#include "daemon/proxy/channel/run_tracking.h"
-#include "daemon/proxy/hop_input.h"
 #include "daemon/proxy/settle/hop_inputs.h"
 #include "proto/claim_frame.h"
 #include "proto/reply_codes.h"
-#include "proto/routing_slip.h"
-#include "proto/table.h"
 
 namespace bellhop {
 
@@ -34,57 +26,16 @@ namespace {
 constexpr const char* one_channel_error =
     "INTERNAL_ERROR - the broker allows one channel a connection, and a hop needs a second: raise its "
     "channel_max";
+constexpr const char* unfit_header_error =
+    "the hop's content header is larger than the broker's frame_max, or its headers table is malformed";
 
-// `context`: the fields of the slip as it is now, which replace those that were read.
-bool keep_in_hop(const void* context, std::string_view name) {
-  return !is_dropped_by_hop(name) && !proto::find_field(*static_cast<const Buffer*>(context), name);
-}
-
-bool keep_beside_carried(const void* context, std::string_view name) {
-  return name != expiration_header && keep_in_hop(context, name);
-}
-
-bool keep_in_result(const void* context, std::string_view name) {
-  return !is_run_header(name) && keep_in_hop(context, name);
-}
-
-// The frames of a park that the HTTP door asks for, up to its body. The header has the reason already.
-bool put_asked_park(Buffer& frames, uint16_t channel, std::string_view parked_queue,
-                    const proto::ContentHeader& header, const std::optional<Claim>& claim,
-                    uint64_t body_bytes, const SessionState& state) {
-  Buffer fields, message;
-  proto::HeaderEdits edits;
-  if (claim) {
-    put_claim_headers(fields, *claim, true);
-    move_payload_type(fields, edits, header);
-  }
-  edits.append = fields;
-  edits.keep = [](const void*, std::string_view name) {
-    return name != ack_header && !is_claim_header(name);
-  };
-  return proto::put_content_header(message, channel, header, edits, proto::broker_header_frame_bytes_max) &&
-         put_park(frames, channel, parked_queue, proto::whole_frame(message).payload, body_bytes, {},
-                  state.broker_user, state.broker_frame_bytes_max);
-}
-
-NextStop parked_stop(std::string_view queue) {
-  NextStop stop;
-  // Only a parked queue's name tells `replay` where its messages belong.
-  stop.to.routing_key = is_parked_queue(queue) ? std::string(queue) : parked_queue_of(queue, false);
-  return stop;
+HopRefusal unmet_precondition(const std::string& text) {
+  return {proto::reply::precondition_failed, "PRECONDITION_FAILED - " + text};
 }
 
 ParkReason park_reason_of(const FetchFailure& failure) {
   if (failure.kind == FetchFailure::Kind::corrupt) return ParkReason::corrupt;
   return failure.kind == FetchFailure::Kind::missing ? ParkReason::missing : ParkReason::bad_key;
-}
-
-// The hop's header with the slip that counts, which may be its input's.
-proto::ContentHeader with_slip(const proto::ContentHeader& header, const HopInput* taken) {
-  if (taken == nullptr || !taken->borrows_slip) return header;
-  proto::ContentHeader borrowed = taken->header;
-  borrowed.body_bytes = header.body_bytes;
-  return borrowed;
 }
 
 // The step may have had `payload: read` or `none`, and then its worker sends no payload. Empty: the hop is
@@ -113,239 +64,72 @@ struct Hops::Request {
   PublishJob* job;  // null: bellhop makes the hop
   const std::shared_ptr<const Snapshot>& snapshot;
   const config::Plan& plan;
-  proto::Publish publish;
-  const proto::ContentHeader& header;
-  uint64_t input_tag;    // that bellhop-ack names; 0 without that header
-  const Input* input;    // of that tag; may be null
-  NamedInput worked_on;  // the same, or without a tag the one that the slip leads to
-  HopInput* taken;       // may be null
+  const proto::Publish& publish;
+  const ParsedHeader& header;
+  Bytes body;           // the worker's, unless that is stored or dropped
+  uint64_t body_bytes;  // of the worker's in any case
+  const NamedInput& named;
+  HopInput& taken;
 
-  bool is_park() const { return taken != nullptr && taken->is_park; }
-  bool sends_input() const { return taken != nullptr && taken->sends_input; }
-  // The header that counts for reply_to and correlation_id, unless that is the hop's own.
-  std::optional<proto::ContentHeader> other_address() const {
-    const bool has_original = taken != nullptr && taken->original;
-    if (has_ticket(header)) return has_original ? taken->header : proto::ContentHeader{};
-    if (has_original && worked_on.input != nullptr && worked_on.input->plan->answers) return taken->header;
-    return {};
+  // The input that the hop settles. May be null.
+  const Input* input() const { return named.tag != 0 ? named.input : nullptr; }
+  bool is_ack() const { return job == nullptr && taken.sends_input; }
+  const ParsedHeader& header_with_slip() const {
+    return taken.borrows_slip ? taken.original->header : header;
   }
-  // Of a run that ends here. Both this sidecar and the one that started it must have `result: reply`.
-  std::optional<Destination> caller(const Hop& hop, const MessageEvents& events) const {
-    const NextStop& next = hop.next;
-    const proto::ContentHeader address = other_address().value_or(header);
-    const std::string_view reply_to = address.text(proto::reply_to);
-    if (reply_to.empty() || next.was_finished || is_undo(next.fields)) return {};
-    auto found = caller_of(next, worked_on.input != nullptr ? worked_on.input->plan.get() : nullptr, reply_to,
-                           config::plans_reply_by_exchange(next.fields) ||
-                               config::plans_reply_by_exchange(address.header_fields()));
-    if (found.has_value() ==
-        (config::plans_reply(next.fields) || config::plans_reply(address.header_fields())))
-      return found;
-    MessageFacts facts = read_facts(channel.id, hop.header, next.fields);
-    facts.address = {"", std::string(reply_to)};
-    events.report(event::CallerMissed{found ? "the sidecar that started the run lacks result: reply"
-                                            : "this sidecar lacks result: reply"},
-                  facts);
-    return {};
+  // The header that counts for reply_to and correlation_id. Null: the hop's own does.
+  const proto::ContentHeader* other_address() const {
+    static const proto::ContentHeader none;
+    if (job == nullptr) return nullptr;
+    if (taken.original == nullptr) return has_ticket(header) ? &none : nullptr;
+    const bool may_have_caller = named.input != nullptr && named.input->plan->answers;
+    return may_have_caller || has_ticket(header) ? &taken.original->header : nullptr;
   }
-};
-
-struct Hops::Refusal {
-  uint16_t code;
-  std::string text;
 };
 
 void Hops::release(Channel& channel, PublishJob& job) {
   if (!republisher_.is_available())
     return refusals_.refuse(channel, job, proto::reply::internal_error, one_channel_error);
-  const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
-  const NamedInput worked_on = input_named_by(state_, channels_, channel, header);
-  if (worked_on.how == NamedInput::How::gone && !worked_on.is_forwarded)
+  const ParsedHeader header(job.header());
+  const NamedInput named = input_named_by(state_, channels_, channel, header);
+  if (named.how == NamedInput::How::gone && !named.is_forwarded)
     return refusals_.refuse(channel, job, proto::reply::precondition_failed, NamedInput::gone_error);
-  if (worked_on.how == NamedInput::How::wrongly) {
+  if (named.how == NamedInput::How::wrongly) {
     return refusals_.refuse(
         channel, job, proto::reply::precondition_failed,
         "PRECONDITION_FAILED - bellhop-ack is not the tag of an unacknowledged delivery on this "
         "channel; set it to the input's delivery tag, as an integer",
         true);
   }
-  const Input* const input = worked_on.tag != 0 ? worked_on.input : nullptr;
-  if (input != nullptr) worked_on.channel->inputs.end_work(input->tag, state_.events);
-  if (input != nullptr) clear_suspicion(state_.shared, *input);
-  if (input != nullptr) note_match(state_, worked_on, header);
-
+  if (named.tag != 0 && named.input != nullptr) {
+    named.channel->inputs.end_work(named.tag, state_.events);
+    clear_suspicion(state_.shared, *named.input);
+    note_match(state_, named, header);
+  }
   const proto::Publish publish = proto::decode_publish(job.method()).value();
+  HopInput nothing;
+  const Request request{
+      channel, &job,     job.snapshot,      *job.plan, publish,
+      header,  job.body, header.body_bytes, named,     job.input != nullptr ? *job.input : nothing};
   const auto hop = std::make_shared<Hop>();
   hop->header = job.header();
-  if (const auto refusal = start({channel, &job, job.snapshot, *job.plan, publish, header, worked_on.tag,
-                                  input, worked_on, job.input.get()},
-                                 hop))
-    refusals_.refuse(channel, job, refusal->code, refusal->text);
-}
+  auto refusal = request.taken.refusal ? request.taken.refusal : write(request, *hop);
+  if (refusal) return refusals_.refuse(channel, job, refusal->code, refusal->text);
 
-void Hops::release_own(Channel& channel, const Input& input, HopInput& taken, const Reply* reply,
-                       const std::shared_ptr<Hop>& hop) {
-  const auto refuse = [&](uint16_t code, const std::string& text) {
-    hop->own_done(&channel, {{Republisher::Outcome::Kind::refused, code, text}, {}, true});
-  };
-  if (taken.refused_code != 0) return refuse(taken.refused_code, taken.refused_text);
-  proto::ContentHeader header = taken.header;
-  header.body_bytes = 0;  // an empty body stands for the input's
-  hop->header = taken.original->header;
-  if (reply != nullptr) {
-    const auto merged = header_of_reply(
-        taken.header, proto::decode_content_header(proto::whole_frame(reply->header_frame).payload).value(),
-        reply->ends_run);
-    if (!merged) return refuse(proto::reply::precondition_failed, "the reply's headers are malformed");
-    proto::put_frame(hop->header_frame, proto::frame_header, channel.id, *merged);
-    hop->header = proto::whole_frame(hop->header_frame).payload;
-    header = proto::decode_content_header(hop->header).value();
-    hop->body = reply->body;
-    taken.is_too_large = reply->is_too_large;
-    if (reply->stored.claim()) hop->stored.borrowed(reply->stored.store(), *reply->stored.claim());
-  }
-  const proto::Publish publish{next_exchange, input.plan->pipeline};
-  const config::Plan& plan =
-      state_.snapshot->routing->find(publish.exchange, publish.routing_key, header.header_fields());
-  const Request request{channel,   nullptr, state_.snapshot,      plan,  publish, header,
-                        input.tag, &input,  {{&channel, &input}}, &taken};
-  const auto refusal = republisher_.is_available() ? start(request, hop)
-                                                   : Refusal{proto::reply::internal_error, one_channel_error};
-  if (!refusal) return;
-  state_.events.report(event::HopRefused{input.plan->pipeline, input.plan->step}, input);
-  refuse(refusal->code, refusal->text);
-}
-
-std::optional<Hops::Refusal> Hops::start(const Request& request, const std::shared_ptr<Hop>& hop) {
-  if (auto refusal = decide(request, hop->next)) return refusal;
-  if (auto refusal = write(request, *hop)) return refusal;
-  send(request, hop);
-  return {};
-}
-
-// Finds the next stop, and whether the hop may go there.
-std::optional<Hops::Refusal> Hops::decide(const Request& request, NextStop& next) {
-  const auto& [channel, job, snapshot, plan, publish, header, input_tag, input, worked_on, taken] = request;
-  if (taken != nullptr && taken->refused_code != 0) return Refusal{taken->refused_code, taken->refused_text};
-  const config::RoutingTable& routing = *snapshot->routing;
-  const config::PipelineStep step = input == nullptr ? config::PipelineStep{} : routing.step_of(*input->plan);
-  // An acknowledgement has no headers of its own.
-  const bool ends_early = !(job == nullptr && request.sends_input()) && asks_to_end(header.header_fields());
-  auto found = request.is_park()
-                   ? parked_stop(publish.routing_key)
-                   : next_stop(with_slip(header, taken).header_fields(), publish.routing_key, step, routing,
-                               proto::view(state_.uuids.next()), epoch_ms() / 1000, ends_early);
-  if (!found) return Refusal{proto::reply::precondition_failed, "PRECONDITION_FAILED - " + found.error()};
-  next = std::move(found.value());
-  // The tag was not the client's when the hop arrived, so its body was treated as another input's.
-  const bool needs_input =
-      input != nullptr && input->plan->payload != config::PayloadMode::change && !request.sends_input();
-  const bool is_anothers =
-      job != nullptr && taken != nullptr && taken->place.tag != 0 &&
-      (taken->place.tag != input_tag || taken->place.generation != worked_on.place().generation);
-  if ((needs_input && input->copy) || is_anothers ||
-      (taken != nullptr && taken->is_last && !next.is_finished)) {
-    if (job != nullptr) job->refusal_may_pass = true;
-    return Refusal{proto::reply::precondition_failed,
-                   "PRECONDITION_FAILED - the hop came while an earlier one held its input: send it again"};
-  }
-  if (needs_input && header.body_bytes == 0 && !next.is_finished)
-    return Refusal{
-        proto::reply::internal_error,
-        "INTERNAL_ERROR - there was no room for a copy of the input, so an empty result cannot stand for it"};
-  if (!request.is_park() && !request.sends_input()) {
-    std::string error = input_tag == 0 ? ackless_error(next, header, routing) : "";
-    if (error.empty() && header.body_bytes == 0) error = unknown_step_error(next, worked_on.input);
-    if (!error.empty()) {
-      // PublishRefusals knows the step only by the input.
-      if (next.pipeline != nullptr && worked_on.input == nullptr)
-        state_.events.report(event::HopRefused{next.pipeline->name, next.result_of},
-                             facts_of(channel.id, *job));
-      return Refusal{proto::reply::precondition_failed, "PRECONDITION_FAILED - " + error};
-    }
-  }
-  return {};
-}
-
-// Writes the message for the broker: the result, or a park. A slip that ends here has one only for a caller.
-std::optional<Hops::Refusal> Hops::write(const Request& request, Hop& hop) {
-  std::optional<Republisher::Message>& message = hop.message;
-  NextStop& next = hop.next;
-  HopInput* const taken = request.taken;
-  hop.is_park = request.is_park();
-  const bool may_expire = carries_expiration(next.pipeline) && request.header.has(proto::expiration);
-  if (measures_waits(next.pipeline) || may_expire) proto::put_field(next.fields, sent_at_header, epoch_ms());
-  if (request.sends_input() && (hop.is_park || taken->lost)) {
-    const std::string queue = taken->original->attempt().queue;
-    auto park = hop.is_park
-                    ? park_of_input(*taken, next.to.routing_key,
-                                    header_text(request.header.header_fields(), error_header))
-                    : park_of_input(*taken, parked_queue_of(queue, state_.exclusive_queues.contains(queue)),
-                                    taken->lost->reason);
-    if (!park) return Refusal{proto::reply::content_too_large, park.error()};
-    message = std::move(park.value());
-    hop.is_park = true;
-    hop.lost = taken->lost;
-    return {};
-  }
-  hop.mandatory = request.publish.mandatory;
-  if (next.is_finished) {
-    auto caller = request.caller(hop, state_.events);
-    if (!caller || (taken != nullptr && taken->is_last)) return {};
-    next.to = std::move(*caller);
-  }
-  if (const auto address = request.other_address(); address && request.job != nullptr)
-    keep_address_fields(next.fields, request.header, *address);
-  if (!hop.is_park) keep_run_headers(next.fields, request.worked_on.input, request.header);
-  // A worker that names another pipeline in its routing key takes the run there.
-  if (next.pipeline != nullptr && request.job != nullptr &&
-      request.publish.routing_key == next.pipeline->name &&
-      config::plans_another(next.fields, next.pipeline->name)) {
-    next.fields =
-        fields_named(next.fields, [](std::string_view name) { return name != config::plan_header; });
-    config::put_plan_header(next.fields, *next.pipeline);
-  }
-  if (next.pipeline != nullptr && next.pipeline->envelope)
-    renew_envelope_id(next, taken != nullptr && taken->original ? taken->header : request.header);
-  if (request.job != nullptr) hop.body = std::move(request.job->body);
-  if (request.sends_input() || request.job != nullptr)
-    hop.stored = std::move(request.sends_input() ? taken->stored : request.job->stored);
-  if (request.sends_input() && request.header.body_bytes != 0 && !hop.stored.claim())
-    put(hop.body, inline_payload_of(taken->original->body));
-  message = {with_exchange(std::move(next.to), exchanges_.missing()), {}, {}, hop.is_park};
-  message->is_for_caller = next.is_finished;
-  if (put_hop(*message, hop, request)) return {};
-  return Refusal{
-      proto::reply::content_too_large,
-      "the hop's content header is larger than the broker's frame_max, or its headers table is malformed"};
-}
-
-// Keeps what the report and the answer will need, and hands the message to the republisher.
-void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop) {
-  std::optional<Republisher::Message>& message = hop->message;
-  const auto& [channel, job, snapshot, plan, publish, header, input_tag, input, worked_on, taken] = request;
-  NextStop& next = hop->next;
-  if (hop->is_park) {
-    hop->places.hop =
-        place_of_park(state_, input, taken->sends_input ? taken->header : header, message->to.routing_key);
-    if (input != nullptr) hop->parked_from = input->plan->queue;
-  } else {
-    hop->places = places_of_hop(state_, worked_on.input, with_slip(header, taken), next);
-  }
-  if (RunPlace& place = hop->places.hop; place && state_.config().traces)
-    note_result(place->spans, header, hop->stored.claim());
-  if (const auto* pipeline = std::exchange(next.pipeline, nullptr)) hop->pipeline = pipeline->name;
-  hop->channel = channel.id;
-  hop->generation = channel.generation;
-  hop->input_place = worked_on.place();
-  hop->is_input_by_slip = worked_on.how == NamedInput::How::by_slip;
-  if (job != nullptr) {
-    hop->running = std::move(job->running);
-    hop->header_frame = std::move(job->header_frame);
-  }
+  hop->header_frame = std::move(job.header_frame);
+  if (!hop->frames.empty()) hop->body = std::move(job.body);
+  if (request.taken.sends_input && !hop->frames.empty() && !hop->is_park && header.body_bytes != 0 &&
+      !hop->stored.claim())
+    put(hop->body, inline_payload_of(request.taken.body()));
+  hop->mandatory = publish.mandatory && !(hop->is_park && request.taken.sends_input);
+  hop->fell_back = job.fell_back;
+  hop->input_place = named.place();
+  hop->is_input_by_slip = named.how == NamedInput::How::by_slip;
+  hop->running = std::move(job.running);
   if (hop->is_input_by_slip) {
     // Another sibling may have seemed its input when it began.
-    const auto announced = std::exchange(hop->running, std::make_unique<InputIndex::Hop>(input->run->entry));
+    const auto announced =
+        std::exchange(hop->running, std::make_unique<InputIndex::Hop>(named.input->run->entry));
     if (announced != nullptr) announced->set(HopState::none);
     hop->running->set(HopState::under_way);
   } else if (hop->running != nullptr) {
@@ -353,34 +137,214 @@ void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop) {
     hop->running->set_body_hash(
         std::hash<std::string_view>{}(claim ? std::string_view(claim->xxh128) : as_text(hop->body)));
   }
-  hop->size_bytes = header.body_bytes;
-  hop->fell_back = job != nullptr && job->fell_back;
-  hop->routing_key = publish.routing_key;
-  hop->route = plan.name;
-  hop->message_id = message ? std::string_view(message->message_id) : header.text(proto::message_id);
-  if (message) {
-    message->is_own = job == nullptr;
-    hop->stored.sent();
-    hop->memory = MemoryLease(memory_, MemoryUse::publish, message->frames.size() + hop->body.size());
+  hop->confirm = {channel.id, channel.generation, channel.confirm ? tracker_.take_local_tag(channel) : 0};
+  if (named.tag != 0 && named.channel != &channel) hop->own_pending = Pending(channel.pending);
+  take_from_worker(named);
+  hop->done = [this, &sent = *hop](const Republisher::Outcome& outcome) { end(sent, outcome); };
+  send(request, hop);
+}
+
+std::optional<HopRefusal> Hops::release_own(Channel& channel, const Input& input, HopInput& taken,
+                                            const Reply* reply, const std::shared_ptr<Hop>& hop) {
+  if (taken.refusal) return taken.refusal;
+  hop->kind = Hop::Kind::own_hop;
+  hop->confirm.channel = channel.id;
+  hop->header = taken.original->header_payload;
+  std::optional<ParsedHeader> replied;
+  if (reply != nullptr) {
+    const auto merged =
+        header_of_reply(taken.original->header,
+                        proto::decode_content_header(proto::whole_frame(reply->header_frame).payload).value(),
+                        reply->ends_run);
+    if (!merged) return HopRefusal{proto::reply::precondition_failed, "the reply's headers are malformed"};
+    proto::put_frame(hop->header_frame, proto::frame_header, channel.id, *merged);
+    hop->header = proto::whole_frame(hop->header_frame).payload;
+    replied.emplace(hop->header);
+    taken.is_too_large = reply->is_too_large;
+    if (reply->stored.claim()) taken.stored.borrowed(reply->stored.store(), *reply->stored.claim());
   }
-  if (channel.confirm && job != nullptr) hop->client_tag = tracker_.take_local_tag(channel);
-  Channel& holder = input_tag != 0 ? *worked_on.channel : channel;
-  if (&holder != &channel) hop->own_pending = Pending(channel.pending);
-  take_from_worker(worked_on);
-  hop->done = [this, &sent = *hop](Channel*, const Republisher::Outcome& outcome) {
-    Channel* const alive = channels_.find(sent.channel, sent.generation);
-    sent.own_pending.end();
-    sent.memory.end();
-    report(sent, outcome);
-    if (sent.own_done) {
-      sent.own_done(alive, outcome);
-    } else {
-      note_outcome(sent, outcome);
-      if (alive != nullptr) answer(*alive, sent, outcome);
-    }
-    if (outcome.no_queue_has_it) sent.stored.undo();
+  const ParsedHeader& header = replied ? *replied : taken.original->header;
+  const proto::Publish publish{next_exchange, input.plan->pipeline};
+  const config::Plan& plan = state_.snapshot->routing->find(next_exchange, publish.routing_key, header.table);
+  const NamedInput named{{&channel, &input}, NamedInput::How::by_tag, input.tag};
+  const Bytes body = reply != nullptr ? reply->body : Bytes{};
+  const uint64_t body_bytes = replied ? header.body_bytes : 0;
+  const Request request{channel, nullptr, state_.snapshot, plan,  publish,
+                        header,  body,    body_bytes,      named, taken};
+  auto refusal = republisher_.is_available() ? write(request, *hop)
+                                             : HopRefusal{proto::reply::internal_error, one_channel_error};
+  refusal ? state_.events.report(event::HopRefused{input.plan->pipeline, input.plan->step}, input)
+          : send(request, hop);
+  return refusal;
+}
+
+// Finds the next stop, and whether the hop may go there.
+std::optional<HopRefusal> Hops::decide(const Request& request, NextStop& next) {
+  const auto& [channel, job, snapshot, plan, publish, header, body, body_bytes, named, taken] = request;
+  const Input* const input = request.input();
+  if (!taken.is_park) {
+    const config::RoutingTable& routing = *snapshot->routing;
+    const ParsedHeader& slipped = request.header_with_slip();
+    const auto fresh_run_id = slipped.is_in_run() ? proto::UuidGenerator::Text{} : state_.uuids.next();
+    auto found = next_stop(slipped, publish.routing_key,
+                           input != nullptr ? routing.step_of(*input->plan) : config::PipelineStep{}, routing,
+                           proto::view(fresh_run_id), epoch_ms() / 1000,
+                           !request.is_ack() && asks_to_end(header.table));
+    if (!found) return unmet_precondition(found.error());
+    next = std::move(found.value());
+  }
+  // The tag was not the client's when the hop arrived, so its body was treated as another input's.
+  const bool needs_input =
+      input != nullptr && input->plan->payload != config::PayloadMode::change && !taken.sends_input;
+  const bool is_anothers = taken.place.tag != 0 && (taken.place.tag != named.tag ||
+                                                    taken.place.generation != named.place().generation);
+  if ((needs_input && input->copy) || is_anothers || (taken.is_last && !next.is_finished)) {
+    if (job != nullptr) job->refusal_may_pass = true;
+    return unmet_precondition("the hop came while an earlier one held its input: send it again");
+  }
+  if (needs_input && body_bytes == 0 && !next.is_finished)
+    return HopRefusal{
+        proto::reply::internal_error,
+        "INTERNAL_ERROR - there was no room for a copy of the input, so an empty result cannot stand for it"};
+  if (taken.is_park || taken.sends_input) return {};
+  std::string error = named.tag == 0 ? ackless_error(next, request) : "";
+  if (error.empty() && body_bytes == 0) error = unknown_step_error(next, named.input);
+  if (error.empty()) return {};
+  // PublishRefusals knows the step only by the input.
+  if (next.pipeline != nullptr && named.input == nullptr)
+    state_.events.report(event::HopRefused{next.pipeline->name, next.result_of}, facts_of(channel.id, *job));
+  return unmet_precondition(error);
+}
+
+// For a run that ends here. Both this sidecar and the one that started it must have `result: reply`.
+std::optional<Destination> Hops::find_caller(const Request& request, const Hop& hop) const {
+  const NextStop& next = hop.next;
+  const proto::ContentHeader* address = request.other_address();
+  if (address == nullptr) address = &request.header;
+  const std::string_view reply_to = address->text(proto::reply_to);
+  if (reply_to.empty() || next.was_finished || next.is_undoing) return {};
+  const auto is_planned = [&](auto says_so) {
+    return says_so(next.fields) || says_so(address->header_fields());
   };
-  republisher_.begin(holder, input_tag, hop);
+  const Input* const input = request.named.input;
+  auto found = caller_of(next, input != nullptr ? input->plan.get() : nullptr, reply_to,
+                         is_planned(config::plans_reply_by_exchange));
+  if (found.has_value() == is_planned(config::plans_reply)) return found;
+  MessageFacts facts = read_facts(request.channel.id, hop.header, next.fields);
+  facts.address = {"", std::string(reply_to)};
+  state_.events.report(event::CallerMissed{found ? "the sidecar that started the run lacks result: reply"
+                                                 : "this sidecar lacks result: reply"},
+                       facts);
+  return {};
+}
+
+// Writes the message for the broker. A run that ends here has one only for a caller.
+std::optional<HopRefusal> Hops::write(const Request& request, Hop& hop) {
+  const auto& [channel, job, snapshot, plan, publish, header, body, body_bytes, named, taken] = request;
+  NextStop& next = hop.next;
+  if (auto refusal = decide(request, next)) return refusal;
+  if (taken.is_park || taken.lost) return write_park(request, hop);
+  if (next.is_finished) {
+    auto caller = find_caller(request, hop);
+    if (!caller || taken.is_last) return {};
+    next.to = std::move(*caller);
+  }
+  if (!request.is_ack()) keep_run_headers(next.fields, named.input, header);
+  // A worker that names another pipeline in its routing key takes the run there.
+  if (next.pipeline != nullptr && job != nullptr && publish.routing_key == next.pipeline->name &&
+      config::plans_another(next.fields, next.pipeline->name)) {
+    next.fields =
+        fields_named(next.fields, [](std::string_view name) { return name != config::plan_header; });
+    config::put_plan_header(next.fields, *next.pipeline);
+  }
+  hop.stored = std::move(taken.sends_input || job == nullptr ? taken.stored : job->stored);
+  Republish message =
+      hop_of({header, taken.original != nullptr ? taken.original->header : header, request.other_address(),
+              taken.sends_input ? BodyFrom::input : BodyFrom::worker, taken.sends_input ? taken.body() : body,
+              hop.stored.claim(), taken.is_amqp10_claim},
+             next, plan.claim_check, state_.broker_user, epoch_ms());
+  message.is_immediate = publish.immediate;
+  proto::UuidGenerator::Text fresh_id{};
+  fill_in(message, plan, header, state_.uuids, fresh_id);
+  hop.filled_message_id = message.message_id;
+  if (!republisher_.write(hop, message))
+    return HopRefusal{proto::reply::content_too_large, unfit_header_error};
+  if (!next.is_finished) return {};
+  hop.is_for_caller = true;
+  hop.rescue = results_.rescue_of(channel, named.place(), hop.to, proto::header_in(hop.frames),
+                                  message.body(), snapshot, plan.claim_check);
+  if (taken.is_too_large) hop.unsendable = direct_reply_error;
+  return {};
+}
+
+// The HTTP door asks for a park, with the reason in its header, or the input's payload is lost.
+std::optional<HopRefusal> Hops::write_park(const Request& request, Hop& hop) {
+  const HopInput& taken = request.taken;
+  const Attempt* const input = taken.sends_input ? taken.original.get() : nullptr;
+  hop.is_park = true;
+  hop.lost = taken.lost;
+  // Only a parked queue's name tells `replay` where its messages belong.
+  std::string queue(taken.lost ? taken.original->queue : request.publish.routing_key);
+  if (taken.lost || !is_parked_queue(queue)) queue = state_.parked_queue_for(queue);
+  const ParsedHeader& header = input != nullptr ? input->header : request.header;
+  Republish park({"", queue}, header, input != nullptr ? input->body() : request.body);
+  std::string_view reason;
+  std::optional<std::string_view> routing_key;
+  if (input != nullptr) {
+    reason = taken.lost ? taken.lost->reason : header_text(request.header.table, error_header);
+    if (!is_parked_queue(input->queue)) routing_key = input->routing_key;
+  } else {
+    park.drops = [](std::string_view name) { return name == ack_header || is_claim_header(name); };
+    if (const auto* const address = request.other_address()) restore_reply_address(park.header, *address);
+    hop.stored = std::move(request.job->stored);
+    if (hop.stored.claim()) {
+      park.set_claim(*hop.stored.claim());
+    } else if (needs_inline_prefix(request.plan.claim_check, proto::framing_of(park.body()),
+                                   has_amqp10_body(header))) {
+      park.set_body(proto::claim_inline_prefix, park.body());
+    }
+  }
+  hop.places =
+      std::make_unique<HopPlaces>(HopPlaces{{}, place_of_park(state_, request.input(), header, queue)});
+  if (request.input() != nullptr) hop.parked_from = request.input()->plan->queue;
+  hop.filled_message_id = header.text(proto::message_id);
+  park = park_of(std::move(park), reason, state_.private_channel(), routing_key);
+  if (republisher_.write(hop, park)) return {};
+  return HopRefusal{
+      proto::reply::content_too_large,
+      input == nullptr
+          ? unfit_header_error
+          : "the input cannot be parked: its headers are malformed, or larger than the broker's frame_max"};
+}
+
+// Keeps what the report will need, and hands the hop to the republisher.
+void Hops::send(const Request& request, const std::shared_ptr<Hop>& hop) {
+  const NamedInput& named = request.named;
+  if (!hop->is_park)
+    hop->places =
+        places_of_hop(state_, named.input, request.header_with_slip(), request.body_bytes, hop->next);
+  if (hop->places != nullptr && hop->places->hop && state_.config().traces)
+    note_result(hop->places->hop->spans, request.header, hop->stored.claim());
+  if (const auto* pipeline = std::exchange(hop->next.pipeline, nullptr)) hop->pipeline = pipeline->name;
+  hop->size_bytes = request.body_bytes;
+  hop->routing_key = request.publish.routing_key;
+  hop->route = request.plan.name;
+  hop->stored.sent();
+  if (!hop->frames.empty())
+    hop->memory = MemoryLease(memory_, MemoryUse::publish, hop->frames.size() + hop->body.size());
+  republisher_.begin(named.tag != 0 ? *named.channel : request.channel, named.tag, hop);
+}
+
+void Hops::end(Hop& hop, const Republisher::Outcome& outcome) {
+  hop.own_pending.end();
+  hop.memory.end();
+  report(hop, outcome);
+  if (hop.kind == Hop::Kind::clients_hop) {
+    note_outcome(hop, outcome);
+    if (Channel* const channel = channels_.find(hop.confirm.channel, hop.confirm.generation))
+      answer(*channel, hop, outcome);
+  }
+  if (outcome.no_queue_has_it) hop.stored.undo();
 }
 
 // The worker's settlement of the input is judged by this outcome.
@@ -403,49 +367,32 @@ void Hops::note_outcome(Hop& hop, const Republisher::Outcome& outcome) const {
 }
 
 // Under `payload: read` and `none` only bellhop-ack finds the payload. Empty: this hop does not need it.
-std::string Hops::ackless_error(const NextStop& next, const proto::ContentHeader& header,
-                                const config::RoutingTable& routing) const {
+std::string Hops::ackless_error(const NextStop& next, const Request& request) const {
   const auto error = [](const char* mode) {
     return std::string("with payload: ") + mode +
            " the hop needs the header bellhop-ack: set it to the input's delivery tag";
   };
-  if (header.body_bytes == 0 && proto::find_field(header.header_fields(), payload_size_header))
+  if (request.body_bytes == 0 && proto::find_field(request.header.table, payload_size_header))
     return error("none");
   if (next.pipeline == nullptr || (next.pipeline->step_options.empty() && state_.config().queues.empty()))
     return {};
-  const auto plan = routing.plan_for_queue(next.pipeline->queue_of(next.result_of));
+  const auto plan = request.snapshot->routing->plan_for_queue(next.pipeline->queue_of(next.result_of));
   if (plan == nullptr || plan->step.empty() || plan->payload == config::PayloadMode::change) return {};
   // A no_ack consumer has no tag to name. It was given the payload, and must send it.
-  if (header.body_bytes != 0 && state_.queues_read_without_ack.contains(plan->queue)) return {};
+  if (request.body_bytes != 0 && state_.queues_read_without_ack.contains(plan->queue)) return {};
   return error(config::show_payload_mode(plan->payload));
-}
-
-Result<Republisher::Message> Hops::park_of_input(const HopInput& input, std::string queue,
-                                                 std::string_view reason) const {
-  const Attempt attempt = input.original->attempt();
-  const Bytes body = input.original->body;
-  std::optional<std::string_view> routing_key;
-  if (!is_parked_queue(attempt.queue)) routing_key = attempt.routing_key;
-  Buffer frames;
-  if (!put_park(frames, state_.private_channel_id, queue, attempt.header, body.size(), reason,
-                state_.broker_user, state_.broker_frame_bytes_max, routing_key))
-    return Error{
-        "the input cannot be parked: its headers are malformed, or larger than the broker's frame_max"};
-  proto::put_body_frames(frames, state_.private_channel_id, body, state_.broker_frame_bytes_max);
-  return Republisher::Message{
-      {"", std::move(queue)}, std::string(input.header.text(proto::message_id)), std::move(frames), true};
 }
 
 void Hops::report(Hop& hop, const Republisher::Outcome& outcome) const {
   const Bytes header = hop.header;
   const auto facts = [&] {
-    MessageFacts read = read_facts(hop.channel, header, hop.next.fields);
+    MessageFacts read = read_facts(hop.confirm.channel, header, hop.next.fields);
     read.address = {std::string(next_exchange), hop.routing_key};
     if (hop.is_park || !hop.next.is_finished) read.sent_to = {outcome.to.exchange, outcome.to.routing_key};
     read.size_bytes = hop.size_bytes;
     read.route = hop.route;
     read.queue = hop.parked_from;
-    read.message_id = hop.message_id;
+    if (!hop.filled_message_id.empty()) read.message_id = hop.filled_message_id;
     read.pipeline = hop.pipeline;
     read.next_step = hop.next.step;
     if (const auto& claim = hop.stored.claim())
@@ -466,83 +413,15 @@ void Hops::report(Hop& hop, const Republisher::Outcome& outcome) const {
                                            hop.lost->reason, queue}
                            : event::Parked{event::Parked::asked, ParkReason::other,
                                            header_text(table_of(header), error_header), queue},
-                  facts, std::move(hop.places.hop));
+                  facts, std::move(hop.places->hop));
   } else {
-    if (hop.places.start) events.report(event::Started{}, facts, std::move(hop.places.start));
+    if (hop.places != nullptr && hop.places->start)
+      events.report(event::Started{}, facts, std::move(hop.places->start));
     events.report(
         event::Hopped{hop.pipeline, next.result_of, next.step,
                       next.is_finished ? HopOutcome::finished : HopOutcome::forwarded, next.was_finished},
-        facts, std::move(hop.places.hop));
+        facts, hop.places != nullptr ? std::move(hop.places->hop) : std::nullopt);
   }
-}
-
-// Writes the message's frames and id. False: its header does not fit, or is malformed.
-bool Hops::put_hop(Republisher::Message& message, const Hop& hop, const Request& request) {
-  const config::Plan& plan = request.plan;
-  const HopInput* const sent_on = request.sends_input() ? request.taken : nullptr;
-  proto::ContentHeader header = request.header;
-  if (sent_on != nullptr) keep_payload_properties(header, sent_on->header, sent_on->is_amqp10_claim);
-  if (const auto address = request.other_address()) restore_reply_address(header, *address);
-  const bool is_result = message.is_for_caller;
-  if (is_result) set_encoded(header, proto::reply_to, {});
-  Buffer fields =
-      is_result ? fields_named(hop.next.fields, [](std::string_view name) { return !is_run_header(name); })
-                : hop.next.fields;
-  proto::HeaderEdits edits;
-  edits.drop_user_id = put_renamed_fields(fields, header, state_.broker_user);
-  if (!is_result && proto::find_field(header.header_fields(), attempt_header))
-    proto::put_field(fields, attempt_header, int64_t{1});
-  const bool may_carry =
-      !is_result && !hop.is_park && carries_expiration(hop.next.pipeline) && !is_undo(fields);
-  if (may_carry) carry_expiration(fields, edits, header);
-  const std::optional<Claim>& claim = hop.stored.claim();
-  proto::UuidGenerator::Text fresh_id{};
-  message.message_id = fill_in(edits, plan, header, state_.uuids, fresh_id);
-  const bool frame_it = sent_on == nullptr &&
-                        needs_inline_prefix(plan.claim_check, proto::framing_of(hop.body),
-                                            has_amqp10_body(header) || (is_result && is_direct(message.to)));
-  Buffer body;
-  if (claim) {
-    put_claim_headers(fields, *claim, true);  // the slip was in it
-    move_payload_type(fields, edits, header);
-    put(body, proto::claim_check_prefix);
-    put(body, as_bytes(claim->key));
-  } else if (frame_it) {
-    put(body, proto::claim_inline_prefix);
-    put(body, hop.body);
-  }
-  Bytes sent_body = claim || frame_it    ? Bytes(body)
-                    : sent_on != nullptr ? sent_on->original->body
-                                         : Bytes(hop.body);
-  // The caller of a direct reply may have no bellhop to remove its input's inline frame.
-  if (sent_on != nullptr && is_result && is_direct(message.to) &&
-      proto::framing_of(inline_payload_of(sent_body)) == proto::Framing::raw)
-    sent_body = inline_payload_of(sent_body);
-  edits.body_bytes = sent_body.size();
-  edits.append = fields;
-  edits.keep = is_result ? keep_in_result : may_carry ? keep_beside_carried : keep_in_hop;
-  edits.keep_context = &hop.next.fields;
-  const uint16_t id = state_.private_channel_id;
-  Buffer& frames = message.frames;
-  constexpr size_t spare_bytes = 128;  // for the method, and the frames' heads
-  frames.reserve(hop.header.size() + fields.size() + sent_body.size() + spare_bytes);
-  if (hop.is_park) {
-    message.message_id = header.text(proto::message_id);  // a park gets no new one
-    if (!put_asked_park(frames, id, message.to.routing_key, header, claim, sent_body.size(), state_))
-      return false;
-  } else {
-    proto::put_publish(frames, id,
-                       {message.to.exchange, message.to.routing_key, true, request.publish.immediate});
-    if (!proto::put_content_header(frames, id, header, edits, state_.broker_frame_bytes_max)) return false;
-  }
-  proto::put_body_frames(frames, id, sent_body, state_.broker_frame_bytes_max);
-  if (is_result) {
-    const bool is_too_large = request.taken != nullptr && request.taken->is_too_large;
-    message.rescue = results_.rescue_of(request.channel, request.worked_on.place(), message.to,
-                                        header_in(frames), sent_body, request.snapshot, plan.claim_check);
-    if (is_too_large) message.unsendable = direct_reply_error;
-  }
-  return true;
 }
 
 // Tells the client the outcome: by a confirm, else a failure by the channel's close.
@@ -564,14 +443,14 @@ void Hops::answer(Channel& channel, Hop& hop, const Republisher::Outcome& outcom
     const std::string text = "the hop to exchange '" + to.exchange + "', routing key '" + to.routing_key +
                              "' failed: " + outcome.text;
     if (!channel.confirm) return closing_.close(channel, code, text, proto::method::basic_publish);
-    state_.explain_nack(channel.id, hop.client_tag, code, text);
+    state_.explain_nack(channel.id, hop.confirm.tag, code, text);
   }
-  if (channel.confirm) tracker_.settle_local(channel, hop.client_tag, !outcome.is_confirmed());
+  if (channel.confirm) tracker_.settle_local(channel, hop.confirm.tag, !outcome.is_confirmed());
 }
 
 void Hops::return_unroutable(Channel& channel, PublishJob& job, uint64_t client_tag) {
   Hop hop;
-  hop.client_tag = client_tag;
+  hop.confirm.tag = client_tag;
   hop.routing_key = proto::decode_publish(job.method()).value().routing_key;
   hop.size_bytes = proto::decode_content_header(job.header()).value().body_bytes;
   hop.header_frame = std::move(job.header_frame);
@@ -590,8 +469,8 @@ void Hops::hand_back(Channel& channel, Hop& hop, std::string_view exchange,
   delivery->generation = channel.generation;
   delivery->kind = DeliveryKind::returned;
   delivery->no_ack = true;
-  delivery->client_tag = hop.client_tag;
-  if (hop.client_tag != 0) channel.confirms.await_return(hop.client_tag);
+  delivery->client_tag = hop.confirm.tag;
+  if (hop.confirm.tag != 0) channel.confirms.await_return(hop.confirm.tag);
   Buffer method;
   proto::put_return(method, channel.id, {outcome.code, outcome.text, exchange, hop.routing_key});
   // A hop without a body may have sent its input's claim on.

@@ -1,7 +1,8 @@
-// Hops: what a publish to bellhop.next does. The slip is advanced, and the result is republished to the next
-// stop in place of the input (header bellhop-ack). The outcome is the client's confirm.
+// Hops sends a step's result to the next stop, in place of the step's input. A client asks for that by a
+// publish to bellhop.next, and gets the outcome as its confirm. For an ack or a reply, bellhop makes the hop
+// itself.
 //
-//   decide ─► write ─► send ─► the broker's outcome ─► report, answer
+//   decide ─► write ─► send ─► the broker's outcome ─► end
 //     └─────────┴─► refused
 //
 // One thread (the session's).
@@ -19,27 +20,23 @@ class Hops {
  public:
   // What a hop's report and answer need.
   struct Hop : Republisher::Replacement {
-    uint16_t channel = 0;
-    uint64_t generation = 0;
-    NextStop next;            // but its `pipeline`, which a reload may end
-    std::string pipeline;     // the name of that one
-    uint64_t client_tag = 0;  // 0 without confirms
-    bool mandatory = false;
-    bool is_park = false, fell_back = false;
+    NextStop next;                     // but its `pipeline`, which a reload may end
+    std::string pipeline;              // the name of that one
     std::optional<FetchFailure> lost;  // why bellhop parks the input of its own accord
-    std::string routing_key, route, message_id;
+    std::string routing_key, route, filled_message_id;
     std::string parked_from;    // the queue of a park's input
     uint64_t size_bytes = 0;    // of the client's body
     Bytes header;               // in `header_frame`, or in the input's copy
     Buffer header_frame, body;  // the client's, for a return
     StoredClaim stored;
     MemoryLease memory;
-    HopPlaces places;
+    std::unique_ptr<HopPlaces> places;  // null in an untracked pipeline
+    // The rest is for a client's hop.
+    ChannelTag confirm;  // tag 0 without confirms
     ChannelTag input_place;
-    bool is_input_by_slip = false;
+    bool mandatory = false, fell_back = false, is_input_by_slip = false;
     Pending own_pending;  // of its channel, if that is not its input's
     std::unique_ptr<InputIndex::Hop> running;
-    Republisher::Done own_done;  // of one that is bellhop's own
   };
 
   Hops(SessionState& state, const Channels& channels, SessionMemory& memory, Republisher& republisher,
@@ -58,24 +55,22 @@ class Hops {
   // A hop's turn in its channel's order; its payload is in memory or in a store. Takes what it needs out of
   // the job.
   void release(Channel& channel, PublishJob& job);
-  // Sends `reply` on for a worker, or the input if that is null. The outcome goes to the hop's `own_done`.
-  // `taken` lives until then.
-  void release_own(Channel& channel, const Input& input, HopInput& taken, const Reply* reply,
-                   const std::shared_ptr<Hop>& hop);
+  // Sends `reply` on for a worker, or the input if that is null. Unless it is refused here, the hop's `done`
+  // gets the outcome and must call end(). `taken` lives until then.
+  std::optional<HopRefusal> release_own(Channel& channel, const Input& input, HopInput& taken,
+                                        const Reply* reply, const std::shared_ptr<Hop>& hop);
+  // Reports the outcome, and answers the client if the hop is its own.
+  void end(Hop& hop, const Republisher::Outcome& outcome);
   // Gives the client back a publish that was collected as a hop, and has no destination.
   void return_unroutable(Channel& channel, PublishJob& job, uint64_t client_tag);
 
  private:
   struct Request;
-  struct Refusal;
-  std::optional<Refusal> start(const Request& request, const std::shared_ptr<Hop>& hop);
-  std::optional<Refusal> decide(const Request& request, NextStop& next);
-  std::string ackless_error(const NextStop& next, const proto::ContentHeader& header,
-                            const config::RoutingTable& routing) const;
-  std::optional<Refusal> write(const Request& request, Hop& hop);
-  Result<Republisher::Message> park_of_input(const HopInput& input, std::string queue,
-                                             std::string_view reason) const;
-  bool put_hop(Republisher::Message& message, const Hop& hop, const Request& request);
+  std::optional<HopRefusal> decide(const Request& request, NextStop& next);
+  std::string ackless_error(const NextStop& next, const Request& request) const;
+  std::optional<Destination> find_caller(const Request& request, const Hop& hop) const;
+  std::optional<HopRefusal> write(const Request& request, Hop& hop);
+  std::optional<HopRefusal> write_park(const Request& request, Hop& hop);
   void send(const Request& request, const std::shared_ptr<Hop>& hop);
   void note_outcome(Hop& hop, const Republisher::Outcome& outcome) const;
   void report(Hop& hop, const Republisher::Outcome& outcome) const;

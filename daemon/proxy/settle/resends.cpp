@@ -76,8 +76,8 @@ void Resends::compare(const std::shared_ptr<Resend>& question) {
     question->is_confirmed = question->compared->size_bytes == 0;  // that is what its worker got
     return;
   }
-  copies_.load(input->copy, [question, found = input->found](Result<Original> original) {
-    const Expected payload = original ? payload_of(original.value(), found.get()) : Expected{};
+  copies_.load(input->copy, [question, found = input->found](Result<SharedAttempt> original) {
+    const Expected payload = original ? payload_of(*original.value(), found.get()) : Expected{};
     question->is_confirmed =
         payload.size_bytes == question->compared->size_bytes && payload.xxh128 == question->compared->xxh128;
   });
@@ -112,15 +112,14 @@ void Resends::release_failure_copy(Channel& channel, PublishJob& job) {
   if (channel.confirm) tracker_.settle_local(channel, tracker_.take_local_tag(channel), false);
 }
 
-void Resends::watch(const Channel& channel, const Input& input, Bytes header_payload) {
+void Resends::watch(const Channel& channel, const Input& input, const ParsedHeader& header) {
   const auto on_wake = [this, place = ChannelTag{channel.id, channel.generation, input.tag}] {
     const auto [alive, found] = channels_.find_input(place);
     if (found != nullptr && !take_failure(*alive, *found, false)) wake(*alive, *found);
   };
   input.run->watch = std::make_unique<FailureCopies::Watch>(
       state_.shared.failure_copies, input.plan,
-      FailureCopies::Sender{state_.vhost, state_.broker_user, state_.session_id, channel.id},
-      proto::decode_content_header(header_payload).value(),
+      FailureCopies::Sender{state_.vhost, state_.broker_user, state_.session_id, channel.id}, header,
       [own = executor_, on_wake] { own->post(on_wake); });
 }
 
@@ -154,16 +153,14 @@ void Resends::advise_fails_to(const Input& input) const {
   if (input.run->watch != nullptr) warn(input.run->watch->unmatched_publish());
 }
 
-void Resends::expect(const Channel& channel, const Input& input, const Attempt& attempt,
-                     Bytes header_payload) {
+void Resends::expect(const Channel& channel, const Input& input, const Attempt& attempt) {
   const config::QueuePlan& plan = *input.plan;
   // An HTTP client retries through its lease.
   if (input.run == nullptr || state_.local != nullptr) return;
-  if (!plan.habits.fails_to.empty()) watch(channel, input, header_payload);
+  if (!plan.habits.fails_to.empty()) watch(channel, input, attempt.header);
   if (!plan.takes_resends()) return;
-  const std::string& key = plan.habits.routing_key ? *plan.habits.routing_key : attempt.routing_key;
-  const uint64_t task_hash =
-      may_be_celery_task(header_payload) ? celery_task_of(table_of(header_payload)).hash : 0;
+  const std::string_view key = plan.habits.routing_key ? *plan.habits.routing_key : attempt.routing_key;
+  const uint64_t task_hash = celery_task_of(attempt.header).hash;
   input.run->entry.expect_resend({input.plan, inbox_, destination_hash(attempt.exchange, key), task_hash,
                                   std::hash<std::string_view>{}(state_.vhost), input.run->size_bytes});
 }

@@ -33,7 +33,7 @@ class Resends {
   void release_failure_copy(Channel& channel, PublishJob& job);
 
   // The input has arrived, and its worker sees this address.
-  void expect(const Channel& channel, const Input& input, const Attempt& attempt, Bytes header_payload);
+  void expect(const Channel& channel, const Input& input, const Attempt& attempt);
   // True: a resend or a failure's copy is arriving or may come, so the worker's word waits. Or such a copy
   // has failed the attempt.
   bool defers(Channel& channel, const Input& input);
@@ -48,7 +48,7 @@ class Resends {
  private:
   void compare(const std::shared_ptr<Resend>& question);
   void take(const std::shared_ptr<Resend>& resend);
-  void watch(const Channel& channel, const Input& input, Bytes header_payload);
+  void watch(const Channel& channel, const Input& input, const ParsedHeader& header);
   void wake(Channel& channel, const Input& input);
 
   const SessionState& state_;

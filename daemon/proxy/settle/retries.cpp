@@ -37,7 +37,7 @@ bool may_fit_no_copy(const SessionState& state, const Input& input) {
 
 // The broker has dead-lettered it from this queue before, by an argument or by a policy that no client sees.
 bool has_looped(const Attempt& attempt) {
-  return std::ranges::any_of(deaths_of(table_of(attempt.header)), [&attempt](const Death& each) {
+  return std::ranges::any_of(deaths_of(attempt.header.table), [&attempt](const Death& each) {
     return each.queue == attempt.queue && each.reason == "rejected";
   });
 }
@@ -51,9 +51,9 @@ struct Retries::Sending : Hops::Hop {
   Entry entry{};
   Input input;
   QuotaShare quota;
-  HopInput taken;
-  Attempt attempt;
-  Disposal disposal;
+  HopInput taken;        // its `original` is the input's copy
+  FailureFate disposal;  // of a copy
+  std::string sent_key;  // likewise
   bool has_ended = false;
 };
 
@@ -206,16 +206,16 @@ void Retries::pump(Lane& lane) {
     lane.entries.pop_front();
     lane.sending++;
     sending_bytes_ += input->copy.size_bytes;
-    copies_.load(sending->input.copy,
-                 [this, sending](Result<Original> original) { on_loaded(sending, std::move(original)); });
+    copies_.load(sending->input.copy, [this, sending](Result<SharedAttempt> original) {
+      on_loaded(sending, std::move(original));
+    });
   }
 }
 
 // Null if the broker has the delivery back: after a close, a recover, or when it has cancelled the consumer.
 // For a hop the republisher looks into that cancel, since the input may have gone with its queue.
 const Input* Retries::input_of(const Entry& entry) {
-  const auto [channel, input] =
-      channels_.find_input({entry.batch->channel, entry.batch->generation, entry.tag});
+  const auto [channel, input] = channels_.find_input(entry.place());
   return input != nullptr && (entry.batch->is_hop || input->is_acked_early ||
                               channel->revoked.queue_of(entry.tag) == nullptr)
              ? input
@@ -254,7 +254,7 @@ RejectsGo Retries::rejects_of(const config::QueuePlan& plan) const {
   return topology_.has_own_dead_letters(plan) ? RejectsGo::to_dlq : RejectsGo::elsewhere;
 }
 
-void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original> original) {
+void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<SharedAttempt> original) {
   const Entry& entry = sending->entry;
   if (input_of(entry) == nullptr || state_.ending) {
     end(*sending);
@@ -268,61 +268,69 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<Original
     return renewing_.empty() && !sending->taken.is_pending() ? send_hop(sending)
                                                              : renewing_.push_back(sending);
   }
-  Buffer frames;
-  sending->attempt = original.value().attempt();
+  send_copy(sending, original.value());
+}
+
+void Retries::send_copy(const std::shared_ptr<Sending>& sending, const SharedAttempt& attempt) {
+  const Entry& entry = sending->entry;
   const config::QueuePlan& plan = *sending->input.plan;
   const Failure& failure = entry.batch->failure;
-  const bool is_in_loop = is_rejection(failure.verdict) && rejects_of(plan) == RejectsGo::perhaps_nowhere &&
-                          has_looped(sending->attempt);
-  auto disposal = dispose(frames, state_, sending->input, sending->attempt, original.value().body, failure,
-                          exchanges_.missing(), is_in_loop ? RejectsGo::elsewhere : rejects_of(plan));
-  if (!disposal && may_fit_no_copy(state_, sending->input) && failure.resend == nullptr) {
-    log_warn("a run fits no retry and no undo",
-             state_.who({{"queue", plan.queue}, {"reason", disposal.error()}}));
-    disposal = dispose_of_oversized(frames, state_, sending->attempt, original.value().body, disposal.error(),
-                                    topology_.rejects_reach_dlq(plan));
+  sending->taken.original = attempt;
+  const bool is_in_loop =
+      is_rejection(failure.verdict) && rejects_of(plan) == RejectsGo::perhaps_nowhere && has_looped(*attempt);
+  Disposal disposal = dispose(state_, sending->input, *attempt, failure,
+                              is_in_loop ? RejectsGo::elsewhere : rejects_of(plan));
+  const auto write = [&] {
+    return attempt->header.is_readable && republisher_.write(*sending, *disposal.copy);
+  };
+  if (disposal.copy && !write()) {
+    const std::string error = "its headers are malformed, or do not fit the broker's frame_max (" +
+                              std::to_string(state_.broker_frame_bytes_max) + " bytes)";
+    if (!may_fit_no_copy(state_, sending->input) || failure.resend != nullptr)
+      return set_aside(*sending, error);
+    log_warn("a run fits no retry and no undo", state_.who({{"queue", plan.queue}, {"reason", error}}));
+    // It is rejected if that surely keeps it, and else copied to the dead-letter queue.
+    disposal = {};
+    disposal.reason = error;
+    if (!topology_.rejects_reach_dlq(plan)) {
+      disposal.outcome = FailureOutcome::dead_lettered;
+      disposal.failure = FailureReason::failed;
+      disposal.copy = dead_letter_of(*attempt, state_.private_channel(), error);
+      if (!write()) return set_aside(*sending, error);
+    }
   }
-  if (!disposal) return set_aside(*sending, disposal.error());
-  if (failure.verdict == Verdict::reject)
-    advise_own_retries(sending->input, disposal.value().outcome, is_in_loop);
-  if (disposal.value().outcome == FailureOutcome::rejected) {
+  if (failure.verdict == Verdict::reject) advise_own_retries(sending->input, disposal.outcome, is_in_loop);
+  if (!disposal.copy) {
     const auto reject = [this, sending] {
       end(*sending);
       pass_on(sending->entry, FailureOutcome::rejected);
     };
-    if (disposal.value().reason.empty()) return reject();  // its framework retries it
-    return republisher_.notify_caller({entry.batch->channel, entry.batch->generation, entry.tag},
-                                      sending->attempt.header, disposal.value().reason, reject);
+    if (disposal.reason.empty()) return reject();  // its framework retries it
+    return republisher_.notify_caller(entry.place(), attempt->header_payload, disposal.reason, reject);
   }
   if (!republisher_.is_available()) {
     return set_aside(
         *sending,
         "the broker allows one channel a connection, and the copy needs a second: raise its channel_max");
   }
-  sending->disposal = std::move(disposal.value());
-  const auto header = proto::decode_content_header(header_in(frames));
-  sending->message = {sending->disposal.to, std::string(header.value().text(proto::message_id)),
-                      std::move(frames)};
-  Republisher::Message& message = *sending->message;
-  message.is_own = entry.batch->failure.resend != nullptr;
-  message.is_copy = !message.is_own;
-  if (sending->disposal.outcome != FailureOutcome::retried) message.failure = sending->disposal.reason;
-  message.rejects_input = sending->disposal.passes_reject;
-  message.where = sending->disposal.outcome == FailureOutcome::retried  ? Whereabouts::waiting
-                  : sending->disposal.outcome == FailureOutcome::undone ? Whereabouts::being_undone
-                                                                        : Whereabouts::kept;
-  message.declares_queue = sending->disposal.outcome == FailureOutcome::parked;
-  if (sending->disposal.delay_ms != 0) {
+  sending->disposal = static_cast<const FailureFate&>(disposal);
+  sending->sent_key = sending->to.routing_key;
+  sending->kind = failure.resend != nullptr ? Sending::Kind::own_hop : Sending::Kind::copy;
+  sending->is_park = disposal.outcome == FailureOutcome::parked;
+  sending->rejects_input = disposal.passes_reject;
+  if (disposal.outcome != FailureOutcome::retried) sending->failure = disposal.reason;
+  sending->where = disposal.outcome == FailureOutcome::retried  ? Whereabouts::waiting
+                   : disposal.outcome == FailureOutcome::undone ? Whereabouts::being_undone
+                                                                : Whereabouts::kept;
+  if (disposal.delay_ms != 0) {
     topology_.keeper().before_copy(sending->lane->queue, sending->disposal.delay_ms);
-    message.secure = [this, sending = sending.get()](Republisher::Secured secured) {
+    sending->secure = [this, sending = sending.get()](Republisher::Secured secured) {
       // After a short delay the retry is back before the renewal's answer.
       if (!std::exchange(sending->entry.is_reported, true)) report_confirmed(*sending);
       topology_.keeper().after_copy(sending->lane->queue, sending->disposal.delay_ms, std::move(secured));
     };
   }
-  sending->done = [this, &sent = *sending](Channel*, const Republisher::Outcome& outcome) {
-    on_answer(sent, outcome);
-  };
+  sending->done = [this, &sent = *sending](const Republisher::Outcome& outcome) { on_answer(sent, outcome); };
   republisher_.begin(*channels_.find(entry.batch->channel), entry.tag, sending);
 }
 
@@ -348,15 +356,18 @@ void Retries::send_hop(const std::shared_ptr<Sending>& sending) {
     return pass_on(sending->entry, FailureOutcome::requeued);
   }
   if (batch.reply != nullptr) batch.reply->hops_maybe_queued++;
-  sending->own_done = [this, &sent = *sending](Channel* channel, const Republisher::Outcome& outcome) {
-    on_hop_answer(sent, channel, outcome);
+  sending->done = [this, &sent = *sending](const Republisher::Outcome& outcome) {
+    hops_.end(sent, outcome);
+    on_hop_answer(sent, outcome);
   };
   HopInput& taken = sending->taken;
-  hops_.release_own(*channels_.find(batch.channel), *input, taken, batch.reply.get(), sending);
+  if (const auto refusal =
+          hops_.release_own(*channels_.find(batch.channel), *input, taken, batch.reply.get(), sending))
+    return on_hop_answer(*sending,
+                         {{Republisher::Outcome::Kind::refused, refusal->code, refusal->text}, {}, true});
   // The frames have the body now.
   taken.memory.end();
   taken.reserved = {};
-  if (taken.original) taken.original->body = {};
   taken.fetched = Buffer();
   taken.snapshot.reset();
 }
@@ -392,7 +403,7 @@ void Retries::on_answer(Sending& sending, const Republisher::Outcome& outcome) {
                       "the broker nacked the copy for " + place + ": a queue is full, perhaps by a policy");
   }
   const std::string refusal = topology_.refusal(lane.queue);
-  if (sending.disposal.passes_reject && !state_.config().broker.is_topology_external &&
+  if (sending.rejects_input && !state_.config().broker.is_topology_external &&
       (outcome.code == proto::reply::access_refused ||
        (outcome.kind == Kind::returned && says_access_refused(refusal)))) {
     state_.events.report(event::RejectNotKept{outcome.kind == Kind::returned ? refusal : outcome.text},
@@ -400,8 +411,8 @@ void Retries::on_answer(Sending& sending, const Republisher::Outcome& outcome) {
     topology_.doubt(lane.queue);
     end(sending);
     const Entry& entry = sending.entry;
-    return republisher_.notify_caller({entry.batch->channel, entry.batch->generation, entry.tag},
-                                      sending.attempt.header, sending.disposal.reason,
+    return republisher_.notify_caller(entry.place(), sending.taken.original->header_payload,
+                                      sending.disposal.reason,
                                       [this, entry] { pass_on(entry, FailureOutcome::rejected); });
   }
   const bool is_missing = outcome.kind == Kind::returned || outcome.code == proto::reply::not_found;
@@ -452,13 +463,14 @@ void Retries::on_confirmed(Sending& sending) {
                {{"queue", lane.queue}});
 }
 
-void Retries::on_hop_answer(Sending& sending, Channel* channel, const Republisher::Outcome& outcome) {
+void Retries::on_hop_answer(Sending& sending, const Republisher::Outcome& outcome) {
   using Kind = Republisher::Outcome::Kind;
   if (Reply* const reply = sending.entry.batch->reply.get()) {
     if (outcome.no_queue_has_it) reply->hops_maybe_queued--;
     reply->is_confirmed = outcome.is_confirmed();
   }
   if (outcome.is_confirmed()) return on_confirmed(sending);
+  Channel* const channel = channels_.find(sending.entry.batch->channel);
   const Input* const input = input_of(sending.entry);
   if (input == nullptr || (outcome.code == proto::reply::precondition_failed &&
                            channel->revoked.queue_of(input->tag) != nullptr)) {
@@ -498,27 +510,24 @@ void Retries::on_hop_answer(Sending& sending, Channel* channel, const Republishe
 void Retries::report_confirmed(const Sending& sending) {
   const Batch& batch = *sending.entry.batch;
   const config::QueuePlan& plan = *sending.input.plan;
-  if (const Disposal& park = sending.disposal; park.outcome == FailureOutcome::parked)
-    return state_.events.report(
-        event::Parked{event::Parked::delivery, batch.failure.parked_as, park.reason, park.to.routing_key},
-        facts_of(batch.channel, sending.attempt),
-        place_of_park(state_, &sending.input, proto::decode_content_header(sending.attempt.header).value(),
-                      park.to.routing_key));
+  const Attempt& attempt = *sending.taken.original;
+  const auto facts = [&] { return facts_of(batch.channel, attempt); };
+  if (sending.is_park)
+    return state_.events.report(event::Parked{event::Parked::delivery, batch.failure.parked_as,
+                                              sending.disposal.reason, sending.sent_key},
+                                facts,
+                                place_of_park(state_, &sending.input, attempt.header, sending.sent_key));
   RunPlace place;
-  if (plan.is_tracked)
-    place = place_in_run(state_, plan.pipeline, proto::decode_content_header(sending.attempt.header).value(),
-                         &sending.input);
-  state_.events.report(
-      event::Failed{plan, sending.disposal, sending.disposal.to.routing_key},
-      [&] { return facts_of(batch.channel, sending.attempt); },
-      backdated(std::move(place), host_.now_ms() - batch.began_ms));
+  if (plan.is_tracked) place = place_in_run(state_, plan.pipeline, attempt.header, &sending.input);
+  state_.events.report(event::Failed{plan, sending.disposal, sending.sent_key}, facts,
+                       backdated(std::move(place), host_.now_ms() - batch.began_ms));
 }
 
 // A quorum queue nacks while another connection is still creating it. True: the nack does not count as a
 // refusal, and the copy is sent again shortly.
 bool Retries::wait_for_queue_start(Sending& sending) {
   Lane& lane = *sending.lane;
-  const Disposal& disposal = sending.disposal;
+  const FailureFate& disposal = sending.disposal;
   const bool may_be_starting =
       disposal.outcome == FailureOutcome::undone ||
       (disposal.delay_ms != 0 && topology_.keeper().is_renewal_due(lane.queue, disposal.delay_ms));
@@ -554,9 +563,10 @@ void Retries::on_refused(Sending& sending, const std::string& why) {
   lane.refusal = why;
   if (!lane.is_held()) return;
   const Batch& batch = *sending.entry.batch;
-  MessageFacts facts = batch.is_hop ? facts_of(sending.input) : facts_of(batch.channel, sending.attempt);
+  MessageFacts facts = batch.is_hop || sending.taken.original == nullptr
+                           ? facts_of(sending.input)
+                           : facts_of(batch.channel, *sending.taken.original);
   facts.channel = batch.channel;
-  facts.queue = lane.queue;  // the copy may not have been read
   state_.events.report(event::FailureHeld{why, batch.is_hop}, facts);
   lane.again_at_ms = host_.now_ms() + retry_backoff.wait_ms(lane.refusals - 1, jitter_);
   hold(lane);

@@ -87,6 +87,7 @@ class Retries {
     uint64_t tag;
     std::shared_ptr<Batch> batch;
     bool is_reported = false;  // a copy is sent again if its wait queue has vanished
+    ChannelTag place() const { return {batch->channel, batch->generation, tag}; }
   };
   // rejected: may go to the broker after all. unwritable: the fault is the message's, wherever it goes.
   enum class Target : uint8_t { wait, end, rejected, unwritable, hop, resend, requeue };
@@ -113,10 +114,11 @@ class Retries {
   RejectsGo rejects_of(const config::QueuePlan& plan) const;
   void advise_own_retries(const Input& input, FailureOutcome outcome, bool is_in_loop) const;
   void on_refused_resend(Sending& sending, const std::string& why);
-  void on_loaded(const std::shared_ptr<Sending>& sending, Result<Original> original);
+  void on_loaded(const std::shared_ptr<Sending>& sending, Result<SharedAttempt> original);
+  void send_copy(const std::shared_ptr<Sending>& sending, const SharedAttempt& attempt);
   void send_hop(const std::shared_ptr<Sending>& sending);
   void on_answer(Sending& sending, const Republisher::Outcome& outcome);
-  void on_hop_answer(Sending& sending, Channel* channel, const Republisher::Outcome& outcome);
+  void on_hop_answer(Sending& sending, const Republisher::Outcome& outcome);
   void on_confirmed(Sending& sending);
   void report_confirmed(const Sending& sending);
   bool wait_for_queue_start(Sending& sending);

@@ -4,12 +4,9 @@
 
 #include "daemon/base/epoch.h"
 #include "daemon/pipeline/claim_headers.h"
-#include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
-#include "daemon/pipeline/stamp.h"
 #include "daemon/proxy/channel/read_facts.h"
-#include "proto/claim_frame.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -72,41 +69,29 @@ void UnsentResults::store(const std::shared_ptr<Unsent>& result) {
 void UnsentResults::park(const std::shared_ptr<Unsent>& result, const std::string& queue) {
   Channel* const channel = channels_.find(result->channel.channel, result->channel.generation);
   if (channel == nullptr || state_.ending) return result->fail("its channel has ended");
-  const proto::ContentHeader header = proto::decode_content_header(result->header).value();
-  Buffer fields, claim_body;
-  proto::HeaderEdits edits;
-  if (const auto& claim = result->stored.claim()) {
-    put_claim_headers(fields, *claim, true);
-    move_payload_type(fields, edits, header);
-    put(claim_body, proto::claim_check_prefix);
-    put(claim_body, as_bytes(claim->key));
-  }
-  edits.append = fields;
-  const Buffer& body = claim_body.empty() ? result->body : claim_body;
-  const auto parked = edited_header(header, edits, proto::broker_header_frame_bytes_max);
-  Republisher::Message message{{"", queue}, std::string(header.text(proto::message_id)), {}, true};
-  if (!parked || !put_park(message.frames, state_.private_channel_id, queue, *parked, body.size(),
-                           result->reason, state_.broker_user, state_.broker_frame_bytes_max))
-    return finish(result, {});
-  proto::put_body_frames(message.frames, state_.private_channel_id, body, state_.broker_frame_bytes_max);
+  Republish message({"", queue}, proto::decode_content_header(result->header).value(), result->body);
+  if (const auto& claim = result->stored.claim()) message.set_claim(*claim);
+  message = park_of(std::move(message), result->reason, state_.private_channel());
+  const auto record = std::make_shared<Republisher::Replacement>();
+  if (!republisher_.write(*record, message)) return finish(result, {});
+  record->is_park = true;
   result->stored.sent();
-  republisher_.begin(
-      *channel, 0, std::move(message), [this, result, queue](Channel*, const Republisher::Outcome& outcome) {
-        if (outcome.is_confirmed()) return finish(result, queue);
-        if (outcome.kind != Republisher::Outcome::Kind::refused ||
-            outcome.code == proto::reply::internal_error)
-          return result->fail(outcome.text);
-        const Input* const input = channels_.find_input(result->input).input;
-        if (const std::string own = parked_queue_of(input != nullptr ? input->plan->queue : "", false);
-            queue == result->parked_queue() && queue != own) {
-          result->reason += "; a replay needs --to, or the step runs again";
-          return park(result, own);
-        }
-        result->stored.undo();
-        if (state_.config().broker.is_topology_external && outcome.code != proto::reply::precondition_failed)
-          return result->fail(outcome.text);  // until the parked queue is imported
-        finish(result, {});
-      });
+  record->done = [this, result, queue](const Republisher::Outcome& outcome) {
+    if (outcome.is_confirmed()) return finish(result, queue);
+    if (outcome.kind != Republisher::Outcome::Kind::refused || outcome.code == proto::reply::internal_error)
+      return result->fail(outcome.text);
+    const Input* const input = channels_.find_input(result->input).input;
+    if (const std::string own = parked_queue_of(input != nullptr ? input->plan->queue : "", false);
+        queue == result->parked_queue() && queue != own) {
+      result->reason += "; a replay needs --to, or the step runs again";
+      return park(result, own);
+    }
+    result->stored.undo();
+    if (state_.config().broker.is_topology_external && outcome.code != proto::reply::precondition_failed)
+      return result->fail(outcome.text);  // until the parked queue is imported
+    finish(result, {});
+  };
+  republisher_.begin(*channel, 0, record);
 }
 
 // Without a queue: no park would ever succeed.

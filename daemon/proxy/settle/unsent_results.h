@@ -24,8 +24,8 @@ class UnsentResults {
         republisher_(republisher),
         executor_(std::move(executor)) {}
 
-  // Republisher::Message::rescue for the result with this header and body, as they are sent. `input` is the
-  // last step's, and `rule` the claim check of the result's route in `snapshot`.
+  // Republisher::Replacement::rescue for the result with this header and body, as they are sent. `input` is
+  // the last step's, and `rule` the claim check of the result's route in `snapshot`.
   std::function<void(std::string, Republisher::Secured)> rescue_of(
       const Channel& channel, const ChannelTag& input, const Destination& caller, Bytes header_payload,
       Bytes body, const std::shared_ptr<const Snapshot>& snapshot, const config::ClaimCheck& rule);

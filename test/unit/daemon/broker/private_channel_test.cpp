@@ -1,6 +1,7 @@
 #include "daemon/broker/private_channel.h"
 
 #include "daemon/wire/outbox.h"
+#include "proto/content_header.h"
 #include "proto/method.h"
 #include "test/support/catch.h"
 #include "test/support/hex.h"
@@ -24,11 +25,8 @@ struct Rig {
 
   void post(const std::string& name, const std::string& exchange = "e", const std::string& declare = "") {
     PrivateChannel::Item item;
-    item.exchange = exchange;
-    item.routing_key = "k";
-    item.message_id = name;
     if (!declare.empty()) item.declare_queue = kept_queue_declaration(declare, {});
-    item.frames = publish_of(name);
+    item.frames = publish_of(name, exchange);
     item.done = [this, name](const PrivateChannel::Outcome& outcome) {
       constexpr const char* kinds[] = {"acked", "nacked", "returned", "refused"};
       outcomes += name + ":" + kinds[static_cast<int>(outcome.kind)];
@@ -48,8 +46,12 @@ struct Rig {
     channel.post(std::move(question));
   }
 
-  static Buffer publish_of(const std::string& name) {
+  static Buffer publish_of(const std::string& name, const std::string& exchange = "e") {
     Buffer frames;
+    proto::HeaderEdits edits;
+    edits.message_id = name;
+    proto::put_publish(frames, id, {exchange, "k", true, false});
+    proto::put_content_header(frames, id, {}, edits, 4096);
     proto::put_body_frames(frames, id, as_bytes("publish " + name), 4096);
     return frames;
   }
@@ -64,6 +66,8 @@ struct Rig {
       const proto::Frame frame = proto::split_frame(rest, 1 << 20).frame;
       REQUIRE(frame.channel == id);
       rest = rest.subspan(frame.raw.size());
+      if (frame.type == proto::frame_header || proto::method_number(frame.payload) == method::basic_publish)
+        continue;
       if (!out.empty()) out += " ";
       if (frame.type == proto::frame_body) {
         out += "<" + std::string(as_text(frame.payload.subspan(8))) + ">";

@@ -58,13 +58,13 @@ std::string current(const Buffer& fields, const config::Pipeline* preferred = nu
 
 std::string advanced(const Buffer& fields, std::string_view key = {},
                      const config::PipelineStep& input = {}) {
-  auto next = next_stop(fields, key, input, routing(), fresh, noon_s);
+  auto next = next_stop(KnownFields(fields), key, input, routing(), fresh, noon_s);
   if (!next) return next.error();
   return next.value().is_finished ? "finished" : to_text(next.value().to);
 }
 
 std::string fields_after(const Buffer& fields) {
-  return to_hex(next_stop(fields, {}, {}, routing(), fresh, noon_s).value().fields);
+  return to_hex(next_stop(KnownFields(fields), {}, {}, routing(), fresh, noon_s).value().fields);
 }
 
 }  // namespace
@@ -138,9 +138,9 @@ TEST_CASE("without a slip a message stands at the step whose queue it came from"
   const config::PipelineStep reserve = routing().step_of_queue("orders.reserve");
   REQUIRE(reserve.step != nullptr);
   CHECK(advanced({}, {}, reserve) == "orders|dispatch");
-  auto next = next_stop({}, {}, reserve, routing(), fresh, noon_s);
+  auto next = next_stop(KnownFields(Bytes{}), {}, reserve, routing(), fresh, noon_s);
   CHECK(to_hex(next.value().fields) == to_hex(declared("validate,reserve,dispatch", 2, fresh)));
-  CHECK(next.value().run_id == fresh);
+  CHECK(KnownFields(next.value().fields).slip.run_id == fresh);
   CHECK(advanced({}, {}, routing().step_of_queue("orders.dispatch")) == "finished");
   CHECK(advanced({}, {}, routing().step_of_queue("orders.gone")).find("has none") != std::string::npos);
   // A slip that is there counts.
@@ -149,7 +149,10 @@ TEST_CASE("without a slip a message stands at the step whose queue it came from"
 
 TEST_CASE("a slip that a hop makes has no retired step but the message's own", "[next_stop]") {
   const auto slip_after = [](std::string_view queue) {
-    return to_hex(next_stop({}, {}, routing().step_of_queue(queue), routing(), fresh, noon_s).value().fields);
+    return to_hex(
+        next_stop(KnownFields(Bytes{}), {}, routing().step_of_queue(queue), routing(), fresh, noon_s)
+            .value()
+            .fields);
   };
   CHECK(slip_after("gifts.pick") == to_hex(declared("pick,wrap,post", 1, fresh)));
   CHECK(slip_after("gifts.wrap") == to_hex(declared("wrap,post", 1, fresh)));
@@ -173,7 +176,7 @@ TEST_CASE("where the pipeline has no exchange a step is sent to by its queue", "
 
 TEST_CASE("a hop too many is known as one", "[next_stop]") {
   const auto is_one_too_many = [](const Buffer& fields) {
-    return next_stop(fields, {}, {}, routing(), fresh, noon_s).value().was_finished;
+    return next_stop(KnownFields(fields), {}, {}, routing(), fresh, noon_s).value().was_finished;
   };
   CHECK(!is_one_too_many(declared("validate", 0)));
   CHECK(is_one_too_many(declared("validate", 1)));
@@ -219,7 +222,7 @@ TEST_CASE("a slip that cannot be read or may not be followed is an error", "[nex
 
 TEST_CASE("a hop says whose result it is, as far as the configuration knows", "[next_stop]") {
   const auto from = [](const Buffer& fields, std::string_view key = {}) {
-    auto next = next_stop(fields, key, {}, routing(), fresh, noon_s);
+    auto next = next_stop(KnownFields(fields), key, {}, routing(), fresh, noon_s);
     if (!next) return next.error();
     const NextStop& stop = next.value();
     return (stop.pipeline != nullptr ? stop.pipeline->name : "-") + "." + stop.result_of;

@@ -10,6 +10,22 @@ using namespace bellhop;
 using bellhop::test::from_hex;
 using bellhop::test::to_hex;
 
+namespace {
+
+// Appends a park's method and header.
+bool put_park(Buffer& out, uint16_t channel, const std::string& queue, Bytes payload, uint64_t body_bytes,
+              std::string_view reason, std::string_view user, size_t frame_bytes_max) {
+  const RepublishOn on{channel, user, frame_bytes_max};
+  const ParsedHeader header(payload);
+  if (!header.is_readable) return false;
+  Republish park = park_of({{"", queue}, header, {}}, reason, on);
+  park.body_bytes = body_bytes;
+  put(out, park.frames(on));
+  return park.fits(on);
+}
+
+}  // namespace
+
 TEST_CASE("a queue's messages park beside it, those of queues that go away in one of bellhop's", "[park]") {
   CHECK(parked_queue_of("orders", false) == "orders.parked");
   CHECK(parked_queue_of("orders", true) == "bellhop.parked");

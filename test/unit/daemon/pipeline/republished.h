@@ -24,20 +24,25 @@ inline Buffer encoded_fields(const HeaderTexts& texts) {
 }
 
 inline Buffer header_having(const Buffer& fields, const PropertyTexts& properties = {}) {
-  proto::ContentHeader header;
+  HeaderRewrite header({});
   header.body_bytes = 2;
-  std::map<proto::Property, Buffer> encoded;
-  for (const auto& [which, text] : properties) set_property(header, which, text, encoded[which]);
-  proto::HeaderEdits edits;
-  edits.append = fields;
-  return edited_header(header, edits, proto::broker_header_frame_bytes_max).value();
+  for (const auto& [which, text] : properties) header.set(which, text);
+  header.append = fields;
+  return header.payload().value();
 }
 
-inline Bytes fields_in(const Buffer& header) {
+inline Attempt attempt_of(std::string_view queue, std::string_view exchange, std::string_view routing_key,
+                          Bytes header) {
+  Attempt attempt({queue, exchange, routing_key, header});
+  remove_wait(attempt);
+  return attempt;
+}
+
+inline Bytes fields_in(Bytes header) {
   return proto::decode_content_header(header).value().header_fields();
 }
 
-inline std::string property_in(const Buffer& header, proto::Property which) {
+inline std::string property_in(Bytes header, proto::Property which) {
   return std::string(proto::decode_content_header(header).value().text(which));
 }
 
@@ -54,7 +59,9 @@ struct Republished {
   std::string exchange, routing_key;
   Buffer header;
 
+  explicit Republished(const Republish& message) : Republished(message.frames(as_guest)) {}
   explicit Republished(const Buffer& frames) {
+    REQUIRE_FALSE(frames.empty());
     const size_t method_bytes = load_u32(frames.data() + 3) + proto::frame_overhead_bytes;
     const auto publish =
         proto::decode_publish(proto::whole_frame(Bytes(frames).first(method_bytes)).payload).value();

@@ -14,25 +14,21 @@ Attempt first_attempt(const HeaderTexts& headers, const PropertyTexts& propertie
 }
 
 Republished waiting_copy(const Attempt& attempt, std::string_view reason = {}) {
-  Buffer frames;
-  REQUIRE(put_retry(frames, as_guest, attempt, 30000, attempt.number + 1, reason));
-  return Republished(frames);
+  return Republished(retry_of(attempt, as_guest, 30000, attempt.number + 1, reason));
 }
 
 // The broker adds the wait queue's death.
 Attempt after_wait(const Attempt& attempt, std::string_view reason = {}) {
   const Republished copy = waiting_copy(attempt, reason);
   const Buffer deaths = encoded_fields({{"x-death", "waited"}, {"x-first-death-queue", copy.exchange}});
-  proto::HeaderEdits edits;
+  HeaderRewrite edits(proto::decode_content_header(copy.header).value());
   edits.append = deaths;
-  const auto header = edited_header(proto::decode_content_header(copy.header).value(), edits, 8192);
+  const auto header = edits.payload(8192);
   return attempt_of("q", "bellhop.return.q", copy.routing_key, header.value());
 }
 
 Republished dead_letter_of(const Attempt& attempt, std::string_view error) {
-  Buffer frames;
-  REQUIRE(put_dead_letter(frames, as_guest, attempt, error));
-  return Republished(frames);
+  return Republished(bellhop::dead_letter_of(attempt, as_guest, error));
 }
 
 const HeaderTexts on_undo_slip{
@@ -75,9 +71,9 @@ TEST_CASE("a message comes back as it was, round after round", "[retry]") {
     CHECK(attempt.number == number);
     CHECK(attempt.exchange == "mail");
     CHECK(attempt.routing_key == "out");
-    CHECK(texts_in(fields_in(attempt.header)) == headers);
-    CHECK(property_in(attempt.header, proto::expiration) == "500");
-    CHECK(property_in(attempt.header, proto::user_id) == "bob");
+    CHECK(texts_in(fields_in(attempt.header_payload)) == headers);
+    CHECK(property_in(attempt.header_payload, proto::expiration) == "500");
+    CHECK(property_in(attempt.header_payload, proto::user_id) == "bob");
   }
 }
 
@@ -90,7 +86,7 @@ TEST_CASE("bellhop-retry counts only from its own queue's return exchange", "[re
     const Attempt attempt = attempt_of(queue, exchange, "key", header);
     CHECK(attempt.number == 1);
     CHECK(attempt.exchange == exchange);
-    CHECK(attempt.header == header);
+    CHECK(std::ranges::equal(attempt.header_payload, header));
   }
   CHECK(after_wait(attempt_of("q", "mail", "out", header)).number == 2);
 }
@@ -113,14 +109,14 @@ TEST_CASE("a bellhop-retry that cannot be read is a first attempt", "[retry]") {
 }
 
 TEST_CASE("a first delivery gets attempt 1, unless the application counts", "[retry]") {
-  CHECK(texts_in(fields_in(with_first_attempt(header_having({})).value())) ==
+  CHECK(texts_in(fields_in(with_first_attempt(ParsedHeader(header_having({}))).value())) ==
         HeaderTexts{{"x-acemq-attempt", "1"}});
-  CHECK_FALSE(with_first_attempt(header_having(encoded_fields({{"x-acemq-attempt", "3"}}))));
+  CHECK_FALSE(with_first_attempt(ParsedHeader(header_having(encoded_fields({{"x-acemq-attempt", "3"}})))));
 }
 
 TEST_CASE("the last reason that was given reaches the worker and the dead letter", "[retry]") {
   const Attempt third = after_wait(after_wait(first_attempt({}), "busy"));
-  CHECK(header_text(fields_in(third.header), "bellhop-reason") == "busy");
+  CHECK(header_text(fields_in(third.header_payload), "bellhop-reason") == "busy");
   CHECK(exhausted_error(third, "") == "exhausted 3 attempts: busy");
   CHECK(exhausted_error(third, "down") == "exhausted 3 attempts: down");
   CHECK(exhausted_error(first_attempt({}), "") == "exhausted 1 attempt");
@@ -135,7 +131,7 @@ TEST_CASE("the last reason that was given reaches the worker and the dead letter
 
 TEST_CASE("an undo step's retries keep the reason why the run failed", "[retry]") {
   const Attempt second = after_wait(first_attempt(on_undo_slip), "busy");
-  CHECK(header_text(fields_in(second.header), "bellhop-reason") == "no stock");
+  CHECK(header_text(fields_in(second.header_payload), "bellhop-reason") == "no stock");
   const HeaderTexts dead = dead_letter_of(second, exhausted_error(second, "")).headers();
   CHECK(dead.at("bellhop-reason") == "no stock");
   CHECK(dead.at("x-acemq-error") == "exhausted 2 attempts: busy");
@@ -150,9 +146,9 @@ TEST_CASE("a long reason is cut between characters", "[retry]") {
 
 TEST_CASE("a waiting copy goes without old deaths rather than not at all", "[retry]") {
   const Attempt second = after_wait(first_attempt({{"x-death", std::string(4000, 'd')}, {"a", "1"}}));
-  CHECK(texts_in(fields_in(second.header)) == HeaderTexts{{"a", "1"}, {"x-acemq-attempt", "2"}});
-  Buffer frames;
-  CHECK_FALSE(put_retry(frames, as_guest, first_attempt({{"a", std::string(4050, 'a')}}), 1000, 2, ""));
+  CHECK(texts_in(fields_in(second.header_payload)) == HeaderTexts{{"a", "1"}, {"x-acemq-attempt", "2"}});
+  const Buffer frames =
+      retry_of(first_attempt({{"a", std::string(4050, 'a')}}), as_guest, 1000, 2, "").frames(as_guest);
   CHECK(frames.empty());
 }
 
@@ -161,7 +157,7 @@ TEST_CASE("a retry's note is also read under the name that AMQP 1.0 shows", "[re
   proto::put_table_field(fields, "x-bellhop-retry", encoded_fields({{"queue", "q"}, {"attempt", "2"}}));
   const Attempt attempt = attempt_of("q", "bellhop.return.q", "k", header_having(fields));
   CHECK(attempt.number == 2);
-  CHECK(texts_in(fields_in(attempt.header)) == HeaderTexts{{"x-acemq-attempt", "2"}});
+  CHECK(texts_in(fields_in(attempt.header_payload)) == HeaderTexts{{"x-acemq-attempt", "2"}});
 }
 
 TEST_CASE("a replay starts the attempts again", "[retry]") {

@@ -39,7 +39,7 @@ std::string undone_from(const std::string& queue, const Buffer& fields) {
 }
 
 Result<NextStop> hop_from(const std::string& queue, const Buffer& fields) {
-  return next_stop(fields, "", shop_routing().step_of_queue(queue), shop_routing(), "fresh", 0);
+  return next_stop(KnownFields(fields), "", shop_routing().step_of_queue(queue), shop_routing(), "fresh", 0);
 }
 
 Buffer undo_fields() {
@@ -103,9 +103,8 @@ TEST_CASE("an undo is the input on a new slip, with its claim and without its at
                   {"CC", "c"}});
   const Attempt input = attempt_of("shop.dispatch", "shop", "dispatch",
                                    header_having(encoded_fields(headers), {{proto::expiration, "500"}}));
-  Buffer frames;
-  REQUIRE(put_undo(frames, as_guest, input, *failing_in(input.queue, encoded_fields(headers)).value()));
-  const Republished undo(frames);
+  const Republished undo(
+      start_of_undo(input, *failing_in("shop.dispatch", encoded_fields(headers)).value(), "guest"));
   CHECK(undo.exchange == "shop");
   CHECK(undo.routing_key == "charge.undo");
   HeaderTexts expected = standing_at(0, "charge.undo,reserve.undo,failed");

@@ -19,14 +19,10 @@ struct Republishing {
     channel.revoked.delivered(channel.tags, 5, "c");
   }
   void begin(std::optional<Destination> to, uint64_t input_tag = 5) {
-    std::optional<Republisher::Message> message;
-    if (to) message = {*to, "id", publish(own_id, to->exchange, to->routing_key, "copy", true, "id")};
     const auto record = std::make_shared<Republisher::Replacement>();
-    record->message = std::move(message);
-    record->done = [this](Channel* alive, const Republisher::Outcome& outcome) {
-      outcomes.push_back(outcome);
-      had_channel = alive != nullptr;
-    };
+    if (to) record->to = *to;
+    if (to) record->frames = publish(own_id, to->exchange, to->routing_key, "copy", true, "id");
+    record->done = [this](const Republisher::Outcome& outcome) { outcomes.push_back(outcome); };
     republisher.begin(channel, input_tag, record);
   }
   void broker(const Buffer& frames) {
@@ -66,7 +62,6 @@ struct Republishing {
   Republisher republisher{*rig.state, rig.host(), channels,       &private_channel,
                           exchanges,  proxy_acks, failed_payloads};
   std::vector<Republisher::Outcome> outcomes;
-  bool had_channel = false;
 };
 
 }  // namespace
@@ -138,7 +133,6 @@ TEST_CASE("a republish that outlives its channel leaves the next of that number 
   test.broker(ack(own_id, 1));
   CHECK(taken(test.outbox).empty());
   CHECK(test.outcome().is_confirmed());
-  CHECK_FALSE(test.had_channel);
 }
 
 TEST_CASE("a return from an exchange that keeps messages counts as a confirm", "[session]") {

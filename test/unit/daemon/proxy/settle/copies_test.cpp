@@ -14,7 +14,9 @@ struct CopiesRig : Rig {
 
   CopyPlace keep(const std::string& body) {
     CopyDraft draft;
-    Copies::begin(draft, {"q", "orders", "key", {}, 3, "busy"}, as_bytes("header"), body.size());
+    const Buffer header = header_frame(1, body.size(), "id");
+    copies.begin(draft, Attempt({"q", "orders", "key", proto::whole_frame(header).payload, 3, "busy"},
+                                std::min(body.size(), Copies::part_bytes)));
     for (size_t at = 0; at < body.size(); at += 100'000)
       copies.append(draft, as_bytes(body).subspan(at, std::min<size_t>(100'000, body.size() - at)));
     return copies.finish(draft);
@@ -26,9 +28,9 @@ struct CopiesRig : Rig {
       if (!tasks->run() && std::chrono::steady_clock::now() > end) FAIL("the scratch thread does not answer");
     }
   }
-  Original load(const CopyPlace& place) {
-    std::optional<Result<Original>> loaded;
-    copies.load(place, [&loaded](Result<Original> original) { loaded = std::move(original); });
+  SharedAttempt load(const CopyPlace& place) {
+    std::optional<Result<SharedAttempt>> loaded;
+    copies.load(place, [&loaded](Result<SharedAttempt> original) { loaded = std::move(original); });
     run_until([&loaded] { return loaded.has_value(); });
     return std::move(loaded.value().value());
   }
@@ -64,12 +66,12 @@ TEST_CASE("a copy comes back with its attempt, and frees its memory", "[retry]")
   const std::string body = numbered_body(1, GENERATE(0U, 1U, 700'000U));
   CopyPlace place = rig.keep(body);
   {
-    const Original original = rig.load(place);
-    const Attempt attempt = original.attempt();
-    CHECK(as_text(original.body) == body);
-    CHECK(as_text(attempt.header) == "header");
+    const SharedAttempt original = rig.load(place);
+    const Attempt& attempt = *original;
+    CHECK(as_text(attempt.body()) == body);
+    CHECK(attempt.header.text(proto::message_id) == "id");
     CHECK(std::tie(attempt.exchange, attempt.number, attempt.last_reason) == std::tuple("orders", 3, "busy"));
-    CHECK((rig.load(place).bytes == original.bytes) == (body.size() <= 1));
+    CHECK((rig.load(place) == original) == (body.size() <= 1));
   }
   place = {};
   CHECK(rig.memory->copy_bytes() + rig.memory->copy_index_bytes() == 0);
@@ -89,7 +91,7 @@ TEST_CASE("copies beyond memory go to scratch files, and stay in memory if those
   CHECK(rig.copies.is_full() == !has_scratch);
   CHECK((rig.memory->copy_bytes() < size_t{8} << 20) == has_scratch);
   for (size_t number = 0; number < places.size(); number += 7)
-    CHECK((as_text(rig.load(places[number]).body) == numbered_body(number, size_bytes)));
+    CHECK((as_text(rig.load(places[number])->body()) == numbered_body(number, size_bytes)));
 }
 
 TEST_CASE("no header lifts the bound on copies", "[retry]") {

@@ -419,7 +419,7 @@ void Story::start_run(const std::string& job, const config::Pipeline& pipeline) 
   proto::ContentHeader header = proto::decode_content_header(proto::whole_frame(frame).payload).value();
   set_property(header, proto::correlation_id, shared_id_.empty() ? job : "job", correlation_id);
   if (pipeline.answers) set_property(header, proto::reply_to, "caller", reply_to);
-  broker_.enqueue({"p", "one", edited_header(header, {}, 4096).value(), job});
+  broker_.enqueue({"p", "one", HeaderRewrite(header).payload().value(), job});
 }
 
 std::string Story::what_waits() const {

@@ -142,10 +142,9 @@ class Worker {
     Buffer fields;
     proto::put_field(fields, proto::slip_id_header, "lost");
     proto::put_field(fields, ack_header, static_cast<int64_t>(tag_));
-    proto::HeaderEdits edits;
+    HeaderRewrite edits(input_.properties());
     edits.message_id = "lost";
-    const Buffer header =
-        std::exchange(input_.header, edited_header(input_.properties(), edits, 4096).value());
+    const Buffer header = std::exchange(input_.header, edits.payload().value());
     publish_confirmed(copy(1, "bellhop.next", "", work_.changes_payload ? "job lost done" : "", fields),
                       [this, header](bool is_acked) {
                         input_.header = header;

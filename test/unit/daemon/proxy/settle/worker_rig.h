@@ -43,7 +43,7 @@ class WorkerRig : public Rig {
     const Buffer frame = header_frame(1, body.size(), id, fields);
     proto::ContentHeader header = proto::decode_content_header(proto::whole_frame(frame).payload).value();
     if (!expiration.empty()) set_property(header, proto::expiration, expiration, encoded);
-    ready.push_back({"p", "one", edited_header(header, {}, 4096).value(), std::string(body)});
+    ready.push_back({"p", "one", HeaderRewrite(header).payload().value(), std::string(body)});
   }
 
   // A worker opens its channel and gets all that is ready.
