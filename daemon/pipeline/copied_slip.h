@@ -20,7 +20,7 @@ namespace bellhop {
 struct RunPosition {
   std::string_view run;
   uint64_t position = 0;
-  uint64_t key() const { return std::hash<std::string_view>{}(run) + position; }
+  uint64_t key() const { return std::hash<std::string_view>{}(run.substr(0, UINT8_MAX)) + position; }
 };
 
 class HeldRuns {

@@ -14,9 +14,6 @@ namespace bellhop {
 // header. Nothing: it has no declared route with a run id, or is past its last step.
 std::optional<proto::RunEvent> run_event_at(const ParsedHeader& header);
 
-// How often the message has been replayed.
-uint32_t replays_of(Bytes header_fields);
-
 // The tracked pipeline to one of whose steps this exchange and routing key lead; null for any other place.
 const config::Pipeline* tracked_pipeline_at(const config::RoutingTable& routing, std::string_view exchange,
                                             std::string_view routing_key);

@@ -15,8 +15,7 @@ void PublishRefusals::refuse(Channel& channel, const PublishJob& job, uint16_t c
   if (job.running != nullptr)
     job.running->set(may_pass ? HopState::refused_for_now : HopState::refused_for_good);
   const NamedInput named =
-      job.hop ? input_named_by(state_, channels_, channel, proto::decode_content_header(job.header()).value())
-              : NamedInput{};
+      job.hop ? input_named_by(state_, channels_, channel, ParsedHeader(job.header())) : NamedInput{};
   if (const Input* const input = named.input) {
     named.channel->inputs.note_refused_hop(input->tag, may_pass ? RefusedHop::for_now : RefusedHop::for_good,
                                            text);

@@ -30,14 +30,14 @@ struct NamedInput : FoundInput {
 };
 
 NamedInput input_named_by(const SessionState& state, const Channels& channels, Channel& channel,
-                          const proto::ContentHeader& header);
+                          const ParsedHeader& header);
 // The publish is about to take its input. If that was found by its slip, its worker may still settle it.
 void take_from_worker(const NamedInput& named);
 // Remembers what a hop that takes this input shows of its worker.
-void note_match(const SessionState& state, const NamedInput& named, const proto::ContentHeader& header);
+void note_match(const SessionState& state, const NamedInput& named, const ParsedHeader& header);
 // PublishJob::running, for a hop with this header. Null: it has no slip, or takes its input by its tag.
 std::unique_ptr<InputIndex::Hop> begin_running_hop(const SessionState& state, const Channels& channels,
-                                                   Channel& channel, const proto::ContentHeader& header);
+                                                   Channel& channel, const ParsedHeader& header);
 // Counts a hop on a closing channel as refused, since its worker may not know of the close yet.
 void note_dropped_hop(const SessionState& state, Bytes header_payload);
 

@@ -83,8 +83,8 @@ struct PublishJob {
   bool refusal_may_pass = false;  // the same publish may succeed later, as after any 541
   bool may_pass(uint16_t code) const { return code == proto::reply::internal_error || refusal_may_pass; }
   StoredClaim stored;
-  std::unique_ptr<InputIndex::Hop> running;               // named_input.h; may be null
-  std::unique_ptr<FailureCopies::Arriving> failure_copy;  // not null: it is confirmed and dropped
+  std::unique_ptr<InputIndex::Hop> running;   // named_input.h; may be null
+  std::unique_ptr<FailureCopy> failure_copy;  // not null: it is confirmed and dropped
 
   std::shared_ptr<SpareBody> spare;  // publish/inline_fallbacks.h; may be null
   bool fell_back = false;            // `body` is large only because its store is down
@@ -145,7 +145,7 @@ struct PublishAssembly {
   bool hop = false;
   bool is_presettled = false;    // AMQP 1.0: its sender gets no outcome, although the channel has confirms
   std::shared_ptr<Reply> reply;  // until its job has it
-  std::unique_ptr<FailureCopies::Arriving> failure_copy;  // which it may be
+  std::unique_ptr<FailureCopy> failure_copy;  // which it may be
   uint64_t body_bytes = 0, received_bytes = 0;
   Buffer start;  // raw body frames that came before the third body byte
   std::shared_ptr<PublishJob> job;

@@ -22,6 +22,9 @@ namespace bellhop {
 // What a delivery's headers said. A reject names only its tag, and a worker may drop headers.
 struct RunInput {
   RunInput(const SessionState& state, const ParsedHeader& header, const ChannelTag& input);
+  ~RunInput() {
+    if (watch != nullptr) watch->set_open(false);
+  }
 
   fmt::basic_memory_buffer<char, 96>
       texts;  // the copy may go to a scratch file, so the next three point here
@@ -34,8 +37,8 @@ struct RunInput {
   bool is_planned = false;
   mutable uint64_t acked_ms = 0;  // SessionHost::now_ms
   mutable InputIndex::Entry entry;
-  mutable std::unique_ptr<FailureCopies::Watch> watch;  // null without `fails_to`
-  std::unique_ptr<proto::SpanFacts> spans;              // null without `traces`
+  mutable std::shared_ptr<FailureWatch> watch;  // null without `fails_to`
+  std::unique_ptr<proto::SpanFacts> spans;      // null without `traces`
 };
 
 // For the delivery that is arriving from a pipeline's queue, tracked or not. Null: it is not at that queue's

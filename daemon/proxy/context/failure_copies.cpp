@@ -5,23 +5,11 @@
 #include <utility>
 #include "config/fails_to.h"
 #include "daemon/pipeline/framework_errors.h"
-#include "daemon/pipeline/header_edits.h"
-#include "daemon/pipeline/park.h"
-#include "proto/routing_slip.h"
 #include "proto/stack_trace.h"
 
 namespace bellhop {
 
 namespace {
-
-const config::FailsTo* rule_for(const config::QueuePlan& plan, const proto::Publish& publish) {
-  return config::find_fails_to(plan.habits, publish.exchange, publish.routing_key);
-}
-
-// Empty without a slip. Only its id is read, because a framework may change the types of numbers.
-std::string_view run_in_slip(const proto::ContentHeader& header) {
-  return header_text(header.header_fields(), proto::slip_id_header);
-}
 
 std::string reason_of_copy(const proto::Publish& publish, const proto::ContentHeader& header) {
   if (const std::string_view text = framework_error_message(header.header_fields()); !text.empty())
@@ -33,179 +21,155 @@ std::string reason_of_copy(const proto::Publish& publish, const proto::ContentHe
 
 }  // namespace
 
-// Under the mutex once it has been open.
-struct FailureCopies::Watched {
-  std::shared_ptr<const config::QueuePlan> plan;
-  std::string vhost, user, message_id, run;
-  uint64_t session_id = 0;
-  uint16_t channel = 0;
-  std::function<void()> wake;
-  BodyMarks body = {};
-  bool is_open = false, is_closing = false;
-  uint64_t settled_number = 0;  // among all settlements; 0: its worker has it
-  size_t arriving_count = 0;
-  std::string failure = {};
-  // The reasons of copies that fit other inputs too. The one that takes a reason empties it.
-  std::vector<std::shared_ptr<std::string>> shared_failures = {};
-  std::optional<Destination> unmatched = {};
-};
-
-FailureCopies::Watch::Watch(FailureCopies& all, std::shared_ptr<const config::QueuePlan> plan,
-                            const Sender& sender, const proto::ContentHeader& header,
-                            std::function<void()> wake)
-    : all_(all),
-      input_(std::make_shared<Watched>(
-          Watched{std::move(plan), std::string(sender.vhost), std::string(sender.user),
-                  std::string(header.text(proto::message_id)), std::string(run_in_slip(header)),
-                  sender.session_id, sender.channel, std::move(wake)})) {
+FailureWatch::FailureWatch(const SessionState& state, const InputIndex::Entry& entry,
+                           std::shared_ptr<const config::QueuePlan> plan, const ParsedHeader& header)
+    : index_(state.shared.input_index),
+      entry_(entry),
+      plan_(std::move(plan)),
+      vhost_(state.vhost),
+      user_(state.broker_user),
+      message_id_(header.text(proto::message_id)),
+      run_(header.slip.run_id) {
   begin_body();
 }
 
-void FailureCopies::Watch::begin_body() {
-  body_ = std::make_unique<BodyMarksReader>();
-  for (const config::FailsTo& rule : input_->plan->habits.fails_to) body_->want_member(rule.id_member);
+void FailureWatch::begin_body() {
+  reader_ = std::make_unique<BodyMarksReader>();
+  for (const config::FailsTo& rule : plan_->habits.fails_to) reader_->want_member(rule.id_member);
 }
 
-void FailureCopies::Watch::add(Bytes piece) {
-  if (body_ != nullptr) body_->add(piece);
+void FailureWatch::add(Bytes piece) {
+  if (reader_ != nullptr) reader_->add(piece);
 }
 
-void FailureCopies::Watch::set_open(bool is_open) {
-  const std::lock_guard lock(all_.mutex_);
-  if (std::exchange(input_->is_open, is_open) == is_open) return;
-  if (const auto body = std::move(body_)) input_->body = body->finish();
-  auto& of_plan = all_.open_[input_->plan.get()];
+void FailureWatch::set_open(bool is_open) {
+  const std::lock_guard lock(index_.mutex_);
+  if (std::exchange(is_open_, is_open) == is_open) return;
+  if (const auto body = std::move(reader_)) body_ = body->finish();
+  auto& of_plan = index_.watched_[plan_.get()];
   if (is_open) {
-    of_plan.insert(input_);
-  } else if (of_plan.erase(input_); of_plan.empty()) {
-    all_.open_.erase(input_->plan.get());
+    of_plan.insert(shared_from_this());
+  } else if (of_plan.erase(shared_from_this()); of_plan.empty()) {
+    index_.watched_.erase(plan_.get());
   }
-  all_.is_watching_ = !all_.open_.empty();
+  index_.is_watching_ = !index_.watched_.empty();
 }
 
-std::string FailureCopies::Watch::take_failure(bool is_settled) {
-  const std::lock_guard lock(all_.mutex_);
-  if (is_settled && input_->settled_number == 0) {
-    input_->settled_number = ++all_.settled_count_;
-    for (const auto& reason : std::exchange(input_->shared_failures, {})) {
-      if (input_->failure.empty()) input_->failure.swap(*reason);
+std::string FailureWatch::take_failure(bool is_settled) {
+  const std::lock_guard lock(index_.mutex_);
+  if (is_settled && settled_number_ == 0) {
+    settled_number_ = ++index_.watched_settlements_;
+    for (const auto& reason : std::exchange(shared_failures_, {})) {
+      if (failure_.empty()) failure_.swap(*reason);
     }
   }
-  return std::exchange(input_->failure, {});
+  return std::exchange(failure_, {});
 }
 
-std::optional<Destination> FailureCopies::Watch::unmatched_publish() const {
-  const std::lock_guard lock(all_.mutex_);
-  return input_->unmatched;
+std::optional<Destination> FailureWatch::unmatched_publish() const {
+  const std::lock_guard lock(index_.mutex_);
+  return unmatched_;
 }
 
-bool FailureCopies::Watch::close() {
-  const std::lock_guard lock(all_.mutex_);
-  input_->is_closing = true;
-  return input_->arriving_count == 0 && input_->failure.empty();
+bool FailureWatch::close() {
+  const std::lock_guard lock(index_.mutex_);
+  is_closing_ = true;
+  return arriving_count_ == 0 && failure_.empty();
 }
 
-bool FailureCopies::Watch::is_closing() const {
-  return input_->is_closing;  // only this thread writes it
-}
-
-bool FailureCopies::is_listed(const proto::Publish& publish) const {
-  const std::lock_guard lock(mutex_);
-  return std::ranges::any_of(open_,
-                             [&](const auto& each) { return rule_for(*each.first, publish) != nullptr; });
-}
-
-std::unique_ptr<FailureCopies::Arriving> FailureCopies::begin(const proto::Publish& publish,
-                                                              const proto::ContentHeader& header,
-                                                              const Sender& sender) {
-  const std::string_view run = run_in_slip(header), id = header.text(proto::message_id);
-  auto copy = std::make_unique<Arriving>(*this);
+std::unique_ptr<FailureCopy> FailureCopy::begin(const SessionState& state, uint16_t channel,
+                                                const proto::Publish& publish, const ParsedHeader& header) {
+  InputIndex& index = state.shared.input_index;
+  // The slip's position does not count, because a framework may change the types of numbers.
+  const std::string_view run = header.slip.run_id, id = header.text(proto::message_id);
+  auto copy = std::make_unique<FailureCopy>(index);
   copy->reason_ = reason_of_copy(publish, header);
   copy->to_ = {std::string(publish.exchange), std::string(publish.routing_key)};
-  const std::lock_guard lock(mutex_);  // it ends before `copy`, whose end takes it
-  copy->settled_before_count_ = settled_count_;
-  for (const auto& [plan, inputs] : open_) {
-    const config::FailsTo* const rule = rule_for(*plan, publish);
+  const std::lock_guard lock(index.mutex_);  // it ends before `copy`, whose end takes it
+  copy->settled_before_count_ = index.watched_settlements_;
+  for (const auto& [plan, inputs] : index.watched_) {
+    const config::FailsTo* const rule =
+        config::find_fails_to(plan->habits, publish.exchange, publish.routing_key);
     if (rule == nullptr) continue;
     copy->body_.want_member(rule->id_member);
     for (const auto& input : inputs) {
-      if (input->is_closing || input->vhost != sender.vhost || input->user != sender.user ||
-          (!run.empty() && run != input->run))
+      if (input->is_closing_ || input->vhost_ != state.vhost || input->user_ != state.broker_user ||
+          (!run.empty() && run != input->run_))
         continue;
-      const bool have_ids = !id.empty() && !input->message_id.empty();
-      const bool has_id = have_ids && id == input->message_id, has_slip = !run.empty();
-      const bool is_on_connection = input->session_id == sender.session_id;
+      const bool have_ids = !id.empty() && !input->message_id_.empty();
+      const bool has_id = have_ids && id == input->message_id_, has_slip = !run.empty();
+      const bool is_on_connection = input->entry_.inbox_ == state.inbox;
       // Other connections send new jobs to the step's own queue.
       if (is_on_connection || !publish.exchange.empty() || publish.routing_key != plan->queue)
         copy->open_inputs_.push_back(input);
       const bool may_have_body = !have_ids && header.body_bytes != 0 &&
-                                 header.body_bytes == input->body.size_bytes &&
+                                 header.body_bytes == input->body_.size_bytes &&
                                  (has_slip || is_on_connection);
       if (!has_id && !may_have_body && rule->id_member.empty()) continue;
-      input->arriving_count++;
+      input->arriving_count_++;
       // If it is cut off, a header like this one is reason enough not to call the attempt a success.
       const bool fits = has_id || (may_have_body && has_slip);
       copy->candidates_.push_back({input, rule, has_id, may_have_body, is_on_connection,
-                                   is_on_connection && input->channel == sender.channel, fits});
+                                   is_on_connection && input->entry_.input_.channel == channel, fits});
     }
   }
   if (copy->candidates_.empty()) return nullptr;
   return copy;
 }
 
-bool FailureCopies::Arriving::end_body() {
+bool FailureCopy::end_body() {
   BodyMarks body = body_.finish();
-  const std::lock_guard lock(all_.mutex_);
+  const std::lock_guard lock(index_.mutex_);
   for (Candidate& each : candidates_) {
-    BodyMarks& original = each.input->body;
+    BodyMarks& original = each.input->body_;
     const std::string &id = body.members[each.rule->id_member],
                       &original_id = original.members[each.rule->id_member];
     if (!id.empty() && !original_id.empty()) open_inputs_.clear();  // the ids leave no doubt
     each.fits =
-        each.input->is_open && (!id.empty() && !original_id.empty()
-                                    ? id == original_id
-                                    : each.has_id || (each.may_have_body && body.xxh128 == original.xxh128));
+        each.input->is_open_ && (!id.empty() && !original_id.empty()
+                                     ? id == original_id
+                                     : each.has_id || (each.may_have_body && body.xxh128 == original.xxh128));
   }
   return std::ranges::any_of(candidates_, &Candidate::fits);
 }
 
-FailureCopies::Arriving::~Arriving() {
-  const std::lock_guard lock(all_.mutex_);
+FailureCopy::~FailureCopy() {
+  const std::lock_guard lock(index_.mutex_);
   blame();
   if (std::ranges::none_of(candidates_, &Candidate::fits)) {
-    for (const auto& input : open_inputs_) input->unmatched = to_;
+    for (const auto& input : open_inputs_) input->unmatched_ = to_;
   }
   for (const Candidate& each : candidates_) {
-    Watched& input = *each.input;
-    input.arriving_count--;
-    if (input.is_open && (!input.failure.empty() || (input.is_closing && input.arriving_count == 0)))
-      input.wake();
+    FailureWatch& input = *each.input;
+    input.arriving_count_--;
+    if (input.is_open_ && (!input.failure_.empty() || (input.is_closing_ && input.arriving_count_ == 0)))
+      input.entry_.post(InputNews::failure_copy);
   }
 }
 
 // A worker sends the copy and then settles, but its settlement may overtake. So the first input that was
 // settled since the copy began has failed, or else the next that will be, or else the last that was.
 // On the copy's own channel none overtakes, since the copy ends at its turn in that channel's order.
-void FailureCopies::Arriving::blame() const {
+void FailureCopy::blame() const {
   const auto rank = [this](const Candidate& each) {
-    const uint64_t number = each.input->settled_number;
+    const uint64_t number = each.input->settled_number_;
     const int when = number > settled_before_count_ && !each.is_on_channel ? 0 : number == 0 ? 1 : 2;
     return std::tuple(!each.is_on_connection, when, when == 0 ? number : ~number);
   };
   std::vector<const Candidate*> first;
   for (const Candidate& each : candidates_) {
-    if (!each.fits || !each.input->is_open || !each.input->failure.empty()) continue;
+    if (!each.fits || !each.input->is_open_ || !each.input->failure_.empty()) continue;
     if (!first.empty() && rank(each) < rank(*first.front())) first.clear();
     if (first.empty() || rank(each) == rank(*first.front())) first.push_back(&each);
   }
   if (first.size() == 1) {
-    first.front()->input->failure = reason_;
+    first.front()->input->failure_ = reason_;
     return;
   }
   const auto reason = std::make_shared<std::string>(reason_);
   for (const Candidate* each : first) {
-    std::erase_if(each->input->shared_failures, [](const auto& other) { return other->empty(); });
-    each->input->shared_failures.push_back(reason);
+    std::erase_if(each->input->shared_failures_, [](const auto& other) { return other->empty(); });
+    each->input->shared_failures_.push_back(reason);
   }
 }
 

@@ -3,11 +3,10 @@
 #include <algorithm>
 #include <functional>
 #include <utility>
-#include "config/plan_header.h"
+#include "config/fails_to.h"
 #include "daemon/pipeline/celery.h"
 #include "daemon/pipeline/start_key.h"
 #include "proto/routing_slip.h"
-#include "proto/table.h"
 
 namespace bellhop {
 
@@ -30,7 +29,7 @@ const std::shared_ptr<HopLog>& InputIndex::make_shared_hops(uint64_t key) {
 void InputIndex::wake(const HopLog* log, uint64_t number) const {
   const std::pair hop(log, number);
   for (auto each = waiters_.lower_bound({hop, nullptr}); each != waiters_.end() && each->first == hop; ++each)
-    (*each->second->waker_)(each->second->input_);
+    each->second->post(InputNews::hop);
 }
 
 InputIndex::Hop::Hop(InputIndex& index, const RunPosition& place, std::string_view message_id)
@@ -52,7 +51,7 @@ void InputIndex::Hop::begin(Entry* input, uint64_t key) {
     if (input->own_hops_ == nullptr) input->own_hops_ = std::make_shared<HopLog>();
     std::erase_if(input->own_hops_->failed, [](const auto& each) { return each.second.body_hash == 0; });
     input->give_up_turn();
-    if (input->waker_ != nullptr) (*input->waker_)(input->input_);
+    if (input->is_settled_) input->post(InputNews::hop);
   }
   log_ = input != nullptr ? input->own_hops_ : index_.make_shared_hops(key);
   number_ = ++log_->count;
@@ -91,44 +90,43 @@ void InputIndex::Hop::set_body_hash(uint64_t hash) {
 }
 
 InputIndex::Entry::Entry(InputIndex& index, const RunPosition& place, std::string_view message_id,
-                         uint64_t session_id, const ChannelTag& input)
+                         std::shared_ptr<const InputInbox> inbox, const ChannelTag& input)
     : index_(index),
       key_(place.key()),
       message_hash_(std::hash<std::string_view>{}(message_id)),
-      session_id_(session_id),
+      inbox_(std::move(inbox)),
       input_(input) {
   const std::lock_guard lock(index_.mutex_);
-  serial_ = ++index_.last_serial_;
   const auto first = index_.entries_.lower_bound({key_, 0, 0});
   const auto is_here = [this](auto each) {
     return each != index_.entries_.end() && std::get<0>(each->first) == key_;
   };
   if (is_here(first)) {
     // A single one with this id in another session may be the same message, before its redelivery.
-    has_older_sibling_ = first->second->session_id_ == session_id_ ||
-                         first->second->message_hash_ != message_hash_ || is_here(std::next(first));
+    has_older_sibling_ = first->second->inbox_ == inbox_ || first->second->message_hash_ != message_hash_ ||
+                         is_here(std::next(first));
     if (const HopLog* const log = index_.shared_hops(key_)) shared_after_ = log->count;
   }
-  index_.entries_.emplace_hint(first, std::tuple(key_, message_hash_, serial_), this);
+  node_ = index_.entries_.emplace_hint(first, std::tuple(key_, message_hash_, ++index_.last_serial_), this);
 }
 
 InputIndex::Entry::~Entry() {
   const std::lock_guard lock(index_.mutex_);
   give_up_turn();
   await(nullptr, 0);
-  index_.entries_.erase({key_, message_hash_, serial_});
   if (index_.ended_keys_.size() == ended_count_max) index_.ended_keys_.pop_front();
   index_.ended_keys_.push_back(key_);
-  if (is_celery_task()) index_.entries_.erase({source_.task_hash, message_hash_, serial_});
-  if (source_.inbox != nullptr) index_.resendable_count_--;
+  if (is_celery_task()) index_.entries_.erase({source_.task_hash, message_hash_, std::get<2>(node_->first)});
+  index_.entries_.erase(node_);
+  if (source_.plan != nullptr) index_.resendable_count_--;
   if (index_.shared_hops(key_) == nullptr) return;
   if (const auto [first, end] = index_.find(key_); first == end) index_.shared_hops_.erase(key_);
 }
 
-void InputIndex::Entry::settle(Settled how, const std::shared_ptr<const Waker>& waker) {
-  if (waker_ != nullptr) return;  // only this thread writes it
+void InputIndex::Entry::settle(Settled how) {
+  if (is_settled_) return;  // only this thread writes it
   const std::lock_guard lock(index_.mutex_);
-  waker_ = waker;
+  is_settled_ = true;
   const bool expects_hop = how == Settled::by_overtaking_ack && own_hops_ == nullptr;
   HopLog* const log = expects_hop ? index_.make_shared_hops(key_).get() : index_.shared_hops(key_);
   shared_last_ = log != nullptr ? log->count : 0;
@@ -157,7 +155,7 @@ HopState InputIndex::Entry::hop_state() {
   if (own_hops_ != nullptr) add(*own_hops_, own_hops_->find(0, UINT64_MAX), true);
   const HopLog* const log = index_.shared_hops(key_);
   if (log == nullptr) return state;
-  if (waker_ == nullptr) {
+  if (!is_settled_) {
     add(*log, log->find(std::max(shared_after_, log->balanced_at), UINT64_MAX), false);
   } else if (turn_ > log->count) {
     add(*log, {HopState::expected, turn_}, false);
@@ -183,7 +181,7 @@ void InputIndex::Entry::give_up_turn() {
 void InputIndex::Entry::await(const HopLog* log, uint64_t number) {
   if (awaited_.first != nullptr) index_.waiters_.erase({awaited_, this});
   awaited_ = {log, number};
-  if (log != nullptr && waker_ != nullptr) index_.waiters_.emplace(awaited_, this);
+  if (log != nullptr && is_settled_) index_.waiters_.emplace(awaited_, this);
 }
 
 void InputIndex::Entry::expect_resend(Source source) {
@@ -191,7 +189,8 @@ void InputIndex::Entry::expect_resend(Source source) {
   source_ = std::move(source);
   resend_state_ = ResendState::possible;
   index_.resendable_count_++;
-  if (is_celery_task()) index_.entries_.emplace(std::tuple(source_.task_hash, message_hash_, serial_), this);
+  if (is_celery_task())
+    index_.entries_.emplace(std::tuple(source_.task_hash, message_hash_, std::get<2>(node_->first)), this);
 }
 
 bool InputIndex::Entry::close() {
@@ -211,14 +210,13 @@ bool InputIndex::names_run_or_task(Bytes content_header) {
 
 std::unique_ptr<ArrivingResend> InputIndex::begin_resend(std::string_view exchange,
                                                          std::string_view routing_key,
-                                                         const proto::ContentHeader& header,
-                                                         std::string_view vhost) {
-  const auto slip = proto::RoutingSlip::from(header.header_fields(), {});
-  const uint64_t task_hash = celery_task_of(KnownFields(header.header_fields())).hash;
+                                                         const ParsedHeader& header, std::string_view vhost) {
+  const uint64_t task_hash = celery_task_of(header).hash;
   const std::string_view id = header.text(proto::message_id);
   const std::hash<std::string_view> hash;
   const std::lock_guard lock(mutex_);
-  const uint64_t key = slip ? RunPosition{slip->run_id(), slip->position()}.key() : task_hash;
+  const uint64_t key =
+      header.has_route() ? RunPosition{header.slip.run_id, header.slip.position}.key() : task_hash;
   auto [begin, end] = task_hash != 0 || id.empty() ? find(key) : find(key, hash(id));
   if (begin == end) std::tie(begin, end) = find(key, hash({}));
   for (auto each = begin; each != end; ++each) {
@@ -226,7 +224,7 @@ std::unique_ptr<ArrivingResend> InputIndex::begin_resend(std::string_view exchan
     const Source& source = entry.source_;
     // Frameworks copy headers onto new messages too.
     const bool is_another = task_hash != 0 && task_hash != source.task_hash;
-    if (source.inbox == nullptr || source.vhost_hash != hash(vhost) || is_another) continue;
+    if (source.plan == nullptr || source.vhost_hash != hash(vhost) || is_another) continue;
     const config::QueuePlan& plan = *source.plan;
     const bool is_direct = (exchange.empty() && routing_key == plan.queue) ||
                            destination_hash(exchange, routing_key) == source.address_hash;
@@ -244,20 +242,38 @@ std::unique_ptr<ArrivingResend> InputIndex::begin_resend(std::string_view exchan
             std::make_unique<Destination>(Destination{std::string(exchange), std::string(routing_key)});
     }
     // A publisher may write one run id into all its slips, so the slip alone proves no copy.
-    const bool is_copy = has_id || proto::find_field(header.header_fields(), config::plan_header);
+    const bool is_copy = has_id || header.plan;
     ResendState state = ResendState::possible;
     if (!(is_delayed || (is_direct && is_copy)) ||
         !entry.resend_state_.compare_exchange_strong(state, ResendState::arriving))
       continue;
-    auto arriving = std::make_unique<ArrivingResend>(source.inbox, plan.pipeline);
+    auto arriving = std::make_unique<ArrivingResend>(entry.inbox_, entry.input_, plan.pipeline);
     arriving->needs_inputs_body = !is_delayed && task_hash == 0 && !is_listed("");
-    Resend& resend = *arriving->resend;
-    resend.input = entry.input_;
-    resend.to = is_delayed ? Destination{std::string(exchange), std::string(routing_key)}
-                           : Destination{"", plan.queue};
+    arriving->resend->to = is_delayed ? Destination{std::string(exchange), std::string(routing_key)}
+                                      : Destination{"", plan.queue};
     return arriving;
   }
   return nullptr;
+}
+
+bool InputIndex::is_in_fails_to(const proto::Publish& publish) const {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::any_of(watched_, [&publish](const auto& each) {
+    return config::find_fails_to(each.first->habits, publish.exchange, publish.routing_key) != nullptr;
+  });
+}
+
+std::vector<ChannelTag> InputIndex::inputs_at(const InputInbox& session, const RunPosition& place,
+                                              std::optional<std::string_view> message_id,
+                                              size_t count_max) const {
+  std::vector<ChannelTag> found;
+  const std::lock_guard lock(mutex_);
+  auto [each, end] =
+      message_id ? find(place.key(), std::hash<std::string_view>{}(*message_id)) : find(place.key());
+  for (; each != end && found.size() < count_max; ++each) {
+    if (each->second->inbox_.get() == &session) found.push_back(each->second->input_);
+  }
+  return found;
 }
 
 bool InputIndex::has_delivered(const RunPosition& place) const {

@@ -1,5 +1,6 @@
-// InputIndex is the index of unacknowledged deliveries by run, step and message id. It matches a publish on
-// one connection to a delivery on another. Any thread.
+// InputIndex is the index of unacknowledged deliveries by run, step and message id. It matches a hop, a
+// resend or a failure's copy (failure_copies.h) on one connection to a delivery on another, and tells that
+// delivery's session. Any thread.
 //
 // *Siblings* share a run and a step. A hop belongs to the only delivery at its place, or to the only one with
 // its message id. Any other hop enters a log that the siblings share, and an ack depends on all hops there
@@ -11,6 +12,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <memory_resource>
 #include <mutex>
 #include <set>
 #include <string_view>
@@ -20,6 +22,7 @@
 #include "daemon/pipeline/copied_slip.h"
 #include "daemon/pipeline/resend.h"
 #include "daemon/proxy/context/hop_log.h"
+#include "proto/method.h"
 
 namespace bellhop {
 
@@ -38,7 +41,6 @@ struct Resend : ResentMessage {
   Resend(const Resend&) = delete;
   Resend& operator=(const Resend&) = delete;
 
-  ChannelTag input;
   std::string refusal = "it was cut off";  // empty: it is whole
   // Only a question: whether a body of this size and hash is its input's. `is_confirmed` is the answer.
   std::optional<Expected> compared;
@@ -47,25 +49,26 @@ struct Resend : ResentMessage {
   std::function<void(bool is_confirmed)> answer;  // any thread
 };
 
-// Takes a resend to its input's session. Any thread.
-using ResendInbox = std::function<void(std::shared_ptr<Resend>)>;
+// Posts news of an input to its session. It is called on any thread, perhaps under the index's mutex.
+enum class InputNews : uint8_t { hop, failure_copy, resend };
+using InputInbox =
+    std::function<void(const ChannelTag& input, InputNews news, std::shared_ptr<Resend> resend)>;
 
 // A resend that is arriving. It goes to its input when this ends, whole or not.
 class ArrivingResend {
  public:
-  ArrivingResend(std::shared_ptr<const ResendInbox> inbox, std::string of_pipeline)
-      : pipeline(std::move(of_pipeline)), inbox_(std::move(inbox)) {}
-  ~ArrivingResend() { (*inbox_)(std::move(resend)); }
+  ArrivingResend(std::shared_ptr<const InputInbox> inbox, const ChannelTag& input, std::string of_pipeline)
+      : pipeline(std::move(of_pipeline)), inbox_(std::move(inbox)), input_(input) {}
+  ~ArrivingResend() { (*inbox_)(input_, InputNews::resend, std::move(resend)); }
   ArrivingResend(const ArrivingResend&) = delete;
   ArrivingResend& operator=(const ArrivingResend&) = delete;
 
   // Asks the input's session whether that is the input's body. `answer` is called once, on any thread.
   void compare(Expected body, std::function<void(bool is_same)> answer) const {
     auto question = std::make_shared<Resend>();
-    question->input = resend->input;
     question->compared = std::move(body);
     question->answer = std::move(answer);
-    (*inbox_)(std::move(question));
+    (*inbox_)(input_, InputNews::resend, std::move(question));
   }
 
   std::shared_ptr<Resend> resend = std::make_shared<Resend>();
@@ -73,21 +76,22 @@ class ArrivingResend {
   bool needs_inputs_body = false;  // with another one it is a new message; false once that is known
 
  private:
-  const std::shared_ptr<const ResendInbox> inbox_;
+  const std::shared_ptr<const InputInbox> inbox_;
+  const ChannelTag input_;
 };
+
+class FailureWatch;
 
 class InputIndex final : public HeldRuns {
  public:
   enum class Settled : uint8_t { by_nack, by_ack, by_overtaking_ack };
-  // Tells a session that the hops of its input have changed. It is called on any thread, under the mutex.
-  using Waker = std::function<void(const ChannelTag& input)>;
   class Entry;
+  using Entries = std::pmr::map<std::tuple<uint64_t, uint64_t, uint64_t>, Entry*>;
   enum class ResendState : uint8_t { possible, arriving, closed };
 
   // Where a delivery came from, and where its resend has to go.
   struct Source {
     std::shared_ptr<const config::QueuePlan> plan;
-    std::shared_ptr<const ResendInbox> inbox;
     uint64_t address_hash = 0;  // destination_hash() of what the worker saw
     uint64_t task_hash = 0;     // CeleryTask::hash
     uint64_t vhost_hash = 0;
@@ -122,16 +126,16 @@ class InputIndex final : public HeldRuns {
   // One delivery is held while this lives. The InputIndex outlives it.
   class Entry {
    public:
-    Entry(InputIndex& index, const RunPosition& place, std::string_view message_id, uint64_t session_id = 0,
-          const ChannelTag& input = {});
+    Entry(InputIndex& index, const RunPosition& place, std::string_view message_id,
+          std::shared_ptr<const InputInbox> inbox = {}, const ChannelTag& input = {});
     ~Entry();
     Entry(const Entry&) = delete;
     Entry& operator=(const Entry&) = delete;
 
     bool has_older_sibling() const { return has_older_sibling_; }
     // Fixes which shared hops can be this delivery's. Only the first call counts.
-    void settle(Settled how, const std::shared_ptr<const Waker>& waker);
-    // After settle(), the waker hears when a running or expected hop ends or begins.
+    void settle(Settled how);
+    // After settle(), the session hears when a running or expected hop ends or begins.
     HopState hop_state();
     void stop_expecting_hop();
 
@@ -150,26 +154,32 @@ class InputIndex final : public HeldRuns {
 
    private:
     friend class InputIndex;
+    friend class FailureCopy;
+    void post(InputNews news) const { (*inbox_)(input_, news, nullptr); }
     void give_up_turn();
     void await(const HopLog* log, uint64_t number);
 
     InputIndex& index_;
-    const uint64_t key_, message_hash_, session_id_;
+    const uint64_t key_, message_hash_;
+    const std::shared_ptr<const InputInbox> inbox_;
     const ChannelTag input_;
     bool has_older_sibling_ = false;
     // These are under the mutex.
-    uint64_t serial_ = 0;
+    Entries::iterator node_;
     std::shared_ptr<HopLog> own_hops_;
     uint64_t shared_after_ = 0, shared_last_ = UINT64_MAX;  // the shared hops that can be its own
     uint64_t turn_ = 0;  // it has a hop once the shared log has this many; 0: it has none there
     std::pair<const HopLog*, uint64_t> awaited_{};
-    std::shared_ptr<const Waker> waker_;  // null until it is settled
-    Source source_;                       // under the mutex, which its own session need not take to read it
+    bool is_settled_ = false;
+    Source source_;  // under the mutex, which its own session need not take to read it
     std::atomic<ResendState> resend_state_{ResendState::closed};
     std::atomic<bool> was_copied_{false};
     std::unique_ptr<Destination> copied_to_;  // under the mutex
   };
 
+  // Up to `count_max` deliveries of that session at that place; if `message_id` is set, only those with it.
+  std::vector<ChannelTag> inputs_at(const InputInbox& session, const RunPosition& place,
+                                    std::optional<std::string_view> message_id, size_t count_max) const;
   // Whether a delivery at that place is held, or was among the last `ended_count_max` to end.
   bool has_delivered(const RunPosition& place) const;
   bool holds_only_others(const RunPosition& place, std::string_view message_id) const override;
@@ -179,11 +189,17 @@ class InputIndex final : public HeldRuns {
   }
   // Null: the publish is no resend.
   std::unique_ptr<ArrivingResend> begin_resend(std::string_view exchange, std::string_view routing_key,
-                                               const proto::ContentHeader& header, std::string_view vhost);
+                                               const ParsedHeader& header, std::string_view vhost);
+  // Cheap while no input is watched. False: no publish to there is a failure's copy.
+  bool may_be_failure_copy(const proto::Publish& publish) const {
+    return is_watching_.load(std::memory_order_relaxed) && is_in_fails_to(publish);
+  }
 
  private:
+  friend class FailureWatch;
+  friend class FailureCopy;
+  bool is_in_fails_to(const proto::Publish& publish) const;
   static bool names_run_or_task(Bytes content_header);
-  using Entries = std::map<std::tuple<uint64_t, uint64_t, uint64_t>, Entry*>;
   using Range = std::pair<Entries::const_iterator, Entries::const_iterator>;
   Range find(uint64_t key, std::optional<uint64_t> message_hash = {}) const;
   HopLog* shared_hops(uint64_t key) const;
@@ -194,8 +210,13 @@ class InputIndex final : public HeldRuns {
 
   mutable std::mutex mutex_;
   std::deque<uint64_t> ended_keys_;
-  Entries entries_;  // by place or Celery task, then by message id, then by age
-  uint64_t last_serial_ = 0;
+  std::pmr::unsynchronized_pool_resource nodes_;
+  Entries entries_{
+      &nodes_};  // by place or Celery task, then by message id, then by age
+                 // A failure's copy may name no run, so the inputs that can have one are also listed by step.
+  std::map<const config::QueuePlan*, std::set<std::shared_ptr<FailureWatch>>> watched_;
+  std::atomic<bool> is_watching_{false};
+  uint64_t last_serial_ = 0, watched_settlements_ = 0;
   std::unordered_map<uint64_t, std::shared_ptr<HopLog>> shared_hops_;  // while their place has a delivery
   std::set<std::pair<std::pair<const HopLog*, uint64_t>, Entry*>> waiters_;
   std::atomic<size_t> resendable_count_{0};

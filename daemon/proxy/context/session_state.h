@@ -40,8 +40,9 @@ struct SessionState {
   std::shared_ptr<const Snapshot> snapshot;
   const config::Config& config() const { return *snapshot->config; }
   const uint64_t session_id;
-  std::shared_ptr<LocalLink> local;  // null: the client is another process
-  StandbyLink standby;               // unused without a spool
+  std::shared_ptr<LocalLink> local;         // null: the client is another process
+  std::shared_ptr<const InputInbox> inbox;  // the relay's; it stands for the session in the index
+  StandbyLink standby;                      // unused without a spool
   // Both legs speak AMQP 1.0, and daemon/amqp10/ stands between them and the relay. It has no spool, reads
   // each payload, and tells the client why a publish was refused.
   bool is_translated = false;

@@ -9,7 +9,6 @@
 #include "daemon/base/quota.h"
 #include "daemon/broker/broker_nodes.h"
 #include "daemon/broker/current_control.h"
-#include "daemon/proxy/context/failure_copies.h"
 #include "daemon/proxy/context/input_index.h"
 #include "daemon/proxy/context/kept_body.h"
 #include "daemon/proxy/context/recent_hashes.h"
@@ -36,7 +35,6 @@ struct Shared : MessageOutlets {
   RecentHashes steps_with_publishing_connections;  // those of them whose hops' connections get no deliveries
   RecentHashes ambiguous_places;  // RunPosition::key() where one message may be taken for another
   InputIndex input_index;
-  FailureCopies failure_copies;
   StorePlaces store_places;
   BrokerNodes nodes;
   std::shared_ptr<Spool> spool;               // null: none is configured

@@ -294,7 +294,7 @@ void Arrivals::add_input(Channel& channel, Input input, const Attempt& attempt) 
       input.eta_in_ms = static_cast<uint32_t>(std::clamp<int64_t>(eta_ms - epoch_ms(), 0, UINT32_MAX));
     out.digests_body = header.text(proto::message_id).empty();
   }
-  if (out.has_copy) resends_.expect(channel, input, attempt);
+  if (out.has_copy) resends_.expect(input, attempt);
   channel.inputs.add(std::move(input));
 }
 

@@ -104,11 +104,9 @@ bool PublishFrames::on_header(Channel& channel, const proto::Frame& frame) {
   // A header that had to wait comes again.
   if (const auto ticket = ticket_of(in.publish, state_.config())) {
     if (in.reply == nullptr) in.reply = replies_.begin(channel, *ticket);
-  } else if (FailureCopies& copies = state_.shared.failure_copies;
-             copies.may_be_copy(in.publish) && in.failure_copy == nullptr && !channel.tx &&
-             state_.local == nullptr && !is_virtual_exchange(in.publish.exchange)) {
-    in.failure_copy = copies.begin(in.publish, in.content,
-                                   {state_.vhost, state_.broker_user, state_.session_id, channel.id});
+  } else if (state_.shared.input_index.may_be_failure_copy(in.publish) && in.failure_copy == nullptr &&
+             !channel.tx && state_.local == nullptr && !is_virtual_exchange(in.publish.exchange)) {
+    in.failure_copy = FailureCopy::begin(state_, channel.id, in.publish, in.content);
   }
   if (in.reply == nullptr && state_.shared.input_index.may_be_resend(frame.payload))
     in.reply = replies_.begin_resend(channel);

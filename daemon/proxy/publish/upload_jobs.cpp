@@ -188,7 +188,7 @@ void UploadJobs::borrow_or_commit(const std::shared_ptr<PublishJob>& job, const 
   });
 }
 
-void UploadJobs::drop(PublishJob& job, std::unique_ptr<FailureCopies::Arriving> copy) {
+void UploadJobs::drop(PublishJob& job, std::unique_ptr<FailureCopy> copy) {
   if (job.reply != nullptr) job.reply->resend->resend->is_new_message = true;
   job.reply.reset();
   job.end_transfer();

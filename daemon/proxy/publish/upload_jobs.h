@@ -50,7 +50,7 @@ class UploadJobs {
   // dropped.
   static void push_verdict(Channel& channel);
   // In place of finish(), for the copy of a failure. It is no resend then, and nothing is stored.
-  static void drop(PublishJob& job, std::unique_ptr<FailureCopies::Arriving> copy);
+  static void drop(PublishJob& job, std::unique_ptr<FailureCopy> copy);
 
  private:
   static std::shared_ptr<PublishJob> job_of(const PublishAssembly& in);

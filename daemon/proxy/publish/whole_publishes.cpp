@@ -38,7 +38,7 @@ bool WholePublishes::send(Channel& channel, const proto::WholePublish& whole) {
   const bool is_known =
       last.generation == state_.snapshot->generation && as_text(whole.method()) == as_text(last.method);
   if (!is_known && !look_up(last, whole.method())) return false;
-  if (state_.shared.failure_copies.may_be_copy(last.publish)) return false;
+  if (state_.shared.input_index.may_be_failure_copy(last.publish)) return false;
   const Bytes body = proto::whole_frame(whole.body()).payload;
   if (body.size() < proto::claim_prefix_bytes || body.size() >= last.shortcuts.body_bytes_end ||
       proto::framing_of(body.first(proto::claim_prefix_bytes)) != proto::Framing::raw ||

@@ -59,7 +59,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       lost_workers_(state, host, topology_, retries_, proxy_acks_),
       hung_workers_(state, host, memory, channels_, retries_, closing_),
       settler_(state, host, memory, channels_, to_broker_, proxy_acks_, closing_, topology_, retries_,
-               replies_, lost_workers_, resends_, executor),
+               replies_, lost_workers_, resends_),
       verdicts_(state, channels_, proxy_acks_, tracker_, refusals_, topology_, retries_, lost_workers_),
       left_deliveries_(state, channels_, to_broker_, proxy_acks_, lost_workers_),
       handover_(tracker_, proxy_acks_, state.events),
@@ -85,7 +85,13 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       get_order_(state, host, *this),
       publish_pump_(state, channels_, memory, to_broker_, publish_writer_, refusals_, hops_, verdicts_,
                     resends_, replies_, methods_, get_order_),
-      client_frames_(state, host, channels_, to_broker_, closing_, publish_frames_, publish_pump_) {}
+      client_frames_(state, host, channels_, to_broker_, closing_, publish_frames_, publish_pump_) {
+  state.inbox = std::make_shared<const InputInbox>(
+      [this, executor](const ChannelTag& input, InputNews news, std::shared_ptr<Resend> resend) {
+        executor->post(
+            [this, input, news, resend = std::move(resend)] { settler_.on_news(input, news, resend); });
+      });
+}
 
 Relay::~Relay() {
   closing_.forget_all();

@@ -32,8 +32,7 @@ std::map<uint16_t, AnsweredTags> find_answered_tags(const SessionState& state, c
         if (!is_settlement(proto::method_number(method))) continue;
         if (const auto settle = proto::decode_settle(method)) by_channel[channel->id].add(settle.value());
       } else if (entry.job != nullptr && (entry.job->hop || entry.job->is_verdict)) {
-        const NamedInput named = input_named_by(state, channels, *channel,
-                                                proto::decode_content_header(entry.job->header()).value());
+        const NamedInput named = input_named_by(state, channels, *channel, ParsedHeader(entry.job->header()));
         if (named.tag != 0) by_channel[named.channel->id].single.insert(named.tag);
       }
     }

@@ -32,21 +32,6 @@ bool close_run(const RunInput& run) {
 
 }  // namespace
 
-Resends::Resends(const SessionState& state, SessionHost& host, SessionMemory& memory, Channels& channels,
-                 Copies& copies, PublishTracker& tracker, Retries& retries,
-                 std::shared_ptr<Executor> executor)
-    : state_(state),
-      host_(host),
-      memory_(memory),
-      channels_(channels),
-      copies_(copies),
-      tracker_(tracker),
-      retries_(retries),
-      executor_(std::move(executor)),
-      inbox_(std::make_shared<const ResendInbox>([this, own = executor_](std::shared_ptr<Resend> resend) {
-        own->post([this, resend = std::move(resend)] { resend->compared ? compare(resend) : take(resend); });
-      })) {}
-
 bool Resends::is_comparing(const std::shared_ptr<PublishJob>& job) {
   Reply* const reply = job->reply.get();
   if (reply == nullptr || reply->resend == nullptr || !reply->resend->needs_inputs_body) return false;
@@ -69,8 +54,7 @@ bool Resends::is_comparing(const std::shared_ptr<PublishJob>& job) {
   return true;
 }
 
-void Resends::compare(const std::shared_ptr<Resend>& question) {
-  const Input* const input = channels_.find_input(question->input).input;
+void Resends::compare(const Input* input, const std::shared_ptr<Resend>& question) {
   if (input == nullptr || !input->copy) return;
   if (input->plan->payload == config::PayloadMode::none) {
     question->is_confirmed = question->compared->size_bytes == 0;  // that is what its worker got
@@ -112,17 +96,6 @@ void Resends::release_failure_copy(Channel& channel, PublishJob& job) {
   if (channel.confirm) tracker_.settle_local(channel, tracker_.take_local_tag(channel), false);
 }
 
-void Resends::watch(const Channel& channel, const Input& input, const ParsedHeader& header) {
-  const auto on_wake = [this, place = ChannelTag{channel.id, channel.generation, input.tag}] {
-    const auto [alive, found] = channels_.find_input(place);
-    if (found != nullptr && !take_failure(*alive, *found, false)) wake(*alive, *found);
-  };
-  input.run->watch = std::make_unique<FailureCopies::Watch>(
-      state_.shared.failure_copies, input.plan,
-      FailureCopies::Sender{state_.vhost, state_.broker_user, state_.session_id, channel.id}, header,
-      [own = executor_, on_wake] { own->post(on_wake); });
-}
-
 bool Resends::take_failure(Channel& channel, const Input& input, bool is_settled) {
   if (input.run == nullptr || input.run->watch == nullptr || !input.copy ||
       !has_failure_copies(input.state) || channel.tags.owner(input.tag) == TagWindow::Owner::in_tx)
@@ -136,7 +109,6 @@ bool Resends::take_failure(Channel& channel, const Input& input, bool is_settled
   return true;
 }
 
-// What was arriving has ended. A failure's copy may still come within the first wait.
 void Resends::wake(Channel& channel, const Input& input) {
   if (input.state != InputState::awaits_resend || (input.run->watch != nullptr && !input.is_overdue)) return;
   channel.inputs.find(input.tag)->is_overdue = false;
@@ -153,15 +125,16 @@ void Resends::advise_fails_to(const Input& input) const {
   if (input.run->watch != nullptr) warn(input.run->watch->unmatched_publish());
 }
 
-void Resends::expect(const Channel& channel, const Input& input, const Attempt& attempt) {
+void Resends::expect(const Input& input, const Attempt& attempt) {
   const config::QueuePlan& plan = *input.plan;
   // An HTTP client retries through its lease.
   if (input.run == nullptr || state_.local != nullptr) return;
-  if (!plan.habits.fails_to.empty()) watch(channel, input, attempt.header);
+  if (!plan.habits.fails_to.empty())
+    input.run->watch = std::make_shared<FailureWatch>(state_, input.run->entry, input.plan, attempt.header);
   if (!plan.takes_resends()) return;
   const std::string_view key = plan.habits.routing_key ? *plan.habits.routing_key : attempt.routing_key;
   const uint64_t task_hash = celery_task_of(attempt.header).hash;
-  input.run->entry.expect_resend({input.plan, inbox_, destination_hash(attempt.exchange, key), task_hash,
+  input.run->entry.expect_resend({input.plan, destination_hash(attempt.exchange, key), task_hash,
                                   std::hash<std::string_view>{}(state_.vhost), input.run->size_bytes});
 }
 
@@ -190,8 +163,9 @@ bool Resends::end_wait(Channel& channel, Input& input) {
   return false;
 }
 
-void Resends::take(const std::shared_ptr<Resend>& resend) {
-  const auto [channel, input] = channels_.find_input(resend->input);
+void Resends::take(const ChannelTag& place, const std::shared_ptr<Resend>& resend) {
+  const auto [channel, input] = channels_.find_input(place);
+  if (resend->compared) return compare(input, resend);
   const bool is_awaited = input != nullptr && (input->state == InputState::awaits_resend ||
                                                input->state == InputState::awaits_hop);
   if (resend->is_new_message || input == nullptr || !input->copy ||
@@ -200,7 +174,7 @@ void Resends::take(const std::shared_ptr<Resend>& resend) {
     if (input != nullptr) wake(*channel, *input);
     if (resend->is_new_message) return;
     return state_.events.report(event::ResendDropped{"its input has failed or was requeued meanwhile"},
-                                read_facts(resend->input.channel, resend->header));
+                                read_facts(place.channel, resend->header));
   }
   if (!is_awaited) channel->replied.add(input->tag);
   if (!resend->refusal.empty()) return retries_.take_refused_resend(*channel, *input, resend->refusal);

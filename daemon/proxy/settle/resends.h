@@ -22,7 +22,15 @@ class Resends {
   static constexpr uint64_t overtaken_ms = 25;
 
   Resends(const SessionState& state, SessionHost& host, SessionMemory& memory, Channels& channels,
-          Copies& copies, PublishTracker& tracker, Retries& retries, std::shared_ptr<Executor> executor);
+          Copies& copies, PublishTracker& tracker, Retries& retries, std::shared_ptr<Executor> executor)
+      : state_(state),
+        host_(host),
+        memory_(memory),
+        channels_(channels),
+        copies_(copies),
+        tracker_(tracker),
+        retries_(retries),
+        executor_(std::move(executor)) {}
 
   // For a whole publish at the front of its channel's order. True: it waits while its body is compared with
   // its input's. If they differ, the job becomes an ordinary publish.
@@ -33,7 +41,11 @@ class Resends {
   void release_failure_copy(Channel& channel, PublishJob& job);
 
   // The input has arrived, and its worker sees this address.
-  void expect(const Channel& channel, const Input& input, const Attempt& attempt);
+  void expect(const Input& input, const Attempt& attempt);
+  // The index has found the resend's input in this session.
+  void take(const ChannelTag& place, const std::shared_ptr<Resend>& resend);
+  // What was arriving has ended. A failure's copy may still come within the first wait.
+  void wake(Channel& channel, const Input& input);
   // True: a resend or a failure's copy is arriving or may come, so the worker's word waits. Or such a copy
   // has failed the attempt.
   bool defers(Channel& channel, const Input& input);
@@ -46,10 +58,7 @@ class Resends {
   bool is_idle() const { return unanswered_.empty(); }
 
  private:
-  void compare(const std::shared_ptr<Resend>& question);
-  void take(const std::shared_ptr<Resend>& resend);
-  void watch(const Channel& channel, const Input& input, const ParsedHeader& header);
-  void wake(Channel& channel, const Input& input);
+  void compare(const Input* input, const std::shared_ptr<Resend>& question);
 
   const SessionState& state_;
   SessionHost& host_;
@@ -59,7 +68,6 @@ class Resends {
   PublishTracker& tracker_;
   Retries& retries_;
   const std::shared_ptr<Executor> executor_;
-  const std::shared_ptr<const ResendInbox> inbox_;
   std::list<std::shared_ptr<Reply>> unanswered_;  // resends that came on this connection
 };
 

@@ -137,25 +137,23 @@ bool Settler::take(Channel& channel, Input& input) {
   return true;
 }
 
-std::shared_ptr<const InputIndex::Waker> Settler::make_waker(std::shared_ptr<Executor> executor) {
-  return std::make_shared<const InputIndex::Waker>([this,
-                                                    own = std::move(executor)](const ChannelTag& place) {
-    own->post([this, place] {
-      using enum InputState;
-      const auto [channel, input] = channels_.find_input(place);
-      if (input != nullptr &&
-          (input->state == awaits_hop || input->state == awaits_late_hop || input->state == awaits_reload))
-        judge_again(*channel, *channel->inputs.find(place.tag));
-    });
-  });
+void Settler::on_news(const ChannelTag& place, InputNews news, const std::shared_ptr<Resend>& resend) {
+  using enum InputState;
+  if (news == InputNews::resend) return resends_.take(place, resend);
+  const auto [channel, input] = channels_.find_input(place);
+  if (input == nullptr) return;
+  if (news == InputNews::failure_copy) {
+    if (!resends_.take_failure(*channel, *input, false)) resends_.wake(*channel, *input);
+  } else if (input->state == awaits_hop || input->state == awaits_late_hop || input->state == awaits_reload) {
+    judge_again(*channel, *channel->inputs.find(place.tag));
+  }
 }
 
 HopState Settler::hop_after_word(Channel& channel, const Input& input) {
   using enum InputIndex::Settled;
   input.run->entry.settle(input.word != Word::ack                    ? by_nack
                           : may_overtake_hop(state_, channel, input) ? by_overtaking_ack
-                                                                     : by_ack,
-                          waker_);
+                                                                     : by_ack);
   const HopState hop = input.run->entry.hop_state();
   if (hop != HopState::none && hop != HopState::expected && !channel.tx)
     note_hop_begun(channel, input, host_.now_ms());

@@ -20,8 +20,7 @@ class Settler {
  public:
   Settler(const SessionState& state, SessionHost& host, const SessionMemory& memory, Channels& channels,
           BrokerWriter& to_broker, ProxyAcks& proxy_acks, Closing& closing, RetryTopology& topology,
-          Retries& retries, Replies& replies, LostWorkers& lost_workers, Resends& resends,
-          std::shared_ptr<Executor> executor)
+          Retries& retries, Replies& replies, LostWorkers& lost_workers, Resends& resends)
       : state_(state),
         host_(host),
         memory_(memory),
@@ -33,8 +32,7 @@ class Settler {
         retries_(retries),
         replies_(replies),
         lost_workers_(lost_workers),
-        resends_(resends),
-        waker_(make_waker(std::move(executor))) {}
+        resends_(resends) {}
 
   // The turn of an ack, nack or reject in its channel's order. True: relay the frame as it is.
   bool on_settle(Channel& channel, const proto::Frame& frame, uint32_t number);
@@ -45,6 +43,8 @@ class Settler {
   bool holds_commit(Channel& channel);
   // Writes those acks before the commit, and requeues the inputs whose hops have failed.
   void end_transaction(Channel& channel, bool is_committed);
+  // The index has matched a publish to this input.
+  void on_news(const ChannelTag& place, InputNews news, const std::shared_ptr<Resend>& resend);
   // The configuration is another now.
   void on_reload(Channel& channel);
   // The channel is about to close, and all that the client sent before has been applied. Called in each turn
@@ -57,7 +57,6 @@ class Settler {
 
  private:
   bool take(Channel& channel, Input& input);
-  std::shared_ptr<const InputIndex::Waker> make_waker(std::shared_ptr<Executor> executor);
   HopState hop_after_word(Channel& channel, const Input& input);
   bool await_late_hop(Channel& channel, Input& input);
   bool take_acked(Channel& channel, const Input& input, HopState hop);
@@ -81,7 +80,6 @@ class Settler {
   Replies& replies_;
   LostWorkers& lost_workers_;
   Resends& resends_;
-  const std::shared_ptr<const InputIndex::Waker> waker_;
   bool has_client_ended_ = false;
 };
 

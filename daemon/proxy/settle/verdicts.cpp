@@ -17,7 +17,7 @@ void Verdicts::release(Channel& channel, const PublishJob& job) {
                             "NOT_IMPLEMENTED - " + exchange + " cannot be used on a transactional channel",
                             true);
   }
-  const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
+  const ParsedHeader header(job.header());
   const NamedInput named = input_named_by(state_, channels_, channel, header);
   if (named.how == NamedInput::How::gone)
     return refusals_.refuse(channel, job, proto::reply::precondition_failed, NamedInput::gone_error);
