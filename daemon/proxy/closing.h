@@ -18,23 +18,20 @@
 #include <vector>
 
 #include "daemon/proxy/channel/broker_writer.h"
-#include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/channel/client_writer.h"
-#include "daemon/proxy/context/session_host.h"
-#include "daemon/proxy/context/session_state.h"
 #include "daemon/proxy/halves.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class Closing {
+class Closing : SessionPart {
  public:
   static constexpr uint64_t republish_wait_ms = 5000;
 
-  Closing(const SessionState& state, SessionHost& host, Channels& channels, ClientWriter& to_client,
-          BrokerWriter& to_broker, UpperHalf& upper, LowerHalf& lower)
-      : state_(state),
-        host_(host),
-        channels_(channels),
+  Closing(const SessionPart& session, ClientWriter& to_client, BrokerWriter& to_broker, UpperHalf& upper,
+          LowerHalf& lower)
+      : SessionPart(session),
+
         to_client_(to_client),
         to_broker_(to_broker),
         upper_(upper),
@@ -81,9 +78,6 @@ class Closing {
   bool end_relayed(Channel& channel);
   void abandon(Channel& channel);
 
-  const SessionState& state_;
-  SessionHost& host_;
-  Channels& channels_;
   ClientWriter& to_client_;
   BrokerWriter& to_broker_;
   UpperHalf& upper_;

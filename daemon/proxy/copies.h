@@ -17,22 +17,20 @@
 #include "daemon/base/executor.h"
 #include "daemon/pipeline/attempt.h"
 #include "daemon/proxy/channel/delivery_assembly.h"
-#include "daemon/proxy/context/session_host.h"
-#include "daemon/proxy/context/session_state.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
 using SharedAttempt = std::shared_ptr<const Attempt>;
 
-class Copies {
+class Copies : SessionPart {
  public:
   // An error: the scratch file cannot be read. The broker still has the message.
   using Loaded = std::function<void(Result<SharedAttempt> copy)>;
 
   // `executor` runs the spill thread's answers on the session's.
-  Copies(const SessionState& state, SessionHost& host, SessionMemory& memory,
-         std::shared_ptr<Executor> executor)
-      : state_(state), host_(host), memory_(memory), executor_(std::move(executor)) {}
+  Copies(const SessionPart& session, std::shared_ptr<Executor> executor)
+      : SessionPart(session), executor_(std::move(executor)) {}
 
   // A larger body is kept in parts.
   static constexpr size_t part_bytes = size_t{256} << 10;
@@ -76,9 +74,6 @@ class Copies {
   void read(const CopyBlock& block);
   void on_read(Result<Buffer> bytes);
 
-  const SessionState& state_;
-  SessionHost& host_;
-  SessionMemory& memory_;
   const std::shared_ptr<Executor> executor_;
   std::weak_ptr<CopyBlock> packing_;  // takes small copies until it is written
   std::weak_ptr<CopyBlock> cached_;   // was read last, and has its bytes again

@@ -8,15 +8,15 @@
 #include <list>
 #include <map>
 #include "daemon/pipeline/next_stop.h"
-#include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/renewals.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class FailedPayloads {
+class FailedPayloads : SessionPart {
  public:
-  FailedPayloads(const SessionState& state, SessionHost& host, const Channels& channels, Renewals& renewals)
-      : state_(state), host_(host), channels_(channels), renewals_(renewals) {}
+  FailedPayloads(const SessionPart& session, Renewals& renewals)
+      : SessionPart(session), renewals_(renewals) {}
 
   // `frames` are a whole publish to `to`, in place of `input`. False: there is nothing to copy. Else `done`
   // is called by a later pump(), with the new claim in `frames`, which must live until then. Precondition:
@@ -40,9 +40,6 @@ class FailedPayloads {
   void use_claim(Move& move, const Claim& claim) const;
   void report(const Move& move, std::string_view reason) const;
 
-  const SessionState& state_;
-  SessionHost& host_;
-  const Channels& channels_;
   Renewals& renewals_;
   std::list<Move> moves_;
   uint64_t extends_waits_until_ms_ = 0;

@@ -7,22 +7,20 @@
 
 #include "daemon/proxy/closing.h"
 #include "daemon/proxy/publish_tracker.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class PublishRefusals {
+class PublishRefusals : SessionPart {
  public:
-  PublishRefusals(const SessionState& state, const Channels& channels, PublishTracker& tracker,
-                  Closing& closing)
-      : state_(state), channels_(channels), tracker_(tracker), closing_(closing) {}
+  PublishRefusals(const SessionPart& session, PublishTracker& tracker, Closing& closing)
+      : SessionPart(session), tracker_(tracker), closing_(closing) {}
 
   // `closes`: the channel, also where confirms could say it with a nack.
   void refuse(Channel& channel, const PublishJob& job, uint16_t code, const std::string& text,
               bool closes = false);
 
  private:
-  const SessionState& state_;
-  const Channels& channels_;
   PublishTracker& tracker_;
   Closing& closing_;
 };

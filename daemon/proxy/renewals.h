@@ -5,16 +5,15 @@
 #include <list>
 #include <memory>
 #include "daemon/proxy/claim_renewal.h"
-#include "daemon/proxy/context/session_host.h"
-#include "daemon/proxy/context/session_state.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class Renewals {
+class Renewals : SessionPart {
  public:
   // `executor` runs what the stores answer on the session's thread.
-  Renewals(const SessionState& state, SessionHost& host, std::shared_ptr<Executor> executor)
-      : state_(state), host_(host), executor_(std::move(executor)) {}
+  Renewals(const SessionPart& session, std::shared_ptr<Executor> executor)
+      : SessionPart(session), executor_(std::move(executor)) {}
 
   // Puts the renewal into `owner`, which `done` must reset. `done` is called at once if no store is needed.
   void begin(std::shared_ptr<ClaimRenewal>& owner, std::shared_ptr<const Snapshot> snapshot, std::string key,
@@ -29,8 +28,6 @@ class Renewals {
  private:
   bool check_silence();
 
-  const SessionState& state_;
-  SessionHost& host_;
   const std::shared_ptr<Executor> executor_;
   // Those that need a store: each running one may hold files and a piece of a payload.
   std::list<std::weak_ptr<ClaimRenewal>> running_, waiting_;

@@ -17,15 +17,14 @@
 #include "daemon/broker/private_channel.h"
 #include "daemon/pipeline/republish.h"
 #include "daemon/proxy/broker_exchanges.h"
-#include "daemon/proxy/channel/channels.h"
-#include "daemon/proxy/context/session_host.h"
 #include "daemon/proxy/context/wait_account.h"
 #include "daemon/proxy/failed_payloads.h"
 #include "daemon/proxy/proxy_acks.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class Republisher {
+class Republisher : SessionPart {
  public:
   using Secured = std::function<void(const PrivateChannel::Outcome& outcome)>;
   struct Outcome : PrivateChannel::Outcome {
@@ -75,12 +74,10 @@ class Republisher {
   };
 
   // `private_channel` is null where the broker allows one channel only.
-  Republisher(const SessionState& state, SessionHost& host, Channels& channels,
-              PrivateChannel* private_channel, BrokerExchanges& exchanges, ProxyAcks& proxy_acks,
-              FailedPayloads& failed_payloads)
-      : state_(state),
-        host_(host),
-        channels_(channels),
+  Republisher(const SessionPart& session, PrivateChannel* private_channel, BrokerExchanges& exchanges,
+              ProxyAcks& proxy_acks, FailedPayloads& failed_payloads)
+      : SessionPart(session),
+
         private_channel_(private_channel),
         exchanges_(exchanges),
         proxy_acks_(proxy_acks),
@@ -114,9 +111,6 @@ class Republisher {
   void on_answer(Replacement& record, const PrivateChannel::Outcome& answer);
   void end(Replacement& record, const PrivateChannel::Outcome& answer, bool no_queue_has_it = false);
 
-  const SessionState& state_;
-  SessionHost& host_;
-  Channels& channels_;
   PrivateChannel* const private_channel_;
   BrokerExchanges& exchanges_;
   ProxyAcks& proxy_acks_;

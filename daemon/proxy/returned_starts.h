@@ -14,15 +14,16 @@
 #include "daemon/proxy/broker_exchanges.h"
 #include "daemon/proxy/closing.h"
 #include "daemon/proxy/publish_tracker.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class ReturnedStarts {
+class ReturnedStarts : SessionPart {
  public:
-  ReturnedStarts(const SessionState& state, Channels& channels, ClientWriter& to_client,
-                 PublishTracker& tracker, BrokerExchanges& exchanges, Closing& closing)
-      : state_(state),
-        channels_(channels),
+  ReturnedStarts(const SessionPart& session, ClientWriter& to_client, PublishTracker& tracker,
+                 BrokerExchanges& exchanges, Closing& closing)
+      : SessionPart(session),
+
         to_client_(to_client),
         tracker_(tracker),
         exchanges_(exchanges),
@@ -45,8 +46,6 @@ class ReturnedStarts {
   void report(const Start& start) const;
   void refuse(Channel& channel, const Start& start);
 
-  const SessionState& state_;
-  Channels& channels_;
   ClientWriter& to_client_;
   PublishTracker& tracker_;
   BrokerExchanges& exchanges_;

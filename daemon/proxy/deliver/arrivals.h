@@ -12,22 +12,21 @@
 
 #include <list>
 
-#include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/channel/client_writer.h"
 #include "daemon/proxy/copies.h"
 #include "daemon/proxy/proxy_acks.h"
+#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/resends.h"
 #include "daemon/proxy/settle/retries.h"
 
 namespace bellhop {
 
-class Arrivals {
+class Arrivals : SessionPart {
  public:
-  Arrivals(SessionState& state, SessionHost& host, Channels& channels, ClientWriter& to_client,
-           ProxyAcks& proxy_acks, Copies& copies, RetryTopology& topology, Retries& retries, Resends& resends)
-      : state_(state),
-        host_(host),
-        channels_(channels),
+  Arrivals(const SessionPart& session, ClientWriter& to_client, ProxyAcks& proxy_acks, Copies& copies,
+           RetryTopology& topology, Retries& retries, Resends& resends)
+      : SessionPart(session),
+
         to_client_(to_client),
         proxy_acks_(proxy_acks),
         copies_(copies),
@@ -68,9 +67,6 @@ class Arrivals {
   void keep_from_client(Channel& channel);
   void requeue_batch();
 
-  SessionState& state_;
-  SessionHost& host_;
-  Channels& channels_;
   ClientWriter& to_client_;
   ProxyAcks& proxy_acks_;
   Copies& copies_;

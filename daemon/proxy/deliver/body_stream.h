@@ -12,18 +12,17 @@
 #include "daemon/base/executor.h"
 #include "daemon/proxy/channel/client_writer.h"
 #include "daemon/proxy/channel/inputs.h"
-#include "daemon/proxy/context/session_host.h"
-#include "daemon/proxy/context/session_state.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class BodyStream {
+class BodyStream : SessionPart {
  public:
   // `client_outbox` is the client link's; `executor` runs what an object answers on the session's thread.
-  BodyStream(const SessionState& state, SessionHost& host, ClientWriter& to_client, Outbox& client_outbox,
+  BodyStream(const SessionPart& session, ClientWriter& to_client, Outbox& client_outbox,
              std::shared_ptr<Executor> executor)
-      : state_(state),
-        host_(host),
+      : SessionPart(session),
+
         to_client_(to_client),
         client_outbox_(client_outbox),
         executor_(std::move(executor)) {}
@@ -72,8 +71,6 @@ class BodyStream {
   void end();
   void break_off(const std::string& reason);
 
-  const SessionState& state_;
-  SessionHost& host_;
   ClientWriter& to_client_;
   Outbox& client_outbox_;
   const std::shared_ptr<Executor> executor_;

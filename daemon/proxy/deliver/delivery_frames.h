@@ -18,16 +18,16 @@
 #include "daemon/proxy/deliver/fetcher.h"
 #include "daemon/proxy/deliver/handover.h"
 #include "daemon/proxy/returned_starts.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class DeliveryFrames {
+class DeliveryFrames : SessionPart {
  public:
-  DeliveryFrames(SessionState& state, Channels& channels, SessionMemory& memory, ClientWriter& to_client,
-                 ReturnedStarts& starts, Arrivals& arrivals, Fetcher& fetcher, Handover& handover)
-      : state_(state),
-        channels_(channels),
-        memory_(memory),
+  DeliveryFrames(const SessionPart& session, ClientWriter& to_client, ReturnedStarts& starts,
+                 Arrivals& arrivals, Fetcher& fetcher, Handover& handover)
+      : SessionPart(session),
+
         to_client_(to_client),
         starts_(starts),
         arrivals_(arrivals),
@@ -75,9 +75,6 @@ class DeliveryFrames {
   void finish_claim(Channel& channel);
   std::shared_ptr<Delivery> new_delivery(Channel& channel);
 
-  SessionState& state_;
-  Channels& channels_;
-  SessionMemory& memory_;
   ClientWriter& to_client_;
   ReturnedStarts& starts_;
   Arrivals& arrivals_;

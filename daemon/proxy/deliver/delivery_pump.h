@@ -16,17 +16,16 @@
 #include "daemon/proxy/deliver/handover.h"
 #include "daemon/proxy/deliver/spill.h"
 #include "daemon/proxy/deliver/undeliverable.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class DeliveryPump {
+class DeliveryPump : SessionPart {
  public:
-  DeliveryPump(const SessionState& state, Channels& channels, SessionMemory& memory, ClientWriter& to_client,
-               ProxyAcks& proxy_acks, Fetcher& fetcher, Spill& spill, BodyStream& body_stream,
-               Undeliverable& undeliverable, Handover& handover)
-      : state_(state),
-        channels_(channels),
-        memory_(memory),
+  DeliveryPump(const SessionPart& session, ClientWriter& to_client, ProxyAcks& proxy_acks, Fetcher& fetcher,
+               Spill& spill, BodyStream& body_stream, Undeliverable& undeliverable, Handover& handover)
+      : SessionPart(session),
+
         to_client_(to_client),
         proxy_acks_(proxy_acks),
         fetcher_(fetcher),
@@ -63,9 +62,6 @@ class DeliveryPump {
   void end_held_consumers(Channel& channel);
   void give_back(Channel& channel, const std::shared_ptr<Delivery>& notice);
 
-  const SessionState& state_;
-  Channels& channels_;
-  SessionMemory& memory_;
   ClientWriter& to_client_;
   ProxyAcks& proxy_acks_;
   Fetcher& fetcher_;

@@ -53,16 +53,13 @@ bool may_not_wait(const Delivery& delivery) {
 
 }  // namespace
 
-Fetcher::Fetcher(const SessionState& state, SessionHost& host, Channels& channels, SessionMemory& memory,
-                 TransferSlots& slots, std::shared_ptr<Executor> executor)
-    : state_(state),
-      host_(host),
-      channels_(channels),
-      memory_(memory),
+Fetcher::Fetcher(const SessionPart& session, TransferSlots& slots, std::shared_ptr<Executor> executor)
+    : SessionPart(session),
+
       slots_(slots),
       executor_(std::move(executor)),
-      unpack_queue_(channels, state.shared.unpacked),
-      jitter_(static_cast<uint32_t>(state.session_id * 2654435761U + 1)) {}
+      unpack_queue_(channels_, state_.shared.unpacked),
+      jitter_(static_cast<uint32_t>(state_.session_id * 2654435761U + 1)) {}
 
 void Fetcher::accept(Channel& channel, const std::shared_ptr<Delivery>& delivery) {
   channel.queue_of(delivery->kind).push(delivery);

@@ -28,19 +28,16 @@
 #include <vector>
 
 #include "daemon/base/executor.h"
-#include "daemon/proxy/channel/channels.h"
-#include "daemon/proxy/context/session_host.h"
-#include "daemon/proxy/context/session_state.h"
 #include "daemon/proxy/deliver/read_ahead.h"
 #include "daemon/proxy/deliver/unpack_queue.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class Fetcher {
+class Fetcher : SessionPart {
  public:
   // `executor` runs what the stores answer on the session's thread.
-  Fetcher(const SessionState& state, SessionHost& host, Channels& channels, SessionMemory& memory,
-          TransferSlots& slots, std::shared_ptr<Executor> executor);
+  Fetcher(const SessionPart& session, TransferSlots& slots, std::shared_ptr<Executor> executor);
 
   // Puts a claim at the end of its queue and begins with it. Its tag is bellhop's already.
   void accept(Channel& channel, const std::shared_ptr<Delivery>& delivery);
@@ -81,10 +78,6 @@ class Fetcher {
   void fetched(const std::shared_ptr<Delivery>& delivery, FetchResult result);
   void fail(const std::shared_ptr<Delivery>& delivery, const std::string& why);
 
-  const SessionState& state_;
-  SessionHost& host_;
-  Channels& channels_;
-  SessionMemory& memory_;
   TransferSlots& slots_;
   const std::shared_ptr<Executor> executor_;
   UnpackQueue unpack_queue_;

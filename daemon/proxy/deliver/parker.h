@@ -6,19 +6,19 @@
 #include <map>
 #include <string>
 
-#include "daemon/proxy/context/session_host.h"
 #include "daemon/proxy/republisher.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class Parker {
+class Parker : SessionPart {
  public:
   // not_now: it may be tried again later. never: nothing but a change of permissions, queues or limits helps.
   enum class Outcome { parked, not_now, never };
   using Done = std::function<void(Outcome outcome, const std::string& why)>;
 
-  Parker(const SessionState& state, SessionHost& host, const Channels& channels, Republisher& republisher)
-      : state_(state), host_(host), channels_(channels), republisher_(republisher) {}
+  Parker(const SessionPart& session, Republisher& republisher)
+      : SessionPart(session), republisher_(republisher) {}
 
   // `done` is called once, at once if the park cannot begin. parked: the broker has confirmed the copy, and
   // the original is acknowledged. `holds_get`: the client waits for the answer to its basic.get.
@@ -47,9 +47,6 @@ class Parker {
     return state_.config().broker.is_topology_external ? Outcome::not_now : Outcome::never;
   }
 
-  const SessionState& state_;
-  SessionHost& host_;
-  const Channels& channels_;
   Republisher& republisher_;
   size_t parks_ = 0, gets_ = 0, forgotten_ = 0;  // under way
   uint64_t bytes_ = 0;

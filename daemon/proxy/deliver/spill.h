@@ -18,18 +18,16 @@
 #include "daemon/base/executor.h"
 #include "daemon/proxy/closing.h"
 #include "daemon/proxy/context/spill_file.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class Spill {
+class Spill : SessionPart {
  public:
   // `executor` runs what the spill's thread answers on the session's.
-  Spill(const SessionState& state, SessionHost& host, Channels& channels, SessionMemory& memory,
-        Closing& closing, std::shared_ptr<Executor> executor)
-      : state_(state),
-        host_(host),
-        channels_(channels),
-        memory_(memory),
+  Spill(const SessionPart& session, Closing& closing, std::shared_ptr<Executor> executor)
+      : SessionPart(session),
+
         closing_(closing),
         executor_(std::move(executor)) {}
 
@@ -44,10 +42,6 @@ class Spill {
   void read(const std::shared_ptr<Delivery>& delivery);
   void returned(const std::shared_ptr<Delivery>& delivery, Result<Buffer> frames);
 
-  const SessionState& state_;
-  SessionHost& host_;
-  Channels& channels_;
-  SessionMemory& memory_;
   Closing& closing_;
   const std::shared_ptr<Executor> executor_;
   std::weak_ptr<SpillFile> current_;  // kept by what is in it

@@ -23,7 +23,6 @@
 #include <vector>
 
 #include "daemon/base/weak_list.h"
-#include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/channel/client_writer.h"
 #include "daemon/proxy/closing.h"
 #include "daemon/proxy/context/wait_account.h"
@@ -31,24 +30,23 @@
 #include "daemon/proxy/deliver/parker.h"
 #include "daemon/proxy/proxy_acks.h"
 #include "daemon/proxy/publish_tracker.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class Undeliverable {
+class Undeliverable : SessionPart {
  public:
-  Undeliverable(const SessionState& state, SessionHost& host, Channels& channels, ClientWriter& to_client,
-                PublishTracker& tracker, ProxyAcks& proxy_acks, Closing& closing, Parker& parker,
-                const BodyStream& body_stream)
-      : state_(state),
-        host_(host),
-        channels_(channels),
+  Undeliverable(const SessionPart& session, ClientWriter& to_client, PublishTracker& tracker,
+                ProxyAcks& proxy_acks, Closing& closing, Parker& parker, const BodyStream& body_stream)
+      : SessionPart(session),
+
         to_client_(to_client),
         tracker_(tracker),
         proxy_acks_(proxy_acks),
         closing_(closing),
         parker_(parker),
         body_stream_(body_stream),
-        jitter_(static_cast<uint32_t>(state.session_id * 2654435761U + 2)) {}
+        jitter_(static_cast<uint32_t>(state_.session_id * 2654435761U + 2)) {}
 
   // A delivery in its queue has failed: no store gives it. Its `reason` says why.
   void take(const std::shared_ptr<Delivery>& delivery);
@@ -92,9 +90,6 @@ class Undeliverable {
   void report(const Delivery& delivery, event::Unrestorable::Kind kind) const;
   void report(const Delivery& delivery, event::NotParked::Kind kind, const std::string& why) const;
 
-  const SessionState& state_;
-  SessionHost& host_;
-  Channels& channels_;
   ClientWriter& to_client_;
   PublishTracker& tracker_;
   ProxyAcks& proxy_acks_;

@@ -6,16 +6,16 @@
 
 #include "daemon/proxy/publish/publish_frames.h"
 #include "daemon/proxy/publish/publish_pump.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class ClientFrames {
+class ClientFrames : SessionPart {
  public:
-  ClientFrames(const SessionState& state, SessionHost& host, Channels& channels, BrokerWriter& to_broker,
-               Closing& closing, PublishFrames& publishes, PublishPump& pump)
-      : state_(state),
-        host_(host),
-        channels_(channels),
+  ClientFrames(const SessionPart& session, BrokerWriter& to_broker, Closing& closing,
+               PublishFrames& publishes, PublishPump& pump)
+      : SessionPart(session),
+
         to_broker_(to_broker),
         closing_(closing),
         publishes_(publishes),
@@ -30,9 +30,6 @@ class ClientFrames {
   bool is_refused_by_drain(uint32_t method) const;
   bool on_publish_frame(Channel& channel, const proto::Frame& frame);
 
-  const SessionState& state_;
-  SessionHost& host_;
-  Channels& channels_;
   BrokerWriter& to_broker_;
   Closing& closing_;
   PublishFrames& publishes_;

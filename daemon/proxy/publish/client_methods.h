@@ -6,18 +6,17 @@
 
 #include "daemon/proxy/closing.h"
 #include "daemon/proxy/proxy_acks.h"
+#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/settler.h"
 
 namespace bellhop {
 
-class ClientMethods {
+class ClientMethods : SessionPart {
  public:
-  ClientMethods(SessionState& state, SessionHost& host, const Channels& channels, BrokerWriter& to_broker,
-                ProxyAcks& proxy_acks, Closing& closing, RetryTopology& topology, Settler& settler,
-                LowerHalf& lower)
-      : state_(state),
-        host_(host),
-        channels_(channels),
+  ClientMethods(const SessionPart& session, BrokerWriter& to_broker, ProxyAcks& proxy_acks, Closing& closing,
+                RetryTopology& topology, Settler& settler, LowerHalf& lower)
+      : SessionPart(session),
+
         to_broker_(to_broker),
         proxy_acks_(proxy_acks),
         closing_(closing),
@@ -44,9 +43,6 @@ class ClientMethods {
   bool get(Channel& channel, const proto::Frame& frame);
   bool declare(Channel& channel, const proto::Frame& frame);
 
-  SessionState& state_;
-  SessionHost& host_;
-  const Channels& channels_;
   BrokerWriter& to_broker_;
   ProxyAcks& proxy_acks_;
   Closing& closing_;

@@ -13,16 +13,14 @@
 #pragma once
 
 #include "daemon/proxy/channel/channel.h"
-#include "daemon/proxy/context/session_host.h"
-#include "daemon/proxy/context/session_state.h"
 #include "daemon/proxy/halves.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class GetOrder {
+class GetOrder : SessionPart {
  public:
-  GetOrder(const SessionState& state, SessionHost& host, LowerHalf& lower)
-      : state_(state), host_(host), lower_(lower) {}
+  GetOrder(const SessionPart& session, LowerHalf& lower) : SessionPart(session), lower_(lower) {}
 
   // Whether the channel's latest get keeps everything waiting (1).
   bool holds_all(const Channel& channel) const;
@@ -36,8 +34,6 @@ class GetOrder {
  private:
   bool is_delayed(const Channel& channel) const;
 
-  const SessionState& state_;
-  SessionHost& host_;
   LowerHalf& lower_;
   bool is_client_done_ = false;
 };

@@ -14,9 +14,7 @@
 #include <memory>
 #include <string>
 
-#include "daemon/proxy/channel/channels.h"
-#include "daemon/proxy/context/session_host.h"
-#include "daemon/proxy/context/session_state.h"
+#include "daemon/proxy/session_part.h"
 #include "daemon/wire/outbox.h"
 
 namespace bellhop {
@@ -35,14 +33,11 @@ struct SpareBody {
   void add(Bytes piece);
 };
 
-class InlineFallbacks {
+class InlineFallbacks : SessionPart {
  public:
-  InlineFallbacks(const SessionState& state, SessionHost& host, SessionMemory& memory, Channels& channels,
-                  const Outbox& broker_outbox, std::shared_ptr<Executor> executor)
-      : state_(state),
-        host_(host),
-        memory_(memory),
-        channels_(channels),
+  InlineFallbacks(const SessionPart& session, const Outbox& broker_outbox, std::shared_ptr<Executor> executor)
+      : SessionPart(session),
+
         broker_outbox_(broker_outbox),
         executor_(std::move(executor)) {}
 
@@ -66,10 +61,6 @@ class InlineFallbacks {
   bool load(SpareBody& spare);
   bool complete(PublishJob& job);
 
-  const SessionState& state_;
-  SessionHost& host_;
-  SessionMemory& memory_;
-  Channels& channels_;
   const Outbox& broker_outbox_;
   const std::shared_ptr<Executor> executor_;
   std::list<std::shared_ptr<SpareBody>> spares_;

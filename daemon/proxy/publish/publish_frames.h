@@ -11,21 +11,20 @@
 
 #include <vector>
 
-#include "daemon/proxy/context/session_host.h"
 #include "daemon/proxy/publish/publish_writer.h"
 #include "daemon/proxy/publish/upload_jobs.h"
+#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/replies.h"
 #include "proto/claim_frame.h"
 
 namespace bellhop {
 
-class PublishFrames {
+class PublishFrames : SessionPart {
  public:
-  PublishFrames(SessionState& state, SessionHost& host, Channels& channels, BrokerWriter& to_broker,
-                PublishWriter& writer, UploadJobs& jobs, InlineFallbacks& fallbacks, Replies& replies)
-      : state_(state),
-        host_(host),
-        channels_(channels),
+  PublishFrames(const SessionPart& session, BrokerWriter& to_broker, PublishWriter& writer, UploadJobs& jobs,
+                InlineFallbacks& fallbacks, Replies& replies)
+      : SessionPart(session),
+
         to_broker_(to_broker),
         writer_(writer),
         jobs_(jobs),
@@ -63,9 +62,6 @@ class PublishFrames {
                     in.content.header_fields());
   }
 
-  SessionState& state_;
-  SessionHost& host_;
-  Channels& channels_;
   BrokerWriter& to_broker_;
   PublishWriter& writer_;
   UploadJobs& jobs_;

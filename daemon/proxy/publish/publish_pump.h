@@ -7,19 +7,19 @@
 #include "daemon/proxy/publish/client_methods.h"
 #include "daemon/proxy/publish/get_order.h"
 #include "daemon/proxy/publish/publish_writer.h"
+#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/hops.h"
 #include "daemon/proxy/settle/verdicts.h"
 
 namespace bellhop {
 
-class PublishPump {
+class PublishPump : SessionPart {
  public:
-  PublishPump(const SessionState& state, Channels& channels, SessionMemory& memory, BrokerWriter& to_broker,
-              PublishWriter& writer, PublishRefusals& refusals, Hops& hops, Verdicts& verdicts,
-              Resends& resends, Replies& replies, ClientMethods& methods, GetOrder& gets)
-      : state_(state),
-        channels_(channels),
-        memory_(memory),
+  PublishPump(const SessionPart& session, BrokerWriter& to_broker, PublishWriter& writer,
+              PublishRefusals& refusals, Hops& hops, Verdicts& verdicts, Resends& resends, Replies& replies,
+              ClientMethods& methods, GetOrder& gets)
+      : SessionPart(session),
+
         to_broker_(to_broker),
         writer_(writer),
         refusals_(refusals),
@@ -45,9 +45,6 @@ class PublishPump {
   bool waits(Channel& channel, Bytes method);
   void release_job(Channel& channel, PublishJob& job);
 
-  const SessionState& state_;
-  Channels& channels_;
-  SessionMemory& memory_;
   BrokerWriter& to_broker_;
   PublishWriter& writer_;
   PublishRefusals& refusals_;

@@ -8,21 +8,20 @@
 #include <string>
 
 #include "daemon/base/executor.h"
-#include "daemon/proxy/channel/channels.h"
-#include "daemon/proxy/context/session_state.h"
 #include "daemon/proxy/nacked_payloads.h"
 #include "daemon/proxy/publish/inline_fallbacks.h"
+#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/hop_inputs.h"
 
 namespace bellhop {
 
-class UploadJobs {
+class UploadJobs : SessionPart {
  public:
   // `executor` runs what the stores answer on the session's thread.
-  UploadJobs(const SessionState& state, SessionMemory& memory, TransferSlots& slots, HopInputs& hop_inputs,
+  UploadJobs(const SessionPart& session, TransferSlots& slots, HopInputs& hop_inputs,
              const NackedPayloads& nacked, InlineFallbacks& fallbacks, std::shared_ptr<Executor> executor)
-      : state_(state),
-        memory_(memory),
+      : SessionPart(session),
+
         slots_(slots),
         hop_inputs_(hop_inputs),
         nacked_(nacked),
@@ -60,8 +59,6 @@ class UploadJobs {
   void commit(const std::shared_ptr<PublishJob>& job, Buffer fingerprint);
   void uploaded(PublishJob& job, Result<Claim> result);
 
-  const SessionState& state_;
-  SessionMemory& memory_;
   TransferSlots& slots_;
   HopInputs& hop_inputs_;
   const NackedPayloads& nacked_;

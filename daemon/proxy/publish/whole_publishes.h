@@ -11,17 +11,17 @@
 #pragma once
 
 #include "daemon/pipeline/repeated_stamp.h"
-#include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/publish/publish_writer.h"
+#include "daemon/proxy/session_part.h"
 #include "proto/whole_publish.h"
 
 namespace bellhop {
 
-class WholePublishes {
+class WholePublishes : SessionPart {
  public:
-  WholePublishes(SessionState& state, Channels& channels, BrokerWriter& to_broker, BrokerExchanges& exchanges,
+  WholePublishes(const SessionPart& session, BrokerWriter& to_broker, BrokerExchanges& exchanges,
                  PublishWriter& writer)
-      : state_(state), channels_(channels), to_broker_(to_broker), exchanges_(exchanges), writer_(writer) {}
+      : SessionPart(session), to_broker_(to_broker), exchanges_(exchanges), writer_(writer) {}
 
   // Sends the publishes at the front of what the client sent, as far as it can. Returns how many bytes they
   // have; what follows goes frame by frame.
@@ -33,8 +33,6 @@ class WholePublishes {
   bool look_up(LastPublish& last, Bytes method) const;
   bool stamp(const Channel& channel, const proto::WholePublish& whole, PublishRecord& record);
 
-  SessionState& state_;
-  Channels& channels_;
   BrokerWriter& to_broker_;
   BrokerExchanges& exchanges_;
   PublishWriter& writer_;

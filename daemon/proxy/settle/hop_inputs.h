@@ -16,10 +16,10 @@
 #include <memory>
 
 #include "daemon/pipeline/claim_headers.h"
-#include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/hop_input.h"
 #include "daemon/proxy/publish_tracker.h"
 #include "daemon/proxy/renewals.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
@@ -29,13 +29,11 @@ inline constexpr const char* direct_reply_error =
 // Size and hash of the payload of an input with this copy, as far as they are known. `found` is Input::found.
 Expected payload_of(const Attempt& original, const Claim* found);
 
-class HopInputs {
+class HopInputs : SessionPart {
  public:
-  HopInputs(const SessionState& state, const Channels& channels, SessionMemory& memory,
-            PublishTracker& tracker, Copies& copies, Renewals& renewals)
-      : state_(state),
-        channels_(channels),
-        memory_(memory),
+  HopInputs(const SessionPart& session, PublishTracker& tracker, Copies& copies, Renewals& renewals)
+      : SessionPart(session),
+
         tracker_(tracker),
         copies_(copies),
         renewals_(renewals) {}
@@ -56,9 +54,6 @@ class HopInputs {
   void prepare(HopInput& input);
   void renew(HopInput& input, std::string key, ClaimHeaders known);
 
-  const SessionState& state_;
-  const Channels& channels_;
-  SessionMemory& memory_;
   PublishTracker& tracker_;
   Copies& copies_;
   Renewals& renewals_;

@@ -8,15 +8,15 @@
 // One thread (the session's).
 #pragma once
 
-#include "daemon/proxy/channel/channels.h"
 #include "daemon/proxy/channel/run_tracking.h"
 #include "daemon/proxy/hop_input.h"
 #include "daemon/proxy/publish_refusals.h"
+#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/unsent_results.h"
 
 namespace bellhop {
 
-class Hops {
+class Hops : SessionPart {
  public:
   // What a hop's report and answer need.
   struct Hop : Republisher::Replacement {
@@ -39,12 +39,11 @@ class Hops {
     std::unique_ptr<InputIndex::Hop> running;
   };
 
-  Hops(SessionState& state, const Channels& channels, SessionMemory& memory, Republisher& republisher,
-       const BrokerExchanges& exchanges, PublishTracker& tracker, Closing& closing, PublishRefusals& refusals,
-       UnsentResults& results, LowerHalf& lower)
-      : state_(state),
-        channels_(channels),
-        memory_(memory),
+  Hops(const SessionPart& session, Republisher& republisher, const BrokerExchanges& exchanges,
+       PublishTracker& tracker, Closing& closing, PublishRefusals& refusals, UnsentResults& results,
+       LowerHalf& lower)
+      : SessionPart(session),
+
         republisher_(republisher),
         exchanges_(exchanges),
         tracker_(tracker),
@@ -77,9 +76,6 @@ class Hops {
   void answer(Channel& channel, Hop& hop, const Republisher::Outcome& outcome);
   void hand_back(Channel& channel, Hop& hop, std::string_view exchange, const Republisher::Outcome& outcome);
 
-  SessionState& state_;
-  const Channels& channels_;
-  SessionMemory& memory_;
   Republisher& republisher_;
   const BrokerExchanges& exchanges_;
   PublishTracker& tracker_;

@@ -14,18 +14,16 @@
 
 #include "daemon/metrics/waits.h"
 #include "daemon/proxy/closing.h"
+#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/retries.h"
 
 namespace bellhop {
 
-class HungWorkers {
+class HungWorkers : SessionPart {
  public:
-  HungWorkers(const SessionState& state, SessionHost& host, const SessionMemory& memory, Channels& channels,
-              Retries& retries, Closing& closing)
-      : state_(state),
-        host_(host),
-        memory_(memory),
-        channels_(channels),
+  HungWorkers(const SessionPart& session, Retries& retries, Closing& closing)
+      : SessionPart(session),
+
         retries_(retries),
         closing_(closing) {}
 
@@ -51,10 +49,6 @@ class HungWorkers {
   size_t channels_consuming(const std::string& queue) const;
   void show_age(const Input& input);
 
-  const SessionState& state_;
-  SessionHost& host_;
-  const SessionMemory& memory_;
-  Channels& channels_;
   Retries& retries_;
   Closing& closing_;
   OldestOfConsumers oldest_;

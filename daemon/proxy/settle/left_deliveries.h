@@ -7,6 +7,7 @@
 
 #include <functional>
 
+#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/lost_workers.h"
 
 namespace bellhop {
@@ -14,15 +15,15 @@ namespace bellhop {
 // A drain stops only consumers with acks: the others may await the replies that a handler needs.
 enum class StoppedConsumers : uint8_t { all, with_acks };
 
-class LeftDeliveries {
+class LeftDeliveries : SessionPart {
  public:
   // Whether the delivery has an outcome that waits outside the relay, as in AMQP 1.0. May be empty.
   using HasOutcome = std::function<bool(const Channel& channel, uint64_t tag)>;
 
-  LeftDeliveries(const SessionState& state, Channels& channels, BrokerWriter& to_broker,
-                 ProxyAcks& proxy_acks, LostWorkers& lost_workers)
-      : state_(state),
-        channels_(channels),
+  LeftDeliveries(const SessionPart& session, BrokerWriter& to_broker, ProxyAcks& proxy_acks,
+                 LostWorkers& lost_workers)
+      : SessionPart(session),
+
         to_broker_(to_broker),
         proxy_acks_(proxy_acks),
         lost_workers_(lost_workers) {}
@@ -33,8 +34,6 @@ class LeftDeliveries {
   void requeue_unanswered(const HasOutcome& has_outcome);
 
  private:
-  const SessionState& state_;
-  Channels& channels_;
   BrokerWriter& to_broker_;
   ProxyAcks& proxy_acks_;
   LostWorkers& lost_workers_;

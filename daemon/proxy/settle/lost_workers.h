@@ -21,17 +21,17 @@
 
 #include <optional>
 
+#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/retries.h"
 
 namespace bellhop {
 
-class LostWorkers {
+class LostWorkers : SessionPart {
  public:
   static constexpr uint64_t cancel_wait_ms = 50, close_wait_ms = 2000;
 
-  LostWorkers(const SessionState& state, SessionHost& host, RetryTopology& topology, Retries& retries,
-              ProxyAcks& proxy_acks)
-      : state_(state), host_(host), topology_(topology), retries_(retries), proxy_acks_(proxy_acks) {}
+  LostWorkers(const SessionPart& session, RetryTopology& topology, Retries& retries, ProxyAcks& proxy_acks)
+      : SessionPart(session), topology_(topology), retries_(retries), proxy_acks_(proxy_acks) {}
 
   // For a consumer's basic.reject with requeue. Precondition: the input's queue has retries.
   void await_cancel(Channel& channel, const Input& input);
@@ -53,8 +53,6 @@ class LostWorkers {
   void accuse(Channel& channel, const Input& suspect);
   void fail(Channel& channel, const Input& input, Failure failure);
 
-  const SessionState& state_;
-  SessionHost& host_;
   RetryTopology& topology_;
   Retries& retries_;
   ProxyAcks& proxy_acks_;

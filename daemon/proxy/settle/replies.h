@@ -7,6 +7,7 @@
 
 #include "daemon/pipeline/reply.h"
 #include "daemon/proxy/channel/reply.h"
+#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/hops.h"
 #include "daemon/proxy/settle/resends.h"
 #include "daemon/proxy/settle/retries.h"
@@ -16,14 +17,12 @@ namespace bellhop {
 // Nothing: the publish is no reply.
 std::optional<Ticket> ticket_of(const proto::Publish& publish, const config::Config& config);
 
-class Replies {
+class Replies : SessionPart {
  public:
-  Replies(const SessionState& state, SessionHost& host, SessionMemory& memory, Channels& channels,
-          PublishTracker& tracker, Closing& closing, Hops& hops, Retries& retries, Resends& resends)
-      : state_(state),
-        host_(host),
-        memory_(memory),
-        channels_(channels),
+  Replies(const SessionPart& session, PublishTracker& tracker, Closing& closing, Hops& hops, Retries& retries,
+          Resends& resends)
+      : SessionPart(session),
+
         tracker_(tracker),
         closing_(closing),
         hops_(hops),
@@ -50,10 +49,6 @@ class Replies {
   void on_end(const ReplyEnd& end);
   void retry_unstored(Channel& channel, const Input& input);
 
-  const SessionState& state_;
-  SessionHost& host_;
-  SessionMemory& memory_;
-  Channels& channels_;
   PublishTracker& tracker_;
   Closing& closing_;
   Hops& hops_;

@@ -12,21 +12,20 @@
 #include <list>
 #include <memory>
 #include "daemon/pipeline/resend.h"
+#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/retries.h"
 
 namespace bellhop {
 
-class Resends {
+class Resends : SessionPart {
  public:
   // How far a settlement may be ahead of a publish that was sent before it, on another connection.
   static constexpr uint64_t overtaken_ms = 25;
 
-  Resends(const SessionState& state, SessionHost& host, SessionMemory& memory, Channels& channels,
-          Copies& copies, PublishTracker& tracker, Retries& retries, std::shared_ptr<Executor> executor)
-      : state_(state),
-        host_(host),
-        memory_(memory),
-        channels_(channels),
+  Resends(const SessionPart& session, Copies& copies, PublishTracker& tracker, Retries& retries,
+          std::shared_ptr<Executor> executor)
+      : SessionPart(session),
+
         copies_(copies),
         tracker_(tracker),
         retries_(retries),
@@ -60,10 +59,6 @@ class Resends {
  private:
   void compare(const Input* input, const std::shared_ptr<Resend>& question);
 
-  const SessionState& state_;
-  SessionHost& host_;
-  SessionMemory& memory_;
-  Channels& channels_;
   Copies& copies_;
   PublishTracker& tracker_;
   Retries& retries_;

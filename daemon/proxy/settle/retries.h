@@ -29,6 +29,7 @@
 #include "daemon/base/weak_list.h"
 #include "daemon/proxy/context/wait_account.h"
 #include "daemon/proxy/republisher.h"
+#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/disposal.h"
 #include "daemon/proxy/settle/hop_inputs.h"
 #include "daemon/proxy/settle/hops.h"
@@ -36,15 +37,12 @@
 
 namespace bellhop {
 
-class Retries {
+class Retries : SessionPart {
  public:
-  Retries(SessionState& state, SessionHost& host, SessionMemory& memory, Channels& channels, Copies& copies,
-          RetryTopology& topology, BrokerExchanges& exchanges, Republisher& republisher,
-          ProxyAcks& proxy_acks, HopInputs& hop_inputs, Hops& hops)
-      : state_(state),
-        host_(host),
-        memory_(memory),
-        channels_(channels),
+  Retries(const SessionPart& session, Copies& copies, RetryTopology& topology, BrokerExchanges& exchanges,
+          Republisher& republisher, ProxyAcks& proxy_acks, HopInputs& hop_inputs, Hops& hops)
+      : SessionPart(session),
+
         copies_(copies),
         topology_(topology),
         exchanges_(exchanges),
@@ -52,7 +50,7 @@ class Retries {
         proxy_acks_(proxy_acks),
         hop_inputs_(hop_inputs),
         hops_(hops),
-        jitter_(static_cast<uint32_t>(state.session_id * 2654435761U + 3)) {}
+        jitter_(static_cast<uint32_t>(state_.session_id * 2654435761U + 3)) {}
 
   // Moves the input into its lane. Nothing else happens before pump(). Precondition:
   // it has a copy. On a queue without retries, a retry with a reason fails for good, and one without is
@@ -129,10 +127,6 @@ class Retries {
   void give_up(const Entry& entry);
   void pass_on(const Entry& entry, FailureOutcome outcome);
 
-  SessionState& state_;
-  SessionHost& host_;
-  SessionMemory& memory_;
-  Channels& channels_;
   Copies& copies_;
   RetryTopology& topology_;
   BrokerExchanges& exchanges_;

@@ -25,22 +25,20 @@
 #include "daemon/broker/private_channel.h"
 #include "daemon/proxy/broker_exchanges.h"
 #include "daemon/proxy/channel/consumers.h"
-#include "daemon/proxy/context/session_host.h"
-#include "daemon/proxy/context/session_state.h"
+#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/wait_queue_keeper.h"
 
 namespace bellhop {
 
-class RetryTopology {
+class RetryTopology : SessionPart {
  public:
   // `private_channel` is null where the broker allows one channel only.
-  RetryTopology(const SessionState& state, SessionHost& host, PrivateChannel* private_channel,
-                BrokerExchanges& exchanges)
-      : state_(state),
-        host_(host),
+  RetryTopology(const SessionPart& session, PrivateChannel* private_channel, BrokerExchanges& exchanges)
+      : SessionPart(session),
+
         private_channel_(private_channel),
         exchanges_(exchanges),
-        keeper_(state, host, private_channel,
+        keeper_(state_, host_, private_channel,
                 [this](const std::string& queue, uint32_t delay_ms) { restore_wait(queue, delay_ms); }) {}
 
   void on_consumer(const Consumer& consumer);
@@ -121,8 +119,6 @@ class RetryTopology {
   void set_unfit(Entry& entry, std::string reason);
   void tell_unbound(Entry& entry, const std::string& refusal);
 
-  const SessionState& state_;
-  const SessionHost& host_;
   PrivateChannel* const private_channel_;
   BrokerExchanges& exchanges_;
   WaitQueueKeeper keeper_;

@@ -11,20 +11,19 @@
 #pragma once
 
 #include "daemon/proxy/publish_refusals.h"
+#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/lost_workers.h"
 #include "daemon/proxy/settle/replies.h"
 
 namespace bellhop {
 
-class Settler {
+class Settler : SessionPart {
  public:
-  Settler(const SessionState& state, SessionHost& host, const SessionMemory& memory, Channels& channels,
-          BrokerWriter& to_broker, ProxyAcks& proxy_acks, Closing& closing, RetryTopology& topology,
-          Retries& retries, Replies& replies, LostWorkers& lost_workers, Resends& resends)
-      : state_(state),
-        host_(host),
-        memory_(memory),
-        channels_(channels),
+  Settler(const SessionPart& session, BrokerWriter& to_broker, ProxyAcks& proxy_acks, Closing& closing,
+          RetryTopology& topology, Retries& retries, Replies& replies, LostWorkers& lost_workers,
+          Resends& resends)
+      : SessionPart(session),
+
         to_broker_(to_broker),
         proxy_acks_(proxy_acks),
         closing_(closing),
@@ -68,10 +67,6 @@ class Settler {
   void end_wait(Channel& channel, Input& input, bool is_channel_end);
   void judge_again(Channel& channel, Input& input);
 
-  const SessionState& state_;
-  SessionHost& host_;
-  const SessionMemory& memory_;
-  Channels& channels_;
   BrokerWriter& to_broker_;
   ProxyAcks& proxy_acks_;
   Closing& closing_;

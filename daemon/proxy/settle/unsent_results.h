@@ -11,16 +11,15 @@
 
 #include "daemon/base/executor.h"
 #include "daemon/proxy/republisher.h"
+#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 
-class UnsentResults {
+class UnsentResults : SessionPart {
  public:
-  UnsentResults(const SessionState& state, SessionMemory& memory, const Channels& channels,
-                Republisher& republisher, std::shared_ptr<Executor> executor)
-      : state_(state),
-        memory_(memory),
-        channels_(channels),
+  UnsentResults(const SessionPart& session, Republisher& republisher, std::shared_ptr<Executor> executor)
+      : SessionPart(session),
+
         republisher_(republisher),
         executor_(std::move(executor)) {}
 
@@ -36,9 +35,6 @@ class UnsentResults {
   void park(const std::shared_ptr<Unsent>& result, const std::string& queue);
   void finish(const std::shared_ptr<Unsent>& result, const std::string& parked_queue);
 
-  const SessionState& state_;
-  SessionMemory& memory_;
-  const Channels& channels_;
   Republisher& republisher_;
   const std::shared_ptr<Executor> executor_;
   std::list<std::unique_ptr<Upload>> uploads_;

@@ -2,17 +2,18 @@
 #pragma once
 
 #include "daemon/proxy/publish_refusals.h"
+#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/lost_workers.h"
 
 namespace bellhop {
 
-class Verdicts {
+class Verdicts : SessionPart {
  public:
-  Verdicts(const SessionState& state, const Channels& channels, ProxyAcks& proxy_acks,
-           PublishTracker& tracker, PublishRefusals& refusals, RetryTopology& topology, Retries& retries,
+  Verdicts(const SessionPart& session, ProxyAcks& proxy_acks, PublishTracker& tracker,
+           PublishRefusals& refusals, RetryTopology& topology, Retries& retries,
            const LostWorkers& lost_workers)
-      : state_(state),
-        channels_(channels),
+      : SessionPart(session),
+
         proxy_acks_(proxy_acks),
         tracker_(tracker),
         refusals_(refusals),
@@ -25,8 +26,6 @@ class Verdicts {
   void release(Channel& channel, const PublishJob& job);
 
  private:
-  const SessionState& state_;
-  const Channels& channels_;
   ProxyAcks& proxy_acks_;
   PublishTracker& tracker_;
   PublishRefusals& refusals_;

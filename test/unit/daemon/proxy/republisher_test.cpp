@@ -57,10 +57,10 @@ struct Republishing {
   PrivateChannel private_channel{own_id, outbox};
   BrokerExchanges exchanges{*rig.state, &private_channel};
   ProxyAcks proxy_acks{rig.state->events, to_broker};
-  Renewals renewals{*rig.state, rig.host(), rig.tasks};
-  FailedPayloads failed_payloads{*rig.state, rig.host(), channels, renewals};
-  Republisher republisher{*rig.state, rig.host(), channels,       &private_channel,
-                          exchanges,  proxy_acks, failed_payloads};
+  SessionPart session{*rig.state, rig.host(), *rig.memory, channels};
+  Renewals renewals{session, rig.tasks};
+  FailedPayloads failed_payloads{session, renewals};
+  Republisher republisher{session, &private_channel, exchanges, proxy_acks, failed_payloads};
   std::vector<Republisher::Outcome> outcomes;
 };
 

@@ -35,7 +35,8 @@ struct CopiesRig : Rig {
     return std::move(loaded.value().value());
   }
 
-  Copies copies{*state, host(), *memory, tasks};
+  Channels no_channels{*memory, state->meter};
+  Copies copies{{*state, host(), *memory, no_channels}, tasks};
 };
 
 // While it lives, no scratch file can be made.
