@@ -30,12 +30,7 @@ class Closing : SessionPart {
 
   Closing(const SessionPart& session, ClientWriter& to_client, BrokerWriter& to_broker, UpperHalf& upper,
           LowerHalf& lower)
-      : SessionPart(session),
-
-        to_client_(to_client),
-        to_broker_(to_broker),
-        upper_(upper),
-        lower_(lower) {}
+      : SessionPart(session), to_client_(to_client), to_broker_(to_broker), upper_(upper), lower_(lower) {}
 
   // Closes a channel by bellhop's own decision, on both legs: the broker is told first, the client when the
   // broker's answers to what the channel said before have passed. `method`: the client's, 0 for none.

@@ -27,13 +27,6 @@ void readdress_publish(Buffer& frames, std::string_view exchange, std::string_vi
 
 }  // namespace
 
-void Republisher::Replacement::move_to(Step next) {
-  const bool follows_publish = next == Step::judging_return || next == Step::securing;
-  BELLHOP_ASSERT(next > step && (!follows_publish || step == Step::publishing),
-                 "a republish takes its steps in order");
-  step = next;
-}
-
 bool Republisher::write(Replacement& record, Republish& message) const {
   if (!exchanges_.missing().empty()) message.to = with_exchange(message.to, exchanges_.missing());
   record.frames = message.frames(state_.private_channel());
@@ -110,7 +103,7 @@ void Republisher::renew_channel() {
 // The broker has cancelled the input's consumer. Unless it did so because the queue was deleted, it takes the
 // input back, and the message would exist beside it.
 void Republisher::check_input(Replacement& record, const std::string& queue) {
-  record.move_to(Replacement::Step::checking_input);
+  record.was_just_checked = true;
   const PrivateChannel::Outcome refusal{
       Outcome::Kind::refused, proto::reply::precondition_failed,
       "PRECONDITION_FAILED - the broker has cancelled the input's consumer, as it does at its "
@@ -131,6 +124,7 @@ void Republisher::publish(Replacement& record) {
   if (record.frames.empty()) return end(record, {}, true);
   if (!state_.config().failed_store.empty() &&
       failed_payloads_.begin(record.replaced, record.to, record.frames, [this, &record] {
+        record.was_just_checked = false;
         const Channel* const channel = channels_.find(record.replaced.channel, record.replaced.generation);
         if (record.replaced.tag == 0 ||
             (channel != nullptr && channel->tags.owner(record.replaced.tag) != TagWindow::Owner::settled))
@@ -138,13 +132,11 @@ void Republisher::publish(Replacement& record) {
         end(record, {Outcome::Kind::refused, proto::reply::internal_error,
                      "INTERNAL_ERROR - the input was requeued meanwhile"});
       }))
-    return record.move_to(Replacement::Step::copying_payload);
+    return;
   post(record);
 }
 
 void Republisher::post(Replacement& record) {
-  const bool was_checked = record.step == Replacement::Step::checking_input;
-  record.move_to(Replacement::Step::publishing);
   if (!record.unsendable.empty())
     return on_answer(
         record, {Outcome::Kind::refused, proto::reply::precondition_failed, std::string(record.unsendable)});
@@ -175,7 +167,7 @@ void Republisher::post(Replacement& record) {
       return second->post(std::move(item), record.replaced.tag == 0 && !record.is_for_caller);
   }
   // Later messages must not overtake one that waited for its check.
-  if (was_checked) return private_channel_->post_first(std::move(item));
+  if (record.was_just_checked) return private_channel_->post_first(std::move(item));
   private_channel_->post(std::move(item));
 }
 
@@ -185,7 +177,6 @@ bool Republisher::drops_reply(Replacement& record, const PrivateChannel::Outcome
   const Destination& to = record.to;
   const bool is_full = answer.kind == Outcome::Kind::nacked;
   if (record.rescue && (is_full || answer.code == proto::reply::precondition_failed)) {
-    record.move_to(Replacement::Step::securing);
     std::exchange(record.rescue, nullptr)(
         is_full ? "its queue is full or down" : answer.text,
         [this, &record](const PrivateChannel::Outcome& outcome) { end(record, outcome); });
@@ -221,14 +212,12 @@ void Republisher::on_answer(Replacement& record, const PrivateChannel::Outcome& 
     if (pipeline != nullptr && pipeline->declare) state_.shared.control.repair(state_.vhost);
   }
   if (answer.kind == Outcome::Kind::acked && record.secure) {
-    record.move_to(Replacement::Step::securing);
     return std::exchange(record.secure, nullptr)(
         [this, &record](const PrivateChannel::Outcome& outcome) { end(record, outcome); });
   }
   // A wait exchange keeps nothing.
   if (!is_returned || (record.kind == Replacement::Kind::copy && to.pipeline.empty()))
     return end(record, answer);
-  record.move_to(Replacement::Step::judging_return);
   const auto judge = [this, &record, answer](Keeps keeps) {
     end(record, keeps == Keeps::messages ? PrivateChannel::Outcome{} : answer, keeps == Keeps::nothing);
   };

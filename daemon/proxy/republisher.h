@@ -3,11 +3,10 @@
 // input. All but a client's hops take the session's SecondConnection, where it has one. One thread (the
 // session's).
 //
-//   begun ─► checking_input ─► copying_payload ─► publishing ─► judging_return or securing ─► ended
+//   begin ─► check the input ─► copy the payload ─► publish ─► judge a return, or secure ─► end
 //
-// Any of the middle steps may be skipped. checking_input: the broker has cancelled the input's consumer.
-// judging_return: the message came back, but some exchanges keep what they return. securing: the message is
-// confirmed, and the caller makes sure that its queue stays.
+// Any of the middle steps may be skipped. The input is checked if the broker has cancelled its consumer. A
+// return is judged because some exchanges keep what they return.
 #pragma once
 
 #include <functional>
@@ -55,20 +54,10 @@ class Republisher : SessionPart {
     std::function<void()> blocked;                            // at most once, if a broker alarm holds it up
 
     // The republisher sets the rest.
-    enum class Step : uint8_t {
-      begun,
-      checking_input,
-      copying_payload,
-      publishing,
-      judging_return,
-      securing
-    };
-    void move_to(Step next);
-    Step step = Step::begun;
     ChannelTag replaced;
     uint64_t began_ms = 0;
     size_t index = 0;  // among those under way
-    bool input_was_clients = false;
+    bool input_was_clients = false, was_just_checked = false;
     bool must_redirect = false;  // the broker was still to say whether the pipeline has an exchange
     Pending pending;
   };
@@ -77,7 +66,6 @@ class Republisher : SessionPart {
   Republisher(const SessionPart& session, PrivateChannel* private_channel, BrokerExchanges& exchanges,
               ProxyAcks& proxy_acks, FailedPayloads& failed_payloads)
       : SessionPart(session),
-
         private_channel_(private_channel),
         exchanges_(exchanges),
         proxy_acks_(proxy_acks),
@@ -99,7 +87,7 @@ class Republisher : SessionPart {
   // A queue keeps nacking. RabbitMQ 3.10 never tells a channel that a quorum queue's limit was removed, so
   // the next copy gets a new channel. Precondition: is_available().
   void renew_channel();
-  // The client's own hops. Retries and Undeliverable account for the other messages.
+  // The client's own hops. ReplacementQueue and Undeliverable account for the other messages.
   void add_waits(WaitAccount& account);
 
  private:

@@ -23,7 +23,6 @@ class ReturnedStarts : SessionPart {
   ReturnedStarts(const SessionPart& session, ClientWriter& to_client, PublishTracker& tracker,
                  BrokerExchanges& exchanges, Closing& closing)
       : SessionPart(session),
-
         to_client_(to_client),
         tracker_(tracker),
         exchanges_(exchanges),

@@ -38,7 +38,7 @@ enum class InputState : uint8_t {
   awaits_store,   // which has refused its reply
   in_hop,         // of the client's
   in_reply,       // which is arriving
-  in_lane,        // settle/retries.h
+  in_lane,        // settle/replacement_queue.h
 };
 
 constexpr bool is_waiting(InputState state) {

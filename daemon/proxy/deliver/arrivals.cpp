@@ -340,9 +340,9 @@ void Arrivals::on_body(Channel& channel, Bytes payload, bool is_last) {
   input->copy = std::move(place);
   if ((out.is_expired || out.is_packed) && channel.tags.owner(out.tag) == TagWindow::Owner::bellhop) {
     input->is_answered = true;  // no worker has spent time on it
-    if (out.is_expired) return retries_.take(channel, *input, {Verdict::expire});
-    retries_.take(channel, *input,
-                  {.verdict = Verdict::park, .reason = packed_error, .parked_as = ParkReason::other});
+    if (out.is_expired) return replacements_.add_failure(channel, *input, {Verdict::expire});
+    replacements_.add_failure(
+        channel, *input, {.verdict = Verdict::park, .reason = packed_error, .parked_as = ParkReason::other});
   }
 }
 
@@ -357,7 +357,7 @@ bool Arrivals::admit(Channel& channel) {
   if (!judged.failure) return true;
   keep_from_client(channel);
   input->is_answered = true;
-  retries_.take(channel, *input, std::move(*judged.failure));
+  replacements_.add_failure(channel, *input, std::move(*judged.failure));
   return false;
 }
 

@@ -16,22 +16,21 @@
 #include "daemon/proxy/copies.h"
 #include "daemon/proxy/proxy_acks.h"
 #include "daemon/proxy/session_part.h"
+#include "daemon/proxy/settle/replacement_queue.h"
 #include "daemon/proxy/settle/resends.h"
-#include "daemon/proxy/settle/retries.h"
 
 namespace bellhop {
 
 class Arrivals : SessionPart {
  public:
   Arrivals(const SessionPart& session, ClientWriter& to_client, ProxyAcks& proxy_acks, Copies& copies,
-           RetryTopology& topology, Retries& retries, Resends& resends)
+           RetryTopology& topology, ReplacementQueue& replacements, Resends& resends)
       : SessionPart(session),
-
         to_client_(to_client),
         proxy_acks_(proxy_acks),
         copies_(copies),
         topology_(topology),
-        retries_(retries),
+        replacements_(replacements),
         resends_(resends) {}
 
   // drop: it is deferred or has expired. await_step: the configuration lacks the step of its plan header.
@@ -71,7 +70,7 @@ class Arrivals : SessionPart {
   ProxyAcks& proxy_acks_;
   Copies& copies_;
   RetryTopology& topology_;
-  Retries& retries_;
+  ReplacementQueue& replacements_;
   Resends& resends_;
   std::optional<uint64_t> full_since_ms_;
   bool reads_on_ = false;

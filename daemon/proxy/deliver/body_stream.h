@@ -22,7 +22,6 @@ class BodyStream : SessionPart {
   BodyStream(const SessionPart& session, ClientWriter& to_client, Outbox& client_outbox,
              std::shared_ptr<Executor> executor)
       : SessionPart(session),
-
         to_client_(to_client),
         client_outbox_(client_outbox),
         executor_(std::move(executor)) {}

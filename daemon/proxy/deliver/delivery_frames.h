@@ -27,7 +27,6 @@ class DeliveryFrames : SessionPart {
   DeliveryFrames(const SessionPart& session, ClientWriter& to_client, ReturnedStarts& starts,
                  Arrivals& arrivals, Fetcher& fetcher, Handover& handover)
       : SessionPart(session),
-
         to_client_(to_client),
         starts_(starts),
         arrivals_(arrivals),

@@ -25,7 +25,6 @@ class DeliveryPump : SessionPart {
   DeliveryPump(const SessionPart& session, ClientWriter& to_client, ProxyAcks& proxy_acks, Fetcher& fetcher,
                Spill& spill, BodyStream& body_stream, Undeliverable& undeliverable, Handover& handover)
       : SessionPart(session),
-
         to_client_(to_client),
         proxy_acks_(proxy_acks),
         fetcher_(fetcher),

@@ -55,7 +55,6 @@ bool may_not_wait(const Delivery& delivery) {
 
 Fetcher::Fetcher(const SessionPart& session, TransferSlots& slots, std::shared_ptr<Executor> executor)
     : SessionPart(session),
-
       slots_(slots),
       executor_(std::move(executor)),
       unpack_queue_(channels_, state_.shared.unpacked),

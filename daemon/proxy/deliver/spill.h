@@ -26,10 +26,7 @@ class Spill : SessionPart {
  public:
   // `executor` runs what the spill's thread answers on the session's.
   Spill(const SessionPart& session, Closing& closing, std::shared_ptr<Executor> executor)
-      : SessionPart(session),
-
-        closing_(closing),
-        executor_(std::move(executor)) {}
+      : SessionPart(session), closing_(closing), executor_(std::move(executor)) {}
 
   // The last of a queue is whole: its frames go to a file if much is held for the client already.
   void consider(const std::shared_ptr<Delivery>& delivery);

@@ -39,7 +39,6 @@ class Undeliverable : SessionPart {
   Undeliverable(const SessionPart& session, ClientWriter& to_client, PublishTracker& tracker,
                 ProxyAcks& proxy_acks, Closing& closing, Parker& parker, const BodyStream& body_stream)
       : SessionPart(session),
-
         to_client_(to_client),
         tracker_(tracker),
         proxy_acks_(proxy_acks),

@@ -14,12 +14,7 @@ class ClientFrames : SessionPart {
  public:
   ClientFrames(const SessionPart& session, BrokerWriter& to_broker, Closing& closing,
                PublishFrames& publishes, PublishPump& pump)
-      : SessionPart(session),
-
-        to_broker_(to_broker),
-        closing_(closing),
-        publishes_(publishes),
-        pump_(pump) {}
+      : SessionPart(session), to_broker_(to_broker), closing_(closing), publishes_(publishes), pump_(pump) {}
 
   // A frame for a channel (not 0) of an open connection. False: it has to wait for a transfer to end, and is
   // to be given again.

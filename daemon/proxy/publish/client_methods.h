@@ -16,7 +16,6 @@ class ClientMethods : SessionPart {
   ClientMethods(const SessionPart& session, BrokerWriter& to_broker, ProxyAcks& proxy_acks, Closing& closing,
                 RetryTopology& topology, Settler& settler, LowerHalf& lower)
       : SessionPart(session),
-
         to_broker_(to_broker),
         proxy_acks_(proxy_acks),
         closing_(closing),

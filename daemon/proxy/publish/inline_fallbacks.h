@@ -36,10 +36,7 @@ struct SpareBody {
 class InlineFallbacks : SessionPart {
  public:
   InlineFallbacks(const SessionPart& session, const Outbox& broker_outbox, std::shared_ptr<Executor> executor)
-      : SessionPart(session),
-
-        broker_outbox_(broker_outbox),
-        executor_(std::move(executor)) {}
+      : SessionPart(session), broker_outbox_(broker_outbox), executor_(std::move(executor)) {}
 
   // Whether the arriving publish, which `rule` offloads, may travel through the broker instead.
   bool allows(const config::ClaimCheck& rule, const PublishAssembly& in, proto::Framing framing) const;

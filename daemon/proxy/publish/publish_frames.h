@@ -24,7 +24,6 @@ class PublishFrames : SessionPart {
   PublishFrames(const SessionPart& session, BrokerWriter& to_broker, PublishWriter& writer, UploadJobs& jobs,
                 InlineFallbacks& fallbacks, Replies& replies)
       : SessionPart(session),
-
         to_broker_(to_broker),
         writer_(writer),
         jobs_(jobs),

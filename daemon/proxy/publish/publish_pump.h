@@ -19,7 +19,6 @@ class PublishPump : SessionPart {
               PublishRefusals& refusals, Hops& hops, Verdicts& verdicts, Resends& resends, Replies& replies,
               ClientMethods& methods, GetOrder& gets)
       : SessionPart(session),
-
         to_broker_(to_broker),
         writer_(writer),
         refusals_(refusals),

@@ -21,7 +21,6 @@ class UploadJobs : SessionPart {
   UploadJobs(const SessionPart& session, TransferSlots& slots, HopInputs& hop_inputs,
              const NackedPayloads& nacked, InlineFallbacks& fallbacks, std::shared_ptr<Executor> executor)
       : SessionPart(session),
-
         slots_(slots),
         hop_inputs_(hop_inputs),
         nacked_(nacked),

@@ -51,17 +51,17 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       hops_(session_, republisher_, exchanges_, tracker_, closing_, refusals_, unsent_results_, *this),
       hop_inputs_(session_, tracker_, copies_, renewals_),
       topology_(session_, private_channel_.get(), exchanges_),
-      retries_(session_, copies_, topology_, exchanges_, republisher_, proxy_acks_, hop_inputs_, hops_),
-      resends_(session_, copies_, tracker_, retries_, executor),
-      replies_(session_, tracker_, closing_, hops_, retries_, resends_),
-      lost_workers_(session_, topology_, retries_, proxy_acks_),
-      hung_workers_(session_, retries_, closing_),
-      settler_(session_, to_broker_, proxy_acks_, closing_, topology_, retries_, replies_, lost_workers_,
+      replacements_(session_, copies_, topology_, exchanges_, republisher_, proxy_acks_, hop_inputs_, hops_),
+      resends_(session_, copies_, tracker_, replacements_, executor),
+      replies_(session_, tracker_, closing_, hops_, replacements_, resends_),
+      lost_workers_(session_, topology_, replacements_, proxy_acks_),
+      hung_workers_(session_, replacements_, closing_),
+      settler_(session_, to_broker_, proxy_acks_, closing_, topology_, replacements_, replies_, lost_workers_,
                resends_),
-      verdicts_(session_, proxy_acks_, tracker_, refusals_, topology_, retries_, lost_workers_),
+      verdicts_(session_, proxy_acks_, tracker_, refusals_, topology_, replacements_, lost_workers_),
       left_deliveries_(session_, to_broker_, proxy_acks_, lost_workers_),
       handover_(tracker_, proxy_acks_, state.events),
-      arrivals_(session_, to_client_, proxy_acks_, copies_, topology_, retries_, resends_),
+      arrivals_(session_, to_client_, proxy_acks_, copies_, topology_, replacements_, resends_),
       fetcher_(session_, slots_, executor),
       spill_(session_, closing_, executor),
       body_stream_(session_, to_client_, client_outbox, executor),
@@ -103,13 +103,13 @@ void Relay::pump() {
   for (bool again = true; again;) {
     delivery_pump_.pump();
     replies_.pump();
-    retries_.pump();
+    replacements_.pump();
     again = closing_.pump();
     if (replies_.has_ends() || publish_pump_.pump()) again = true;
     if (fallbacks_.pump()) again = true;
     if (renewals_.pump()) again = true;
     if (failed_payloads_.pump()) again = true;
-    if (retries_.send_renewed()) again = true;
+    if (replacements_.send_renewed()) again = true;
     if (settler_.pump()) again = true;
   }
   if (host_.now_ms() >= copies_awaited_until_ms_) {
@@ -146,7 +146,7 @@ uint64_t Relay::account_for_waits(const Link* broker, bool awaits_close_ok) {
   const bool is_connected = broker != nullptr && !broker->is_closed();
   const bool reads_broker = !is_connected || !broker->is_paused();
   waits_.begin(host_.now_ms());
-  retries_.add_waits(waits_, renewals_.busy_store());
+  replacements_.add_waits(waits_, renewals_.busy_store());
   undeliverable_.add_waits(waits_, renewals_.busy_store());
   if (reads_broker) {
     republisher_.add_waits(waits_);
@@ -174,7 +174,7 @@ bool Relay::is_settled() const {
            (channel->has_open_words() || closing_.is_settling(*channel));
   };
   const bool awaits_copies = (host_.now_ms() < copies_awaited_until_ms_ || state_.is_copying_payload) &&
-                             (parker_.is_parking() || !retries_.is_settled() || !resends_.is_idle() ||
+                             (parker_.is_parking() || !replacements_.is_settled() || !resends_.is_idle() ||
                               std::ranges::any_of(channels_.all(), is_unsettled));
   return publish_pump_.is_idle() && (state_.client_gone || !closing_.has_untold()) && !awaits_copies &&
          failed_payloads_.is_idle() && !parker_.is_parking_forgotten() &&

@@ -6,7 +6,7 @@
 //  publish/  client_frames ─► publish_frames ─► jobs    broker_frames ─► contents ─► fetcher   deliver/
 //            publish_pump ─► methods                    delivery_pump ─► body_stream, undeliverable
 //            whole_publishes, publish_writer
-//   settle/  settler ─► replies, lost_workers; these and hung_workers ─► retries ─► hops
+//   settle/  settler ─► replies, lost_workers; these and hung_workers ─► replacements ─► hops
 //    beside  copies, closing, republisher, tracker, proxy_acks, private_channel, the two writers
 //
 // One thread (the session's).
@@ -92,7 +92,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   bool has_published_unconfirmed() const;
   bool may_publish_unconfirmed() const;
   // A park, or the copy of a failed delivery, waits for its confirm.
-  bool is_parking() const { return parker_.is_parking() || retries_.is_publishing(); }
+  bool is_parking() const { return parker_.is_parking() || replacements_.is_publishing(); }
   // Something has to go to the client whole before its connection ends. (What is half out never will be whole
   // without the broker.)
   bool owes_content(bool has_broker) const;
@@ -159,7 +159,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   Hops hops_;
   HopInputs hop_inputs_;
   RetryTopology topology_;
-  Retries retries_;
+  ReplacementQueue replacements_;
   Resends resends_;
   Replies replies_;
   LostWorkers lost_workers_;

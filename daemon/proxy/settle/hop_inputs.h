@@ -32,11 +32,7 @@ Expected payload_of(const Attempt& original, const Claim* found);
 class HopInputs : SessionPart {
  public:
   HopInputs(const SessionPart& session, PublishTracker& tracker, Copies& copies, Renewals& renewals)
-      : SessionPart(session),
-
-        tracker_(tracker),
-        copies_(copies),
-        renewals_(renewals) {}
+      : SessionPart(session), tracker_(tracker), copies_(copies), renewals_(renewals) {}
 
   // Once for the hop that is arriving on the channel. Null: its body is kept, and it needs nothing of its
   // input.

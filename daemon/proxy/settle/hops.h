@@ -43,7 +43,6 @@ class Hops : SessionPart {
        PublishTracker& tracker, Closing& closing, PublishRefusals& refusals, UnsentResults& results,
        LowerHalf& lower)
       : SessionPart(session),
-
         republisher_(republisher),
         exchanges_(exchanges),
         tracker_(tracker),

@@ -75,9 +75,9 @@ void HungWorkers::check_channel(Channel& channel, const OldestOfConsumers& befor
     has_consumer = has_consumer || input.consumer != 0;
     // After a refusal for now the step is done, so no attempt counts. Without retries the close requeues it.
     if (input.refused_hop() != RefusedHop::for_now) {
-      retries_.take(channel, input, {.reason = "timeout", .cause = RetryReason::timeout});
+      replacements_.add_failure(channel, input, {.reason = "timeout", .cause = RetryReason::timeout});
     } else if (!input.plan->retry_ms.empty()) {
-      retries_.take(channel, input, {});
+      replacements_.add_failure(channel, input, {});
     }
   });
   if (timed_out != nullptr) close(channel, *timed_out, has_consumer);

@@ -15,17 +15,14 @@
 #include "daemon/metrics/waits.h"
 #include "daemon/proxy/closing.h"
 #include "daemon/proxy/session_part.h"
-#include "daemon/proxy/settle/retries.h"
+#include "daemon/proxy/settle/replacement_queue.h"
 
 namespace bellhop {
 
 class HungWorkers : SessionPart {
  public:
-  HungWorkers(const SessionPart& session, Retries& retries, Closing& closing)
-      : SessionPart(session),
-
-        retries_(retries),
-        closing_(closing) {}
+  HungWorkers(const SessionPart& session, ReplacementQueue& replacements, Closing& closing)
+      : SessionPart(session), replacements_(replacements), closing_(closing) {}
 
   // Once a turn.
   void pump();
@@ -49,7 +46,7 @@ class HungWorkers : SessionPart {
   size_t channels_consuming(const std::string& queue) const;
   void show_age(const Input& input);
 
-  Retries& retries_;
+  ReplacementQueue& replacements_;
   Closing& closing_;
   OldestOfConsumers oldest_;
   std::vector<Counter*> shown_;  // the ages that are not 0

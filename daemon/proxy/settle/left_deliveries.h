@@ -22,11 +22,7 @@ class LeftDeliveries : SessionPart {
 
   LeftDeliveries(const SessionPart& session, BrokerWriter& to_broker, ProxyAcks& proxy_acks,
                  LostWorkers& lost_workers)
-      : SessionPart(session),
-
-        to_broker_(to_broker),
-        proxy_acks_(proxy_acks),
-        lost_workers_(lost_workers) {}
+      : SessionPart(session), to_broker_(to_broker), proxy_acks_(proxy_acks), lost_workers_(lost_workers) {}
 
   // Cancels the consumers, and requeues what they were never handed. Both functions may be called repeatedly.
   void stop_consumers(StoppedConsumers which);

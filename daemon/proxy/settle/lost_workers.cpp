@@ -28,7 +28,7 @@ void LostWorkers::end_wait(Channel& channel, const Input& input, bool is_channel
   const uint64_t due_ms =
       std::min(channel.last_hand_back_ms + cancel_wait_ms, channel.first_hand_back_ms + rejects_wait_ms_max);
   if (!is_channel_end && host_.now_ms() < due_ms) return channel.move(input, input.state, due_ms);
-  fail(channel, input, {});
+  replacements_.add_failure(channel, input, {});
 }
 
 void LostWorkers::on_cancel(Channel& channel, uint32_t consumer) {
@@ -43,7 +43,7 @@ void LostWorkers::on_cancel(Channel& channel, uint32_t consumer) {
 
 bool LostWorkers::on_requeue_after_cancel(Channel& channel, const Input& input) {
   if (input.is_worn) {
-    fail(channel, input, fresh_copy());
+    replacements_.add_failure(channel, input, fresh_copy());
   } else if (state_.broker_version.first == 3 && input.plan->counts_crashes()) {
     channel.move(input, InputState::awaits_close, host_.now_ms() + close_wait_ms);
   } else {
@@ -74,11 +74,12 @@ void LostWorkers::on_channel_end(Channel& channel, bool is_clients_doing) {
     if (input.state != InputState::with_worker) return;
     const bool is_oldest = !input.has_queued_outcome && !input.awaits_eta(state_.meter.now_ms) &&
                            seen.insert(input.consumer).second;
-    if (input.copy && input.refused_hop() == RefusedHop::for_good) return fail(channel, input, {});
+    if (input.copy && input.refused_hop() == RefusedHop::for_good)
+      return replacements_.add_failure(channel, input, {});
     // An HTTP client that gives a message back again and again has not died of it.
     if (is_first_call && input.consumer == 0 && input.is_worn && !input.has_queued_outcome &&
         !has_lease_expired && !state_.is_draining)
-      return fail(channel, input, fresh_copy());
+      return replacements_.add_failure(channel, input, fresh_copy());
     if (is_first_call && is_oldest && is_clients_doing && (input.consumer != 0 || has_lease_expired))
       accuse(channel, input);
   });
@@ -116,18 +117,15 @@ void LostWorkers::accuse(Channel& channel, const Input& suspect) {
   if ((suspect.is_redelivered && shared.suspects.has(suspect.identity)) ||
       (suspect.is_marked && !may_be_unseen)) {
     remember_all_in(shared.witnesses);
-    return fail(channel, suspect, {.reason = "worker lost", .cause = RetryReason::worker_lost});
+    return replacements_.add_failure(channel, suspect,
+                                     {.reason = "worker lost", .cause = RetryReason::worker_lost});
   }
   const bool was_elsewhere =
       suspect.is_redelivered && !may_be_unseen && !shared.bystanders.has(suspect.identity);
   remember_all_in(shared.bystanders);
-  if (was_elsewhere) fail(channel, suspect, {.cause = RetryReason::redelivered, .marks_suspect = true});
+  if (was_elsewhere)
+    replacements_.add_failure(channel, suspect, {.cause = RetryReason::redelivered, .marks_suspect = true});
   shared.suspects.add(suspect.identity);  // also then, since a full queue may refuse the copy
-}
-
-void LostWorkers::fail(Channel& channel, const Input& input, Failure failure) {
-  retries_.take(channel, input, std::move(failure));
-  host_.wake_within(0);  // the turn's pump may be over, and a client that has ended brings no other
 }
 
 }  // namespace bellhop

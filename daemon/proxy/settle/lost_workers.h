@@ -22,7 +22,7 @@
 #include <optional>
 
 #include "daemon/proxy/session_part.h"
-#include "daemon/proxy/settle/retries.h"
+#include "daemon/proxy/settle/replacement_queue.h"
 
 namespace bellhop {
 
@@ -30,8 +30,9 @@ class LostWorkers : SessionPart {
  public:
   static constexpr uint64_t cancel_wait_ms = 50, close_wait_ms = 2000;
 
-  LostWorkers(const SessionPart& session, RetryTopology& topology, Retries& retries, ProxyAcks& proxy_acks)
-      : SessionPart(session), topology_(topology), retries_(retries), proxy_acks_(proxy_acks) {}
+  LostWorkers(const SessionPart& session, RetryTopology& topology, ReplacementQueue& replacements,
+              ProxyAcks& proxy_acks)
+      : SessionPart(session), topology_(topology), replacements_(replacements), proxy_acks_(proxy_acks) {}
 
   // For a consumer's basic.reject with requeue. Precondition: the input's queue has retries.
   void await_cancel(Channel& channel, const Input& input);
@@ -51,10 +52,9 @@ class LostWorkers : SessionPart {
 
  private:
   void accuse(Channel& channel, const Input& suspect);
-  void fail(Channel& channel, const Input& input, Failure failure);
 
   RetryTopology& topology_;
-  Retries& retries_;
+  ReplacementQueue& replacements_;
   ProxyAcks& proxy_acks_;
 };
 

@@ -116,7 +116,8 @@ void Replies::release(Channel& channel, PublishJob& job) {
     issuer->inputs.note_refused_hop(
         input->tag, job.may_pass(job.refused_code) ? RefusedHop::for_now : RefusedHop::for_good,
         job.refused_text);
-    return job.store != nullptr ? retry_unstored(*issuer, *input) : retries_.take(*issuer, *input, {});
+    return job.store != nullptr ? retry_unstored(*issuer, *input)
+                                : replacements_.add_failure(*issuer, *input, {});
   }
   if (job.stored.claim()) unstored_since_ms_.reset();
   if (input == nullptr) {
@@ -134,7 +135,7 @@ void Replies::release(Channel& channel, PublishJob& job) {
                      std::exchange(reply->inspected, std::nullopt).value_or(Buffer{}));
   if (!error.empty()) {
     reply->is_confirmed = true;
-    return retries_.take(*issuer, *input, {.reason = std::move(error)});
+    return replacements_.add_failure(*issuer, *input, {.reason = std::move(error)});
   }
   reply->memory =
       MemoryLease(memory_, MemoryUse::publish, sizeof(Reply) + job.header_frame.size() + job.body.size());
@@ -144,7 +145,7 @@ void Replies::release(Channel& channel, PublishJob& job) {
   reply->stored = std::move(job.stored);
   reply->stored.sent();  // Reply::hops_maybe_queued decides whether it stays
   reply->pending.end();
-  retries_.take_hop(*issuer, *input, reply);
+  replacements_.add_hop(*issuer, *input, reply);
 }
 
 void Replies::on_end(const ReplyEnd& end) {
@@ -156,7 +157,7 @@ void Replies::on_end(const ReplyEnd& end) {
   // The reply was cut off. A worker that dies over it is judged like any other that dies.
   if (has_client_ended_) return issuer->move(*input, InputState::with_worker);
   issuer->inputs.note_refused_hop(input->tag, RefusedHop::for_now, {});
-  retries_.take(*issuer, *input, {});
+  replacements_.add_failure(*issuer, *input, {});
 }
 
 // The job runs again at no cost, so each wait is longer: first the step's delays, one after the other. Beyond
@@ -182,7 +183,7 @@ void Replies::end_wait(Channel& channel, const Input& input, bool is_channel_end
   // The reply may be among frames that are not read just now.
   if (!is_channel_end && (state_.is_blocked || memory_.over_budget() || !host_.reads_client()))
     return channel.move(input, input.state, host_.now_ms() + held_up_pause_ms);
-  retries_.take(channel, input, {.reason = "acknowledged without a reply"});
+  replacements_.add_failure(channel, input, {.reason = "acknowledged without a reply"});
 }
 
 void Replies::on_client_end() {

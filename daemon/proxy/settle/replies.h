@@ -9,8 +9,8 @@
 #include "daemon/proxy/channel/reply.h"
 #include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/hops.h"
+#include "daemon/proxy/settle/replacement_queue.h"
 #include "daemon/proxy/settle/resends.h"
-#include "daemon/proxy/settle/retries.h"
 
 namespace bellhop {
 
@@ -19,14 +19,13 @@ std::optional<Ticket> ticket_of(const proto::Publish& publish, const config::Con
 
 class Replies : SessionPart {
  public:
-  Replies(const SessionPart& session, PublishTracker& tracker, Closing& closing, Hops& hops, Retries& retries,
-          Resends& resends)
+  Replies(const SessionPart& session, PublishTracker& tracker, Closing& closing, Hops& hops,
+          ReplacementQueue& replacements, Resends& resends)
       : SessionPart(session),
-
         tracker_(tracker),
         closing_(closing),
         hops_(hops),
-        retries_(retries),
+        replacements_(replacements),
         resends_(resends) {}
 
   // The content header of a publish to `ticket` has come on the channel.
@@ -52,7 +51,7 @@ class Replies : SessionPart {
   PublishTracker& tracker_;
   Closing& closing_;
   Hops& hops_;
-  Retries& retries_;
+  ReplacementQueue& replacements_;
   Resends& resends_;
   Reply::Ends ends_;                           // null before the first reply
   std::optional<uint64_t> unstored_since_ms_;  // no reply could be stored since then

@@ -104,8 +104,7 @@ bool Resends::take_failure(Channel& channel, const Input& input, bool is_settled
   if (reason.empty()) return false;
   if (!is_settled && input.state == InputState::with_worker) channel.replied.add(input.tag);
   input.run->entry.close();
-  retries_.take(channel, input, {.reason = std::move(reason)});
-  host_.wake_within(0);
+  replacements_.add_failure(channel, input, {.reason = std::move(reason)});
   return true;
 }
 
@@ -154,7 +153,7 @@ bool Resends::end_wait(Channel& channel, Input& input) {
   if (take_failure(channel, input, true)) return false;
   if (close_run(*input.run)) return true;
   if (input.is_overdue) {
-    retries_.take_refused_resend(channel, input, "it was not whole within consume.hold_max");
+    replacements_.add_refused_resend(channel, input, "it was not whole within consume.hold_max");
     return false;
   }
   input.is_overdue = true;
@@ -177,9 +176,9 @@ void Resends::take(const ChannelTag& place, const std::shared_ptr<Resend>& resen
                                 read_facts(place.channel, resend->header));
   }
   if (!is_awaited) channel->replied.add(input->tag);
-  if (!resend->refusal.empty()) return retries_.take_refused_resend(*channel, *input, resend->refusal);
-  retries_.take(*channel, *input,
-                {.verdict = Verdict::resend, .cause = RetryReason::resent, .resend = resend});
+  if (!resend->refusal.empty()) return replacements_.add_refused_resend(*channel, *input, resend->refusal);
+  replacements_.add_failure(*channel, *input,
+                            {.verdict = Verdict::resend, .cause = RetryReason::resent, .resend = resend});
 }
 
 }  // namespace bellhop

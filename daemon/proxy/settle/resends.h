@@ -1,8 +1,8 @@
 // Resends: a worker's own retries (docs/internals/decisions.md, "A resend takes the run over"). The publish
 // may come on any connection. That session collects or stores its body, and the input's session sends it.
 //
-//   its session:   begin ─► compare ─► release ──┐                ┌─► confirm or nack
-//   the input's:   expect ─► (settlement waits) ─┴─► retries.h ───┘
+//   its session:   begin ─► compare ─► release ──┐                          ┌─► confirm or nack
+//   the input's:   expect ─► (settlement waits) ─┴─► replacement_queue.h ───┘
 //
 // The copy of a failure (proxy/context/failure_copies.h) shares that wait, but nothing of it is sent.
 //
@@ -13,7 +13,7 @@
 #include <memory>
 #include "daemon/pipeline/resend.h"
 #include "daemon/proxy/session_part.h"
-#include "daemon/proxy/settle/retries.h"
+#include "daemon/proxy/settle/replacement_queue.h"
 
 namespace bellhop {
 
@@ -22,13 +22,12 @@ class Resends : SessionPart {
   // How far a settlement may be ahead of a publish that was sent before it, on another connection.
   static constexpr uint64_t overtaken_ms = 25;
 
-  Resends(const SessionPart& session, Copies& copies, PublishTracker& tracker, Retries& retries,
+  Resends(const SessionPart& session, Copies& copies, PublishTracker& tracker, ReplacementQueue& replacements,
           std::shared_ptr<Executor> executor)
       : SessionPart(session),
-
         copies_(copies),
         tracker_(tracker),
-        retries_(retries),
+        replacements_(replacements),
         executor_(std::move(executor)) {}
 
   // For a whole publish at the front of its channel's order. True: it waits while its body is compared with
@@ -61,7 +60,7 @@ class Resends : SessionPart {
 
   Copies& copies_;
   PublishTracker& tracker_;
-  Retries& retries_;
+  ReplacementQueue& replacements_;
   const std::shared_ptr<Executor> executor_;
   std::list<std::shared_ptr<Reply>> unanswered_;  // resends that came on this connection
 };

@@ -35,7 +35,6 @@ class RetryTopology : SessionPart {
   // `private_channel` is null where the broker allows one channel only.
   RetryTopology(const SessionPart& session, PrivateChannel* private_channel, BrokerExchanges& exchanges)
       : SessionPart(session),
-
         private_channel_(private_channel),
         exchanges_(exchanges),
         keeper_(state_, host_, private_channel,

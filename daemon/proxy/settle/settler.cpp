@@ -229,7 +229,7 @@ bool Settler::take_acked(Channel& channel, const Input& input, HopState hop) {
   if (input.plan->advance == config::Advance::publish || !input.copy) return false;
   if (input.plan->advance == config::Advance::ack) {
     resends_.advise_fails_to(input);
-    retries_.take_hop(channel, input, nullptr);
+    replacements_.add_hop(channel, input, nullptr);
     return true;
   }
   // A hop without bellhop-ack has taken the reply's place.
@@ -250,14 +250,14 @@ bool Settler::take_nacked(Channel& channel, const Input& input) {
   const bool is_retry = requeue || (has_hopped && state_.local == nullptr);
   if (is_retry && take_for_retry(channel, input)) return true;
   if (!requeue && !plan.unknown_step.empty()) {
-    retries_.take(channel, input, {Verdict::reject});
+    replacements_.add_failure(channel, input, {Verdict::reject});
     return true;
   }
   const bool is_undos = !is_retry && (plan.may_start_undo || plan.is_undo_step);
   if (!is_undos &&
       (requeue || !(plan.is_declared_with_dead_letters || plan.is_existing_queue || plan.answers)))
     return false;
-  retries_.take(channel, input, {is_retry ? Verdict::dead_letter : Verdict::reject});
+  replacements_.add_failure(channel, input, {is_retry ? Verdict::dead_letter : Verdict::reject});
   return true;
 }
 
@@ -272,7 +272,7 @@ bool Settler::take_for_retry(Channel& channel, const Input& input) {
       return true;
     }
   }
-  retries_.take(channel, input, {});
+  replacements_.add_failure(channel, input, {});
   return true;
 }
 
@@ -305,7 +305,7 @@ void Settler::keep(Channel& channel, const Input& input, HopState hop) {
       channel.inputs.note_refused_hop(input.tag, is_for_good ? RefusedHop::for_good : RefusedHop::for_now,
                                       "the log of its sidecar says why");
     topology_.on_refused_hop(input.plan);
-    return retries_.take(channel, input, {});
+    return replacements_.add_failure(channel, input, {});
   }
   if (follow_reload(channel, *channel.inputs.find(input.tag))) return;
   state_.events.report(event::AwaitsReload{}, input);
@@ -323,7 +323,7 @@ bool Settler::follow_reload(Channel& channel, Input& input) {
     requeue(channel, input.tag);
   } else {
     input.plan = std::move(plan);
-    retries_.take_hop(channel, input, nullptr);
+    replacements_.add_hop(channel, input, nullptr);
   }
   return true;
 }
@@ -363,7 +363,7 @@ void Settler::end_wait(Channel& channel, Input& input, bool is_channel_end) {
       // bellhop's own shutdown costs no attempt.
       if (state_.is_draining) return proxy_acks_.requeue(channel, input.tag);
       if (input.state == InputState::awaits_reply) return replies_.end_wait(channel, input, is_channel_end);
-      return retries_.take(
+      return replacements_.add_failure(
           channel, input,
           {Verdict::park, "acknowledged without a hop: the run's starter gives step '" + input.plan->step +
                               "' of pipeline '" + input.plan->pipeline +
@@ -374,7 +374,7 @@ void Settler::end_wait(Channel& channel, Input& input, bool is_channel_end) {
       if (!is_channel_end) return channel.move(input, input.state, now_ms + credit_pause_ms);
       return proxy_acks_.requeue(channel, input.tag);
     case InputState::awaits_store:
-      return retries_.take(channel, input, {.is_unstored_reply = true});
+      return replacements_.add_failure(channel, input, {.is_unstored_reply = true});
     default:
       return proxy_acks_.requeue(channel, input.tag);
   }

@@ -20,15 +20,14 @@ namespace bellhop {
 class Settler : SessionPart {
  public:
   Settler(const SessionPart& session, BrokerWriter& to_broker, ProxyAcks& proxy_acks, Closing& closing,
-          RetryTopology& topology, Retries& retries, Replies& replies, LostWorkers& lost_workers,
-          Resends& resends)
+          RetryTopology& topology, ReplacementQueue& replacements, Replies& replies,
+          LostWorkers& lost_workers, Resends& resends)
       : SessionPart(session),
-
         to_broker_(to_broker),
         proxy_acks_(proxy_acks),
         closing_(closing),
         topology_(topology),
-        retries_(retries),
+        replacements_(replacements),
         replies_(replies),
         lost_workers_(lost_workers),
         resends_(resends) {}
@@ -71,7 +70,7 @@ class Settler : SessionPart {
   ProxyAcks& proxy_acks_;
   Closing& closing_;
   RetryTopology& topology_;
-  Retries& retries_;
+  ReplacementQueue& replacements_;
   Replies& replies_;
   LostWorkers& lost_workers_;
   Resends& resends_;

@@ -18,10 +18,7 @@ namespace bellhop {
 class UnsentResults : SessionPart {
  public:
   UnsentResults(const SessionPart& session, Republisher& republisher, std::shared_ptr<Executor> executor)
-      : SessionPart(session),
-
-        republisher_(republisher),
-        executor_(std::move(executor)) {}
+      : SessionPart(session), republisher_(republisher), executor_(std::move(executor)) {}
 
   // Republisher::Replacement::rescue for the result with this header and body, as they are sent. `input` is
   // the last step's, and `rule` the claim check of the result's route in `snapshot`.

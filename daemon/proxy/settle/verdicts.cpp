@@ -60,7 +60,7 @@ void Verdicts::release(Channel& channel, const PublishJob& job) {
   }
   if (failure.verdict != Verdict::retry || input->refused_hop() == RefusedHop::for_good ||
       input->is_acked_early || topology_.has_retries(*input->plan))
-    return retries_.take(holder, *input, std::move(failure));
+    return replacements_.add_failure(holder, *input, std::move(failure));
   holder.move(*input, InputState::in_lane);
   proxy_acks_.requeue(holder, named.tag);
   if (failure.done) failure.done(FailureOutcome::requeued);

@@ -10,15 +10,14 @@ namespace bellhop {
 class Verdicts : SessionPart {
  public:
   Verdicts(const SessionPart& session, ProxyAcks& proxy_acks, PublishTracker& tracker,
-           PublishRefusals& refusals, RetryTopology& topology, Retries& retries,
+           PublishRefusals& refusals, RetryTopology& topology, ReplacementQueue& replacements,
            const LostWorkers& lost_workers)
       : SessionPart(session),
-
         proxy_acks_(proxy_acks),
         tracker_(tracker),
         refusals_(refusals),
         topology_(topology),
-        retries_(retries),
+        replacements_(replacements),
         lost_workers_(lost_workers) {}
 
   // A verdict's turn in its channel's order. Its confirm says that the input is settled; after a refusal the
@@ -30,7 +29,7 @@ class Verdicts : SessionPart {
   PublishTracker& tracker_;
   PublishRefusals& refusals_;
   RetryTopology& topology_;
-  Retries& retries_;
+  ReplacementQueue& replacements_;
   const LostWorkers& lost_workers_;
 };
 

@@ -1,4 +1,4 @@
-#include "daemon/proxy/settle/retries.h"
+#include "daemon/proxy/settle/replacement_queue.h"
 
 #include <algorithm>
 #include <set>
@@ -6,9 +6,7 @@
 
 #include "daemon/base/backoff.h"
 #include "daemon/broker/reply_texts.h"
-#include "daemon/log/log_line.h"
 #include "daemon/log/trouble.h"
-#include "daemon/pipeline/deaths.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
 #include "daemon/proxy/claim_renewal.h"
@@ -18,7 +16,7 @@ namespace bellhop {
 
 namespace {
 
-constexpr Backoff retry_backoff{200, 10000};
+constexpr Backoff retry_backoff{100, 10000};
 constexpr size_t lane_sending_max = 256;
 constexpr uint64_t sending_bytes_max = uint64_t{4} << 20;
 constexpr uint64_t batch_ms = 100, requeue_pause_ms = 1000;
@@ -29,26 +27,28 @@ std::string place_of(const Destination& to) {
                                                                      : "exchange '" + to.exchange + "'";
 }
 
-// AMQP 1.0 allows larger properties than a 0-9-1 frame. Only the broker can move such a run whole.
-bool may_fit_no_copy(const SessionState& state, const Input& input) {
-  return state.carries_headers() && !input.plan->step.empty() &&
-         input.copy.size_bytes > state.broker_frame_bytes_max / 4 * 3;
-}
-
-// The broker has dead-lettered it from this queue before, by an argument or by a policy that no client sees.
-bool has_looped(const Attempt& attempt) {
-  return std::ranges::any_of(deaths_of(attempt.header.table), [&attempt](const Death& each) {
-    return each.queue == attempt.queue && each.reason == "rejected";
-  });
+bool are_alike(const Failure& one, const Failure& other) {
+  const auto is_bare = [](const Failure& each) {
+    return each.reason.empty() && !each.marks_suspect && !each.is_unstored_reply && !each.done &&
+           each.resend == nullptr;
+  };
+  return is_bare(one) && is_bare(other) && one.verdict == other.verdict && one.cause == other.cause;
 }
 
 }  // namespace
 
 // One hop or copy, from its lane until the broker's answer.
-struct Retries::Sending : Hops::Hop {
-  Lane* lane = nullptr;  // stays while it has any on their way
-  uint64_t round = 0;
-  Entry entry{};
+struct ReplacementQueue::Sending : Hops::Hop {
+  Sending(Lane& from, Input of, QuotaShare share)
+      : lane(&from),
+        round(from.round),
+        entry(std::move(from.entries.front())),
+        input(std::move(of)),
+        quota(std::move(share)) {}
+
+  Lane* lane;  // stays while it has any on their way
+  uint64_t round;
+  Entry entry;
   Input input;
   QuotaShare quota;
   HopInput taken;        // its `original` is the input's copy
@@ -57,89 +57,70 @@ struct Retries::Sending : Hops::Hop {
   bool has_ended = false;
 };
 
-Retries::Lane& Retries::lane_of(const std::string& queue, Target target, uint32_t delay_ms) {
+ReplacementQueue::Lane& ReplacementQueue::lane_of(const std::string& queue, Target target,
+                                                  uint32_t delay_ms) {
+  if (const auto found = lanes_.find(std::tie(queue, target, delay_ms)); found != lanes_.end())
+    return found->second;
   Lane& lane = lanes_[{queue, target, delay_ms}];
   lane.queue = queue;
   return lane;
 }
 
-// Adds what bellhop knows of the input to what the worker said.
-void Retries::complete(const Channel& channel, const Input& input, Failure& failure) {
-  if (failure.verdict != Verdict::retry || failure.cause == RetryReason::redelivered) return;
-  if (input.refused_hop() == RefusedHop::for_good && failure.reason.empty())
-    failure.reason = channel.inputs.refusal_of(input.tag);
-  if (input.refused_hop() == RefusedHop::for_now && failure.cause == RetryReason::attempt_failed)
-    failure.cause = RetryReason::hop_refused;
-  const auto delay_ms = delay_of(input, failure);
-  const auto left_ms = life_left_ms(state_, input);
-  if (!failure.reason.empty() && !topology_.has_retries(*input.plan)) {
-    failure.verdict = Verdict::fail;
-  } else if (delay_ms && left_ms && *delay_ms > *left_ms && failure.cause != RetryReason::hop_refused) {
-    failure.verdict = Verdict::expire;
-  }
-}
-
-void Retries::take(Channel& channel, const Input& input, Failure failure) {
-  complete(channel, input, failure);
+void ReplacementQueue::add_failure(Channel& channel, const Input& input, Failure failure) {
+  complete_failure(state_, topology_, channel, input, failure);
   const auto delay_ms = delay_of(input, failure);
   const Target target = delay_ms                              ? Target::wait
                         : failure.resend != nullptr           ? Target::resend
                         : failure.verdict == Verdict::requeue ? Target::requeue
                         : is_rejection(failure.verdict)       ? Target::rejected
                                                               : Target::end;
-  add(channel, input, lane_of(input.plan->queue, target, delay_ms.value_or(0)),
-      {.failure = std::move(failure)});
+  add(channel, input, lane_of(input.plan->queue, target, delay_ms.value_or(0)), std::move(failure), nullptr);
+  host_.wake_within(0);  // the turn's pump may be over, and a client that has ended brings no other
 }
 
-void Retries::take_hop(Channel& channel, const Input& input, std::shared_ptr<Reply> reply) {
-  add(channel, input, lane_of(input.plan->queue, Target::hop, 0),
-      {.is_hop = true, .reply = std::move(reply)});
+void ReplacementQueue::add_hop(Channel& channel, const Input& input, std::shared_ptr<Reply> reply) {
+  add(channel, input, lane_of(input.plan->queue, Target::hop, 0), std::nullopt, std::move(reply));
 }
 
-void Retries::take_refused_resend(Channel& channel, const Input& input, const std::string& why) {
+void ReplacementQueue::add_refused_resend(Channel& channel, const Input& input, const std::string& why) {
   state_.events.report(event::ResendDropped{why}, input);
-  host_.wake_within(0);
-  if (topology_.has_retries(*input.plan)) return take(channel, input, {.reason = "resend refused: " + why});
-  take(channel, input, {.cause = RetryReason::hop_refused});  // requeued after a pause
+  if (topology_.has_retries(*input.plan))
+    return add_failure(channel, input, {.reason = "resend refused: " + why});
+  add_failure(channel, input, {.cause = RetryReason::hop_refused});  // requeued after a pause
 }
 
-void Retries::add(Channel& channel, const Input& input, Lane& lane, Batch task) {
+void ReplacementQueue::add(Channel& channel, const Input& input, Lane& lane, std::optional<Failure>&& failure,
+                           std::shared_ptr<Reply> reply) {
   BELLHOP_ASSERT(input.copy, "a delivery that is republished has a copy");
   channel.move(input, InputState::in_lane);
   channel.inputs.end_work(input.tag, state_.events);
   clear_suspicion(state_.shared, input);
-  const auto is_bare = [](const Batch& each) {
-    return each.failure.reason.empty() && !each.failure.marks_suspect && !each.failure.is_unstored_reply &&
-           !each.failure.done && each.failure.resend == nullptr && each.reply == nullptr;
-  };
   std::shared_ptr<Batch> batch = lane.entries.empty() ? nullptr : lane.entries.back().batch;
-  if (batch == nullptr || batch->generation != channel.generation || !is_bare(task) || !is_bare(*batch) ||
-      batch->failure.verdict != task.failure.verdict || batch->failure.cause != task.failure.cause ||
+  if (batch == nullptr || batch->generation != channel.generation || reply != nullptr ||
+      batch->reply != nullptr || (failure && !are_alike(*failure, *batch->failure)) ||
       host_.now_ms() >= batch->began_ms + batch_ms) {
-    batch = std::make_shared<Batch>(std::move(task));
-    batch->channel = channel.id;
-    batch->generation = channel.generation;
-    batch->began_ms = host_.now_ms();
-    batch->memory = MemoryLease(memory_, MemoryUse::publish, sizeof(Batch) + batch->failure.reason.size());
+    MemoryLease memory(memory_, MemoryUse::publish, sizeof(Batch) + (failure ? failure->reason.size() : 0));
+    batch = std::make_shared<Batch>(Batch{channel.id, channel.generation, host_.now_ms(), std::move(failure),
+                                          std::move(reply), std::move(memory)});
   }
   if (!lane.is_held()) batch->pending = Pending(channel.failures);
   lane.entries.push_back({input.tag, std::move(batch)});
 }
 
-bool Retries::is_settled() const {
+bool ReplacementQueue::is_settled() const {
   return !is_publishing() && std::all_of(lanes_.begin(), lanes_.end(), [](const auto& each) {
     return each.second.entries.empty() || each.second.is_held();
   });
 }
 
-void Retries::add_waits(WaitAccount& account, const ClaimStore* store) {
+void ReplacementQueue::add_waits(WaitAccount& account, const ClaimStore* store) {
   const auto add = [&](const Lane& lane, const Batch& batch, size_t count) {
-    WaitSubject subject{batch.is_hop                             ? WaitKind::hop
-                        : batch.failure.verdict == Verdict::park ? WaitKind::park
-                                                                 : WaitKind::retry,
+    WaitSubject subject{batch.is_hop()                            ? WaitKind::hop
+                        : batch.failure->verdict == Verdict::park ? WaitKind::park
+                                                                  : WaitKind::retry,
                         lane.queue};
     if (lane.is_refused_by_store) subject.awaited = awaited_store(nullptr);
-    if (store != nullptr && lane.refusal.empty() && (batch.is_hop || state_.is_copying_payload))
+    if (store != nullptr && lane.refusal.empty() && (batch.is_hop() || state_.is_copying_payload))
       subject.awaited = awaited_store(store);
     account.add(subject, batch.began_ms, count, lane.refusal);
   };
@@ -156,53 +137,36 @@ void Retries::add_waits(WaitAccount& account, const ClaimStore* store) {
   }
 }
 
-void Retries::pump() {
+void ReplacementQueue::pump() {
   if (state_.ending) return;
   for (auto each = lanes_.begin(); each != lanes_.end();) {
     Lane& lane = each->second;
     pump(lane);
-    const bool is_over = lane.entries.empty() && lane.sending == 0 && host_.now_ms() >= lane.again_at_ms;
+    // A healthy lane of hops stays, since its step will need it again.
+    const bool is_over = (std::get<Target>(each->first) != Target::hop || lane.refusals != 0) &&
+                         lane.entries.empty() && lane.sending == 0 && host_.now_ms() >= lane.again_at_ms;
     each = is_over ? lanes_.erase(each) : std::next(each);
   }
 }
 
-void Retries::pump(Lane& lane) {
+void ReplacementQueue::pump(Lane& lane) {
   if (lane.is_held() && state_.deliveries_stopped && !lane.entries.empty()) hold(lane);
   while (!lane.entries.empty() && lane.sending < (lane.refusals == 0 ? lane_sending_max : 1) &&
          sending_bytes_ < sending_bytes_max) {
     if (host_.now_ms() < lane.again_at_ms) return host_.wake_within(lane.again_at_ms - host_.now_ms());
     const Input* const input = input_of(lane.entries.front());
-    const Failure& failure = lane.entries.front().batch->failure;
-    const bool is_hop = lane.entries.front().batch->is_hop;
-    // The second connection would not wait for what the first has asked about the pipeline's exchange.
-    if (input != nullptr && !(is_hop ? exchanges_.know(input->plan->pipeline) : prepare(*input, failure)))
-      return;
-    if (input == nullptr ||
-        (!is_hop && failure.verdict == Verdict::retry && !topology_.has_retries(*input->plan))) {
-      // A requeue comes back at once, and the step would run again without a pause while a store is away.
-      const uint64_t due_ms = lane.entries.front().batch->began_ms + requeue_pause_ms;
-      if (input != nullptr && failure.cause == RetryReason::hop_refused && host_.now_ms() < due_ms &&
-          !state_.deliveries_stopped)
-        return host_.wake_within(due_ms - host_.now_ms());
+    const Turn turn = input != nullptr ? turn_of(lane, *input) : Turn::requeue;
+    if (turn == Turn::wait) return;
+    if (turn == Turn::requeue) {
       pass_on(lane.entries.front(), FailureOutcome::requeued);
       lane.entries.pop_front();
       continue;
     }
-    // On RabbitMQ 4 the renewal takes the first copy out for a moment, in which others could pass it.
-    if (const auto delay_ms = delay_of(*input, failure);
-        !is_hop && delay_ms > 0U && lane.sending != 0 &&
-        topology_.keeper().is_renewal_due(lane.queue, *delay_ms))
-      return;
     // The copy, its frames, and these once more in the outbox. A session may always send one.
     QuotaShare memory(state_.shared.parks, 3 * uint64_t{input->copy.size_bytes});
     if (!memory && is_publishing()) return;
-    const auto sending = std::make_shared<Sending>();
+    const auto sending = std::make_shared<Sending>(lane, *input, std::move(memory));
     under_way_.add(sending);
-    sending->lane = &lane;
-    sending->round = lane.round;
-    sending->entry = std::move(lane.entries.front());
-    sending->input = *input;
-    sending->quota = std::move(memory);
     lane.entries.pop_front();
     lane.sending++;
     sending_bytes_ += input->copy.size_bytes;
@@ -212,57 +176,45 @@ void Retries::pump(Lane& lane) {
   }
 }
 
+// For the input at the front of the lane.
+ReplacementQueue::Turn ReplacementQueue::turn_of(const Lane& lane, const Input& input) {
+  const Batch& batch = *lane.entries.front().batch;
+  // The second connection would not wait for what the first has asked about the pipeline's exchange.
+  if (batch.is_hop() || batch.failure->verdict == Verdict::requeue)
+    return exchanges_.know(input.plan->pipeline) ? Turn::send : Turn::wait;
+  const Failure& failure = *batch.failure;
+  if (!declare_destination(state_, topology_, input, failure)) return Turn::wait;
+  if (failure.verdict == Verdict::retry && !topology_.has_retries(*input.plan)) {
+    // A requeue comes back at once, and the step would run again without a pause while a store is away.
+    const uint64_t due_ms = batch.began_ms + requeue_pause_ms;
+    if (failure.cause != RetryReason::hop_refused || host_.now_ms() >= due_ms || state_.deliveries_stopped)
+      return Turn::requeue;
+    host_.wake_within(due_ms - host_.now_ms());
+    return Turn::wait;
+  }
+  // On RabbitMQ 4 the renewal takes the first copy out for a moment, in which others could pass it.
+  const auto delay_ms = delay_of(input, failure);
+  return delay_ms > 0U && lane.sending != 0 && topology_.keeper().is_renewal_due(lane.queue, *delay_ms)
+             ? Turn::wait
+             : Turn::send;
+}
+
 // Null if the broker has the delivery back: after a close, a recover, or when it has cancelled the consumer.
 // For a hop the republisher looks into that cancel, since the input may have gone with its queue.
-const Input* Retries::input_of(const Entry& entry) {
+const Input* ReplacementQueue::input_of(const Entry& entry) {
   const auto [channel, input] = channels_.find_input(entry.place());
-  return input != nullptr && (entry.batch->is_hop || input->is_acked_early ||
+  return input != nullptr && (entry.batch->is_hop() || input->is_acked_early ||
                               channel->revoked.queue_of(entry.tag) == nullptr)
              ? input
              : nullptr;
 }
 
-bool Retries::prepare(const Input& input, const Failure& failure) {
-  const config::QueuePlan& plan = *input.plan;
-  if (failure.verdict == Verdict::park || failure.verdict == Verdict::resend) return true;
-  if (failure.verdict == Verdict::requeue) return exchanges_.know(plan.pipeline);
-  topology_.on_failure(plan.queue);
-  if (is_rejection(failure.verdict) && !plan.unknown_step.empty()) return topology_.prepare_rejects(plan);
-  if (may_fit_no_copy(state_, input) &&
-      (!topology_.prepare_rejects(plan) || !topology_.prepare_dead_letters(plan.queue)))
-    return false;
-  if (failure.verdict == Verdict::retry) {
-    if (!topology_.prepare_return(plan, input.consumer == 0)) return false;
-    if (!topology_.has_retries(plan)) return true;
-  }
-  if (const auto delay_ms = delay_of(input, failure))
-    return *delay_ms == 0 || topology_.prepare_wait(plan.queue, *delay_ms);
-  const bool has_dead_letters = plan.is_declared_with_dead_letters || plan.is_existing_queue;
-  if (is_rejection(failure.verdict) && (has_dead_letters || plan.answers)) {
-    if (has_dead_letters && !topology_.prepare_rejects(plan)) return false;
-    if (!plan.may_start_undo && !plan.is_undo_step && rejects_of(plan) != RejectsGo::perhaps_nowhere)
-      return true;
-  }
-  return topology_.prepare_dead_letters(plan.queue) && (!plan.may_start_undo || topology_.prepare_undo(plan));
-}
-
-RejectsGo Retries::rejects_of(const config::QueuePlan& plan) const {
-  if (!republisher_.is_available()) return RejectsGo::elsewhere;
-  const std::optional<std::string> exchange = topology_.dead_letter_exchange(plan.queue);
-  if ((plan.is_existing_queue || !plan.unknown_step.empty()) && !exchange) return RejectsGo::perhaps_nowhere;
-  if (!plan.unknown_step.empty() && exchange == dead_letters_exchange) return RejectsGo::to_dlq;
-  return topology_.has_own_dead_letters(plan) ? RejectsGo::to_dlq : RejectsGo::elsewhere;
-}
-
-void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<SharedAttempt> original) {
+void ReplacementQueue::on_loaded(const std::shared_ptr<Sending>& sending, Result<SharedAttempt> original) {
   const Entry& entry = sending->entry;
-  if (input_of(entry) == nullptr || state_.ending) {
-    end(*sending);
-    if (!state_.ending) pass_on(entry, FailureOutcome::requeued);
-    return;
-  }
+  if (state_.ending) return end(*sending);
+  if (input_of(entry) == nullptr) return requeue(*sending);
   if (!original) return set_aside(*sending, original.error());
-  if (entry.batch->is_hop) {
+  if (entry.batch->is_hop()) {
     hop_inputs_.begin_own(sending->taken, sending->input, std::move(original.value()),
                           entry.batch->reply == nullptr);
     return renewing_.empty() && !sending->taken.is_pending() ? send_hop(sending)
@@ -271,35 +223,11 @@ void Retries::on_loaded(const std::shared_ptr<Sending>& sending, Result<SharedAt
   send_copy(sending, original.value());
 }
 
-void Retries::send_copy(const std::shared_ptr<Sending>& sending, const SharedAttempt& attempt) {
+void ReplacementQueue::send_copy(const std::shared_ptr<Sending>& sending, const SharedAttempt& attempt) {
   const Entry& entry = sending->entry;
-  const config::QueuePlan& plan = *sending->input.plan;
-  const Failure& failure = entry.batch->failure;
+  const Failure& failure = *entry.batch->failure;
   sending->taken.original = attempt;
-  const bool is_in_loop =
-      is_rejection(failure.verdict) && rejects_of(plan) == RejectsGo::perhaps_nowhere && has_looped(*attempt);
-  Disposal disposal = dispose(state_, sending->input, *attempt, failure,
-                              is_in_loop ? RejectsGo::elsewhere : rejects_of(plan));
-  const auto write = [&] {
-    return attempt->header.is_readable && republisher_.write(*sending, *disposal.copy);
-  };
-  if (disposal.copy && !write()) {
-    const std::string error = "its headers are malformed, or do not fit the broker's frame_max (" +
-                              std::to_string(state_.broker_frame_bytes_max) + " bytes)";
-    if (!may_fit_no_copy(state_, sending->input) || failure.resend != nullptr)
-      return set_aside(*sending, error);
-    log_warn("a run fits no retry and no undo", state_.who({{"queue", plan.queue}, {"reason", error}}));
-    // It is rejected if that surely keeps it, and else copied to the dead-letter queue.
-    disposal = {};
-    disposal.reason = error;
-    if (!topology_.rejects_reach_dlq(plan)) {
-      disposal.outcome = FailureOutcome::dead_lettered;
-      disposal.failure = FailureReason::failed;
-      disposal.copy = dead_letter_of(*attempt, state_.private_channel(), error);
-      if (!write()) return set_aside(*sending, error);
-    }
-  }
-  if (failure.verdict == Verdict::reject) advise_own_retries(sending->input, disposal.outcome, is_in_loop);
+  Disposal disposal = dispose(state_, topology_, sending->input, *attempt, failure);
   if (!disposal.copy) {
     const auto reject = [this, sending] {
       end(*sending);
@@ -308,6 +236,8 @@ void Retries::send_copy(const std::shared_ptr<Sending>& sending, const SharedAtt
     if (disposal.reason.empty()) return reject();  // its framework retries it
     return republisher_.notify_caller(entry.place(), attempt->header_payload, disposal.reason, reject);
   }
+  if (!attempt->header.is_readable || !republisher_.write(*sending, *disposal.copy))
+    return set_aside(*sending, unfit_copy_error(state_));
   if (!republisher_.is_available()) {
     return set_aside(
         *sending,
@@ -334,7 +264,7 @@ void Retries::send_copy(const std::shared_ptr<Sending>& sending, const SharedAtt
   republisher_.begin(*channels_.find(entry.batch->channel), entry.tag, sending);
 }
 
-bool Retries::send_renewed() {
+bool ReplacementQueue::send_renewed() {
   const size_t count = renewing_.size();
   std::set<uint16_t> held_channels;
   renewing_.remove_if([&](const std::shared_ptr<Sending>& each) {
@@ -348,13 +278,10 @@ bool Retries::send_renewed() {
   return renewing_.size() != count;
 }
 
-void Retries::send_hop(const std::shared_ptr<Sending>& sending) {
+void ReplacementQueue::send_hop(const std::shared_ptr<Sending>& sending) {
   const Batch& batch = *sending->entry.batch;
   const Input* const input = input_of(sending->entry);
-  if (input == nullptr) {
-    end(*sending);
-    return pass_on(sending->entry, FailureOutcome::requeued);
-  }
+  if (input == nullptr) return requeue(*sending);
   if (batch.reply != nullptr) batch.reply->hops_maybe_queued++;
   sending->done = [this, &sent = *sending](const Republisher::Outcome& outcome) {
     hops_.end(sent, outcome);
@@ -372,7 +299,7 @@ void Retries::send_hop(const std::shared_ptr<Sending>& sending) {
   taken.snapshot.reset();
 }
 
-void Retries::end(Sending& sending) {
+void ReplacementQueue::end(Sending& sending) {
   BELLHOP_ASSERT(sending.lane->sending != 0 && sending_bytes_ >= sending.input.copy.size_bytes,
                  "a copy that was sent ends once");
   sending.lane->sending--;
@@ -381,7 +308,12 @@ void Retries::end(Sending& sending) {
   sending.has_ended = true;
 }
 
-void Retries::on_answer(Sending& sending, const Republisher::Outcome& outcome) {
+void ReplacementQueue::requeue(Sending& sending) {
+  end(sending);
+  pass_on(sending.entry, FailureOutcome::requeued);
+}
+
+void ReplacementQueue::on_answer(Sending& sending, const Republisher::Outcome& outcome) {
   using Kind = Republisher::Outcome::Kind;
   Lane& lane = *sending.lane;
   const bool is_of_this_round = sending.round == lane.round;
@@ -389,12 +321,12 @@ void Retries::on_answer(Sending& sending, const Republisher::Outcome& outcome) {
     on_confirmed(sending);
     if (sending.disposal.delay_ms == 0) report_confirmed(sending);
     const Batch& batch = *sending.entry.batch;
-    if (batch.failure.resend != nullptr) batch.failure.resend->is_confirmed = true;
-    if (batch.failure.done) batch.failure.done(sending.disposal.outcome);
+    if (batch.failure->resend != nullptr) batch.failure->resend->is_confirmed = true;
+    if (batch.failure->done) batch.failure->done(sending.disposal.outcome);
     return;
   }
   const std::string place = place_of(outcome.to);
-  if (sending.entry.batch->failure.resend != nullptr)
+  if (sending.entry.batch->failure->resend != nullptr)
     return on_refused_resend(sending, place + " did not take it: " + outcome.text);
   if (outcome.kind == Kind::nacked) {
     if (wait_for_queue_start(sending)) return;
@@ -432,38 +364,27 @@ void Retries::on_answer(Sending& sending, const Republisher::Outcome& outcome) {
                           (refusal.empty() ? "" : "; bellhop cannot declare what is missing: " + refusal));
 }
 
-void Retries::on_refused_resend(Sending& sending, const std::string& why) {
+void ReplacementQueue::on_refused_resend(Sending& sending, const std::string& why) {
   end(sending);
   const Input* const input = input_of(sending.entry);
   if (input == nullptr) return pass_on(sending.entry, FailureOutcome::requeued);
-  take_refused_resend(*channels_.find(sending.entry.batch->channel), *input, why);
+  add_refused_resend(*channels_.find(sending.entry.batch->channel), *input, why);
 }
 
-void Retries::advise_own_retries(const Input& input, FailureOutcome outcome, bool is_in_loop) const {
-  const config::QueuePlan& plan = *input.plan;
-  if (input.run == nullptr || !plan.habits.retry_exchanges.empty() || plan.habits.retries_by_dead_letter)
-    return;
-  const bool was_copied = input.run->entry.was_copied();
-  const bool is_likely = was_copied || is_in_loop ||
-                         (outcome == FailureOutcome::undone && topology_.dead_letter_exchange(plan.queue));
-  if (is_likely && state_.shared.retrying_steps.add(std::hash<std::string>{}(plan.queue)))
-    state_.events.report(event::LikelyOwnRetry{was_copied ? "{ exchanges: [NAME] }" : "dead_letter"}, input);
-}
-
-void Retries::on_confirmed(Sending& sending) {
+void ReplacementQueue::on_confirmed(Sending& sending) {
   end(sending);
   Lane& lane = *sending.lane;
   lane.first_nack_ms.reset();
   lane.refusal.clear();
   lane.is_refused_by_store = false;
   if (sending.round != lane.round || std::exchange(lane.refusals, 0) <= 1) return;
-  const bool is_hop = sending.entry.batch->is_hop;
+  const bool is_hop = sending.entry.batch->is_hop();
   trouble_over(event::FailureHeld::trouble(is_hop), lane.queue,
                is_hop ? "the broker takes hops again" : "the broker takes copies again",
                {{"queue", lane.queue}});
 }
 
-void Retries::on_hop_answer(Sending& sending, const Republisher::Outcome& outcome) {
+void ReplacementQueue::on_hop_answer(Sending& sending, const Republisher::Outcome& outcome) {
   using Kind = Republisher::Outcome::Kind;
   if (Reply* const reply = sending.entry.batch->reply.get()) {
     if (outcome.no_queue_has_it) reply->hops_maybe_queued--;
@@ -472,11 +393,9 @@ void Retries::on_hop_answer(Sending& sending, const Republisher::Outcome& outcom
   if (outcome.is_confirmed()) return on_confirmed(sending);
   Channel* const channel = channels_.find(sending.entry.batch->channel);
   const Input* const input = input_of(sending.entry);
-  if (input == nullptr || (outcome.code == proto::reply::precondition_failed &&
-                           channel->revoked.queue_of(input->tag) != nullptr)) {
-    end(sending);
-    return pass_on(sending.entry, FailureOutcome::requeued);
-  }
+  if (input == nullptr ||
+      (outcome.code == proto::reply::precondition_failed && channel->revoked.queue_of(input->tag) != nullptr))
+    return requeue(sending);
   // No broker would ever take it, so the attempt has failed.
   if (outcome.kind == Kind::refused && (outcome.code == proto::reply::precondition_failed ||
                                         outcome.code == proto::reply::content_too_large)) {
@@ -485,8 +404,7 @@ void Retries::on_hop_answer(Sending& sending, const Republisher::Outcome& outcom
     const bool may_pass = reply != nullptr && reply->fell_back && says_too_large(outcome.text);
     channel->inputs.note_refused_hop(input->tag, may_pass ? RefusedHop::for_now : RefusedHop::for_good,
                                      outcome.text);
-    host_.wake_within(0);
-    return take(*channel, *input, {});
+    return add_failure(*channel, *input, {});
   }
   // One try has used up its time, as when a store hangs. A second one would hold up the lane as long again.
   if (outcome.code == proto::reply::internal_error && !sending.lane->is_held() &&
@@ -507,13 +425,13 @@ void Retries::on_hop_answer(Sending& sending, const Republisher::Outcome& outcom
   on_refused(sending, why);
 }
 
-void Retries::report_confirmed(const Sending& sending) {
+void ReplacementQueue::report_confirmed(const Sending& sending) {
   const Batch& batch = *sending.entry.batch;
   const config::QueuePlan& plan = *sending.input.plan;
   const Attempt& attempt = *sending.taken.original;
   const auto facts = [&] { return facts_of(batch.channel, attempt); };
   if (sending.is_park)
-    return state_.events.report(event::Parked{event::Parked::delivery, batch.failure.parked_as,
+    return state_.events.report(event::Parked{event::Parked::delivery, batch.failure->parked_as,
                                               sending.disposal.reason, sending.sent_key},
                                 facts,
                                 place_of_park(state_, &sending.input, attempt.header, sending.sent_key));
@@ -525,7 +443,7 @@ void Retries::report_confirmed(const Sending& sending) {
 
 // A quorum queue nacks while another connection is still creating it. True: the nack does not count as a
 // refusal, and the copy is sent again shortly.
-bool Retries::wait_for_queue_start(Sending& sending) {
+bool ReplacementQueue::wait_for_queue_start(Sending& sending) {
   Lane& lane = *sending.lane;
   const FailureFate& disposal = sending.disposal;
   const bool may_be_starting =
@@ -542,8 +460,9 @@ bool Retries::wait_for_queue_start(Sending& sending) {
   return true;
 }
 
-void Retries::set_aside(Sending& sending, const std::string& why) {
-  if (sending.entry.batch->failure.resend != nullptr) return on_refused_resend(sending, why);
+void ReplacementQueue::set_aside(Sending& sending, const std::string& why) {
+  if (const auto& failure = sending.entry.batch->failure; failure && failure->resend != nullptr)
+    return on_refused_resend(sending, why);
   Lane& unwritable = lane_of(sending.lane->queue, Target::unwritable, 0);
   std::exchange(sending.lane, &unwritable)->sending--;
   unwritable.sending++;
@@ -553,7 +472,7 @@ void Retries::set_aside(Sending& sending, const std::string& why) {
 }
 
 // It goes to the end of its lane, so that a message which is refused for its own sake lets the others pass.
-void Retries::on_refused(Sending& sending, const std::string& why) {
+void ReplacementQueue::on_refused(Sending& sending, const std::string& why) {
   end(sending);
   Lane& lane = *sending.lane;
   lane.entries.push_back(sending.entry);
@@ -561,20 +480,20 @@ void Retries::on_refused(Sending& sending, const std::string& why) {
   lane.round++;
   lane.refusals++;
   lane.refusal = why;
-  if (!lane.is_held()) return;
+  lane.again_at_ms = host_.now_ms() + retry_backoff.wait_ms(lane.refusals, jitter_);
+  if (!lane.is_held()) return host_.wake_within(0);
   const Batch& batch = *sending.entry.batch;
-  MessageFacts facts = batch.is_hop || sending.taken.original == nullptr
+  MessageFacts facts = batch.is_hop() || sending.taken.original == nullptr
                            ? facts_of(sending.input)
                            : facts_of(batch.channel, *sending.taken.original);
   facts.channel = batch.channel;
-  state_.events.report(event::FailureHeld{why, batch.is_hop}, facts);
-  lane.again_at_ms = host_.now_ms() + retry_backoff.wait_ms(lane.refusals - 1, jitter_);
+  state_.events.report(event::FailureHeld{why, batch.is_hop()}, facts);
   hold(lane);
   host_.wake_within(lane.again_at_ms - host_.now_ms());
 }
 
 // Requeues what has waited long enough, and lets closes pass the rest.
-void Retries::hold(Lane& lane) {
+void ReplacementQueue::hold(Lane& lane) {
   const uint64_t now_ms = host_.now_ms();
   std::erase_if(lane.entries, [&](const Entry& entry) {
     entry.batch->pending.end();
@@ -583,12 +502,12 @@ void Retries::hold(Lane& lane) {
     // The broker cannot give such an input back, so its copy turns to its own queue at once, and never gives
     // up.
     if (input != nullptr && input->is_acked_early) {
-      if (entry.batch->failure.verdict == Verdict::requeue) return false;
+      if (!entry.batch->is_hop() && entry.batch->failure->verdict == Verdict::requeue) return false;
       pass_on(entry, FailureOutcome::requeued);
       return true;
     }
     // The close that passes it would count as one more delivery.
-    const bool is_worn_out = input != nullptr && entry.batch->is_hop && input->is_worn &&
+    const bool is_worn_out = input != nullptr && entry.batch->is_hop() && input->is_worn &&
                              channels_.find(entry.batch->channel)->have_consumers_ended;
     if (now_ms < give_up_at_ms && !state_.deliveries_stopped && input != nullptr && !is_worn_out) {
       lane.again_at_ms = std::min(lane.again_at_ms, give_up_at_ms);
@@ -599,37 +518,34 @@ void Retries::hold(Lane& lane) {
   });
 }
 
-void Retries::give_up(const Entry& entry) {
+void ReplacementQueue::give_up(const Entry& entry) {
   if (const Input* const input = input_of(entry)) {
     MessageFacts facts = facts_of(*input);
     facts.channel = entry.batch->channel;
-    state_.events.report(event::FailureRequeued{*input->plan, entry.batch->is_hop}, facts);
+    state_.events.report(event::FailureRequeued{*input->plan, entry.batch->is_hop()}, facts);
     // One requeue after another would look like a message that kills its sidecars.
-    if (entry.batch->is_hop && input->is_worn && !state_.is_draining) {
-      host_.wake_within(0);
-      return take(*channels_.find(entry.batch->channel), *input, fresh_copy());
-    }
+    if (entry.batch->is_hop() && input->is_worn && !state_.is_draining)
+      return add_failure(*channels_.find(entry.batch->channel), *input, fresh_copy());
   }
   pass_on(entry, FailureOutcome::requeued);
 }
 
-void Retries::pass_on(const Entry& entry, FailureOutcome outcome) {
+void ReplacementQueue::pass_on(const Entry& entry, FailureOutcome outcome) {
   const Batch& batch = *entry.batch;
   Channel* const channel = channels_.find(batch.channel, batch.generation);
   if (channel != nullptr && channel->tags.owner(entry.tag) == TagWindow::Owner::bellhop) {
     const Input* const input = input_of(entry);
     if (input != nullptr && input->is_acked_early) {
-      take(*channel, *input, {Verdict::requeue});
-      host_.wake_within(0);
+      add_failure(*channel, *input, {Verdict::requeue});
     } else if (outcome == FailureOutcome::rejected) {
       proxy_acks_.reject(*channel, entry.tag,
-                         input != nullptr ? report_reject(state_, *input, batch.failure.reason, false)
+                         input != nullptr ? report_reject(state_, *input, batch.failure->reason, false)
                                           : Whereabouts::waiting);
     } else {
       proxy_acks_.requeue(*channel, entry.tag);
     }
   }
-  if (batch.failure.done) batch.failure.done(outcome);
+  if (batch.failure && batch.failure->done) batch.failure->done(outcome);
 }
 
 }  // namespace bellhop

@@ -1,18 +1,16 @@
-// Retries: replaces each failed delivery by its copy, as one transaction of the republisher. The tag is
-// bellhop's from the verdict until the copy is confirmed.
+// ReplacementQueue holds the inputs that bellhop has to replace by itself: by a hop after an ack or a reply,
+// or by a copy after a failure (disposal.h). No worker would try again, so an input stays here until the
+// broker has confirmed its replacement.
 //
-//   verdict ─► waits in its lane ─► declarations ─► copy loaded ─► published ─► confirmed: input acknowledged
-//                  ▲      └─ held for hold_max: input requeued         │
-//                  └────────────────────── refused ◄───────────────────┘
+//   added ─► waits in its lane ─► declarations ─► copy loaded ─► published ─► confirmed: input acknowledged
+//               ▲      └─ held for hold_max: input requeued         │
+//               └────────────────────── refused ◄───────────────────┘
 //
-// A *lane* has the failures of one queue that go to one destination, so a destination that refuses holds up
-// no other. After a refusal the lane declares its destination again and sends one copy at a time. From the
-// second refusal on it is *held*: it backs off, and no close waits for it.
-//
-// A retry that is due to renew its wait queue goes alone, and its input is acknowledged after the renewal.
-//
-// The hops that bellhop makes for a worker have lanes too, because no worker would try those again.
-// A channel's hops keep their order while a claim is renewed, unless its store hangs.
+// 1. A *lane* has one queue's inputs for one destination, so a destination that refuses delays no other.
+// 2. From its first refusal on, a lane backs off and sends one message at a time. From the second on it is
+//    *held*, and no close waits for it.
+// 3. A retry that is due to renew its wait queue goes alone, and its input is acknowledged after the renewal.
+// 4. A channel's hops keep their order while a claim is renewed, unless its store hangs.
 //
 // One thread (the session's).
 #pragma once
@@ -37,12 +35,12 @@
 
 namespace bellhop {
 
-class Retries : SessionPart {
+class ReplacementQueue : SessionPart {
  public:
-  Retries(const SessionPart& session, Copies& copies, RetryTopology& topology, BrokerExchanges& exchanges,
-          Republisher& republisher, ProxyAcks& proxy_acks, HopInputs& hop_inputs, Hops& hops)
+  ReplacementQueue(const SessionPart& session, Copies& copies, RetryTopology& topology,
+                   BrokerExchanges& exchanges, Republisher& republisher, ProxyAcks& proxy_acks,
+                   HopInputs& hop_inputs, Hops& hops)
       : SessionPart(session),
-
         copies_(copies),
         topology_(topology),
         exchanges_(exchanges),
@@ -55,11 +53,11 @@ class Retries : SessionPart {
   // Moves the input into its lane. Nothing else happens before pump(). Precondition:
   // it has a copy. On a queue without retries, a retry with a reason fails for good, and one without is
   // requeued.
-  void take(Channel& channel, const Input& input, Failure failure);
+  void add_failure(Channel& channel, const Input& input, Failure failure);
   // The same for an input whose step is done: it is sent on, or `reply` is if there is one.
-  void take_hop(Channel& channel, const Input& input, std::shared_ptr<Reply> reply);
+  void add_hop(Channel& channel, const Input& input, std::shared_ptr<Reply> reply);
   // The same for an input whose worker's own retry cannot be sent.
-  void take_refused_resend(Channel& channel, const Input& input, const std::string& why);
+  void add_refused_resend(Channel& channel, const Input& input, const std::string& why);
   void pump();
   // Sends the hops that have waited for a claim's renewal. True: there was one.
   bool send_renewed();
@@ -71,15 +69,15 @@ class Retries : SessionPart {
   bool is_publishing() const { return sending_bytes_ != 0; }
 
  private:
-  // What consecutive failures of a lane have in common. One nack may cover a million.
+  // What consecutive inputs of a lane have in common. One ack or nack may cover a million.
   struct Batch {
-    uint16_t channel = 0;
-    uint64_t generation = 0, began_ms = 0;
-    Failure failure = {};
-    bool is_hop = false;  // then there is no failure
-    std::shared_ptr<Reply> reply = {};
+    uint16_t channel;
+    uint64_t generation, began_ms;
+    std::optional<Failure> failure;
+    std::shared_ptr<Reply> reply;
+    MemoryLease memory;
     Pending pending = {};
-    MemoryLease memory = {};
+    bool is_hop() const { return !failure; }
   };
   struct Entry {
     uint64_t tag;
@@ -104,13 +102,12 @@ class Retries : SessionPart {
   struct Sending;
 
   Lane& lane_of(const std::string& queue, Target target, uint32_t delay_ms);
-  void add(Channel& channel, const Input& input, Lane& lane, Batch task);
+  void add(Channel& channel, const Input& input, Lane& lane, std::optional<Failure>&& failure,
+           std::shared_ptr<Reply> reply);
   void pump(Lane& lane);
   const Input* input_of(const Entry& entry);
-  void complete(const Channel& channel, const Input& input, Failure& failure);
-  bool prepare(const Input& input, const Failure& failure);
-  RejectsGo rejects_of(const config::QueuePlan& plan) const;
-  void advise_own_retries(const Input& input, FailureOutcome outcome, bool is_in_loop) const;
+  enum class Turn : uint8_t { send, wait, requeue };
+  Turn turn_of(const Lane& lane, const Input& input);
   void on_refused_resend(Sending& sending, const std::string& why);
   void on_loaded(const std::shared_ptr<Sending>& sending, Result<SharedAttempt> original);
   void send_copy(const std::shared_ptr<Sending>& sending, const SharedAttempt& attempt);
@@ -121,6 +118,7 @@ class Retries : SessionPart {
   void report_confirmed(const Sending& sending);
   bool wait_for_queue_start(Sending& sending);
   void end(Sending& sending);
+  void requeue(Sending& sending);
   void set_aside(Sending& sending, const std::string& why);
   void on_refused(Sending& sending, const std::string& why);
   void hold(Lane& lane);
@@ -135,7 +133,7 @@ class Retries : SessionPart {
   HopInputs& hop_inputs_;
   Hops& hops_;
   std::minstd_rand jitter_;
-  std::map<std::tuple<std::string, Target, uint32_t>, Lane> lanes_;
+  std::map<std::tuple<std::string, Target, uint32_t>, Lane, std::less<>> lanes_;
   uint64_t sending_bytes_ = 0;
   WeakList<Sending> under_way_;
   std::list<std::shared_ptr<Sending>> renewing_;  // and the hops behind them
