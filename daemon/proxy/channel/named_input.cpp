@@ -33,11 +33,13 @@ bool may_mean_tag(std::string_view step, const Channel& channel, const Input* ta
 }
 
 // The worker has given its hop a new run id, but the message id is that of the tagged input and of no other.
-bool is_new_run_of(const Input& tagged, std::string_view message_id, const Channel& channel) {
+bool is_new_run_of(const Input& tagged, const ParsedHeader& hop, const Channel& channel) {
+  const std::string_view message_id = hop.text(proto::message_id);
   const auto has_id = [&](const Input& each) {
     return each.run != nullptr && each.run->message_id == message_id;
   };
   return !message_id.empty() && has_id(tagged) &&
+         (hop.sent_at_ms == 0 || hop.sent_at_ms == tagged.run->sent_at_ms) &&
          channel.inputs.find_oldest(searched_inputs_max, [&](const Input& each) {
            return has_id(each) && each.run->id != tagged.run->id;
          }) == nullptr;
@@ -82,13 +84,15 @@ NamedInput input_named_by(const SessionState& state, const Channels& channels, C
   });
   if (tag == 0) return {inputs.empty() ? FoundInput{} : *best};
   // Where no message id breaks the tie, a stale hop takes no sibling. One whose tag has an offset must take
-  // some, or that would never be settled.
+  // some, or that would never be settled. A tag that a hop has taken by its slip was never named, so it is
+  // not stale.
   const bool is_tie = is_ambiguous && (!has_id || id.empty() || inputs.size() > 1);
-  const bool is_stale = (!tag && number <= channel.out.tag) || (!has_id && channel.hops.keep_message_ids);
+  const bool is_stale = (!tag && number <= channel.out.tag && !channel.replied.contains(number)) ||
+                        (!has_id && channel.hops.keep_message_ids);
   if (!inputs.empty() && (!is_tie || !is_stale || best->input->tag == number))
     return {*best, How::by_slip, best->input->tag};
   if (tag && (may_mean_tag(header.step, channel, tagged) ||
-              (tagged != nullptr && is_new_run_of(*tagged, id, channel) && !index.has_delivered(place))))
+              (tagged != nullptr && is_new_run_of(*tagged, header, channel) && !index.has_delivered(place))))
     return as_tagged;
   // The tag cannot be meant for this channel, and no nack could tell the worker. Its ack will follow.
   if (!channel.confirm && channel.consumers.size() == 0 && channel.inputs.empty() &&

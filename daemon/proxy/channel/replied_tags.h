@@ -11,6 +11,7 @@ namespace bellhop {
 class RepliedTags {
  public:
   bool empty() const { return tags_.empty() && forgotten_up_to_ == 0; }
+  bool contains(uint64_t tag) const { return tags_.contains(tag); }
   // A worker may never acknowledge, so of the oldest tags only the highest is kept.
   void add(uint64_t tag) {
     tags_.insert(tag);

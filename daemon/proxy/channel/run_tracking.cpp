@@ -44,6 +44,7 @@ RunInput::RunInput(const SessionState& state, const ParsedHeader& header, const 
       message_id(header.text(proto::message_id)),
       plan_header(header.plan && header.plan->size() <= remembered_plan_bytes_max ? *header.plan : ""),
       size_bytes(header.payload_bytes()),
+      sent_at_ms(header.sent_at_ms),
       position(static_cast<uint32_t>(header.slip.position)),
       replays(header.replays),
       is_undoing(header.is_undoing),

@@ -30,6 +30,7 @@ struct RunInput {
       texts;  // the copy may go to a scratch file, so the next three point here
   std::string_view id, message_id, plan_header;
   uint64_t size_bytes;
+  int64_t sent_at_ms;
   uint32_t position, replays;
   bool is_undoing, is_last;
   bool has_caller = false, has_direct_caller = false;  // under `result: reply`

@@ -46,7 +46,9 @@ LateHopWait late_hop_wait(const SessionState& state, const SessionHost& host, co
   if (!ends_runs) return {since_ms + ack_ms, since_ms + copy_ms, since_ms + ack_ms};
   // Two threads race for most acks of such a step, and the broker keeps an input more safely than a copy
   // does.
+  // But a worker without other deliveries would stand still.
   const bool races =
+      channel.tags.client_unsettled() > (input.state == InputState::with_worker ? 1U : 0U) &&
       state.shared.steps_with_publishing_connections.has(std::hash<std::string>{}(input.plan->step));
   return {since_ms + (races ? Resends::overtaken_ms : 0), since_ms + copy_ms,
           since_ms + (hops_apart(state, input) ? Resends::overtaken_ms : 0)};
