@@ -24,9 +24,7 @@ using AzureSettings = std::map<std::string, std::string>;
 Result<AzureSettings> split_settings(std::string_view text) {
   AzureSettings settings;
   while (!text.empty()) {
-    const size_t end = std::min(text.find(';'), text.size());
-    const std::string_view setting = trimmed(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
+    const std::string_view setting = trimmed(take_part(text, ';'));
     if (setting.empty()) continue;
     const size_t equals = setting.find('=');
     if (equals == std::string_view::npos)

@@ -100,12 +100,6 @@ Result<void> read_socket(std::string_view authority, std::string_view path, cons
   return {};
 }
 
-std::string_view take_part(std::string_view& text, char separator) {
-  const std::string_view part = text.substr(0, text.find(separator));
-  text.remove_prefix(std::min(part.size() + 1, text.size()));
-  return part;
-}
-
 Result<void> read_query(std::string_view query, ParsedUrl& parsed) {
   while (!query.empty()) {
     std::string_view value = take_part(query, '&');

@@ -67,8 +67,7 @@ void read_collector(const Value& whole, const std::optional<Value>& endpoint, Tr
 std::map<std::string, std::string> pairs_of(const OtelVariable& variable, const Value& place, bool may_skip) {
   std::map<std::string, std::string> pairs;
   for (std::string_view rest = variable.text; !rest.empty();) {
-    const std::string_view pair = rest.substr(0, rest.find(','));
-    rest.remove_prefix(std::min(pair.size() + 1, rest.size()));
+    const std::string_view pair = take_part(rest, ',');
     if (trimmed(pair).empty()) continue;
     const size_t equals = pair.find('=');
     const auto key = proto::percent_decoded(trimmed(pair.substr(0, equals)));

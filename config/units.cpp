@@ -4,6 +4,7 @@
 #include <span>
 
 #include "config/spelling.h"
+#include "proto/text.h"
 
 namespace bellhop::config {
 
@@ -78,8 +79,7 @@ struct Amount {
 std::optional<Amount> take_amount(std::string_view& text) {
   Amount amount;
   amount.whole = take_digits(text);
-  if (text.starts_with('.')) {
-    text.remove_prefix(1);
+  if (take_prefix(text, ".")) {
     amount.fraction = take_digits(text);
     if (amount.fraction.empty()) return {};
     if (amount.whole.empty()) amount.whole = "0";

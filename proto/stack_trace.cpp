@@ -13,12 +13,6 @@ namespace {
 
 constexpr std::string_view omission_line = omitted_lines.substr(1, omitted_lines.size() - 2);
 
-bool skip_prefix(std::string_view& text, std::string_view prefix) {
-  if (!text.starts_with(prefix)) return false;
-  text.remove_prefix(prefix.size());
-  return true;
-}
-
 bool skip_through(std::string_view& text, std::string_view mark) {
   const size_t at = text.find(mark);
   if (at == std::string_view::npos) return false;
@@ -68,13 +62,13 @@ bool is_frame_below_exception(std::string_view line) {
 std::optional<ExceptionLine> typed_exception(std::string_view line, bool follows_frames,
                                              std::string_view below) {
   std::string_view rest = trimmed(line, " ");
-  const bool is_cause = skip_prefix(rest, "Caused by: ") || skip_prefix(rest, "[cause]: ") ||
-                        skip_prefix(rest, "cause: ") || skip_prefix(rest, "---> ") || skip_prefix(rest, "| ");
+  const bool is_cause = take_prefix(rest, "Caused by: ") || take_prefix(rest, "[cause]: ") ||
+                        take_prefix(rest, "cause: ") || take_prefix(rest, "---> ") || take_prefix(rest, "| ");
   if (!is_cause && line.starts_with(' ')) return std::nullopt;
   const bool is_announced =
-      is_cause || skip_prefix(rest, "Next ") || skip_prefix(rest, "Unhandled exception. ") ||
-      (skip_prefix(rest, "Exception in thread \"") && skip_through(rest, "\" ")) ||
-      skip_through(rest, "PHP Fatal error:  Uncaught ") || skip_prefix(rest, "Fatal error: Uncaught ");
+      is_cause || take_prefix(rest, "Next ") || take_prefix(rest, "Unhandled exception. ") ||
+      (take_prefix(rest, "Exception in thread \"") && skip_through(rest, "\" ")) ||
+      skip_through(rest, "PHP Fatal error:  Uncaught ") || take_prefix(rest, "Fatal error: Uncaught ");
   const std::string_view type = leading_type(rest);
   if (type.empty()) return std::nullopt;
   rest.remove_prefix(type.size());
@@ -83,7 +77,7 @@ std::optional<ExceptionLine> typed_exception(std::string_view line, bool follows
       in != std::string_view::npos && rest.find(".php:", in) < rest.size())
     rest = rest.substr(0, in);
   // Node and .NET may put a code before the colon.
-  const bool has_message = skip_prefix(rest, ": ") || (rest.starts_with(" [") && skip_through(rest, "]: ")) ||
+  const bool has_message = take_prefix(rest, ": ") || (rest.starts_with(" [") && skip_through(rest, "]: ")) ||
                            (rest.starts_with(" (0x") && skip_through(rest, "): "));
   if (!has_message && !rest.empty() && rest != ":") return std::nullopt;
   const bool is_qualified = type.find_first_of(".:\\") != std::string_view::npos;
@@ -131,9 +125,9 @@ std::string_view without_preamble(std::string_view reason) {
       {"exhausted ", " attempts: "}, {"exhausted ", " attempt: "}, {"expired", ": "}, {"exit code ", ": "}};
   for (const auto& [before, after] : around_number) {
     std::string_view rest = reason;
-    if (!skip_prefix(rest, before)) continue;
+    if (!take_prefix(rest, before)) continue;
     rest.remove_prefix(std::min(rest.find_first_not_of("0123456789"), rest.size()));
-    if (skip_prefix(rest, after) && !trimmed(rest).empty()) reason = rest;
+    if (take_prefix(rest, after) && !trimmed(rest).empty()) reason = rest;
   }
   return reason;
 }

@@ -14,8 +14,7 @@ Result<TestWaits> parse_test_waits(std::string_view text) {
       "silent_store", "store_outage", "unclaimed", "wrong_store"};
   TestWaits waits;
   while (!text.empty()) {
-    const std::string_view item = text.substr(0, text.find(','));
-    text.remove_prefix(std::min(item.size() + 1, text.size()));
+    const std::string_view item = take_part(text, ',');
     const size_t equals = item.find('=');
     const auto* const name = std::ranges::find(names, item.substr(0, equals));
     const uint32_t wait_ms = whole_number<uint32_t>(item.substr(equals + 1)).value_or(0);

@@ -76,8 +76,7 @@ std::optional<Difference> parse_difference(std::string_view reply_text) {
   }
   if (!rest.ends_with('\'') || rest.size() < 2) return out;
   rest.remove_suffix(1);
-  if (rest.starts_with(before_value)) {
-    rest.remove_prefix(before_value.size());
+  if (take_prefix(rest, before_value)) {
     const size_t type = rest.rfind(before_type);
     if (type == std::string_view::npos) return out;
     out.type = rest.substr(type + before_type.size());

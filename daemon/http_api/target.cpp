@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "proto/percent.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -23,8 +24,7 @@ Result<Target> read_target(std::string_view target) {
   out.path = std::move(path.value());
   std::string_view rest = mark == std::string_view::npos ? std::string_view{} : target.substr(mark + 1);
   while (!rest.empty()) {
-    const std::string_view pair = rest.substr(0, rest.find('&'));
-    rest.remove_prefix(std::min(rest.size(), pair.size() + 1));
+    const std::string_view pair = take_part(rest, '&');
     const size_t equals = pair.find('=');
     auto name = proto::percent_decoded(pair.substr(0, equals));
     if (!name) return Error{name.error()};

@@ -3,16 +3,11 @@
 #include <cstdint>
 
 #include "proto/percent.h"
+#include "proto/text.h"
 
 namespace bellhop::proto::amqp10 {
 
 namespace {
-
-bool take_prefix(std::string_view& text, std::string_view prefix) {
-  if (!text.starts_with(prefix)) return false;
-  text.remove_prefix(prefix.size());
-  return true;
-}
 
 // The deprecated forms know only one escape, that of the slash.
 std::optional<std::string> decoded_name(std::string_view text, bool is_deprecated) {

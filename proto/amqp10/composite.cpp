@@ -168,8 +168,7 @@ Descriptor descriptor_named(const Value& descriptor) {
     return shapes[descriptor.bits <= UINT8_MAX ? shape_by_descriptor[descriptor.bits] : 0].descriptor;
   constexpr std::string_view prefix = "amqp:";
   std::string_view text = descriptor.text();
-  if (descriptor.type() != Type::symbol || !text.starts_with(prefix)) return Descriptor::unknown;
-  text.remove_prefix(prefix.size());
+  if (descriptor.type() != Type::symbol || !take_prefix(text, prefix)) return Descriptor::unknown;
   const size_t colon = text.find(':');
   for (const Shape& shape : shapes) {
     if (text.substr(0, colon) == shape.name && text.substr(colon + 1) == shape.encoding)

@@ -7,6 +7,7 @@
 #include "daemon/claims/digest.h"
 #include "proto/base64.h"
 #include "proto/percent.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -16,8 +17,7 @@ namespace {
 std::string canonical_query(std::string_view query) {
   std::map<std::string_view, std::string> parameters;
   while (!query.empty()) {
-    const std::string_view parameter = query.substr(0, query.find('&'));
-    query.remove_prefix(std::min(parameter.size() + 1, query.size()));
+    const std::string_view parameter = take_part(query, '&');
     const size_t equals = parameter.find('=');
     parameters[parameter.substr(0, equals)] = proto::percent_decoded(parameter.substr(equals + 1)).value();
   }

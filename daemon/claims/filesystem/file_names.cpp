@@ -34,8 +34,7 @@ bool is_partial_name(std::string_view name) {
 }  // namespace
 
 bool is_unfinished_name(std::string_view name) {
-  if (!name.starts_with(unfinished_prefix)) return false;
-  name.remove_prefix(unfinished_prefix.size());
+  if (!take_prefix(name, unfinished_prefix)) return false;
   const size_t host_end = name.find('.');
   if (host_end == std::string_view::npos) return false;
   const std::string_view host = name.substr(0, host_end);
