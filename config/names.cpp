@@ -14,10 +14,6 @@ namespace {
 
 constexpr size_t store_name_bytes_max = 128;
 
-bool is_control_character(char c) {
-  return static_cast<unsigned char>(c) < 0x20 || c == 0x7f;
-}
-
 bool is_slip_header(const std::string& name) {
   return name == proto::slip_route_header || name == proto::slip_position_header ||
          name == proto::slip_id_header || name == proto::itinerary_header;

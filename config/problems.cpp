@@ -5,6 +5,7 @@
 #include "config/spelling.h"
 #include "config/url_password.h"
 #include "proto/age_key.h"
+#include "proto/text.h"
 #include "proto/utf8.h"
 
 namespace bellhop::config {
@@ -31,7 +32,7 @@ size_t end_of_word(std::string_view text, size_t at) {
 // Whether these are the digits of a secret key, in either case.
 bool are_identity_digits(std::string_view digits) {
   std::string key(proto::age_identity_prefix);
-  for (const char c : digits) key += c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
+  for (const char c : digits) key += upper_letter(c);
   return proto::parse_age_identity(key).ok();
 }
 

@@ -50,10 +50,6 @@ const Unit* find_unit(std::string_view name, std::span<const Unit> units, std::s
   return nullptr;
 }
 
-bool is_decimal_digit(char c) {
-  return c >= '0' && c <= '9';
-}
-
 // The take_ functions remove what they return from the front of `text`.
 std::string take_digits(std::string_view& text) {
   std::string digits;

@@ -7,8 +7,7 @@ namespace bellhop::config {
 std::string yaml_string(std::string_view text) {
   std::string out = "\"";
   for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte < 0x20 || byte == 0x7f)
+    if (is_control_character(c))
       out += "\\x" + hex_of_byte(c);
     else if (c == '"' || c == '\\')
       out += {'\\', c};

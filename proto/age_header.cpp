@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "proto/base64.h"
+#include "proto/text.h"
 
 namespace bellhop::proto {
 
@@ -37,8 +38,7 @@ bool decode_32_bytes(std::string_view text, std::array<uint8_t, 32>& out) {
 // One or more words of visible ASCII, with one blank between them.
 bool are_stanza_arguments(std::string_view text) {
   return !text.empty() && text.front() != ' ' && text.back() != ' ' &&
-         text.find("  ") == std::string_view::npos &&
-         std::all_of(text.begin(), text.end(), [](char c) { return c >= ' ' && c <= '~'; });
+         text.find("  ") == std::string_view::npos && std::ranges::all_of(text, is_printable);
 }
 
 class AgeHeaderParser {

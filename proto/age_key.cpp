@@ -10,10 +10,6 @@ namespace {
 constexpr std::string_view bech32_digits = "qpzry9x8gf2tvdw0s3jn54khce6mua7l";
 constexpr size_t key_digits = 52, checksum_digits = 6;
 
-char upper_case(char c) {
-  return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-}
-
 // `prefix` ends with the separator, which the checksum does not cover.
 uint32_t bech32_residue(std::string_view prefix, Bytes digits) {
   constexpr uint32_t generator[] = {0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a1462b3};
@@ -42,7 +38,7 @@ std::string bech32_text(std::string_view prefix, const AgeKey& key) {
   std::string text(prefix);
   const bool is_upper = prefix == age_identity_prefix;
   for (const uint8_t digit : digits)
-    text += is_upper ? upper_case(bech32_digits[digit]) : bech32_digits[digit];
+    text += is_upper ? upper_letter(bech32_digits[digit]) : bech32_digits[digit];
   return text;
 }
 

@@ -43,8 +43,7 @@ std::optional<KeyMarks> parse_issued(std::string_view text, char separator) {
 std::string printable(std::string_view text) {
   std::string out;
   for (const char c : text.substr(0, shown_bytes_max)) {
-    const auto octet = static_cast<uint8_t>(c);
-    if (octet >= 0x20 && octet < 0x7F && c != '\\') {
+    if (is_printable(c) && c != '\\') {
       out += c;
     } else {
       out += "\\x" + hex_of_byte(c);

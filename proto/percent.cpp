@@ -11,10 +11,6 @@ namespace {
 
 constexpr size_t segment_bytes_max = 255;
 
-bool is_printable(char c) {
-  return c >= ' ' && c <= '~';
-}
-
 void put_percent(std::string& out, char c) {
   constexpr std::string_view digits = "0123456789ABCDEF";
   const auto byte = static_cast<unsigned char>(c);

@@ -48,11 +48,23 @@ std::optional<Number> whole_number(std::string_view text) {
   return fault == std::errc{} && stop == end ? std::optional(value) : std::nullopt;
 }
 
+inline bool is_decimal_digit(char c) {
+  return c >= '0' && c <= '9';
+}
+inline bool is_printable(char c) {
+  return c >= ' ' && c <= '~';
+}
+inline bool is_control_character(char c) {
+  return static_cast<unsigned char>(c) < 0x20 || c == 0x7f;
+}
 inline bool is_alphanumeric(char c) {
   return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
 }
 inline char lower_letter(char c) {
   return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+}
+inline char upper_letter(char c) {
+  return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
 }
 inline std::string lower_case(std::string_view text) {
   std::string out(text);

@@ -16,10 +16,7 @@ bool is_token(std::string_view name) {
 }
 
 bool is_text(std::string_view value) {
-  return std::none_of(value.begin(), value.end(), [](char c) {
-    const auto byte = static_cast<unsigned char>(c);
-    return (byte < 0x20 && c != '\t') || byte == 0x7F;
-  });
+  return std::ranges::none_of(value, [](char c) { return is_control_character(c) && c != '\t'; });
 }
 
 }  // namespace

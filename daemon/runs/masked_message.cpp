@@ -37,10 +37,6 @@ bool is_among(std::string_view word, std::span<const std::string_view> words) {
   return std::ranges::find(words, word) != words.end();
 }
 
-bool is_decimal(char c) {
-  return c >= '0' && c <= '9';
-}
-
 bool is_in_word(char c) {
   return is_alphanumeric(c) || static_cast<uint8_t>(c) >= 0x80;
 }
@@ -56,7 +52,7 @@ std::string_view leading_run(std::string_view text, bool (*belongs)(char)) {
 }
 
 bool is_number_or_id(std::string_view word) {
-  return std::ranges::any_of(word, is_decimal) ||
+  return std::ranges::any_of(word, is_decimal_digit) ||
          (word.size() >= hex_id_digits_min &&
           std::ranges::all_of(word, [](char c) { return hex_value(c) >= 0; }));
 }
@@ -75,7 +71,8 @@ void put_mask(std::string& out) {
 }
 
 bool is_failure_status(std::string_view word) {
-  return word.size() == 3 && word[0] >= '3' && word[0] <= '5' && is_decimal(word[1]) && is_decimal(word[2]);
+  return word.size() == 3 && word[0] >= '3' && word[0] <= '5' && is_decimal_digit(word[1]) &&
+         is_decimal_digit(word[2]);
 }
 
 // "503 Service Unavailable"

@@ -9,6 +9,8 @@
 #include <optional>
 #include <string_view>
 
+#include "proto/text.h"
+
 namespace bellhop {
 
 namespace {
@@ -49,7 +51,7 @@ std::string shown(std::string text) {
 }
 
 bool can_be_header(std::string_view text) {
-  return std::all_of(text.begin(), text.end(), [](char c) { return c >= ' ' && c < 0x7f; });
+  return std::ranges::all_of(text, is_printable);
 }
 
 uint64_t retry_after_ms(const RemoteAnswer& answer) {
