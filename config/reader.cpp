@@ -4,6 +4,7 @@
 
 #include "config/spelling.h"
 #include "config/units.h"
+#include "proto/text.h"
 #include "proto/utf8.h"
 
 namespace bellhop::config {
@@ -226,9 +227,7 @@ std::optional<Value> Section::find(const std::string& key) {
   known(key);
   for (const YamlEntry& entry : value_.node().entries) {
     if (entry.key != key) continue;
-    if (entry.value.kind == YamlNode::Kind::null &&
-        std::ranges::find(may_be_empty_, key) != may_be_empty_.end())
-      break;
+    if (entry.value.kind == YamlNode::Kind::null && is_among(key, may_be_empty_)) break;
     const Place place = entry.value.kind == YamlNode::Kind::null ? entry.place : entry.value.place;
     return Value(entry.value, place, path_of(key), value_.problems());
   }
@@ -256,7 +255,7 @@ void Section::supply(const std::string& key, const Value& value) {
 }
 
 void Section::known(const std::string& key) {
-  if (std::find(known_.begin(), known_.end(), key) == known_.end()) known_.push_back(key);
+  if (!is_among(key, known_)) known_.push_back(key);
 }
 
 void Section::missing(const std::string& key, const std::string& text) const {
@@ -271,7 +270,7 @@ void Section::finish(std::string_view free_prefix) const {
       value_.problems().add(entry.place, path_of(entry.key), "appears twice, allowed: once");
       continue;
     }
-    if (std::find(known_.begin(), known_.end(), entry.key) != known_.end()) continue;
+    if (is_among(entry.key, known_)) continue;
     value_.problems().add(entry.place, path_of(entry.key),
                           unknown(entry.key) + ", allowed: " + listed(known_));
   }

@@ -6,6 +6,7 @@
 #include "config/inline_fallback.h"
 #include "config/queue_plan.h"
 #include "config/units.h"
+#include "proto/text.h"
 
 namespace bellhop::config {
 
@@ -76,9 +77,7 @@ std::vector<std::string> slip_warnings(const Config& config) {
     // The first stop is the route's own doing; a hop follows what the message carries.
     for (size_t at = 1; at < route.slip_itinerary.size(); ++at) {
       const std::string& exchange = route.slip_itinerary[at].exchange;
-      if (std::find(allowed.begin(), allowed.end(), exchange) != allowed.end() ||
-          !warned.insert(exchange).second)
-        continue;
+      if (is_among(exchange, allowed) || !warned.insert(exchange).second) continue;
       const std::string named = exchange.empty() ? "the default exchange" : "exchange '" + exchange + "'";
       warnings.push_back("the itinerary of route '" + route.name + "' goes on to " + named +
                          ", which slip.allowed_exchanges does not have: hops to it are refused; add \"" +

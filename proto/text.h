@@ -122,4 +122,9 @@ std::string joined(const Items& items, std::string_view separator, Show show = {
   return out;
 }
 
+// Whether `wanted` equals one of `items`.
+bool is_among(const auto& wanted, const auto& items) {
+  return std::find(std::begin(items), std::end(items), wanted) != std::end(items);
+}
+
 }  // namespace bellhop

@@ -133,7 +133,7 @@ HttpAnswer Endpoints::tap(const HttpRequest& request) const {
   const auto config = sources_.config();
   std::vector<std::string> routes;
   for (const config::Route& route : config->routes) routes.push_back(route.name);
-  if (!request.route.empty() && std::find(routes.begin(), routes.end(), request.route) == routes.end())
+  if (!request.route.empty() && !is_among(request.route, routes))
     return {404, unknown_route(request.route, routes)};
   auto tap = sources_.taps->begin(request.route);
   if (tap == nullptr)

@@ -59,9 +59,7 @@ std::vector<std::string> stores_in_trouble(const config::Config& config, const M
   for (const config::Store& store : config.stores) {
     const auto number = names->stores.number(store.name);
     const std::string what = "store '" + store.name + "'";
-    if (number && meter.store(*number).totals().is_failing &&
-        std::find(out.begin(), out.end(), what) == out.end())
-      out.push_back(what);
+    if (number && meter.store(*number).totals().is_failing && !is_among(what, out)) out.push_back(what);
   }
   return out;
 }

@@ -7,6 +7,7 @@
 #include "daemon/broker/reply_texts.h"
 #include "proto/questions.h"
 #include "proto/table.h"
+#include "proto/text.h"
 
 namespace bellhop {
 namespace {
@@ -32,8 +33,7 @@ Number within(Number wanted, Number limit) {
 std::string default_vhost(const config::Broker& broker, const config::BrokerUrl& url) {
   if (url.vhost) return *url.vhost;
   std::string asked = "/";
-  if (!broker.vhosts.empty() &&
-      std::find(broker.vhosts.begin(), broker.vhosts.end(), asked) == broker.vhosts.end()) {
+  if (!broker.vhosts.empty() && !is_among(asked, broker.vhosts)) {
     asked = broker.vhosts.front();
   }
   const auto mapped = broker.vhost_map.find(asked);

@@ -374,7 +374,7 @@ void print_itineraries(const config::Config& config, Report& report) {
       allowed.empty() ? "a carried itinerary may send a message nowhere"
                       : "a carried itinerary may send a message to " + joined(allowed, ", ", show_exchange);
   // .NET's pipelines and itineraries send to queues.
-  if (std::find(allowed.begin(), allowed.end(), "") == allowed.end())
+  if (!is_among("", allowed))
     line += "; to queues by the default exchange only when slip.allowed_exchanges lists \"\"";
   report.line(line);
 }

@@ -56,7 +56,7 @@ std::optional<Answer> answer_of_query(const Target& target, std::initializer_lis
   for (const auto& [name, value] : target.query) {
     if (name != "reason" && (value.size() > 255 || proto::find_invalid_utf8(value) != std::string::npos))
       return problem(400, "?" + name + " must be UTF-8 of at most 255 bytes");
-    if (std::find(known.begin(), known.end(), name) != known.end()) continue;
+    if (is_among(name, known)) continue;
     return problem(400, "?" + name + " means nothing here" +
                             (known.size() == 0 ? "" : "; allowed: ?" + joined(known, ", ?")));
   }

@@ -12,6 +12,7 @@
 #include "proto/amqp10/carried_fields.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -24,10 +25,6 @@ Error forbidden(std::string_view header, std::string_view exchange) {
                     : "exchange '" + std::string(exchange) + "', which http.publish does not have") +
                ": leave the header out, or add that in bellhop's configuration: http: { publish: [" +
                config::yaml_string(exchange) + "] }"};
-}
-
-bool has(const std::vector<std::string>& steps, const std::string& step) {
-  return std::find(steps.begin(), steps.end(), step) != steps.end();
 }
 
 bool is_same_stop(const proto::Stop& a, const proto::Stop& b) {
@@ -207,7 +204,7 @@ Result<void> Reach::check_pipeline(std::string_view name, Bytes fields, Bytes in
     if (!slip->next()) return {};  // the result goes nowhere
     const std::string step(*slip->next());
     const auto input = proto::RoutingSlip::from(input_fields, {});
-    if (input && has(input->steps(), step) && named->has_stop(step) &&
+    if (input && is_among(step, input->steps()) && named->has_stop(step) &&
         (own == nullptr || !own->has_stop(step)))
       return {};
   }
@@ -227,7 +224,7 @@ Result<void> Reach::check_slips(Bytes fields, const Granted& granted,
   // Who may publish to any queue may publish to a step's.
   if (!slip || allows("")) return {};
   for (uint64_t at = slip->position(); at < slip->steps().size(); ++at) {
-    if (has(granted.steps, slip->steps()[at])) continue;
+    if (is_among(slip->steps()[at], granted.steps)) continue;
     if (auto checked = check_step(slip->steps()[at], preferred); !checked) return checked;
   }
   return {};

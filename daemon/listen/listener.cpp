@@ -18,6 +18,7 @@
 #include "daemon/log/trouble.h"
 #include "daemon/os/errno_text.h"
 #include "daemon/os/uv_handle.h"
+#include "proto/text.h"
 
 namespace bellhop {
 namespace {
@@ -34,8 +35,7 @@ bool admits(const config::UnixListen& listen, const ucred& peer) {
   if (listen.allow_uids.empty() && listen.allow_gids.empty()) return true;
   // SO_PEERCRED tells the primary group alone: a peer that has an allowed group only as a supplementary one
   // is not recognised.
-  return std::find(listen.allow_uids.begin(), listen.allow_uids.end(), peer.uid) != listen.allow_uids.end() ||
-         std::find(listen.allow_gids.begin(), listen.allow_gids.end(), peer.gid) != listen.allow_gids.end();
+  return is_among(peer.uid, listen.allow_uids) || is_among(peer.gid, listen.allow_gids);
 }
 
 // What to do when an address cannot be had.

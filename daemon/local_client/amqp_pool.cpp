@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "daemon/log/trouble.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -86,8 +87,7 @@ void AmqpPool::give_back(AmqpConnection& connection) {
 }
 
 void AmqpPool::has_output(AmqpConnection& connection) {
-  if (std::find(with_output_.begin(), with_output_.end(), &connection) == with_output_.end())
-    with_output_.push_back(&connection);
+  if (!is_among(&connection, with_output_)) with_output_.push_back(&connection);
 }
 
 void AmqpPool::ended(AmqpConnection&) {

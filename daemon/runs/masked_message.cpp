@@ -33,10 +33,6 @@ constexpr std::string_view after_http_status[] = {
     "Bad", "Client",  "Conflict", "Forbidden", "Gateway", "Gone", "Internal",     "Method",
     "Not", "Payment", "Request",  "Server",    "Service", "Too",  "Unauthorized", "Unprocessable"};
 
-bool is_among(std::string_view word, std::span<const std::string_view> words) {
-  return std::ranges::find(words, word) != words.end();
-}
-
 bool is_in_word(char c) {
   return is_alphanumeric(c) || static_cast<uint8_t>(c) >= 0x80;
 }

@@ -31,7 +31,7 @@ bool is_lasting(CURLcode code) {
                                   CURLE_ABORTED_BY_CALLBACK,
                                   CURLE_SSL_PINNEDPUBKEYNOTMATCH,
                                   CURLE_WRITE_ERROR};
-  return std::find(lasting.begin(), lasting.end(), code) != lasting.end();
+  return is_among(code, lasting);
 }
 
 }  // namespace

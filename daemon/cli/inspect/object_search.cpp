@@ -8,6 +8,7 @@
 #include "daemon/cli/inspect/waiting_executor.h"
 #include "daemon/log/log_line.h"
 #include "proto/claim_frame.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -75,10 +76,9 @@ std::vector<const InspectedStore*> ObjectSearch::order(const std::string& named)
   std::vector<const InspectedStore*> out;
   const auto add = [&](const std::string& name) {
     const auto& listed = config_.consume_stores;
-    if (!listed.empty() && std::find(listed.begin(), listed.end(), name) == listed.end()) return;
+    if (!listed.empty() && !is_among(name, listed)) return;
     for (const auto& store : stores_) {
-      if (store.backend->name() == name && std::find(out.begin(), out.end(), &store) == out.end())
-        out.push_back(&store);
+      if (store.backend->name() == name && !is_among(&store, out)) out.push_back(&store);
     }
   };
   add(named);
@@ -96,7 +96,7 @@ StoreBackend* ObjectSearch::store_named(const std::string& name) const {
 std::vector<FoundObject> ObjectSearch::everywhere(const std::string& key) {
   std::vector<const InspectedStore*> stores = order({});
   for (const auto& store : stores_) {
-    if (std::find(stores.begin(), stores.end(), &store) == stores.end()) stores.push_back(&store);
+    if (!is_among(&store, stores)) stores.push_back(&store);
   }
   std::vector<FoundObject> out;
   for (const InspectedStore* store : stores) {

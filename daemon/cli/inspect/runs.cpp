@@ -163,7 +163,7 @@ class RunsCommand {
     reading_.clear();
     if (!named) return Error{named.error()};
     std::vector<std::string>& ids = named.value();
-    if (ids.empty() || std::ranges::find(ids, *options_.run) != ids.end()) return *options_.run;
+    if (ids.empty() || is_among(*options_.run, ids)) return *options_.run;
     std::string latest = std::move(ids.back());
     ids.pop_back();
     if (!ids.empty())

@@ -9,6 +9,7 @@
 
 #include "proto/http_message_names.h"
 #include "proto/percent.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -31,14 +32,11 @@ std::string variable_of(std::string_view header) {
   return name;
 }
 
-bool has(const auto& names, std::string_view name) {
-  return std::find(names.begin(), names.end(), name) != names.end();
-}
-
 bool is_about_message(std::string_view variable) {
   const auto& properties = proto::http_property_names;
   return variable.starts_with("CE_") || variable == "AMQP_CONTENT_TYPE" ||
-         variable == "AMQP_CONTENT_ENCODING" || has(unencoded, variable) || has(of_delivery, variable) ||
+         variable == "AMQP_CONTENT_ENCODING" || is_among(variable, unencoded) ||
+         is_among(variable, of_delivery) ||
          std::any_of(properties.begin(), properties.end(),
                      [&](std::string_view each) { return variable_of(each) == variable; });
 }
@@ -88,7 +86,7 @@ std::vector<std::string> message_environment(MessageHeaders headers, const std::
     const std::string name = variable_of(header);
     if (!is_about_message(name) || value.empty() || value.size() > value_bytes_max) continue;
     const auto decoded = proto::percent_decoded(value);
-    out.push_back(name + "=" + (decoded && !has(unencoded, name) ? decoded.value() : value));
+    out.push_back(name + "=" + (decoded && !is_among(name, unencoded) ? decoded.value() : value));
   }
   return out;
 }
