@@ -1,9 +1,9 @@
 #include "daemon/amqp10/opening.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
+#include "daemon/broker/client_login.h"
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/session/login.h"
 
@@ -25,14 +25,6 @@ bool offers(const Value& mechanisms, std::string_view name) {
     if (item->text() == name) return true;
   }
   return false;
-}
-
-std::pair<int, int> version_in(std::string_view text) {
-  std::pair<int, int> version{0, 0};
-  const char* const end = text.data() + text.size();
-  const char* const dot = std::from_chars(text.data(), end, version.first).ptr;
-  if (dot != end) std::from_chars(dot + 1, end, version.second);
-  return version;
 }
 
 Terms::Peer peer_of(const Composite& open) {

@@ -15,14 +15,17 @@ Bytes properties_of_start(Bytes payload) {
   return in.longstr();
 }
 
-std::pair<int, int> BrokerGreeting::version() const {
-  std::pair<int, int> out{0, 0};
-  const auto field = find_field(properties_of_start(start), "version");
-  const std::string_view text = field ? field_string(*field).value_or("") : "";
+std::pair<int, int> version_in(std::string_view text) {
+  std::pair<int, int> version{0, 0};
   const char* const end = text.data() + text.size();
-  const char* const dot = std::from_chars(text.data(), end, out.first).ptr;
-  if (dot != end) std::from_chars(dot + 1, end, out.second);
-  return out;
+  const char* const dot = std::from_chars(text.data(), end, version.first).ptr;
+  if (dot != end) std::from_chars(dot + 1, end, version.second);
+  return version;
+}
+
+std::pair<int, int> BrokerGreeting::version() const {
+  const auto field = find_field(properties_of_start(start), "version");
+  return version_in(field ? field_string(*field).value_or("") : "");
 }
 
 BrokerGreeting make_greeting(Bytes properties, const Tune& tune) {

@@ -10,6 +10,9 @@
 
 namespace bellhop {
 
+// Major and minor of a version such as "4.1.2"; zero for a missing number.
+std::pair<int, int> version_in(std::string_view text);
+
 // The payloads of a broker's connection.start and connection.tune.
 struct BrokerGreeting {
   Buffer start, tune;
