@@ -9,6 +9,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include "daemon/os/socket_address.h"
+
 namespace bellhop {
 namespace {
 
@@ -38,19 +40,8 @@ ConnectedTo peer_of(int fd) {
 }  // namespace
 
 std::string Address::text() const {
-  char host[INET6_ADDRSTRLEN] = "?";
-  if (family() == AF_INET) {
-    const auto* v4 = reinterpret_cast<const sockaddr_in*>(&storage);
-    inet_ntop(AF_INET, &v4->sin_addr, host, sizeof host);
-    return std::string(host) + ":" + std::to_string(ntohs(v4->sin_port));
-  }
-  if (family() == AF_INET6) {
-    const auto* v6 = reinterpret_cast<const sockaddr_in6*>(&storage);
-    inet_ntop(AF_INET6, &v6->sin6_addr, host, sizeof host);
-    return "[" + std::string(host) + "]:" + std::to_string(ntohs(v6->sin6_port));
-  }
   if (family() == AF_UNIX) return reinterpret_cast<const sockaddr_un*>(&storage)->sun_path;
-  return host;
+  return family() == AF_INET || family() == AF_INET6 ? address_text(storage) : "?";
 }
 
 Address Address::from_path(const std::string& path) {
@@ -122,11 +113,10 @@ FileDescriptor begin_connect(const Address& address, bool& connected, bool delay
 }
 
 int connect_outcome(int fd) {
-  int error = 0;
-  socklen_t size = sizeof error;
-  if (::getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0) return errno;
-  if (error == 0 && peer_of(fd) == ConnectedTo::itself) return ECONNREFUSED;
-  return error;
+  const auto error = socket_option_of(fd, SO_ERROR);
+  if (!error) return errno;
+  if (*error == 0 && peer_of(fd) == ConnectedTo::itself) return ECONNREFUSED;
+  return *error;
 }
 
 }  // namespace bellhop

@@ -15,9 +15,9 @@
 #include "config/host_port.h"
 #include "config/units.h"
 #include "daemon/listen/folder_lock.h"
-#include "daemon/listen/socket_address.h"
 #include "daemon/log/log_line.h"
 #include "daemon/os/accounts.h"
+#include "daemon/os/socket_address.h"
 #include "proto/text.h"
 
 namespace bellhop {
@@ -30,22 +30,15 @@ std::string place_of(const config::Listen& entry) {
   return "tcp:" + config::show_host_port(tcp.host, tcp.port);
 }
 
-std::optional<int> option_of(int fd, int option) {
-  int value = 0;
-  socklen_t size = sizeof value;
-  if (::getsockopt(fd, SOL_SOCKET, option, &value, &size) != 0) return {};
-  return value;
-}
-
 // Empty: clients can connect to it.
 std::string fault_of_socket(int fd) {
-  const auto type = option_of(fd, SO_TYPE);
+  const auto type = socket_option_of(fd, SO_TYPE);
   if (!type) return errno == EBADF ? "is not open" : "is not a socket";
-  const int family = option_of(fd, SO_DOMAIN).value_or(AF_UNSPEC);
+  const int family = socket_option_of(fd, SO_DOMAIN).value_or(AF_UNSPEC);
   if (family != AF_UNIX && family != AF_INET && family != AF_INET6)
     return "is neither a Unix nor a TCP socket";
   if (type != SOCK_STREAM) return "is not a stream socket";
-  if (option_of(fd, SO_ACCEPTCONN) != 1) return "does not listen (Accept=yes hands over connections)";
+  if (socket_option_of(fd, SO_ACCEPTCONN) != 1) return "does not listen (Accept=yes hands over connections)";
   return "";
 }
 

@@ -12,11 +12,11 @@
 #include <utility>
 
 #include "config/host_port.h"
-#include "daemon/listen/socket_address.h"
 #include "daemon/listen/socket_file.h"
 #include "daemon/log/log_line.h"
 #include "daemon/log/trouble.h"
 #include "daemon/os/errno_text.h"
+#include "daemon/os/socket_address.h"
 #include "daemon/os/uv_handle.h"
 #include "proto/text.h"
 

@@ -10,6 +10,7 @@
 
 #include "daemon/log/assert.h"
 #include "daemon/os/process_limits.h"
+#include "daemon/os/socket_address.h"
 
 namespace bellhop {
 namespace {
@@ -320,9 +321,7 @@ void Link::update_poll() {
 void Link::on_poll(int events) {
   Handle* const handle = &idle_.data();
   if (events < 0) {
-    int error = 0;
-    socklen_t size = sizeof error;
-    ::getsockopt(fd_.get(), SOL_SOCKET, SO_ERROR, &error, &size);
+    const int error = socket_option_of(fd_.get(), SO_ERROR).value_or(0);
     errno = error != 0 ? error : EPIPE;
     if (write_error_.empty()) write_error_ = reason_of("the connection broke");
   }

@@ -2,6 +2,8 @@
 
 #include <sys/socket.h>
 
+#include "daemon/os/socket_address.h"
+
 namespace bellhop {
 
 namespace {
@@ -9,18 +11,12 @@ namespace {
 // Linux doubles it. Its usual net.core.wmem_max allows no more.
 constexpr int wanted_bytes = 208 * 1024;
 
-int option_of(int fd, int name) {
-  int value = 0;
-  socklen_t size = sizeof value;
-  return ::getsockopt(fd, SOL_SOCKET, name, &value, &size) == 0 ? value : -1;
-}
-
 }  // namespace
 
 std::optional<size_t> widen_unix_socket(int fd) {
-  if (option_of(fd, SO_DOMAIN) != AF_UNIX) return {};
+  if (socket_option_of(fd, SO_DOMAIN) != AF_UNIX) return {};
   ::setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &wanted_bytes, sizeof wanted_bytes);
-  const int buffer_bytes = option_of(fd, SO_SNDBUF);
+  const int buffer_bytes = socket_option_of(fd, SO_SNDBUF).value_or(0);
   if (buffer_bytes <= 0) return {};
   // Linux charges the sender for a packet until the peer has read all of it. It takes another only while the
   // buffer is not full, and a packet has at most half the buffer's size (unix_stream_sendmsg).

@@ -10,7 +10,7 @@
 #include <filesystem>
 
 #include "daemon/listen/listener.h"
-#include "daemon/listen/socket_address.h"
+#include "daemon/os/socket_address.h"
 #include "test/support/catch.h"
 #include "test/support/sockets.h"
 #include "test/support/test_loop.h"

@@ -1,4 +1,4 @@
-// Addresses of listening sockets: as text, and from text.
+// Addresses of sockets, as text and from text, and a socket's options.
 #pragma once
 
 #include <netdb.h>
@@ -31,5 +31,8 @@ using AddressList = std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)>;
 // Looks a host up, with or without brackets, for listening there. Precondition of what is returned: not null.
 // Error: why there is no such host.
 Result<AddressList> resolve(const std::string& host, uint16_t port);
+
+// An integer option of level SOL_SOCKET. Nothing: the call failed, and errno says why.
+std::optional<int> socket_option_of(int fd, int option);
 
 }  // namespace bellhop

@@ -1,4 +1,4 @@
-#include "daemon/listen/socket_address.h"
+#include "daemon/os/socket_address.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -63,6 +63,13 @@ Result<AddressList> resolve(const std::string& host, uint16_t port) {
   const int error = ::getaddrinfo(name.c_str(), std::to_string(port).c_str(), &hints, &list);
   if (error != 0) return Error{::gai_strerror(error)};
   return AddressList(list, ::freeaddrinfo);
+}
+
+std::optional<int> socket_option_of(int fd, int option) {
+  int value = 0;
+  socklen_t size = sizeof value;
+  if (::getsockopt(fd, SOL_SOCKET, option, &value, &size) != 0) return {};
+  return value;
 }
 
 }  // namespace bellhop
