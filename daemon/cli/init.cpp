@@ -14,6 +14,7 @@
 #include "config/yaml_string.h"
 #include "daemon/base/problem_lines.h"
 #include "daemon/base/shell_word.h"
+#include "daemon/base/write_fully.h"
 #include "daemon/claims/drivers/driver_table.h"
 #include "daemon/cli/default_sockets.h"
 #include "daemon/cli/folders.h"
@@ -21,7 +22,6 @@
 #include "daemon/cli/service_account.h"
 #include "daemon/os/errno_text.h"
 #include "daemon/os/file_descriptor.h"
-#include "daemon/os/write_fully.h"
 
 namespace bellhop {
 

@@ -8,11 +8,11 @@
 #include <filesystem>
 
 #include "daemon/base/problem_lines.h"
+#include "daemon/base/write_fully.h"
 #include "daemon/claims/codec/age_crypto.h"
 #include "daemon/os/errno_text.h"
 #include "daemon/os/file_descriptor.h"
 #include "daemon/os/random_bytes.h"
-#include "daemon/os/write_fully.h"
 #include "proto/itinerary.h"
 
 namespace bellhop {

@@ -1,16 +1,15 @@
 #include "daemon/log/log_queue.h"
 
-#include <poll.h>
 #include <pthread.h>
 #include <spdlog/details/log_msg.h>
 #include <unistd.h>
 
-#include <cerrno>
 #include <condition_variable>
 #include <mutex>
 #include <utility>
 
 #include "daemon/base/signals_blocked.h"
+#include "daemon/base/write_fully.h"
 
 namespace bellhop {
 
@@ -22,23 +21,6 @@ constexpr size_t stack_bytes = 128 * 1024;
 constexpr size_t busy_lines_per_s = 50;
 constexpr std::chrono::milliseconds gather_max{20};
 constexpr size_t gathered_bytes_max = 8 * 1024;
-
-// False: the descriptor takes nothing any more.
-bool write_whole(int fd, const std::string& text) {
-  for (size_t done = 0; done < text.size();) {
-    const ssize_t written = ::write(fd, text.data() + done, text.size() - done);
-    if (written >= 0) {
-      done += static_cast<size_t>(written);
-    } else if (errno == EAGAIN || errno == EWOULDBLOCK) {
-      // Another process that has the same terminal or pipe made it non-blocking.
-      pollfd waited{fd, POLLOUT, 0};
-      ::poll(&waited, 1, -1);
-    } else if (errno != EINTR) {
-      return false;
-    }
-  }
-  return true;
-}
 
 }  // namespace
 
@@ -96,7 +78,7 @@ void LogQueue::log(const spdlog::details::log_msg& message) {
   const std::string_view line(message.payload.data(), message.payload.size());
   std::unique_lock<std::mutex> lock(state_->mutex);
   if (!state_->has_thread) {  // the process could not even start a thread: better slow than silent
-    if (!write_whole(state_->fd, std::string(line) + '\n')) state_->dropped++;
+    if (!write_fully(state_->fd, std::string(line) + '\n')) state_->dropped++;
     return;
   }
   if (state_->queue.size() + line.size() >= queue_bytes_max) {
@@ -137,7 +119,7 @@ void LogQueue::write_lines(const std::shared_ptr<State>& state) {
     }
     state->writing = true;
     lock.unlock();
-    const bool whole = write_whole(state->fd, text);
+    const bool whole = write_fully(state->fd, text).ok();
     lock.lock();
     state->writing = false;
     if (!whole) {  // the disk is full, or the reader is gone: it is told when it can be

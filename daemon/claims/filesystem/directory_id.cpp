@@ -5,10 +5,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include <array>
+#include "daemon/base/write_fully.h"
 #include "daemon/claims/claim_store.h"
 #include "daemon/claims/filesystem/file_names.h"
 #include "daemon/log/trouble.h"
-#include "daemon/os/write_fully.h"
 #include "proto/text.h"
 
 namespace bellhop {

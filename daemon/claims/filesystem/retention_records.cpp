@@ -9,10 +9,10 @@
 #include <set>
 #include "config/units.h"
 #include "daemon/base/mount_watch.h"
+#include "daemon/base/write_fully.h"
 #include "daemon/claims/filesystem/file_names.h"
 #include "daemon/log/trouble.h"
 #include "daemon/os/errno_text.h"
-#include "daemon/os/write_fully.h"
 #include "proto/text.h"
 
 namespace bellhop {

@@ -12,11 +12,11 @@
 #include "config/host_port.h"
 #include "daemon/base/shell_word.h"
 #include "daemon/base/size_text.h"
+#include "daemon/base/write_fully.h"
 #include "daemon/cli/admin_client.h"
 #include "daemon/os/accounts.h"
 #include "daemon/os/errno_text.h"
 #include "daemon/os/socket_address.h"
-#include "daemon/os/write_fully.h"
 #include "daemon/spool/spool_folder.h"
 #include "daemon/spool/sqlite_library.h"
 

@@ -10,11 +10,11 @@
 #include <cerrno>
 #include <nlohmann/json.hpp>
 
+#include "daemon/base/write_fully.h"
 #include "daemon/cli/inspect/words.h"
 #include "daemon/os/errno_text.h"
 #include "daemon/os/file_descriptor.h"
 #include "daemon/os/read_fully.h"
-#include "daemon/os/write_fully.h"
 #include "proto/base64.h"
 #include "proto/text.h"
 #include "proto/utf8.h"

@@ -10,8 +10,8 @@
 #include <cstdlib>
 #include <sstream>
 
+#include "daemon/base/write_fully.h"
 #include "daemon/os/errno_text.h"
-#include "daemon/os/write_fully.h"
 #include "proto/stack_trace.h"
 
 namespace bellhop {

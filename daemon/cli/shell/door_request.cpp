@@ -10,10 +10,10 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 
+#include "daemon/base/write_fully.h"
 #include "daemon/cli/admin_client.h"
 #include "daemon/httpio/curl_library.h"
 #include "daemon/os/errno_text.h"
-#include "daemon/os/write_fully.h"
 #include "proto/text.h"
 
 namespace bellhop {

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "daemon/base/json_output.h"
+#include "daemon/base/write_fully.h"
 #include "daemon/cli/shell/message_environment.h"
 #include "daemon/os/errno_text.h"
-#include "daemon/os/write_fully.h"
 #include "proto/base64.h"
 #include "proto/percent.h"
 

@@ -7,6 +7,7 @@
 #include <iostream>
 
 #include "daemon/base/problem_lines.h"
+#include "daemon/base/write_fully.h"
 #include "daemon/cli/shell/door_request.h"
 #include "daemon/cli/shell/message_environment.h"
 #include "daemon/cli/shell/message_json.h"
@@ -15,7 +16,6 @@
 #include "daemon/os/errno_text.h"
 #include "daemon/os/file_descriptor.h"
 #include "daemon/os/scratch_file.h"
-#include "daemon/os/write_fully.h"
 #include "proto/result.h"
 
 namespace bellhop {

@@ -1,11 +1,10 @@
-#include "daemon/os/write_fully.h"
+#include "daemon/base/write_fully.h"
 
 #include <poll.h>
 #include <unistd.h>
 
 #include <cerrno>
-
-#include "daemon/os/errno_text.h"
+#include <system_error>
 
 namespace bellhop {
 
@@ -18,7 +17,7 @@ Result<void> write_fully(int fd, std::string_view bytes) {
       pollfd room{fd, POLLOUT, 0};
       ::poll(&room, 1, -1);
     } else if (errno != EINTR) {
-      return Error{errno_text(errno)};
+      return Error{std::generic_category().message(errno)};
     }
   }
   return {};
