@@ -1,4 +1,4 @@
-// The wall clock, for times that travel in messages and requests.
+// The wall clock, for times that travel in messages and requests, and elapsed time.
 #pragma once
 
 #include <chrono>
@@ -20,6 +20,11 @@ inline std::string utc_now(const char* format) {
   gmtime_r(&now, &parts);
   char text[32];
   return {text, std::strftime(text, sizeof text, format, &parts)};
+}
+
+// Rounded down. Precondition: `begin` is not in the future.
+inline uint64_t ms_since(std::chrono::steady_clock::time_point begin) {
+  return static_cast<uint64_t>((std::chrono::steady_clock::now() - begin) / std::chrono::milliseconds(1));
 }
 
 }  // namespace bellhop

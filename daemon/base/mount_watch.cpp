@@ -6,6 +6,7 @@
 #include <system_error>
 #include <thread>
 
+#include "daemon/base/epoch.h"
 #include "daemon/base/fixed_wait.h"
 #include "daemon/base/signals_blocked.h"
 
@@ -14,10 +15,6 @@ namespace bellhop {
 namespace {
 
 thread_local std::atomic<MountWatch::Clock::time_point> call_progressed_at;
-
-uint64_t mount_ms_since(MountWatch::Clock::time_point then) {
-  return static_cast<uint64_t>((MountWatch::Clock::now() - then) / std::chrono::milliseconds(1));
-}
 
 }  // namespace
 
@@ -60,11 +57,11 @@ uint64_t MountWatch::stuck_ms() const {
   if (calls_.empty()) return 0;
   Clock::time_point oldest = Clock::time_point::max();
   for (const auto* const progressed_at : calls_) oldest = std::min(oldest, progressed_at->load());
-  return mount_ms_since(oldest);
+  return ms_since(oldest);
 }
 
 uint64_t MountWatch::silent_ms() const {
-  return std::min(stuck_ms(), mount_ms_since(committed_at_));
+  return std::min(stuck_ms(), ms_since(committed_at_));
 }
 
 std::string MountWatch::reason() const {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/base/epoch.h"
 #include "daemon/claims/transforms.h"
 
 namespace bellhop {
@@ -68,9 +69,8 @@ void ObjectCopy::on_server_copy(const std::string& key) {
            if (!alive.expired()) on_fetched(std::move(result));
          }});
   }
-  using namespace std::chrono;
-  const auto ms = static_cast<uint64_t>(duration_cast<milliseconds>(steady_clock::now() - began_at_).count());
-  if (store_.meter_ != nullptr) store_.meter_->uploaded(expected_.size_bytes.value_or(0), ms);
+  if (store_.meter_ != nullptr)
+    store_.meter_->uploaded(expected_.size_bytes.value_or(0), ms_since(began_at_));
   end({proto::key_of_object(key)});
 }
 

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <chrono>
 #include <thread>
+#include "daemon/base/epoch.h"
 #include "daemon/claims/compressing_upload.h"
 #include "daemon/claims/object_copy.h"
 #include "daemon/claims/unpacking_fetch.h"
@@ -11,11 +12,6 @@ namespace bellhop {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-
-uint64_t ms_since(Clock::time_point begin) {
-  return static_cast<uint64_t>(
-      std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - begin).count());
-}
 
 StoreResult result_of(const FetchResult& result) {
   if (result.object != nullptr) return StoreResult::ok;

@@ -95,9 +95,7 @@ class Replaying {
       uint64_t count = pace.batch_max(QueueScan::batch_max);
       if (options_.limit != 0) count = std::min(count, options_.limit - std::min(options_.limit, chosen_));
       if (count == 0) break;
-      const auto elapsed = std::chrono::duration_cast<std::chrono::milliseconds>(Clock::now() - began);
-      std::this_thread::sleep_for(
-          std::chrono::milliseconds(pace.wait_ms(report_.sent(), static_cast<uint64_t>(elapsed.count()))));
+      std::this_thread::sleep_for(std::chrono::milliseconds(pace.wait_ms(report_.sent(), ms_since(began))));
       const auto taken = folder_ != nullptr ? next_saved(count) : scan_.next(count);
       if (!taken) return Error{taken.error()};
       if (taken.value().empty()) break;

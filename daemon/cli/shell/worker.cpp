@@ -15,6 +15,7 @@
 #include "config/config.h"
 #include "config/units.h"
 #include "daemon/base/backoff.h"
+#include "daemon/base/epoch.h"
 #include "daemon/base/problem_lines.h"
 #include "daemon/cli/shell/child_process.h"
 #include "daemon/cli/shell/headers_file.h"
@@ -77,8 +78,7 @@ uint64_t step_timeout_ms_of(const DoorAnswer& message) {
 // A `timeout_ms` of 0 never runs out.
 uint64_t time_left_ms(Clock::time_point began, uint64_t timeout_ms) {
   if (timeout_ms == 0) return UINT64_MAX;
-  const auto spent = std::chrono::floor<std::chrono::milliseconds>(Clock::now() - began);
-  return timeout_ms - std::min(timeout_ms, static_cast<uint64_t>(spent.count()));
+  return timeout_ms - std::min(timeout_ms, ms_since(began));
 }
 
 int rewound(int fd) {
