@@ -118,15 +118,6 @@ std::ostream* terminal_for_progress() {
   return ::isatty(2) == 1 ? &std::cerr : nullptr;
 }
 
-// The parser would take an empty text for no option at all, and `--id "$UNSET"` would select every message.
-void add_text(CLI::App& command, const char* name, std::optional<std::string>& text, const char* type,
-              const char* help) {
-  command
-      .add_option_function<std::string>(
-          name, [&text](const std::string& given) { text = given; }, help)
-      ->type_name(type);
-}
-
 // Adds a command with the selector's options. `selector` is set when `run` is called.
 CLI::App& add_selecting(Commands& commands, const char* name, const char* summary, Selector& selector,
                         std::function<int(const config::Source&)> run) {
@@ -138,12 +129,13 @@ CLI::App& add_selecting(Commands& commands, const char* name, const char* summar
         selector = std::move(parsed.value());
         return run(source);
       });
-  add_text(command, "--reason", given->reason, "TEXT", "Only messages whose reason has this text");
-  add_text(command, "--group", given->group, "ID", "Only this group of peek --summary or the status page");
-  add_text(command, "--id", given->id, "ID", "Only messages with this message, correlation or run id");
-  add_text(command, "--older-than", given->older_than, "TIME",
-           "Only messages of at least this age, such as 2h");
-  add_text(command, "--match", given->match, "HEADER=TEXT", "Only messages with this header");
+  add_optional(command, "--reason", given->reason, "TEXT", "Only messages whose reason has this text");
+  add_optional(command, "--group", given->group, "ID",
+               "Only this group of peek --summary or the status page");
+  add_optional(command, "--id", given->id, "ID", "Only messages with this message, correlation or run id");
+  add_optional(command, "--older-than", given->older_than, "TIME",
+               "Only messages of at least this age, such as 2h");
+  add_optional(command, "--match", given->match, "HEADER=TEXT", "Only messages with this header");
   return command;
 }
 
@@ -219,8 +211,8 @@ void add_discard(Commands& commands) {
   command.add_flag("--all", to->all, "Every message, instead of a selector");
   to->visit.count = 0;
   add_visit(command, to->visit);
-  add_text(command, "--save", to->save_dir, "DIR",
-           "First keep each message and its payload as new files in this folder");
+  add_optional(command, "--save", to->save_dir, "DIR",
+               "First keep each message and its payload as new files in this folder");
   command.add_flag("--dry-run", to->dry_run, "Only say what would go");
   command.add_flag("--yes", to->yes, "Do not ask");
   add_json(command, to->json);
@@ -247,12 +239,9 @@ void add_runs(Commands& commands) {
       ->type_name("TIME");
   command.add_flag("--follow", to->follow,
                    "Go on with runs as they change; with an ID, until it has stopped");
-  command
-      .add_option_function<std::string>(
-          "--expect-failure", [to](const std::string& step) { to->expected_failure = step; },
-          "Exit with 0 only if the run fails for good at this step")
-      ->needs("--follow")
-      ->type_name("STEP");
+  add_optional(command, "--expect-failure", to->expected_failure, "STEP",
+               "Exit with 0 only if the run fails for good at this step")
+      ->needs("--follow");
   command.add_option("--timeout", to->timeout, "Wait so long for that failure (2m)")
       ->needs("--expect-failure")
       ->type_name("TIME");
@@ -272,13 +261,13 @@ void add_replay(Commands& commands) {
   command.footer(replay_footer);
   command.add_option("QUEUE", to->queue, "A .parked, .dlq, .failed or other dead-letter queue")
       ->type_name("");
-  add_text(command, "--from", to->from, "DIR", "Send what discard --save kept in this folder");
+  add_optional(command, "--from", to->from, "DIR", "Send what discard --save kept in this folder");
   command.add_option("--to", to->to, "Send all of them there; /QUEUE is a queue")->type_name("EXCHANGE/KEY");
   command.add_option("--step", to->step, "For PIPELINE.failed: start each run again at this step")
       ->excludes("--to")
       ->type_name("NAME");
   add_limit(command, to->limit, "At most so many");
-  add_text(command, "--body", to->body, "FILE", "A new payload for the one message that is selected");
+  add_optional(command, "--body", to->body, "FILE", "A new payload for the one message that is selected");
   command.add_option("--header", to->headers, "Set this header; may be repeated")
       ->allow_extra_args(false)
       ->type_name("NAME=VALUE");

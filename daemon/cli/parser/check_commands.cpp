@@ -122,13 +122,6 @@ struct TopologyArguments : FileArguments {
   }
 };
 
-// CLI11 would take an empty value, which names the default exchange, for none.
-CLI::Option* add_optional(CLI::App& command, const char* name, std::optional<std::string>& to,
-                          const char* help) {
-  return command.add_option_function<std::string>(
-      name, [&to](const std::string& text) { to = text; }, help);
-}
-
 }  // namespace
 
 void add_check(Commands& commands) {
@@ -153,9 +146,8 @@ void add_check(Commands& commands) {
   command.add_option("--tests", to->tests, "Run the cases of this file. Exit code 1: one has failed")
       ->type_name("FILE")
       ->allow_extra_args(false);
-  add_optional(command, "--against", to->against,
-               "Say what the change from this file does to messages under way")
-      ->type_name("FILE");
+  add_optional(command, "--against", to->against, "FILE",
+               "Say what the change from this file does to messages under way");
   command.add_flag("--graph", to->options.as_graph, "Print routes and pipelines as a Mermaid diagram");
   command.add_flag("--broker", to->options.at_broker,
                    "Also compare the pipelines with what the broker has; changes nothing there. Exit code 1: "
@@ -177,14 +169,12 @@ void add_topology(Commands& commands) {
         });
       });
   to->add_to(command);
-  add_optional(command, "--vhost", to->options.vhost, "For this virtual host, not the file's")
-      ->type_name("VHOST");
+  add_optional(command, "--vhost", to->options.vhost, "VHOST", "For this virtual host, not the file's");
   command
       .add_option("--format", to->format,
                   "definitions, RabbitMQ's JSON, or operator, the topology operator's resources")
       ->type_name("FORMAT");
-  add_optional(command, "--cluster", to->options.cluster, "The RabbitmqCluster of these resources")
-      ->type_name("NAME");
+  add_optional(command, "--cluster", to->options.cluster, "NAME", "The RabbitmqCluster of these resources");
   command.add_flag("--permissions", to->options.permissions,
                    "Print the patterns that bellhop needs for the file's role instead");
   add_json(command, to->options.json);
@@ -203,12 +193,10 @@ void add_explain(Commands& commands) {
         });
       });
   to->add_to(command);
-  add_optional(command, "--queue", to->publish.queue, "To this queue; also shows its rule")
-      ->type_name("QUEUE");
-  add_optional(command, "--exchange", to->publish.exchange, "To this exchange")->type_name("EXCHANGE");
-  add_optional(command, "--key,--routing-key", to->key, "The routing key for the exchange")->type_name("KEY");
-  add_optional(command, "--route", to->publish.route, "By this route of the configuration")
-      ->type_name("ROUTE");
+  add_optional(command, "--queue", to->publish.queue, "QUEUE", "To this queue; also shows its rule");
+  add_optional(command, "--exchange", to->publish.exchange, "EXCHANGE", "To this exchange");
+  add_optional(command, "--key,--routing-key", to->key, "KEY", "The routing key for the exchange");
+  add_optional(command, "--route", to->publish.route, "ROUTE", "By this route of the configuration");
   command.add_option("-H,--header", to->headers, "A header of the message")
       ->type_name("NAME=VALUE")
       ->allow_extra_args(false);

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -78,5 +79,9 @@ class Commands {
 // -n and --limit, from 1. Its default is shown if it is not 0.
 CLI::Option* add_limit(CLI::App& command, uint64_t& limit, const char* help, uint64_t most = UINT64_MAX);
 CLI::Option* add_json(CLI::App& command, bool& json, const char* help = "Print JSON, for programs");
+// An option whose value may be empty. CLI11 would take that for no option at all, though it names the default
+// exchange, and `--id "$UNSET"` would select every message.
+CLI::Option* add_optional(CLI::App& command, const char* name, std::optional<std::string>& to,
+                          const char* type, const char* help);
 
 }  // namespace bellhop
