@@ -183,6 +183,16 @@ struct Store {
         },
         kind);
   }
+  // "bucket/prefix"; empty for other kinds. Without the endpoint, because one service has many addresses.
+  std::string bucket_path() const {
+    return std::visit(
+        [](const auto& each) -> std::string {
+          if constexpr (requires { each.bucket; }) return each.bucket + "/" + each.prefix;
+          if constexpr (requires { each.container; }) return each.container + "/" + each.prefix;
+          return "";
+        },
+        kind);
+  }
   bool operator==(const Store&) const = default;
 };
 

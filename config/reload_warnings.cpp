@@ -14,18 +14,8 @@ namespace {
 
 // What a claim's key is relative to. An endpoint is left out, since a bucket may be reached in several ways.
 std::string location_of(const Store& store) {
-  return std::visit(
-      [](const auto& kind) -> std::string {
-        if constexpr (requires { kind.path; })
-          return kind.path;
-        else if constexpr (requires { kind.bucket; })
-          return kind.bucket + "/" + kind.prefix;
-        else if constexpr (requires { kind.container; })
-          return kind.container + "/" + kind.prefix;
-        else
-          return "memory";
-      },
-      store.kind);
+  if (const auto* const directory = std::get_if<FilesystemStore>(&store.kind)) return directory->path;
+  return std::holds_alternative<MemoryStore>(store.kind) ? "memory" : store.bucket_path();
 }
 
 struct Comparison {

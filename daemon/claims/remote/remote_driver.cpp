@@ -26,24 +26,13 @@ StoreDriver::Traits object_store_traits(StoreDriver::Traits traits, const config
   return traits;
 }
 
-// "bucket/prefix"; empty for other kinds. Without the endpoint, because one service has many addresses.
-std::string bucket_path_of(const config::Store& store) {
-  return std::visit(
-      [](const auto& each) -> std::string {
-        if constexpr (requires { each.bucket; }) return each.bucket + "/" + each.prefix;
-        if constexpr (requires { each.container; }) return each.container + "/" + each.prefix;
-        return "";
-      },
-      store.kind);
-}
-
 // Another store at the prefix of `own`, or with `is_nested` also under it, whose payloads must outlive
 // `age_ms`.
 const config::Store* longer_lived_neighbour(const config::Store& own, const SweepJob& job, uint64_t age_ms,
                                             bool is_nested) {
-  const std::string path = bucket_path_of(own);
+  const std::string path = own.bucket_path();
   for (const config::Store& other : job.all_stores) {
-    const std::string others = bucket_path_of(other);
+    const std::string others = other.bucket_path();
     if (other.name != own.name && (is_nested ? others.starts_with(path) : others == path) &&
         other.retention_ms().value_or(UINT64_MAX) > age_ms)
       return &other;
