@@ -69,6 +69,7 @@ std::string planned_pipeline(Bytes header_fields) {
 std::string planned_pipeline(std::string_view text) {
   const size_t name_bytes = text.find(',');
   if (name_bytes >= text.size() || text.size() > plan_bytes_max || !proto::is_plain_header(text)) return {};
+  if (name_bytes <= UINT8_MAX && text.find('%') > name_bytes) return std::string(text.substr(0, name_bytes));
   auto name = proto::percent_decoded(text.substr(0, name_bytes));
   return name && name.value().size() <= UINT8_MAX ? std::move(name.value()) : std::string();
 }

@@ -1,8 +1,10 @@
 #include "proto/routing_slip.h"
 
 #include <algorithm>
+#include <bit>
+#include <cmath>
+#include <limits>
 
-#include "proto/slip_headers.h"
 #include "proto/text.h"
 #include "proto/utf8.h"
 
@@ -16,7 +18,58 @@ bool is_blank(uint32_t point) {
          point == 0x2028 || point == 0x2029 || point == 0x202F || point == 0x205F || point == 0x3000;
 }
 
+constexpr uint64_t position_max = static_cast<uint64_t>(std::numeric_limits<int64_t>::max());
+
+// A float's whole part. What is no number at all is unreadable, so 0.
+uint64_t whole_part(double value) {
+  if (!(value >= 1) || std::isinf(value)) return 0;
+  // The comparison is exact: this limit is a power of two.
+  return value < 9223372036854775808.0 ? static_cast<uint64_t>(value) : position_max;
+}
+
+// Any integer width, a float, decimal digits in a string or a byte string.
+uint64_t position_of(const Field& field) {
+  const uint8_t* at = field.value.data();
+  switch (field.type) {
+    case 'L':
+      // A width that no signed number holds is past every route's end, not unreadable.
+      return std::min(load_u64(at), position_max);
+    case 'f':
+      return whole_part(std::bit_cast<float>(load_u32(at)));
+    case 'd':
+      return whole_part(std::bit_cast<double>(load_u64(at)));
+    default:
+      break;
+  }
+  const auto text = field_string(field);
+  const auto value = text ? decimal_integer(*text) : field_integer(field);
+  return value && *value > 0 ? static_cast<uint64_t>(*value) : 0;
+}
+
 }  // namespace
+
+std::string_view take_step(std::string_view& route) {
+  std::string_view name;
+  while (name.empty() && !route.empty()) name = trimmed(take_part(route, ','), " \t\r\n\f\v");
+  return name;
+}
+
+bool SlipHeaders::read(const Field& field) {
+  if (field.name == slip_position_header) {
+    position = position_of(field);
+    return true;
+  }
+  const bool is_route = field.name == slip_route_header;
+  if (!is_route && field.name != slip_id_header) return false;
+  (is_route ? route : run_id) = field_string(field).value_or("");
+  return true;
+}
+
+void SlipHeaders::write(Buffer& out) const {
+  put_field(out, slip_route_header, route);
+  put_field(out, slip_position_header, static_cast<int64_t>(std::min(position, position_max)));
+  put_field(out, slip_id_header, run_id);
+}
 
 std::vector<std::string> split_route(std::string_view route) {
   std::vector<std::string> steps;

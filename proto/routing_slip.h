@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "proto/bytes.h"
 #include "proto/result.h"
+#include "proto/table.h"
 
 namespace bellhop::proto {
 
@@ -23,6 +23,19 @@ inline constexpr std::string_view step_name_rule =
     "UTF-8 without a comma, control characters or outer blanks";
 // The steps in a route header's text.
 std::vector<std::string> split_route(std::string_view route);
+// Removes the first step from a route header's text, and returns it. Empty: there is none.
+std::string_view take_step(std::string_view& route);
+
+// Reads the three headers in place, without allocating.
+struct SlipHeaders {
+  // False: the field is none of the three. Of a repeated one the last counts, as in a library's map.
+  bool read(const Field& field);
+  // Appends the three encoded fields.
+  void write(Buffer& out) const;
+
+  std::string_view route, run_id;
+  uint64_t position = 0;
+};
 
 class RoutingSlip {
  public:

@@ -23,7 +23,7 @@ template <bool has_names>
 class FieldCursor {
  public:
   explicit FieldCursor(Bytes fields) : rest_(fields) {}
-  // A hop walks its table a dozen times, and a slip has only strings and long integers.
+  // A slip has only strings and long integers, so those come first.
   [[gnu::always_inline]] std::optional<Field> next() {
     if (rest_.empty() || !ok_) return std::nullopt;
     const size_t type_at = has_names ? size_t{1} + rest_[0] : 0, value_at = type_at + 1;
@@ -55,7 +55,7 @@ using ArrayCursor = FieldCursor<false>;
 bool table_is_well_formed(Bytes fields);
 
 // The first field of this name. Nothing: there is none, or none before the table's malformed part.
-inline std::optional<Field> find_field(Bytes fields, std::string_view name) {
+[[gnu::flatten]] inline std::optional<Field> find_field(Bytes fields, std::string_view name) {
   TableCursor cursor(fields);
   while (auto field = cursor.next()) {
     if (field->name == name) return field;

@@ -49,8 +49,9 @@ class PrivateChannel {
     Buffer frames;                             // basic.publish (mandatory), header and body, on channel id()
     std::function<void(const Outcome&)> done;  // once, from on_frame; never when the session ends first
     std::function<void()> blocked;             // optional, see on_blocked()
-                                               // The channel sets the rest.
-    bool declares = false;                     // it came back once
+
+    // The channel sets the rest.
+    bool declares = false;  // it came back once
     uint64_t tag = 0;
     std::optional<Outcome> returned;
   };

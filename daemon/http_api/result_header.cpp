@@ -4,8 +4,6 @@
 
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/header_names.h"
-#include "daemon/pipeline/park.h"
-#include "proto/method.h"
 #include "proto/stack_trace.h"
 #include "proto/table.h"
 #include "proto/utf8.h"
@@ -29,15 +27,15 @@ Buffer header_with(Bytes fields, const ContentHeader& input, uint64_t delivery_t
   Buffer table;
   Writer(table, 4 + fields.size()).longstr(as_text(fields));
   ContentHeader added = input;
-  added.flags |= static_cast<uint16_t>(0x8000u >> headers);
-  added.property[headers] = table;
+  set_encoded(added, headers, table);
   return result_header(added, input, delivery_tag);
 }
 
 }  // namespace
 
 Buffer result_header(const ContentHeader& request, const ContentHeader& input, uint64_t delivery_tag) {
-  Buffer fields;
+  HeaderRewrite hop(request);
+  Buffer& fields = hop.fields;
   put(fields, request.header_fields());
   std::set<std::string_view> said;
   TableCursor own(request.header_fields());
@@ -48,24 +46,13 @@ Buffer result_header(const ContentHeader& request, const ContentHeader& input, u
   }
   put_field(fields, ack_header, static_cast<int64_t>(delivery_tag));
 
-  Buffer out(header_fixed_bytes);
-  uint16_t flags = 0;
   for (size_t at = 0; at < property_count; ++at) {
     const auto which = static_cast<Property>(at);
     const bool is_of_body = which == content_type || which == content_encoding;
-    const bool is_said = which == headers || request.has(which) || (input.has(which) && !is_of_body);
-    if (!is_said) continue;
-    flags |= static_cast<uint16_t>(0x8000u >> at);
-    if (which == headers) {
-      put_longstr(out, as_text(fields));
-    } else {
-      put(out, request.has(which) ? request.property[at] : input.property[at]);
-    }
+    if (!request.has(which) && !is_of_body) set_encoded(hop.header, which, input.property[at]);
   }
-  store_u16(out.data(), class_basic);
-  store_u64(out.data() + 4, request.body_bytes);
-  store_u16(out.data() + header_fixed_bytes - 2, flags);
-  return out;
+  set_encoded(hop.header, headers, {});
+  return hop.payload(SIZE_MAX).value();
 }
 
 Buffer park_header(const ContentHeader& input, std::string_view reason, uint64_t delivery_tag,

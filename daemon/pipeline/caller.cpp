@@ -2,8 +2,6 @@
 
 #include "config/plan_header.h"
 #include "daemon/pipeline/header_names.h"
-#include "daemon/pipeline/park.h"
-#include "daemon/pipeline/payload_modes.h"
 #include "daemon/pipeline/reply.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/stamp.h"

@@ -12,9 +12,4 @@ struct CeleryTask {
 };
 CeleryTask celery_task_of(const KnownFields& header);
 
-// Few messages are tasks, and a search is quicker than a walk.
-inline bool may_be_celery_task(Bytes header) {
-  return as_text(header).find("\4task") != std::string_view::npos;
-}
-
 }  // namespace bellhop

@@ -16,12 +16,16 @@ void put_renamed(Buffer& fields, std::string_view name, const proto::Field& fiel
   put(fields, field.value);
 }
 
-void set_property(proto::ContentHeader& header, proto::Property which, std::string_view text,
-                  Buffer& encoded) {
-  encoded.clear();
-  put_shortstr(encoded, text);
+void set_encoded(proto::ContentHeader& header, proto::Property which, Bytes encoded) {
+  const unsigned bit = 0x8000u >> which;
   header.property[which] = encoded;
-  header.flags |= static_cast<uint16_t>(0x8000u >> which);
+  header.flags = static_cast<uint16_t>(encoded.empty() ? header.flags & ~bit : header.flags | bit);
+}
+
+void HeaderRewrite::set(proto::Property which, std::string_view text) {
+  Buffer& encoded = *properties_.emplace_back(std::make_unique<Buffer>());
+  put_shortstr(encoded, text);
+  set_encoded(header, which, encoded);
 }
 
 bool HeaderRewrite::put_frame(Buffer& out, uint16_t channel, size_t frame_bytes_max) const {
@@ -38,8 +42,8 @@ bool HeaderRewrite::put_frame(Buffer& out, uint16_t channel, size_t frame_bytes_
   if (drops || !edits.append.empty()) {
     edits.keep = [](const void* context, std::string_view name) {
       const auto& self = *static_cast<const HeaderRewrite*>(context);
-      return !proto::find_field(self.append, name) && !(self.drops && self.drops(name)) &&
-             !proto::find_field(self.fields, name);
+      return !(self.drops && self.drops(name)) && !proto::find_field(self.append, name) &&
+             (self.fields.empty() || !proto::find_field(self.fields, name));
     };
   }
   return proto::put_content_header(out, channel, header, edits, frame_bytes_max);

@@ -1,4 +1,4 @@
-// Small steps that parks, retries, undos and replays share when they rewrite a content header. Pure.
+// Rewrites content headers, for hops, parks, retries, undos and replays. Pure.
 #pragma once
 
 #include <functional>
@@ -17,9 +17,8 @@ std::string_view header_text(Bytes fields, std::string_view name);
 
 // Appends the field's value under another name.
 void put_renamed(Buffer& fields, std::string_view name, const proto::Field& field);
-// Sets a short string property. `encoded` holds its bytes, and must outlive the header.
-void set_property(proto::ContentHeader& header, proto::Property which, std::string_view text,
-                  Buffer& encoded);
+// Sets a property to these encoded bytes, which must outlive the header. Empty: it is removed.
+void set_encoded(proto::ContentHeader& header, proto::Property which, Bytes encoded);
 
 using NameTest = std::function<bool(std::string_view name)>;
 
@@ -30,9 +29,7 @@ struct HeaderRewrite : proto::HeaderEdits {
       : header(original), drops(std::move(is_dropped)) {}
 
   void set(std::string_view name, const auto& value) { proto::put_field(fields, name, value); }
-  void set(proto::Property which, std::string_view text) {
-    set_property(header, which, text, *properties_.emplace_back(std::make_unique<Buffer>()));
-  }
+  void set(proto::Property which, std::string_view text);
   // These fail if the table is malformed, or the frame would be too large.
   bool put_frame(Buffer& out, uint16_t channel, size_t frame_bytes_max) const;
   std::optional<Buffer> payload(size_t frame_bytes_max = proto::broker_header_frame_bytes_max) const;

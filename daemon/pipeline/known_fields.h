@@ -3,7 +3,7 @@
 #pragma once
 
 #include "proto/content_header.h"
-#include "proto/slip_headers.h"
+#include "proto/routing_slip.h"
 
 namespace bellhop {
 

@@ -25,12 +25,6 @@ Bytes inline_payload_of(Bytes body) {
   return proto::framing_of(body) == proto::Framing::inlined ? body.subspan(proto::claim_prefix_bytes) : body;
 }
 
-void set_encoded(proto::ContentHeader& header, proto::Property which, Bytes encoded) {
-  const unsigned bit = 0x8000u >> which;
-  header.property[which] = encoded;
-  header.flags = static_cast<uint16_t>(encoded.empty() ? header.flags & ~bit : header.flags | bit);
-}
-
 void keep_payload_properties(proto::ContentHeader& hop, const proto::ContentHeader& input,
                              bool is_amqp10_claim) {
   set_encoded(hop, proto::content_type, input.property[proto::content_type]);

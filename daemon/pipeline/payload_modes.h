@@ -17,9 +17,6 @@ std::optional<Buffer> header_without_payload(Bytes header_payload, uint64_t payl
 // The payload of a body that is no claim, as the broker has it.
 Bytes inline_payload_of(Bytes body);
 
-// Sets a property to these encoded bytes, which must outlive the header. Empty: it is removed.
-void set_encoded(proto::ContentHeader& header, proto::Property which, Bytes encoded);
-
 // Gives a hop's header the properties that describe its input's payload: content type, content encoding, and
 // the type amqp-1.0, which a claim has in a header. The result borrows from `input`.
 void keep_payload_properties(proto::ContentHeader& hop, const proto::ContentHeader& input,

@@ -5,7 +5,6 @@
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/next_stop.h"
-#include "daemon/pipeline/park.h"
 #include "daemon/pipeline/payload_modes.h"
 #include "proto/amqp10/carried_fields.h"
 #include "proto/itinerary.h"

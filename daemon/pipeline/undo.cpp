@@ -83,7 +83,8 @@ void put_route_start(Buffer& fields, const proto::RoutingSlip& slip) {
     proto::put_field(fields, route_start_header, std::to_string(slip.position()) + ":" + slip.run_id());
 }
 
-void put_slip_companions(Buffer& fields, Bytes header_fields, std::string_view run_id, bool in_undo) {
+[[gnu::flatten]] void put_slip_companions(Buffer& fields, Bytes header_fields, std::string_view run_id,
+                                          bool in_undo) {
   proto::TableCursor cursor(header_fields);
   while (const auto field = cursor.next()) {
     if (!is_slip_companion(field->name)) continue;

@@ -14,7 +14,6 @@
 #include <memory>
 #include <utility>
 
-#include "daemon/base/executor.h"
 #include "daemon/pipeline/attempt.h"
 #include "daemon/proxy/channel/delivery_assembly.h"
 #include "daemon/proxy/session_part.h"
@@ -28,9 +27,7 @@ class Copies : SessionPart {
   // An error: the scratch file cannot be read. The broker still has the message.
   using Loaded = std::function<void(Result<SharedAttempt> copy)>;
 
-  // `executor` runs the spill thread's answers on the session's.
-  Copies(const SessionPart& session, std::shared_ptr<Executor> executor)
-      : SessionPart(session), executor_(std::move(executor)) {}
+  explicit Copies(const SessionPart& session) : SessionPart(session) {}
 
   // A larger body is kept in parts.
   static constexpr size_t part_bytes = size_t{256} << 10;
@@ -74,7 +71,6 @@ class Copies : SessionPart {
   void read(const CopyBlock& block);
   void on_read(Result<Buffer> bytes);
 
-  const std::shared_ptr<Executor> executor_;
   std::weak_ptr<CopyBlock> packing_;  // takes small copies until it is written
   std::weak_ptr<CopyBlock> cached_;   // was read last, and has its bytes again
   std::weak_ptr<SpillFile> file_;

@@ -51,6 +51,7 @@ struct HopInput {
   bool is_amqp10_claim = false;
   std::optional<FetchFailure> lost;  // the input's object is missing or damaged: the input is parked
   std::optional<HopRefusal> refusal;
+  void refuse(uint16_t code, std::string text) { refusal = {code, std::move(text)}; }
   Bytes body() const { return fetched.empty() ? original->body() : fetched; }
 };
 

@@ -11,9 +11,7 @@ namespace bellhop {
 
 class Renewals : SessionPart {
  public:
-  // `executor` runs what the stores answer on the session's thread.
-  Renewals(const SessionPart& session, std::shared_ptr<Executor> executor)
-      : SessionPart(session), executor_(std::move(executor)) {}
+  explicit Renewals(const SessionPart& session) : SessionPart(session) {}
 
   // Puts the renewal into `owner`, which `done` must reset. `done` is called at once if no store is needed.
   void begin(std::shared_ptr<ClaimRenewal>& owner, std::shared_ptr<const Snapshot> snapshot, std::string key,
@@ -28,7 +26,6 @@ class Renewals : SessionPart {
  private:
   bool check_silence();
 
-  const std::shared_ptr<Executor> executor_;
   // Those that need a store: each running one may hold files and a piece of a payload.
   std::list<std::weak_ptr<ClaimRenewal>> running_, waiting_;
   uint64_t next_check_ms_ = 0;

@@ -230,11 +230,9 @@ void Republisher::end(Replacement& record, const PrivateChannel::Outcome& answer
   under_way_[record.index].swap(under_way_.back());
   under_way_.pop_back();
   record.pending.end();
-  const Outcome outcome{answer, std::move(record.to),
-                        no_queue_has_it || answer.kind == Outcome::Kind::refused};
-  if (outcome.is_confirmed() && outcome.to.exchange.empty() &&
-      config::is_holding_queue(outcome.to.routing_key))
-    state_.shared.meter->note_holding_queue({state_.vhost, outcome.to.routing_key});
+  const Outcome outcome{answer, no_queue_has_it || answer.kind == Outcome::Kind::refused};
+  if (outcome.is_confirmed() && record.to.exchange.empty() && config::is_holding_queue(record.to.routing_key))
+    state_.shared.meter->note_holding_queue({state_.vhost, record.to.routing_key});
   Channel* const channel = channels_.find(record.replaced.channel, record.replaced.generation);
   // A recover, or the channel's close, may have given the input back to the broker.
   if (channel != nullptr && (!channel->end.is_local() || channel->end.is_held()) &&

@@ -27,7 +27,6 @@ class Republisher : SessionPart {
  public:
   using Secured = std::function<void(const PrivateChannel::Outcome& outcome)>;
   struct Outcome : PrivateChannel::Outcome {
-    Destination to = {};           // where it was sent: the step's queue, if the pipeline has no exchange
     bool no_queue_has_it = false;  // for certain, so a payload that was stored for it may be removed
     bool is_confirmed() const { return kind == Kind::acked; }
   };
@@ -35,8 +34,8 @@ class Republisher : SessionPart {
   // The record of a hop, retry, undo or park. A caller may derive its own from it. The callbacks may point to
   // the record, but must not own it.
   struct Replacement {
-    Destination to;
-    Buffer frames;  // empty: the input is only acknowledged
+    Destination to;  // the step's queue, if the pipeline has no exchange
+    Buffer frames;   // empty: the input is only acknowledged
     // A client's hop stays on its connection, because a broker alarm is meant to stop it. A copy needs no
     // check of its input, and may look like others that are in flight.
     enum class Kind : uint8_t { clients_hop, own_hop, copy } kind = Kind::clients_hop;

@@ -4,8 +4,8 @@ from support import slips
 from support.plain_steps import Steps
 
 
-def put_run(line, **headers):
-    line.site.put(line.queue("a"), b"order", message_id="order", headers={**slips.declared("ab"), **headers})
+def put_run(line, body=b"order", **headers):
+    line.site.put(line.queue("a"), body, message_id="order", headers={**slips.declared("ab"), **headers})
 
 
 def test_an_offset_strands_no_page_when_it_names_a_later_runs_tag(site, bellhop):
@@ -34,14 +34,15 @@ def test_a_hop_from_before_a_restart_takes_no_run_that_was_sent_at_another_time(
 
 def test_a_bare_ack_is_not_held_when_its_worker_has_nothing_else(site, bellhop):
     line = Steps(site, bellhop, {}, {})
-    for _ in range(12):
-        put_run(line)
+    for number in range(21):
+        put_run(line, b"%d" % number)
     worker, publisher = line.worker(prefetch=1), line.channel()
     got = worker.deliver()
     slips.hop(publisher, got, b"result", ack=False)
     line.arrived()
     worker.ack(got.delivery_tag)
     worker.ack(worker.deliver().delivery_tag)  # bellhop learns that this step ends runs
-    for ready in reversed(range(9)):
+    for number in range(4, 21, 2):
         worker.ack(worker.deliver().delivery_tag)
-        assert worker.call("queue.declare", queue=line.queue("a"), passive=True).message_count == ready
+        # The ack has freed the consumer for the next message, so a get finds the one after that.
+        assert worker.get(line.queue("a"), no_ack=True).body == b"%d" % number

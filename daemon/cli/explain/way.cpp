@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "config/problems.h"
+#include "daemon/pipeline/header_edits.h"
 #include "daemon/proxy/publish/publish_writer.h"
 #include "proto/routing_slip.h"
 #include "proto/table.h"
@@ -14,14 +15,10 @@ namespace {
 constexpr size_t trial_frame_bytes_max = 131072;  // RabbitMQ's default frame_max
 
 Buffer content_header_of(const config::TrialPublish& publish) {
-  constexpr size_t size_at = 4, flags_at = 12;
-  Buffer fields, payload(flags_at + 2);
-  for (const auto& [name, text] : publish.headers) proto::put_field(fields, name, text);
-  store_u16(payload.data(), proto::class_basic);
-  store_u64(&payload[size_at], publish.body_bytes);
-  store_u16(&payload[flags_at], 0x8000u >> proto::headers);
-  put_longstr(payload, as_text(fields));
-  return payload;
+  HeaderRewrite header({});
+  header.body_bytes = publish.body_bytes;
+  for (const auto& [name, text] : publish.headers) header.set(name, text);
+  return header.payload(SIZE_MAX).value();
 }
 
 // `fields` are those that the broker gets, so a slip that the publisher sent counts too.

@@ -45,7 +45,7 @@ struct DeliveryAssembly : Settlement {
   Buffer start;        // raw body frames that came before the third body byte, then (collecting) the body
   MemoryLease memory;  // collecting: of `start`
   std::shared_ptr<const config::QueuePlan> plan;  // of a delivery; may be null
-  bool may_have_waited = false;                   // it shows traces of a wait
+  bool may_have_waited = false;                   // it came through a return exchange
   bool is_released = false;                       // it was held for its step, and arrives once more
   std::string unknown_step;                       // collecting: it is to be held for this
   config::PayloadMode payload = config::PayloadMode::change;  // as this client gets it

@@ -3,9 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/header_names.h"
-#include "daemon/pipeline/park.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
 #include "proto/stack_trace.h"
@@ -52,24 +50,23 @@ bool Input::is_answer_under_way() const {
 void Inputs::add(Input input) {
   if (!entries_) entries_.emplace();
   if (entries_->empty() || input.tag > entries_->back().tag) {
-    entries_->push_back(std::move(input));
+    last_found_ = &entries_->emplace_back(std::move(input));
   } else {
     const auto place = std::ranges::lower_bound(*entries_, input.tag, {}, &Input::tag);
     if (place->tag == input.tag) return;
-    entries_->insert(place, std::move(input));
+    last_found_ = &*entries_->insert(place, std::move(input));
   }
   count_++;
 }
 
 Input* Inputs::find(uint64_t tag) {
   if (empty()) return nullptr;
+  if (last_found_ != nullptr && last_found_->tag == tag) return last_found_;
   std::deque<Input>& all = *entries_;
-  const uint64_t distance = tag - all.front().tag;
-  if (distance < all.size()) {
-    if (Input& input = all[distance]; input.tag == tag) return input.plan != nullptr ? &input : nullptr;
-  }
-  const auto found = std::ranges::lower_bound(all, tag, {}, &Input::tag);
-  return found != all.end() && found->tag == tag && found->plan != nullptr ? &*found : nullptr;
+  auto found =
+      all.begin() + static_cast<ptrdiff_t>(std::min<uint64_t>(tag - all.front().tag, all.size() - 1));
+  if (found->tag != tag) found = std::ranges::lower_bound(all, tag, {}, &Input::tag);
+  return last_found_ = found != all.end() && found->tag == tag && found->plan != nullptr ? &*found : nullptr;
 }
 
 void Inputs::move(TagWindow& tags, uint64_t tag, InputState to, uint64_t due_ms) {
@@ -134,6 +131,7 @@ void Inputs::remove(uint64_t tag) {
   *input = {};
   input->tag = tag;
   count_--;
+  last_found_ = nullptr;
   refusals_.erase(tag);
   compact();
 }
@@ -145,6 +143,7 @@ void Inputs::remove_settled(const TagWindow& tags) {
            (!is_waiting(each.state) && tags.owner(each.tag) == TagWindow::Owner::settled);
   });
   count_ = entries_->size();
+  last_found_ = nullptr;
   std::erase_if(refusals_, [this](const auto& each) { return find(each.first) == nullptr; });
 }
 

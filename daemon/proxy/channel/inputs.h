@@ -137,6 +137,7 @@ class Inputs {
 
   // By tag. A removed entry has no plan. Optional, because an empty deque allocates.
   std::optional<std::deque<Input>> entries_;
+  Input* last_found_ = nullptr;  // one event looks its input up several times
   size_t count_ = 0, acked_early_count_ = 0;
   std::map<uint64_t, std::string> refusals_;
   // Both are derived from the entries.

@@ -65,6 +65,7 @@ NamedInput input_named_by(const SessionState& state, const Channels& channels, C
   if (!header.has_route()) return {};
   const auto inputs_with = [&](std::optional<std::string_view> message_id) {
     std::vector<FoundInput> inputs;
+    if (!channels.any([](const Channel& each) { return !each.inputs.empty(); })) return inputs;
     for (const ChannelTag& each :
          index.inputs_at(*state.inbox, place, message_id, tag == 0 ? searched_inputs_max : SIZE_MAX)) {
       if (const FoundInput found = channels.find_input(each); takes_hop(found, channel))

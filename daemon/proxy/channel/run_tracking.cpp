@@ -8,7 +8,6 @@
 #include "daemon/base/epoch.h"
 #include "daemon/pipeline/caller.h"
 #include "daemon/pipeline/header_edits.h"
-#include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/return_address.h"
 #include "daemon/pipeline/run_events.h"
 #include "daemon/proxy/channel/read_facts.h"

@@ -205,7 +205,7 @@ std::optional<Destination> InputIndex::Entry::copied_to() const {
 
 bool InputIndex::names_run_or_task(Bytes content_header) {
   return as_text(content_header).find(proto::slip_id_header) != std::string_view::npos ||
-         may_be_celery_task(content_header);
+         as_text(content_header).find("\4task") != std::string_view::npos;
 }
 
 std::unique_ptr<ArrivingResend> InputIndex::begin_resend(std::string_view exchange,

@@ -187,8 +187,9 @@ Arrivals::Next Arrivals::on_header(Channel& channel) {
   DeliveryAssembly& out = channel.out;
   const config::RoutingTable& routing = *state_.snapshot->routing;
   const Origin origin = origin_of(channel);
-  Attempt attempt({origin.queue, origin.exchange, origin.routing_key, out.header.payload()},
-                  out.no_ack ? 0 : std::min<uint64_t>(out.body_bytes, Copies::part_bytes));
+  Attempt attempt(
+      {origin.queue, origin.exchange, origin.routing_key, out.header.payload()},
+      out.no_ack || out.plan == nullptr ? 0 : std::min<uint64_t>(out.body_bytes, Copies::part_bytes));
   const ParsedHeader& header = attempt.header;
   if (Buffer frame; header.has_carried_fields && !state_.is_translated &&
                     proto::amqp10::put_restored_header(frame, channel.id, header)) {

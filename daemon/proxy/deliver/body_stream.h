@@ -7,9 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <utility>
 
-#include "daemon/base/executor.h"
 #include "daemon/proxy/channel/client_writer.h"
 #include "daemon/proxy/channel/inputs.h"
 #include "daemon/proxy/session_part.h"
@@ -18,13 +16,9 @@ namespace bellhop {
 
 class BodyStream : SessionPart {
  public:
-  // `client_outbox` is the client link's; `executor` runs what an object answers on the session's thread.
-  BodyStream(const SessionPart& session, ClientWriter& to_client, Outbox& client_outbox,
-             std::shared_ptr<Executor> executor)
-      : SessionPart(session),
-        to_client_(to_client),
-        client_outbox_(client_outbox),
-        executor_(std::move(executor)) {}
+  // `client_outbox` is the client link's.
+  BodyStream(const SessionPart& session, ClientWriter& to_client, Outbox& client_outbox)
+      : SessionPart(session), to_client_(to_client), client_outbox_(client_outbox) {}
 
   // The client has taken most of what it was handed before. Without this all payloads that are in memory
   // would gather in its outbox.
@@ -72,7 +66,6 @@ class BodyStream : SessionPart {
 
   ClientWriter& to_client_;
   Outbox& client_outbox_;
-  const std::shared_ptr<Executor> executor_;
   std::optional<Stream> stream_;
   std::optional<size_t> unread_bytes_max_;
   bool has_widened_ = false;

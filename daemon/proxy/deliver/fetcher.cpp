@@ -53,10 +53,9 @@ bool may_not_wait(const Delivery& delivery) {
 
 }  // namespace
 
-Fetcher::Fetcher(const SessionPart& session, TransferSlots& slots, std::shared_ptr<Executor> executor)
+Fetcher::Fetcher(const SessionPart& session, TransferSlots& slots)
     : SessionPart(session),
       slots_(slots),
-      executor_(std::move(executor)),
       unpack_queue_(channels_, state_.shared.unpacked),
       jitter_(static_cast<uint32_t>(state_.session_id * 2654435761U + 1)) {}
 

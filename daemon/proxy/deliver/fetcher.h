@@ -27,7 +27,6 @@
 #include <utility>
 #include <vector>
 
-#include "daemon/base/executor.h"
 #include "daemon/proxy/deliver/read_ahead.h"
 #include "daemon/proxy/deliver/unpack_queue.h"
 #include "daemon/proxy/session_part.h"
@@ -36,8 +35,7 @@ namespace bellhop {
 
 class Fetcher : SessionPart {
  public:
-  // `executor` runs what the stores answer on the session's thread.
-  Fetcher(const SessionPart& session, TransferSlots& slots, std::shared_ptr<Executor> executor);
+  Fetcher(const SessionPart& session, TransferSlots& slots);
 
   // Puts a claim at the end of its queue and begins with it. Its tag is bellhop's already.
   void accept(Channel& channel, const std::shared_ptr<Delivery>& delivery);
@@ -79,7 +77,6 @@ class Fetcher : SessionPart {
   void fail(const std::shared_ptr<Delivery>& delivery, const std::string& why);
 
   TransferSlots& slots_;
-  const std::shared_ptr<Executor> executor_;
   UnpackQueue unpack_queue_;
   ReadAhead read_ahead_;
   std::list<std::weak_ptr<Delivery>> queued_, waiting_;

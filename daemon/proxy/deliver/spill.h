@@ -15,7 +15,6 @@
 #include <cstdint>
 #include <memory>
 
-#include "daemon/base/executor.h"
 #include "daemon/proxy/closing.h"
 #include "daemon/proxy/context/spill_file.h"
 #include "daemon/proxy/session_part.h"
@@ -24,9 +23,7 @@ namespace bellhop {
 
 class Spill : SessionPart {
  public:
-  // `executor` runs what the spill's thread answers on the session's.
-  Spill(const SessionPart& session, Closing& closing, std::shared_ptr<Executor> executor)
-      : SessionPart(session), closing_(closing), executor_(std::move(executor)) {}
+  Spill(const SessionPart& session, Closing& closing) : SessionPart(session), closing_(closing) {}
 
   // The last of a queue is whole: its frames go to a file if much is held for the client already.
   void consider(const std::shared_ptr<Delivery>& delivery);
@@ -40,7 +37,6 @@ class Spill : SessionPart {
   void returned(const std::shared_ptr<Delivery>& delivery, Result<Buffer> frames);
 
   Closing& closing_;
-  const std::shared_ptr<Executor> executor_;
   std::weak_ptr<SpillFile> current_;  // kept by what is in it
   uint64_t try_again_at_ms_ = 0;
 };

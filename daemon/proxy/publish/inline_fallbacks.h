@@ -35,8 +35,8 @@ struct SpareBody {
 
 class InlineFallbacks : SessionPart {
  public:
-  InlineFallbacks(const SessionPart& session, const Outbox& broker_outbox, std::shared_ptr<Executor> executor)
-      : SessionPart(session), broker_outbox_(broker_outbox), executor_(std::move(executor)) {}
+  InlineFallbacks(const SessionPart& session, const Outbox& broker_outbox)
+      : SessionPart(session), broker_outbox_(broker_outbox) {}
 
   // Whether the arriving publish, which `rule` offloads, may travel through the broker instead.
   bool allows(const config::ClaimCheck& rule, const PublishAssembly& in, proto::Framing framing) const;
@@ -59,7 +59,6 @@ class InlineFallbacks : SessionPart {
   bool complete(PublishJob& job);
 
   const Outbox& broker_outbox_;
-  const std::shared_ptr<Executor> executor_;
   std::list<std::shared_ptr<SpareBody>> spares_;
   std::weak_ptr<Reply> last_reply_;  // that fell back
   uint64_t next_watch_ms_ = 0;

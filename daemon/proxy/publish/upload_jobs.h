@@ -7,7 +7,6 @@
 #include <memory>
 #include <string>
 
-#include "daemon/base/executor.h"
 #include "daemon/proxy/nacked_payloads.h"
 #include "daemon/proxy/publish/inline_fallbacks.h"
 #include "daemon/proxy/session_part.h"
@@ -17,15 +16,13 @@ namespace bellhop {
 
 class UploadJobs : SessionPart {
  public:
-  // `executor` runs what the stores answer on the session's thread.
   UploadJobs(const SessionPart& session, TransferSlots& slots, HopInputs& hop_inputs,
-             const NackedPayloads& nacked, InlineFallbacks& fallbacks, std::shared_ptr<Executor> executor)
+             const NackedPayloads& nacked, InlineFallbacks& fallbacks)
       : SessionPart(session),
         slots_(slots),
         hop_inputs_(hop_inputs),
         nacked_(nacked),
-        fallbacks_(fallbacks),
-        executor_(std::move(executor)) {}
+        fallbacks_(fallbacks) {}
 
   // Whether an upload may begin. One that is still arriving is never kept waiting by others that are: only
   // complete ones give their place back by themselves.
@@ -62,7 +59,6 @@ class UploadJobs : SessionPart {
   HopInputs& hop_inputs_;
   const NackedPayloads& nacked_;
   InlineFallbacks& fallbacks_;
-  const std::shared_ptr<Executor> executor_;
 };
 
 }  // namespace bellhop

@@ -140,7 +140,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   TransferSlots slots_;
   WaitAccount waits_{state_};
   Channels channels_;
-  const SessionPart session_{state_, host_, memory_, channels_};
+  const SessionPart session_;
   ClientWriter to_client_;
   BrokerWriter to_broker_;
   const std::unique_ptr<PrivateChannel> private_channel_;  // null: the broker allows one channel only

@@ -9,9 +9,7 @@
 #include "daemon/pipeline/reply.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/proxy/channel/named_input.h"
-#include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
-#include "daemon/proxy/claim_renewal.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -35,10 +33,6 @@ void find_end(HopInput& input, const KnownFields& slip_fields) {
 // It was removed, perhaps with a `payload: read` or `none` that its worker still follows.
 bool is_unknown_step(const Input& input, const config::RoutingTable& routing) {
   return input.run != nullptr && routing.step_of(*input.plan).step == nullptr;
-}
-
-void refuse_hop(HopInput& input, uint16_t code, std::string text) {
-  input.refusal = {code, std::move(text)};
 }
 
 // What the input's headers say of its claim, and what its delivery found out.
@@ -127,7 +121,7 @@ std::shared_ptr<HopInput> HopInputs::begin(Channel& channel, bool is_offloaded) 
   if (!is_park && !borrows_slip) find_end(*input, header);
   if (sends_input && !is_park && in.body_bytes != 0) {
     if (mode == config::PayloadMode::none) {
-      refuse_hop(*input, proto::reply::precondition_failed, changed_body_error(input->plan->queue, mode));
+      input->refuse(proto::reply::precondition_failed, changed_body_error(input->plan->queue, mode));
       return input;
     }
     input->hash.emplace();
@@ -158,8 +152,8 @@ void HopInputs::load(const std::shared_ptr<HopInput>& input, const CopyPlace& co
     if (hop == nullptr) return;
     hop->is_loading = false;
     if (!original)
-      return refuse_hop(*hop, proto::reply::internal_error,
-                        "INTERNAL_ERROR - the copy of the input: " + original.error());
+      return hop->refuse(proto::reply::internal_error,
+                         "INTERNAL_ERROR - the copy of the input: " + original.error());
     keep(*hop, std::move(original.value()));
   });
 }
@@ -170,8 +164,8 @@ void HopInputs::keep(HopInput& input, SharedAttempt original) {
     original = std::make_shared<const Attempt>(*original, 0);
   const ParsedHeader& header = original->header;
   if (!header.is_readable)
-    return refuse_hop(input, proto::reply::precondition_failed,
-                      "PRECONDITION_FAILED - the input's content header is malformed");
+    return input.refuse(proto::reply::precondition_failed,
+                        "PRECONDITION_FAILED - the input's content header is malformed");
   input.original = std::move(original);
   input.memory =
       MemoryLease(memory_, input.is_whole ? MemoryUse::publish : MemoryUse::arriving_hop,
@@ -194,8 +188,8 @@ void HopInputs::prepare(HopInput& input) {
   if (input.hash) {
     const Expected payload = payload_of(*input.original, input.found.get());
     if (payload.size_bytes != input.body_bytes || payload.xxh128 != input.hash->hex())
-      return refuse_hop(input, proto::reply::precondition_failed,
-                        changed_body_error(input.plan->queue, input.plan->payload));
+      return input.refuse(proto::reply::precondition_failed,
+                          changed_body_error(input.plan->queue, input.plan->payload));
   }
   if (const auto key = claim_key_of(input.original->body()); key && !input.is_last)
     renew(input, *key, known_claim(*input.original, input.found.get(), *key));
@@ -213,7 +207,7 @@ void HopInputs::renew(HopInput& input, std::string key, ClaimHeaders known) {
   const bool fetches = is_inline && !input.is_too_large;
   if (fetches) {
     input.reserved = QuotaShare(quota, size_bytes);
-    if (!input.reserved) return refuse_hop(input, proto::reply::internal_error, direct_reply_error);
+    if (!input.reserved) return input.refuse(proto::reply::internal_error, direct_reply_error);
     put(input.fetched, proto::claim_inline_prefix);
   }
   // The input owns its renewal, which calls nothing once it is destroyed.
@@ -222,8 +216,8 @@ void HopInputs::renew(HopInput& input, std::string key, ClaimHeaders known) {
     if (stored.claim()) {
       if (!fetches) input.stored = std::move(stored);
     } else if (failure.kind == FetchFailure::Kind::unavailable) {
-      refuse_hop(input, proto::reply::internal_error,
-                 "INTERNAL_ERROR - the input's claim cannot be sent on: " + failure.reason);
+      input.refuse(proto::reply::internal_error,
+                   "INTERNAL_ERROR - the input's claim cannot be sent on: " + failure.reason);
     } else {
       input.lost = std::move(failure);
     }

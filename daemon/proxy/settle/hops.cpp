@@ -388,7 +388,7 @@ void Hops::report(Hop& hop, const Republisher::Outcome& outcome) const {
   const auto facts = [&] {
     MessageFacts read = read_facts(hop.confirm.channel, header, hop.next.fields);
     read.address = {std::string(next_exchange), hop.routing_key};
-    if (hop.is_park || !hop.next.is_finished) read.sent_to = {outcome.to.exchange, outcome.to.routing_key};
+    if (hop.is_park || !hop.next.is_finished) read.sent_to = {hop.to.exchange, hop.to.routing_key};
     read.size_bytes = hop.size_bytes;
     read.route = hop.route;
     read.queue = hop.parked_from;
@@ -408,7 +408,7 @@ void Hops::report(Hop& hop, const Republisher::Outcome& outcome) const {
                                    outcome.code, outcome.text},
                   facts);
   } else if (hop.is_park) {
-    const std::string& queue = outcome.to.routing_key;
+    const std::string& queue = hop.to.routing_key;
     events.report(hop.lost ? event::Parked{event::Parked::lost_input, park_reason_of(*hop.lost),
                                            hop.lost->reason, queue}
                            : event::Parked{event::Parked::asked, ParkReason::other,
@@ -430,7 +430,7 @@ void Hops::answer(Channel& channel, Hop& hop, const Republisher::Outcome& outcom
   if (!outcome.is_confirmed() && (is_closed || !channel.confirm))
     report_dropped(state_, DropCause::refused, {.channel = channel.id});
   if (is_closed) return;
-  const Destination& to = outcome.to;
+  const Destination& to = hop.to;
   const bool is_returned = outcome.kind == Republisher::Outcome::Kind::returned;
   if (const auto& claim = hop.stored.claim();
       claim && !outcome.is_confirmed() && !is_returned && !outcome.no_queue_has_it)
@@ -458,7 +458,7 @@ void Hops::return_unroutable(Channel& channel, PublishJob& job, uint64_t client_
   hop.stored = std::move(job.stored);
   hop.stored.sent();
   hand_back(channel, hop, "",
-            {{Republisher::Outcome::Kind::returned, proto::reply::no_route, "NO_ROUTE"}, {}, true});
+            {{Republisher::Outcome::Kind::returned, proto::reply::no_route, "NO_ROUTE"}, true});
 }
 
 // basic.return with the client's own publish: its exchange, key, headers and body.

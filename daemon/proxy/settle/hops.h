@@ -30,7 +30,7 @@ class Hops : SessionPart {
     Buffer header_frame, body;  // the client's, for a return
     StoredClaim stored;
     MemoryLease memory;
-    std::unique_ptr<HopPlaces> places;  // null in an untracked pipeline
+    std::unique_ptr<HopPlaces> places;  // null for a hop of an untracked pipeline
     // The rest is for a client's hop.
     ChannelTag confirm;  // tag 0 without confirms
     ChannelTag input_place;
@@ -39,12 +39,10 @@ class Hops : SessionPart {
     std::unique_ptr<InputIndex::Hop> running;
   };
 
-  Hops(const SessionPart& session, Republisher& republisher, const BrokerExchanges& exchanges,
-       PublishTracker& tracker, Closing& closing, PublishRefusals& refusals, UnsentResults& results,
-       LowerHalf& lower)
+  Hops(const SessionPart& session, Republisher& republisher, PublishTracker& tracker, Closing& closing,
+       PublishRefusals& refusals, UnsentResults& results, LowerHalf& lower)
       : SessionPart(session),
         republisher_(republisher),
-        exchanges_(exchanges),
         tracker_(tracker),
         closing_(closing),
         refusals_(refusals),
@@ -76,7 +74,6 @@ class Hops : SessionPart {
   void hand_back(Channel& channel, Hop& hop, std::string_view exchange, const Republisher::Outcome& outcome);
 
   Republisher& republisher_;
-  const BrokerExchanges& exchanges_;
   PublishTracker& tracker_;
   Closing& closing_;
   PublishRefusals& refusals_;

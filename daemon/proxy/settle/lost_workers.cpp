@@ -4,8 +4,6 @@
 #include <set>
 #include <utility>
 
-#include "daemon/log/trouble.h"
-
 namespace bellhop {
 
 namespace {

@@ -53,7 +53,6 @@ struct ReplacementQueue::Sending : Hops::Hop {
   QuotaShare quota;
   HopInput taken;        // its `original` is the input's copy
   FailureFate disposal;  // of a copy
-  std::string sent_key;  // likewise
   bool has_ended = false;
 };
 
@@ -244,7 +243,6 @@ void ReplacementQueue::send_copy(const std::shared_ptr<Sending>& sending, const 
         "the broker allows one channel a connection, and the copy needs a second: raise its channel_max");
   }
   sending->disposal = static_cast<const FailureFate&>(disposal);
-  sending->sent_key = sending->to.routing_key;
   sending->kind = failure.resend != nullptr ? Sending::Kind::own_hop : Sending::Kind::copy;
   sending->is_park = disposal.outcome == FailureOutcome::parked;
   sending->rejects_input = disposal.passes_reject;
@@ -291,7 +289,7 @@ void ReplacementQueue::send_hop(const std::shared_ptr<Sending>& sending) {
   if (const auto refusal =
           hops_.release_own(*channels_.find(batch.channel), *input, taken, batch.reply.get(), sending))
     return on_hop_answer(*sending,
-                         {{Republisher::Outcome::Kind::refused, refusal->code, refusal->text}, {}, true});
+                         {{Republisher::Outcome::Kind::refused, refusal->code, refusal->text}, true});
   // The frames have the body now.
   taken.memory.end();
   taken.reserved = {};
@@ -325,7 +323,7 @@ void ReplacementQueue::on_answer(Sending& sending, const Republisher::Outcome& o
     if (batch.failure->done) batch.failure->done(sending.disposal.outcome);
     return;
   }
-  const std::string place = place_of(outcome.to);
+  const std::string place = place_of(sending.to);
   if (sending.entry.batch->failure->resend != nullptr)
     return on_refused_resend(sending, place + " did not take it: " + outcome.text);
   if (outcome.kind == Kind::nacked) {
@@ -418,7 +416,7 @@ void ReplacementQueue::on_hop_answer(Sending& sending, const Republisher::Outcom
       outcome.kind == Kind::refused && outcome.code == proto::reply::internal_error;
   std::string why = outcome.text;
   if (outcome.kind != Kind::refused) {
-    why = place_of(outcome.to) + ", routing key '" + outcome.to.routing_key + "': " +
+    why = place_of(sending.to) + ", routing key '" + sending.to.routing_key + "': " +
           (outcome.kind == Kind::nacked ? "the broker nacked it, the next queue is full"
                                         : outcome.text + ", the next queue is missing or not bound");
   }
@@ -431,13 +429,13 @@ void ReplacementQueue::report_confirmed(const Sending& sending) {
   const Attempt& attempt = *sending.taken.original;
   const auto facts = [&] { return facts_of(batch.channel, attempt); };
   if (sending.is_park)
-    return state_.events.report(event::Parked{event::Parked::delivery, batch.failure->parked_as,
-                                              sending.disposal.reason, sending.sent_key},
-                                facts,
-                                place_of_park(state_, &sending.input, attempt.header, sending.sent_key));
+    return state_.events.report(
+        event::Parked{event::Parked::delivery, batch.failure->parked_as, sending.disposal.reason,
+                      sending.to.routing_key},
+        facts, place_of_park(state_, &sending.input, attempt.header, sending.to.routing_key));
   RunPlace place;
   if (plan.is_tracked) place = place_in_run(state_, plan.pipeline, attempt.header, &sending.input);
-  state_.events.report(event::Failed{plan, sending.disposal, sending.sent_key}, facts,
+  state_.events.report(event::Failed{plan, sending.disposal, sending.to.routing_key}, facts,
                        backdated(std::move(place), host_.now_ms() - batch.began_ms));
 }
 

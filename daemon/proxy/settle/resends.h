@@ -11,7 +11,6 @@
 
 #include <list>
 #include <memory>
-#include "daemon/pipeline/resend.h"
 #include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/replacement_queue.h"
 
@@ -22,13 +21,8 @@ class Resends : SessionPart {
   // How far a settlement may be ahead of a publish that was sent before it, on another connection.
   static constexpr uint64_t overtaken_ms = 25;
 
-  Resends(const SessionPart& session, Copies& copies, PublishTracker& tracker, ReplacementQueue& replacements,
-          std::shared_ptr<Executor> executor)
-      : SessionPart(session),
-        copies_(copies),
-        tracker_(tracker),
-        replacements_(replacements),
-        executor_(std::move(executor)) {}
+  Resends(const SessionPart& session, Copies& copies, PublishTracker& tracker, ReplacementQueue& replacements)
+      : SessionPart(session), copies_(copies), tracker_(tracker), replacements_(replacements) {}
 
   // For a whole publish at the front of its channel's order. True: it waits while its body is compared with
   // its input's. If they differ, the job becomes an ordinary publish.
@@ -61,7 +55,6 @@ class Resends : SessionPart {
   Copies& copies_;
   PublishTracker& tracker_;
   ReplacementQueue& replacements_;
-  const std::shared_ptr<Executor> executor_;
   std::list<std::shared_ptr<Reply>> unanswered_;  // resends that came on this connection
 };
 

@@ -9,7 +9,6 @@
 
 #include <list>
 
-#include "daemon/base/executor.h"
 #include "daemon/proxy/republisher.h"
 #include "daemon/proxy/session_part.h"
 
@@ -17,8 +16,8 @@ namespace bellhop {
 
 class UnsentResults : SessionPart {
  public:
-  UnsentResults(const SessionPart& session, Republisher& republisher, std::shared_ptr<Executor> executor)
-      : SessionPart(session), republisher_(republisher), executor_(std::move(executor)) {}
+  UnsentResults(const SessionPart& session, Republisher& republisher)
+      : SessionPart(session), republisher_(republisher) {}
 
   // Republisher::Replacement::rescue for the result with this header and body, as they are sent. `input` is
   // the last step's, and `rule` the claim check of the result's route in `snapshot`.
@@ -33,7 +32,6 @@ class UnsentResults : SessionPart {
   void finish(const std::shared_ptr<Unsent>& result, const std::string& parked_queue);
 
   Republisher& republisher_;
-  const std::shared_ptr<Executor> executor_;
   std::list<std::unique_ptr<Upload>> uploads_;
 };
 

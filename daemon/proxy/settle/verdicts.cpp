@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "daemon/pipeline/header_edits.h"
-#include "daemon/pipeline/park.h"
 #include "daemon/proxy/channel/named_input.h"
 #include "proto/reply_codes.h"
 #include "proto/stack_trace.h"

@@ -19,7 +19,7 @@ struct Republishing {
     channel.revoked.delivered(channel.tags, 5, "c");
   }
   void begin(std::optional<Destination> to, uint64_t input_tag = 5) {
-    const auto record = std::make_shared<Republisher::Replacement>();
+    record = std::make_shared<Republisher::Replacement>();
     if (to) record->to = *to;
     if (to) record->frames = publish(own_id, to->exchange, to->routing_key, "copy", true, "id");
     record->done = [this](const Republisher::Outcome& outcome) { outcomes.push_back(outcome); };
@@ -57,10 +57,11 @@ struct Republishing {
   PrivateChannel private_channel{own_id, outbox};
   BrokerExchanges exchanges{*rig.state, &private_channel};
   ProxyAcks proxy_acks{rig.state->events, to_broker};
-  SessionPart session{*rig.state, rig.host(), *rig.memory, channels};
-  Renewals renewals{session, rig.tasks};
+  SessionPart session{*rig.state, rig.host(), *rig.memory, channels, rig.tasks};
+  Renewals renewals{session};
   FailedPayloads failed_payloads{session, renewals};
   Republisher republisher{session, &private_channel, exchanges, proxy_acks, failed_payloads};
+  std::shared_ptr<Republisher::Replacement> record;
   std::vector<Republisher::Outcome> outcomes;
 };
 
@@ -156,7 +157,7 @@ TEST_CASE("a republish goes to the step's queue if its pipeline has no exchange"
   test.open();
   CHECK(taken(test.outbox) == "9 publish /p.two, 9 header 4, 9 body copy");
   test.broker(ack(own_id, 1));
-  CHECK(test.outcome().to.routing_key == "p.two");
+  CHECK(test.record->to.routing_key == "p.two");
 }
 
 TEST_CASE("an input of a cancelled consumer is republished only if its queue is gone", "[session]") {

@@ -36,7 +36,7 @@ struct CopiesRig : Rig {
   }
 
   Channels no_channels{*memory, state->meter};
-  Copies copies{{*state, host(), *memory, no_channels}, tasks};
+  Copies copies{{*state, host(), *memory, no_channels, tasks}};
 };
 
 // While it lives, no scratch file can be made.

@@ -405,7 +405,7 @@ void Story::start() {
 }
 
 void Story::start_run(const std::string& job, const config::Pipeline& pipeline) {
-  Buffer fields, correlation_id, reply_to;
+  Buffer fields;
   proto::RoutingSlip slip =
       proto::RoutingSlip::start_of(pipeline.steps, has(split) ? "book" : "run of " + job).value();
   slip.advance();
@@ -416,10 +416,10 @@ void Story::start_run(const std::string& job, const config::Pipeline& pipeline) 
   if (has(slipless)) fields.clear();
   const std::string id = !shared_id_.empty() ? shared_id_ : !has(split) && clock_.one_in(3) ? "" : job;
   const Buffer frame = header_frame(1, job.size(), id, fields);
-  proto::ContentHeader header = proto::decode_content_header(proto::whole_frame(frame).payload).value();
-  set_property(header, proto::correlation_id, shared_id_.empty() ? job : "job", correlation_id);
-  if (pipeline.answers) set_property(header, proto::reply_to, "caller", reply_to);
-  broker_.enqueue({"p", "one", HeaderRewrite(header).payload().value(), job});
+  HeaderRewrite header(proto::decode_content_header(proto::whole_frame(frame).payload).value());
+  header.set(proto::correlation_id, shared_id_.empty() ? job : "job");
+  if (pipeline.answers) header.set(proto::reply_to, "caller");
+  broker_.enqueue({"p", "one", header.payload().value(), job});
 }
 
 std::string Story::what_waits() const {

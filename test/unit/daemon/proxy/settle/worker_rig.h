@@ -38,12 +38,12 @@ class WorkerRig : public Rig {
 
   // A message of a new run enters the queue.
   void put_message(const std::string& id, std::string_view body = "job", std::string_view expiration = {}) {
-    Buffer fields, encoded;
+    Buffer fields;
     proto::RoutingSlip::start_of({"one", "two"}, "run-" + std::to_string(++runs_)).value().to_headers(fields);
     const Buffer frame = header_frame(1, body.size(), id, fields);
-    proto::ContentHeader header = proto::decode_content_header(proto::whole_frame(frame).payload).value();
-    if (!expiration.empty()) set_property(header, proto::expiration, expiration, encoded);
-    ready.push_back({"p", "one", HeaderRewrite(header).payload().value(), std::string(body)});
+    HeaderRewrite header(proto::decode_content_header(proto::whole_frame(frame).payload).value());
+    if (!expiration.empty()) header.set(proto::expiration, expiration);
+    ready.push_back({"p", "one", header.payload().value(), std::string(body)});
   }
 
   // A worker opens its channel and gets all that is ready.
