@@ -85,7 +85,7 @@ bool Outcomes::postpone(AmqpLink& link, uint64_t tag, uint64_t first_id) {
       input->refused_hop() != RefusedHop::no || !link.session.handed.has_before(first_id, is_of_link))
     return false;
   input->has_queued_outcome = true;
-  input->word = Word::hand_back;
+  input->ack_kind = AckKind::hand_back;
   channel->move(*input, InputState::awaits_credit, bridge_.host.now_ms() + undecided_ms_max);
   return true;
 }

@@ -17,9 +17,9 @@
 #include "daemon/metrics/http_meter.h"
 #include "daemon/metrics/metric_names.h"
 #include "daemon/metrics/requeue_loops.h"
+#include "daemon/metrics/run_location.h"
 #include "daemon/metrics/session_meter.h"
 #include "daemon/metrics/store_meter.h"
-#include "daemon/metrics/whereabouts.h"
 
 namespace bellhop {
 
@@ -53,7 +53,7 @@ class Meter {
   void dropped_reply() { dropped_replies_.fetch_add(1); }
   uint64_t dropped_replies() const { return dropped_replies_.load(); }
   // Precondition: ends_early(where).
-  void ended_early(Whereabouts where) { early_ends_.at(static_cast<size_t>(where)).fetch_add(1); }
+  void ended_early(RunLocation where) { early_ends_.at(static_cast<size_t>(where)).fetch_add(1); }
   uint64_t early_ends(size_t reason) const { return early_ends_.at(reason).load(); }
 
   // The events of tracked runs: those that the broker took, and those that bellhop gave up.

@@ -3,18 +3,18 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/proxy/channel/way_out.h"
+#include "daemon/proxy/channel/finish_input.h"
 #include "proto/method.h"
 
 namespace bellhop {
 
-void ProxyAcks::settle(Channel& channel, Channel::ProxyAck said, Whereabouts where) {
+void ProxyAcks::settle(Channel& channel, Channel::ProxyAck said, RunLocation where) {
   if (!channel.end.is_open_at_broker()) return;
   const Input* const input = channel.inputs.find(said.tag);
   const bool may_merge = input != nullptr && (input->plan->advance != config::Advance::publish ||
                                               input->state != InputState::in_hop);
   const bool is_acked = input != nullptr && input->is_acked_early;
-  if (!let_go(events_, channel, said.tag, where)) return requeue(channel, said.tag);
+  if (!finish_input(events_, channel, said.tag, where)) return requeue(channel, said.tag);
   if (is_acked) return channel.tags.settle_own(said.tag);
   say(channel, said, may_merge);
 }

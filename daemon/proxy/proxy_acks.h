@@ -16,20 +16,20 @@ class ProxyAcks {
  public:
   ProxyAcks(const MessageEvents& events, BrokerWriter& to_broker) : events_(events), to_broker_(to_broker) {}
 
-  // Each settles a tag that is bellhop's own. A run whose whereabouts are unknown is requeued instead.
-  void ack(Channel& channel, uint64_t tag, Whereabouts where) {
+  // Each settles a tag that is bellhop's own. A run whose location is unknown is requeued instead.
+  void ack(Channel& channel, uint64_t tag, RunLocation where) {
     settle(channel, {tag, Kind::ack, false}, where);
   }
-  void reject(Channel& channel, uint64_t tag, Whereabouts where) {
+  void reject(Channel& channel, uint64_t tag, RunLocation where) {
     settle(channel, {tag, Kind::reject, false}, where);
   }
   // By basic.nack, which RabbitMQ 4.3 does not count towards a queue's delivery limit.
   void requeue(Channel& channel, uint64_t tag) {
-    settle(channel, {tag, Kind::nack, true}, Whereabouts::waiting);
+    settle(channel, {tag, Kind::nack, true}, RunLocation::waiting);
   }
   // By basic.reject, which it counts.
   void hand_back(Channel& channel, uint64_t tag) {
-    settle(channel, {tag, Kind::reject, true}, Whereabouts::waiting);
+    settle(channel, {tag, Kind::reject, true}, RunLocation::waiting);
   }
   // Acknowledges an input that bellhop keeps (settle/late_hops.h). Precondition: no transaction.
   void ack_early(Channel& channel, Input& input) {
@@ -49,7 +49,7 @@ class ProxyAcks {
 
  private:
   using Kind = Channel::ProxyAck::Kind;
-  void settle(Channel& channel, Channel::ProxyAck said, Whereabouts where);
+  void settle(Channel& channel, Channel::ProxyAck said, RunLocation where);
   void say(Channel& channel, const Channel::ProxyAck& said, bool may_merge = false);
   void put_ack(Channel& channel, uint64_t tag, bool may_merge);
   void commit(Channel& channel);

@@ -39,7 +39,7 @@ void Republisher::begin(Channel& channel, uint64_t input_tag, std::shared_ptr<Re
   owned->index = under_way_.size();
   Replacement& record = *under_way_.emplace_back(std::move(owned));
   record.replaced = {channel.id, channel.generation, input_tag};
-  if (record.is_park) record.where = Whereabouts::kept;
+  if (record.is_park) record.where = RunLocation::kept;
   if (record.is_park || !record.failure.empty()) add_notice(record);
   record.input_was_clients = channel.tags.owner(input_tag) == TagWindow::Owner::client;
   record.must_redirect = !record.to.pipeline.empty() && !exchanges_.know(record.to.pipeline);

@@ -42,7 +42,7 @@ class Republisher : SessionPart {
     bool is_park = false;                        // its queue is declared if it is missing
     bool is_for_caller = false;                  // it counts as confirmed if the caller has gone
     bool rejects_input = false;                  // after the confirm, in place of the acknowledgement
-    Whereabouts where = Whereabouts::next_step;  // the input's run is then
+    RunLocation where = RunLocation::next_step;  // the input's run is then
     std::string failure;  // why the step has failed for good, for its caller; a park has that in its header
     std::string_view unsendable;  // a literal; if set, `rescue` gets the message unsent, for this reason
     // It is called once, after the input is settled, unless the session ends first.

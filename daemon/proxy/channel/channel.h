@@ -58,7 +58,7 @@ struct Channel {
   const Pending::Count pending = std::make_shared<size_t>(0);
   // Deliveries that bellhop is about to republish: the channel's end and a recover wait for them.
   const Pending::Count failures = std::make_shared<size_t>(0);
-  bool awaits_failures() const { return *failures != 0 || has_open_words(); }
+  bool awaits_failures() const { return *failures != 0 || has_held_acks(); }
   bool awaits_republishes() const { return *pending != 0 || awaits_failures(); }
   ConfirmWindow confirms;
   std::list<Sent> sent;
@@ -106,8 +106,8 @@ struct Channel {
     inputs.find(tag) != nullptr ? inputs.move(tags, tag, InputState::with_worker, 0)
                                 : tags.give(tag, TagWindow::Owner::client);
   }
-  // What follows a worker's word will show shortly what the word means.
-  bool has_open_words() const {
+  // An ack or a reject waits briefly, because what follows it decides its meaning.
+  bool has_held_acks() const {
     using enum InputState;
     return inputs.count_of(awaits_hop) + inputs.count_of(awaits_resend) + inputs.count_of(awaits_cancel) +
                inputs.count_of(awaits_late_hop) + inputs.acked_early_count() !=

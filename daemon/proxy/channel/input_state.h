@@ -1,19 +1,20 @@
 // The life of an *input*, which is an unsettled delivery from a step or a queue with a rule. It has one
-// state, at most one word of its worker, and while it waits one deadline. Channel::move makes every
-// transition, and gives the tag to the client in `with_worker` and to bellhop in every other state.
+// state, and while it waits one deadline. Channel::move makes every transition, and gives the tag to the
+// client in `with_worker` and to bellhop in every other state. A *settlement* is the worker's ack, nack or
+// reject.
 //
-//   arriving ─► with_worker ─a word that no rule takes──────────────────────► the way out
-//      │         ▲  │  │  └─bellhop-ack─► in_hop ─confirmed─────────────────► the way out
+//   arriving ─► with_worker ─a settlement that no rule takes─────────────────► finish_input()
+//      │         ▲  │  │  └─bellhop-ack─► in_hop ─confirmed──────────────────► finish_input()
 //      │         └──│──│──────refused───────┘
-//      │            │  └─a word─► awaits_… ─what it waits for, or its deadline: the word is judged again
-//      │            ▼                │
-//      │         in_reply ◄─a reply──┘
+//      │            │  └─a settlement─► awaits_… ─its event or deadline: the settlement is judged again
+//      │            ▼                      │
+//      │         in_reply ◄─a reply────────┘
 //      │            ▼
 //      └───────► in_lane ◄─a failure, or a hop that bellhop makes; from any state but in_hop
-//                   └─its hop or copy is confirmed, or it was held for too long─► the way out
+//                   └─its hop or copy is confirmed, or it was held for too long─► finish_input()
 //
 // A recover or the channel's end gives an input back to the broker from any state, so whoever refers to one
-// looks it up again (Channels::find_input). The way out is way_out.h. Plain state.
+// looks it up again (Channels::find_input). Plain state.
 #pragma once
 
 #include <cstdint>
@@ -51,7 +52,7 @@ constexpr bool has_failure_copies(InputState state) {
 }
 
 // How a worker has settled a delivery.
-enum class Word : uint8_t {
+enum class AckKind : uint8_t {
   none,
   ack,
   requeue,    // basic.nack with requeue

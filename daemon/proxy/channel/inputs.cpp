@@ -30,7 +30,7 @@ bool may_move(const Input& input, InputState to) {
     case in_lane:
       return from != in_hop;
     default:
-      return input.word != Word::none && (from == with_worker || is_waiting(from));
+      return input.ack_kind != AckKind::none && (from == with_worker || is_waiting(from));
   }
 }
 

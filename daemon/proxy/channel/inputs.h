@@ -45,7 +45,7 @@ struct Input {
   uint16_t attempt = 1;
   RefusedHop noted_refusal = RefusedHop::no;  // by this session
   InputState state = InputState::arriving;    // Channel::move changes it
-  Word word = Word::none;
+  AckKind ack_kind = AckKind::none;
   uint8_t unstored_replies = 0;              // in a row, before this delivery
   bool is_overdue : 1 = false;               // its present wait has been extended once
   bool is_acked_early : 1 = false;           // the broker has forgotten it, and only its copy is left
@@ -69,7 +69,7 @@ struct Input {
   // A reply or a hop may take it.
   bool takes_result() const {
     return state == InputState::with_worker ||
-           (word == Word::ack && is_waiting(state) && state <= InputState::awaits_reload);
+           (ack_kind == AckKind::ack && is_waiting(state) && state <= InputState::awaits_reload);
   }
   // Of its latest hop. From another connection, only a refusal for now is known.
   RefusedHop refused_hop() const;
@@ -126,7 +126,7 @@ class Inputs {
     acked_early_count_++;
   }
   size_t acked_early_count() const { return acked_early_count_; }
-  // For let_go().
+  // For finish_input().
   void remove(uint64_t tag);
   void remove_settled(const TagWindow& tags);
   void clear();

@@ -1,6 +1,6 @@
 // Reply: a publish to a ticket, from its content header until its hop has ended. settle/replies.h makes it,
-// and it passes from its job to its lane in settle/replacement_queue.h. However it ends, it leaves a
-// ReplyEnd, so that its input and its confirm are never forgotten. One thread (the session's).
+// and it passes from its job to the ReplacementQueue. However it ends, it leaves a ReplyEnd, so that its
+// input and its confirm are never forgotten. One thread (the session's).
 #pragma once
 
 #include <memory>

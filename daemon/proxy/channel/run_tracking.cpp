@@ -204,7 +204,7 @@ void report_settlement(const MessageEvents& events, Channel& channel, uint32_t m
   events.report(Settled{kind, false, nullptr}, taken != nullptr ? facts_of(*taken) : MessageFacts{});
 }
 
-Whereabouts report_reject(const SessionState& state, const Input& input, std::string_view reason,
+RunLocation report_reject(const SessionState& state, const Input& input, std::string_view reason,
                           bool may_reach_dlq) {
   event::Rejected rejected{reason.empty() ? "rejected by its worker" : reason, {}};
   // Only of a queue that it declares does bellhop know where the broker puts a rejected message.
@@ -212,7 +212,7 @@ Whereabouts report_reject(const SessionState& state, const Input& input, std::st
     rejected.dead_letter_queue = config::dead_letter_queue_of(input.plan->queue);
   rejected.is_retry = input.plan->habits.retries_by_dead_letter && rejected.dead_letter_queue.empty();
   state.events.report(rejected, input, place_in_run(state, input));
-  return rejected.is_retry ? Whereabouts::waiting : Whereabouts::dead_letter_exchange;
+  return rejected.is_retry ? RunLocation::waiting : RunLocation::dead_letter_exchange;
 }
 
 }  // namespace bellhop

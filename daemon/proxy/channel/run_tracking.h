@@ -87,7 +87,7 @@ void report_settlement(const MessageEvents& events, Channel& channel, uint32_t m
 // The input goes to the broker as rejected without requeue. Without a reason, its worker did that.
 // `may_reach_dlq`: false if its queue is known to lack bellhop's dead-letter arguments. Returns where that
 // leaves its run.
-Whereabouts report_reject(const SessionState& state, const Input& input, std::string_view reason,
+RunLocation report_reject(const SessionState& state, const Input& input, std::string_view reason,
                           bool may_reach_dlq = true);
 
 }  // namespace bellhop

@@ -260,7 +260,7 @@ void DeliveryPump::give_back(Channel& channel, const std::shared_ptr<Delivery>& 
     // A stream still has the message, and takes nothing back. In doubt it stays unacknowledged, and the end
     // of its channel does what is right for either kind of queue.
     if (of_stream == Delivery::OfStream::surely)
-      proxy_acks_.ack(channel, delivery->tag, Whereabouts::waiting);
+      proxy_acks_.ack(channel, delivery->tag, RunLocation::waiting);
     if (of_stream == Delivery::OfStream::no) proxy_acks_.hand_back(channel, delivery->tag);
   }
   for (const auto& delivery : unhanded) undeliverable_.park_unhanded(channel, delivery);

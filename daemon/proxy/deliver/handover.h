@@ -19,7 +19,7 @@ class Handover {
     events_.delivered(path, facts);
     if (content.no_ack) return;
     if (content.settle_when_handed) {
-      proxy_acks_.ack(channel, content.tag, Whereabouts::unknown);              // it is no input
+      proxy_acks_.ack(channel, content.tag, RunLocation::unknown);              // it is no input
     } else if (channel.tags.owner(content.tag) != TagWindow::Owner::settled) {  // a recover may have come
       channel.give_to_client(content.tag);
     }

@@ -48,7 +48,7 @@ void Undeliverable::take(const std::shared_ptr<Delivery>& delivery) {
   if (of_stream == Delivery::OfStream::surely) {
     report(*delivery, event::Unrestorable::skipped);
     if (!delivery->no_ack && channel->tags.owner(delivery->tag) == TagWindow::Owner::bellhop)
-      proxy_acks_.ack(*channel, delivery->tag, Whereabouts::waiting);
+      proxy_acks_.ack(*channel, delivery->tag, RunLocation::waiting);
     return finish(*channel, *delivery);
   }
   if (state_.config().undeliverable_reject && delivery->unknown_step.empty() && !delivery->no_ack &&
@@ -58,7 +58,7 @@ void Undeliverable::take(const std::shared_ptr<Delivery>& delivery) {
     parker_.notify_caller(*delivery, [this, delivery] {
       Channel* const alive = channels_.of(*delivery);
       if (alive != nullptr && alive->tags.owner(delivery->tag) == TagWindow::Owner::bellhop)
-        proxy_acks_.reject(*alive, delivery->tag, Whereabouts::dead_letter_exchange);
+        proxy_acks_.reject(*alive, delivery->tag, RunLocation::dead_letter_exchange);
     });
     return finish(*channel, *delivery);
   }

@@ -7,8 +7,8 @@
 #include <variant>
 
 #include "config/queue_plan.h"
+#include "daemon/metrics/run_location.h"
 #include "daemon/metrics/session_meter.h"
-#include "daemon/metrics/whereabouts.h"
 
 namespace bellhop {
 
@@ -150,7 +150,7 @@ struct AckedWithoutHop {
 struct AwaitsReload {};
 // Its delivery is settled, and the run is neither finished nor on its way.
 struct EndedEarly {
-  Whereabouts where;
+  RunLocation where;
 };
 // It goes to the broker as rejected without requeue.
 struct Rejected {

@@ -172,7 +172,7 @@ bool Relay::is_settled() const {
   // What an alarm holds up on the second connection is requeued rather than keep a close waiting.
   const auto is_unsettled = [this](const auto& channel) {
     return channel != nullptr && channel->end.is_open_at_broker() &&
-           (channel->has_open_words() || closing_.is_settling(*channel));
+           (channel->has_held_acks() || closing_.is_settling(*channel));
   };
   const bool awaits_copies = (host_.now_ms() < copies_awaited_until_ms_ || state_.is_copying_payload) &&
                              (parker_.is_parking() || !replacements_.is_settled() || !resends_.is_idle() ||
@@ -194,7 +194,7 @@ bool Relay::is_drained() const {
 
 bool Relay::has_working_handler() const {
   return to_client_.is_busy() || channels_.any([](const Channel& channel) {
-    return channel.tags.client_unsettled() != 0 || channel.has_open_words() ||
+    return channel.tags.client_unsettled() != 0 || channel.has_held_acks() ||
            channel.inputs.count_of(InputState::awaits_reply) != 0 ||
            channel.inputs.count_of(InputState::awaits_commit) != 0 || channel.has_open_get() ||
            (channel.out.stage == DeliveryAssembly::Stage::start && !channel.out.no_ack);

@@ -360,8 +360,9 @@ void Hops::note_outcome(Hop& hop, const Republisher::Outcome& outcome) const {
   if (input == nullptr) return;
   holder->inputs.note_refused_hop(input->tag, refusal, outcome.text);
   // The tag is the client's again, but a worker that has settled it meanwhile will not do so twice.
-  if (hop.is_input_by_slip && (input->word != Word::none || !holder->replied.settle(input->tag, false))) {
-    holder->inputs.find(input->tag)->word = Word::ack;
+  if (hop.is_input_by_slip &&
+      (input->ack_kind != AckKind::none || !holder->replied.settle(input->tag, false))) {
+    holder->inputs.find(input->tag)->ack_kind = AckKind::ack;
     holder->move(*input, InputState::awaits_hop, 0);
   }
 }

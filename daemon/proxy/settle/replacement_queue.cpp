@@ -247,9 +247,9 @@ void ReplacementQueue::send_copy(const std::shared_ptr<Sending>& sending, const 
   sending->is_park = disposal.outcome == FailureOutcome::parked;
   sending->rejects_input = disposal.passes_reject;
   if (disposal.outcome != FailureOutcome::retried) sending->failure = disposal.reason;
-  sending->where = disposal.outcome == FailureOutcome::retried  ? Whereabouts::waiting
-                   : disposal.outcome == FailureOutcome::undone ? Whereabouts::being_undone
-                                                                : Whereabouts::kept;
+  sending->where = disposal.outcome == FailureOutcome::retried  ? RunLocation::waiting
+                   : disposal.outcome == FailureOutcome::undone ? RunLocation::being_undone
+                                                                : RunLocation::kept;
   if (disposal.delay_ms != 0) {
     topology_.keeper().before_copy(sending->lane->queue, sending->disposal.delay_ms);
     sending->secure = [this, sending = sending.get()](Republisher::Secured secured) {
@@ -538,7 +538,7 @@ void ReplacementQueue::pass_on(const Entry& entry, FailureOutcome outcome) {
     } else if (outcome == FailureOutcome::rejected) {
       proxy_acks_.reject(*channel, entry.tag,
                          input != nullptr ? report_reject(state_, *input, batch.failure->reason, false)
-                                          : Whereabouts::waiting);
+                                          : RunLocation::waiting);
     } else {
       proxy_acks_.requeue(*channel, entry.tag);
     }

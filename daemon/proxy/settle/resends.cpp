@@ -16,13 +16,13 @@ namespace {
 constexpr uint64_t overtaken_ms = Resends::overtaken_ms, announced_ms = 4000;
 
 uint64_t resend_wait_ms(const SessionState& state, const Input& input) {
-  if (input.word == Word::requeue || input.word == Word::hand_back) return 0;
+  if (input.ack_kind == AckKind::requeue || input.ack_kind == AckKind::hand_back) return 0;
   if (std::ranges::all_of(input.plan->habits.retry_exchanges, &std::string::empty))
     return input.run->watch != nullptr || (state.may_be_celery && input.run->entry.is_celery_task())
                ? overtaken_ms
                : 0;
-  return input.word == Word::reject && (input.is_redelivered || input.has_waited) ? announced_ms
-                                                                                  : overtaken_ms;
+  return input.ack_kind == AckKind::reject && (input.is_redelivered || input.has_waited) ? announced_ms
+                                                                                         : overtaken_ms;
 }
 
 // False: a resend or a failure's copy may be arriving.

@@ -38,10 +38,10 @@ class Resends : SessionPart {
   void take(const ChannelTag& place, const std::shared_ptr<Resend>& resend);
   // What was arriving has ended. A failure's copy may still come within the first wait.
   void wake(Channel& channel, const Input& input);
-  // True: a resend or a failure's copy is arriving or may come, so the worker's word waits. Or such a copy
+  // True: a resend or a failure's copy is arriving or may come, so the settlement waits. Or such a copy
   // has failed the attempt.
   bool defers(Channel& channel, const Input& input);
-  // The deadline of that wait. True: none has come, so the word counts.
+  // The deadline of that wait. True: none has come, so the settlement counts.
   bool end_wait(Channel& channel, Input& input);
   // True: a copy has failed the attempt. `is_settled`: by its worker.
   bool take_failure(Channel& channel, const Input& input, bool is_settled);

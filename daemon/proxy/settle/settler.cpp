@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/proxy/channel/way_out.h"
+#include "daemon/proxy/channel/finish_input.h"
 #include "daemon/proxy/settle/late_hops.h"
 #include "proto/reply_codes.h"
 
@@ -34,10 +34,11 @@ std::optional<proto::Settle> take_tags(const TagWindow& tags, proto::Settle sett
   return settle;
 }
 
-Word word_of(uint32_t method, const proto::Settle& settle) {
-  if (method == proto::method::basic_ack) return Word::ack;
-  if (!settle.requeue) return Word::reject;
-  return method == proto::method::basic_reject || settle.delivery_tag == 0 ? Word::hand_back : Word::requeue;
+AckKind ack_kind_of(uint32_t method, const proto::Settle& settle) {
+  if (method == proto::method::basic_ack) return AckKind::ack;
+  if (!settle.requeue) return AckKind::reject;
+  return method == proto::method::basic_reject || settle.delivery_tag == 0 ? AckKind::hand_back
+                                                                           : AckKind::requeue;
 }
 
 }  // namespace
@@ -68,7 +69,7 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
     const auto left = take_tags(channel.tags, settle, [&](uint64_t tag) {
       Input* const input = channel.inputs.find(tag);
       if (input == nullptr || (channel.tx && input->run == nullptr)) return false;
-      input->word = word_of(number, settle);
+      input->ack_kind = ack_kind_of(number, settle);
       if (input->run != nullptr) input->run->acked_ms = host_.now_ms();
       if (channel.tx) {
         channel.move(*input, InputState::awaits_commit, UINT64_MAX);
@@ -114,10 +115,10 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
   return false;
 }
 
-// True: bellhop has the input. False: it is forgotten, and the word is to go to the broker.
+// True: bellhop has the input. False: it is forgotten, and the settlement goes to the broker.
 bool Settler::take(Channel& channel, Input& input) {
-  const bool is_ack = input.word == Word::ack;
-  const HopState hop = input.run != nullptr ? hop_after_word(channel, input) : HopState::none;
+  const bool is_ack = input.ack_kind == AckKind::ack;
+  const HopState hop = input.run != nullptr ? hop_of_settled(channel, input) : HopState::none;
   if (input.run != nullptr && input.copy) {
     if (is_ack && is_running(hop)) {
       channel.inputs.end_work(input.tag, state_.events);
@@ -132,7 +133,7 @@ bool Settler::take(Channel& channel, Input& input) {
   if (is_ack ? take_acked(channel, input, hop) : take_nacked(channel, input)) return true;
   channel.inputs.end_work(input.tag, state_.events);
   if (is_ack) clear_suspicion(state_.shared, input);
-  if (let_go(state_.events, channel, input.tag, whereabouts_after_word(channel, input, hop))) return false;
+  if (finish_input(state_.events, channel, input.tag, run_location(channel, input, hop))) return false;
   keep(channel, input, hop);
   return true;
 }
@@ -149,9 +150,9 @@ void Settler::on_news(const ChannelTag& place, InputNews news, const std::shared
   }
 }
 
-HopState Settler::hop_after_word(Channel& channel, const Input& input) {
+HopState Settler::hop_of_settled(Channel& channel, const Input& input) {
   using enum InputIndex::Settled;
-  input.run->entry.settle(input.word != Word::ack                    ? by_nack
+  input.run->entry.settle(input.ack_kind != AckKind::ack             ? by_nack
                           : may_overtake_hop(state_, channel, input) ? by_overtaking_ack
                                                                      : by_ack);
   const HopState hop = input.run->entry.hop_state();
@@ -187,7 +188,7 @@ bool Settler::holds_commit(Channel& channel) {
   for (const uint64_t tag : channel.inputs.waiting()) {
     const Input& input = *channel.inputs.find(tag);
     if (input.state != InputState::awaits_commit) continue;
-    const HopState hop = hop_after_word(channel, input);
+    const HopState hop = hop_of_settled(channel, input);
     if (hop == HopState::expected)
       due_ms = std::max(due_ms, late_hop_wait(state_, host_, channel, input).close_until_ms);
     if (is_running(hop))
@@ -207,7 +208,7 @@ void Settler::end_transaction(Channel& channel, bool is_committed) {
     Input& input = *channel.inputs.find(tag);
     if (input.state != InputState::awaits_commit) continue;
     if (!is_committed) {
-      input.word = Word::none;
+      input.ack_kind = AckKind::none;
       channel.move(input, InputState::with_worker);
       continue;
     }
@@ -217,9 +218,9 @@ void Settler::end_transaction(Channel& channel, bool is_committed) {
     if (hop == HopState::refused_for_good) {
       proxy_acks_.hand_back(channel, tag);
     } else {
-      proxy_acks_.ack(channel, tag,
-                      has_failed(hop) || is_running(hop) ? Whereabouts::unknown
-                                                         : whereabouts_after_word(channel, input, hop));
+      proxy_acks_.ack(
+          channel, tag,
+          has_failed(hop) || is_running(hop) ? RunLocation::unknown : run_location(channel, input, hop));
     }
   }
 }
@@ -242,7 +243,7 @@ bool Settler::take_acked(Channel& channel, const Input& input, HopState hop) {
 bool Settler::take_nacked(Channel& channel, const Input& input) {
   lost_workers_.read_doors_refusal(channel);
   const config::QueuePlan& plan = *input.plan;
-  const bool requeue = input.word != Word::reject, has_hopped = input.refused_hop() != RefusedHop::no;
+  const bool requeue = input.ack_kind != AckKind::reject, has_hopped = input.refused_hop() != RefusedHop::no;
   if (!input.copy || (!requeue && plan.habits.retries_by_dead_letter)) return false;
   if (has_hopped) topology_.on_refused_hop(input.plan);
   // After a refused hop the step's work is done, however the worker's library words its nack. An HTTP
@@ -267,7 +268,8 @@ bool Settler::take_for_retry(Channel& channel, const Input& input) {
     if (state_.local != nullptr || !topology_.has_retries(*input.plan)) return false;
     if (input.consumer != 0 && !channel.consumers.is_consuming(input.consumer))
       return lost_workers_.on_requeue_after_cancel(channel, input);
-    if (input.consumer != 0 && input.word == Word::hand_back && input.refused_hop() == RefusedHop::no) {
+    if (input.consumer != 0 && input.ack_kind == AckKind::hand_back &&
+        input.refused_hop() == RefusedHop::no) {
       lost_workers_.await_cancel(channel, input);
       return true;
     }
@@ -276,25 +278,25 @@ bool Settler::take_for_retry(Channel& channel, const Input& input) {
   return true;
 }
 
-// Of a word that no rule has taken. Reports a run that it ends.
-Whereabouts Settler::whereabouts_after_word(const Channel& channel, const Input& input, HopState hop) const {
-  if (input.word == Word::requeue || input.word == Word::hand_back ||
+// For a settlement that no rule has taken. Reports a run that it ends.
+RunLocation Settler::run_location(const Channel& channel, const Input& input, HopState hop) const {
+  if (input.ack_kind == AckKind::requeue || input.ack_kind == AckKind::hand_back ||
       (!input.is_acked_early && channel.revoked.queue_of(input.tag) != nullptr))
-    return Whereabouts::waiting;
-  if (input.word == Word::reject) return report_reject(state_, input, {});
+    return RunLocation::waiting;
+  if (input.ack_kind == AckKind::reject) return report_reject(state_, input, {});
   const RunInput* const run = input.run.get();
-  if (run == nullptr) return Whereabouts::next_step;
+  if (run == nullptr) return RunLocation::next_step;
   // Few workers wait for the nack, so an ack does not say that they have heard of it.
-  if (input.copy && has_failed(hop)) return Whereabouts::unknown;
-  if (hop == HopState::confirmed) return Whereabouts::next_step;
-  if (input.copy && run->is_planned) return Whereabouts::unknown;
+  if (input.copy && has_failed(hop)) return RunLocation::unknown;
+  if (hop == HopState::confirmed) return RunLocation::next_step;
+  if (input.copy && run->is_planned) return RunLocation::unknown;
   if (!input.plan->step.empty()) {
     const bool is_first =
         state_.shared.acknowledged_steps.add(std::hash<std::string>{}(input.plan->queue)) && !run->is_last;
     state_.events.report(event::AckedWithoutHop{run->is_last, is_first}, input,
                          backdated(place_in_run(state_, input), host_.now_ms() - run->acked_ms));
   }
-  return run->is_last ? Whereabouts::next_step : Whereabouts::ended_by_worker;
+  return run->is_last ? RunLocation::next_step : RunLocation::ended_by_worker;
 }
 
 // For an ack that would end a run, although nobody has asked for that.
@@ -335,13 +337,13 @@ void Settler::requeue(Channel& channel, uint64_t tag) {
 
 void Settler::judge_again(Channel& channel, Input& input) {
   const bool is_acked = input.is_acked_early;
-  const auto [tag, word] = std::pair(input.tag, input.word);
+  const auto [tag, ack_kind] = std::pair(input.tag, input.ack_kind);
   if (take(channel, input)) return;
-  // It has passed the way out.
+  // The input is finished, and only its tag is left.
   if (is_acked) return channel.tags.settle_own(tag);
-  if (word == Word::ack) return proxy_acks_.ack(channel, tag, Whereabouts::unknown);
-  word == Word::reject ? proxy_acks_.reject(channel, tag, Whereabouts::unknown)
-                       : proxy_acks_.requeue(channel, tag);
+  if (ack_kind == AckKind::ack) return proxy_acks_.ack(channel, tag, RunLocation::unknown);
+  ack_kind == AckKind::reject ? proxy_acks_.reject(channel, tag, RunLocation::unknown)
+                              : proxy_acks_.requeue(channel, tag);
 }
 
 // The input's deadline has come, or its channel's end. Afterwards it has a later deadline, or another state.

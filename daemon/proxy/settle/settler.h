@@ -1,10 +1,9 @@
-// Settler: hears a worker's word on each input, and carries it out or lets it wait (ARCHITECTURE.md, "One
-// acknowledgement"; channel/input_state.h draws the states). A word is judged in these steps, and again from
-// the first whenever a wait ends:
+// Settler applies a worker's ack, nack or reject to each input that it covers (ARCHITECTURE.md, "One
+// acknowledgement"; channel/input_state.h draws the states). It takes these steps again whenever a wait ends:
 //
-// 1. An ack waits for a hop of its run that is under way, and any word for a resend or a failure's copy.
+// 1. An ack waits for its running hop, and any settlement for a resend or a failure's copy.
 // 2. A rule of the queue takes the input: for a hop, a reply, a retry, an undo or a dead letter.
-// 3. Otherwise the word goes to the broker, if it is clear where that leaves the run.
+// 3. Otherwise the settlement goes to the broker, if it is clear where that leaves the run.
 // 4. Otherwise the run is kept.
 //
 // One thread (the session's).
@@ -55,12 +54,12 @@ class Settler : SessionPart {
 
  private:
   bool take(Channel& channel, Input& input);
-  HopState hop_after_word(Channel& channel, const Input& input);
+  HopState hop_of_settled(Channel& channel, const Input& input);
   bool await_late_hop(Channel& channel, Input& input);
   bool take_acked(Channel& channel, const Input& input, HopState hop);
   bool take_nacked(Channel& channel, const Input& input);
   bool take_for_retry(Channel& channel, const Input& input);
-  Whereabouts whereabouts_after_word(const Channel& channel, const Input& input, HopState hop) const;
+  RunLocation run_location(const Channel& channel, const Input& input, HopState hop) const;
   void keep(Channel& channel, const Input& input, HopState hop);
   bool follow_reload(Channel& channel, Input& input);
   void end_wait(Channel& channel, Input& input, bool is_channel_end);

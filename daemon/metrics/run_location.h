@@ -1,4 +1,4 @@
-// Where a run is once its delivery is settled at the broker (proxy/channel/way_out.h). Plain state.
+// Where a run is once its delivery is settled at the broker (proxy/channel/finish_input.h). Plain state.
 #pragma once
 
 #include <array>
@@ -6,7 +6,7 @@
 
 namespace bellhop {
 
-enum class Whereabouts : uint8_t {
+enum class RunLocation : uint8_t {
   being_undone,
   kept,                  // in a dead-letter or parked queue, by a copy that the broker has confirmed
   dead_letter_exchange,  // the broker has it as rejected
@@ -19,8 +19,8 @@ enum class Whereabouts : uint8_t {
 // The label `reason` of the first four.
 inline constexpr std::array<const char*, 4> early_end_names{"undone", "kept", "rejected", "acknowledged"};
 
-constexpr bool ends_early(Whereabouts where) {
-  return where < Whereabouts::next_step;
+constexpr bool ends_early(RunLocation where) {
+  return where < RunLocation::next_step;
 }
 
 }  // namespace bellhop
