@@ -184,7 +184,7 @@ std::optional<HopRefusal> Hops::decide(const Request& request, NextStop& next) {
   const Input* const input = request.input();
   if (!taken.is_park) {
     const config::RoutingTable& routing = *snapshot->routing;
-    const ParsedHeader& slipped = request.header_with_slip();
+    const KnownFields& slipped = request.header_with_slip();
     const auto fresh_run_id = slipped.is_in_run() ? proto::UuidGenerator::Text{} : state_.uuids.next();
     auto found = next_stop(slipped, publish.routing_key,
                            input != nullptr ? routing.step_of(*input->plan) : config::PipelineStep{}, routing,
