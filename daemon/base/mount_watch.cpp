@@ -1,5 +1,7 @@
 #include "daemon/base/mount_watch.h"
 
+#include <sys/statvfs.h>
+
 #include <algorithm>
 #include <future>
 #include <map>
@@ -29,6 +31,24 @@ MountWatch::Call::~Call() {
   if (watch_ == nullptr) return;
   const std::lock_guard lock(watch_->mutex_);
   std::erase(watch_->calls_, &call_progressed_at);
+}
+
+MountWatch::Listing::Listing(const std::string& path) {
+  const auto end = std::make_shared<std::promise<void>>();
+  lifetime_ = end;
+  try {
+    const SignalsBlocked blocked;
+    std::thread([watch = of(path), ended = end->get_future()] {
+      const std::chrono::milliseconds pause(silent_after_ms() / 10 + 1);
+      while (ended.wait_for(pause) != std::future_status::ready) {
+        // Unlike stat, statvfs takes no lock on the directory, and the kernel caches no answer.
+        struct statvfs disk {};
+        if (::statvfs(watch->path_.c_str(), &disk) == 0) watch->answered_at_ = Clock::now();
+      }
+    }).detach();
+  } catch (const std::system_error&) {
+    lifetime_.reset();  // without a thread, a slow listing counts as silence
+  }
 }
 
 std::shared_ptr<MountWatch> MountWatch::of(const std::string& path) {
@@ -61,6 +81,10 @@ uint64_t MountWatch::stuck_ms() const {
 }
 
 uint64_t MountWatch::silent_ms() const {
+  return std::min(stalled_ms(), ms_since(answered_at_));
+}
+
+uint64_t MountWatch::stalled_ms() const {
   return std::min(stuck_ms(), ms_since(committed_at_));
 }
 
@@ -71,7 +95,8 @@ std::string MountWatch::reason() const {
 bool MountWatch::should_give_up(uint64_t patience_ms) const {
   constexpr uint64_t later_patience_ms = 2000;
   static std::atomic<bool> has_given_up = false;
-  if (silent_ms() < (has_given_up ? std::min(patience_ms, later_patience_ms) : patience_ms)) return false;
+  const uint64_t waited_ms = patience_ms < command_patience_ms() ? stalled_ms() : silent_ms();
+  if (waited_ms < (has_given_up ? std::min(patience_ms, later_patience_ms) : patience_ms)) return false;
   if (is_silent()) has_given_up = true;
   return true;
 }

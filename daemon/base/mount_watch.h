@@ -32,6 +32,17 @@ class MountWatch : public std::enable_shared_from_this<MountWatch> {
     MountWatch* const watch_;
   };
 
+  // While it lives, its thread lists the directory. A mount such as s3fs fetches the whole listing before it
+  // returns the first entry, and holds up the directory's other calls meanwhile. So another thread asks the
+  // mount for its size, and each answer shows that it is alive.
+  class Listing {
+   public:
+    explicit Listing(const std::string& path);
+
+   private:
+    std::shared_ptr<void> lifetime_;  // its release ends that thread
+  };
+
   // All users of a path share a watch, so a store that a reload opens again is known to be silent.
   static std::shared_ptr<MountWatch> of(const std::string& path);
   // After so long without progress a directory counts as unavailable.
@@ -46,14 +57,15 @@ class MountWatch : public std::enable_shared_from_this<MountWatch> {
 
   // The longest time for which a Call has made no progress.
   uint64_t stuck_ms() const;
-  // The same, but no longer than since the last commit.
+  // The same, but no longer than since the last commit, or the last answer during a Listing.
   uint64_t silent_ms() const;
   bool is_silent() const { return silent_ms() >= silent_after_ms(); }
   // Names the directory and stuck_ms(), for a person.
   std::string reason() const;
 
   // Whether a thread should stop waiting for the directory. Once the process has given up on one, the others
-  // get less time, so that the waits for several stores on one server do not add up.
+  // get less time, so that the waits for several stores on one server do not add up. Only a command's
+  // patience outlasts a Listing: a start, a reload and a stop must go on.
   bool should_give_up(uint64_t patience_ms = command_patience_ms()) const;
   // Runs `work` on a new thread and waits for it, until should_give_up(). False: it goes on in the
   // background, so it must own all that it uses.
@@ -76,8 +88,10 @@ class MountWatch : public std::enable_shared_from_this<MountWatch> {
  private:
   explicit MountWatch(std::string path) : path_(std::move(path)) {}
 
+  uint64_t stalled_ms() const;
+
   const std::string path_;
-  std::atomic<Clock::time_point> committed_at_{Clock::now()};
+  std::atomic<Clock::time_point> committed_at_{Clock::now()}, answered_at_{Clock::now()};
   mutable std::mutex mutex_;
   std::vector<const std::atomic<Clock::time_point>*> calls_;  // each one's last progress; under the mutex
 };

@@ -1,14 +1,16 @@
 """A directory whose calls hang, as on a hard mount without its server. The label `mounts` has real ones."""
 
 import json
+import os
 import re
 import types
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from support.admin import Admin
 from support.bellhop import run_cli, short_waits
-from support.claims import Consumer, Side, body_of, claim, put_object
+from support.claims import MISSING, Consumer, Side, body_of, claim, put_object
 from support.fleet import directory
 from support.gate import SUPPORT, preloaded
 from support.publishing import open_payloads, publisher
@@ -167,3 +169,43 @@ def test_init_names_the_mount_and_writes_nothing(gate, mount, tmp_path):
     gate.close()
     done = run_cli("init", tmp_path / "new.yaml", "--store", mount.path, "--json", env={**mount.env, **SOON})
     assert mount.reason in json.loads(done.stdout)["errors"][0] and not (tmp_path / "new.yaml").exists()
+
+
+@pytest.fixture
+def listing(mount, tmp_path):
+    """With `env`, a listing of the mount waits while `file` exists."""
+    file, library = tmp_path / "listing", preloaded(SUPPORT / "slow_listing.c", tmp_path)["LD_PRELOAD"]
+    file.touch()
+    yield types.SimpleNamespace(file=file, env={
+        **mount.env, "LD_PRELOAD": f"{library} {mount.env['LD_PRELOAD']}", "BELLHOP_TEST_LISTING": str(file),
+        **short_waits(silent_store=2000)})
+    file.unlink(missing_ok=True)
+
+
+def test_a_slow_listing_is_no_outage_hides_none_and_holds_up_no_stop(bellhop, gate, mount, listing):
+    daemon = bellhop({"stores": {"claims": directory(mount.path, retention="30d")}}, env=listing.env)
+    daemon.wait_log("a listing or another call is slow")
+    wait_available(daemon, True)
+    gate.close()
+    wait_available(daemon, False)
+    gate.open()
+    wait_available(daemon, True)
+    daemon.sigterm()
+    assert daemon.wait() == 0
+
+
+@pytest.mark.parametrize("dies", [False, True], ids=["alive", "dies meanwhile"])
+def test_a_sweep_waits_for_a_listing_while_the_mount_answers(bellhop, gate, mount, listing, dies):
+    daemon = bellhop({"stores": {"claims": directory(mount.path)}})
+    old = mount.path / MISSING
+    old.touch()
+    os.utime(old, (0, 0))
+    with ThreadPoolExecutor() as pool:
+        sweep = pool.submit(run_cli, "sweep", "claims", "--older-than", "30d", "-c", daemon.config_path,
+                            env=listing.env, timeout=60)
+        wait_until(lambda: sweep.done() or listing.file.stat().st_size > (0 if dies else 50), 60, "a long listing")
+        if dies:
+            gate.close()
+        else:
+            listing.file.unlink()
+    assert (sweep.result().returncode, old.exists(), mount.reason in sweep.result().stderr) == (dies, dies, dies)

@@ -175,6 +175,7 @@ void FilesystemStore::begin_upkeep(const RenewPayloads& renew) {
   // In the background: a large directory must not delay the start.
   core_->pool.run(nullptr, Work::upkeep, [core = core_] {
     const auto directory = StoreDirectory::open(core->place);
+    const MountWatch::Listing listing(core->place.path);
     const size_t removed = directory ? sweep_unfinished(directory.value()) : 0;
     if (removed != 0)
       log_info("unfinished objects older than 24 h removed",

@@ -110,6 +110,8 @@ Result<std::optional<SweepCounts>> sweep_directory(const StorePlace& place, cons
                                                    const std::atomic<bool>& stop) {
   const auto directory = StoreDirectory::open_marked(place);
   if (!directory) return Error{directory.error()};
+  // Even the lock file may have to wait for the listing of another process.
+  const MountWatch::Listing listing(place.path);
   // Who only looks is in nobody's way, and puts off nobody's next sweep.
   const auto turn =
       rule.dry_run ? std::optional(SweepTurn()) : take_turn(place, directory.value(), rule.pause);

@@ -38,7 +38,7 @@ void SilenceAlarm::run(StoreMeter* meter) {
   const uint64_t timeout_ms = place_.timeout_ms != 0 ? place_.timeout_ms : UINT64_MAX;
   const uint64_t due_ms = std::min(timeout_ms, MountWatch::silent_after_ms());
   std::optional<Wait> silence;
-  bool was_overdue = false;
+  bool was_overdue = false, was_slow = false;
   while (true) {
     const uint64_t stuck_ms = watch_.stuck_ms();
     if (const bool is_silent = watch_.is_silent(); is_silent && !silence) {
@@ -49,6 +49,9 @@ void SilenceAlarm::run(StoreMeter* meter) {
       silence.reset();
       log_info("store answers again", {{"store", place_.name}});
     }
+    const bool is_slow = stuck_ms >= MountWatch::silent_after_ms();
+    if (!std::exchange(was_slow, is_slow) && is_slow && !silence)
+      log_info("store answers, but a listing or another call is slow", {{"store", place_.name}});
     if (stuck_ms >= due_ms) pool_.drop_unwanted();
     const bool is_overdue = stuck_ms >= timeout_ms;
     if (std::exchange(was_overdue, is_overdue) && !is_overdue && meter != nullptr) meter->recovered();

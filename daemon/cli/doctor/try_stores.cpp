@@ -90,6 +90,7 @@ StoreFaults trial_of(const config::Store& configured) {
   if (look.kind == ObjectLook::Kind::unavailable) {
     faults.look = look.reason;
     std::error_code error;
+    const MountWatch::Listing listing(driver->traits.directory);
     faults.is_empty_directory = std::filesystem::is_empty(driver->traits.directory, error) && !error;
   }
   if (look.kind == ObjectLook::Kind::unavailable) return faults;
