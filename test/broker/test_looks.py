@@ -2,13 +2,16 @@
 
 import contextlib
 import functools
+import json
 import os
 import pty
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from support.looks import LONG, UNLIMITED, Letters, ids
 from support.bellhop import run_cli, short_waits
+from support.claims import MISSING, claim
 from support.rabbitmq import version, wait_until
 from support.retries import ATTEMPT, TIMEOUT_S, rule
 from support.runs import Tracked, run_of
@@ -76,11 +79,49 @@ def test_a_policys_limit_costs_neither_messages_nor_their_order(letters, policy)
     assert queue.drain() == ids(12)
 
 
-def test_what_a_policys_limit_of_0_drops_is_restored(letters):
+def test_what_a_policys_limit_of_0_drops_is_parked(letters):
     queue = letters(policy=0)
     queue.put(ids(8))
     done = queue.run("peek", "--summary", code=0 if CARRIES_COUNTS else 1)
-    assert ("restored 8 of 8" in done.stderr) != CARRIES_COUNTS and queue.drain() == ids(8)
+    if not CARRIES_COUNTS:
+        assert f"copies of 8 of 8 messages in '{queue.dead}.parked'" in done.stderr and queue.count() == 0
+        assert run_cli("replay", queue.dead + ".parked", "--config", queue.config, timeout=TIMEOUT_S).returncode == 0
+    assert queue.drain() == ids(8)
+
+
+def test_a_parked_copy_regains_its_routing_key(letters, site):
+    queue = letters(policy=0)
+    site.direct.call("queue.bind", queue=queue.dead, exchange="amq.direct", routing_key="eu")
+    queue.put(ids(1), "eu", "amq.direct")
+    queue.run("peek", code=0 if CARRIES_COUNTS else 1)
+    if not CARRIES_COUNTS:
+        run_cli("replay", queue.dead + ".parked", "--config", queue.config, timeout=TIMEOUT_S)
+    assert site.direct.get_wait(queue.dead).routing_key == "eu"
+
+
+def test_a_peek_beside_polling_workers_repeats_no_job(letters, site):
+    def poll(channel):
+        return [job.body.decode() for job in iter(lambda: channel.get(queue.dead, no_ack=True), None)]
+
+    queue, channels = letters(), [site.channel(site.node.address) for _ in range(4)]
+    queue.put(ids(1000))
+    with ThreadPoolExecutor(4) as pool, queue.start("peek", "-n", 1) as peek:
+        assert "0 consumers" in peek.stdout.readline()
+        done = sum(pool.map(poll, channels), [])
+        peek.communicate()
+    assert sorted(done + queue.drain()) == sorted(ids(1000))
+
+
+def test_a_probe_that_a_polling_worker_took_is_not_put_back(letters, site):
+    queue = letters(limit=UNLIMITED)
+    wear(queue, ids(200))
+    assert counted(queue) == 200
+    with queue.start("peek", "-n", 200, pipesize=4096) as peek:
+        while "m5" not in peek.stdout.readline():
+            assert peek.poll() is None
+        taken = [each.body.decode() for each in iter(lambda: site.direct.get(queue.dead, no_ack=True), None)]
+        peek.communicate()
+    assert sorted(taken + queue.drain()) == sorted(ids(200))
 
 
 @pytest.mark.parametrize("policy", [None, 1])
@@ -251,6 +292,62 @@ def test_a_user_who_may_not_write_takes_nothing_without_force(letters, narrow):
     assert queue.drain() == ids(2)
 
 
+@pytest.mark.parametrize("size, gone", [(6, 6), (LONG, LONG), (LONG, 3)])
+def test_a_reader_may_discard_all(letters, narrow, size, gone):
+    queue = letters(limit=UNLIMITED)
+    wear(queue, ids(size))
+    narrow(queue, write="^$")
+    assert "nothing was taken" in queue.run("discard", "--id", "m1", "--yes", code=1).stderr
+    assert queue.json("discard", "--all", "--yes", *["-n", gone] * (gone < size))["discarded"] == gone
+    assert queue.drain() == ids(size)[gone:]
+
+
+@pytest.fixture
+def replayer(letters, site, narrow):
+    """The dead letters of `target`, and a user who may write only to that queue and its return exchange."""
+    queue = letters()
+    queue.dead = site.direct.declare(queue.target + ".dlq", durable=True, arguments={"x-queue-type": "quorum"})
+    narrow(queue)
+    way = f"^(bellhop.return.)?{queue.target}$"
+    site.node.set_permissions(queue.keys["broker"]["username"], vhost=site.vhost, configure=way, write=way)
+    return queue
+
+
+FAILED = {"x-acemq-error": "no stock", "bellhop-routing-key": "eu"}
+
+
+def test_a_replay_of_all_needs_only_the_way_back(replayer, site, narrow):
+    def replay(*words):
+        return run_cli("replay", replayer.dead, *words, "--config", replayer.config, timeout=TIMEOUT_S)
+
+    site.put(replayer.dead, b"a", b"b", b"c", headers=FAILED)
+    assert "nothing was taken" in replay("--reason", "stock").stderr
+    replayer.run("replay", "-n", 1)
+    assert replay().returncode == 0
+    assert [site.direct.get_wait(replayer.target).body for _ in range(3)] == [b"a", b"b", b"c"]
+    site.put(replayer.dead, b"d", headers=FAILED)
+    narrow(replayer, write="^$")
+    assert "nothing was taken" in replay().stderr
+
+
+def test_a_claim_that_such_a_replay_must_give_back_is_saved_without_its_payload(replayer, site, tmp_path):
+    store = tmp_path / "claims"
+    replayer.configure(replayer.keys["broker"]["username"],
+                       stores={"claims": {"type": "filesystem", "path": str(store), "marker": "optional"}})
+    site.put(replayer.dead, claim(MISSING), headers=FAILED)
+    site.direct.send("basic.reject", delivery_tag=site.direct.get_wait(replayer.dead, no_ack=False).delivery_tag,
+                     requeue=True)
+    site.wait_count(replayer.dead, 1)
+    with replayer.start("replay", env={**os.environ, "TMPDIR": str(tmp_path)}) as replay:
+        assert "is saved in" in replay.communicate()[1] and replay.returncode == 1
+    [folder] = tmp_path.glob("bellhop-saved-*")
+    assert "without its payload" in replayer.run("replay", "--from", folder, code=1).stdout
+    store.mkdir(exist_ok=True)
+    (store / MISSING).write_bytes(b"scan")
+    replayer.run("replay", "--from", folder)
+    assert site.direct.get_wait(replayer.target).body == claim(MISSING)
+
+
 def test_a_closed_pipe_loses_nothing(letters):
     queue = letters(policy=1)
     wear(queue, ids(6))
@@ -295,13 +392,16 @@ def test_a_command_right_after_another_sees_all(letters):
 
 @pytest.mark.parametrize("kind, single, words", [
     ("classic", False, "may be incomplete"), ("quorum", False, "may be incomplete"), ("quorum", True, "is in use")])
-def test_a_search_beside_a_consumer_fails(letters, site, kind, single, words):
+def test_a_search_beside_a_consumer_says_what_it_may_miss(letters, site, kind, single, words):
     queue = letters(kind, arguments={"x-single-active-consumer": single})
     queue.put(ids(6))
+    assert queue.json("peek", "--summary")["incomplete"] is False
     site.direct.call("basic.qos", prefetch_count=1)
     site.direct.call("basic.consume", queue=queue.dead)
     site.wait_count(queue.dead, 5)
-    for command in ("peek --summary", "replay --reason stock", "discard --reason bank --yes"):
+    done = queue.run("peek", "--summary", "--json", code=1 if single else 0)
+    assert words in done.stderr and json.loads(done.stdout)["incomplete"]
+    for command in ("replay --reason stock", "discard --reason bank --yes"):
         assert words in queue.run(*command.split(), code=1).stderr
 
 

@@ -163,3 +163,16 @@ def test_a_discarded_run_goes_on(site, bellhop, tmp_path):
     assert line.hop("pick") == line.hop("ship") == run_of(delivery)
     history = line.history(run_of(delivery), 6)
     assert (history["state"], history["gap"], history["duplicates"]) == ("finished", False, 0)
+
+
+@pytest.mark.parametrize("is_named", [False, True], ids=["by itself", "with --to"])
+@pytest.mark.parametrize("exchange", ["", "amq.direct"])
+def test_a_discarded_job_goes_back_into_its_working_queue_alone(desk, site, exchange, is_named):
+    key, audit = site.name("key") if exchange else desk.queue, site.queue(word="audit")
+    for queue in desk.queue, audit:
+        site.direct.call("queue.bind", queue=queue, exchange="amq.direct", routing_key=key)
+    assert publish(site.direct, exchange, key, b"job") == "ack"
+    desk.save(queue=desk.queue)
+    desk.replay(*["--to", f"/{desk.queue}"] * is_named)
+    got = site.direct.get_wait(desk.queue)
+    assert (got.body, got.routing_key, site.count(audit)) == (b"job", key, 1 if exchange else 0)

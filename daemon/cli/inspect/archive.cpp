@@ -24,7 +24,9 @@ Result<std::unique_ptr<Archive>> Archive::in_new_folder(const config::Config& co
   std::error_code ignored;  // the path is then relative to the working directory
   std::string folder = std::filesystem::temp_directory_path(ignored) / "bellhop-saved-XXXXXX";
   if (::mkdtemp(folder.data()) == nullptr) return Error{folder + ": " + errno_text(errno)};
-  return std::make_unique<Archive>(std::move(folder), std::move(search.value()));
+  auto archive = std::make_unique<Archive>(std::move(folder), std::move(search.value()));
+  archive->takes_bare_claims_ = true;
+  return archive;
 }
 
 Result<void> Archive::save(const MessageView& view, uint64_t number, const std::string& queue,
@@ -36,12 +38,16 @@ Result<void> Archive::save(const MessageView& view, uint64_t number, const std::
   } while (::access(json_path.c_str(), F_OK) == 0 || ::access(payload_path.c_str(), F_OK) == 0);
   const auto claim = claim_report_of(view, *search_);
   // The payload comes first, so a .json stands only beside a whole one.
-  if (auto saved = save_payload(view, claim ? &claim->object : nullptr, *search_, payload_path); !saved)
-    return saved;
+  if (auto saved = save_payload(view, claim ? &claim->object : nullptr, *search_, payload_path); !saved) {
+    if (!claim || !takes_bare_claims_) return saved;
+    ::unlink(payload_path.c_str());
+    payload_path.clear();
+  }
   auto json = json_of(view, number, claim ? &*claim : nullptr, std::time(nullptr));
   if (auto added = add_replay_members(json, view, queue, vhost, payload_path); !added) return added;
   if (auto saved = save_text(json_output(json), json_path); !saved) return saved;
   for (const std::string& path : {payload_path, json_path, folder_}) {
+    if (path.empty()) continue;
     const FileDescriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
     if (!file.is_open() || ::fsync(file.get()) != 0) return Error{path + ": " + errno_text(errno)};
   }

@@ -24,6 +24,7 @@ class Archive {
   const std::string folder_;
   const std::unique_ptr<ObjectSearch> search_;
   uint64_t last_ = 0;
+  bool takes_bare_claims_ = false;  // a rescue keeps a claim even if its payload cannot be read
 };
 
 }  // namespace bellhop

@@ -39,16 +39,18 @@ class Discarding {
           return Visited::stays;
         });
     visit_.count = selected;
+    was_count_incomplete_ = is_incomplete_;
     visit_.only = &shown_;
     return code;
   }
   uint64_t selected() const { return visit_.count; }
-  bool is_incomplete() const { return is_incomplete_; }
+  bool is_incomplete() const { return was_count_incomplete_ || is_incomplete_; }
 
   int run(Archive* archive) {
     const config::RoutingTable routing(config_);
     std::optional<CommandEvents> events;
     std::string vhost;
+    visit_.removes_each = options_.all && visit_.only == nullptr;
     const auto begin = [&](const VisitedQueue& found) {
       vhost = found.vhost;
       events.emplace(config_, routing, found.login, visit_.queue);
@@ -98,7 +100,7 @@ class Discarding {
   std::ostream& err_;
   MessageSet shown_;
   uint64_t discarded_ = 0, staying_ = 0;
-  bool is_incomplete_ = false;
+  bool is_incomplete_ = false, was_count_incomplete_ = false;
 };
 
 }  // namespace

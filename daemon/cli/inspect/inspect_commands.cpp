@@ -33,6 +33,8 @@ constexpr const char* peek_footer =
     "peek looks at such a queue only with --force. It cannot see a policy that sets this, and says\n"
     "afterwards if messages did not come back. Those that wait for their retry are never shown.\n"
     "\n"
+    "Beside consumers, a search or a summary may miss messages. It says so, and --json has `incomplete`.\n"
+    "\n"
     "Exit codes: 0 done (an empty queue too), 1 the queue cannot be looked at, or something cannot be shown "
     "or saved,\n"
     "2 wrong usage or configuration.";
@@ -94,6 +96,7 @@ constexpr const char* discard_footer =
     "The other messages stay, and the queue is looked at as `bellhop peek` does. Payloads stay in their "
     "store\n"
     "until retention removes them. With --save a message goes only once it and its payload are on the disk.\n"
+    "--all --yes gives nothing back, so it works without write permission, and during an alarm.\n"
     "\n"
     "Exit codes: 0 every selected message is gone, 1 one stays, none has the reason, group or id, or "
     "something\n"

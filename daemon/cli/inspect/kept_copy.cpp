@@ -5,11 +5,13 @@
 
 #include "config/queue_names.h"
 #include "daemon/broker/queue_lock.h"
+#include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/replayed.h"
 #include "daemon/pipeline/retry.h"
 #include "daemon/pipeline/return_address.h"
 #include "proto/content_header.h"
+#include "proto/table.h"
 
 namespace bellhop {
 
@@ -22,16 +24,35 @@ Result<void> result_of(const Outcome& outcome) {
   return Error{outcome.why.empty() ? "the broker nacked it, as it does for a full queue" : outcome.why};
 }
 
+// A park replaces the routing key, so a header keeps it for the replay. A dead letter has its own already.
+Incoming with_routing_key_noted(Incoming message, size_t frame_bytes_max) {
+  const auto header = proto::decode_content_header(message.header);
+  if (!header || proto::find_field(header.value().header_fields(), routing_key_header)) return message;
+  Buffer field, frame;
+  proto::put_field(field, routing_key_header, message.routing_key);
+  proto::HeaderEdits edits;
+  edits.append = field;
+  if (proto::put_content_header(frame, 0, header.value(), edits, frame_bytes_max))
+    message.header.assign(frame.begin() + proto::frame_head_bytes, frame.end() - 1);
+  return message;
+}
+
 }  // namespace
+
+Result<uint16_t> try_publishing(ConfirmedPublisher& publisher, const std::string& exchange) {
+  // The broker looks at the permission and the exchange before it refuses this expiration.
+  constexpr std::array<uint8_t, 16> invalid{0, 60, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 1, '?'};
+  const auto tried = publisher.publish({{exchange, "", invalid, {}}});
+  if (!tried) return Error{tried.error()};
+  return tried.value().front().code;
+}
 
 // No queue has an empty name.
 Result<void> KeptCopies::check_may_write() {
   if (connection_.broker().is_topology_external) {
-    // The broker looks at the permission and the exchange before it refuses this expiration.
-    constexpr std::array<uint8_t, 16> invalid{0, 60, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 1, '?'};
-    const auto tried = publisher_.publish({{config::exchange_into(queue_), "", invalid, {}}});
+    const auto tried = try_publishing(publisher_, config::exchange_into(queue_));
     if (!tried) return Error{tried.error()};
-    if (tried.value().front().code == proto::reply::precondition_failed) return {};
+    if (tried.value() == proto::reply::precondition_failed) return {};
   }
   constexpr std::array<uint8_t, proto::header_fixed_bytes> empty_header{0, 60};
   const auto outcomes = publisher_.publish({{"", "", empty_header, {}}});
@@ -58,8 +79,9 @@ Result<std::string> KeptCopies::park(const Incoming& message) {
   const std::string parked = parked_queue_of(uses_neighbour ? queue_beside(queue_) : queue_, false);
   // If this is refused, the queue may be there all the same.
   if (!is_external) connection_.declare(kept_queue_declaration(parked, config::KeptQueues::classic));
-  if (auto sent = result_of(publish(message, is_external ? config::exchange_into(parked) : "", parked));
-      !sent)
+  const Incoming copy =
+      uses_neighbour ? message : with_routing_key_noted(message, connection_.frame_bytes_max());
+  if (auto sent = result_of(publish(copy, is_external ? config::exchange_into(parked) : "", parked)); !sent)
     return Error{sent.error()};
   return parked;
 }

@@ -8,6 +8,10 @@
 
 namespace bellhop {
 
+// Whether this user may publish to an exchange, by a message that reaches no queue. The result is the code of
+// the channel's close: 406 if so, 403 if not, and 404 if the exchange is missing.
+Result<uint16_t> try_publishing(ConfirmedPublisher& publisher, const std::string& exchange);
+
 class KeptCopies {
  public:
   // Both must outlive it.
@@ -18,7 +22,8 @@ class KeptCopies {
   Result<void> check_may_write();
   // Returns once the broker has confirmed the copy.
   Result<void> put_to_the_end(const Incoming& message);
-  // For a copy that its own queue does not take. Returns the name of the parked queue that has it.
+  // For a copy that its own queue does not take, or must not get. Returns the name of the parked queue that
+  // has it.
   Result<std::string> park(const Incoming& message);
   // Keeps a copy in a queue of its own, while the original is given back as a probe. False: this user may
   // not, or a killed command has left a copy there.

@@ -57,8 +57,9 @@ class Peek {
     if (options_.save_dir) save(view, number, object, json);
   }
 
-  int end(int code) {
+  int end(int code, bool is_incomplete) {
     if (json_.is_null()) return code;  // no such queue
+    json_["incomplete"] = is_incomplete;
     const bool may_have_more = options_.visit.selector.takes_all() || shown_ == options_.visit.count;
     if (options_.json && options_.summary) {
       summary_.print_json(json_, out_);
@@ -129,12 +130,15 @@ int peek(const config::Source& source, const PeekOptions& options, std::ostream&
     visit.needs_queue = true;
   }
   Peek peek(options, *search.value(), out, err);
-  return peek.end(visit_queue(
+  bool is_incomplete = true;  // until the visit has come to its end
+  visit.is_incomplete = &is_incomplete;
+  const int code = visit_queue(
       loaded.config, visit, err, [&](const VisitedQueue& found) { peek.begin(found); },
       [&](const MessageView& view, uint64_t number) {
         peek.show(view, number);
         return Visited::stays;
-      }));
+      });
+  return peek.end(code, is_incomplete);
 }
 
 }  // namespace bellhop

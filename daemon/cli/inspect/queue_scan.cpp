@@ -73,14 +73,14 @@ Result<void> QueueScan::await_turn() {
   }
 }
 
-Result<void> QueueScan::begin(bool force, bool is_search) {
+Result<void> QueueScan::begin(bool force, bool is_search, uint64_t removes) {
   is_search_ = is_search;
   is_forced_ = force;
   left_ = counts_.messages;
   if (left_ != 0 && kind_.type == QueueType::quorum && kind_.has_single_active_consumer &&
       counts_.consumers != 0)
     return Error{"is in use: only its single active consumer gets messages, so stop its consumers first"};
-  if (left_ != 0 && cost_.may_drop && !force) {
+  if (left_ != 0 && cost_.may_drop && !force && removes == 0) {
     if (const auto may = copies_.check_may_write(); !may)
       return Error{fmt::format(
           "nothing was taken: a quorum queue may drop a message that is given back, and bellhop could not "
@@ -99,7 +99,9 @@ Result<void> QueueScan::begin(bool force, bool is_search) {
   // A spare message must reach no consumer and no other queue. Copies also keep attempts from being used up.
   const bool is_quiet =
       counts_.consumers == 0 && kind_.problem.empty() && !kind_.dead_letter_exchange && !cost_.delays;
-  probes_left_ = is_quiet && !cost_.costs_attempts ? probes_max : 0;
+  // The search for a probe takes further messages, and gives them back.
+  const bool may_read_on = removes == 0 || removes >= left_;
+  probes_left_ = is_quiet && may_read_on && !cost_.costs_attempts ? probes_max : 0;
   const bool may_declare = !connection_.broker().is_topology_external;
   if (probes_left_ == 0 || cost_.counts || !has_lock_ || !may_declare) do_without_backups();
   if (cost_.may_drop && !cost_.counts && may_declare) {
@@ -212,6 +214,11 @@ uint64_t QueueScan::ready_now() {
   return now && now.value() ? now.value()->messages : 0;
 }
 
+// A worker that polls by basic.get is no consumer, and shows only in the count.
+bool QueueScan::has_other_takers() {
+  return ready_now() < left_ + copied_.size();
+}
+
 // RabbitMQ 4.3 counts headers toward max-length-bytes, and a dead letter's copy has more of them.
 bool QueueScan::may_copy_displace() const {
   return !cost_.counts && kind_.has_byte_limit && kind_.drops_head && !is_forced_;
@@ -290,7 +297,9 @@ bool QueueScan::has_room_for(const Incoming& spare) const {
 }
 
 Result<void> QueueScan::probe(const Incoming& spare) {
-  const bool may_return = has_room_for(spare) && reader_->is_alone_on_its_channel(spare.tag);
+  const bool is_shared = has_other_takers();
+  if (is_shared) probes_left_ = 0;
+  const bool may_return = !is_shared && has_room_for(spare) && reader_->is_alone_on_its_channel(spare.tag);
   if (!may_return) reader_->acknowledge(spare.tag);
   if (auto committed = reader_->commit(); !committed || !may_return) return committed;
   const auto is_back = reader_->give_back_alone(spare.tag);
@@ -312,7 +321,7 @@ Result<bool> QueueScan::probe_in_place(const Incoming& message) {
   if (!may_probe_in_place_ || probes_left_ <= 0 || is_rotating_ || has_run_dry_ ||
       risk_of(cost_, history) == Risk::last)
     return false;
-  if (!copies_.back_up(message)) {
+  if (has_other_takers() || !copies_.back_up(message)) {
     do_without_backups();
     return false;
   }
@@ -326,7 +335,7 @@ Result<bool> QueueScan::probe_in_place(const Incoming& message) {
     ++left_;
   } else {
     stop_probing();
-    restore(message);
+    has_other_takers() ? park_probe(message) : restore(message);
   }
   return true;
 }
@@ -344,6 +353,15 @@ void QueueScan::restore(const Incoming& lost_probe) {
                          copies_.backup_queue());
 }
 
+void QueueScan::park_probe(const Incoming& lost_probe) {
+  const auto parked = copies_.park(lost_probe);
+  if (!parked) needs_backups_ = true;
+  problem_ = fmt::format(
+      "stopped: a message did not come back, and its copy is in '{}'. If another program took the message, "
+      "discard the copy. If a delivery limit dropped it, replay the copy",
+      parked ? parked.value() : copies_.backup_queue());
+}
+
 void QueueScan::stop_probing() {
   probes_left_ = 0;
   note(
@@ -355,7 +373,7 @@ void QueueScan::replace_held_on_proof() {
   note(
       "a spare copy of one message was not found again. If a consumer or a policy took it, the message "
       "exists twice");
-  for (const Incoming& each : staying_probes_) restore(each);
+  for (const Incoming& each : staying_probes_) park_probe(each);
   uint64_t replaced = 0;
   held_on_proof_.read([&](const Incoming& message) {
     if (may_copy_displace() || !copies_.put_to_the_end(message)) return;
@@ -410,21 +428,31 @@ bool QueueScan::has_any_come_back() {
   return head.redelivered;
 }
 
+void QueueScan::park_held() {
+  uint64_t parked = 0;
+  std::string place;
+  held_.read([&](const Incoming& message) {
+    if (const auto queue = copies_.park(message)) {
+      ++parked;
+      place = " in '" + queue.value() + "'";
+    } else if (const auto saved = save(message); !saved) {
+      note("a message could be neither parked nor saved in a file: " + saved.error());
+    }
+  });
+  problem_ = fmt::format(
+      "what was given back is not there, so bellhop parked copies of {} of {}{}. If a worker that polls took "
+      "the messages, or they expired, discard the copies. If a policy has `delivery-limit: 0`, raise it and "
+      "replay them",
+      parked, counted(held_.added(), "message"), place);
+}
+
 void QueueScan::account_for(uint64_t missing) {
   const auto now = await_counts_of_queue(connection_, queue_);
   const bool is_alone = now && now.value() && now.value()->consumers == 0;
   // New messages may hide a part of the loss.
   if (may_have_limit_0_ && is_alone && held_.added() != 0 && missing > held_.added() / 2 &&
-      (missing >= held_.added() || !has_any_come_back())) {
-    uint64_t restored = 0;
-    held_.read([&](const Incoming& message) { restored += copies_.put_to_the_end(message) ? 1 : 0; });
-    problem_ = fmt::format(
-        "it dropped or dead-lettered what was given back, as a policy with `delivery-limit: 0` does. bellhop "
-        "restored {} of {} at its end. Raise that limit before the next command. If they expired or another "
-        "program took them instead, these are duplicates",
-        restored, counted(held_.added(), "message"));
-    return;
-  }
+      (missing >= held_.added() || !has_any_come_back()))
+    return park_held();
   const std::string fewer = counted(missing, "message") + " fewer ready than before";
   if (unprotected_ != 0)
     problem_ = fewer + ": dropped or dead-lettered at a delivery limit";

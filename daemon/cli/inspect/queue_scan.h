@@ -13,7 +13,8 @@
 // 4. From 4.3 on a return adds nothing to the count, so the probe can stay. Its copy waits in another queue,
 //    which keeps the order and takes no room. That comes first, unless a visible limit would drop the
 //    message.
-// 5. Before 4.3, the limit is taken to be at least 1. If it is 0, the messages are restored from a file.
+// 5. Before 4.3, the limit is taken to be at least 1. If it is 0, the messages are parked from a file.
+//    A worker that polls may have taken them instead, so they never go back into their queue.
 //
 // A quorum queue puts a returned message behind those that were returned before. To keep the order, a search,
 // or a look at a short queue, takes all of these.
@@ -55,8 +56,9 @@ class QueueScan {
   const ReturnCost& cost() const { return cost_; }
 
   // Not for a stream. `force`: also if no copy can be written. `is_search`: the command is about the whole
-  // queue.
-  Result<void> begin(bool force, bool is_search);
+  // queue. `removes`, unless 0: it takes at most so many and means to give none back, so it need not be able
+  // to write. After an error it may be called again.
+  Result<void> begin(bool force, bool is_search, uint64_t removes = 0);
   // Settles the last batch, and takes one of at most `count` messages. It is valid until the next call.
   // Empty: the end, or an interruption.
   Result<std::span<const Incoming>> next(uint64_t count);
@@ -75,6 +77,7 @@ class QueueScan {
   Result<void> settle(bool may_probe);
   bool is_at_risk(const Incoming& message) const;
   uint64_t ready_now();
+  bool has_other_takers();
   bool may_copy_displace() const;
   bool replace(const Incoming& message);
   Result<void> save(const Incoming& message);
@@ -85,11 +88,13 @@ class QueueScan {
   Result<bool> probe_in_place(const Incoming& message);
   void do_without_backups();
   void restore(const Incoming& lost_probe);
+  void park_probe(const Incoming& lost_probe);
   void stop_probing();
   bool awaits_probes() const { return !spares_.empty() || !staying_probes_.empty(); }
   bool is_own(const Incoming& message);
   void replace_held_on_proof();
   bool has_any_come_back();
+  void park_held();
   void account_for(uint64_t missing);
   void note(const std::string& text);
 

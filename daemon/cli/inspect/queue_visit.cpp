@@ -66,13 +66,16 @@ class Visit {
                     options_.count, [&](const Incoming& message) { each(MessageView(message), ++number_); });
     if (!read) return failed(read.error());
     connection_.close();
+    if (options_.is_incomplete != nullptr) *options_.is_incomplete = false;
     return 0;
   }
 
   int look(const VisitEach& each) {
     std::optional<CaughtInterruptions> caught;
     if (cost_.may_drop || options_.needs_queue) caught.emplace();
-    if (const auto begun = scan_.begin(options_.force, is_search()); !begun)
+    if (const auto begun =
+            scan_.begin(options_.force, is_search(), options_.removes_each ? options_.count : 0);
+        !begun)
       return failed(begun.error() + (scan_.kind().type == QueueType::unknown ? stream_hint : ""));
     // Messages are taken ahead of need only by a search, and not if that hides them.
     const bool reads_ahead = !options_.selector.takes_all() && !cost_.delays;
@@ -120,9 +123,9 @@ class Visit {
     connection_.close();
     if (ageless_ != 0) say("--older-than passed over " + counted(ageless_, "message") + " without a time");
     if (is_interrupted != 0) return failed("stopped; the rest is in the queue");
-    const std::string gap = is_search() ? scan_.why_incomplete() : "";
+    const std::string gap = is_search() || options_.is_incomplete != nullptr ? scan_.why_incomplete() : "";
     if (!gap.empty()) say(gap);
-    if (!gap.empty() && options_.is_incomplete != nullptr) *options_.is_incomplete = true;
+    if (options_.is_incomplete != nullptr) *options_.is_incomplete = is_stopped_ || !gap.empty();
     if (selected_ == 0 && !is_stopped_ && options_.only == nullptr &&
         options_.selector.options().expects_some())
       return failed("no message matches " + options_.selector.options().words());

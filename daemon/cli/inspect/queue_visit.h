@@ -27,6 +27,7 @@ struct VisitOptions {
   std::ostream* progress = nullptr;  // a terminal; may be null
   bool prints_each = true;           // so the line of progress has to make room
   bool needs_queue = false;          // a stream is refused, as it is with a selector
+  bool removes_each = false;         // the command means to give back none that it takes
 };
 
 struct VisitedQueue {

@@ -410,6 +410,22 @@ Result<void> open_queue(QueueScan& scan, const config::Config& config, const Rep
   return {};
 }
 
+// Such a replay of `count` messages means to give none back, so it needs no copies.
+bool sends_each(const ReplayOptions& options, uint64_t count) {
+  return options.selector.takes_all() && !options.dry_run && (!options.body || count == 1);
+}
+
+// For a user who may not write to the default exchange. True also if only the messages can tell their way.
+bool may_send_back(BrokerClient& connection, ConfirmedPublisher& publisher, const std::string& queue,
+                   const std::optional<ReplayTarget>& to) {
+  if (to && !to->exchange.empty()) return true;
+  const std::string origin = to ? to->routing_key : std::string(queue_beside(queue));
+  // A shared dead-letter queue has no queue beside it.
+  if (!to && (origin.empty() || !Destinations(connection).find_queue(origin))) return true;
+  const auto code = try_publishing(publisher, config::return_exchange_of(origin));
+  return code && code.value() != proto::reply::access_refused;
+}
+
 // `folder` is null unless it stands in for the queue.
 int replay_messages(const config::Source& source, const ReplayOptions& options, const SavedFolder* folder,
                     std::ostream& out, std::ostream& err, std::ostream* progress) {
@@ -445,10 +461,12 @@ int replay_messages(const config::Source& source, const ReplayOptions& options, 
     return fail(options, opened.error(), err);
   const CaughtInterruptions caught;
   announce_alarm(connection, err, [] { return is_interrupted != 0; });
-  if (const auto begun =
-          folder != nullptr ? Result<void>{} : scan.begin(options.force, !options.selector.takes_all());
-      !begun)
-    return fail(options, begun.error(), err);
+  auto begun = folder != nullptr ? Result<void>{} : scan.begin(options.force, !options.selector.takes_all());
+  if (const uint64_t count = options.limit != 0 ? options.limit : scan.counts().messages;
+      !begun && connection.loss().cause.empty() && sends_each(options, count) &&
+      may_send_back(connection, publisher, options.queue, wishes.to))
+    begun = scan.begin(options.force, false, count);
+  if (!begun) return fail(options, begun.error(), err);
   const config::RoutingTable routing(config);
   ReplayReport report(options.queue, folder != nullptr ? folder->tags().size() : scan.counts().messages,
                       options.dry_run, progress);

@@ -56,7 +56,7 @@ int64_t limit_needed(const ReturnCost& cost, const ReturnHistory& history) {
   return history.deliveries + (cost.counts ? 1 : 0);
 }
 
-// Where every return counts, a limit of 0 would put all messages at risk. The scan restores them instead.
+// Where every return counts, a limit of 0 would put all messages at risk. The scan parks them instead.
 bool needs_proof(const ReturnCost& cost, const ReturnHistory& history, int64_t proven_limit) {
   const int64_t assumed_limit = cost.counts ? 1 : 0;
   return cost.may_drop && limit_needed(cost, history) > std::max(proven_limit, assumed_limit);

@@ -79,11 +79,13 @@ Result<void> add_replay_members(nlohmann::ordered_json& json, const MessageView&
                                 const std::string& queue, const std::string& vhost,
                                 const std::string& payload_path) {
   PayloadHash hash;
-  const auto size = read_saved_file(payload_path, UINT64_MAX, [&hash](Bytes piece) { hash.update(piece); });
-  if (!size) return Error{size.error()};
+  if (!payload_path.empty()) {
+    const auto size = read_saved_file(payload_path, UINT64_MAX, [&hash](Bytes piece) { hash.update(piece); });
+    if (!size) return Error{size.error()};
+  }
   json["queue"] = json_text(queue);
   json["vhost"] = json_text(vhost);
-  json["payload_xxh128"] = hash.hex();
+  json["payload_xxh128"] = payload_path.empty() ? std::string() : hash.hex();
   json["content_header"] = to_hex(message.message().header);
   return {};
 }
@@ -190,7 +192,9 @@ Result<void> SavedFolder::restore_payload(Incoming& message, config::ClaimCheck 
   const auto saved = parse(message.tag);
   if (!saved) return Error{saved.error()};
   const auto payload = verified_payload(path, saved.value(), view);
-  if (!payload) return Error{payload.error()};
+  const bool is_bare_claim =
+      view.claim() && !saved.value().has_inferred_types && saved.value().payload_xxh128.empty();
+  if (!payload && !is_bare_claim) return Error{payload.error()};
   std::optional<Buffer> from = message.header;
   Buffer fields;
   if (const auto& claim = view.claim(); !claim) {
@@ -200,6 +204,7 @@ Result<void> SavedFolder::restore_payload(Incoming& message, config::ClaimCheck 
       put(message.body, Bytes(proto::claim_inline_prefix));
     put(message.body, payload.value());
   } else if (!ClaimReport{claim->key, search.find({*claim}).front(), claim->headers.expected, {}}.is_good()) {
+    if (!payload) return Error{"it was saved without its payload, and no store can supply that now"};
     if (search.store_named(claim->headers.store) != nullptr) rule.store = claim->headers.store;
     if (search.store_named(rule.store) == nullptr)
       return Error{"it is a claim, and the configuration has no store for it"};

@@ -12,6 +12,7 @@
 namespace bellhop {
 
 // Adds to a message's JSON what only `replay --from` needs. Its payload must be saved already.
+// `payload_path` is empty for a claim that is saved without its payload.
 Result<void> add_replay_members(nlohmann::ordered_json& json, const MessageView& message,
                                 const std::string& queue, const std::string& vhost,
                                 const std::string& payload_path);

@@ -5,11 +5,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "config/queue_names.h"
 #include "daemon/base/problem_lines.h"
 #include "daemon/claims/digest.h"
 #include "daemon/cli/inspect/words.h"
 #include "daemon/pipeline/deaths.h"
+#include "daemon/pipeline/header_names.h"
 #include "daemon/pipeline/replayed.h"
+#include "proto/table.h"
 
 namespace bellhop {
 
@@ -36,6 +39,10 @@ Result<WayBack> WaysBack::find(const MessageView& message, const std::optional<R
   using Evidence = ReturnAddress::Evidence;
   if (target) return to_target(message, *target);
   const auto found = return_address(message.fields(), options_.queue, routing_);
+  // Nothing says that it has failed anywhere, so it was discarded from its working queue.
+  if (!found && is_saved_from(options_.queue) && !config::is_holding_queue(options_.queue) &&
+      !proto::find_field(message.fields(), error_header))
+    return to_origin(message, options_.queue, {});
   if (!found) return Error{found.error() + ": name it with --to"};
   const auto& [evidence, queue, stop] = found.value();
   // A shared dead-letter queue has a name that ends in .dlq too, and no queue beside it.
@@ -60,21 +67,23 @@ Result<WayBack> WaysBack::find(const MessageView& message, const std::optional<R
 // A queue in which the message has been before is its origin. Any other place gets it as the operator says.
 Result<WayBack> WaysBack::to_target(const MessageView& message, const ReplayTarget& target) {
   const bool is_origin =
-      target.exchange.empty() && (target.routing_key == queue_beside(options_.queue) ||
-                                  original_routing_key(message.fields(), options_.queue, target.routing_key));
+      target.exchange.empty() &&
+      (target.routing_key == queue_beside(options_.queue) || is_saved_from(target.routing_key) ||
+       original_routing_key(message.fields(), options_.queue, target.routing_key));
   if (is_origin) return to_origin(message, target.routing_key, {});
   return directly({target.exchange, target.routing_key}, false);
 }
 
 Result<WayBack> WaysBack::to_origin(const MessageView& message, const std::string& queue,
                                     std::optional<Destination> stop) {
-  if (queue == options_.queue) return directly({"", queue}, true);
+  if (queue == options_.queue && !is_saved_from(queue)) return directly({"", queue}, true);
   if (auto there = destinations_.find_queue(queue); !there) return Error{there.error()};
   // The slip says nothing about a queue that only listens to a step's messages.
   if (stop && !stop->pipeline.empty() && stop->step_queue != queue) stop.reset();
   if (stop && !destinations_.settle(*stop)) stop.reset();
-  const std::string key = original_routing_key(message.fields(), options_.queue, queue)
-                              .value_or(stop ? stop->routing_key : queue);
+  const std::string key = is_saved_from(queue) ? message.message().routing_key
+                                               : original_routing_key(message.fields(), options_.queue, queue)
+                                                     .value_or(stop ? stop->routing_key : queue);
   const bool is_plain = key == queue && (options_.without_cc || !has_cc(message.fields()));
   if (is_plain) return directly({"", queue}, true);
   if (!has_return_exchange(queue)) return directly(stop.value_or(Destination{"", queue}), true);
@@ -83,7 +92,7 @@ Result<WayBack> WaysBack::to_origin(const MessageView& message, const std::strin
 
 Result<WayBack> WaysBack::directly(Destination to, bool keeps_cc_aside) {
   if (auto there = destinations_.settle(to); !there) return Error{there.error()};
-  if (to.exchange.empty() && to.routing_key == options_.queue)
+  if (to.exchange.empty() && to.routing_key == options_.queue && !is_saved_from(to.routing_key))
     return Error{"it came from this queue itself: name another place with --to"};
   if (to.exchange.empty() && connection_.broker().is_topology_external && has_return_exchange(to.routing_key))
     return WayBack{to, {return_exchange_of(to.routing_key), to.routing_key}, true, false};

@@ -52,6 +52,10 @@ class WaysBack {
   Result<WayBack> to_origin(const MessageView& message, const std::string& queue,
                             std::optional<Destination> stop);
   Result<WayBack> directly(Destination to, bool keeps_cc_aside);
+  // `replay --from` may put a message into the queue from which it was saved. Any other replay would loop.
+  bool is_saved_from(const std::string& queue) const {
+    return options_.from && !queue.empty() && queue == options_.queue;
+  }
   bool has_return_exchange(const std::string& queue);
   bool is_dead_letter_of(const MessageView& message, const std::string& queue);
 
