@@ -23,6 +23,10 @@ stores:
     # If a mount hangs for so long, publishes with confirms are nacked. Without this key they wait.
     timeout: 2m
 
+# While the store is down, the broker carries bodies up to this size. Stay below its max_message_size.
+claim_check:
+  inline_fallback: 8MiB
+
 # Where clients connect. Their users are members of the group bellhop (adduser USER bellhop).
 listen:
   - unix: /run/bellhop/bellhop.sock

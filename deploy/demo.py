@@ -35,7 +35,7 @@ broker:
   password: guest
 stores:
   claims: {{ {store} }}
-claim_check: {{ store: claims, threshold: 64KiB }}
+claim_check: {{ store: claims, threshold: 64KiB, inline_fallback: 8MiB }}
 pipelines:
   fulfilment:
     declare: true

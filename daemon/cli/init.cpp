@@ -94,6 +94,9 @@ Result<config::Source> starter_of(const fs::path& folder, const Settings& settin
       "stores:\n"
       "  claims: " +
           config::store_yaml(keys.value()) + "\n");
+  add(settings.store,
+      "claim_check: { inline_fallback: 8MiB }  # while the store is down, the broker carries bodies up to "
+      "this size\n");
   if (has_credentials) {
     add(settings.broker,
         "\n# For curl and `bellhop publish`, `receive` and `work`. \"#\" is any name; \"\" publishes to "

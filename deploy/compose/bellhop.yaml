@@ -5,6 +5,7 @@ broker:
   password: ${RABBITMQ_PASSWORD}
 stores:
   claims: { type: filesystem, path: /var/lib/bellhop/claims, retention: 7d, timeout: 2m }
+claim_check: { inline_fallback: 8MiB } # through the broker while the store is down
 pipelines:
   fulfilment: { steps: [validate, dispatch], declare: true }
 routes:

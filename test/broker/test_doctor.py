@@ -127,3 +127,8 @@ def test_each_missing_permission_is_named(doctor, config, rabbit, module_vhost, 
 
 def test_a_wrong_file_is_exit_code_2(doctor, config):
     assert "stors" in doctor({**config, "stors": {}}, 2)["config", "fail"]
+
+
+def test_the_fallback_that_init_writes_fits_the_broker(config, place):
+    assert run_cli("init", place / "new.yaml", "--broker", config["broker"]["url"]).returncode == 0
+    assert "takes the 8MiB of inline_fallback" in run_cli("doctor", "-c", place / "new.yaml", timeout=120).stdout

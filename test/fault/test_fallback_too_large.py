@@ -1,9 +1,12 @@
 """claim_check.inline_fallback is above the broker's max_message_size: one refusal teaches bellhop the limit."""
 
+import json
+
 import pytest
 
 from support import rabbitmq
 from support.amqp import Typed
+from support.bellhop import Bellhop, run_cli
 from support.claims import Side, body_of
 from support.fallback import FALLBACK, LARGE, lose, store_status
 from support.publishing import MIB, publisher
@@ -69,3 +72,36 @@ def test_a_spooled_one_is_set_aside(own_rabbit, spooling):
     it.broker_returns()
     rabbitmq.wait_until(lambda: it.admin.metrics()["bellhop_spool_set_aside_messages", ""] == 1, 60, "the refusal")
     assert_limit_is_known(channel, it.queue)
+
+
+def fallback_findings(node, folder, user="guest", **keys):
+    broker = {"url": f"{node.url}/small", "username": user, "password": "guest"}
+    config = Bellhop({"broker": broker, **keys}, folder=folder, start=False).config_path
+    lines = map(json.loads, run_cli("doctor", "--json", "-c", config, timeout=120).stdout.splitlines())
+    return [(line["result"], line["text"]) for line in lines if line["check"] == "fallback"]
+
+
+@pytest.mark.parametrize("user", ["guest", "powerless"])
+def test_doctor_tries_the_size_and_reaches_no_queue(own_rabbit, site, tmp_path, user):
+    queue = site.queue()
+    if user != "guest":
+        own_rabbit.add_user(user, "guest", "^$", "^$", "^$", vhost="small")
+    route = {"name": "scans", "match": {"exchange": "scans"}, "claim_check": {"inline_fallback": "3GiB"}}
+    for keys, results in (({"claim_check": {"inline_fallback": MIB}}, ["ok"]),
+                          ({"claim_check": {"inline_fallback": MIB + 1}}, ["fail"]),
+                          ({"claim_check": {"inline_fallback": MIB, "inline_framing": "always"}}, ["fail"]),
+                          ({"claim_check": {"inline_fallback": 2 * MIB, "threshold": 0}}, []),
+                          ({"routes": [route]}, ["fail"])):
+        found = fallback_findings(own_rabbit, tmp_path, user, **keys)
+        assert [result for result, _ in found] == results, (keys, found)
+        assert all(" 1MiB" in text for _, text in found)
+    assert site.count(queue) == 0
+
+
+def test_doctor_does_not_wait_for_the_end_of_an_alarm(own_rabbit, tmp_path):
+    own_rabbit.block()
+    try:
+        [(result, text)] = fallback_findings(own_rabbit, tmp_path, **FALLBACK)
+    finally:
+        own_rabbit.unblock()
+    assert result == "skip" and "alarm" in text

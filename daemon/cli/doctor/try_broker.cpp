@@ -7,6 +7,7 @@
 #include "daemon/base/shell_word.h"
 #include "daemon/broker/broker_client.h"
 #include "daemon/cli/doctor/leftovers.h"
+#include "daemon/cli/doctor/try_fallback.h"
 #include "daemon/cli/doctor/try_permissions.h"
 #include "daemon/wire/tls_context.h"
 
@@ -39,7 +40,7 @@ std::string login_fix(const BrokerClient& connection, const config::BrokerUrl& u
 void try_url(const config::Config& config, const config::BrokerUrl& url,
              const std::shared_ptr<const TlsContext>& tls, std::set<std::string>& tried, Findings& findings) {
   const config::Broker& broker = config.broker;
-  bool is_reached = false;
+  bool is_reached = false, is_size_tried = false;
   for (const std::string& vhost : named_vhosts(broker, url)) {
     const auto opened = BrokerClient::open(broker, url, tls);
     if (!opened)
@@ -48,8 +49,8 @@ void try_url(const config::Config& config, const config::BrokerUrl& url,
                                (url.transport == config::Transport::tls ? " or broker.tls" : ""));
     if (!std::exchange(is_reached, true)) findings.ok("broker", url.shown + " accepts connections");
     if (!broker.has_credentials() && !broker.has_certificate_login(url))
-      return findings.skip("login",
-                           "each client brings its own credentials, so permissions are not tried either");
+      return findings.skip(
+          "login", "each client brings its own credentials, so permissions and sizes are not tried either");
     BrokerClient& connection = *opened.value();
     if (const auto logged_in = connection.log_in(vhost); !logged_in) {
       findings.fail("login", url.shown + " " + logged_in.error(), login_fix(connection, url));
@@ -64,6 +65,7 @@ void try_url(const config::Config& config, const config::BrokerUrl& url,
       try_permissions(config, connection, findings);
       find_leftovers(config, connection, findings);
     }
+    if (!std::exchange(is_size_tried, true)) try_fallback(config, connection, findings);
     connection.close();
   }
 }

@@ -10,6 +10,7 @@ broker:
   password: ${file:/run/secrets/bellhop/password}
 stores:
   claims: { type: filesystem, path: /var/lib/bellhop/claims, retention: 30d, timeout: 2m }
+claim_check: { inline_fallback: 8MiB } # through the broker while the store is down
 admin:
   tcp: "0.0.0.0:9419"
   watch: true

@@ -13,6 +13,7 @@ stores:
   claims: { type: filesystem, path: /var/lib/bellhop/claims, retention: 30d, timeout: 2m }
 claim_check:
   threshold: 64KiB
+  inline_fallback: 8MiB # through the broker while the store is down
 limits:
   drain_timeout: 20s # part of the pod's terminationGracePeriodSeconds
 admin:
