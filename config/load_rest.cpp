@@ -70,6 +70,8 @@ void load_limits(Section& root, const UrlParameters& parameters, Config& config)
   parameters.supply(section, "limits");
   Limits& limits = config.limits;
   section.read_integer("sessions", limits.sessions, 1, 1000000);
+  // The rest is reserved for the Unix sockets, which a flood over TCP must not lock out.
+  limits.tcp_sessions = std::max(limits.tcp_sessions, limits.sessions - limits.sessions / 8);
   section.read_integer("tcp_sessions", limits.tcp_sessions, 1, 1000000);
   // One channel of the broker connection is bellhop's own, and channel 0 is no channel.
   section.read_integer("channels_per_session", limits.channels_per_session, 1, 65534);

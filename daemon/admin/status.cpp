@@ -9,6 +9,7 @@
 #include "config/queue_plan.h"
 #include "config/rules_hash.h"
 #include "daemon/admin/process_numbers.h"
+#include "daemon/base/fixed_wait.h"
 #include "daemon/base/json_output.h"
 #include "daemon/log/log.h"
 #include "daemon/metrics/waits.h"
@@ -154,6 +155,15 @@ Json sessions(const Meter& meter) {
   return out;
 }
 
+Json refused_sessions(const Meter& meter) {
+  const std::chrono::milliseconds recently(fixed_wait_ms("refusing", 60'000));
+  Json out = Json::array();
+  for (const Refusals& each : meter.refusals())
+    out.push_back(
+        {{"limit", each.limit()}, {"count", each.count()}, {"recent", each.has_any_within(recently)}});
+  return out;
+}
+
 Json http(const config::Http& config, const HttpMeter& meter, const HttpWorkers::Counts& counts) {
   Json workers = Json::array();
   for (const auto& [queue, count] : counts)
@@ -262,6 +272,7 @@ std::string status_json(const AdminSources& sources, const nlohmann::ordered_jso
     ended[session_end_names[i]] = sum;
   }
   out["sessions_closed"] = ended;
+  out["sessions_refused"] = refused_sessions(meter);
   out["memory"] = {{"resident_bytes", process_numbers().resident_bytes},
                    {"inflight_bytes", sources.inflight_bytes()},
                    {"scratch_bytes", sources.scratch_bytes()}};

@@ -82,9 +82,11 @@ std::string pipeline_rules(const Json& status) {
 
 std::string long_wait_line(const Json& wait) {
   const auto text = [&wait](const char* key) { return wait.at(key).get<std::string>(); };
-  return fmt::format("WAITING       {}{}: {} held for {} s, waiting for {} since {}\n{}", text("kind"),
+  const bool is_upload = text("kind") == "publish" && text("for").starts_with("store ");
+  return fmt::format("WAITING       {}{}: {} held for {} s, waiting for {} since {}{}\n{}", text("kind"),
                      text("queue").empty() ? "" : " from " + text("queue"), count(wait.at("count")),
                      count(wait.at("seconds")), text("for"), text("since"),
+                     is_upload ? "; see claim_check.inline_fallback" : "",
                      text("reason").empty() ? "" : "              " + text("reason") + "\n");
 }
 
@@ -104,6 +106,11 @@ std::string trouble(const Json& status) {
     out +=
         fmt::format("BLOCKED       the broker takes no publishes of {} sessions: its memory or disk alarm\n",
                     count(status.at("broker").at("blocked")));
+  for (const Json& refused : status.value("sessions_refused", Json::array())) {
+    if (refused.at("recent").get<bool>())
+      out += fmt::format("REFUSING      connections at limits.{}, {} since the start; raise it and reload\n",
+                         refused.at("limit").get<std::string>(), count(refused.at("count")));
+  }
   if (status.at("held") != 0)
     out += fmt::format(
         "HELD          {} deliveries wait for a store, an identity or a step; the log says which\n",

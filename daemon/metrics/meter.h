@@ -16,6 +16,7 @@
 #include "config/queue_plan.h"
 #include "daemon/metrics/http_meter.h"
 #include "daemon/metrics/metric_names.h"
+#include "daemon/metrics/refusals.h"
 #include "daemon/metrics/requeue_loops.h"
 #include "daemon/metrics/run_location.h"
 #include "daemon/metrics/session_meter.h"
@@ -85,6 +86,10 @@ class Meter {
   RequeueLoops& requeue_loops() { return requeue_loops_; }
   const RequeueLoops& requeue_loops() const { return requeue_loops_; }
 
+  void refused_session() { refusals_.front().add(); }
+  void refused_tcp_session() { refusals_.back().add(); }
+  const std::array<Refusals, 2>& refusals() const { return refusals_; }
+
   // A session reached a broker, or gave up.
   void connected_to_broker(bool reached) {
     (reached ? connects_ : failed_connects_).fetch_add(1);
@@ -119,6 +124,7 @@ class Meter {
   HttpMeter http_;
   SpanCounts spans_;
   RequeueLoops requeue_loops_;
+  std::array<Refusals, 2> refusals_{Refusals("sessions"), Refusals("tcp_sessions")};
   std::atomic<uint64_t> connects_{0}, failed_connects_{0}, unroutable_{0}, dropped_replies_{0};
   std::atomic<uint64_t> written_events_{0}, dropped_events_{0}, dropped_publishes_{0};
   std::array<std::atomic<uint64_t>, early_end_names.size()> early_ends_{};

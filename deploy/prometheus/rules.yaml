@@ -71,6 +71,13 @@ groups:
           description: "Their channel or connection ended first. They are lost unless their publisher uses confirms. The log's
             line before `publish dropped` has the cause."
           runbook: docs/troubleshooting.md#publishes-are-dropped
+      - alert: BellhopRefusesConnections
+        expr: increase(bellhop_sessions_refused_total[10m]) > 0
+        labels: { severity: page }
+        annotations:
+          summary: "bellhop at {{ $labels.instance }} refuses connections at limits.{{ $labels.limit }}"
+          description: "Raise that limit and reload, or find the client that leaks connections: `bellhop status` lists them."
+          runbook: docs/install.md#sizing
       - alert: BellhopRunsEndEarly
         # An undo is a pipeline's own answer to a failure, and leaves nothing behind at its step.
         expr: increase(bellhop_runs_ended_early_total{reason=~"kept|rejected|acknowledged"}[10m]) > 0

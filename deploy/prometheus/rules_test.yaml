@@ -127,6 +127,20 @@ tests:
               severity="ticket"}'
             value: 1
 
+  - name: BellhopRefusesConnections, for ten minutes after a refusal
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_sessions_refused_total{instance="a", limit="tcp_sessions"}', values: "0x4 1x40" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 2m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 3m
+        exp_samples:
+          - labels: 'ALERTS{alertname="BellhopRefusesConnections", alertstate="firing", instance="a", limit="tcp_sessions",
+              severity="page"}'
+            value: 1
+      - { expr: ALERTS, eval_time: 15m, exp_samples: [] }
+
   - name: BellhopClaimsAge, once a claim is past half its retention
     interval: 30s
     input_series:

@@ -128,3 +128,12 @@ def test_a_timeout_pauses_while_its_worker_is_not_read(bellhop, broker, name, ga
     gate.open()
     worker.channel.expect_close(406, timeout=60)
     assert jobs.take(jobs.queue + ".dlq").body == b"hangs"
+
+
+def test_the_wait_of_an_upload_names_its_remedy(publishing, gate):
+    queue, _, daemon, up = publishing({}, env={**gate.env, **SOON})
+    gate.close()
+    up.channel.publish("", queue, LARGE)
+    said = shown(daemon, "publish", 1, "store 'claims'")
+    gate.open()
+    assert "claim_check.inline_fallback" in said.splitlines()[0]

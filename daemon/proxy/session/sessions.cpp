@@ -30,9 +30,11 @@ void Sessions::accept(Accepted accepted, Make make_session) {
   if (drained_) return;  // its other end sees that
   limit_orphans(std::max<size_t>(limits.sessions, orphans_max));
   if (accepted.local == nullptr && is_full(served_, limits.sessions, false)) {
+    shared_.meter->refused_session();
     limit = "limits.sessions";
     refusal = "NOT_ALLOWED - bellhop's limits.sessions (" + std::to_string(limits.sessions) + ") is reached";
   } else if (accepted.tcp != nullptr && is_full(served_tcp_, limits.tcp_sessions, true)) {
+    shared_.meter->refused_tcp_session();
     limit = "limits.tcp_sessions";
     refusal = "NOT_ALLOWED - bellhop's limits.tcp_sessions (" + std::to_string(limits.tcp_sessions) +
               ") is reached";

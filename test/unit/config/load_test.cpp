@@ -73,7 +73,7 @@ stores: { claims: { type: filesystem, path: /claims } }
   CHECK(config.http.publish.empty());
   CHECK(config.http.consume.empty());
   CHECK(config.limits.sessions == 256);
-  CHECK(config.limits.tcp_sessions == 128);
+  CHECK(config.limits.tcp_sessions == 224);
   CHECK(config.limits.channels_per_session == 2047);
   CHECK(config.limits.message_bytes == 4294967296);
   CHECK(config.limits.inflight_bytes == 33554432);

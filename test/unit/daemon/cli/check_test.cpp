@@ -134,7 +134,7 @@ slip          a carried itinerary may send a message to exchange 'fulfilment', e
 queues        missing dead-letter, parked and failed queues are declared as classic queues
 consume       a message that cannot be delivered is parked; a delivery waits up to 10m for an unavailable store
 http          off: a client that speaks HTTP is answered with 501
-limits        256 sessions, 128 of TCP, 2047 channels each, 16 transfers each (64 small ones)
+limits        256 sessions, 224 of TCP, 2047 channels each, 16 transfers each (64 small ones)
               messages of up to 4.0 GiB, 32.0 MiB of bodies in memory
               handshake_timeout 10s, drain_timeout 20s
 admin         unix socket '/nowhere/admin.sock', mode 0600, for everything
