@@ -149,7 +149,12 @@ void Session::greet() {
   if (!std::ranges::equal(header, protocol_header) && !std::ranges::equal(header, protocol_header_0_9)) {
     // Specification section 4.2.2: answered with the protocol that is spoken here.
     client_->outbox().append(protocol_header);
-    return lifecycle_.refuse("another protocol than AMQP 0-9-1");
+    const bool is_tls = header[0] == 22 && header[1] == 3;  // a handshake record: RFC 8446 section 5.1
+    if (!is_tls) return lifecycle_.refuse("another protocol than AMQP 0-9-1");
+    lifecycle_.refuse(
+        "the client speaks TLS, and bellhop's listeners do not: connect with amqp:// or http://, "
+        "and keep amqps:// for broker.url");
+    return lifecycle_.log_end();
   }
   client_->consume(header.size());
   if (!refusal_.empty()) {
