@@ -53,6 +53,7 @@ inline bool is_direct_reply(const proto::Publish& publish) {
 
 class BodyFacts;
 class Digest;
+class PayloadHash;
 struct HopInput;
 struct SpareBody;
 struct TrackedStart;
@@ -84,6 +85,7 @@ struct PublishJob {
   bool may_pass(uint16_t code) const { return code == proto::reply::internal_error || refusal_may_pass; }
   StoredClaim stored;
   std::unique_ptr<InputIndex::Hop> running;   // named_input.h; may be null
+  std::shared_ptr<PayloadHash> body_hash;     // for `running`, until the body is whole
   std::unique_ptr<FailureCopy> failure_copy;  // not null: it is confirmed and dropped
 
   std::shared_ptr<SpareBody> spare;  // publish/inline_fallbacks.h; may be null

@@ -76,6 +76,7 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
   job->hop = in.hop;
   job->input = std::move(input);
   job->running = hop_inputs_.announce(channel);
+  if (job->running != nullptr) job->body_hash = std::make_shared<PayloadHash>();
   if (in.hop && !drops_body && BodyFacts::are_in(in.content)) job->body_facts = std::make_shared<BodyFacts>();
   if (!in.hop) job->mark = state_.meter.begin_publish(plan.counter, in.body_bytes);
   job->memory = MemoryLease(memory_, store == nullptr ? MemoryUse::arriving_hop : MemoryUse::publish, 0);
@@ -131,6 +132,8 @@ void UploadJobs::push_verdict(Channel& channel) {
 void UploadJobs::add(const std::shared_ptr<PublishJob>& job, Bytes payload) {
   job->last_piece_ms = state_.meter.now_ms;
   if (job->body_facts != nullptr) job->body_facts->add(payload);
+  if (job->body_hash != nullptr && (job->input == nullptr || !job->input->drops_body()))
+    job->body_hash->update(payload);
   if (job->reply != nullptr && job->reply->inspected) put(*job->reply->inspected, payload);
   if (job->reply != nullptr && job->reply->hash) job->reply->hash->update(payload);
   if (job->spare != nullptr) {
@@ -157,7 +160,11 @@ void UploadJobs::add(const std::shared_ptr<PublishJob>& job, Bytes payload) {
 
 void UploadJobs::finish(const std::shared_ptr<PublishJob>& job) {
   if (const auto facts = std::exchange(job->body_facts, nullptr)) facts->correct(job->header_frame);
-  if (job->running != nullptr) job->running->set(HopState::under_way);
+  if (job->running != nullptr) {
+    // A store's checksum would not do: a failed upload has none, and encryption changes it each time.
+    job->running->set_body_hash(std::hash<std::string>{}(std::exchange(job->body_hash, nullptr)->hex()));
+    job->running->set(HopState::under_way);
+  }
   if (job->input != nullptr) hop_inputs_.finish(job->input);
   if (job->store == nullptr) {
     job->reserved = {};

@@ -132,10 +132,6 @@ void Hops::release(Channel& channel, PublishJob& job) {
         std::exchange(hop->running, std::make_unique<InputIndex::Hop>(named.input->run->entry));
     if (announced != nullptr) announced->set(HopState::none);
     hop->running->set(HopState::under_way);
-  } else if (hop->running != nullptr) {
-    const auto& claim = hop->stored.claim();
-    hop->running->set_body_hash(
-        std::hash<std::string_view>{}(claim ? std::string_view(claim->xxh128) : as_text(hop->body)));
   }
   hop->confirm = {channel.id, channel.generation, channel.confirm ? tracker_.take_local_tag(channel) : 0};
   if (named.tag != 0 && named.channel != &channel) hop->own_pending = Pending(channel.pending);
