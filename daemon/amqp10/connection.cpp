@@ -140,6 +140,12 @@ bool Connection::reads_client() const {
           }));
 }
 
+// A message has left the socket before the relay has all of it.
+bool Connection::has_handled_client_up_to(uint64_t position) {
+  if (parts_->front.is_feeding()) return client_read_position() > position;
+  return has_read_all_ || SessionBase::has_handled_client_up_to(position);
+}
+
 void Connection::shut_down_client() {
   shuts_client_ = true;
   if (down_.empty()) down_.clear();  // a client that is cut off may have had half a frame

@@ -45,6 +45,7 @@ class Connection final : public SessionBase, private BrokerLeg {
   void destroy_parts() override;
 
   bool reads_client() const override;
+  bool has_handled_client_up_to(uint64_t position) override;
   std::optional<size_t> widen_client_socket() override;
   Outbox& outbox(Side side) override { return (side == Side::client ? down_ : up_).outbox(); }
   void flush(Side) override {}

@@ -292,7 +292,12 @@ void Front::publish(AmqpLink& link, const Arrival& arrival, Bytes payload) {
   if (const std::string problem = link.partial != nullptr ? link.partial->problem() : ""; !problem.empty()) {
     const std::string text = "INTERNAL_ERROR - the message could not be kept: " + problem;
     link.partial.reset();
-    if (arrival.is_settled) return endings_.fail(link, condition::internal_error, text);
+    if (arrival.is_settled) {
+      Channel* const channel = bridge_.channel_of(link);
+      if (channel == nullptr) return endings_.fail(link, condition::internal_error, text);
+      report_dropped(bridge_.state, DropCause::refused, {.channel = link.channel});
+      bridge_.relay.close_after_flush(*channel, text);
+    }
     bridge_.state.events.report(event::PublishRefused{{}, 0, text}, MessageFacts{.channel = link.channel});
     return bridge_.refuse(link, arrival, rejection(condition::internal_error, text));
   }

@@ -28,6 +28,7 @@ class Front {
   bool may_read() const { return !feed_.is_active() && has_room(); }
   // Nothing that the client has sent whole waits here.
   bool is_idle() const;
+  bool is_feeding() const { return feed_.is_active(); }
   // As the relay's stop_consumers() and requeue_unanswered().
   void stop_receivers(StoppedConsumers which);
   void requeue_unanswered();

@@ -135,7 +135,11 @@ void FrontOutput::on_confirm(AmqpLink& link, const proto::Settle& confirm, bool 
     return true;
   };
   link.publisher->publishes.sweep(confirm.multiple ? 0 : confirm.delivery_tag, confirm.delivery_tag, answer);
-  if (unsaid) endings_.fail(link, condition_of(unsaid->code), unsaid->text);
+  if (!unsaid) return;
+  // The relay itself closes a channel that it flushes.
+  if (const Channel* const channel = bridge_.channel_of(link);
+      channel == nullptr || channel->end.flush() == nullptr)
+    endings_.fail(link, condition_of(unsaid->code), unsaid->text);
 }
 
 // --- deliveries ---

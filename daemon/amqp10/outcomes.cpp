@@ -29,6 +29,17 @@ void put_settle(Buffer& out, uint16_t channel, uint64_t tag, Wish wish) {
   proto::put_nack(out, channel, tag, false, wish != Wish::discard);
 }
 
+// Whether a dropped publish, of which the client does not know yet, may have been this delivery's result. If
+// that is a hop, the relay judges the ack by the hop's outcome.
+bool follows_dropped_publish(Bridge& bridge, const AmqpSession& session, const Input* input) {
+  if (input != nullptr && input->run != nullptr && input->plan->advance == config::Advance::publish)
+    return false;
+  return std::ranges::any_of(session.links, [&bridge](const auto& each) {
+    const Channel* const channel = bridge.channel_of(*each.second);
+    return channel != nullptr && channel->end.flush() != nullptr;
+  });
+}
+
 }  // namespace
 
 void Outcomes::on_disposition(AmqpSession& session, const Composite& disposition) {
@@ -138,7 +149,9 @@ void Outcomes::apply(AmqpLink& link, uint64_t tag) {
   if (delivery == nullptr || channel->tags.owner(tag) != TagWindow::Owner::client) {
     // A reply has taken it.
     if (!channel->replied.empty()) channel->replied.settle(tag, false);
-  } else if (delivery->wish == Wish::requeue) {
+  } else if (delivery->wish == Wish::requeue ||
+             (delivery->wish == Wish::accept && bridge_.relay.has_flushed() &&
+              follows_dropped_publish(bridge_, link.session, channel->inputs.find(tag)))) {
     give_frames();  // they may close the channel, which takes some tags
     if (channel->tags.owner(tag) == TagWindow::Owner::client) bridge_.relay.requeue(*channel, tag);
   } else if (delivery->wish == Wish::accept || !put_verdict(*channel, tag, *delivery)) {

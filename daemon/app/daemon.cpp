@@ -25,6 +25,7 @@ namespace {
 
 // The end of drain_timeout is kept for closing the remaining sessions and the stores.
 constexpr uint64_t last_closes_ms_max = 2000;
+constexpr uint64_t late_drain_ms_max = 5000;
 constexpr uint64_t handlers_check_ms = 10;
 const uint64_t housekeeping_ms = fixed_wait_ms("housekeeping", 5000);
 constexpr unsigned trims_after_shrinking = 2;  // threads that have just ended give some back only later
@@ -68,6 +69,7 @@ Daemon::~Daemon() {
   if (mailbox_ != nullptr) mailbox_->close();
   notices_.close();
   drain_timer_.close();
+  late_drain_timer_.close();
   handlers_timer_.close();
   housekeeping_timer_.close();
   uv_run(&loop_, UV_RUN_DEFAULT);  // libuv lets go of their handles
@@ -313,6 +315,8 @@ void Daemon::drain() {
   sessions_->drain();
   drain_timer_ = Timer(&loop_, [this] { close_remaining_sessions(); });
   drain_timer_.start(timeout_ms - last_closes_ms);
+  late_drain_timer_ = Timer(&loop_, [this] { shared_.is_drain_late = true; });
+  late_drain_timer_.start(timeout_ms - std::min(late_drain_ms_max, timeout_ms / 2));
   // A handler may publish on any connection, also on a new one. An HTTP worker settles its lease on one.
   const auto close_unless_working = [this] {
     if (!sessions_->has_working_handler() &&
@@ -387,6 +391,7 @@ void Daemon::drain_timed_out() {
 
 void Daemon::finish() {
   enter(State::stopped);
+  late_drain_timer_.close();
   drain_timer_.close();
   housekeeping_timer_.close();
   signals_->ignore_all();  // the end is a moment away, and in order: one more signal changes nothing

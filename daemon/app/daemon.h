@@ -97,7 +97,7 @@ class Daemon {
   ReloadState reload_;
   std::atomic<State> state_{State::starting};
   uv_loop_t loop_{};
-  Timer drain_timer_, handlers_timer_, housekeeping_timer_;
+  Timer drain_timer_, late_drain_timer_, handlers_timer_, housekeeping_timer_;
   bool loop_open_ = false;
   uint64_t drain_deadline_ms_ = 0;  // the loop's time
   unsigned trims_due_ = 0;

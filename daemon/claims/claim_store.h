@@ -64,6 +64,8 @@ class Upload {
   // errors from lasting ones then retries them for longer (remote/remote_client.h). A directory ignores
   // its timeout.
   virtual void outlast_outages() {}
+  // How often in a row its request has met a passing error. 0 while a further attempt runs.
+  virtual uint32_t failed_attempts() const { return 0; }
   // Appends a piece. `written` gets its size in bytes when it no longer counts against the session. The store
   // may keep it longer, within a bound of its own. After a failure pieces are dropped, and still reported.
   virtual void write(Buffer piece, std::function<void(size_t bytes)> written) = 0;

@@ -25,6 +25,7 @@ class CompressingUpload : public Upload {
                     std::shared_ptr<Executor> executor);
 
   void outlast_outages() override { outlasts_outages_ = true; }
+  uint32_t failed_attempts() const override { return stored_ != nullptr ? stored_->failed_attempts() : 0; }
   void write(Buffer piece, BackendUpload::Written written) override;
   void finish(BackendUpload::Done done) override;
 

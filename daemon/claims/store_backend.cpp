@@ -44,6 +44,7 @@ class UploadHandle : public Upload {
       : upload_(std::move(upload)), meter_(meter) {}
   ~UploadHandle() override { upload_->drop(); }
   void outlast_outages() override { upload_->outlast_outages(); }
+  uint32_t failed_attempts() const override { return upload_->failed_attempts(); }
   void write(Buffer piece, BackendUpload::Written written) override {
     upload_->write(std::move(piece), std::move(written));
   }

@@ -42,6 +42,7 @@ class BackendUpload : public std::enable_shared_from_this<BackendUpload> {
   virtual void finish(Done done) = 0;
   virtual void drop() { dropped_ = true; }
   virtual void outlast_outages() {}
+  virtual uint32_t failed_attempts() const { return 0; }
 
  protected:
   // Any thread. Posts `task` to the session; it does not run once the upload was dropped.

@@ -18,7 +18,7 @@ void Closing::close(Channel& channel, uint16_t code, const std::string& text, ui
   if (!channel.end.is_open()) return;
   if (channel.is_half_sent()) {
     // The broker has half a publish: a close between its frames would cost the whole connection.
-    if (!channel.end.when_whole_) channel.end.when_whole_ = {code, text, 0};
+    if (!channel.end.when_whole_) channel.end.when_whole_ = {code, text, method};
     return;
   }
   tell_trouble("channel closed", subject_of_reason(text), "channel closed by bellhop",
@@ -74,11 +74,52 @@ void Closing::close_before_close_ok(Channel& channel, uint16_t code, const std::
   untold_.push_back(channel.id);
 }
 
+void Closing::close_after_flush(Channel& channel, const std::string& text, const std::string& failed_store) {
+  constexpr uint64_t last_try_ms = 1000;  // in case the store has only just come back
+  auto& flush = channel.end.flush_;
+  if (flush == nullptr) {
+    flush = std::make_unique<ChannelClose::Flush>(
+        ChannelClose::Flush{text, host_.client_write_position(), host_.now_ms()});
+    flushing_.push_back(channel.id);
+    has_flushed_ = true;
+    host_.wake_within(0);
+  }
+  if (!flush->failed_store.empty()) return;
+  flush->failed_store = failed_store;
+  flush->give_up_at_ms = host_.now_ms() + last_try_ms;
+}
+
+bool Closing::is_flushed(Channel& channel) {
+  using Stage = PublishAssembly::Stage;
+  constexpr uint64_t burst_ms = 50;  // a store may fail sooner than the client writes the rest of its burst
+  if (channel.publishes.has_publishes()) {
+    const PublishQueue::Entry& front = channel.publishes.front();
+    if (front.job != nullptr) return front.job->is_after_flush;
+    return front.kind == PublishQueue::Entry::Kind::method && front.changes_mode();
+  }
+  return host_.now_ms() >= channel.end.flush_->began_ms + burst_ms && channel.in.stage != Stage::header &&
+         channel.in.stage != Stage::start &&
+         host_.has_handled_client_up_to(channel.end.flush_->until_position);
+}
+
+// True: a channel's flush has ended.
+bool Closing::close_flushed() {
+  constexpr uint64_t check_again_ms = 10;
+  host_.wake_within(check_again_ms);
+  return 0 != std::erase_if(flushing_, [this](uint16_t id) {
+           Channel* const found = channels_.find(id);
+           if (found == nullptr || found->end.flush_ == nullptr || !found->end.is_open()) return true;
+           if (!is_flushed(*found)) return false;
+           close(*found, reply::internal_error, found->end.flush_->text, method::basic_publish);
+           return true;
+         });
+}
+
 void Closing::close_when_whole(Channel& channel) {
   BELLHOP_ASSERT(channel.end.waits_for_whole() && !channel.is_half_sent(),
                  "a close waits for a whole publish");
   const auto reason = *std::exchange(channel.end.when_whole_, std::nullopt);
-  close(channel, reason.code, reason.text);
+  close(channel, reason.code, reason.text, reason.method);
 }
 
 void Closing::on_client_close(Channel& channel) {
@@ -192,6 +233,7 @@ void Closing::on_broker_close_ok(Channel& channel, const Frame& frame) {
 
 bool Closing::pump() {
   bool has_given_back = !untold_.empty() && tell_untold();
+  if (!flushing_.empty() && close_flushed()) has_given_back = true;
   if (unended_.empty()) return has_given_back;
   for (uint16_t id : std::exchange(unended_, {})) {
     Channel* found = channels_.find(id);

@@ -37,6 +37,12 @@ class Closing : SessionPart {
   void close(Channel& channel, uint16_t code, const std::string& text, uint32_t method = 0);
   // The same, also when the client's own close has gone up and is not answered: the two closes cross.
   void close_before_close_ok(Channel& channel, uint16_t code, const std::string& text, uint32_t method);
+  // For a publish that is dropped through no fault of its client. Closes with 541 once the channel has
+  // forwarded the publishes that the client has written by now. `failed_store` is the one that is down, if
+  // any.
+  void close_after_flush(Channel& channel, const std::string& text, const std::string& failed_store);
+  // Whether any channel of the session has begun such a flush.
+  bool has_flushed() const { return has_flushed_; }
   // The close that waited until the broker has the whole publish that was being relayed. Precondition:
   // channel.end.waits_for_whole().
   void close_when_whole(Channel& channel);
@@ -60,7 +66,7 @@ class Closing : SessionPart {
   // Tells the client of closes that it may know by now, and forgets channels whose last return is handed
   // over. Once a turn, before the flush. True: a channel gave back what it held.
   bool pump();
-  bool has_untold() const { return !untold_.empty(); }
+  bool has_untold() const { return !untold_.empty() || !flushing_.empty(); }
   // Ends a channel at once, its returns included.
   void forget(uint16_t id);
   void forget_all();
@@ -69,6 +75,8 @@ class Closing : SessionPart {
   bool waits_for_republishes(Channel& channel);
   void close_at_broker(Channel& channel);
   void on_publish_after_close(Channel& channel);
+  bool is_flushed(Channel& channel);
+  bool close_flushed();
   bool tell_untold();
   bool end_relayed(Channel& channel);
   void abandon(Channel& channel);
@@ -79,6 +87,8 @@ class Closing : SessionPart {
   LowerHalf& lower_;
   std::vector<uint16_t> untold_;   // channels that bellhop closes, and whose client does not know yet
   std::vector<uint16_t> unended_;  // channels whose close-ok stands behind their returns
+  std::vector<uint16_t> flushing_;
+  bool has_flushed_ = false;
 };
 
 }  // namespace bellhop

@@ -24,6 +24,8 @@ void PublishRefusals::refuse(Channel& channel, const PublishJob& job, uint16_t c
   }
   const bool is_by_store = job.store != nullptr && job.refused_code != 0;
   state_.events.report(event::PublishRefused{job.mark, code, text, is_by_store}, facts);
+  const bool flushes = job.is_unconfirmed && code == proto::reply::internal_error && !closes;
+  if (flushes) closing_.close_after_flush(channel, text, job.met_outage ? job.store->name() : "");
   if (channel.confirm && !closes && (state_.local == nullptr || job.hop || job.is_verdict)) {
     const uint64_t tag = tracker_.take_local_tag(channel);
     if (state_.local != nullptr) state_.local->report(channel.id, tag, Published::refused, code, text);
@@ -32,7 +34,7 @@ void PublishRefusals::refuse(Channel& channel, const PublishJob& job, uint16_t c
     return;
   }
   report_dropped(state_, DropCause::refused, facts());
-  closing_.close(channel, code, text, proto::method::basic_publish);
+  if (!flushes) closing_.close(channel, code, text, proto::method::basic_publish);
 }
 
 }  // namespace bellhop

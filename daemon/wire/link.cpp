@@ -34,7 +34,7 @@ Link::Link(FileDescriptor fd, LinkOwner& owner, std::unique_ptr<TlsStream> tls, 
   capacity_ = std::max(read_bytes, received.size());
   buffer_.reset(new uint8_t[capacity_]);  // not zeroed
   std::memcpy(buffer_.get(), received.data(), received.size());
-  end_ = received.size();
+  received_bytes_ = end_ = received.size();
 }
 
 Link::~Link() {
@@ -169,6 +169,7 @@ bool Link::read_once(Handle* handle) {
   if (received > 0) {
     end_ += static_cast<size_t>(received);
     moved_bytes_ += static_cast<size_t>(received);
+    received_bytes_ += static_cast<size_t>(received);
     need_bytes_ = 0;
     last_read_ms_ = uv_now(handle->loop);
     owner_.on_bytes(*this);
@@ -205,6 +206,7 @@ bool Link::read_now() {
   if (end_ == capacity_) return false;
   const ssize_t received = receive();
   if (received <= 0) return false;
+  received_bytes_ += static_cast<size_t>(received);
   end_ += static_cast<size_t>(received);
   need_bytes_ = 0;
   update_poll();

@@ -90,6 +90,8 @@ class Link {
   bool read_now();
   // A copy of unread() and of what the kernel holds behind it. Empty once closed. Precondition: no TLS.
   Buffer peek_rest() const;
+  // All bytes that were ever put into unread().
+  uint64_t received_bytes() const { return received_bytes_; }
   // For the owner's timer. Frees the empty buffers of a link that was busy and has moved little since the
   // last call.
   void release_idle();
@@ -159,6 +161,7 @@ class Link {
   std::unique_ptr<uint8_t[]> buffer_;
   size_t capacity_ = 0, begin_ = 0, end_ = 0;
   size_t need_bytes_ = 0;
+  uint64_t received_bytes_ = 0;
   uint32_t small_reads_ = 0;  // reads in a row that a small buffer would have served
   uint64_t moved_bytes_ = 0;  // in and out, since release_idle()
   bool was_busy_ = false;     // since its buffers were last freed

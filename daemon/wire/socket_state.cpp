@@ -34,15 +34,16 @@ uint8_t read_ip_endpoint(int fd, const auto& get_name, uint16_t& port, uint32_t 
   return short_name.sin_family == AF_INET ? AF_INET : 0;
 }
 
-// Asks for the state of the peer's own socket, as sock_diag(7) describes.
-bool is_peers_fin_pending(int fd) {
+// Asks for the state of the peer's own socket, as sock_diag(7) describes. All is 0 unless it is a TCP socket
+// in this network namespace.
+inet_diag_msg peer_socket_of(int fd) {
   struct {
     nlmsghdr head;
     inet_diag_req_v2 body;
   } request{};
   inet_diag_sockid& peer = request.body.id;
   request.body.sdiag_family = read_ip_endpoint(fd, ::getpeername, peer.idiag_sport, peer.idiag_src);
-  if (request.body.sdiag_family == 0) return false;
+  if (request.body.sdiag_family == 0) return {};
   read_ip_endpoint(fd, ::getsockname, peer.idiag_dport, peer.idiag_dst);
   peer.idiag_cookie[0] = peer.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
   request.body.sdiag_protocol = IPPROTO_TCP;
@@ -52,21 +53,33 @@ bool is_peers_fin_pending(int fd) {
     inet_diag_msg body;
   } reply{};
   const FileDescriptor kernel(::socket(AF_NETLINK, SOCK_DGRAM | SOCK_CLOEXEC, NETLINK_SOCK_DIAG));
-  return kernel.is_open() && ::send(kernel.get(), &request, sizeof request, MSG_DONTWAIT) > 0 &&
-         ::recv(kernel.get(), &reply, sizeof reply, MSG_DONTWAIT) > 0 &&
-         reply.head.nlmsg_type == SOCK_DIAG_BY_FAMILY && reply.body.idiag_state == TCP_FIN_WAIT1;
+  const bool is_known = kernel.is_open() &&
+                        ::send(kernel.get(), &request, sizeof request, MSG_DONTWAIT) > 0 &&
+                        ::recv(kernel.get(), &reply, sizeof reply, MSG_DONTWAIT) > 0 &&
+                        reply.head.nlmsg_type == SOCK_DIAG_BY_FAMILY;
+  return is_known ? reply.body : inet_diag_msg{};
+}
+
+size_t queued_bytes_of(int fd, unsigned long queue) {
+  int bytes = 0;
+  return ::ioctl(fd, queue, &bytes) == 0 ? static_cast<size_t>(bytes) : 0;
 }
 
 }  // namespace
 
 bool has_bytes_to_read(int fd) {
-  int bytes = 0;
-  return ::ioctl(fd, FIONREAD, &bytes) == 0 && bytes > 0;
+  return queued_bytes_of(fd, FIONREAD) != 0;
+}
+
+size_t incoming_bytes_max(int fd) {
+  // In this order, bytes that move meanwhile are not missed.
+  const size_t at_peer = peer_socket_of(fd).idiag_wqueue;
+  return at_peer + queued_bytes_of(fd, FIONREAD);
 }
 
 bool has_peer_ended(int fd) {
   pollfd watched{fd, POLLRDHUP, 0};
-  return ::poll(&watched, 1, 0) > 0 || is_peers_fin_pending(fd);
+  return ::poll(&watched, 1, 0) > 0 || peer_socket_of(fd).idiag_state == TCP_FIN_WAIT1;
 }
 
 }  // namespace bellhop

@@ -1,9 +1,14 @@
 // What the kernel knows of a connected stream socket, without reading it. No call waits. Any thread.
 #pragma once
 
+#include <cstddef>
+
 namespace bellhop {
 
 bool has_bytes_to_read(int fd);
+// A bound on what the peer has written and we have not read. A TCP peer's own buffer counts only if it is in
+// this network namespace.
+size_t incoming_bytes_max(int fd);
 
 // Whether the peer has ended its direction, even if its last bytes are unread. A TCP peer's FIN may wait
 // behind bytes for which there is no room here; that shows only if the peer is in this network namespace.

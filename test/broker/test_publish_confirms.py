@@ -87,13 +87,13 @@ def test_without_confirms_a_failed_store_closes_the_channel_with_541(bellhop, br
     up = publisher(daemon, confirm=False)
     break_store(daemon)
     up.channel.publish("", queue, b"before")
-    up.channel.publish("", queue, pattern(100 * KIB))
-    up.channel.publish("", queue, b"after")
+    up.client.send_raw(b"".join(up.channel.publish_frames("", queue, pattern(100 * KIB)) + up.channel.publish_frames("", queue, b"after")))
     closed = up.channel.expect_close(541)
     assert "claims" in closed.reply_text and (closed.class_id, closed.method_id) == (60, 40)
     again = up.client.channel(1)
     again.publish("", queue, b"again")
     assert direct.get_wait(queue).body == b"before"
+    assert direct.get_wait(queue).body == b"after"
     assert direct.get_wait(queue).body == b"again"
 
 

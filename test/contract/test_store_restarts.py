@@ -85,4 +85,5 @@ def test_the_channel_closes_when_the_outage_lasts(start, cloud):
     for body in LARGE, b"one", b"two":
         channel.publish("", queue, body)
     channel.expect_close(541, timeout=60)
-    wait_until(lambda: Admin(daemon.admin_socket).status()["publishes_dropped"] == 3, 20, "three dropped publishes")
+    wait_until(lambda: Admin(daemon.admin_socket).status()["publishes_dropped"] == 1, 20, "the dropped publish")
+    assert Consumer(daemon, queue).bodies(2) == [b"one", b"two"]

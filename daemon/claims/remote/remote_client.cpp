@@ -31,6 +31,7 @@ void RemoteCall::move_to(State next) {
 void RemoteClient::drop_callbacks(RemoteCall& call) {
   call.done = nullptr;
   call.before_attempt = nullptr;
+  call.on_failure = nullptr;
   call.doubt = nullptr;
   call.on_outage = nullptr;
   call.is_transient_too = nullptr;
@@ -186,6 +187,7 @@ void RemoteClient::ended(const std::shared_ptr<RemoteCall>& call, RemoteAnswer a
   }
   const bool transient = outcome_of(answer) == RemoteOutcome::transient ||
                          (!answer.ok() && call->is_transient_too && call->is_transient_too(answer));
+  if (transient && call->on_failure) call->on_failure(call->attempt_);
   if (transient && answer.sent_all) call->may_have_been_done = true;
   const bool is_asked = call->asks_in_doubt && !answer.doubt.empty();
   if (answer.ok() && call->work == Work::write) outage_since_ms_.reset();

@@ -57,6 +57,8 @@ class RemoteCall {
   Work work = Work::upkeep;
   // Called before each attempt (counted from 1). May change the request, so that one that broke off goes on.
   std::function<void(uint32_t attempt)> before_attempt;
+  // Called after each attempt that has met a passing error.
+  std::function<void(uint32_t attempt)> on_failure;
   // What an answer with a success status lacks to be believed (Dialect::doubt); empty: nothing.
   std::function<std::string(const RemoteAnswer& answer)> doubt;
   // Whether this request is worth another attempt after a failure that usually is not.

@@ -155,6 +155,9 @@ void RemoteUpload::start(const std::shared_ptr<RemoteCall>& call,
                          std::function<void(RemoteUpload&, const RemoteAnswer&)> done) {
   call->owner = executor_.get();
   call->work = Work::write;
+  // `done` keeps the upload alive for these two.
+  call->before_attempt = [this](uint32_t) { failed_attempts_ = 0; };
+  call->on_failure = [this](uint32_t attempt) { failed_attempts_ = attempt; };
   if (outlasts_outages_) {
     call->on_outage = [core = core_, method = call->request.method](const RemoteAnswer& answer) {
       tell_trouble("store outage", core->name, "publishes without confirms wait for their store",

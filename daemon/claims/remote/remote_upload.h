@@ -41,6 +41,7 @@ class RemoteUpload : public BackendUpload {
                std::shared_ptr<Executor> executor);
 
   void outlast_outages() override { outlasts_outages_ = true; }
+  uint32_t failed_attempts() const override { return failed_attempts_; }
   void write(Buffer piece, Written written) override;
   void finish(Done done) override;
   void drop() override;
@@ -103,6 +104,7 @@ class RemoteUpload : public BackendUpload {
   PartPlan plan_;  // for the bound on the size, until seal() knows the size
   const uint64_t window_bytes_;
   bool outlasts_outages_ = false;  // set before the store's thread sees the upload
+  std::atomic<uint32_t> failed_attempts_ = 0;
 
   std::string key_;
   KeyUnderWay under_way_;  // from the first piece until it is stored or undone

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -17,6 +18,18 @@ class ChannelClose {
     local_closing,   // closed by bellhop: the broker is told, then the client
   };
 
+  // A publish was dropped, and the close waits for the publishes behind it (Closing::close_after_flush).
+  struct Flush {
+    std::string text;
+    uint64_t until_position = 0;  // SessionHost::client_write_position() at the drop
+    uint64_t began_ms = 0;
+    // The store whose outage has dropped a publish, or empty, and when its later uploads are given up.
+    std::string failed_store = {};
+    uint64_t give_up_at_ms = 0;
+  };
+
+  // Null unless there is such a flush, or there was one before the close.
+  const Flush* flush() const { return flush_.get(); }
   bool is_open() const { return state_ == State::open; }
   bool is_client_closing() const { return state_ == State::client_closing; }
   bool is_broker_closing() const { return state_ == State::broker_closing; }
@@ -46,6 +59,7 @@ class ChannelClose {
   };
 
   State state_ = State::open;
+  std::unique_ptr<Flush> flush_;
   std::optional<Reason> untold_;  // local_closing: the client does not know yet
   bool is_held_ = false;          // local_closing: the broker does not know yet
   bool crossed_ = false;          // local_closing: the client's close was answered

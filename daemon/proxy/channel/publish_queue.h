@@ -34,6 +34,13 @@ class PublishQueue {
     MemoryLease memory;               // of `frames`, while it is queued
 
     bool is_publish() const { return kind == Kind::publish || kind == Kind::job; }
+    // Precondition of both: it is a method.
+    uint32_t method_number() const { return proto::method_number(proto::whole_frame(frames).payload); }
+    bool changes_mode() const {
+      return method_number() == proto::method::tx_select ||
+             method_number() == proto::method::confirm_select ||
+             method_number() == proto::method::channel_close;
+    }
   };
 
   // `memory` outlives it.
@@ -51,11 +58,14 @@ class PublishQueue {
     return static_cast<size_t>(std::ranges::count_if(entries_, &Entry::is_publish));
   }
   bool has_publishes() const { return std::ranges::any_of(entries_, &Entry::is_publish); }
+  bool is_held_by_unconfirmed() const {
+    const PublishJob* const job = empty() ? nullptr : entries_.front().job.get();
+    return job != nullptr && job->is_unconfirmed && job->upload != nullptr;
+  }
   // The client's channel.close stands at the end.
   bool ends_with_close() const {
     return !entries_.empty() && entries_.back().kind == Entry::Kind::method &&
-           proto::method_number(Bytes(entries_.back().frames).subspan(proto::frame_head_bytes)) ==
-               proto::method::channel_close;
+           entries_.back().method_number() == proto::method::channel_close;
   }
 
   // Whether `is_it` accepts one of the nacks, rejects, verdicts and hops that wait here.
@@ -102,7 +112,7 @@ class PublishQueue {
   static bool is_answer(const Entry& entry) {
     if (entry.job != nullptr) return entry.job->is_verdict || (entry.job->hop && entry.job->reply == nullptr);
     if (entry.kind != Entry::Kind::method) return false;
-    const uint32_t number = proto::method_number(proto::whole_frame(entry.frames).payload);
+    const uint32_t number = entry.method_number();
     return number == proto::method::basic_nack || number == proto::method::basic_reject;
   }
   static void end(Entry& entry) {

@@ -83,6 +83,9 @@ struct PublishJob {
   bool refusal_closes = false;    // the channel, also where confirms could say it with a nack
   bool refusal_may_pass = false;  // the same publish may succeed later, as after any 541
   bool may_pass(uint16_t code) const { return code == proto::reply::internal_error || refusal_may_pass; }
+  bool is_unconfirmed = false;  // neither a nack nor a failed commit would tell its client of a refusal
+  bool is_after_flush = false;  // its channel's close does not wait for it (ChannelClose::Flush)
+  bool met_outage = false;      // its upload has ended because the store is down
   StoredClaim stored;
   std::unique_ptr<InputIndex::Hop> running;   // named_input.h; may be null
   std::shared_ptr<PayloadHash> body_hash;     // for `running`, until the body is whole

@@ -107,6 +107,8 @@ class InputIndex final : public HeldRuns {
     Hop(const Hop&) = delete;
     Hop& operator=(const Hop&) = delete;
 
+    // Whether a delivery here depends on its outcome.
+    bool has_input() const { return log_ != nullptr; }
     // `none` withdraws the hop. Precondition: it is running.
     void set(HopState state);
     // The hop makes up for a refused one with the same body. With another body it may be a split's next part.

@@ -21,6 +21,10 @@ class SessionHost {
   virtual bool reads_broker() const { return true; }
   // False while back-pressure keeps the client from being heard.
   virtual bool reads_client() const { return true; }
+  // A position in the client's bytes, behind all that it has written so far.
+  virtual uint64_t client_write_position() const { return 0; }
+  // Whether the relay has had all the client's whole frames up to such a position.
+  virtual bool has_handled_client_up_to(uint64_t /*position*/) { return true; }
   // widen_unix_socket() (wire/unix_socket.h) for the client's socket.
   virtual std::optional<size_t> widen_client_socket() = 0;
   // Closes the connection by bellhop's own decision. Frames already relayed stay relayed. `method`: what the

@@ -97,6 +97,7 @@ struct SessionState {
   bool deliveries_stopped =
       false;                 // no new delivery is begun: the session drains, closes or has lost its client
   bool is_draining = false;  // the process is shutting down
+  bool gives_up_uploads = false;  // its last deadline has come, so that even a healthy store is not awaited
   // A payload is on its way to failed_store, or has just arrived: the waits of a close do not run out.
   mutable bool is_copying_payload = false;
   bool client_gone = false;  // the client's socket ended: nothing more goes there

@@ -60,6 +60,8 @@ struct Shared : MessageOutlets {
   // The main thread sets both during a drain. While a handler works, it may need any connection. After the
   // deadline it may settle a delivery only because its other connection was closed.
   std::atomic<bool> awaits_handlers{false}, refuses_settlements{false};
+  // The drain has only the time left that it needs to save what still waits for a store or a slow consumer.
+  std::atomic<bool> is_drain_late{false};
 
   // At the start, and for each configuration that is read again.
   void limit_inflight(uint64_t bytes_max) {

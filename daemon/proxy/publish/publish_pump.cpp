@@ -4,6 +4,7 @@
 
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/proxy/channel/dropped_publishes.h"
+#include "daemon/proxy/channel/named_input.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/hop_input.h"
 #include "proto/method.h"
@@ -15,6 +16,12 @@ namespace {
 
 using Kind = PublishQueue::Entry::Kind;
 
+bool adds_topology(uint32_t number) {
+  using namespace proto::method;
+  return number == exchange_declare || number == exchange_bind || number == queue_declare ||
+         number == queue_bind;
+}
+
 }  // namespace
 
 bool PublishPump::waits(Channel& channel, Bytes method) {
@@ -24,15 +31,20 @@ bool PublishPump::waits(Channel& channel, Bytes method) {
 }
 
 bool PublishPump::waits(Channel& channel, const PublishQueue::Entry& front) {
+  jobs_.give_up_if_due(channel);
   if (front.kind == Kind::job)
     return !front.job->is_done || (front.job->input != nullptr && front.job->input->is_pending()) ||
            resends_.is_comparing(front.job);
   if (front.kind == Kind::get) return gets_.holds_all(channel);
-  return front.kind == Kind::method && waits(channel, proto::whole_frame(front.frames).payload);
+  if (front.kind != Kind::method) return false;
+  if (channel.end.flush() == nullptr) return waits(channel, proto::whole_frame(front.frames).payload);
+  // The close is the answer to a last request: any other would tell the client that all went well.
+  return !is_settlement(front.method_number()) &&
+         (front.changes_mode() || !channel.publishes.has_publishes());
 }
 
 void PublishPump::method(Channel& channel, const proto::Frame& frame) {
-  if (channel.publishes.empty() && !waits(channel, frame.payload)) {
+  if (channel.publishes.empty() && channel.end.flush() == nullptr && !waits(channel, frame.payload)) {
     methods_.apply(channel, frame, true);
     return;
   }
@@ -63,7 +75,8 @@ bool PublishPump::pump(Channel& channel) {
         writer_.book(channel, std::move(entry.record));
         break;
       case Kind::method:
-        methods_.apply(channel, proto::whole_frame(entry.frames), false);
+        if (channel.end.flush() == nullptr || adds_topology(entry.method_number()))
+          methods_.apply(channel, proto::whole_frame(entry.frames), false);
         break;
       case Kind::job:
         release_job(channel, *entry.job);
@@ -76,8 +89,16 @@ bool PublishPump::pump(Channel& channel) {
   return has_released;
 }
 
+bool PublishPump::settles_input(Channel& channel, const PublishJob& job) const {
+  if (job.is_verdict || job.reply != nullptr || job.failure_copy != nullptr) return true;
+  return job.hop && ((job.running != nullptr && job.running->has_input()) ||
+                     input_named_by(state_, channels_, channel, ParsedHeader(job.header())).tag != 0);
+}
+
 void PublishPump::release_job(Channel& channel, PublishJob& job) {
   job.end_transfer();
+  if (channel.end.flush() != nullptr && !channel.confirm && settles_input(channel, job))
+    return report_dropped(state_, DropCause::closed, facts_of(channel.id, job), job.mark);
   if (job.failure_copy != nullptr) return resends_.release_failure_copy(channel, job);
   if (job.reply != nullptr && job.refused_code != 0 && !channel.confirm)
     report_dropped(state_, DropCause::refused, facts_of(channel.id, job));

@@ -1,12 +1,16 @@
 // PublishPump: releases what stands at the front of each channel's publish queue, in the client's order: a
 // job whose store is done with it, a publish or a method behind it. Once a turn.
 //
+// Behind a dropped publish (Closing::close_after_flush) only publishes go on, with the declarations that they
+// may need. Nothing passes that settles a delivery, because the dropped publish may have been its result.
+//
 // One thread (the session's).
 #pragma once
 
 #include "daemon/proxy/publish/client_methods.h"
 #include "daemon/proxy/publish/get_order.h"
 #include "daemon/proxy/publish/publish_writer.h"
+#include "daemon/proxy/publish/upload_jobs.h"
 #include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/hops.h"
 #include "daemon/proxy/settle/verdicts.h"
@@ -15,12 +19,13 @@ namespace bellhop {
 
 class PublishPump : SessionPart {
  public:
-  PublishPump(const SessionPart& session, BrokerWriter& to_broker, PublishWriter& writer,
+  PublishPump(const SessionPart& session, BrokerWriter& to_broker, PublishWriter& writer, UploadJobs& jobs,
               PublishRefusals& refusals, Hops& hops, Verdicts& verdicts, Resends& resends, Replies& replies,
               ClientMethods& methods, GetOrder& gets)
       : SessionPart(session),
         to_broker_(to_broker),
         writer_(writer),
+        jobs_(jobs),
         refusals_(refusals),
         hops_(hops),
         verdicts_(verdicts),
@@ -42,10 +47,12 @@ class PublishPump : SessionPart {
  private:
   bool waits(Channel& channel, const PublishQueue::Entry& front);
   bool waits(Channel& channel, Bytes method);
+  bool settles_input(Channel& channel, const PublishJob& job) const;
   void release_job(Channel& channel, PublishJob& job);
 
   BrokerWriter& to_broker_;
   PublishWriter& writer_;
+  UploadJobs& jobs_;
   PublishRefusals& refusals_;
   Hops& hops_;
   Verdicts& verdicts_;

@@ -36,6 +36,10 @@ bool is_young(const Claim& claim, const config::Config& config) {
          how_to_send_on(known, store->retention_ms(), epoch_ms()) == SendOn::as_it_is;
 }
 
+bool has_met_outage(const PublishJob& job, uint32_t attempts_min) {
+  return job.upload->failed_attempts() >= attempts_min || !job.store->silence().empty();
+}
+
 }  // namespace
 
 std::shared_ptr<PublishJob> UploadJobs::job_of(const PublishAssembly& in) {
@@ -75,6 +79,9 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
   job->last_piece_ms = state_.meter.now_ms;
   job->hop = in.hop;
   job->input = std::move(input);
+  job->is_unconfirmed = (!channel.confirm && !channel.tx) || in.is_presettled;
+  if (const auto* const flush = channel.end.flush())
+    job->is_after_flush = host_.has_handled_client_up_to(flush->until_position);
   job->running = hop_inputs_.announce(channel);
   if (job->running != nullptr) job->body_hash = std::make_shared<PayloadHash>();
   if (in.hop && !drops_body && BodyFacts::are_in(in.content)) job->body_facts = std::make_shared<BodyFacts>();
@@ -101,7 +108,8 @@ void UploadJobs::begin_upload(const Channel& channel, PublishJob& job) {
   job.upload = job.store->begin(in.body_bytes, executor_);
   // A spare in a scratch file may yet be lost.
   const bool has_safe_spare = job.spare != nullptr && job.spare->scratch == nullptr;
-  if ((!channel.confirm || in.is_presettled) && !has_safe_spare) job.upload->outlast_outages();
+  if ((!channel.confirm || in.is_presettled) && !has_safe_spare && channel.end.flush() == nullptr)
+    job.upload->outlast_outages();
   if (!nacked_.has_size(in.body_bytes)) return;
   // After a reload the same bytes may be due for other recipients.
   job.digest = std::make_shared<Digest>(Digest::sha256());
@@ -195,6 +203,22 @@ void UploadJobs::borrow_or_commit(const std::shared_ptr<PublishJob>& job, const 
   });
 }
 
+void UploadJobs::give_up_if_due(Channel& channel) {
+  if (!channel.publishes.is_held_by_unconfirmed()) return;
+  PublishJob& job = *channel.publishes.front().job;
+  const auto* const flush = channel.end.flush();
+  if (flush != nullptr && flush->failed_store == job.store->name() &&
+      host_.now_ms() >= flush->give_up_at_ms) {
+    uploaded(job, Error{"it is still unavailable"});
+  } else if (state_.gives_up_uploads ||
+             (state_.shared.is_drain_late && has_met_outage(job, StoreMeter::failing_after))) {
+    uploaded(job, Error{"the connection has to end, and the store has not taken the payload"});
+  }
+  if (!job.is_done || channel.in.job.get() != &job) return;
+  channel.in.job.reset();
+  channel.in.stage = PublishAssembly::Stage::dropping;
+}
+
 void UploadJobs::drop(PublishJob& job, std::unique_ptr<FailureCopy> copy) {
   if (job.reply != nullptr) job.reply->resend->resend->is_new_message = true;
   job.reply.reset();
@@ -227,6 +251,7 @@ void UploadJobs::uploaded(PublishJob& job, Result<Claim> result) {
                    {{"store", job.store->name()}});
     }
   } else {
+    job.met_outage = has_met_outage(job, 1);
     job.refused_code = proto::reply::internal_error;
     const std::string where = "store '" + job.store->name() + "': ";
     job.refused_text =

@@ -41,6 +41,8 @@ class UploadJobs : SessionPart {
   void add(const std::shared_ptr<PublishJob>& job, Bytes payload);
   // Its last piece came.
   void finish(const std::shared_ptr<PublishJob>& job);
+  // Ends the upload at the front of the channel's queue if the publishes behind it can wait no longer.
+  void give_up_if_due(Channel& channel);
   // The arriving publish is for bellhop.retry or bellhop.fail: its header takes its turn, its body is
   // dropped.
   static void push_verdict(Channel& channel);

@@ -194,6 +194,7 @@ void Lifecycle::cut_client_off(const std::string& reason) {
 
 void Lifecycle::drain() {
   session_.is_draining = session_.deliveries_stopped = true;
+  io_.wake_within(closing_tick_ms);
   shorten_waits();
 }
 
@@ -214,6 +215,14 @@ void Lifecycle::stop(const std::string& why, uint64_t within_ms) {
 void Lifecycle::advance_stop() {
   if (!deadlines_.is_due(Deadline::stop) && (is_forwarding() || (is_relaying() && io_.has_unread_input())))
     return;
+  if (!session_.gives_up_uploads &&
+      relay_->channels().any([](const Channel& each) { return each.publishes.is_held_by_unconfirmed(); })) {
+    // The publishes behind those uploads get a part of the time that is left.
+    session_.gives_up_uploads = true;
+    deadlines_.set(Deadline::stop, stop_within_ms_ / 3);
+    stop_within_ms_ -= stop_within_ms_ / 3;
+    return io_.wake_within(0);
+  }
   note_unsettled();
   if (!relay_->is_drained() || !is_settled()) log_warn(not_ended_in_time, what_is_unsettled());
   close(reply::connection_forced, "CONNECTION_FORCED - " + stop_reason_);

@@ -80,8 +80,8 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       publish_frames_(session_, to_broker_, publish_writer_, jobs_, fallbacks_, replies_),
       methods_(session_, to_broker_, proxy_acks_, closing_, topology_, settler_, *this),
       get_order_(session_, *this),
-      publish_pump_(session_, to_broker_, publish_writer_, refusals_, hops_, verdicts_, resends_, replies_,
-                    methods_, get_order_),
+      publish_pump_(session_, to_broker_, publish_writer_, jobs_, refusals_, hops_, verdicts_, resends_,
+                    replies_, methods_, get_order_),
       client_frames_(session_, to_broker_, closing_, publish_frames_, publish_pump_) {
   state.inbox = std::make_shared<const InputInbox>(
       [this, executor](const ChannelTag& input, InputNews news, std::shared_ptr<Resend> resend) {

@@ -49,6 +49,10 @@ class Relay final : private UpperHalf, private LowerHalf {
   // What AMQP 1.0 says and no frame of 0-9-1 does. Precondition of requeue(): the tag is the client's.
   void requeue(Channel& channel, uint64_t tag) { settler_.requeue(channel, tag); }
   void on_broker_timeout(const Channel& channel) const { lost_workers_.on_broker_timeout(channel, {}); }
+  void close_after_flush(Channel& channel, const std::string& text) {
+    closing_.close_after_flush(channel, text, {});
+  }
+  bool has_flushed() const { return closing_.has_flushed(); }
   ReturnedStarts& returned_starts() { return returned_starts_; }
   // Does what can be done now of what waited. Once a turn, after the frames and before the
   // flush.

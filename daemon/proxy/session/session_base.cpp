@@ -110,6 +110,16 @@ bool SessionBase::has_unread_input() const {
          ((client_->is_paused() && !client_->unread().empty()) || has_bytes_to_read(client_->fd()));
 }
 
+uint64_t SessionBase::client_write_position() const {
+  return client_->received_bytes() + incoming_bytes_max(client_->fd());
+}
+
+// The position may lie too far ahead, so an empty socket counts too.
+bool SessionBase::has_handled_client_up_to(uint64_t position) {
+  return client_read_position() >= position || lifecycle().has_input_ended() ||
+         client_write_position() == client_read_position();
+}
+
 bool SessionBase::read_gone_socket() {
   if (!client_->read_now()) return has_client_ended_unread_ && !client_->has_ended();
   mailbox_->post([] {});
