@@ -123,7 +123,8 @@ struct Get {
 };
 struct QueueDeclare {
   std::string queue;
-  bool passive = false, exclusive = false, nowait = false;
+  bool passive = false, exclusive = false, nowait = false, auto_delete = false;
+  bool expires = false;  // it has the argument x-expires
 };
 struct QueueCounts {
   uint32_t messages = 0, consumers = 0;

@@ -124,6 +124,13 @@ void put_method(Buffer& out, uint32_t number, uint16_t channel, T arguments) {
   end_frame(out, begin);
 }
 
+bool has_argument(const amqp_table_t& arguments, std::string_view name) {
+  for (int i = 0; i < arguments.num_entries; ++i) {
+    if (string_of(arguments.entries[i].key) == name) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 Result<StartOk> decode_start_ok(Bytes payload) {
@@ -171,9 +178,7 @@ Result<Consume> decode_consume(Bytes payload) {
   const auto& from = in.as<amqp_basic_consume_t>();
   Consume out{string_of(from.queue), string_of(from.consumer_tag), from.no_local != 0,
               from.no_ack != 0,      from.exclusive != 0,          from.nowait != 0};
-  for (int i = 0; i < from.arguments.num_entries; ++i) {
-    if (string_of(from.arguments.entries[i].key) == "x-stream-offset") out.has_stream_offset = true;
-  }
+  out.has_stream_offset = has_argument(from.arguments, "x-stream-offset");
   return out;
 }
 
@@ -235,7 +240,9 @@ Result<QueueDeclare> decode_queue_declare(Bytes payload) {
   const Arguments in(payload, {method::queue_declare});
   if (!in.ok()) return in.error();
   const auto& from = in.as<amqp_queue_declare_t>();
-  return QueueDeclare{string_of(from.queue), from.passive != 0, from.exclusive != 0, from.nowait != 0};
+  return QueueDeclare{string_of(from.queue), from.passive != 0,
+                      from.exclusive != 0,   from.nowait != 0,
+                      from.auto_delete != 0, has_argument(from.arguments, "x-expires")};
 }
 
 Result<std::string> decode_queue_declare_ok(Bytes payload) {

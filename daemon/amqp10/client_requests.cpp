@@ -63,8 +63,15 @@ bool admit_request(Bridge& bridge, Endings& endings, AmqpLink& link, Bytes paylo
   }
   // The relay must know which queues end with the connection.
   const auto queue = asked.path.starts_with("/queues/") ? v1::parse_address(asked.path) : std::nullopt;
-  if (queue && asked.subject == "PUT" && v1::find_in_map(asked.body, "exclusive").is_true())
-    bridge.state.note_exclusive(queue->routing_key);
+  if (queue && asked.subject == "PUT") {
+    const proto::QueueDeclare declared{
+        .queue = queue->routing_key,
+        .exclusive = v1::find_in_map(asked.body, "exclusive").is_true(),
+        .auto_delete = v1::find_in_map(asked.body, "auto_delete").is_true(),
+        .expires = !v1::find_in_map(v1::find_in_map(asked.body, "arguments"), "x-expires").is_null()};
+    if (declared.exclusive) bridge.state.note_exclusive(declared.queue);
+    bridge.state.note_declared(declared);
+  }
   if (queue && asked.subject == "DELETE" && !asked.path.ends_with("/messages"))
     bridge.state.exclusive_queues.erase(queue->routing_key);
   return true;

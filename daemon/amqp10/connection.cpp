@@ -170,6 +170,7 @@ void Connection::tick() {
   } else if (lifecycle_.awaits_other_handlers()) {
     parts_->front.stop_receivers(StoppedConsumers::with_acks);
   }
+  if (lifecycle_.stops_no_ack_consumers()) parts_->front.stop_receivers(StoppedConsumers::without_acks);
   if (lifecycle_.is_client_open() && !state_.client_gone &&
       !client_heartbeat_.beat(*client_, client_->outbox().empty(), now_ms()))
     lifecycle_.on_client_silent(client_heartbeat_.missed());
@@ -309,7 +310,9 @@ void Connection::end_turn() {
   if (shuts_client_) client_->shut_down_writes();
   if (closes_client_ && parts_ != nullptr && !lifecycle_.has_input_ended())
     report_dropped_transfers(state_, client_->peek_rest(), parts_->terms.client);
-  if (closes_client_) client_->close();
+  if (!closes_client_) return;
+  flush_no_ack();
+  client_->close();
 }
 
 // Handles all that can be handled, and flushes. True: there is more, for which no event would come.

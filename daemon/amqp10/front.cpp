@@ -40,6 +40,8 @@ void consume(Bridge& bridge, AmqpLink& link, std::string_view address) {
   Receiver& receiver = *link.receiver;
   if (link.is_management || !bridge.is_open(link) || std::exchange(receiver.is_consuming, true)) return;
   const auto source = v1::parse_address(address);
+  if (source && receiver.is_dynamic)
+    bridge.state.note_declared({.queue = source->routing_key, .exclusive = true});
   Buffer arguments, frame;
   if (receiver.reads_stream) proto::put_field(arguments, "x-stream-offset", "next");
   proto::put_consume(frame, link.channel,
@@ -70,9 +72,14 @@ bool Front::is_idle() const {
 void Front::stop_receivers(StoppedConsumers which) {
   for (auto& [channel, session] : bridge_.links.sessions()) {
     for (const auto& [handle, link] : session.links) {
-      if (!link->receiver || link->is_management ||
-          (link->receiver->is_presettled && which != StoppedConsumers::all) ||
-          link->receiver->credit.left() == 0 || !bridge_.is_open(*link))
+      if (!link->receiver || link->is_management || link->receiver->credit.left() == 0 ||
+          !bridge_.is_open(*link))
+        continue;
+      const Channel* const relayed = bridge_.channel_of(*link);
+      const Consumer* const consumer =
+          relayed != nullptr ? relayed->consumers.find(viewed_consumer) : nullptr;
+      if (which != StoppedConsumers::all &&
+          (consumer == nullptr || !is_among(which, *consumer, bridge_.state)))
         continue;
       Composite flow;
       set_link_flow(flow, handle, link->receiver->credit.revoke());
@@ -184,6 +191,7 @@ bool Front::on_attach(AmqpSession& session, Composite& attach) {
     receiver.is_presettled =
         link->is_management ||
         attach.u32(Attach::snd_settle_mode, v1::settle_mode_mixed) == v1::settle_mode_settled;
+    receiver.is_dynamic = terminus.flag(v1::Source::dynamic);
     receiver.client_bytes_max = attach.u64(Attach::max_message_size);
     receiver.reads_stream =
         as_text(terminus[v1::Source::filter].content).find(stream_offset_filter) != std::string_view::npos;

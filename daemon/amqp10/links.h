@@ -89,7 +89,8 @@ struct Backlog {
 // What a link on which the client receives has.
 struct Receiver {
   DeliveryCredit credit;
-  bool is_attached = false, is_presettled = false, is_consuming = false, reads_stream = false;
+  bool is_attached = false, is_presettled = false, is_consuming = false, reads_stream = false,
+       is_dynamic = false;
   uint64_t client_bytes_max = 0;  // its max-message-size; 0: none
   IdMap<Delivering> deliveries;
   size_t unhanded = 0;             // of these

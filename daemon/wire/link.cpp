@@ -269,6 +269,17 @@ void Link::flush() {
   }
 }
 
+bool Link::flush_last() {
+  if (is_closed() || !has_unsent()) return true;
+  constexpr int buffer_bytes = 16 << 20;  // Linux cuts it to net.core.wmem_max
+  // A TCP socket may have grown beyond that by itself, so the first try comes before.
+  send();
+  ::setsockopt(fd(), SOL_SOCKET, SO_SNDBUF, &buffer_bytes, sizeof buffer_bytes);
+  while (has_unsent() && send() > 0) {
+  }
+  return !has_unsent();
+}
+
 // False: the link is closed or the socket broke.
 bool Link::write_pending(Handle* handle) {
   const ssize_t sent = send();

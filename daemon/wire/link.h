@@ -101,6 +101,8 @@ class Link {
   // Sends what waits; call it once a batch. After a short write the link keeps the rest, sends it as the
   // socket takes it, and then calls on_writable_again. on_end tells later of a broken socket.
   void flush();
+  // Before close(): gives the kernel as much of what waits as it will keep for the peer. False: some is left.
+  bool flush_last();
   // The socket was full at the last flush, so what is added waits: a sign to pause the other leg.
   bool is_blocked() const { return blocked_; }
   // A write failed because the kernel could not read a mapped file (EFAULT). The peer is not to blame.

@@ -77,6 +77,10 @@ size_t incoming_bytes_max(int fd) {
   return at_peer + queued_bytes_of(fd, FIONREAD);
 }
 
+bool has_peer_read_all(int fd) {
+  return queued_bytes_of(fd, TIOCOUTQ) == 0 && peer_socket_of(fd).idiag_rqueue == 0;
+}
+
 bool has_peer_ended(int fd) {
   pollfd watched{fd, POLLRDHUP, 0};
   return ::poll(&watched, 1, 0) > 0 || peer_socket_of(fd).idiag_state == TCP_FIN_WAIT1;

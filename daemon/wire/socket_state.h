@@ -9,6 +9,8 @@ bool has_bytes_to_read(int fd);
 // A bound on what the peer has written and we have not read. A TCP peer's own buffer counts only if it is in
 // this network namespace.
 size_t incoming_bytes_max(int fd);
+// Whether the peer has read all that was written, with the same limit.
+bool has_peer_read_all(int fd);
 
 // Whether the peer has ended its direction, even if its last bytes are unread. A TCP peer's FIN may wait
 // behind bytes for which there is no room here; that shows only if the peer is in this network namespace.

@@ -82,6 +82,7 @@ struct Channel {
   bool refuses_requeues =
       false;  // it has read a stream of RabbitMQ 3, which closes the connection for a nack
   RevokedTags revoked;
+  uint64_t last_tag_before_drain = 0;
   // tx: what bellhop settled itself since the last commit. A rollback takes it back, so that it is said
   // again.
   struct ProxyAck {

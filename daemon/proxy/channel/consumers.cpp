@@ -67,6 +67,13 @@ bool Consumers::end(std::string_view tag, bool is_asked) {
   return is_wanted;
 }
 
+Consumers::AtBroker Consumers::at_broker(std::string_view tag) const {
+  const auto found = known_.find(tag);
+  if (found == known_.end()) return AtBroker::ended;
+  if (found->second.cancels_awaited != 0) return AtBroker::ending;
+  return found->second.is_stopped ? AtBroker::ended : AtBroker::active;
+}
+
 bool Consumers::is_consuming(uint32_t serial) const {
   return std::any_of(known_.begin(), known_.end(), [serial](const auto& each) {
     return each.second.consumer.serial == serial && !each.second.is_cancelled;

@@ -23,6 +23,7 @@ struct Consumer {
   bool reads_stream = false;                           // it named an offset
   uint32_t serial = 0;  // tells the channel's consumers apart; ask() counts from 1
   std::shared_ptr<const uint64_t> exclusive_queue = {};  // keeps it in SessionState::exclusive_queues
+  uint64_t temporary_queue = 0;                          // SessionState::temporary_queue() when it began
 };
 
 class Consumers {
@@ -42,6 +43,13 @@ class Consumers {
 
   // Null when there is none. Good until the next change.
   const Consumer* find(std::string_view tag) const;
+  uint64_t temporary_queue_of(std::string_view tag) const {
+    const Consumer* const consumer = find(tag);
+    return consumer != nullptr ? consumer->temporary_queue : 0;
+  }
+  void for_each(const auto& visit) const {
+    for (const auto& [tag, known] : known_) visit(tag, known.consumer);
+  }
   const Consumer* find_if(const auto& is_it) const {
     for (const auto& [tag, known] : known_) {
       if (is_it(known.consumer)) return &known.consumer;
@@ -49,6 +57,9 @@ class Consumers {
     const auto asked = std::ranges::find_if(asked_, [&](const auto& each) { return each && is_it(*each); });
     return asked == asked_.end() ? nullptr : &**asked;
   }
+  // ending: a basic.cancel is not answered yet.
+  enum class AtBroker : uint8_t { active, ending, ended };
+  AtBroker at_broker(std::string_view tag) const;
   // Neither the client nor the broker has cancelled it.
   bool is_consuming(uint32_t serial) const;
   // The configuration is another now.

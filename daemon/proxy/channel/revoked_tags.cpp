@@ -18,14 +18,15 @@ void RevokedTags::note_other(const TagWindow& tags, uint64_t tag, std::string_vi
 void RevokedTags::cancelled(const TagWindow& tags, std::string_view consumer_tag, const std::string& queue) {
   std::erase_if(revoked_,
                 [&tags](const auto& each) { return tags.owner(each.first) == TagWindow::Owner::settled; });
-  const size_t hash = std::hash<std::string_view>{}(consumer_tag);
-  auto other = others_.begin();
   for (const uint64_t tag : tags.unsettled()) {
-    while (other != others_.end() && other->tag < tag) ++other;
-    const bool is_other = other != others_.end() && other->tag == tag;
-    if (is_other ? other->consumer_hash == hash : consumer_tag == first_consumer_)
-      revoked_.emplace(tag, queue);
+    if (is_of(tag, consumer_tag)) revoked_.emplace(tag, queue);
   }
+}
+
+bool RevokedTags::is_of(uint64_t tag, std::string_view consumer_tag) const {
+  const auto other = std::ranges::lower_bound(others_, tag, {}, &Other::tag);
+  if (other == others_.end() || other->tag != tag) return consumer_tag == first_consumer_;
+  return other->consumer_hash == std::hash<std::string_view>{}(consumer_tag);
 }
 
 const std::string* RevokedTags::queue_of(uint64_t tag) const {

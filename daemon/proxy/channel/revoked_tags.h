@@ -22,6 +22,8 @@ class RevokedTags {
     if (first_consumer_.empty()) first_consumer_ = consumer_tag;
     if (consumer_tag.empty() || consumer_tag != first_consumer_) note_other(tags, tag, consumer_tag);
   }
+  // Whether that consumer got the delivery. Precondition: the tag is unsettled.
+  bool is_of(uint64_t tag, std::string_view consumer_tag) const;
   // The broker's own basic.cancel. `queue` is empty if it is not known.
   void cancelled(const TagWindow& tags, std::string_view consumer_tag, const std::string& queue);
   // The queue of a revoked delivery; null for any other.

@@ -20,6 +20,9 @@
 
 namespace bellhop {
 
+// What a client was handed of deliveries that no broker would send again. unread: as of the last tick.
+enum class NoAckDeliveries : uint8_t { none, unread, read };
+
 struct SessionState {
   SessionState(Shared& all, uint64_t id, Door door, std::string peer)
       : shared(all),
@@ -89,6 +92,28 @@ struct SessionState {
   std::string parked_queue_for(const std::string& queue) const {
     return parked_queue_of(queue, exclusive_queues.contains(queue));
   }
+  // A *temporary* queue is exclusive, auto-delete or expires. Any connection may consume one that another has
+  // declared.
+  void note_declared(const proto::QueueDeclare& declared) const {
+    if (declared.passive || declared.queue.empty()) return;
+    const uint64_t hash = queue_hash(declared.queue);
+    declared.exclusive || declared.auto_delete || declared.expires ? shared.temporary_queues.add(hash)
+                                                                   : shared.temporary_queues.remove(hash);
+    declared.auto_delete ? shared.auto_delete_queues.add(hash) : shared.auto_delete_queues.remove(hash);
+  }
+  uint64_t queue_hash(const std::string& queue) const {
+    return std::hash<std::string>{}(vhost + '\0' + queue);
+  }
+  // Its hash, or 0 for a queue that is not known to be temporary.
+  uint64_t temporary_queue(const std::string& queue) const {
+    const uint64_t hash = queue_hash(queue);
+    return shared.temporary_queues.has(hash) ? hash : 0;
+  }
+  // Whether a drain still serves that temporary_queue(), because a handler may await a reply there.
+  bool serves_replies_from(uint64_t temporary) const {
+    return temporary != 0 && is_draining && !closing && !client_gone &&
+           shared.working_handlers.has_other_queue_than(temporary);
+  }
   // Steps with `payload: read` or `none` whose payload went to a client that cannot name it by bellhop-ack.
   std::set<std::string> queues_read_without_ack;
 
@@ -97,6 +122,8 @@ struct SessionState {
   bool deliveries_stopped =
       false;                 // no new delivery is begun: the session drains, closes or has lost its client
   bool is_draining = false;  // the process is shutting down
+  NoAckDeliveries no_ack = NoAckDeliveries::none;
+  bool parks_no_ack = false;      // a drain has no more time for its slow client
   bool gives_up_uploads = false;  // its last deadline has come, so that even a healthy store is not awaited
   // A payload is on its way to failed_store, or has just arrived: the waits of a close do not run out.
   mutable bool is_copying_payload = false;

@@ -16,6 +16,7 @@
 #include "daemon/proxy/context/snapshot.h"
 #include "daemon/proxy/context/spill_file.h"
 #include "daemon/proxy/context/store_places.h"
+#include "daemon/proxy/context/working_handlers.h"
 #include "daemon/proxy/events/message_events.h"
 #include "daemon/spool/spool.h"
 
@@ -34,6 +35,8 @@ struct Shared : MessageOutlets {
   RecentHashes steps_hopping_apart;  // the names of steps whose hops come on channels without their inputs
   RecentHashes steps_with_publishing_connections;  // those of them whose hops' connections get no deliveries
   RecentHashes ambiguous_places;  // RunPosition::key() where one message may be taken for another
+  RecentHashes temporary_queues, auto_delete_queues;  // see SessionState::note_declared()
+  WorkingHandlers working_handlers;
   InputIndex input_index;
   StorePlaces store_places;
   BrokerNodes nodes;

@@ -78,9 +78,10 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
       break;
     case method::queue_declare_ok:
       if (auto queue = decode_queue_declare_ok(frame.payload); queue && !channel.declares_awaited.empty()) {
-        const QueueDeclare asked = std::move(channel.declares_awaited.front());
+        QueueDeclare asked = std::move(channel.declares_awaited.front());
         channel.declares_awaited.pop_front();
         if (asked.exclusive) state_.note_exclusive(queue.value());
+        if (std::exchange(asked.queue, queue.value()).empty()) state_.note_declared(asked);
         if (asked.nowait) return true;
         channel.last_queue = queue.value();
       }

@@ -39,6 +39,12 @@ bool mentions_header(Bytes header_payload, std::string_view name) {
          memmem(header_payload.data(), header_payload.size(), name.data(), name.size()) != nullptr;
 }
 
+bool may_be_awaited_reply(const SessionState& state, const Channel& channel) {
+  const std::string_view consumer_tag = decode_deliver(channel.out.method.payload()).value().consumer_tag;
+  return channel.end.is_open() &&
+         state.serves_replies_from(channel.consumers.temporary_queue_of(consumer_tag));
+}
+
 bool is_late(const Channel& channel) {
   return channel.parks_late_deliveries && channel.out.no_ack && channel.out.kind == DeliveryKind::deliver;
 }
@@ -108,7 +114,7 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
   if (state_.broker_version.first == 3 && !out.no_ack && mentions_header(frame.payload, "x-stream-offset"))
     channel.refuses_requeues = true;
   if ((state_.deliveries_stopped || channel.end.is_held()) && out.kind == DeliveryKind::deliver &&
-      !out.no_ack) {
+      !out.no_ack && !may_be_awaited_reply(state_, channel)) {
     // The client gets none of it, and the broker requeues it when the channel ends. Until then bellhop
     // owns the tag, so that no `multiple` covers it.
     channel.tags.add(out.tag, TagWindow::Owner::bellhop);

@@ -13,10 +13,11 @@ bool is_of_consumer(const Delivery& delivery, const std::string& consumer_tag) {
   return delivery.kind == DeliveryKind::deliver && delivery.consumer_tag == consumer_tag;
 }
 
-// The broker would give it to somebody else if its consumer ended now.
-bool is_undelivered(const Delivery& delivery) {
+// The broker would give it to somebody else if its consumer ended now, and no handler may be waiting for it.
+bool is_undelivered(const SessionState& state, const Channel& channel, const Delivery& delivery) {
   return delivery.kind == DeliveryKind::deliver && !delivery.no_ack && !delivery.open &&
-         !delivery.is(DeliveryState::parking);
+         !delivery.is(DeliveryState::parking) &&
+         !state.serves_replies_from(channel.consumers.temporary_queue_of(delivery.consumer_tag));
 }
 
 auto first_notice(const DeliveryQueue& queue) {
@@ -129,7 +130,7 @@ bool DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
     if (to_client_.is_busy()) return false;
     // The broker has it back when the connection ends. Or it cannot be acknowledged any more,
     // and would come twice.
-    if ((state_.deliveries_stopped && is_undelivered(*front)) ||
+    if ((state_.deliveries_stopped && is_undelivered(state_, channel, *front)) ||
         (front->settle_when_handed && !channel.end.is_open() && !front->open)) {
       if (!front->is(DeliveryState::ended)) channel.unhanded_tags.push_back(front->tag);
       front->end();
@@ -208,7 +209,7 @@ void DeliveryPump::recover(Channel& channel) {
 
 void DeliveryPump::drop_undelivered(Channel& channel) {
   const auto dropped = channel.deliveries.take_out_if([&](const std::shared_ptr<Delivery>& delivery) {
-    return is_undelivered(*delivery) && !delivery->is(DeliveryState::ended) &&
+    return is_undelivered(state_, channel, *delivery) && !delivery->is(DeliveryState::ended) &&
            !delivery->is(DeliveryState::handed) && !body_stream_.is_of(delivery);
   });
   for (const auto& delivery : dropped) {

@@ -8,15 +8,16 @@ namespace bellhop {
 
 class Handover {
  public:
-  Handover(PublishTracker& tracker, ProxyAcks& proxy_acks, const MessageEvents& events)
-      : tracker_(tracker), proxy_acks_(proxy_acks), events_(events) {}
+  Handover(PublishTracker& tracker, ProxyAcks& proxy_acks, SessionState& state)
+      : tracker_(tracker), proxy_acks_(proxy_acks), state_(state) {}
 
   // Its tag is the client's now, or acknowledged; a return's confirm may follow.
   void handed(Channel& channel, DeliveryPath path, const Settlement& content,
               std::unique_ptr<MessageFacts>& facts) {
     if (content.client_tag != 0) tracker_.return_handed(channel, content.client_tag);
     if (content.kind == DeliveryKind::returned || content.kind == DeliveryKind::notice) return;
-    events_.delivered(path, facts);
+    state_.events.delivered(path, facts);
+    if (content.no_ack || content.settle_when_handed) state_.no_ack = NoAckDeliveries::unread;
     if (content.no_ack) return;
     if (content.settle_when_handed) {
       proxy_acks_.ack(channel, content.tag, RunLocation::unknown);              // it is no input
@@ -28,7 +29,7 @@ class Handover {
  private:
   PublishTracker& tracker_;
   ProxyAcks& proxy_acks_;
-  const MessageEvents& events_;
+  SessionState& state_;
 };
 
 }  // namespace bellhop

@@ -214,6 +214,7 @@ bool ClientMethods::consume(Channel& channel, const proto::Frame& frame) {
   if (refuse_if_unfit(channel, consumer.plan.get(), asked.no_ack, channel.tx, proto::method::basic_consume))
     return false;
   state_.meter.awaits(consumer.plan.get());
+  consumer.temporary_queue = state_.temporary_queue(consumer.queue);
   consumer.reads_stream = asked.has_stream_offset;
   if (const auto own = state_.exclusive_queues.find(consumer.queue); own != state_.exclusive_queues.end())
     consumer.exclusive_queue = own->second;
@@ -228,9 +229,11 @@ bool ClientMethods::consume(Channel& channel, const proto::Frame& frame) {
 bool ClientMethods::get(Channel& channel, const proto::Frame& frame) {
   auto get = proto::decode_get(frame.payload);
   if (!get) return true;
-  // In a drain the close answers it. But a client that holds a delivery may be collecting a batch.
-  if (state_.is_draining && state_.local == nullptr && channels_.unacknowledged() == 0) return false;
   if (get.value().queue.empty()) get.value().queue = channel.last_queue;
+  // In a drain the close answers it. But a client that holds a delivery may be collecting a batch.
+  if (state_.is_draining && state_.local == nullptr && channels_.unacknowledged() == 0 &&
+      !state_.serves_replies_from(state_.temporary_queue(get.value().queue)))
+    return false;
   if ((get.value().no_ack || channel.tx) &&
       refuse_if_unfit(channel, state_.snapshot->routing->plan_for_queue(get.value().queue).get(),
                       get.value().no_ack, channel.tx, proto::method::basic_get))
@@ -253,6 +256,7 @@ bool ClientMethods::declare(Channel& channel, const proto::Frame& frame) {
   proto::QueueDeclare asked = proto::decode_queue_declare(frame.payload).value();
   // AMQP 0-9-1, queue.declare: a passive one ignores its other fields. Java's client sets them.
   if (asked.passive) asked.exclusive = false;
+  state_.note_declared(asked);
   if (asked.nowait) channel.last_queue = asked.queue;
   if (!asked.nowait || asked.exclusive) channel.declares_awaited.push_back(asked);
   if (!asked.nowait || !asked.exclusive) return true;

@@ -193,6 +193,8 @@ void Lifecycle::cut_client_off(const std::string& reason) {
 }
 
 void Lifecycle::drain() {
+  if (!session_.is_draining && relay_ != nullptr) ConsumerDrain::begin(*relay_);
+  io_.check_no_ack_read();
   session_.is_draining = session_.deliveries_stopped = true;
   io_.wake_within(closing_tick_ms);
   shorten_waits();
@@ -213,7 +215,8 @@ void Lifecycle::stop(const std::string& why, uint64_t within_ms) {
 }
 
 void Lifecycle::advance_stop() {
-  if (!deadlines_.is_due(Deadline::stop) && (is_forwarding() || (is_relaying() && io_.has_unread_input())))
+  if (!deadlines_.is_due(Deadline::stop) &&
+      (is_forwarding() || (is_relaying() && (io_.has_unread_input() || consumers_.awaits_broker(*relay_)))))
     return;
   if (!session_.gives_up_uploads &&
       relay_->channels().any([](const Channel& each) { return each.publishes.is_held_by_unconfirmed(); })) {
@@ -251,7 +254,7 @@ void Lifecycle::shorten_waits() {
 void Lifecycle::queue_close(Buffer frame) {
   pending_close_ = std::move(frame);
   session_.closing = session_.deliveries_stopped = true;
-  if (!owes_content()) return send_close();
+  if (!delays_close()) return send_close();
   deadlines_.set(Deadline::content, stop_within_ms_ != 0 ? wait_ms(content_wait_ms) : content_wait_ms);
 }
 
@@ -259,7 +262,15 @@ void Lifecycle::send_close() {
   // The client needs time to read a restored body before it can answer.
   const uint64_t wait_min_ms = deadlines_.is_set(Deadline::content) ? wait_ms(body_read_wait_ms) : 0;
   deadlines_.clear(Deadline::content);
-  if (is_half_out()) return close_client();  // no frame may stand inside a content
+  if (is_half_out()) {  // no frame may stand inside a content
+    if (broker_.is_open()) {
+      relay_->cancel_stream();
+      relay_->park_all_unhanded();
+      deadlines_.set(Deadline::linger, wait_ms(linger_ms));
+    }
+    return close_client();
+  }
+  io_.check_no_ack_read();
   io_.outbox(Side::client).append(pending_close_);
   move_to(State::close_sent);
   deadlines_.set(Deadline::client, std::max(close_ok_wait_ms(), wait_min_ms));
@@ -271,15 +282,16 @@ uint64_t Lifecycle::close_ok_wait_ms() {
   constexpr size_t code_at = frame_head_bytes + 4;
   const bool is_forced =
       pending_close_.size() >= code_at + 2 && load_u16(&pending_close_[code_at]) == reply::connection_forced;
-  if (!is_forced || relay_ == nullptr || session_.is_translated || session_.local != nullptr ||
-      !relay_->may_publish_unconfirmed() ||
+  if (!is_forced || session_.no_ack == NoAckDeliveries::unread || relay_ == nullptr ||
+      session_.is_translated || session_.local != nullptr || !relay_->may_publish_unconfirmed() ||
       (!relay_->has_published_unconfirmed() && relay_->channels().may_hold_deliveries()))
     return wait_ms(close_wait_ms);
   // With a spool, clients may write on through an outage, and then read its confirms and the close.
   if (session_.shared.spool != nullptr && !session_.is_draining) return wait_ms(close_wait_ms);
   io_.flush(Side::client);
   if (!io_.outbox(Side::client).empty()) return wait_ms(close_wait_ms);
-  io_.reset_client_at_close();  // after a FIN, one more write would succeed
+  // After a FIN one more write would succeed, but a reset discards what the client has not read.
+  if (session_.no_ack == NoAckDeliveries::none) io_.reset_client_at_close();
   return relay_->has_published_unconfirmed() ? 1 : wait_ms(idle_close_wait_ms);
 }
 
@@ -327,7 +339,7 @@ bool Lifecycle::may_await_broker() const {
 
 void Lifecycle::advance() {
   if (session_.is_draining) {
-    has_working_handler_ = state_ == State::running && relay_->has_working_handler();
+    has_working_handler_ = consumers_.advance(state_ == State::running ? relay_.get() : nullptr);
     if (is_opening() && !session_.shared.awaits_handlers)
       return abort(SessionEnd::drained, "bellhop is shutting down");
   }
@@ -378,7 +390,9 @@ void Lifecycle::note_unsettled() {
 void Lifecycle::advance_drain() {
   note_unsettled();
   if ((state_ != State::running && state_ != State::resting) || session_.shared.awaits_handlers) return;
-  if (!relay_->is_drained() || !is_settled()) {
+  const bool owes_no_ack = consumers_.awaits_broker(*relay_) ||
+                           (session_.no_ack == NoAckDeliveries::unread && !io_.outbox(Side::client).empty());
+  if (!relay_->is_drained() || !is_settled() || owes_no_ack) {
     if (state_ == State::resting) move_to(State::running);
     return;
   }
@@ -400,7 +414,7 @@ void Lifecycle::advance_drain() {
 
 void Lifecycle::advance_ending() {
   if (state_ == State::close_pending) {
-    if (owes_content() && !deadlines_.is_due(Deadline::content)) return;
+    if (delays_close() && !deadlines_.is_due(Deadline::content)) return;
     send_close();
     io_.flush(Side::client);
   }

@@ -14,6 +14,7 @@
 #include <memory>
 #include <string>
 
+#include "daemon/proxy/session/consumer_drain.h"
 #include "daemon/proxy/session/deadlines.h"
 #include "daemon/proxy/session/relay.h"
 #include "daemon/proxy/session/session_io.h"
@@ -92,6 +93,9 @@ class Lifecycle {
   bool awaits_other_handlers() const {
     return state_ == State::running && session_.shared.awaits_handlers && !has_working_handler_;
   }
+  bool stops_no_ack_consumers() const {
+    return state_ == State::running && consumers_.stops_no_ack_consumers();
+  }
   Deadlines& deadlines() { return deadlines_; }
   Relay* relay() const { return relay_.get(); }  // null before `running`
   void release_relay() { relay_.reset(); }
@@ -100,7 +104,7 @@ class Lifecycle {
   LogFields about(std::initializer_list<LogField> more = {}) const;
   // Any thread. While draining: what the session waits for, as of its last turn.
   LogFields what_is_unsettled() const;
-  // Any thread. As the relay's, as of the last turn; true until the session has heard of the drain.
+  // Any thread. ConsumerDrain::advance(), as of the last turn; true until the session has heard of the drain.
   bool has_working_handler() const { return has_working_handler_; }
   // Any thread. The client was told its connection's end, and may be back already.
   bool is_leaving() const { return leaving_.load(std::memory_order_relaxed); }
@@ -148,6 +152,9 @@ class Lifecycle {
   void set_end(SessionEnd kind, std::string reason);
   bool is_settled() const { return relay_->is_settled() && broker_.is_settled(); }
   bool owes_content() const { return relay_ != nullptr && relay_->owes_content(!broker_.is_over()); }
+  bool delays_close() const {
+    return owes_content() || (relay_ != nullptr && relay_->has_no_ack_to_hand_over());
+  }
   bool is_half_out() const { return relay_ != nullptr && relay_->is_half_out(); }
   bool is_forwarding() const {
     return relay_->channels().has_queued_publishes() || broker_.has_unsent_publishes();
@@ -174,6 +181,7 @@ class Lifecycle {
   const std::string peer_;
   State state_ = State::greeting;
   Deadlines deadlines_;
+  ConsumerDrain consumers_{session_, io_};
   std::unique_ptr<Relay> relay_;
   uint64_t stop_within_ms_ = 0;  // 0: stop() was not called
   std::string stop_reason_;

@@ -61,7 +61,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
                resends_),
       verdicts_(session_, proxy_acks_, tracker_, refusals_, topology_, replacements_, lost_workers_),
       left_deliveries_(session_, to_broker_, proxy_acks_, lost_workers_),
-      handover_(tracker_, proxy_acks_, state.events),
+      handover_(tracker_, proxy_acks_, state),
       arrivals_(session_, to_client_, proxy_acks_, copies_, topology_, replacements_, resends_),
       fetcher_(session_, slots_),
       spill_(session_, closing_),
@@ -193,7 +193,7 @@ bool Relay::is_drained() const {
 }
 
 bool Relay::has_working_handler() const {
-  return to_client_.is_busy() || channels_.any([](const Channel& channel) {
+  return channels_.any([](const Channel& channel) {
     return channel.tags.client_unsettled() != 0 || channel.has_held_acks() ||
            channel.inputs.count_of(InputState::awaits_reply) != 0 ||
            channel.inputs.count_of(InputState::awaits_commit) != 0 || channel.has_open_get() ||
@@ -256,6 +256,21 @@ void Relay::park_all_unhanded() {
   for (const auto& channel : channels_.all()) {
     if (channel != nullptr) undeliverable_.park_all_unhanded(*channel);
   }
+}
+
+void Relay::park_all_no_ack() {
+  for (const auto& channel : channels_.all()) {
+    if (channel != nullptr) channel->parks_late_deliveries = true;
+  }
+  park_all_unhanded();
+}
+
+bool Relay::has_no_ack_to_hand_over() const {
+  return channels_.any([](const Channel& channel) {
+    if (channel.deliveries.empty() || !channel.end.is_open()) return false;
+    const Delivery& front = *channel.deliveries.front();
+    return front.kind == DeliveryKind::deliver && front.no_ack && !front.open && !front.waits_for_store();
+  });
 }
 
 void Relay::abandon() {

@@ -102,7 +102,9 @@ class Relay final : private UpperHalf, private LowerHalf {
   bool owes_content(bool has_broker) const;
   // The broker's frames may be handled: what is held for the client is not too much.
   bool has_room_for_deliveries() const {
-    if (body_stream_.is_streaming() || parker_.is_full() || arrivals_.stops_reading()) return false;
+    if ((body_stream_.is_streaming() && !state_.parks_no_ack) || parker_.is_full() ||
+        arrivals_.stops_reading())
+      return false;
     const uint64_t held_bytes = memory_.held_for_client_bytes();
     if (held_bytes < backlog_bytes_high && !memory_.holds_too_much()) return true;
     // What a get's park holds up is freed only by what the broker says next, and that stands behind the
@@ -121,6 +123,10 @@ class Relay final : private UpperHalf, private LowerHalf {
   }
   // The connection is closed by bellhop: what no_ack consumers were not handed is parked.
   void park_all_unhanded();
+  // The same, and for all that the broker still sends them.
+  void park_all_no_ack();
+  // A no_ack delivery waits only for its turn, or for a store that works.
+  bool has_no_ack_to_hand_over() const;
   // Drops all channels, and a content that is half out.
   void abandon();
 

@@ -64,6 +64,7 @@ void Session::close_socket(Side side) {
     side == Side::client ? relay()->detach_client_frames() : relay()->detach_broker_frames();
   if (side == Side::client && relay() != nullptr && !lifecycle_.has_input_ended())
     report_dropped_frames(state_, client_->peek_rest());
+  if (side == Side::client) flush_no_ack();
   link_of(side)->close();
 }
 
@@ -98,6 +99,7 @@ void Session::tick() {
   } else if (lifecycle_.awaits_other_handlers()) {
     relay()->stop_consumers(StoppedConsumers::with_acks);
   }
+  if (lifecycle_.stops_no_ack_consumers()) relay()->stop_consumers(StoppedConsumers::without_acks);
   beat();
 }
 
@@ -182,7 +184,7 @@ bool Session::run_round() {
   }
   if (state_.client_gone) client_->outbox().clear();
   // Each leg is written once a batch; what was borrowed from the other leg's buffer is sent or copied here.
-  const bool was_full = is_backed_up(client_) || is_backed_up(broker_);
+  const bool was_full = is_client_backed_up() || is_backed_up(broker_);
   if (broker_ != nullptr) broker_->flush();
   client_->flush();
   if (relay() != nullptr) {
@@ -190,7 +192,7 @@ bool Session::run_round() {
     relay()->detach_broker_frames();
   }
   if (spooling_ != nullptr) spooling_->after_flush();
-  return (was_full && !is_backed_up(client_) && !is_backed_up(broker_)) ||
+  return (was_full && !is_client_backed_up() && !is_backed_up(broker_)) ||
          (may_pump() && relay()->may_read_last());
 }
 
@@ -282,7 +284,7 @@ bool Session::run_broker() {
   // A restored body gains nothing by waiting for a broker that is gone, or unread for another reason than the
   // client's pace.
   if (relay() != nullptr &&
-      (upstream_->is_over() || (!is_backed_up(client_) && link.is_paused() && !broker_may_advance())))
+      (upstream_->is_over() || (!is_client_backed_up() && link.is_paused() && !broker_may_advance())))
     relay()->broker_had_its_turn();
   return progress;
 }
@@ -339,8 +341,14 @@ bool Session::broker_may_advance() const {
   return state == Upstream::State::rejoining;
 }
 
+// What waits here of no_ack deliveries has to fit into the socket at the end (Link::flush_last).
+bool Session::is_client_backed_up() const {
+  if (state_.no_ack == NoAckDeliveries::none) return is_backed_up(client_);
+  return !state_.parks_no_ack && client_->outbox().pending() >= outbox_bytes_high / 2;
+}
+
 bool Session::has_room_for_client() const {
-  return !is_backed_up(client_) && (relay() == nullptr || relay()->has_room_for_deliveries());
+  return !is_client_backed_up() && (relay() == nullptr || relay()->has_room_for_deliveries());
 }
 
 void Session::decide_reading() {

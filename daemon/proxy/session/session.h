@@ -58,6 +58,7 @@ class Session final : public SessionBase {
 
   bool client_may_advance() const;
   bool broker_may_advance() const;
+  bool is_client_backed_up() const;
   bool has_room_for_client() const;
   void decide_reading();
 

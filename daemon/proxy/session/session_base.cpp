@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/log/trouble.h"
 #include "daemon/wire/socket_state.h"
 
 namespace bellhop {
@@ -110,6 +111,19 @@ bool SessionBase::has_unread_input() const {
          ((client_->is_paused() && !client_->unread().empty()) || has_bytes_to_read(client_->fd()));
 }
 
+void SessionBase::check_no_ack_read() {
+  if (state_.no_ack == NoAckDeliveries::unread && client_->outbox().empty() &&
+      has_peer_read_all(client_->fd()))
+    state_.no_ack = NoAckDeliveries::read;
+}
+
+void SessionBase::flush_no_ack() {
+  if (state_.no_ack != NoAckDeliveries::unread || client_->flush_last()) return;
+  tell_trouble("no_ack unread", "",
+               "a consumer has not read its last no_ack deliveries in time, and they are lost",
+               lifecycle().about({{"bytes", client_->outbox().pending()}}), spdlog::level::err);
+}
+
 uint64_t SessionBase::client_write_position() const {
   return client_->received_bytes() + incoming_bytes_max(client_->fd());
 }
@@ -159,6 +173,7 @@ void SessionBase::on_timer() {
   uint64_t next_ms = tick_ms_max - now_ms() % tick_grid_ms;
   next_tick_ms_ = 0;
   check_unread_client();
+  check_no_ack_read();
   tick();
   if (lifecycle().is_open()) {
     client_->release_idle();

@@ -77,6 +77,9 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   }
   void cut_client_off(const std::string& reason) final { lifecycle().cut_client_off(reason); }
   bool has_unread_input() const final;
+  void check_no_ack_read() final;
+  // Before the close of the client's socket.
+  void flush_no_ack();
   uint64_t client_write_position() const final;
   bool has_handled_client_up_to(uint64_t position) override;
   uint64_t client_read_position() const { return client_->received_bytes() - client_->unread().size(); }

@@ -117,6 +117,7 @@ void Sessions::ended(uint64_t id) {
     if (found->second->is_tcp()) served_tcp_--;
   }
   sessions_.erase(found);
+  shared_.working_handlers.remove(id);
   if (has_trouble()) tell_free_places();
   if (sessions_.empty() && drained_) drained_();
 }
@@ -140,6 +141,8 @@ void Sessions::tell_free_places() const {
 
 void Sessions::drain() {
   shared_.awaits_handlers = true;
+  // Until a session has heard of the drain, it may hold any delivery.
+  for (auto& [id, session] : sessions_) shared_.working_handlers.set(id, {0});
   for (auto& [id, session] : sessions_) session->drain();
 }
 

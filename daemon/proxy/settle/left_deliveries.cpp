@@ -47,15 +47,20 @@ bool takes_own_methods(const std::unique_ptr<Channel>& channel) {
 
 }  // namespace
 
-void LeftDeliveries::stop_consumers(StoppedConsumers which) {
+bool is_among(StoppedConsumers which, const Consumer& consumer, const SessionState& state) {
+  if (which == StoppedConsumers::with_acks)
+    return !consumer.no_ack && !state.serves_replies_from(consumer.temporary_queue);
   // The broker refuses a call whose channel has no consumer for the direct reply.
-  const auto is_stopped = [which](const Consumer& each) {
-    return which == StoppedConsumers::all ? each.queue != direct_reply_queue : !each.no_ack;
-  };
+  return (consumer.no_ack || which == StoppedConsumers::all) && consumer.queue != direct_reply_queue;
+}
+
+void LeftDeliveries::stop_consumers(StoppedConsumers which) {
+  const auto is_stopped = [this, which](const Consumer& each) { return is_among(which, each, state_); };
   for (const auto& channel : channels_.all()) {
     if (!takes_own_methods(channel)) continue;
     for (const std::string& tag : channel->consumers.stop_if(is_stopped))
       proto::put_cancel(to_broker_.own(*channel), channel->id, tag);
+    if (which == StoppedConsumers::without_acks) continue;  // a consumer with acks would get them again
     for (const uint64_t tag : std::exchange(channel->unhanded_tags, {})) {
       const Input* const input = channel->inputs.find(tag);
       if ((input == nullptr || input->state == InputState::arriving) && !channel->refuses_requeues &&

@@ -12,8 +12,9 @@
 
 namespace bellhop {
 
-// A drain stops only consumers with acks: the others may await the replies that a handler needs.
-enum class StoppedConsumers : uint8_t { all, with_acks };
+// A drain stops consumers without acks last, because they may await the replies that a handler needs.
+enum class StoppedConsumers : uint8_t { all, with_acks, without_acks };
+bool is_among(StoppedConsumers which, const Consumer& consumer, const SessionState& state);
 
 class LeftDeliveries : SessionPart {
  public:
