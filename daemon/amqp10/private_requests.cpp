@@ -76,8 +76,12 @@ void put_success(Buffer& out, uint16_t channel, const v1::ManagementMessage& res
   proto::put_declaration_ok(out, channel, method);
   if (method.number != proto::method::queue_declare) return;
   // The frame ends with the counts of messages and of consumers.
-  const uint64_t count = v1::find_in_map(response.body, "message_count").as_unsigned().value_or(0);
-  store_u32(out.data() + out.size() - 9, static_cast<uint32_t>(std::min<uint64_t>(count, UINT32_MAX)));
+  const auto count_of = [&response](std::string_view key) {
+    const uint64_t count = v1::find_in_map(response.body, key).as_unsigned().value_or(0);
+    return static_cast<uint32_t>(std::min<uint64_t>(count, UINT32_MAX));
+  };
+  store_u32(out.data() + out.size() - 9, count_of("message_count"));
+  store_u32(out.data() + out.size() - 5, count_of("consumer_count"));
 }
 
 }  // namespace bellhop::amqp10

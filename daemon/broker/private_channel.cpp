@@ -102,12 +102,12 @@ void PrivateChannel::pump() {
 }
 
 // The -ok to a question.
-void PrivateChannel::answered(uint32_t message_count) {
+void PrivateChannel::answered(proto::QueueCounts counts) {
   if (in_flight_.empty() || !in_flight_.front().asks) return;
   Item item = std::move(in_flight_.front());
   in_flight_.pop_front();
   if (alone_ > 0) alone_--;
-  item.done({Outcome::Kind::acked, 0, {}, message_count});
+  item.done({Outcome::Kind::acked, 0, {}, counts.messages, counts.consumers});
   pump();
 }
 
@@ -130,7 +130,7 @@ bool PrivateChannel::on_frame(const proto::Frame& frame) {
       return true;
     case method::queue_declare_ok:
       declaring_ = false;
-      answered(queue_counts_of(frame.payload).messages);
+      answered(queue_counts_of(frame.payload));
       pump();
       return true;
     case method::channel_close_ok:

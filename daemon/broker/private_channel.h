@@ -19,6 +19,7 @@
 #include "daemon/broker/declarations.h"
 #include "proto/bytes.h"
 #include "proto/frame.h"
+#include "proto/method.h"
 
 namespace bellhop {
 
@@ -32,7 +33,7 @@ class PrivateChannel {
     Kind kind = Kind::acked;
     uint16_t code = 0;  // of a return or a close
     std::string text;
-    uint32_t message_count = 0;  // of a queue.declare-ok
+    uint32_t message_count = 0, consumer_count = 0;  // of a queue.declare-ok
   };
   struct Item {
     // A question: `frames` has one declare, bind, get or cancel, which the broker answers (acked) or refuses
@@ -83,7 +84,7 @@ class PrivateChannel {
 
   void move_to(State next);
   void pump();
-  void answered(uint32_t message_count = 0);
+  void answered(proto::QueueCounts counts = {});
   bool on_content(const proto::Frame& frame);
   void settle(uint64_t tag, bool multiple, bool nack);
   void on_return(std::string_view message_id);

@@ -136,6 +136,23 @@ void Republisher::publish(Replacement& record) {
   post(record);
 }
 
+void Republisher::ask_before_parks(PrivateChannel::Item question) {
+  SecondConnection* const second = host_.second_connection(*private_channel_);
+  second != nullptr ? second->post(std::move(question), false) : private_channel_->post(std::move(question));
+}
+
+void Republisher::address_kept(const Replacement& record, PrivateChannel::Item& item) const {
+  const Destination& to = record.to;
+  const bool is_kept = record.is_park || (record.kind == Replacement::Kind::copy && !record.is_for_caller);
+  // An external topology has an exchange for each queue that keeps failed messages.
+  if (is_kept && state_.config().broker.is_topology_external && config::is_holding_queue(to.routing_key) &&
+      (to.exchange.empty() || to.exchange == dead_letters_exchange)) {
+    readdress_publish(item.frames, config::exchange_into(to.routing_key), to.routing_key);
+  } else if (record.is_park) {
+    item.declare_queue = kept_queue_declaration(to.routing_key, state_.config().kept_queues);
+  }
+}
+
 void Republisher::post(Replacement& record) {
   if (!record.unsendable.empty())
     return on_answer(
@@ -144,15 +161,14 @@ void Republisher::post(Replacement& record) {
   item.frames = std::move(record.frames);
   if (Bytes rest = item.frames; state_.carries_headers())
     add_carried_fields(item.frames, proto::take_frame(rest).raw.size(), state_.broker_frame_bytes_max);
-  const Destination& to = record.to;
   item.shares_returns = record.kind != Replacement::Kind::clients_hop;
-  const bool is_kept = record.is_park || (record.kind == Replacement::Kind::copy && !record.is_for_caller);
-  // An external topology has an exchange for each queue that keeps failed messages.
-  if (is_kept && state_.config().broker.is_topology_external && config::is_holding_queue(to.routing_key) &&
-      (to.exchange.empty() || to.exchange == dead_letters_exchange)) {
-    readdress_publish(item.frames, config::exchange_into(to.routing_key), to.routing_key);
-  } else if (record.is_park) {
-    item.declare_queue = kept_queue_declaration(to.routing_key, state_.config().kept_queues);
+  address_kept(record, item);
+  if (record.choose_queue) {
+    item.prepare = [this, &record](PrivateChannel::Item& sent) {
+      record.to.routing_key = record.choose_queue();
+      readdress_publish(sent.frames, "", record.to.routing_key);
+      address_kept(record, sent);
+    };
   }
   if (record.must_redirect) {
     item.prepare = [this, &record](PrivateChannel::Item& sent) {

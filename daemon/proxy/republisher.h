@@ -51,6 +51,7 @@ class Republisher : SessionPart {
     std::function<void(Secured)> secure;                      // at the broker's confirm
     std::function<void(std::string reason, Secured)> rescue;  // for a result that its caller cannot get
     std::function<void()> blocked;                            // at most once, if a broker alarm holds it up
+    std::function<std::string()> choose_queue;                // for a park, each time that it is sent
 
     // The republisher sets the rest.
     ChannelTag replaced;
@@ -83,6 +84,8 @@ class Republisher : SessionPart {
   // header's reply_to.
   void notify_caller(const ChannelTag& input, Bytes header_payload, std::string_view reason,
                      std::function<void()> then, std::optional<Destination> caller = {});
+  // Parks that begin later wait for its answer. Precondition: is_available().
+  void ask_before_parks(PrivateChannel::Item question);
   // A queue keeps nacking. RabbitMQ 3.10 never tells a channel that a quorum queue's limit was removed, so
   // the next copy gets a new channel. Precondition: is_available().
   void renew_channel();
@@ -93,6 +96,7 @@ class Republisher : SessionPart {
   void add_notice(Replacement& record);
   void check_input(Replacement& record, const std::string& queue);
   void publish(Replacement& record);
+  void address_kept(const Replacement& record, PrivateChannel::Item& item) const;
   void post(Replacement& record);
   bool drops_reply(Replacement& record, const PrivateChannel::Outcome& answer);
   void on_answer(Replacement& record, const PrivateChannel::Outcome& answer);

@@ -24,6 +24,7 @@ struct Consumer {
   uint32_t serial = 0;  // tells the channel's consumers apart; ask() counts from 1
   std::shared_ptr<const uint64_t> exclusive_queue = {};  // keeps it in SessionState::exclusive_queues
   uint64_t temporary_queue = 0;                          // SessionState::temporary_queue() when it began
+  bool has_auto_delete_queue = false;
 };
 
 class Consumers {

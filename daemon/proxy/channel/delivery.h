@@ -123,6 +123,7 @@ class Delivery : public Settlement {
   std::string consumer_tag;   // deliver, notice
   std::string queue;          // where it came from, for a park
   bool names_offset = false;  // its consumer has the argument x-stream-offset
+  bool has_auto_delete_queue = false, has_lost_consumer = false;
   bool redelivered = false;
   bool is_near_limit = false;  // of its queue's deliveries: it must not wait, for itself or for others
   std::unique_ptr<MessageFacts> facts;  // for when the client has it; null: nobody watched

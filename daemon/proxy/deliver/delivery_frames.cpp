@@ -490,6 +490,7 @@ std::shared_ptr<Delivery> DeliveryFrames::new_delivery(Channel& channel) {
     delivery->redelivered = deliver.redelivered;
     if (const Consumer* consumer = channel.consumers.find(delivery->consumer_tag)) {
       delivery->queue = consumer->queue;
+      delivery->has_auto_delete_queue = consumer->has_auto_delete_queue;
       delivery->names_offset = consumer->reads_stream;
     }
   } else if (out.kind == DeliveryKind::get_ok) {

@@ -1,5 +1,6 @@
 #include "daemon/proxy/deliver/parker.h"
 
+#include "daemon/broker/reply_texts.h"
 #include "daemon/pipeline/park.h"
 #include "proto/method.h"
 
@@ -32,6 +33,32 @@ void Parker::notify_caller(const Delivery& delivery, std::function<void()> then)
                              original_header_of(delivery), delivery.reason, std::move(then));
 }
 
+// An auto-delete queue ends with its last consumer, but other hosts may have consumers too.
+std::shared_ptr<const bool> Parker::ask_if_queue_ends(const Delivery& delivery) {
+  if (auto known = asked_queue_ends_.lock(); known != nullptr && asked_queue_ == delivery.queue) return known;
+  auto ends = std::make_shared<bool>(false);
+  const auto own_count = std::make_shared<uint32_t>(0);
+  PrivateChannel::Item question;
+  question.asks = true;
+  put_passive_declaration(question.frames, state_.private_channel_id, queue_named(delivery.queue));
+  question.prepare = [this, own_count, id = delivery.channel, generation = delivery.generation,
+                      tag = delivery.consumer_tag](PrivateChannel::Item&) {
+    const Channel* const channel = channels_.find(id, generation);
+    const bool is_counted = channel != nullptr && !channel->end.is_over_at_broker() &&
+                            !channel->end.is_broker_closing() &&
+                            channel->consumers.at_broker(tag) != Consumers::AtBroker::ended;
+    *own_count = is_counted ? 1 : 0;
+  };
+  question.done = [ends, own_count](const PrivateChannel::Outcome& answer) {
+    *ends = answer.kind == PrivateChannel::Outcome::Kind::acked ? answer.consumer_count <= *own_count
+                                                                : says_no_queue(answer.text);
+  };
+  republisher_.ask_before_parks(std::move(question));
+  asked_queue_ = delivery.queue;
+  asked_queue_ends_ = ends;
+  return ends;
+}
+
 void Parker::park(Channel& channel, const Delivery& delivery, bool holds_get, Done done,
                   std::function<void()> release_get) {
   // The message, its frames, and these once more in the outbox.
@@ -49,8 +76,10 @@ void Parker::park(Channel& channel, const Delivery& delivery, bool holds_get, Do
         Outcome::never,
         "the broker allows one channel a connection, and a park needs a second: raise its channel_max");
   const ParsedHeader header(original_header_of(delivery));
-  Republish message = park_of({{"", queue}, header, delivery.body}, delivery.reason, state_.private_channel(),
-                              routing_key_to_keep(delivery));
+  const std::string shared_queue = parked_queue_of("", false);
+  const bool may_end = delivery.has_auto_delete_queue && delivery.has_lost_consumer && queue != shared_queue;
+  Republish message = park_of({{"", may_end ? shared_queue : queue}, header, delivery.body}, delivery.reason,
+                              state_.private_channel(), routing_key_to_keep(delivery));
   const auto park = std::make_shared<Republisher::Replacement>();
   if (!header.is_readable || !republisher_.write(*park, message)) {
     return done(Outcome::never, "its headers do not fit the broker's frame_max (" +
@@ -58,6 +87,10 @@ void Parker::park(Channel& channel, const Delivery& delivery, bool holds_get, Do
                                     " bytes), not even without a reason");
   }
   park->is_park = true;
+  if (may_end)
+    park->choose_queue = [ends = ask_if_queue_ends(delivery), shared_queue, queue] {
+      return *ends ? shared_queue : queue;
+    };
   if (holds_get && state_.local != nullptr) {
     // Its own connection is blocked, so the receives go on with another.
     park->blocked = [local = state_.local, id = channel.id] {
@@ -70,14 +103,14 @@ void Parker::park(Channel& channel, const Delivery& delivery, bool holds_get, Do
   gets_ += holds_get ? 1 : 0;
   forgotten_ += delivery.no_ack ? 1 : 0;
   bytes_ += bytes;
-  park->done = [this, queue, memory, bytes, holds_get, no_ack = delivery.no_ack,
+  park->done = [this, &queue = park->to.routing_key, memory, bytes, holds_get, no_ack = delivery.no_ack,
                 done = std::move(done)](const Republisher::Outcome& outcome) {
     parks_--;
     gets_ -= holds_get ? 1 : 0;
     forgotten_ -= no_ack ? 1 : 0;
     bytes_ -= bytes;
     *memory = {};
-    if (outcome.is_confirmed()) return done(Outcome::parked, {});
+    if (outcome.is_confirmed()) return done(Outcome::parked, queue);
     const bool is_refused = outcome.kind == Republisher::Outcome::Kind::refused;
     if (is_refused && refused_until_ms_.size() < refusals_max)
       refused_until_ms_[queue] =

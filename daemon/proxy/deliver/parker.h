@@ -15,7 +15,8 @@ class Parker : SessionPart {
  public:
   // not_now: it may be tried again later. never: nothing but a change of permissions, queues or limits helps.
   enum class Outcome { parked, not_now, never };
-  using Done = std::function<void(Outcome outcome, const std::string& why)>;
+  // `detail` is the parked queue, or else why the park has failed.
+  using Done = std::function<void(Outcome outcome, const std::string& detail)>;
 
   Parker(const SessionPart& session, Republisher& republisher)
       : SessionPart(session), republisher_(republisher) {}
@@ -47,7 +48,12 @@ class Parker : SessionPart {
     return state_.config().broker.is_topology_external ? Outcome::not_now : Outcome::never;
   }
 
+  // The broker's answer arrives before any later park is sent.
+  std::shared_ptr<const bool> ask_if_queue_ends(const Delivery& delivery);
+
   Republisher& republisher_;
+  std::string asked_queue_;  // the latest, so that a backlog takes one question
+  std::weak_ptr<const bool> asked_queue_ends_;
   size_t parks_ = 0, gets_ = 0, forgotten_ = 0;  // under way
   uint64_t bytes_ = 0;
   // Queues that the broker refused to take a message for, until when they are not tried again: each refusal

@@ -115,12 +115,12 @@ void Undeliverable::park(const std::shared_ptr<Delivery>& delivery) {
              : std::nullopt;
   parker_.park(
       *channel, *delivery, is_get,
-      [this, delivery, queue, place](Parker::Outcome outcome, const std::string& why) {
+      [this, delivery, place](Parker::Outcome outcome, const std::string& detail) {
         if (outcome == Parker::Outcome::parked)
           state_.events.report(
-              event::Parked{event::Parked::delivery, delivery->counted_as, delivery->reason, queue},
+              event::Parked{event::Parked::delivery, delivery->counted_as, delivery->reason, detail},
               *delivery, place);
-        parked(delivery, outcome, why);
+        parked(delivery, outcome, detail);
       },
       [this, delivery] {
         if (Channel* const alive = channels_.of(*delivery)) finish(*alive, *delivery);
@@ -297,6 +297,7 @@ void Undeliverable::park_unhanded(Channel& channel, const std::shared_ptr<Delive
   using State = Delivery::State;
   if (delivery->is(State::ended) || delivery->is(State::handed) || body_stream_.is_of(delivery)) return;
   channel.queue_of(delivery->kind).take_out(delivery);
+  delivery->has_lost_consumer = true;
   if (delivery->is(State::plain)) unframe(*delivery);
   // Until a fetch has failed, its reason is only one store's answer: another may have the payload.
   const bool has_failed =

@@ -215,6 +215,7 @@ bool ClientMethods::consume(Channel& channel, const proto::Frame& frame) {
     return false;
   state_.meter.awaits(consumer.plan.get());
   consumer.temporary_queue = state_.temporary_queue(consumer.queue);
+  consumer.has_auto_delete_queue = state_.shared.auto_delete_queues.has(consumer.temporary_queue);
   consumer.reads_stream = asked.has_stream_offset;
   if (const auto own = state_.exclusive_queues.find(consumer.queue); own != state_.exclusive_queues.end())
     consumer.exclusive_queue = own->second;
