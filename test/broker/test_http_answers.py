@@ -6,6 +6,7 @@ import re
 import pytest
 
 from support import http, slips
+from support.drains import SHORT_DRAIN
 from support.http import rows
 from support.proxy import Proxy
 from support.publishing import KIB, count, declare, pattern
@@ -30,6 +31,11 @@ class Setting:
 
     def __getattr__(self, name):
         return self._request.getfixturevalue(name)
+
+    def door(self, config=(), **options):
+        config = dict(config)
+        config["limits"] = SHORT_DRAIN["limits"] | config.get("limits", {})
+        return self._request.getfixturevalue("door")(config, **options)
 
     def proxy(self):
         """A way to the broker that the case can cut or stall."""

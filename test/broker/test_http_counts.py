@@ -4,6 +4,7 @@ import contextlib
 
 from support.admin import Admin, Changes
 from support.bellhop import run_cli
+from support.drains import SHORT_DRAIN
 from support.http import Wire, request, waiting
 from support.rabbitmq import wait_until
 
@@ -11,7 +12,7 @@ REQUESTS, LEASES, CONNECTIONS = "bellhop_http_requests_total", "bellhop_http_lea
 
 
 def test_requests_leases_and_connections_are_counted(door):
-    door = door()
+    door = door(SHORT_DRAIN)
     admin = Admin(door.daemon.admin_socket)
     changes = Changes(admin)
     for _ in range(3):

@@ -11,6 +11,7 @@ import pytest
 
 from support import http
 from support.bellhop import run_cli, version_text
+from support.drains import SHORT_DRAIN
 from support.http import Door, Wire, request
 from support.publishing import KIB, count, pattern
 from support.rabbitmq import wait_until
@@ -151,7 +152,7 @@ def test_requests_that_come_all_at_once_are_answered_in_their_order(door, wires)
 
 def test_a_client_that_shuts_down_its_sending_side_gets_its_answer(door, wires):
     """As socat and `nc -N` do."""
-    door = door()
+    door = door(SHORT_DRAIN)
     for action, body, status in (("", b"x", 204), ("", pattern(100 * KIB), 204), ("/receive?wait=20s", b"", 200)):
         clients = [wires(door) for _ in range(8)]
         for wire in clients:
@@ -226,7 +227,7 @@ def test_a_body_that_breaks_off_leaves_no_message_and_no_payload(door, wires, he
 
 
 def test_who_goes_while_he_waits_takes_no_message_along(door, wires):
-    door = door()
+    door = door(SHORT_DRAIN)
     waiting = [wires(door) for _ in range(20)]
     for wire in waiting:
         wire.send(request("POST", f"/v1/queues/{door.queue}/receive?wait=1m"))
@@ -283,7 +284,7 @@ def test_many_who_wait_are_served_in_turn(door, wires):
 
 
 def test_a_large_message_whose_receiver_goes_in_its_middle_is_its_queues_again(door, wires):
-    door = door()
+    door = door(SHORT_DRAIN)
     assert door.post(f"/v1/queues/{door.queue}", pattern(5 << 20)).status == 204
     for size in (1, 1 << 20, (5 << 20) - 1):
         wire = wires(door)

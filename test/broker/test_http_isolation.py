@@ -7,6 +7,7 @@ import pytest
 
 from support import http
 from support.admin import Admin
+from support.drains import SHORT_DRAIN
 from support.http import Wire, request
 from support.moved_clock import NO_HEARTBEATS, MovedClock
 from support.proxy import Proxy
@@ -124,7 +125,7 @@ def test_a_publisher_that_goes_while_the_store_stands_still_frees_its_connection
 def test_stopped_transfers_hold_up_nobody_and_are_cut_after_a_minute(door, name, tmp_path):
     """But a client that waits for bellhop is not."""
     clock = MovedClock(tmp_path)
-    door = door(NO_HEARTBEATS, env=clock.env)
+    door = door(SHORT_DRAIN | NO_HEARTBEATS, env=clock.env)
     target = f"/v1/queues/{door.queue}"
     door.direct.declare(name("quiet"))
     patient, reader, *writers = (Wire(door.address) for _ in range(5))

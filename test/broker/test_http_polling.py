@@ -11,6 +11,7 @@ from support import http
 from support.admin import Admin
 from support.amqp import Typed
 from support.bellhop import run_cli, short_waits
+from support.drains import SHORT_DRAIN
 from support.proxy import Proxy
 from support.publishing import KIB, MIB, count, pattern
 from support.rabbitmq import TIME_FACTOR, version, wait_until
@@ -61,7 +62,7 @@ def test_an_auto_delete_queue_outlives_its_receives(door, queue, connect):
 
 @pytest.mark.parametrize("kind", [{}, QUORUM], ids=["classic", "quorum"])
 def test_a_queue_does_not_expire_under_a_lease(door, queue, connect, name, kind):
-    door, expiring = door(), {**kind, "x-expires": int(12_000 * TIME_FACTOR)}
+    door, expiring = door(SHORT_DRAIN), {**kind, "x-expires": int(12_000 * TIME_FACTOR)}
     wire, jobs = connect(door), queue(expiring)
     for body in (b"first", b"second"):
         assert wire.ask("POST", f"/v1/queues/{jobs}", body=body).status == 204
@@ -75,7 +76,7 @@ def test_a_queue_does_not_expire_under_a_lease(door, queue, connect, name, kind)
 
 
 def test_a_policy_does_not_expire_a_queue_under_a_lease(door, queue, connect, name, rabbit):
-    door, jobs, clock = door(), queue(), name("clock")
+    door, jobs, clock = door(SHORT_DRAIN), queue(), name("clock")
     wire = connect(door)
     for body in (b"first", b"second"):
         assert wire.ask("POST", f"/v1/queues/{jobs}", body=body).status == 204
@@ -119,7 +120,7 @@ def test_short_polls_use_up_no_delivery_limit(door, queue, connect, wait):
 
 
 def test_polling_through_a_store_outage_parks_nothing_and_counts_nothing(door, queue, connect):
-    door, jobs = door(), queue({**QUORUM, "x-delivery-limit": 1})
+    door, jobs = door(SHORT_DRAIN), queue({**QUORUM, "x-delivery-limit": 1})
     wire, bodies = connect(door), [pattern(70 * KIB, seed) for seed in range(3)]
     for body in bodies:
         assert wire.ask("POST", f"/v1/queues/{jobs}", body=body).status == 204
@@ -133,7 +134,7 @@ def test_polling_through_a_store_outage_parks_nothing_and_counts_nothing(door, q
 
 
 def test_a_claim_whose_store_is_away_holds_up_one_receive_only(door, connect):
-    door = door()
+    door = door(SHORT_DRAIN)
     first, second = connect(door), connect(door)
     for body in (pattern(70 * KIB), b"small"):
         assert first.ask("POST", f"/v1/queues/{door.queue}", body=body).status == 204
@@ -157,7 +158,7 @@ def leave_unclaimed(door, wire, queue, body):
 
 @pytest.mark.parametrize("size", [70 * KIB, 3 * MIB], ids=["whole at the door", "larger than its buffer"])
 def test_a_message_that_nobody_comes_for_goes_back_where_that_counts_no_delivery(door, queue, connect, size):
-    door, jobs = door(env=short_waits(unclaimed=2000)), queue({**QUORUM, "x-delivery-limit": 0})
+    door, jobs = door(SHORT_DRAIN, env=short_waits(unclaimed=2000)), queue({**QUORUM, "x-delivery-limit": 0})
     wire, body = connect(door), pattern(size)
     for each in (jobs, door.queue):
         leave_unclaimed(door, wire, each, body)
@@ -187,7 +188,7 @@ def test_a_quorum_queues_message_that_nobody_comes_for_goes_back_after_hold_max(
 
 
 def test_a_message_that_is_parked_hides_none_behind_it(door, connect):
-    door = door()
+    door = door(SHORT_DRAIN)
     wire = connect(door)
     for body in (pattern(70 * KIB), b"sound"):
         assert wire.ask("POST", f"/v1/queues/{door.queue}", body=body).status == 204
@@ -218,7 +219,8 @@ def test_a_queue_that_switches_the_single_active_consumer_off_is_served(door, qu
 
 def test_a_user_who_may_only_read_is_served(door, queue, rabbit, name):
     rabbit.add_user(name("reader"), "secret", configure="", write="")
-    door, jobs = door({"broker": {"username": name("reader"), "password": "secret"}}), queue({**QUORUM, **SINGLE})
+    door = door({"broker": {"username": name("reader"), "password": "secret"}, **SHORT_DRAIN})
+    jobs = queue({**QUORUM, **SINGLE})
     door.direct.publish("", door.queue, b"x")
     assert door.post(f"/v1/queues/{door.queue}/receive?wait=20s").body == b"x"
     door.daemon.wait_log("cannot tell whether a queue has a single active consumer")

@@ -10,6 +10,7 @@ import pytest
 
 from support import http, slips
 from support.bellhop import run_cli
+from support.drains import SHORT_DRAIN
 from support.publishing import KIB
 
 TEXT = b'{"n": 1}' * 20
@@ -40,7 +41,7 @@ def test_a_client_that_unpacks_answers_receives_and_parks(door, encoding, body, 
 
 @pytest.mark.parametrize("size", [100 * KIB, 1500 * KIB])
 def test_a_large_payload_that_the_client_unpacked_is_parked_as_it_was(door, size):
-    door = door()
+    door = door(SHORT_DRAIN)
     text = random.Random(1).randbytes(size).hex().encode()
     packed = gzip.compress(text, 1)
     door.direct.publish("", door.queue, packed, content_encoding="gzip")
@@ -56,7 +57,7 @@ def test_a_large_payload_that_the_client_unpacked_is_parked_as_it_was(door, size
 
 
 def test_without_scratch_files_such_a_payload_is_parked_unpacked(door, tmp_path):
-    door = door(env={"TMPDIR": str(tmp_path / "missing")})
+    door = door(SHORT_DRAIN, env={"TMPDIR": str(tmp_path / "missing")})
     text = random.Random(1).randbytes(300 * KIB).hex().encode()
     door.direct.publish("", door.queue, gzip.compress(text), content_encoding="gzip")
     message = receive_unpacking(door)
@@ -67,7 +68,7 @@ def test_without_scratch_files_such_a_payload_is_parked_unpacked(door, tmp_path)
 
 
 def test_the_headers_of_an_answer_make_the_same_message_again(door):
-    door = door()
+    door = door(SHORT_DRAIN)
     door.direct.publish("", door.queue, b"x", content_type="text/\u00e9", content_encoding="utf-8", delivery_mode=1,
                         message_id="100%", expiration="315360000000", headers={"cloudEvents_subject": '"a" b'})
     answers = []
@@ -80,7 +81,7 @@ def test_the_headers_of_an_answer_make_the_same_message_again(door):
 
 
 def test_an_event_has_its_bytes_in_base64_and_its_type_as_content_type(door):
-    door = door()
+    door = door(SHORT_DRAIN)
     table = {"cloudEvents_digest": {"$bytes": "fbff"}, "cloudEvents_datacontenttype": "text/xml"}
     assert door.post(f"/v1/queues/{door.queue}", b"x", {"Amqp-Headers": json.dumps(table)}).status == 204
     said = door.post(f"/v1/queues/{door.queue}/receive?wait=20s").headers
@@ -88,7 +89,7 @@ def test_an_event_has_its_bytes_in_base64_and_its_type_as_content_type(door):
 
 
 def test_empty_properties_come_back(door):
-    door = door()
+    door = door(SHORT_DRAIN)
     empty = dict.fromkeys(["amqp-correlation-id", "amqp-type", "amqp-content-type", "amqp-content-encoding"], "")
     door.direct.publish("", door.queue, b"x", correlation_id="", type="", content_type="", content_encoding="")
     for _ in range(2):
@@ -114,7 +115,7 @@ def cpu_ns(daemon):
 
 
 def test_ten_times_as_many_headers_take_far_less_than_a_hundred_times_the_cpu_time(door):
-    door = door()
+    door = door(SHORT_DRAIN)
     spent = []
     with contextlib.closing(http.Wire(door.address)) as wire:
         for count in (1_500, 15_000):

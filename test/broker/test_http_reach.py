@@ -5,6 +5,7 @@ import json
 import pytest
 
 from support import slips
+from support.drains import SHORT_DRAIN
 from support.publishing import count
 
 STEPS = ["check", "pay"]
@@ -90,7 +91,7 @@ def test_a_result_may_follow_its_input_but_not_turn_elsewhere(shop):
 
 def test_a_result_cannot_name_another_pipeline_with_the_same_step(door, broker, name):
     own, other = (slips.Line(broker.channel(), name(each), *STEPS) for each in ("own", "other"))
-    door = door({"pipelines": {**own.config(), **other.config()}}, publish=[])
+    door = door(SHORT_DRAIN | {"pipelines": {**own.config(), **other.config()}}, publish=[])
 
     def hop(queue, headers, pipeline):
         door.direct.publish("", queue, b"input", headers=headers)

@@ -10,6 +10,7 @@ import pytest
 
 from support import http, slips
 from support.amqp import Typed
+from support.drains import SHORT_DRAIN
 from support.moved_clock import NO_HEARTBEATS, MovedClock
 from support.proxy import Proxy
 from support.publishing import KIB, count, declare, pattern
@@ -61,6 +62,7 @@ def test_headers_keep_their_types_there_and_back(door):
     head = http.Wire(door.address)
     head.send(http.request("HEAD", lease, {"Connection": "close"}))
     assert re.fullmatch(rb"HTTP/1.1 200 .*Content-Length: [1-9].*\r\n\r\n", head.rest(), re.S)
+    assert settle(door, answer, "ack").status == 204
 
 
 def test_a_lease_does_not_end_during_an_operation(door, tmp_path):
@@ -90,10 +92,11 @@ def test_a_message_that_comes_while_somebody_waits_is_his(door):
     answer = receive(door, "wait=20s")
     later.join()
     assert (answer.status, answer.body) == (200, b"later")
+    assert settle(door, answer, "ack").status == 204
 
 
 def test_without_a_wait_a_message_that_is_there_comes(door):
-    door = door()
+    door = door(SHORT_DRAIN)
     for number in range(10):
         door.direct.publish("", door.queue, b"%d" % number)
     wait_count(door, 10)
@@ -112,7 +115,9 @@ def test_each_way_to_settle_is_the_brokers(door, name, action, ready, dead):
     assert settle(door, answer, action).status == 204
     wait_until(lambda: (count(door.direct, name("work")), count(dead_letters, name("dead"))) == (ready, dead), what="its place")
     if ready:
-        assert receive(door, queue=name("work")).headers["bellhop-redelivered"] == "true"
+        answer = receive(door, queue=name("work"))
+        assert answer.headers["bellhop-redelivered"] == "true"
+        assert settle(door, answer, "ack").status == 204
 
 
 def test_a_payload_that_was_offloaded_comes_whole(door):
@@ -138,7 +143,9 @@ def test_a_lease_ends_by_time_unless_it_is_extended(door, tmp_path):
     wait_count(door, 1)
     late = settle(door, answer, "ack")
     assert late.status == 410 and late.problem
-    assert receive(door).headers["bellhop-redelivered"] == "true"
+    answer = receive(door)
+    assert answer.headers["bellhop-redelivered"] == "true"
+    assert settle(door, answer, "ack").status == 204
 
 
 def test_no_lease_is_longer_than_lease_max(door, tmp_path):
@@ -164,7 +171,7 @@ def test_when_the_broker_is_lost_the_lease_is(door, rabbit):
 
 
 def test_the_end_of_bellhop_gives_all_back(door):
-    door = door()
+    door = door(SHORT_DRAIN)
     door.direct.publish("", door.queue, b"x")
     assert receive(door).status == 200
     door.daemon.stop()
@@ -183,6 +190,7 @@ def test_headers_too_many_for_a_head_are_in_the_lease(door):
     told = json.loads(more.body)
     assert told["headers"] == {"big": "x" * 20000, "small": {"$int8": 3}} and told["properties"]["Amqp-Type"] == "T"
     assert (told["queue"], told["payload_bytes"], told["redelivered"]) == (door.queue, 1, False) and 0 < told["lease_ms"] <= 60000
+    assert settle(door, answer, "ack").status == 204
 
 
 def test_a_result_goes_to_the_next_step_and_settles_its_input(door, broker, name):
@@ -225,7 +233,9 @@ def test_a_result_that_bellhop_refuses_leaves_the_lease(door, broker, name):
         answer = settle(door, message, "next", pattern(5000 * KIB), headers)
         assert answer.status == 507 and "store" in answer.problem
     assert settle(door, message, "next", b"result").status == 204
-    assert receive(door, queue=line.queue("two")).body == b"result"
+    answer = receive(door, queue=line.queue("two"))
+    assert answer.body == b"result"
+    assert settle(door, answer, "ack").status == 204
 
 
 @pytest.mark.parametrize("target, status, says", [

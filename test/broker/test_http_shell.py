@@ -13,6 +13,7 @@ import pytest
 from support import http, slips
 from support.bellhop import ROOT, binary, run_cli
 from support.documents import blocks
+from support.drains import SHORT_DRAIN
 from support.publishing import KIB, MIB, count, key_of, pattern
 from support.rabbitmq import TIME_FACTOR, wait_until
 
@@ -164,7 +165,7 @@ def test_the_manuals_service_has_twelve_lines_and_is_a_step_of_a_pipeline(door, 
     assert len(script.read_text().splitlines()) == 12
     assert script.read_text().strip() in [block.strip() for block in blocks(http.MANUAL, "sh")]
     line = slips.Line(broker.channel(), name("line"), "one", "two")
-    door = door({"pipelines": line.config(), "routes": [{"name": "orders", "slip": {"pipeline": line.name}}]})
+    door = door(SHORT_DRAIN | {"pipelines": line.config(), "routes": [{"name": "orders", "slip": {"pipeline": line.name}}]})
     service = subprocess.Popen([script, line.queue("one"), door.address], start_new_session=True, env={**os.environ, "TMPDIR": str(tmp_path), "LC_ALL": "C"})
     try:
         for body in (pattern(20 * MIB), b"small", b""):

@@ -12,6 +12,7 @@ import pytest
 from programs import BUILD, HERE, NODE_MODULES
 from support import http, slips
 from support.amqp import Typed
+from support.drains import SHORT_DRAIN
 from support.publishing import KIB, MIB, count, key_of, pattern
 from support.rabbitmq import TIME_FACTOR
 
@@ -157,7 +158,7 @@ def sdk(door, *event):
 
 
 def test_a_cloudevent_is_one_of_the_amqp_binding_at_the_broker_and_comes_back_the_same(door):
-    door = door()
+    door = door(SHORT_DRAIN)
     event = {**EVENT, "datacontenttype": "application/json", "data": {"scan": "x" * 70_000}}
     assert [sdk(door, event), sdk(door, event)] == ["204", "204"]
     message = door.direct.get(door.queue)
@@ -168,7 +169,7 @@ def test_a_cloudevent_is_one_of_the_amqp_binding_at_the_broker_and_comes_back_th
 
 @pytest.mark.parametrize("prefix", ["cloudEvents_", "cloudEvents:"])
 def test_the_sdk_reads_a_cloudevent_of_an_amqp_publisher(door, prefix):
-    door = door()
+    door = door(SHORT_DRAIN)
     headers = {prefix + key: value for key, value in {**EVENT, "time": Typed("T", 1767225600)}.items()}
     door.direct.publish("", door.queue, b'{"order":7}', headers=headers, content_type="application/json")
     assert json.loads(sdk(door)) == {**EVENT, "datacontenttype": "application/json", "data": {"order": 7}}

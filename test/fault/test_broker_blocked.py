@@ -6,6 +6,7 @@ import pytest
 
 from support import amqp
 from support.backlog import assert_calm, bodies, config_for, message, numbered, state, wait_for, write_spool
+from support.drains import SHORT_DRAIN
 from support.scripted_broker import background
 from support.spool_host import Host
 from support.stalls import beating
@@ -22,7 +23,7 @@ def test_a_spool_waits_through_a_block_and_uses_up_no_attempts(blocked, bellhop,
     direct, host = broker.channel(), Host(tmp_path)
     queue = direct.declare(name(), durable=True)
     write_spool(tmp_path / "spool", [*(message(queue, body) for body in numbered(200)), message("", b"x", exchange=name("late"))])
-    daemon = bellhop(config_for(tmp_path / "spool"), env=host.env)
+    daemon = bellhop(config_for(tmp_path / "spool") | SHORT_DRAIN, env=host.env)
     daemon.wait_log("spool is not forwarded.*the broker blocks")
     host.pass_time(600)
     assert_calm(daemon)

@@ -7,6 +7,7 @@
 
 import contextlib
 
+from .drains import SHORT_DRAIN
 from .publishing import count
 from .rabbitmq import wait_until
 
@@ -27,7 +28,8 @@ class HttpShop:
             self.direct.call("queue.declare", queue=self.queue(step), durable=True)
             self.direct.call("queue.bind", queue=self.queue(step), exchange=name, routing_key=step)
         self.door = door({"pipelines": {name: {"steps": steps, **({"retry": retry} if retry else {})}},
-                          "routes": [{"name": "orders", "slip": {"pipeline": name}}]}, **{**PATIENT, **http})
+                          "routes": [{"name": "orders", "slip": {"pipeline": name}}], **SHORT_DRAIN},
+                         **{**PATIENT, **http})
         self.daemon = self.door.daemon
 
     def queue(self, step):

@@ -108,6 +108,7 @@ TEST_CASE("who may act, and by which method", "[admin]") {
 
 TEST_CASE("a reload is asked for by the admin socket, and /status says how it went", "[admin]") {
   Daemon daemon;
+  daemon.meter.saw_broker(true);  // or each status waits for the first check of the broker
   CHECK(daemon.ask("GET", "/reload").status == 405);
   CHECK(daemon.ask("POST", "/reload", false).status == 403);
   CHECK(daemon.ask("POST", "/reload").body == "1\n");
@@ -188,6 +189,7 @@ TEST_CASE("a client's name cannot break /status, nor the terminal it is printed 
 
 TEST_CASE("a reload that failed is told everywhere", "[admin]") {
   Daemon daemon;
+  daemon.meter.saw_broker(true);
   daemon.reload.succeeded(2, {}, std::chrono::system_clock::now());
   daemon.reload.failed({"f:3:1: routes: is wrong"});
   CHECK(has_line(daemon.ask("GET", "/metrics").body, "bellhop_config_last_reload_successful 0"));
