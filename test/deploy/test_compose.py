@@ -15,7 +15,7 @@ import yaml
 from support import amqp
 from support.bellhop import ROOT, Bellhop, binary
 from support.image import Image
-from support.rabbitmq import SCRIPTS, wait_until
+from support.rabbitmq import CHROOT, SCRIPTS, wait_until
 from support.stalls import health_answer
 
 COMPOSE = ROOT / "deploy" / "compose.yaml"
@@ -204,7 +204,7 @@ def test_rabbitmq_is_healthy_by_a_command_that_it_has(stack, rabbit):
     word, program, *arguments = stack["services"]["rabbitmq"]["healthcheck"]["test"]
     assert word == "CMD"
     port = str(rabbit.port)
-    command = [str(SCRIPTS / program), *(port if argument == "5672" else argument for argument in arguments)]
+    command = [*CHROOT, str(SCRIPTS / program), *(port if argument == "5672" else argument for argument in arguments)]
     assert port in command
     done = subprocess.run(command, env=rabbit.env(), capture_output=True, text=True, timeout=180)
     assert done.returncode == 0, done.stdout + done.stderr
