@@ -10,6 +10,7 @@ include(deploy/unity.cmake)
 
 option(BELLHOP_TESTS "Build the unit tests and the test programs" ON)
 option(BELLHOP_FUZZ "Build the libFuzzer targets (clang)" OFF)
+option(BELLHOP_COVERAGE "Count the lines and branches that run (gcc)" OFF)
 set(BELLHOP_SANITIZE "" CACHE STRING "address,undefined or thread")
 
 find_package(Threads REQUIRED)
@@ -56,6 +57,14 @@ const char* __asan_default_options(void) { return "intercept_tls_get_addr=0"; }
     target_compile_options(bellhop_options INTERFACE -fdata-sections)
     target_link_options(bellhop_options INTERFACE -no-pie -Wl,--gc-sections)
   endif()
+endif()
+if(BELLHOP_COVERAGE)
+  # Each process saves every counter when it ends, so the libraries' templates and the tests get none.
+  target_compile_options(bellhop_options INTERFACE --coverage -fprofile-update=atomic
+    "-fprofile-exclude-files=^/usr/(include|lib)/|test/(unit|support)/")
+  target_link_options(bellhop_options INTERFACE --coverage -Wl,--wrap=_exit)
+  add_library(coverage_exit STATIC test/support/coverage_exit.c)
+  target_link_libraries(bellhop_options INTERFACE coverage_exit)
 endif()
 # With a warm compiler cache, linking is most of a build for tests.
 find_program(BELLHOP_MOLD ld.mold)
