@@ -23,20 +23,26 @@ set(BELLHOP_QUICK_TESTS "unit/.*"
   "broker/(admin_counts|traces|reload|check_broker|doctor|peek|looks.*|replay|tap|where)"
   "fault/broker_lost")
 
-# The tests that .ci/run repeats with RabbitMQ 4.3 under the address sanitizer. They have the label core too.
-set(BELLHOP_CORE_TESTS
-  "broker/(journey|check_broker|explain|peek|looks.*|replay|where|selectors|park_.*|slip_.*|step_queue|fleet_.*)"
-  "broker/(publish_(bytes|confirms|ends|order|returns|routes|stamp|tx)|consume_(restore|no_ack|transactions))"
+# What the sanitizers run beside the C++ unit tests: hostile input, objects that end while work for them is under way
+# (drains, reloads, lost peers), and publishes that cross threads. These have the label core too.
+set(BELLHOP_CORE_TESTS "flow/.*" "broker/(journey|http_hostile|reload.*|publish_ends|park_auto_delete|spool_sessions)"
+  "broker/slip_(resends|failure_copies|unawaited_hops)" "fault/(broker_lost|client_dies|client_leaves|drain.*)"
+  "fault/no_ack_backlog" "amqp10/(bad_input|.*_drains)" "s3/(drain|failed_waits|hostile)")
+
+# What the address sanitizer also runs once a week. These have the label extended too.
+set(BELLHOP_EXTENDED_TESTS
+  "broker/(check_broker|explain|peek|looks.*|replay|where|selectors|park_.*|slip_.*|step_queue|fleet_.*)"
+  "broker/(publish_(bytes|confirms|order|returns|routes|stamp|tx)|consume_(restore|no_ack|transactions))"
   "broker/same_(consuming|direct_reply|exclusive|methods|publishing|tables|transactions)"
-  "broker/(http_(publish|receive)|spool_(sessions|new_clients)|topology_(recipe|external))"
-  "fault/(broker_lost|client_dies|same_consumer_timeout)" "clients/(retries|worker_crashes|plain_workers)"
-  "amqp10/(credit|messages|steps)" "s3/requests" "releases/.*")
+  "broker/(http_(publish|receive)|spool_new_clients|topology_(recipe|external))"
+  "clients/(retries|worker_crashes|plain_workers)" "amqp10/(credit|messages|steps)" "s3/requests" "releases/.*")
 
 # The slowest files start first, so that a run does not end with one of them alone.
 set(BELLHOP_SLOW_TESTS "clients/.*" "s3/(store_.*|scratch|faults|credentials)" "fault/(small_memory|log_stuck|broker_.*)"
   "broker/(demo|slip_by_.*|replay|reload|tap|consume_backlog|spool_forwarding|http_polling|upstream_(tls|external)|same_limits)"
   "deploy/(kubernetes.*|notify|prometheus)" "amqp10/(faults|random_traffic|same_libraries|steps)" "newer/.*" "releases/.*"
-  "amqp10_basics/.*" "s3/(answers|azure|ranges|requests)" "broker/(same_logins|spool_sessions|traces_collector)")
+  "amqp10_basics/.*" "s3/(answers|azure|ranges|requests)" "broker/(same_logins|spool_sessions|traces_collector)"
+  "broker/(check_broker|looks|slip_pipeline|http_(answers|hostile|work))" "fault/(drain.*|fleet|moving|soak|tracked_runs)")
 
 include(python_tests.cmake)
 foreach(kind IN ITEMS unit documents style flow broker amqp10 s3 contract clients fault deploy kubernetes mounts pods releases last_release upgrade platforms lint bench)
@@ -58,5 +64,6 @@ else()
   foreach(check IN ITEMS corpus fuzz catch3 tidy lint)
     set_tests_properties(${check} PROPERTIES LABELS ${check} TIMEOUT 5400)
   endforeach()
-  set_tests_properties(tidy PROPERTIES COST 1000)
+  # Each of these runs JOBS compilers, and so does syntax13.
+  set_tests_properties(corpus tidy lint PROPERTIES COST 1000 RESOURCE_LOCK compilers)
 endif()

@@ -40,4 +40,8 @@ jobs:
             /var/cache/bellhop/ccache-trixie
           key: ccache-${{ github.sha }}
           restore-keys: ccache-
+      # For MinIO and otel-tui, which come from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: .ci/run

@@ -46,9 +46,10 @@ def others():
 
 
 def test_every_named_section_of_the_manual_is_there():
-    seen = sum(len(REFERENCE.findall(joined(text_of(path)))) for path in others())
+    citing = [path for path in others() if ".md" in text_of(path)]
+    seen = sum(len(REFERENCE.findall(joined(text_of(path)))) for path in citing)
     assert seen >= 25, f"only {seen} references were found: is their form still known?"
-    assert not [problem for path in others() for problem in wrong_references(path, text_of(path))]
+    assert not [problem for path in citing for problem in wrong_references(path, text_of(path))]
 
 
 def test_every_named_document_is_there():

@@ -7,7 +7,7 @@ import pytest
 
 from support.build_log import excerpt
 from support.documents import ROOT
-from support.labels import known_labels
+from support.labels import labels_by_entry
 
 
 def run(*arguments):
@@ -29,21 +29,32 @@ def ci(tmp_path):
     return script
 
 
-def test_ci_begins_with_the_command_of_the_readme_and_does_not_repeat_it(ci):
+def entries_of(call, entries):
+    """The CTest entries that test/run takes with these arguments."""
+    excepted = {word for before, word in zip(call, call[1:]) if before == "--except"}
+    labels = set(call or ["quick"])
+    if "full" in labels:
+        labels.update((ROOT / "test" / "run").read_text().partition("\nfull=(")[2].partition(")")[0].split())
+    return {name for name, own in entries.items() if own & labels and not own & excepted}
+
+
+def test_ci_begins_with_the_command_of_the_readme_and_ends_with_what_was_skipped(ci):
     calls = ci("run").calls
-    assert calls[0] == []
-    assert [call for call in calls if {"full", "quick"} & set(call)] == [["full", "--except", "quick"]]
+    assert (calls[0], calls[-1]) == ([], ["--skipped"])
 
 
-def test_the_weekly_run_has_exactly_the_labels_that_ci_leaves_out(ci):
-    full = (ROOT / "test" / "run").read_text().partition("\nfull=(")[2].partition(")")[0].split()
-    left_out = set(known_labels()).difference(full, *ci("run").calls)
-    calls = ci("weekly").calls
-    labels, sanitized = calls[:-3], calls[-3:]
-    assert sorted(labels) == [[label] for label in sorted(left_out)]
-    assert sanitized == [["--tsan", "-k", f"broker/slip_{name}"]
-                         for name in ("resends", "failure_copies", "unawaited_hops")]
-    assert all(run("--packages", *call).returncode == 0 for call in sanitized)
+def test_every_entry_runs_in_some_stage_and_the_suite_meets_both_brokers(ci, tmp_path):
+    entries = labels_by_entry(tmp_path)
+    daily, weekly = ci("run").calls, ci("weekly").calls
+
+    def run_by(calls):
+        return set().union(*(entries_of(call, entries) for call in calls))
+
+    assert run_by(daily + weekly) == set(entries)
+    suite = entries_of(["flow", "broker", "s3", "fault", "clients", "deploy", "releases"], entries)
+    assert suite <= run_by(call for call in daily if "4.3" in call)
+    assert suite <= run_by(call for call in weekly if "--rabbitmq" not in call)
+    assert all(run("--packages", *call).returncode == 0 for call in daily[:-1] + weekly)
 
 
 def test_the_weekly_run_goes_on_after_a_failure_and_names_it(ci):
@@ -60,7 +71,7 @@ def test_only_the_full_set_installs_the_linters_of_debian_12():
 
 @pytest.mark.parametrize("arguments, says", [
     (["--except"], "takes a label"), (["--except", "quik"], "unknown label quik"), (["ful"], "allowed: full all quick"),
-    (["-k", "journey", "--except", "quick"], "-k takes no labels")])
+    (["-k", "journey", "--except", "quick"], "-k takes no labels"), (["--skipped", "s3"], "takes no labels")])
 def test_wrong_arguments_are_refused(arguments, says):
     done = run(*arguments)
     assert done.returncode == 2 and says in done.stderr

@@ -1,21 +1,13 @@
 """`test/run -k NAME` finds what it should, and every test that it finds is in an entry that CTest knows."""
 
-import json
-import pathlib
-import subprocess
-
 import pytest
 
 from support import find_tests
-from support.bellhop import binary
+from support.labels import labels_by_entry
 
 
 def test_every_test_is_in_an_entry_of_its_label(tmp_path):
-    build = pathlib.Path(binary()).resolve().parents[1]
-    (tmp_path / "CTestTestfile.cmake").write_text(f'subdirs("{build}")\n')  # the build's own logs are in use
-    listed = json.loads(subprocess.check_output(["ctest", "--show-only=json-v1"], cwd=tmp_path))["tests"]
-    known = {(label, entry["name"]) for entry in listed for each in entry["properties"] if each["name"] == "LABELS"
-             for label in each["value"]}
+    known = {(label, entry) for entry, labels in labels_by_entry(tmp_path).items() for label in labels}
     found = {(test.label, test.entry) for test in (*find_tests.python_tests(), *find_tests.catch_tests())}
     assert len(found) > 100 and found <= known
 

@@ -16,7 +16,8 @@ LABELS = {"documents": "unit", "style": "unit", "contract": "s3",
           "test_spool_rounds.py": "long", "test_debian13.py": "debian13",
           "test_slip_retry_waits.py": "long", "test_pipeline_runs.py": "long", "test_cluster.py": "long",
           "test_arm64.py": "arm64", "test_libraries.py": "newer", "test_files.py": "lint",
-          "test_debian12.py": "debian12", "test_syntax13.py": "syntax13", "test_old_in_the_middle.py": "upgrade"}
+          "test_debian12.py": "debian12", "test_syntax13.py": "syntax13", "test_old_in_the_middle.py": "upgrade",
+          "test_defaults_by_release.py": "upgrade"}
 
 
 class Test(NamedTuple):
@@ -36,7 +37,7 @@ def python_tests():
 
 def catch_tests():
     for path in sorted((TESTS / "unit").rglob("*.cpp")):
-        entry = f"unit_{path.relative_to(TESTS).parts[1]}"
+        entry = f"unit_{path.parent.relative_to(TESTS / 'unit')}"
         literal = r'"((?:[^"\\]|\\.)*)"'
         for found in re.finditer(rf"^TEST_CASE(?:_METHOD)?\((?:\s*\w+,)?((?:\s*{literal})+)", path.read_text(), re.M):
             name = re.sub(r"\\(.)", r"\1", "".join(re.findall(literal, found[1])))
@@ -45,7 +46,9 @@ def catch_tests():
 
 def is_in_file(test, wanted):
     """`wanted` may be broker/journey, test_journey, test_journey.py, or more of the file's path."""
-    return wanted == test.entry or any(f"/{test.file}".endswith(f"/{wanted}{end}") for end in ("", ".py", ".cpp"))
+    if wanted == test.entry or wanted.startswith("unit_") and test.entry.startswith(f"{wanted}/"):
+        return True
+    return any(f"/{test.file}".endswith(f"/{wanted}{end}") for end in ("", ".py", ".cpp"))
 
 
 def find(wanted):

@@ -1,4 +1,4 @@
-"""MinIO and SeaweedFS on loopback, with the interface of s3.S3Server. test/run does not install them."""
+"""MinIO and SeaweedFS on loopback, with the interface of s3.S3Server. test/run --minio installs the first."""
 
 import json
 import os

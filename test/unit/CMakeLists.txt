@@ -9,11 +9,21 @@ foreach(part IN ITEMS proto config daemon)
     target_compile_options(unit_${part} PRIVATE -O0)
     target_precompile_headers(unit_${part} PRIVATE [["test/support/catch.h"]]
       <condition_variable> <deque> <fstream> <functional> <map> <mutex> <random> <set> <span> <thread> <variant>)
-    add_test(NAME unit_${part} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/each_file ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:unit_${part}>
-      WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-    # Some tests fork a process without rights, which then starts threads.
-    set_tests_properties(unit_${part} PROPERTIES LABELS "unit;quick" TIMEOUT 3600 COST 900
-      ENVIRONMENT "AWS_EC2_METADATA_DISABLED=true;TSAN_OPTIONS=die_after_fork=0:suppressions=${PROJECT_SOURCE_DIR}/test/support/tsan.supp")
+    # One entry for each folder, such as unit_daemon/proxy/settle.
+    list(TRANSFORM part_tests REPLACE "/[^/]*$" "" OUTPUT_VARIABLE folders)
+    list(REMOVE_DUPLICATES folders)
+    foreach(folder IN LISTS folders)
+      cmake_path(RELATIVE_PATH folder OUTPUT_VARIABLE name)
+      add_test(NAME unit_${name}
+        COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/each_file ${folder} ${CMAKE_CROSSCOMPILING_EMULATOR} $<TARGET_FILE:unit_${part}>
+        WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+      # Some tests fork a process without rights, which then starts threads.
+      set_tests_properties(unit_${name} PROPERTIES LABELS "unit;quick;core" TIMEOUT 3600
+        ENVIRONMENT "AWS_EC2_METADATA_DISABLED=true;UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1;TSAN_OPTIONS=die_after_fork=0:suppressions=${PROJECT_SOURCE_DIR}/test/support/tsan.supp")
+      if(name MATCHES "^(config|daemon/(broker|proxy|proxy/se.*|runs))$")
+        set_tests_properties(unit_${name} PROPERTIES COST 900)
+      endif()
+    endforeach()
   endif()
 endforeach()
 if(BELLHOP_SANITIZE)

@@ -81,7 +81,9 @@ TEST_CASE("a delivery is settled once, is never lost, and no order repeats for e
   const std::string step = GENERATE(as<std::string>{}, "payload: read", "advance: ack", "advance: reply");
   INFO(step);
   std::mt19937_64 random(seed);
-  for (int story = 0; story < 1000; ++story) {
+  const char* const wanted = std::getenv("BELLHOP_TEST_STORIES");
+  const int stories = wanted != nullptr ? std::stoi(wanted) : 1000;
+  for (int story = 0; story < stories; ++story) {
     std::vector<Act> acts(random() % 7);
     std::string told;
     for (Act& act : acts) {

@@ -1,0 +1,74 @@
+"""Reads the JUnit reports that runs of test/run have left in FOLDER, as RUN/ctest.xml and RUN/pytest/ENTRY.xml.
+
+    outcomes.py slowest FOLDER/RUN   the ten slowest CTest entries of that run
+    outcomes.py skipped FOLDER       the cases that no run has done more than skip, in the form of find_tests.py
+    outcomes.py check FOLDER         fails if there are any
+"""
+
+import collections
+import pathlib
+import re
+import shutil
+import sys
+from typing import NamedTuple
+from xml.etree import ElementTree
+
+# The parameter that a fixture has in place of the servers that are missing.
+PLACEHOLDER = re.compile(r"[\[-]none[\]-]")
+FROM_CONDA_FORGE = re.compile("needs (MinIO|otel-tui)")
+
+
+class Skip(NamedTuple):
+    entry: str
+    name: str  # with its parameters, unless any will do
+    reason: str
+
+
+def slowest(run):
+    entries = ElementTree.parse(run / "ctest.xml").iter("testcase")
+    return sorted(((float(each.get("time")), each.get("name")) for each in entries), reverse=True)[:10]
+
+
+def never_run(folder):
+    """A case has run if it has in any entry of its file, such as the one without TLS."""
+    ran, skips = set(), {}
+    for run in sorted(folder.glob("*/pytest")):
+        for report in sorted(run.rglob("*.xml")):
+            entry = str(report.relative_to(run).with_suffix(""))
+            for case in ElementTree.parse(report).iter("testcase"):
+                module, name, skipped = case.get("classname"), case.get("name"), case.find("skipped")
+                function = name.partition("[")[0]
+                if skipped is None or skipped.get("type") == "pytest.xfail":
+                    ran |= {(module, name), (module, function)}
+                    continue
+                reason = skipped.get("message")
+                if PLACEHOLDER.search(name) and FROM_CONDA_FORGE.match(reason):
+                    name = function
+                skips.setdefault((module, name), Skip(entry, name, reason))
+    return [skip for case, skip in skips.items() if case not in ran]
+
+
+def main(command, folder):
+    if command == "slowest":
+        for time_s, entry in slowest(folder):
+            print(f"{time_s:6.0f} s  {entry}")
+    elif command == "skipped":
+        names = collections.defaultdict(list)
+        for skip in never_run(folder):
+            names[skip.entry].append(skip.name)
+        for entry in names:
+            print(entry.partition("/")[0], entry, ",".join(names[entry]), sep="\t")
+    else:
+        errors = []
+        for skip in never_run(folder):
+            if FROM_CONDA_FORGE.match(skip.reason) and not shutil.which("micromamba"):
+                print(f"Not run, because micromamba is missing: {skip.entry} {skip.name}")
+            else:
+                errors.append(f"Skipped in every run: {skip.entry} {skip.name}: {skip.reason}")
+        sys.exit("\n".join(errors) or 0)
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 3 or sys.argv[1] not in ("slowest", "skipped", "check"):
+        sys.exit(__doc__)
+    main(sys.argv[1], pathlib.Path(sys.argv[2]))
