@@ -5,7 +5,7 @@ import functools
 import time
 from typing import Callable, NamedTuple
 
-from default_services import ACK_EARLY, Publisher, Worker
+from default_services import ACK_EARLY, CONFIRMS, Publisher, Worker
 from default_trial import LARGE, MIXED, SMALL
 
 from support.s3_proxy import Delay, S3Proxy
@@ -103,18 +103,25 @@ def restart_sidecars(trial, workers, stop):
 
 def sigterm(trial):
     restart_broker(trial, trial.start(Worker, ways=["direct"]), trial.rabbit.shutdown)
-    restart_sidecars(trial, trial.start(Worker, ways=["through"]), lambda sidecar: sidecar.sigterm())
+    restart_sidecars(trial, trial.start(Worker, ways=trial.programs), lambda sidecar: sidecar.sigterm())
 
 
 def sigkill(trial):
     restart_broker(trial, trial.start(Worker, ways=["direct"]), trial.rabbit.kill)
-    restart_sidecars(trial, trial.start(Worker, ways=["through"]), lambda sidecar: sidecar.kill())
+    restart_sidecars(trial, trial.start(Worker, ways=trial.programs), lambda sidecar: sidecar.kill())
 
 
 class Event(NamedTuple):
     play: Callable
     # A job or publish loops if it starts more often. Only a lost connection excuses a second start.
     starts_max: int = 1
+    # By how many messages a service may lose more than through the best earlier release.
+    tolerance: int = 0
+    # The four that also go through earlier releases.
+    libraries: tuple = ("python-pika", "python-aio-pika", "node-amqplib", "celery")
+
+    def tolerance_of(self, service):
+        return 0 if isinstance(service, Publisher) and service.library in CONFIRMS else self.tolerance
 
 
 EVENTS = {

@@ -6,6 +6,8 @@
                                body to RESULTS on a second connection. Like Celery and dramatiq, it acknowledges the
                                job even if that connection has failed.
 
+The programs in consumers/ take a mode before a worker's arguments, and also a Unix socket's path as the URL.
+
 A program exits at any error that its library raises, and is started again. A body begins with an id of eight bytes.
 """
 
@@ -47,13 +49,23 @@ LIBRARIES = {
     "celery-solo": celery(worker_pool="solo"),
     "celery-acks-late": celery(task_acks_late=True),
 }
+CONSUMERS = {
+    "python-pika": [*PYTHON, HERE / "consumers/with_pika.py"],
+    "python-aio-pika": [*PYTHON, HERE / "consumers/with_aio_pika.py"],
+    "python-kombu": [*PYTHON, HERE / "consumers/with_kombu.py"],
+    "node-amqplib": ["node", HERE / "consumers/amqplib.js"],
+}
 ACK_EARLY = {"celery", "celery-solo"}
+CONFIRMS = {"python-aio-pika"}
 
 
 class Service:
-    """A supervised program. `sidecar` is None on a direct connection."""
+    """A supervised program. `way` is "direct", "through" or a release. `sidecar` is None on a direct connection.
+    Services that differ only in their way have the same `row`."""
 
-    def __init__(self, library, sidecar, command, log_path):
+    def __init__(self, library, setting, way, sidecar, command, log_path):
+        self.setting, self.way = setting, way
+        self.row = f"{type(self).__name__.lower()} {setting}".strip(), library
         self.library, self.sidecar, self.command, self.log_path = library, sidecar, command, log_path
         self.is_celery = library.startswith("celery")
         self.owed = set()  # The ids that must reach the results.
@@ -61,11 +73,11 @@ class Service:
         self.start()
 
     def __repr__(self):
-        return f"{type(self).__name__} of {self.library}, {self.way}"
+        return ", ".join([*self.row, self.way])
 
-    @property
-    def way(self):
-        return "through" if self.sidecar else "direct"
+    @staticmethod
+    def program(library, libraries):
+        return libraries[library]
 
     def start(self):
         with open(self.log_path, "ab") as log:
@@ -122,10 +134,10 @@ class Publisher(Service):
 class Worker(Service):
     """While `blocks` is set, the handler of an owed job does not get its line."""
 
-    def __init__(self, library, sidecar, command, log_path):
-        self.queue = command[-1]
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.queue = self.command[-1]
         self.blocks = False
-        super().__init__(library, sidecar, command, log_path)
 
     def start(self):
         super().start()
@@ -135,5 +147,36 @@ class Worker(Service):
         self.starts.update(lines)
         self.running += lines
         while self.running and not (self.blocks and self.running[0] in self.owed):
-            self.running.pop(0)
-            self.write("")
+            self.write(self.line_for(self.running.pop(0)))
+
+    def line_for(self, job):
+        return ""
+
+
+class Caller(Worker):
+    """Its handler sends the body to RESULTS with the type "call", and publishes the reply there too. It acknowledges
+    the reply, and then the job, also after 10 s without a reply."""
+
+    @staticmethod
+    def program(library, _):
+        return [*CONSUMERS[library], "call"]
+
+
+class Listener(Worker):
+    """A consumer with no_ack. Its handler takes 2 ms and has no result, so a job is lost if it never starts. After a
+    line that is not empty, the handler stops reading lines."""
+
+    @staticmethod
+    def program(library, _):
+        return [*CONSUMERS[library], "listen"]
+
+    def line_for(self, job):
+        return "go on" if job in self.owed else ""
+
+
+class Reporter(Listener):
+    """Its handler also publishes a note, on the consumer's channel. In aio-pika it goes on if that fails."""
+
+    @staticmethod
+    def program(library, _):
+        return [*CONSUMERS[library], "report"]

@@ -4,8 +4,9 @@ import contextlib
 import json
 import time
 import uuid
+from typing import NamedTuple
 
-from default_services import Publisher, Worker
+from default_services import Listener, Publisher, Worker
 
 from support import amqp
 from support.bellhop import Bellhop
@@ -14,16 +15,37 @@ from support.rabbitmq import TIME_FACTOR, free_port
 SMALL, LARGE = 100, 200_000
 MIXED = (SMALL, LARGE, SMALL, SMALL, LARGE, SMALL)
 STARTING_MAX = 12  # With more at once, programs would miss their libraries' time limits for connecting.
+# Each in a process of its own, because a client that does not read holds up its close.
+CLOSE_CONNECTIONS = """[spawn(fun() -> rabbit_reader:info(Each, [user]) == [{user, <<"USER">>}] andalso
+    rabbit_networking:close_connection(Each, "maintenance") end) || Each <- rabbit_networking:connections()], ok."""
+
+
+class Setting(NamedTuple):
+    """What a service and its sidecar have beyond their defaults."""
+    name: str = ""
+    config: dict = {}
+    env: dict = {}
+    is_unix: bool = False
+    libraries: tuple = ()  # If not empty, only these get the setting.
+    unknown_to: tuple = ()  # These releases run without `config`.
 
 
 class Trial(contextlib.ExitStack):
-    """`libraries` maps names to commands. The test itself sends jobs and reads results through one more sidecar."""
+    """`libraries` maps names to commands. The test itself sends jobs and reads results through one more sidecar.
 
-    def __init__(self, rabbit, s3, folder, libraries):
+    `releases` maps further ways to their programs. A brief trial has only today's program, and shorter events.
+    """
+
+    def __init__(self, rabbit, s3, folder, libraries, releases=None, is_brief=False):
         super().__init__()
+        self.programs, self.is_brief = {**(releases or {}), "through": None}, is_brief
+        self.ways = [*self.programs] if is_brief else ["direct", *self.programs]
+        self.direct_user = f"direct{uuid.uuid4().hex}"
+        rabbit.add_user(self.direct_user, "guest")
+        self.callback(rabbit.delete_user, self.direct_user)
         self.rabbit, self.s3, self.folder, self.libraries = rabbit, s3, folder, libraries
         self.services, self.bodies, self.arrived = [], {}, set()
-        self.excused = set()  # The jobs that a handler had acknowledged early when its sidecar stopped.
+        self.excused = set()  # The ids whose loss docs/testing.md names as an exception.
         self.results = f"results-{uuid.uuid4().hex}"
         self.has_broker = self.has_store = True
         self.callback(self._delete_queues)
@@ -38,9 +60,15 @@ class Trial(contextlib.ExitStack):
             for queue in self.results, *(each.queue for each in self.services if isinstance(each, Worker)):
                 channel.call("queue.delete", queue=queue)
 
-    def _sidecar(self, endpoint):
-        sidecar = Bellhop({"listen": [{"unix": "{socket}"}, {"tcp": f"127.0.0.1:{free_port()}"}],
-                           "broker": {"url": self.rabbit.url}, "stores": {"claims": self.s3.store(endpoint=endpoint)}})
+    def _sidecar(self, endpoint, way="through", setting=Setting()):
+        config = {"listen": [{"unix": "{socket}"}, {"tcp": f"127.0.0.1:{free_port()}"}],
+                  "broker": {"url": self.rabbit.url}, "stores": {"claims": self.s3.store(endpoint=endpoint)},
+                  **({} if way in setting.unknown_to else setting.config)}
+        if "spool" in config:
+            config["spool"] = {"path": str(self.folder / f"spool-{len(self.services)}")}
+            config["broker"].update(username="guest", password="guest")
+            config["listen"][1]["anonymous"] = True
+        sidecar = Bellhop(config, program=self.programs[way], env=setting.env)
         self.callback(sidecar.stop)
         self.callback(sidecar.kill)
         return sidecar
@@ -53,18 +81,22 @@ class Trial(contextlib.ExitStack):
             self.channels[way] = client.channel()
             self.channels[way].call("confirm.select")
         self.channel = self.channels["through"]
+        self.channels["plain"] = self.channels["direct"].client.channel()
 
-    def start(self, *roles, ways=("direct", "through"), endpoint=None):
+    def start(self, *roles, ways=None, endpoint=None, setting=Setting()):
         """Starts each library in these roles, and returns the services once they all work."""
         started = []
-        for library, program in self.libraries.items():
-            for way in ways:
-                sidecar = self._sidecar(endpoint or self.s3.endpoint) if way == "through" else None
-                url = f"amqp://guest:guest@{sidecar.tcp if sidecar else self.rabbit.address}"
+        for library in (each for each in self.libraries if each in (setting.libraries or self.libraries)):
+            for way in ways or self.ways:
+                sidecar, url = None, f"amqp://{self.direct_user}:guest@{self.rabbit.address}"
+                if way != "direct":
+                    sidecar = self._sidecar(endpoint or self.s3.endpoint, way, setting)
+                    url = sidecar.socket if setting.is_unix else f"amqp://guest:guest@{sidecar.tcp}"
                 for role in roles:
-                    jobs = [self.channel.declare(f"jobs-{uuid.uuid4().hex}", durable=True)] if role is Worker else []
-                    log_path = self.folder / f"{library}-{way}-{role.__name__}.log"
-                    started.append(role(library, sidecar, [*program, url, self.results, *jobs], log_path))
+                    jobs = [] if role is Publisher else [self.channel.declare(f"jobs-{uuid.uuid4().hex}", durable=True)]
+                    command = [*role.program(library, self.libraries), url, self.results, *jobs]
+                    log_path = self.folder / f"{len(self.services)}-{library}-{way}.log"
+                    started.append(role(library, setting.name, way, sidecar, command, log_path))
                     self.callback(started[-1].stop)
                     self.services.append(started[-1])
                     if len(started) % STARTING_MAX == 0:
@@ -72,8 +104,9 @@ class Trial(contextlib.ExitStack):
         self.catch_up(started)
         return started
 
-    def send(self, service, size, **task):
-        """Gives a publisher a message, or a worker a job, and returns its id. `task` has Celery's headers."""
+    def send(self, service, size, is_plain=False, **task):
+        """Gives a publisher a message, or a worker a job, and returns its id. `task` has Celery's headers.
+        A plain job needs no store, and its confirm is not awaited."""
         key = f"{len(self.bodies):08}"
         self.bodies[key] = size
         body, properties = self._body(key), {}
@@ -86,24 +119,30 @@ class Trial(contextlib.ExitStack):
             body = json.dumps([[body], {}, {}])
             properties = {"content_type": "application/json", "content_encoding": "utf-8",
                           "headers": {"task": "job", "id": key, **task}}
-        self.channels[service.way].publish("", service.queue, body, delivery_mode=2, **properties)
-        self.channels[service.way].wait_for("basic.ack")
+        channel = self.channels["plain" if is_plain else "through" if service.sidecar else "direct"]
+        channel.publish("", service.queue, body, delivery_mode=2, **properties)
+        if not is_plain:
+            channel.wait_for("basic.ack")
         return key
 
     def _body(self, key):
         return key * (self.bodies[key] // len(key))
 
-    def give(self, services, sizes=MIXED):
+    def give(self, services, sizes=MIXED, is_plain=False):
         for service in services:
-            service.owed.update(self.send(service, size) for size in sizes)
+            service.owed.update(self.send(service, size, is_plain) for size in sizes)
 
     def _poll(self):
         for service in self.services:
             has_sidecar = not service.sidecar or service.sidecar.process.poll() is None
             service.poll(may_restart=self.has_broker and has_sidecar)
+            if isinstance(service, Listener):
+                self.arrived.update(service.starts)
         while self.has_broker and self.has_store and (result := self.channel.get(self.results)):
             body = json.loads(result.body)[0][0] if result.body.startswith(b"[") else result.body.decode()
-            if body == self._body(body[:8]):
+            if result.properties.get("type") == "call":
+                self.channels["plain"].publish("", result.properties["reply_to"], body)
+            elif body == self._body(body[:8]):
                 self.arrived.add(body[:8])
             self.channel.ack(result.delivery_tag)
         time.sleep(0.03)
@@ -115,7 +154,8 @@ class Trial(contextlib.ExitStack):
 
     def wait(self, services, condition, what):
         self.run(120 * TIME_FACTOR, until=lambda: all([condition(each) for each in services]))
-        late = [each for each in services if not condition(each)]
+        # An event may leave a service stuck behind an earlier release, as Celery behind 0.6.0. Its messages are lost.
+        late = [each for each in services if not condition(each) and not (self.programs.get(each.way) and each.owed)]
         assert not late, f"{late} did not {what}\n{self.logs(late)}"
 
     def catch_up(self, services):
@@ -143,8 +183,22 @@ class Trial(contextlib.ExitStack):
         self._connect()
         self.has_broker = True
 
+    def close_direct_connections(self):
+        if "direct" in self.ways:
+            self.rabbit.eval(CLOSE_CONNECTIONS.replace("USER", self.direct_user))
+
     def lost(self, service):
         return service.owed - self.arrived
+
+    def unexcused(self, service):
+        return len(self.lost(service) - self.excused)
+
+    def rows(self):
+        """{row: {way: service}}"""
+        rows = {}
+        for service in self.services:
+            rows.setdefault(service.row, {})[service.way] = service
+        return rows
 
     @staticmethod
     def logs(services):

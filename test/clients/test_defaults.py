@@ -9,7 +9,7 @@ import os
 import pytest
 from default_events import EVENTS
 from default_services import LIBRARIES, Worker, celery
-from default_trial import LARGE, SMALL, Trial
+from default_trial import LARGE, SMALL, Setting, Trial
 from programs import PROGRAMS
 
 from support.rabbitmq import PERMITS_TRANSIENT_QUEUES, TIME_FACTOR
@@ -36,35 +36,34 @@ def test_the_table_has_every_library():
 def test_defaults_fare_no_worse_than_directly(event, own_rabbit, s3, tmp_path, record_property):
     with Trial(own_rabbit, s3, tmp_path, {library: LIBRARIES[library] for library in TABLE[event]}) as trial:
         EVENTS[event].play(trial)
-        controls = {(each.library, type(each)): each for each in trial.services if each.way == "direct"}
-        pairs = [(controls[each.library, type(each)], each) for each in trial.services if each.way == "through"]
+        pairs = [(ways["direct"], ways["through"]) for ways in trial.rows().values()]
 
         def looping(service):
             return sum(service.starts[key] > EVENTS[event].starts_max for key in service.owed)
 
         def loses_more(direct, through):
-            return len(trial.lost(through) - trial.excused) > len(trial.lost(direct))
+            return trial.unexcused(through) > len(trial.lost(direct))
 
         # Only time tells a lost message from a late one. A late one must neither excuse bellhop nor count against it.
         trial.run(10, until=lambda: not any(map(trial.lost, trial.services)))
         trial.run(30 * TIME_FACTOR, until=lambda: not any(loses_more(*pair) for pair in pairs))
 
         for pair in pairs:
-            cell = event, type(pair[0]).__name__, pair[0].library
-            counts = [(len(trial.lost(each)), looping(each)) for each in pair]
-            record_property(" ".join(cell), counts)
-            print(*cell, "(lost, looping) directly and through bellhop:", *counts)
+            counts = {each.way: f"{len(trial.lost(each))}{'L' if looping(each) else ''}" for each in pair}
+            record_property("row", (event, *pair[0].row, len(pair[0].owed), counts))
+            print(*pair[0].row, counts)
         worse = [through for direct, through in pairs
                  if loses_more(direct, through) or looping(through) > looping(direct)]
         assert not worse, f"{worse} fared worse\n{trial.logs(worse)}"
 
 
+@pytest.mark.skipif(not PERMITS_TRANSIENT_QUEUES, reason="this Celery declares transient queues")
 @pytest.mark.parametrize("acks_late, ends", [(False, "in time"), (True, "in time"), (True, "too late")])
 def test_a_drain_that_a_countdown_holds_up_loses_no_task(acks_late, ends, own_rabbit, s3, tmp_path):
     """Celery holds a task with a countdown unacknowledged, so the drain runs to its deadline."""
-    program = celery(task_acks_late=acks_late, worker_enable_remote_control=PERMITS_TRANSIENT_QUEUES)
-    with Trial(own_rabbit, s3, tmp_path, {"celery": program}) as trial:
-        [worker] = workers = trial.start(Worker, ways=["through"])
+    setting = Setting(config={"limits": {"drain_timeout": "10s"}})
+    with Trial(own_rabbit, s3, tmp_path, {"celery": celery(task_acks_late=acks_late)}) as trial:
+        [worker] = workers = trial.start(Worker, ways=["through"], setting=setting)
         tomorrow = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(days=1)
         countdown = trial.send(worker, SMALL, eta=tomorrow.isoformat())
         worker.blocks = True

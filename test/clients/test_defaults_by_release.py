@@ -1,0 +1,45 @@
+"""A service with its library's defaults loses no more through today's program than through the best earlier release.
+
+All ways meet each event together, with the real waits. docs/testing.md describes the events and the exceptions.
+"""
+
+import pytest
+from default_events import EVENTS
+from default_overruns import OVERRUNS
+from default_services import LIBRARIES
+from default_trial import Trial
+
+from support.old_programs import program_of
+from support.rabbitmq import PERMITS_TRANSIENT_QUEUES, TIME_FACTOR
+from support.s3 import S3rver
+
+RELEASES = {"0.6.0": "86fde854", "0.7.0": "e2a81e71"}
+TABLE = {**EVENTS, **OVERRUNS}
+
+
+@pytest.fixture(scope="module")
+def releases():
+    return {version: program_of(commit, f"BELLHOP_TEST_{commit.upper()}_BIN") for version, commit in RELEASES.items()}
+
+
+@pytest.mark.parametrize("name", TABLE)
+def test_defaults_lose_no_more_than_through_a_release(name, releases, own_rabbit, tmp_path, record_property):
+    event = TABLE[name]
+    libraries = {library: LIBRARIES[library] for library in event.libraries}
+    if not PERMITS_TRANSIENT_QUEUES:  # This Celery declares some.
+        libraries.pop("celery", None)
+    with S3rver(tmp_path) as s3, Trial(own_rabbit, s3, tmp_path, libraries, releases) as trial:
+        event.play(trial)
+
+        def worse():
+            return [ways["through"] for ways in trial.rows().values() if trial.unexcused(ways["through"]) >
+                    min(trial.unexcused(ways[version]) for version in RELEASES) + event.tolerance_of(ways["through"])]
+
+        # Only time tells a lost message from a late one.
+        trial.run(5, until=lambda: not any(map(trial.lost, trial.services)))
+        trial.run(15 * TIME_FACTOR, until=lambda: not worse())
+        for row, ways in trial.rows().items():
+            counts = {way: str(len(trial.lost(ways[way]))) for way in trial.ways}
+            record_property("row", (name, *row, len(ways["through"].owed), counts))
+            print(*row, counts, "unexcused:", *(trial.unexcused(ways[way]) for way in trial.ways))
+        assert not worse(), f"{worse()} lost more\n{trial.logs(worse())}"
