@@ -2,9 +2,10 @@
 
 import pytest
 
-from support import backlog
+from support import amqp, backlog
 from support.claims import body_of
 from support.plain_steps import finish, round_trip
+from support.retries import ATTEMPT, nack, rule
 
 
 @pytest.mark.parametrize("keys, left", [({"own_retries": {"exchanges": [""]}}, 1), ({}, 2)], ids=["certain", "unsure"])
@@ -50,3 +51,19 @@ def test_a_spooled_header_too_large_for_the_broker_is_set_aside_and_holds_up_not
     backlog.wait_for(daemon, waiting=0, set_aside=1)
     assert backlog.bodies(direct, queue) == [b"next"]
     daemon.wait_log("too large for the broker's frames")
+
+
+def test_a_retry_without_a_channel_for_its_copy_goes_back_uncounted(own_rabbit, bellhop, broker, name):
+    direct = broker.channel()
+    queue = direct.declare(name(), durable=True)
+    direct.publish("", queue, b"job")
+    own_rabbit.eval("application:set_env(rabbit, channel_max, 1).")
+    daemon = bellhop(rule(queue, "10ms", consume={"hold_max": "1s"}))
+    worker = amqp.connect(daemon.socket).channel()
+    worker.call("basic.consume", queue=queue)
+    nack(worker, worker.deliver())
+    daemon.wait_log("the copy needs a second: raise its channel_max")
+    again = worker.deliver()
+    assert (again.body, again.redelivered, again.headers.get(ATTEMPT, 1)) == (b"job", True, 1)
+    worker.ack(again.delivery_tag)
+    worker.client.close()
