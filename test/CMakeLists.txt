@@ -42,7 +42,8 @@ set(BELLHOP_SLOW_TESTS "clients/.*" "s3/(store_.*|scratch|faults|credentials)" "
   "broker/(demo|slip_by_.*|replay|reload|tap|consume_backlog|spool_forwarding|http_polling|upstream_(tls|external)|same_limits)"
   "deploy/(kubernetes.*|notify|prometheus)" "amqp10/(faults|random_traffic|same_libraries|steps)" "newer/.*" "releases/.*"
   "amqp10_basics/.*" "s3/(answers|azure|ranges|requests)" "broker/(same_logins|spool_sessions|traces_collector)"
-  "broker/(check_broker|looks|slip_pipeline|http_(answers|hostile|work))" "fault/(drain.*|fleet|moving|soak|tracked_runs)")
+  "broker/(check_broker|looks|slip_pipeline|http_(answers|hostile|work))" "fault/(drain.*|fleet|moving|soak|tracked_runs)"
+  "broker/(topology_.*|selectors|slip_(result|way_out))" "amqp10/(random_journeys|results)" "fault/own_connections")
 
 include(python_tests.cmake)
 foreach(kind IN ITEMS unit documents style flow broker amqp10 s3 contract clients fault deploy kubernetes mounts pods releases last_release upgrade platforms lint bench)
