@@ -32,3 +32,16 @@ def test_a_queue_in_use_keeps_its_own(site, bellhop, name):
     site.worker(daemon, queue)
     site.put(queue, claim(MISSING))
     site.wait_count(queue + ".parked", 1)
+
+
+def test_a_user_without_the_shared_queue_keeps_its_own(site, bellhop, name):
+    user = name("user")
+    site.node.add_user(user, "secret", "^orders", "^(orders|amq.default$)", "^orders", site.vhost)
+    daemon = bellhop({"broker": {"url": site.node.url, "username": user, "password": "secret"}})
+    Marker(daemon).remove()
+    caller = site.channel(daemon.socket)
+    site.put(caller.declare("orders", auto_delete=True), claim(MISSING))
+    caller.call("basic.consume", queue="orders", no_ack=True)
+    daemon.wait_log("delivery held")
+    caller.client.close()
+    site.wait_count("orders.parked", 1)

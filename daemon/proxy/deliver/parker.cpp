@@ -3,6 +3,7 @@
 #include "daemon/broker/reply_texts.h"
 #include "daemon/pipeline/park.h"
 #include "proto/method.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -53,7 +54,21 @@ std::shared_ptr<const bool> Parker::ask_if_queue_ends(const Delivery& delivery) 
     *ends = answer.kind == PrivateChannel::Outcome::Kind::acked ? answer.consumer_count <= *own_count
                                                                 : says_no_queue(answer.text);
   };
+  PrivateChannel::Item trial;
+  trial.asks = true;
+  trial.frames = question.frames;  // if the queue stays, nothing is to be declared
   republisher_.ask_before_parks(std::move(question));
+  // A user who may not declare the shared queue keeps the one of its own.
+  trial.prepare = [this, ends](PrivateChannel::Item& sent) {
+    if (!*ends) return;
+    sent.frames.clear();
+    put_declaration(sent.frames, state_.private_channel_id,
+                    kept_queue_declaration(parked_queue_of("", false), state_.config().kept_queues));
+  };
+  trial.done = [ends](const PrivateChannel::Outcome& answer) {
+    if (answer.code == proto::reply::access_refused) *ends = false;
+  };
+  if (!state_.config().broker.is_topology_external) republisher_.ask_before_parks(std::move(trial));
   asked_queue_ = delivery.queue;
   asked_queue_ends_ = ends;
   return ends;
@@ -103,20 +118,20 @@ void Parker::park(Channel& channel, const Delivery& delivery, bool holds_get, Do
   gets_ += holds_get ? 1 : 0;
   forgotten_ += delivery.no_ack ? 1 : 0;
   bytes_ += bytes;
-  park->done = [this, &queue = park->to.routing_key, memory, bytes, holds_get, no_ack = delivery.no_ack,
-                done = std::move(done)](const Republisher::Outcome& outcome) {
+  park->done = [this, queue, &chosen = park->to.routing_key, memory, bytes, holds_get,
+                no_ack = delivery.no_ack, done = std::move(done)](const Republisher::Outcome& outcome) {
     parks_--;
     gets_ -= holds_get ? 1 : 0;
     forgotten_ -= no_ack ? 1 : 0;
     bytes_ -= bytes;
     *memory = {};
-    if (outcome.is_confirmed()) return done(Outcome::parked, queue);
+    if (outcome.is_confirmed()) return done(Outcome::parked, chosen);
     const bool is_refused = outcome.kind == Republisher::Outcome::Kind::refused;
     if (is_refused && refused_until_ms_.size() < refusals_max)
       refused_until_ms_[queue] =
           host_.now_ms() + (outcome_of_refusal() == Outcome::never ? refusal_ms : import_wait_ms);
     done(is_refused ? outcome_of_refusal() : Outcome::not_now,
-         "queue '" + queue + "' did not take it: " + outcome.text);
+         "queue '" + chosen + "' did not take it: " + outcome.text);
   };
   republisher_.begin(channel, delivery.no_ack ? 0 : delivery.tag, park);
 }

@@ -107,8 +107,7 @@ void Undeliverable::park(const std::shared_ptr<Delivery>& delivery) {
     parking_.add(delivery);
   }
   // The input is gone when the park is confirmed.
-  const std::string queue =
-      parked_queue_of(delivery->queue, state_.exclusive_queues.contains(delivery->queue));
+  const std::string queue = state_.parked_queue_for(delivery->queue);
   const auto header = proto::decode_content_header(delivery->header);
   const RunPlace place =
       header ? place_of_park(state_, channel->inputs.find(delivery->tag), header.value(), queue)
