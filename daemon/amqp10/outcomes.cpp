@@ -150,7 +150,7 @@ void Outcomes::apply(AmqpLink& link, uint64_t tag) {
     // A reply has taken it.
     if (!channel->replied.empty()) channel->replied.settle(tag, false);
   } else if (delivery->wish == Wish::requeue ||
-             (delivery->wish == Wish::accept && bridge_.relay.has_flushed() &&
+             (delivery->wish == Wish::accept && bridge_.relay.has_begun_flush() &&
               follows_dropped_publish(bridge_, link.session, channel->inputs.find(tag)))) {
     give_frames();  // they may close the channel, which takes some tags
     if (channel->tags.owner(tag) == TagWindow::Owner::client) bridge_.relay.requeue(*channel, tag);

@@ -81,7 +81,7 @@ void Closing::close_after_flush(Channel& channel, const std::string& text, const
     flush = std::make_unique<ChannelClose::Flush>(
         ChannelClose::Flush{text, host_.client_write_position(), host_.now_ms()});
     flushing_.push_back(channel.id);
-    has_flushed_ = true;
+    has_begun_flush_ = true;
     host_.wake_within(0);
   }
   if (!flush->failed_store.empty()) return;
@@ -91,14 +91,13 @@ void Closing::close_after_flush(Channel& channel, const std::string& text, const
 
 bool Closing::is_flushed(Channel& channel) {
   using Stage = PublishAssembly::Stage;
-  constexpr uint64_t burst_ms = 50;  // a store may fail sooner than the client writes the rest of its burst
   if (channel.publishes.has_publishes()) {
     const PublishQueue::Entry& front = channel.publishes.front();
     if (front.job != nullptr) return front.job->is_after_flush;
     return front.kind == PublishQueue::Entry::Kind::method && front.changes_mode();
   }
-  return host_.now_ms() >= channel.end.flush_->began_ms + burst_ms && channel.in.stage != Stage::header &&
-         channel.in.stage != Stage::start &&
+  return host_.now_ms() >= channel.end.flush_->began_ms + host_.client_burst_ms() &&
+         channel.in.stage != Stage::header && channel.in.stage != Stage::start &&
          host_.has_handled_client_up_to(channel.end.flush_->until_position);
 }
 

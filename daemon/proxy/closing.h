@@ -42,7 +42,7 @@ class Closing : SessionPart {
   // any.
   void close_after_flush(Channel& channel, const std::string& text, const std::string& failed_store);
   // Whether any channel of the session has begun such a flush.
-  bool has_flushed() const { return has_flushed_; }
+  bool has_begun_flush() const { return has_begun_flush_; }
   // The close that waited until the broker has the whole publish that was being relayed. Precondition:
   // channel.end.waits_for_whole().
   void close_when_whole(Channel& channel);
@@ -66,6 +66,7 @@ class Closing : SessionPart {
   // Tells the client of closes that it may know by now, and forgets channels whose last return is handed
   // over. Once a turn, before the flush. True: a channel gave back what it held.
   bool pump();
+  // bellhop closes a channel, or will after its flush, and the client does not know yet.
   bool has_untold() const { return !untold_.empty() || !flushing_.empty(); }
   // Ends a channel at once, its returns included.
   void forget(uint16_t id);
@@ -88,7 +89,7 @@ class Closing : SessionPart {
   std::vector<uint16_t> untold_;   // channels that bellhop closes, and whose client does not know yet
   std::vector<uint16_t> unended_;  // channels whose close-ok stands behind their returns
   std::vector<uint16_t> flushing_;
-  bool has_flushed_ = false;
+  bool has_begun_flush_ = false;
 };
 
 }  // namespace bellhop

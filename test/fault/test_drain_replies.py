@@ -22,6 +22,8 @@ def test_a_reply_reaches_the_handler_and_no_new_job_does(site, bellhop, name, ki
     site.put(jobs, b"job")
     worker = site.worker(daemon, jobs)
     job = worker.deliver()
+    worker.publish("", "nowhere", b"a return has no tag", mandatory=True)
+    worker.wait_for("basic.return")
     if place == "new connection":
         drain(site, daemon)
     caller = worker if place == "channel" else site.channel(daemon.socket)
@@ -71,3 +73,20 @@ def test_temporary_work_queues_do_not_keep_each_other_going(site, bellhop, name)
     other.ack(1)
     assert daemon.wait() == 0 and "closes what is left" not in daemon.log
     site.wait_count(queues[1], 1)
+
+
+def test_a_caller_without_acks_gets_replies_as_long_as_it_may_call(site, bellhop, name):
+    daemon = bellhop()
+    caller = site.channel(daemon.socket)
+    replies, transaction = caller.declare(name("replies"), auto_delete=True), caller.client.channel()
+    caller.call("basic.consume", queue=replies, no_ack=True)
+    transaction.call("tx.select")
+    transaction.publish("", "nowhere", b"keeps the session")
+    caller.count(replies)  # bellhop has read that
+    daemon.sigterm()
+    daemon.wait_log("draining")
+    caller.expect_nothing()
+    site.put(replies, b"reply")
+    assert caller.deliver().body == b"reply"
+    transaction.call("tx.commit")
+    assert daemon.wait() == 0 and "closes what is left" not in daemon.log

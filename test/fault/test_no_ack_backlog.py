@@ -6,6 +6,7 @@ import select
 import pytest
 
 from support import amqp
+from support.bellhop import short_waits
 from support.claims import body_of, claim, put_object
 from support.proxy import Proxy
 from support.rabbitmq import free_port, wait_until
@@ -15,8 +16,8 @@ from support.stalls import repeated_after_stall
 DOORS = pytest.mark.parametrize("door", ["socket", "tcp"])
 
 
-def start(bellhop, **config):
-    return bellhop({"listen": [{"unix": "{socket}"}, {"tcp": f"127.0.0.1:{free_port()}"}], **config})
+def start(bellhop, env=None, **config):
+    return bellhop({"listen": [{"unix": "{socket}"}, {"tcp": f"127.0.0.1:{free_port()}"}], **config}, env=env)
 
 
 def behind(site, address, queue):
@@ -71,7 +72,7 @@ def test_what_it_cannot_read_in_time_is_parked(site, bellhop, door, count, size)
         fill(site, queue, count, size)
     consumer = behind(site, getattr(daemon, door), queue)
     daemon.sigterm()
-    assert daemon.wait() == 0
+    assert daemon.wait() == 0 and "a no_ack consumer is still busy" in daemon.log
     assert_rest_is_kept(site, queue, count - len(read_to_the_end(consumer)))
 
 
@@ -79,8 +80,7 @@ def test_what_it_cannot_read_in_time_is_parked(site, bellhop, door, count, size)
 def test_it_can_read_on_after_the_broker_is_lost(site, bellhop, rabbit, gate, door):
     """Some claims are still being fetched then."""
     with Proxy(rabbit.upstream) as proxy:
-        daemon = bellhop({"listen": [{"unix": "{socket}"}, {"tcp": f"127.0.0.1:{free_port()}"}],
-                          "broker": {"url": proxy.url}}, env=gate.env)
+        daemon = start(bellhop, gate.env, broker={"url": proxy.url})
         queue = site.queue()
         site.put(queue, b"first", *[claim(put_object(daemon, body_of(2_000_000)))] * 3, b"last")
         gate.close(call="pread")
@@ -91,3 +91,17 @@ def test_it_can_read_on_after_the_broker_is_lost(site, bellhop, rabbit, gate, do
         daemon.wait_log("the broker connection was lost")
         gate.open()
         assert len(read_to_the_end(consumer)) == 5
+
+
+@DOORS
+def test_a_publisher_that_never_reads_its_delivery_still_learns_of_a_lost_broker(site, bellhop, rabbit, door):
+    with Proxy(rabbit.upstream) as proxy:
+        daemon, queue = start(bellhop, short_waits(close=600_000), broker={"url": proxy.url}), site.queue()
+        site.put(queue, b"unread")
+        channel = behind(site, getattr(daemon, door), queue)
+        proxy.cut()
+        daemon.wait_log("the broker connection was lost")
+        for _ in range(2):
+            channel.client.send_raw(b"".join(channel.publish_frames("", queue, b"dropped")))
+        daemon.wait_log("session closed session=1 ")
+        assert read_to_the_end(channel) == [b"unread"]

@@ -8,7 +8,7 @@ from support import slips
 from support.admin import Admin
 from support.bellhop import short_waits
 from support.claims import body_of
-from support.plain_steps import Steps
+from support.plain_steps import Steps, round_trip
 from support.rabbitmq import free_port, wait_until
 from support.s3_proxy import UNAVAILABLE, Hang, Reply
 from support.stalls import repeated_after_stall
@@ -103,6 +103,22 @@ def test_a_hop_behind_it_leaves_its_input(site, bellhop, config, answer, names_t
     answer(Reply(400))
     worker.expect_close(541)
     line.assert_left(line.channel(), a=1)
+
+
+def test_runs_go_on_whose_hops_wait_on_another_connection(site, bellhop, config, answer):
+    line = Steps(site, bellhop, {}, {}, config=config(), retry=["50ms"])
+    line.put(b"1", b"2", b"3")
+    worker, sender = line.worker(), line.channel()
+    beside = sender.client.channel()
+    for result in LARGE, b"small", b"small":
+        got = worker.deliver()
+        slips.hop(sender, got, result, ack=False)
+        round_trip(beside)
+        worker.ack(got.delivery_tag)
+    answer(Reply(400))
+    sender.expect_close(541)
+    assert sorted(worker.deliver().body for _ in range(3)) == [b"1", b"2", b"3"]
+    line.assert_left(worker, a=3)
 
 
 @pytest.mark.parametrize("begins", ["before", "behind"])

@@ -25,6 +25,8 @@ class SessionHost {
   virtual uint64_t client_write_position() const { return 0; }
   // Whether the relay has had all the client's whole frames up to such a position.
   virtual bool has_handled_client_up_to(uint64_t /*position*/) { return true; }
+  // How long the rest of a burst may take to reach the socket. A store may fail sooner.
+  virtual uint64_t client_burst_ms() const { return 0; }
   // widen_unix_socket() (wire/unix_socket.h) for the client's socket.
   virtual std::optional<size_t> widen_client_socket() = 0;
   // Closes the connection by bellhop's own decision. Frames already relayed stay relayed. `method`: what the

@@ -20,9 +20,6 @@
 
 namespace bellhop {
 
-// What a client was handed of deliveries that no broker would send again. unread: as of the last tick.
-enum class NoAckDeliveries : uint8_t { none, unread, read };
-
 struct SessionState {
   SessionState(Shared& all, uint64_t id, Door door, std::string peer)
       : shared(all),
@@ -122,8 +119,12 @@ struct SessionState {
   bool deliveries_stopped =
       false;                 // no new delivery is begun: the session drains, closes or has lost its client
   bool is_draining = false;  // the process is shutting down
-  NoAckDeliveries no_ack = NoAckDeliveries::none;
-  bool parks_no_ack = false;      // a drain has no more time for its slow client
+  // Of deliveries that no broker would send again: whether the client was ever handed one, and how many since
+  // a tick last found its socket read empty.
+  bool had_no_ack = false;
+  uint64_t unread_no_ack = 0;
+  // Steps of a drain (session/consumer_drain.h).
+  bool ends_temporary_consumers = false, parks_no_ack = false;
   bool gives_up_uploads = false;  // its last deadline has come, so that even a healthy store is not awaited
   // A payload is on its way to failed_store, or has just arrived: the waits of a close do not run out.
   mutable bool is_copying_payload = false;

@@ -15,6 +15,7 @@ class WorkingHandlers {
  public:
   // The queues of a session's unsettled deliveries from before the drain, each as Consumer::temporary_queue.
   using Queues = std::set<uint64_t>;
+  static constexpr uint64_t other_queue = 0;  // any that is not known to be temporary
 
   void set(uint64_t session_id, Queues queues) {
     const std::lock_guard lock(mutex_);

@@ -17,7 +17,10 @@ class Handover {
     if (content.client_tag != 0) tracker_.return_handed(channel, content.client_tag);
     if (content.kind == DeliveryKind::returned || content.kind == DeliveryKind::notice) return;
     state_.events.delivered(path, facts);
-    if (content.no_ack || content.settle_when_handed) state_.no_ack = NoAckDeliveries::unread;
+    if (content.no_ack || content.settle_when_handed) {
+      state_.had_no_ack = true;
+      state_.unread_no_ack++;
+    }
     if (content.no_ack) return;
     if (content.settle_when_handed) {
       proxy_acks_.ack(channel, content.tag, RunLocation::unknown);              // it is no input

@@ -31,7 +31,6 @@ bool PublishPump::waits(Channel& channel, Bytes method) {
 }
 
 bool PublishPump::waits(Channel& channel, const PublishQueue::Entry& front) {
-  jobs_.give_up_if_due(channel);
   if (front.kind == Kind::job)
     return !front.job->is_done || (front.job->input != nullptr && front.job->input->is_pending()) ||
            resends_.is_comparing(front.job);
@@ -66,7 +65,9 @@ bool PublishPump::pump() {
 bool PublishPump::pump(Channel& channel) {
   auto goes_on = [&] { return !state_.ending && (channel.end.is_open() || channel.end.is_client_closing()); };
   bool has_released = false;
-  while (!channel.publishes.empty() && goes_on() && !waits(channel, channel.publishes.front())) {
+  while (!channel.publishes.empty() && goes_on()) {
+    jobs_.give_up_if_due(channel);
+    if (waits(channel, channel.publishes.front())) break;
     has_released = true;
     PublishQueue::Entry entry = channel.publishes.pop_front();
     switch (entry.kind) {

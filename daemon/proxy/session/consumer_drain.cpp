@@ -1,31 +1,46 @@
 #include "daemon/proxy/session/consumer_drain.h"
 
+#include <algorithm>
 #include <utility>
+#include <vector>
+
+#include "daemon/log/log_line.h"
 
 namespace bellhop {
 
 namespace {
 
 constexpr uint64_t report_interval_ms = 50, writer_pause_ms = 500;
+constexpr uint64_t slow_after_ms = 500;  // without reading its socket empty
+
+// The tag of the delivery that needs an ack and is on its way to the client, or 0.
+uint64_t arriving_job_tag(const Channel& channel) {
+  if (!channel.deliveries.empty())
+    return channel.deliveries.front()->no_ack ? 0 : channel.deliveries.front()->tag;
+  const bool has_begun = channel.out.is_half_out() || channel.out.stage == DeliveryAssembly::Stage::start;
+  return has_begun && !channel.out.no_ack ? channel.out.tag : 0;
+}
 
 void add_queues_in_work(WorkingHandlers::Queues& queues, const Channel& channel) {
-  if (channel.inputs.count_of(InputState::awaits_reply) != 0) queues.insert(0);
-  for (const uint64_t tag : channel.tags.unsettled()) {
-    if (tag > channel.last_tag_before_drain || queues.contains(0)) return;
-    if (channel.tags.owner(tag) != TagWindow::Owner::client) continue;
-    uint64_t queue = 0;
+  const auto add = [&](uint64_t tag) {
+    uint64_t queue = WorkingHandlers::other_queue;
     channel.consumers.for_each([&](const std::string& consumer_tag, const Consumer& each) {
       if (channel.revoked.is_of(tag, consumer_tag)) queue = each.temporary_queue;
     });
     queues.insert(queue);
+  };
+  if (channel.inputs.count_of(InputState::awaits_reply) != 0) queues.insert(WorkingHandlers::other_queue);
+  if (const uint64_t tag = arriving_job_tag(channel); tag != 0 && tag <= channel.last_tag_before_drain)
+    add(tag);
+  for (const uint64_t tag : channel.tags.unsettled()) {
+    if (tag > channel.last_tag_before_drain || queues.contains(WorkingHandlers::other_queue)) return;
+    if (channel.tags.owner(tag) == TagWindow::Owner::client) add(tag);
   }
 }
 
-// The delivery that is half out needs an ack, so a handler is about to begin.
-bool is_handing_over_job(const Relay& relay) {
-  return relay.is_half_out() && relay.channels().any([](const Channel& each) {
-    if (each.out.is_half_out()) return !each.out.no_ack;
-    return !each.deliveries.empty() && !each.deliveries.front()->no_ack;
+bool takes_jobs_without_acks(const Channel& channel) {
+  return nullptr != channel.consumers.find_if([](const Consumer& each) {
+    return each.no_ack && each.temporary_queue == 0 && each.queue != direct_reply_queue;
   });
 }
 
@@ -33,26 +48,23 @@ bool is_handing_over_job(const Relay& relay) {
 
 void ConsumerDrain::begin(const Relay& relay) {
   for (const auto& channel : relay.channels().all()) {
-    if (channel != nullptr) channel->last_tag_before_drain = channel->out.tag;
+    if (channel == nullptr) continue;
+    const std::vector<uint64_t> tags = channel->tags.unsettled();
+    channel->last_tag_before_drain = std::max(channel->out.tag, tags.empty() ? 0 : tags.back());
   }
 }
 
 void ConsumerDrain::report(const Relay* relay) {
-  if (relay == nullptr || (!relay->has_working_handler() && !is_handing_over_job(*relay))) {
+  if (relay == nullptr || (!relay->has_working_handler() && !relay->channels().any([](const Channel& each) {
+        return arriving_job_tag(each) != 0;
+      }))) {
     next_report_ms_ = 0;
     return session_.shared.working_handlers.remove(session_.session_id);
   }
   if (io_.now_ms() < next_report_ms_) return;
   WorkingHandlers::Queues queues;
   for (const auto& channel : relay->channels().all()) {
-    if (channel == nullptr) continue;
-    add_queues_in_work(queues, *channel);
-    // A delivery that had begun before the drain gets its tag only with its last byte.
-    const Settlement& next = channel->deliveries.empty() ? static_cast<const Settlement&>(channel->out)
-                                                         : *channel->deliveries.front();
-    const bool is_arriving = !channel->deliveries.empty() || channel->out.is_half_out() ||
-                             channel->out.stage == DeliveryAssembly::Stage::start;
-    if (is_arriving && !next.no_ack && next.tag <= channel->last_tag_before_drain) queues.insert(0);
+    if (channel != nullptr) add_queues_in_work(queues, *channel);
   }
   session_.shared.working_handlers.set(session_.session_id, std::move(queues));
   next_report_ms_ = io_.now_ms() + report_interval_ms;
@@ -61,32 +73,40 @@ void ConsumerDrain::report(const Relay* relay) {
 bool ConsumerDrain::advance(Relay* relay) {
   report(relay);
   if (relay == nullptr) return false;
+  const bool is_behind = session_.unread_no_ack != 0 || relay->has_no_ack_to_hand_over();
+  if (!is_behind) caught_up_at_ms_ = io_.now_ms();
+  const bool is_slow = io_.now_ms() >= caught_up_at_ms_ + slow_after_ms;
   const bool is_late = session_.shared.is_drain_late;
-  if (is_late && session_.has_broker && !session_.parks_no_ack && session_.no_ack != NoAckDeliveries::none &&
+  if (is_late && is_slow && session_.has_broker && !session_.parks_no_ack &&
       (!io_.outbox(Side::client).empty() || !io_.reads_broker())) {
-    session_.parks_no_ack = true;
+    session_.ends_temporary_consumers = session_.parks_no_ack = true;
     relay->park_all_no_ack();
     io_.wake_within(0);
   }
+  // A consumer that is not cancelled may never be quite done.
+  const bool takes_jobs = relay->channels().any(takes_jobs_without_acks);
+  const bool is_busy = takes_jobs ? is_still_writing(*relay) || is_behind : is_slow;
+  if (is_late && is_busy && !std::exchange(has_warned_, true))
+    log_warn(
+        "a no_ack consumer is still busy, and may lose what it has not handled: raise limits.drain_timeout",
+        session_.who());
   return relay->has_working_handler() || relay->is_half_out() ||
-         (!is_late && (is_still_writing(*relay) || session_.no_ack == NoAckDeliveries::unread ||
-                       relay->has_no_ack_to_hand_over() || awaits_broker(*relay)));
+         (!is_late && (is_busy || awaits_broker(*relay)));
 }
 
 // Most libraries read far ahead of their handler, and discard that backlog when a publish meets the close.
 bool ConsumerDrain::is_still_writing(const Relay& relay) {
-  if (session_.no_ack == NoAckDeliveries::none) return false;
   uint64_t published = 0;
-  bool has_consumer = false;
   for (const auto& channel : relay.channels().all()) {
-    if (channel == nullptr) continue;
-    published += channel->published;
-    has_consumer |= channel->consumers.find_if([this](const Consumer& each) {
-      return is_among(StoppedConsumers::without_acks, each, session_);
-    }) != nullptr;
+    if (channel != nullptr) published += channel->published;
   }
   if (std::exchange(published_, published) != published) writes_until_ms_ = io_.now_ms() + writer_pause_ms;
-  return has_consumer && io_.now_ms() < writes_until_ms_;
+  return session_.had_no_ack && io_.now_ms() < writes_until_ms_;
+}
+
+bool ConsumerDrain::finish(const Relay& relay) {
+  if (!std::exchange(session_.ends_temporary_consumers, true) && awaits_broker(relay)) io_.wake_within(0);
+  return !awaits_broker(relay) && (session_.unread_no_ack == 0 || io_.outbox(Side::client).empty());
 }
 
 bool ConsumerDrain::stops_no_ack_consumers() const {

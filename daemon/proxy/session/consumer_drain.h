@@ -2,8 +2,9 @@
 //
 // 1. It reports the deliveries that the client holds, so that all sessions serve the replies to its handlers.
 // 2. Once no client holds a delivery, it has the no_ack consumers cancelled. The broker's answer follows the
-// last message that it has sent them and forgotten.
-// 3. It keeps the session open until the client has read those messages, and has paused in writing.
+//    last message that it has sent them and forgotten. Those of temporary queues may await replies, so they
+//    are cancelled only just before the close.
+// 3. It keeps the session open until the client has read those messages, and has paused in publishing.
 // 4. Late in the drain, it parks the messages that the client's socket still has no room for.
 //
 // One thread (the session's).
@@ -22,6 +23,8 @@ class ConsumerDrain {
   // At the end of each turn. `relay` is null unless the session is running. Returns whether the client may
   // still publish a result, on any connection.
   bool advance(Relay* relay);
+  // For a session that has nothing else to wait for. False: its no_ack consumers have not ended yet.
+  bool finish(const Relay& relay);
   bool stops_no_ack_consumers() const;
   // A close would lose no_ack deliveries that the broker has sent, or may still send.
   bool awaits_broker(const Relay& relay) const;
@@ -32,8 +35,9 @@ class ConsumerDrain {
 
   SessionState& session_;
   SessionIo& io_;
-  uint64_t next_report_ms_ = 0;
+  uint64_t next_report_ms_ = 0, caught_up_at_ms_ = 0;
   uint64_t published_ = 0, writes_until_ms_ = 0;
+  bool has_warned_ = false;
 };
 
 }  // namespace bellhop

@@ -21,6 +21,7 @@ constexpr uint64_t body_read_wait_ms = 1000;  // for the close-ok behind a resto
 constexpr uint64_t peer_end_wait_ms = 2000;   // for the end of a socket whose writes are shut
 
 const uint64_t close_wait_ms = fixed_wait_ms("close", 5000);  // for a close-ok
+const uint64_t backlog_wait_ms = 6 * close_wait_ms;           // for one behind unread no_ack deliveries
 const uint64_t linger_ms = fixed_wait_ms("linger", 5000);     // for copies and parks
 
 }  // namespace
@@ -204,6 +205,7 @@ void Lifecycle::stop(const std::string& why, uint64_t within_ms) {
   if (stop_within_ms_ != 0) return;
   stop_within_ms_ = std::max<uint64_t>(within_ms, 1);
   stop_reason_ = why;
+  session_.ends_temporary_consumers = true;
   shorten_waits();
   if (is_opening()) return abort(SessionEnd::drained, why);
   if (!is_open()) return;
@@ -282,17 +284,27 @@ uint64_t Lifecycle::close_ok_wait_ms() {
   constexpr size_t code_at = frame_head_bytes + 4;
   const bool is_forced =
       pending_close_.size() >= code_at + 2 && load_u16(&pending_close_[code_at]) == reply::connection_forced;
-  if (!is_forced || session_.no_ack == NoAckDeliveries::unread || relay_ == nullptr ||
-      session_.is_translated || session_.local != nullptr || !relay_->may_publish_unconfirmed() ||
+  if (!is_forced || relay_ == nullptr || session_.is_translated || session_.local != nullptr ||
+      !relay_->may_publish_unconfirmed() ||
       (!relay_->has_published_unconfirmed() && relay_->channels().may_hold_deliveries()))
     return wait_ms(close_wait_ms);
   // With a spool, clients may write on through an outage, and then read its confirms and the close.
   if (session_.shared.spool != nullptr && !session_.is_draining) return wait_ms(close_wait_ms);
+  if (session_.unread_no_ack != 0) {
+    publishes_until_close_ = session_.unread_no_ack + 1;
+    return wait_ms(backlog_wait_ms);
+  }
   io_.flush(Side::client);
   if (!io_.outbox(Side::client).empty()) return wait_ms(close_wait_ms);
   // After a FIN one more write would succeed, but a reset discards what the client has not read.
-  if (session_.no_ack == NoAckDeliveries::none) io_.reset_client_at_close();
+  if (!session_.had_no_ack) io_.reset_client_at_close();
   return relay_->has_published_unconfirmed() ? 1 : wait_ms(idle_close_wait_ms);
+}
+
+// A failed write would cost a consumer its unread backlog, so it may publish once for each such delivery.
+// Beyond that, more would be lost than saved.
+void Lifecycle::on_ignored_publish() {
+  if (publishes_until_close_ != 0 && --publishes_until_close_ == 0) deadlines_.shorten(Deadline::client, 1);
 }
 
 void Lifecycle::send_close_ok() {
@@ -390,9 +402,7 @@ void Lifecycle::note_unsettled() {
 void Lifecycle::advance_drain() {
   note_unsettled();
   if ((state_ != State::running && state_ != State::resting) || session_.shared.awaits_handlers) return;
-  const bool owes_no_ack = consumers_.awaits_broker(*relay_) ||
-                           (session_.no_ack == NoAckDeliveries::unread && !io_.outbox(Side::client).empty());
-  if (!relay_->is_drained() || !is_settled() || owes_no_ack) {
+  if (!relay_->is_drained() || !is_settled() || !consumers_.finish(*relay_)) {
     if (state_ == State::resting) move_to(State::running);
     return;
   }

@@ -117,6 +117,8 @@ class Lifecycle {
 
   void on_client_close();
   void on_client_close_ok();
+  // The client has published after the connection began to end.
+  void on_ignored_publish();
   void on_client_socket_end(const std::string& reason);
   void on_client_silent(const std::string& reason);
   // No further whole frame comes from the client. Half-sent publishes are dropped.
@@ -185,6 +187,7 @@ class Lifecycle {
   std::unique_ptr<Relay> relay_;
   uint64_t stop_within_ms_ = 0;  // 0: stop() was not called
   std::string stop_reason_;
+  uint64_t publishes_until_close_ = 0;  // 0: they are not counted
   bool has_rested_ = false, input_ended_ = false, channels_dropped_ = false;
   // As of the client's end, or the close at the broker.
   bool had_unproven_publishes_ = false, had_deliveries_ = false;

@@ -52,7 +52,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   void close_after_flush(Channel& channel, const std::string& text) {
     closing_.close_after_flush(channel, text, {});
   }
-  bool has_flushed() const { return closing_.has_flushed(); }
+  bool has_begun_flush() const { return closing_.has_begun_flush(); }
   ReturnedStarts& returned_starts() { return returned_starts_; }
   // Does what can be done now of what waited. Once a turn, after the frames and before the
   // flush.

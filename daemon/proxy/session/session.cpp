@@ -226,6 +226,7 @@ bool Session::run_client() {
                        "COMMAND_INVALID - a channel's frame before connection.open-ok");
     } else if (!lifecycle_.is_open()) {
       report_dropped_frame(state_, split.frame);
+      if (method_of(split.frame) == method::basic_publish) lifecycle_.on_ignored_publish();
     } else if (!relay()->on_client_frame(split.frame)) {
       stalled_ = true;
       break;
@@ -343,7 +344,7 @@ bool Session::broker_may_advance() const {
 
 // What waits here of no_ack deliveries has to fit into the socket at the end (Link::flush_last).
 bool Session::is_client_backed_up() const {
-  if (state_.no_ack == NoAckDeliveries::none) return is_backed_up(client_);
+  if (!state_.had_no_ack) return is_backed_up(client_);
   return !state_.parks_no_ack && client_->outbox().pending() >= outbox_bytes_high / 2;
 }
 

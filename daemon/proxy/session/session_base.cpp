@@ -112,13 +112,12 @@ bool SessionBase::has_unread_input() const {
 }
 
 void SessionBase::check_no_ack_read() {
-  if (state_.no_ack == NoAckDeliveries::unread && client_->outbox().empty() &&
-      has_peer_read_all(client_->fd()))
-    state_.no_ack = NoAckDeliveries::read;
+  if (state_.unread_no_ack != 0 && client_->outbox().empty() && has_peer_read_all(client_->fd()))
+    state_.unread_no_ack = 0;
 }
 
 void SessionBase::flush_no_ack() {
-  if (state_.no_ack != NoAckDeliveries::unread || client_->flush_last()) return;
+  if (state_.unread_no_ack == 0 || client_->flush_last()) return;
   tell_trouble("no_ack unread", "",
                "a consumer has not read its last no_ack deliveries in time, and they are lost",
                lifecycle().about({{"bytes", client_->outbox().pending()}}), spdlog::level::err);

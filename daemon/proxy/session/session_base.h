@@ -81,6 +81,7 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   // Before the close of the client's socket.
   void flush_no_ack();
   uint64_t client_write_position() const final;
+  uint64_t client_burst_ms() const final { return 50; }
   bool has_handled_client_up_to(uint64_t position) override;
   uint64_t client_read_position() const { return client_->received_bytes() - client_->unread().size(); }
   void start_heartbeat(Side side, uint16_t interval_s) final;

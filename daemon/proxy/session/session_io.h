@@ -21,7 +21,7 @@ class SessionIo : public SessionHost {
   virtual void close_socket(Side side) = 0;
   // The client has written frames that the session has not handled yet.
   virtual bool has_unread_input() const { return false; }
-  // Brings SessionState::no_ack up to date.
+  // Brings SessionState::unread_no_ack up to date.
   virtual void check_no_ack_read() {}
   // Makes the close of a TCP client's socket a reset.
   virtual void reset_client_at_close() {}

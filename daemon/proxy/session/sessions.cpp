@@ -142,7 +142,7 @@ void Sessions::tell_free_places() const {
 void Sessions::drain() {
   shared_.awaits_handlers = true;
   // Until a session has heard of the drain, it may hold any delivery.
-  for (auto& [id, session] : sessions_) shared_.working_handlers.set(id, {0});
+  for (auto& [id, session] : sessions_) shared_.working_handlers.set(id, {WorkingHandlers::other_queue});
   for (auto& [id, session] : sessions_) session->drain();
 }
 

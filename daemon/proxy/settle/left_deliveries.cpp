@@ -50,8 +50,11 @@ bool takes_own_methods(const std::unique_ptr<Channel>& channel) {
 bool is_among(StoppedConsumers which, const Consumer& consumer, const SessionState& state) {
   if (which == StoppedConsumers::with_acks)
     return !consumer.no_ack && !state.serves_replies_from(consumer.temporary_queue);
+  if (which == StoppedConsumers::without_acks &&
+      (!consumer.no_ack || (consumer.temporary_queue != 0 && !state.ends_temporary_consumers)))
+    return false;
   // The broker refuses a call whose channel has no consumer for the direct reply.
-  return (consumer.no_ack || which == StoppedConsumers::all) && consumer.queue != direct_reply_queue;
+  return consumer.queue != direct_reply_queue;
 }
 
 void LeftDeliveries::stop_consumers(StoppedConsumers which) {
