@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/broker/client_login.h"
+#include "daemon/broker/sidecar_info.h"
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/session/login.h"
 
@@ -25,6 +26,25 @@ bool offers(const Value& mechanisms, std::string_view name) {
     if (item->text() == name) return true;
   }
   return false;
+}
+
+// `open` then borrows from `storage`. A client's own property of that name stays.
+void add_sidecar_property(Composite& open, Buffer& storage) {
+  constexpr size_t frame_header_bytes = 8;
+  Value& properties = open[v1::Open::properties];
+  const std::string text = own_sidecar_property(frame_header_bytes + v1::encoded_bytes(open));
+  if (text.empty() || (!properties.is_null() && properties.type() != v1::Type::map)) return;
+  const size_t begin = v1::begin_compound(storage);
+  size_t pairs = 1;
+  for (v1::Items items(properties); const auto pair = items.next_pair(); ++pairs) {
+    if (pair->key.text() == sidecar_property) return;
+    v1::put_value(storage, pair->key);
+    v1::put_value(storage, pair->value);
+  }
+  v1::put_value(storage, v1::symbol_value(sidecar_property));
+  v1::put_value(storage, v1::string_value(text));
+  v1::end_map(storage, begin, pairs);
+  properties = v1::encoded_value(storage);
 }
 
 Terms::Peer peer_of(const Composite& open) {
@@ -287,6 +307,8 @@ void Opening::on_open(Composite& open) {
   open[v1::Open::channel_max] = v1::ushort_value(static_cast<uint16_t>(terms_.client_channel_max + 1));
   open[v1::Open::max_frame_size] = uint_value(own_frame_bytes_max);
   open[v1::Open::idle_time_out] = uint_value(state.config().broker.heartbeat_ms);
+  Buffer announced;
+  add_sidecar_property(open, announced);
   v1::put_frame(to_broker(), 0, open);
   step_ = Step::broker_second_header;
 }

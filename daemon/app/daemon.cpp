@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <system_error>
 
+#include "daemon/app/announce.h"
 #include "daemon/app/make_snapshot.h"
 #include "daemon/app/service_status.h"
 #include "daemon/app/warnings.h"
@@ -120,6 +121,7 @@ Result<void> Daemon::open_stores_and_spool() {
   if (auto opened = spool_.open(config); !opened) return Error{opened.error()};
   for (const auto& store : made.value()->stores->all()) store->begin_upkeep(spool_.renewer());
   shared_.spool = spool_.spool();
+  announce_sidecar(*made.value());
   shared_.control.exchange(make_control(*made.value()));
   shared_.run_events = std::make_shared<EventSender>(event_outlet_of(shared_));
   shared_.spans = std::make_shared<SpanSender>(shared_.meter->spans());
@@ -259,6 +261,7 @@ bool Daemon::apply_config(const Reloader::Next& next) {
   listener_->use(config.listen);
   snapshot.stores->use_transforms();
   shared_.current.set(next.snapshot);
+  announce_sidecar(snapshot);
   sessions_->look_at_configuration();
   for (const auto& store : before->stores->all()) {
     const auto& all = snapshot.stores->all();

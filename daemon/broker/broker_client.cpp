@@ -5,6 +5,7 @@
 #include "daemon/broker/blocking_connect.h"
 #include "daemon/broker/own_login.h"
 #include "daemon/broker/reply_texts.h"
+#include "daemon/broker/sidecar_info.h"
 #include "proto/questions.h"
 #include "proto/table.h"
 #include "proto/text.h"
@@ -90,7 +91,7 @@ Result<void> BrokerClient::shake_hands(proto::Tune wanted) {
   if (lacks_mechanism_) return Error{"unsupported sasl method requested"};
   const std::string response =
       broker_.has_credentials() ? '\0' + user() + '\0' + broker_.password_for(url_) : "";
-  put_start_ok(out().tail(), {own_properties(), mechanism, response, "en_US"});
+  put_start_ok(out().tail(), with_sidecar_property({own_properties(), mechanism, response, "en_US"}));
 
   const auto tune = await_method(0, method::connection_tune, deadline);
   if (!tune) return Error{tune.error()};

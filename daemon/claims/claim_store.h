@@ -168,6 +168,8 @@ class ClaimStore {
   proto::KeyRule key_rule() const { return keys_; }
   // Any thread; never blocks. The same for all sidecars that use one directory or bucket. Empty: it has none.
   virtual std::string place_id() const { return {}; }
+  // Likewise. A hash of the URL at which this sidecar reaches its bucket.
+  virtual std::string endpoint_id() const { return {}; }
   // Any thread; neither blocks. A directory's calls may hang. silence() is empty unless that has made the
   // store unavailable, and then says so. Other stores have no watch.
   virtual std::string silence() const { return {}; }

@@ -145,7 +145,9 @@ def test_each_side_gets_the_others_properties_as_they_were_sent(bellhop, rabbit)
     assert len(shown) == 1
     second = amqp.connect(rabbit.address, client_properties=properties)
     twice = listings.client_properties(rabbit, tag)
-    assert twice == [shown[0], shown[0]]
+    assert shown[0] in twice
+    twice.remove(shown[0])
+    assert twice == listings.without_sidecar_property(shown) != shown
     for client in (direct, through, second):
         client.close()
 

@@ -112,6 +112,6 @@ def test_in_what_a_client_says_of_itself(same):
         client.channel()
         rows = listings.client_properties(run.node, run.name("shop"))
         assert len(rows) == 1 and "deepest" in rows[0]
-        run.note("properties", rows)
+        run.note("properties", listings.without_sidecar_property(rows))
 
     same(program, ["stamping"])

@@ -77,7 +77,7 @@ def test_what_the_sides_say_of_themselves_passes_byte_for_byte(start):
         assert odd in client.start().payload
         client.start_ok()
         leg.send_tune()
-        assert odd in leg.login.payload
+        assert leg.login.payload[8:].startswith(odd[4:] + b"\7bellhopS")
         client.abort()
 
         owner = start(fake, {"broker": {"username": "me", "password": "mine"}})
@@ -89,7 +89,7 @@ def test_what_the_sides_say_of_themselves_passes_byte_for_byte(start):
         client.start()
         client.start_ok()
         leg.send_tune()
-        assert odd in leg.login.payload and leg.login.locale == "de_DE"
+        assert leg.login.payload[8:].startswith(odd[4:] + b"\7bellhopS") and leg.login.locale == "de_DE"
         assert (leg.login.mechanism, leg.login.response) == ("PLAIN", b"\0me\0mine")
         client.abort()
 

@@ -1,6 +1,7 @@
 """What rabbitmqctl lists, without the seconds it takes to start. Each item is an Erlang term as text."""
 
 import base64
+import re
 
 
 def _lines(node, expression):
@@ -14,6 +15,11 @@ def client_properties(node, word, *more):
     items = ", ".join(("client_properties", *more))
     each = f"[catch rabbit_reader:info(Pid, [{items}]) || Pid <- rabbit_networking:local_connections()]"
     return _lines(node, f'[Info || Info <- {each}, string:find(io_lib:format("~0p", [Info]), "{word}") =/= nomatch]')
+
+
+def without_sidecar_property(rows):
+    """Rows of client_properties() without the property that bellhop appends."""
+    return [re.sub(r',\{<<"bellhop">>,longstr,<<"\{.*\}">>\}\]', "]", row) for row in rows]
 
 
 def binding_arguments(node, exchange, key):

@@ -13,6 +13,12 @@ constexpr uint64_t undo_patience_ms = 3600 * 1000;
 // S3 allows 5 GiB. But some services are silent while they copy, and that must fit into the store's timeout.
 constexpr uint64_t server_copy_bytes_max = uint64_t{1} << 30;
 
+std::string hashed_id(const std::string& text) {
+  PayloadHash hash;
+  hash.update(as_bytes(text));
+  return hash.hex().substr(0, place_id_bytes);
+}
+
 // Any thread.
 void start_soon(const std::shared_ptr<RemoteCore>& core, const std::shared_ptr<RemoteCall>& call) {
   core->loop->post([core, call] {
@@ -43,9 +49,11 @@ void ask_what_is_missing(const std::shared_ptr<RemoteCore>& core, const std::str
 RemoteStore::RemoteStore(std::shared_ptr<RemoteCore> core, proto::KeyRule keys)
     : StoreBackend(core->name, keys), core_(std::move(core)) {
   const Dialect::Place place = core_->dialect->place();
-  PayloadHash hash;
-  hash.update(as_bytes(place.name + "/" + place.prefix));
-  place_id_ = hash.hex().substr(0, place_id_bytes);
+  place_id_ = hashed_id(place.name + "/" + place.prefix);
+}
+
+std::string RemoteStore::endpoint_id() const {
+  return hashed_id(core_->dialect->place().endpoint);
 }
 
 RemoteStore::~RemoteStore() {

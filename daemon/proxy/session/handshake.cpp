@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "daemon/broker/sidecar_info.h"
 #include "daemon/log/assert.h"
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/session/login.h"
@@ -101,7 +102,8 @@ void Handshake::play_broker(Bytes method) {
 }
 
 Rejoin::Terms Handshake::terms(const std::string& user, const std::string& password) const {
-  return {{client_properties_, "PLAIN", plain_response(user, password), "en_US"}, tune_ok_, vhost_};
+  return {with_sidecar_property({client_properties_, "PLAIN", plain_response(user, password), "en_US"}),
+          tune_ok_, vhost_};
 }
 
 Result<ClientLogin::Terms> Handshake::terms_again(const config::Broker& broker,
@@ -171,10 +173,10 @@ void Handshake::on_start_ok(const Frame& frame) {
     log_in(start_ok, "EXTERNAL", "");
   } else {
     passes_on_ = true;
+    put_start_ok(to_broker_.tail(), with_sidecar_property(start_ok));
     passed_mechanism_ = std::move(start_ok.mechanism);
     passed_response_ = std::move(start_ok.response);
     state_.broker_user = login.user;
-    to_broker_.borrow(frame.raw);
     move_to(Step::tune);
   }
 }
@@ -195,7 +197,7 @@ void Handshake::log_in(StartOk& start_ok, const std::string& mechanism, const st
   }
   start_ok.mechanism = mechanism;
   start_ok.response = response;
-  put_start_ok(to_broker_.tail(), start_ok);
+  put_start_ok(to_broker_.tail(), with_sidecar_property(start_ok));
   move_to(Step::tune);
 }
 

@@ -1,7 +1,8 @@
 // Handshake: the interleaved opening of both legs (docs/internals/decisions.md, "The handshake is
-// interleaved"). Server and client properties pass verbatim; credentials are replaced when the configuration
-// has some, or has a client certificate and the broker offers SASL EXTERNAL; tune is adjusted so that bellhop
-// keeps one channel for itself, and the broker's leg has the broker's frame_max whatever the client chooses.
+// interleaved"). Server and client properties pass verbatim, the latter with one more
+// (broker/sidecar_info.h); credentials are replaced when the configuration has some, or has a client
+// certificate and the broker offers SASL EXTERNAL; tune is adjusted so that bellhop keeps one channel for
+// itself, and the broker's leg has the broker's frame_max whatever the client chooses.
 //
 //   broker            bellhop             client
 //     start ─────────────────────────────► start

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/broker/sidecar_info.h"
 #include "proto/table.h"
 
 namespace bellhop {
@@ -48,6 +49,7 @@ Result<ClientLogin::Terms> SecondLeg::connect() {
   connector_->try_only(*login.value().url, peer_address_of(parts_.first_link->fd()));
   ClientLogin::Terms& terms = login.value().terms;
   terms.start_ok.client_properties = second_properties(parts_.session);
+  terms.start_ok = with_sidecar_property(terms.start_ok);
   heartbeat_.start(terms.tune_ok->heartbeat_s, parts_.host.now_ms());
   return std::move(terms);
 }
