@@ -82,6 +82,17 @@ class Families {
     metric.histogram.sample_sum = seconds_of(durations.sum_ms);
     all_.back().metric.push_back(std::move(metric));
   }
+  void add_sizes(const std::vector<RouteTotals>& routes) {
+    ClientMetric::Histogram& sizes = all_.back().metric.emplace_back().histogram;
+    for (size_t i = 0; i <= size_bounds_bytes.size(); ++i) {
+      for (const RouteTotals& route : routes) {
+        sizes.sample_count += route.sizes.messages[i];
+        sizes.sample_sum += static_cast<double>(route.sizes.bytes[i]);
+      }
+      if (i < size_bounds_bytes.size())
+        sizes.bucket.push_back({sizes.sample_count, static_cast<double>(size_bounds_bytes[i])});
+    }
+  }
   // One line for each word of a fixed set.
   template <typename Values, typename Names>
   void add_each(const Values& values, const Names& names, const char* label, const Labels& common = {}) {
@@ -131,6 +142,8 @@ void add_messages(Families& out, const MetricNames& names, const Totals& totals,
     out.add_each(totals.routes[i].outcomes, publish_outcome_names, "outcome", {{"route", names.routes[i]}});
   out.histogram("bellhop_publish_seconds", "From a publish until its confirm goes to the client.");
   for (const size_t i : shown.routes) out.add(totals.routes[i].until_confirmed, {{"route", names.routes[i]}});
+  out.histogram("bellhop_publish_size_bytes", "Bodies as clients published them, whether offloaded or not.");
+  out.add_sizes(totals.routes);
   out.counter("bellhop_deliveries_total",
               "Messages handed to clients. relayed: as the broker sent them; inline: without their frame; "
               "restored: their payload came from a store.");
@@ -210,6 +223,9 @@ void add_http(Families& out, const HttpMeter& http) {
 void add_store_states(Families& out, const AdminSources& sources) {
   const auto config = sources.config();
   std::map<std::string, DiskSpace> disks;
+  out.gauge("bellhop_store_info", "The id of each store's directory or bucket; always 1.");
+  for (const config::Store& store : config->stores)
+    out.add(1.0, {{"store", store.name}, {"id", sources.store_id(store.name)}});
   out.gauge("bellhop_store_available", "1 if the store works, 0 if it hangs, fails or is missing.");
   for (const config::Store& store : config->stores) {
     out.add(check_store(sources, store.name).ok ? 1.0 : 0.0, {{"store", store.name}});

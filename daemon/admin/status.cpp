@@ -53,6 +53,18 @@ Json routes(const MetricNames& names, const Totals& totals) {
   return out;
 }
 
+// Of each route that has had a publish. The lists have one more bucket than there are bounds.
+Json publish_sizes(const MetricNames& names, const Totals& totals) {
+  Json out = Json::array();
+  for (const size_t i : shown_order(names.routes.size())) {
+    const RouteTotals& route = totals.routes[i];
+    if (route.is_served)
+      out.push_back(
+          {{"name", names.routes[i]}, {"messages", route.sizes.messages}, {"bytes", route.sizes.bytes}});
+  }
+  return {{"bounds", size_bounds_bytes}, {"routes", out}};
+}
+
 Json stores(const AdminSources& sources) {
   Json out = Json::array();
   const auto names = sources.meter->names();
@@ -241,6 +253,7 @@ std::string status_json(const AdminSources& sources, const nlohmann::ordered_jso
                    {"blocked", totals.blocked_sessions},
                    {"connects", {{"ok", meter.connects()}, {"failed", meter.failed_connects()}}}};
   out["routes"] = routes(names, totals);
+  out["sizes"] = publish_sizes(names, totals);
   out["publishes_dropped"] = meter.dropped_publishes();
   out["stores"] = stores(sources);
   const auto config = sources.config();

@@ -213,6 +213,38 @@ std::string routes(const Json& status) {
   return text_table(rows);
 }
 
+// Of these routes' "messages" or "bytes". Empty: nothing lies above.
+std::string share_above(uint64_t size_bytes, const Json& bounds, const Json& routes, const char* what) {
+  double above = 0, all = 0;
+  for (const Json& route : routes) {
+    all += static_cast<double>(sum(route.at(what)));
+    for (size_t i = 0; i < bounds.size(); ++i) {
+      if (bounds.at(i).get<uint64_t>() >= size_bytes) above += route.at(what).at(i + 1).get<double>();
+    }
+  }
+  return above == 0 ? "" : above < all / 1000 ? "<0.1 %" : fmt::format("{:.1f} %", 100 * above / all);
+}
+
+// An older daemon counts no sizes.
+std::string size_shares(const Json& status) {
+  if (!status.contains("sizes") || status.at("sizes").at("routes").empty()) return "";
+  const Json &bounds = status.at("sizes").at("bounds"), &served = status.at("sizes").at("routes");
+  std::vector<Row> rows{{"share of messages / bytes", "above 64 KiB", "above 1 MiB", "above 16 MiB"}};
+  const auto add_row = [&](const std::string& name, const Json& of) {
+    rows.push_back({name});
+    for (const uint64_t size_bytes : {64U << 10, 1U << 20, 16U << 20}) {
+      const std::string messages = share_above(size_bytes, bounds, of, "messages");
+      rows.back().push_back(
+          messages.empty() ? "none" : messages + " / " + share_above(size_bytes, bounds, of, "bytes"));
+    }
+  };
+  add_row("all publishes", served);
+  for (const Json& route : served) {
+    if (served.size() > 1) add_row("by " + route.at("name").get<std::string>(), Json::array({route}));
+  }
+  return "\n" + text_table(rows);
+}
+
 std::string stores(const Json& status) {
   if (status.at("stores").empty()) return "";
   std::vector<Row> rows{
@@ -299,7 +331,7 @@ Result<std::string> status_text(const std::string& json) {
                        size_text(memory.at("resident_bytes").get<uint64_t>()),
                        size_text(memory.at("inflight_bytes").get<uint64_t>()),
                        size_text(memory.at("scratch_bytes").get<uint64_t>())) +
-           routes(status) + stores(status) + steps(status) + sessions(status);
+           routes(status) + size_shares(status) + stores(status) + steps(status) + sessions(status);
   } catch (const Json::exception& error) {
     return Error{std::string("the running bellhop sent an answer that this version cannot read (") +
                  error.what() + "); `bellhop status --json` prints it"};

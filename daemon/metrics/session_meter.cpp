@@ -18,9 +18,18 @@ void add_all(Sums& sums, const Counters& counters) {
 
 }  // namespace
 
+void RouteCounters::published_large(uint64_t body_bytes) {
+  size_t bucket = 1;
+  while (bucket < size_bounds_bytes.size() && body_bytes > size_bounds_bytes[bucket]) ++bucket;
+  sizes_.messages[bucket].add();
+  sizes_.bytes[bucket].add(body_bytes);
+}
+
 void RouteCounters::add_to(RouteTotals& sum) const {
   add_all(sum.outcomes, outcomes_);
-  sum.bytes += bytes_.value();
+  add_all(sum.sizes.messages, sizes_.messages);
+  add_all(sum.sizes.bytes, sizes_.bytes);
+  for (const Counter& each : sizes_.bytes) sum.bytes += each.value();
   until_confirmed_.add_to(sum.until_confirmed);
   sum.is_served = true;
 }

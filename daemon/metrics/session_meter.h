@@ -23,9 +23,20 @@ namespace config {
 struct QueuePlan;
 }
 
+// The upper bounds of the buckets of publishes' sizes; a last bucket has all larger ones.
+inline constexpr std::array<uint64_t, 6> size_bounds_bytes{16 << 10, 64 << 10, 256 << 10,
+                                                           1 << 20,  4 << 20,  16 << 20};
+
+// Bodies as the clients published them. Each bucket has only what fell into it.
+template <typename Count>
+struct BodySizes {
+  std::array<Count, size_bounds_bytes.size() + 1> messages{}, bytes{};
+};
+
 struct RouteTotals {
   std::array<uint64_t, publish_outcome_names.size()> outcomes{};
-  uint64_t bytes = 0;  // of bodies, as the clients published them
+  BodySizes<uint64_t> sizes;
+  uint64_t bytes = 0;  // of all sizes
   Durations until_confirmed;
   bool is_served = false;  // a publish has begun
 };
@@ -89,7 +100,11 @@ struct SessionLine {
 
 class RouteCounters {
  public:
-  void published(uint64_t body_bytes) { bytes_.add(body_bytes); }
+  void published(uint64_t body_bytes) {
+    if (body_bytes > size_bounds_bytes[0]) return published_large(body_bytes);
+    sizes_.messages[0].add();
+    sizes_.bytes[0].add(body_bytes);
+  }
   void settled(PublishOutcome outcome, uint64_t count = 1) {
     outcomes_[static_cast<size_t>(outcome)].add(count);
   }
@@ -97,8 +112,10 @@ class RouteCounters {
   void add_to(RouteTotals& sum) const;
 
  private:
+  [[gnu::cold]] void published_large(uint64_t body_bytes);
+
   std::array<Counter, publish_outcome_names.size()> outcomes_;
-  Counter bytes_;
+  BodySizes<Counter> sizes_;
   DurationCounters until_confirmed_;
 };
 
@@ -125,10 +142,14 @@ class SessionMeter {
   void use(std::shared_ptr<const MetricNames> names);
   // `route_number` is one of the names'.
   PublishMark begin_publish(size_t route_number, uint64_t body_bytes) {
+    const PublishMark mark = begin_publish(route_number);
+    mark.route->published(body_bytes);
+    return mark;
+  }
+  // For one that is refused or dropped at once, so that its size is not counted.
+  PublishMark begin_publish(size_t route_number) {
     RouteCounters* const known = routes_[route_number].get();
-    RouteCounters& counters = known != nullptr ? *known : make_route(route_number);
-    counters.published(body_bytes);
-    return {&counters, now_ms};
+    return {known != nullptr ? known : &make_route(route_number), now_ms};
   }
   // The publish has no confirm to wait for, or will have none.
   void settle(const PublishMark& mark, PublishOutcome outcome) {

@@ -22,7 +22,7 @@ void report_dropped_method(const SessionState& state, uint16_t channel, Bytes me
   if (publish.exchange == route_exchange) plan = routing.by_name(publish.routing_key);
   if (!is_virtual_exchange(publish.exchange)) plan = &routing.find(publish.exchange, publish.routing_key, {});
   report_dropped(state, DropCause::closed, facts_of_address(channel, publish),
-                 plan != nullptr ? state.meter.begin_publish(plan->counter, 0) : PublishMark{});
+                 plan != nullptr ? state.meter.begin_publish(plan->counter) : PublishMark{});
 }
 
 }  // namespace

@@ -121,7 +121,7 @@ void UploadJobs::refuse(Channel& channel, const config::Plan* plan, uint16_t cod
   channel.in.stage = PublishAssembly::Stage::dropping;
   auto job = job_of(channel.in);
   job->hop = channel.in.hop;
-  if (!job->hop) job->mark = state_.meter.begin_publish(plan != nullptr ? plan->counter : 0, 0);
+  if (!job->hop) job->mark = state_.meter.begin_publish(plan != nullptr ? plan->counter : 0);
   job->is_done = true;
   job->refused_code = code;
   job->refused_text = std::move(text);
