@@ -3,14 +3,17 @@
 #include <optional>
 
 #include "config/queue_names.h"
-
+#include "config/topic.h"
 #include "daemon/base/shell_word.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
 namespace {
 
 constexpr int keeping_priority = 1000;
+// Below the bellhop-keep of 0.7.0, to which an operator may have added keys.
+constexpr int holding_priority = 998;
 // A policy needs a key. Classic and quorum queues both know this one, and without a limit it does nothing.
 // Exchanges ignore it.
 constexpr const char* keeping_definition = R"({"overflow":"reject-publish"})";
@@ -40,7 +43,53 @@ std::optional<Policy> dead_letter_strategy(const config::Pipeline& pipeline,
                     "that. It replaces any other on these queues, so copy the keys that you still need"};
 }
 
+Policy dlq_policy(const std::string& name, const std::string& pattern, const std::string& whose) {
+  return {name, "^" + pattern + "dlq$", keeping_definition, holding_priority,
+          "a catch-all policy empties the dead-letter queues of " + whose + " too. Outrank it"};
+}
+
+Policy pipeline_dlq_policy(const config::Pipeline& pipeline) {
+  std::set<std::string> steps, queues;
+  for (const auto* list : {&pipeline.steps, &pipeline.undo_steps}) {
+    for (const std::string& step : *list) {
+      if (pipeline.existing_queues.contains(step))
+        queues.insert(as_pattern(pipeline.queue_of(step)));
+      else
+        steps.insert(as_pattern(step));
+    }
+  }
+  if (!steps.empty()) queues.insert(as_pattern(pipeline.name) + "\\.(" + joined(steps, "|") + ")");
+  return dlq_policy("bellhop-dlq " + pipeline.name, "(" + joined(queues, "|") + ")\\.",
+                    "pipeline '" + pipeline.name + "'");
+}
+
+// A role narrows a wildcard to its own queues. Each gets its own policy, since other roles share the rule.
+std::vector<Policy> rule_dlq_policies(const config::QueueRule& rule, const config::Config& config) {
+  std::vector<Policy> all;
+  if (!rule.options.has_any()) return all;
+  const bool is_wildcard = config::has_wildcard(rule.match_words);
+  for (const std::string& queue :
+       is_wildcard ? config.role.value_or(config::Role()).serves : std::vector{rule.match}) {
+    if (config::topic_matches(rule.match_words, queue))
+      all.push_back(dlq_policy("bellhop-dlq-queue " + queue, as_pattern(queue + "."), "'" + queue + "'"));
+  }
+  if (!is_wildcard || config.role) return all;
+  const std::string pattern = joined(rule.match_words, "", [](const std::string& word) {
+    return word == "#" ? R"((.*\.)?)" : word == "*" ? R"([^.]*\.)" : as_pattern(word + ".");
+  });
+  Policy policy = dlq_policy("bellhop-dlq-rule " + rule.match, pattern, "rule '" + rule.match + "'");
+  policy.warning = "its wildcard may cover the .dlq queues of other teams, and replace their policies";
+  policy.purpose += ", but " + policy.warning;
+  return {policy};
+}
+
 }  // namespace
+
+std::string length_warning(const std::string& pattern) {
+  if (pattern.size() <= pattern_bytes_max) return "";
+  return "has " + std::to_string(pattern.size()) + " bytes, and RabbitMQ 4.3.6 refuses more than " +
+         std::to_string(pattern_bytes_max) + ": shorten it";
+}
 
 std::string policy_command(const std::string& vhost, const Policy& policy) {
   return "rabbitmqctl set_policy -p " + shell_quoted(vhost) + " --apply-to " + policy.applies_to + " " +
@@ -60,11 +109,18 @@ std::string as_pattern(const std::string& text) {
 
 std::vector<Policy> advised_policies(const config::Config& config,
                                      const std::set<std::string>& other_queues) {
-  std::vector<Policy> all{{"bellhop-keep", R"(^bellhop\.wait\.|\.(dlq|parked)$)", keeping_definition,
-                           keeping_priority,
-                           "a policy with message-ttl, max-length or expires empties the wait, dead-letter "
-                           "and parked queues that it matches. If `rabbitmqctl list_policies` shows a "
-                           "catch-all one, outrank it"}};
+  std::vector<Policy> all{
+      {"bellhop-parked", R"(^bellhop\.wait\.|\.parked$)", keeping_definition, holding_priority,
+       std::string("a policy with message-ttl, max-length or expires empties the wait and "
+                   "parked queues that it matches. If `rabbitmqctl list_policies` shows a "
+                   "catch-all one, outrank it (") +
+           former_policy_advice + ")"}};
+  for (const config::Pipeline& pipeline : config.pipelines) all.push_back(pipeline_dlq_policy(pipeline));
+  for (const config::QueueRule& rule : config.queues) {
+    for (Policy& policy : rule_dlq_policies(rule, config)) {
+      if (std::ranges::count(all, policy.name, &Policy::name) == 0) all.push_back(std::move(policy));
+    }
+  }
   if (config.broker.is_topology_external)
     all.push_back({"bellhop-locks", R"(^bellhop\.lock\.)", keeping_definition, keeping_priority,
                    "a catch-all policy with expires deletes the commands' lock queues. Outrank it"});
@@ -88,6 +144,10 @@ std::vector<Policy> advised_policies(const config::Config& config,
                    "a policy that federates all exchanges multiplies the hops of '" + pipeline.name +
                        "'. Outrank it, and copy the other keys that this exchange needs",
                    "exchanges"});
+  }
+  for (Policy& policy : all) {
+    if (const std::string warning = length_warning(policy.pattern); !warning.empty())
+      policy.purpose += ". The pattern " + warning;
   }
   return all;
 }

@@ -26,6 +26,7 @@
 #include "daemon/cli/report.h"
 #include "daemon/cli/topology.h"
 #include "daemon/log/log.h"
+#include "daemon/topology/cost.h"
 #include "proto/text.h"
 
 namespace bellhop {
@@ -461,6 +462,8 @@ void print_all(const config::Config& config, DriverTable drivers, Report& report
   if (config.spool) print_spool(*config.spool, report);
   print_http(config.http, report);
   print_limits(config.limits, report);
+  report.section("broker cost");
+  for (const std::string& line : broker_cost_lines(config)) report.line(line);
   print_admin(config.admin, report);
   report.section("log");
   report.line(std::string(log_level_name(config.log_level)) + ", " + (config.log_json ? "json" : "text"));

@@ -6,7 +6,7 @@
 #include "daemon/base/problem_lines.h"
 #include "daemon/broker/broker_client.h"
 #include "daemon/topology/documents.h"
-#include "daemon/topology/permissions.h"
+#include "daemon/topology/patterns.h"
 #include "proto/text.h"
 
 namespace bellhop {
@@ -39,11 +39,25 @@ std::set<std::string> vhosts_to_print(const config::Loaded& loaded, std::ostream
   return vhosts;
 }
 
-void print_permissions(const config::Config& config, bool as_json, std::ostream& out) {
-  const Permissions needs = permissions_of(config);
+// For one user who has the roles of all files.
+void print_permissions(const std::vector<config::Loaded>& files, bool as_json, std::ostream& out,
+                       std::ostream& err) {
+  Permissions needs;
+  std::set<std::string> whole_pipelines;
+  for (const config::Loaded& file : files) {
+    Permissions more = permissions_of(file.config);
+    needs.configure.merge(more.configure);
+    needs.write.merge(more.write);
+    needs.read.merge(more.read);
+    if (file.config.role) continue;
+    print_problem(err, "the file has no `role`, so these cover all its pipelines and queues");
+    for (const config::Pipeline& pipeline : file.config.pipelines) whole_pipelines.insert(pipeline.name);
+  }
   Json all;
   for (const auto& [kind, names] : needs.by_kind()) {
-    const std::string pattern = names->empty() ? "^$" : "^(" + joined(patterns_of(*names), "|") + ")$";
+    const std::string pattern = permission_pattern(*names, whole_pipelines);
+    if (const std::string warning = length_warning(pattern); !warning.empty())
+      print_problem(err, std::string("the pattern for ") + kind + " " + warning);
     all[kind] = pattern;
     if (!as_json) out << kind << '\t' << pattern << '\n';
   }
@@ -79,35 +93,55 @@ std::vector<std::string> added_permissions(const config::Config& before, const c
   return lines;
 }
 
+Json definitions_of_files(const std::vector<config::Loaded>& files, const TopologyOptions& options,
+                          std::ostream& err) {
+  std::map<std::string, Topology> by_vhost;
+  std::set<std::string> warnings;
+  for (const config::Loaded& file : files) {
+    const Topology topology = topology_of(file.config);
+    for (const std::string& vhost : options.vhost ? std::set{*options.vhost} : vhosts_to_print(file, err)) {
+      for (const std::string& item : by_vhost[vhost].merge(topology))
+        warnings.insert("the files differ in the arguments of " + item + ", and the first one counts");
+    }
+  }
+  for (const auto& [vhost, topology] : by_vhost) {
+    for (const std::string& queue : topology.foreign_queues)
+      warnings.insert("queue '" + queue + "' must exist before the import");
+    for (const Policy& policy : topology.policies) {
+      if (!policy.warning.empty()) warnings.insert("policy `" + policy.name + "`: " + policy.warning);
+      if (const std::string warning = length_warning(policy.pattern); !warning.empty())
+        warnings.insert("the pattern of policy `" + policy.name + "` " + warning);
+    }
+  }
+  for (const std::string& warning : warnings) print_problem(err, warning);
+  return definitions_of(by_vhost);
+}
+
 }  // namespace
 
-int print_topology(const config::Source& source, const TopologyOptions& options, std::ostream& out,
-                   std::ostream& err) {
-  const config::Loaded loaded = config::load(source);
-  if (print_errors(err, loaded.errors)) return 2;
-  const auto unknown = std::ranges::find_if(loaded.unchecked_keys,
-                                            [](const auto& each) { return shapes_topology(each.first); });
-  if (unknown != loaded.unchecked_keys.end())
-    return fail_with(2, err,
-                     unknown->first + " " + unknown->second + ", and the topology depends on it: set it");
-  const config::Config& config = loaded.config;
-  const Topology topology = topology_of(config);
-  for (const std::string& match : topology.unresolved_rules)
-    print_problem(err, "the rule for queues " + config::quoted(match) +
-                           " has a wildcard: name the queues that this service consumes in role.serves");
-  if (source.leniency.is_shared)
+int print_topology(const std::vector<config::Source>& sources, const TopologyOptions& options,
+                   std::ostream& out, std::ostream& err) {
+  std::vector<config::Loaded> files;
+  for (const config::Source& source : sources) {
+    const config::Loaded& loaded = files.emplace_back(config::load(source));
+    if (print_errors(err, loaded.errors)) return 2;
+    const std::string place = sources.size() > 1 ? source.name + ": " : "";
+    for (const auto& [key, lack] : loaded.unchecked_keys) {
+      if (shapes_topology(key))
+        return fail_with(2, err, place + key + " " + lack + ", and the topology depends on it: set it");
+    }
+    for (const std::string& match : topology_of(loaded.config).unresolved_rules)
+      print_problem(err, place + "the rule for queues " + config::quoted(match) +
+                             " has a wildcard: name the queues that this service consumes in role.serves");
+  }
+  if (sources.front().leniency.is_shared)
     print_problem(err,
                   "sidecars with `broker.topology: external` need more: print one of their files instead");
   if (options.permissions) {
-    if (!config.role)
-      print_problem(err, "the file has no `role`, so these cover all its pipelines and queues");
-    print_permissions(config, options.json, out);
+    print_permissions(files, options.json, out, err);
     return 0;
   }
-  for (const std::string& queue : topology.foreign_queues)
-    print_problem(err, "queue '" + queue + "' must exist before the import");
-  const Json definitions =
-      definitions_of(topology, options.vhost ? std::set{*options.vhost} : vhosts_to_print(loaded, err));
+  const Json definitions = definitions_of_files(files, options, err);
   if (options.cluster)
     print_resources(operator_resources(definitions, *options.cluster), options.json, out);
   else

@@ -1,5 +1,5 @@
-// `bellhop topology FILE` prints what the file needs at a broker, or the permissions of its role. It connects
-// to nothing.
+// `bellhop topology FILE...` prints what the files need at a broker, or the permissions of their roles. It
+// connects to nothing.
 #pragma once
 
 #include <optional>
@@ -18,8 +18,8 @@ struct TopologyOptions {
 };
 
 // Returns the exit code. What the output leaves to the operator goes to `err`.
-int print_topology(const config::Source& source, const TopologyOptions& options, std::ostream& out,
-                   std::ostream& err);
+int print_topology(const std::vector<config::Source>& sources, const TopologyOptions& options,
+                   std::ostream& out, std::ostream& err);
 
 // For `check --against`. Returns whether the change has to wait for an import or a permission.
 bool print_added_topology(const config::Config& before, const config::Config& after, Report& report);

@@ -68,6 +68,9 @@ Json operator_resource(const std::string& kind, const Json& definition, const st
     spec["deletionPolicy"] = "retain";
   }
   spec["rabbitmqClusterReference"] = {{"name", cluster}};
+  if (const size_t slash = cluster.find('/'); slash != std::string::npos)
+    spec["rabbitmqClusterReference"] = {{"name", cluster.substr(slash + 1)},
+                                        {"namespace", cluster.substr(0, slash)}};
   return {{"apiVersion", "rabbitmq.com/v1beta1"},
           {"kind", kind},
           {"metadata", {{"name", resource_name(spec, cluster)}}},
@@ -76,10 +79,10 @@ Json operator_resource(const std::string& kind, const Json& definition, const st
 
 }  // namespace
 
-nlohmann::ordered_json definitions_of(const Topology& topology, const std::set<std::string>& vhosts) {
+nlohmann::ordered_json definitions_of(const std::map<std::string, Topology>& by_vhost) {
   Json all;
   for (const char* list : {"exchanges", "queues", "bindings", "policies"}) all[list] = Json::array();
-  for (const std::string& vhost : vhosts) {
+  for (const auto& [vhost, topology] : by_vhost) {
     for (const Declaration& item : topology.items) add_definition(all, item, vhost);
     for (const Policy& policy : topology.policies)
       all["policies"].push_back({{"name", policy.name},

@@ -123,15 +123,4 @@ Permissions permissions_of(const config::Config& config) {
   return RoleNeeds(config).gather();
 }
 
-std::set<std::string> patterns_of(const Permissions::Names& names) {
-  std::set<std::string> patterns;
-  for (const auto& [name, purpose] : names) {
-    const size_t delay_end = name.find('.', config::wait_prefix.size());
-    patterns.insert(name.starts_with(config::wait_prefix) && delay_end != std::string::npos
-                        ? R"(bellhop\.wait\.\w+)" + as_pattern(name.substr(delay_end))
-                        : as_pattern(name));
-  }
-  return patterns;
-}
-
 }  // namespace bellhop

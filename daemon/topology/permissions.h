@@ -4,7 +4,6 @@
 
 #include <array>
 #include <map>
-#include <set>
 #include <string>
 
 #include "config/config.h"
@@ -27,9 +26,5 @@ struct Permissions {
 
 // Without a role, the service starts every pipeline and serves every queue that the file names.
 Permissions permissions_of(const config::Config& config);
-
-// A regular expression for each name, without anchors. That of a wait queue fits any delay, because old and
-// new sidecars share a user while a changed delay rolls out.
-std::set<std::string> patterns_of(const Permissions::Names& names);
 
 }  // namespace bellhop

@@ -65,6 +65,27 @@ const Declaration* Topology::find(const Declaration& like) const {
   return found == items.end() || is_listed_before(like, *found) ? nullptr : &*found;
 }
 
+std::vector<std::string> Topology::merge(const Topology& other) {
+  std::vector<std::string> differing;
+  for (const Declaration& item : other.items) {
+    if (const Declaration* const known = find(item); known == nullptr)
+      items.insert(std::ranges::lower_bound(items, item, is_listed_before), item);
+    else if (*known != item)
+      differing.push_back(item.text());
+  }
+  for (const Policy& policy : other.policies) {
+    const auto known = std::ranges::lower_bound(policies, policy.name, {}, &Policy::name);
+    if (known == policies.end() || known->name != policy.name)
+      policies.insert(known, policy);
+    else if (known->pattern.find(policy.pattern) == std::string::npos)
+      known->pattern += "|" + policy.pattern;
+  }
+  foreign_queues.insert(other.foreign_queues.begin(), other.foreign_queues.end());
+  std::erase_if(foreign_queues,
+                [this](const std::string& queue) { return find(queue_named(queue)) != nullptr; });
+  return differing;
+}
+
 std::vector<config::QueuePlan> served_queues(const config::Config& config) {
   if (!config.role) return plans_of_queues(queues_in_file(config), config);
   return plans_of_queues({config.role->serves.begin(), config.role->serves.end()}, config);

@@ -20,6 +20,9 @@ struct Topology {
 
   // The item of this kind and name, whatever its arguments. Null: there is none.
   const Declaration* find(const Declaration& like) const;
+  // Adds another file's. A policy of both covers the queues of both. An item with other arguments stays as it
+  // is, as in a second import, and is returned as its text().
+  std::vector<std::string> merge(const Topology& other);
 };
 
 // It covers every pipeline, whatever its `declare`. A role adds its queues, and takes nothing away.

@@ -100,8 +100,8 @@ def test_a_quorum_one_with_a_delivery_limit_is_a_warning(bellhop, site):
 
 def test_a_file_without_pipelines_gets_the_policy_for_its_parked_messages(bellhop, site):
     [command] = commands_in(cli(bellhop({"broker": broker_of(site)}, start=False), "check", "--broker").stdout)
-    names = ["bellhop.parked", "jobs.parked", "jobs.dlq", "bellhop.wait.1s.jobs", "jobs", "jobs.dlq.mine", "pay.failed"]
-    assert [name for name in names if re.search(command[-2], name)] == names[:4]
+    names = ["bellhop.parked", "jobs.parked", "bellhop.wait.1s.jobs", "jobs.dlq", "jobs", "jobs.dlq.mine", "pay.failed"]
+    assert [name for name in names if re.search(command[-2], name)] == names[:3]
 
 
 def test_the_advised_policies_outrank_a_catch_all_and_not_one_another(bellhop, site):
@@ -115,9 +115,10 @@ def test_the_advised_policies_outrank_a_catch_all_and_not_one_another(bellhop, s
     assert commands_in("\n".join(text for _, text in doctor(daemon, "policy"))) == commands[1:]
     for command in commands:
         site.node.ctl(*command)
-    kept = [f"p.{step}.{kind}" for step in ("a", "a.undo", "theirs") for kind in ("dlq", "parked")]
+    dead, parked = ([f"p.{step}.{kind}" for step in ("a", "a.undo", "theirs")] for kind in ("dlq", "parked"))
     assert dict(site.node.rows("list_queues", "-p", site.vhost, "name", "policy")) == {
-        **dict.fromkeys([*kept, "bellhop.wait.1h.p.a", "bellhop.wait.1h.p.a.undo"], "bellhop-keep"),
+        **dict.fromkeys([*parked, "bellhop.wait.1h.p.a", "bellhop.wait.1h.p.a.undo"], "bellhop-parked"),
+        **dict.fromkeys(dead, "bellhop-dlq p"),
         "p.failed": "bellhop-keep p.failed", "p.a": "bellhop-steps p", "p.a.undo": "bellhop-steps p",
         "p.theirs": "dead-letter p.theirs"}
 

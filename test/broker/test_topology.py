@@ -49,7 +49,7 @@ def test_it_names_what_it_leaves_out_and_prints_no_secret(file):
     queues = names(definitions, "queues")
     assert queues == sorted(set(queues)) and not {"legacy", "jobs.eu"} & set(queues)
     assert {"bellhop.runs", "bellhop.wait.5s.jobs.eu", "legacy.dlq", "jobs.eu.parked", "p.failed"} < set(queues)
-    assert {"bellhop-keep", "bellhop-steps p"} < set(names(definitions, "policies"))
+    assert {"bellhop-parked", "bellhop-dlq p", "bellhop-steps p"} < set(names(definitions, "policies"))
 
 
 def test_only_the_key_adds_exchanges_in_place_of_the_default_one(file):

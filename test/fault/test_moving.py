@@ -117,7 +117,7 @@ def test_a_dead_letter_and_a_retry_move_to_a_new_broker(brokers, bellhop):
     ctl(green, f"""rabbitmqctl set_parameter federation-upstream blue '{{"uri":"{login}"}}'""")
     ctl(green, """rabbitmqctl set_policy --apply-to queues guide '.*' '{"federation-upstream":"blue"}'""")
     policies = dict(green.node.rows("list_queues", "name", "policy"))
-    assert {policies["shop.pick"], policies["shop.pick.dlq"]} == {"bellhop-steps shop", "bellhop-keep"}
+    assert {policies["shop.pick"], policies["shop.pick.dlq"]} == {"bellhop-steps shop", "bellhop-dlq shop"}
 
     ctl(green, shovel)
     green.wait_count("shop.pick.dlq", 1)

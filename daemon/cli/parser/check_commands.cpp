@@ -106,6 +106,17 @@ struct ExplainArguments : FileArguments {
 struct TopologyArguments : FileArguments {
   TopologyOptions options;
   std::string format = "definitions";
+  std::vector<std::string> more_files;
+
+  int run(const config::Source& first) const {
+    std::vector<config::Source> sources{first};
+    for (const std::string& each : more_files) {
+      const auto source = read(each);
+      if (!source) return 2;
+      sources.push_back(*source);
+    }
+    return print_topology(sources, options, std::cout, std::cerr);
+  }
 
   // Empty: the flags go together.
   std::string problem() const {
@@ -113,6 +124,9 @@ struct TopologyArguments : FileArguments {
       return "--format " + config::quoted(format) + " is unknown, allowed: definitions, operator";
     if ((format == "operator") != options.cluster.has_value() || options.cluster == "")
       return "--format operator and --cluster NAME go together";
+    if (const std::string name = options.cluster.value_or("");
+        name.starts_with('/') || name.ends_with('/') || std::ranges::count(name, '/') > 1)
+      return "--cluster " + config::quoted(name) + " is neither NAME nor NAMESPACE/NAME";
     if (options.permissions && options.cluster)
       return "--permissions excludes --format operator, since a Permission resource would replace the user's "
              "own";
@@ -160,21 +174,23 @@ void add_check(Commands& commands) {
 
 void add_topology(Commands& commands) {
   const auto to = std::make_shared<TopologyArguments>();
-  CLI::App& command = commands.add(
-      "topology", "Print what a configuration needs at the broker, to import it (topology FILE)",
-      [&commands, to](const Location& location) {
-        if (const std::string problem = to->problem(); !problem.empty()) return commands.wrong_usage(problem);
-        return to->with_source(commands, location, find_config_or_ask, [to](const config::Source& source) {
-          return print_topology(source, to->options, std::cout, std::cerr);
-        });
-      });
+  CLI::App& command =
+      commands.add("topology", "Print what a configuration needs at the broker, to import it (topology FILE)",
+                   [&commands, to](const Location& location) {
+                     if (const std::string problem = to->problem(); !problem.empty())
+                       return commands.wrong_usage(problem);
+                     return to->with_source(commands, location, find_config_or_ask,
+                                            [to](const config::Source& source) { return to->run(source); });
+                   });
   to->add_to(command);
+  command.add_option("FILES", to->more_files, "Further files, to print one set for all")->type_name("");
   add_optional(command, "--vhost", to->options.vhost, "VHOST", "For this virtual host, not the file's");
   command
       .add_option("--format", to->format,
                   "definitions, RabbitMQ's JSON, or operator, the topology operator's resources")
       ->type_name("FORMAT");
-  add_optional(command, "--cluster", to->options.cluster, "NAME", "The RabbitmqCluster of these resources");
+  add_optional(command, "--cluster", to->options.cluster, "NAME",
+               "The RabbitmqCluster of these resources, as NAME or NAMESPACE/NAME");
   command.add_flag("--permissions", to->options.permissions,
                    "Print the patterns that bellhop needs for the file's role instead");
   add_json(command, to->options.json);

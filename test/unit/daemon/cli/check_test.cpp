@@ -137,6 +137,9 @@ http          off: a client that speaks HTTP is answered with 501
 limits        256 sessions, 224 of TCP, 2047 channels each, 16 transfers each (64 small ones)
               messages of up to 4.0 GiB, 32.0 MiB of bodies in memory
               handshake_timeout 10s, drain_timeout 20s
+broker cost   up to 4 connections with one client connection, 2 more for each further one, 514 at limits.sessions
+                2 are bellhop's own: login and declarations, queue counts
+              up to 6 queues for the steps and queues that this file names, and 1 for each other queue that parks
 admin         unix socket '/nowhere/admin.sock', mode 0600, for everything
               this file is read again at `bellhop reload` or SIGHUP
 log           info, text
