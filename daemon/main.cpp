@@ -7,6 +7,7 @@
 #include "daemon/cli/admin_commands.h"
 #include "daemon/cli/commit.h"
 #include "daemon/cli/doctor/doctor.h"
+#include "daemon/cli/fleet/fleet.h"
 #include "daemon/cli/init.h"
 #include "daemon/cli/inspect/inspect_commands.h"
 #include "daemon/cli/keygen.h"
@@ -101,6 +102,45 @@ void add_pipelines(Commands& commands) {
       "HTTP workers are not consumers: a step has no worker only if its depth does not fall within 2 s.\n"
       "If the file's bellhop runs, it adds the age of the oldest delivery that its workers have not "
       "settled.");
+}
+
+void add_fleet(Commands& commands) {
+  const auto to = std::make_shared<FleetOptions>();
+  CLI::App& command = commands.add(
+      "fleet", "List a broker's sidecars, or say which consumers can read claims (fleet --management URL)",
+      [&commands, to](const Location& location) {
+        if (to->management.empty()) to->management = variable_value("BELLHOP_MANAGEMENT");
+        if (to->management.empty())
+          return commands.wrong_usage("fleet needs --management URL, or BELLHOP_MANAGEMENT");
+        if (to->exchange && to->queue) return commands.wrong_usage("--exchange excludes --queue");
+        if (to->key && !to->exchange) return commands.wrong_usage("--key needs --exchange");
+        if (!to->trusted.empty() && !to->judges())
+          return commands.wrong_usage("--trust needs --exchange or --queue");
+        const auto found = find_config_or_ask(location);
+        if (found && !found.value() && !to->judges()) return show_fleet(nullptr, *to, std::cout, std::cerr);
+        return commands.with_config(found, "--config", [to](const config::Source& source) {
+          return show_fleet(&source, *to, std::cout, std::cerr);
+        });
+      });
+  command
+      .add_option("--management", to->management,
+                  "RabbitMQ's management API, as in https://rabbitmq:15671 (BELLHOP_MANAGEMENT)")
+      ->type_name("URL");
+  command.add_option("--vhost", to->vhost, "The virtual host, if not the configuration's")->type_name("NAME");
+  add_optional(command, "--exchange", to->exchange, "EXCHANGE",
+               "Judge each queue that a publish to it can reach");
+  add_optional(command, "--key,--routing-key", to->key, "KEY", "Only with this routing key");
+  add_optional(command, "--queue", to->queue, "QUEUE", "Judge this queue");
+  command.add_option("--trust", to->trusted, "Take this queue's consumers to read claims")
+      ->type_name("QUEUE")
+      ->allow_extra_args(false);
+  add_json(command, to->json);
+  command.footer(
+      "Run it beside the publisher, with its file. It only reads. The login is the URL's, else the file's,\n"
+      "and needs the tag monitoring.\n\n"
+      "Exit codes: 0 all verdicts are yes, 1 one is not, a binding is missing or the broker cannot be "
+      "asked,\n"
+      "2 wrong usage or configuration.");
 }
 
 void add_stores(Commands& commands) {
@@ -242,6 +282,7 @@ int main(int argc, char** argv) {
   bellhop::add_keygen(commands);
   bellhop::add_inspect_commands(commands);
   bellhop::add_pipelines(commands);
+  bellhop::add_fleet(commands);
   bellhop::add_spool(commands);
   bellhop::add_admin_commands(commands);
   bellhop::add_shell_commands(commands);

@@ -10,7 +10,7 @@ _bellhop() {
   fi
   for ((i = 1; i < COMP_CWORD; i++)); do
     case ${COMP_WORDS[i]} in
-      init | check | explain | topology | doctor | keygen | run | reload | drain | log-level | status | health | pipelines | runs | tap | peek | where | replay | discard | spool | stores | sweep | publish | receive | work | version | help) command=${COMP_WORDS[i]}; break ;;
+      init | check | explain | topology | doctor | keygen | run | reload | drain | log-level | status | health | pipelines | runs | tap | fleet | peek | where | replay | discard | spool | stores | sweep | publish | receive | work | version | help) command=${COMP_WORDS[i]}; break ;;
     esac
   done
   # What comes after an option that has a value, or else as a command's argument.
@@ -73,6 +73,14 @@ _bellhop() {
     tap:--socket) kind=value-files ;;
     tap:--route) kind=value-nothing ;;
     tap:-n|tap:--limit) kind=value-nothing ;;
+    fleet:-c|fleet:--config) kind=value-files ;;
+    fleet:--socket) kind=value-files ;;
+    fleet:--management) kind=value-nothing ;;
+    fleet:--vhost) kind=value-nothing ;;
+    fleet:--exchange) kind=value-nothing ;;
+    fleet:--key|fleet:--routing-key) kind=value-nothing ;;
+    fleet:--queue) kind=value-nothing ;;
+    fleet:--trust) kind=value-nothing ;;
     peek:-c|peek:--config) kind=value-files ;;
     peek:--socket) kind=value-files ;;
     peek:--reason) kind=value-nothing ;;
@@ -179,7 +187,7 @@ _bellhop() {
     receive:*) kind=nothing ;;
     work:*) kind=nothing ;;
     help:*) kind=nothing ;;
-    :*) values='init check explain topology doctor keygen run reload drain log-level status health pipelines runs tap peek where replay discard spool stores sweep publish receive work version help' ;;
+    :*) values='init check explain topology doctor keygen run reload drain log-level status health pipelines runs tap fleet peek where replay discard spool stores sweep publish receive work version help' ;;
   esac
   case $command in
     '') options='-h --help --version' ;;
@@ -198,6 +206,7 @@ _bellhop() {
     pipelines) options='-h --help -c --config --socket --vhost --watch --json' ;;
     runs) options='-h --help -c --config --socket --pipeline --since --failed --stuck --follow --expect-failure --timeout -n --limit --vhost --json' ;;
     tap) options='-h --help -c --config --socket --route -n --limit --json' ;;
+    fleet) options='-h --help -c --config --socket --management --vhost --exchange --key --routing-key --queue --trust --json' ;;
     peek) options='-h --help -c --config --socket --reason --group --id --older-than --match -n --limit --vhost --force --offset --body --save --summary --json' ;;
     where) options='-h --help -c --config --socket --reason --group --id --older-than --match --queue -n --limit --vhost --force --offset --xxh128 --json' ;;
     replay) options='-h --help -c --config --socket --reason --group --id --older-than --match --from --to --step -n --limit --body --header --rate --dry-run --force --without-cc --vhost --json' ;;

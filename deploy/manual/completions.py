@@ -1,7 +1,7 @@
 """Completions for bash, zsh and fish: commands, options, and values where they are known: files, folders, a list of words."""
 
 MARK = "# Written by deploy/manual/write from what `bellhop --help` says.\n"
-FILES, FOLDERS = ("FILE", "PATH"), ("DIR",)
+FILES, FOLDERS = ("FILE", "FILES", "PATH"), ("DIR",)
 
 
 def _quoted(text):

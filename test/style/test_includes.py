@@ -80,9 +80,11 @@ MAY_INCLUDE = {
     "daemon/cli/doctor": [*COMMON, "daemon/app", "daemon/broker", "daemon/claims", "daemon/claims/drivers",
                           "daemon/cli", "daemon/cli/inspect", "daemon/listen", "daemon/spool", "daemon/wire",
                           "daemon/traces", "daemon/topology"],
+    "daemon/cli/fleet": [*COMMON, "daemon/broker", "daemon/claims/remote", "daemon/cli/inspect", "daemon/pipeline",
+                         "daemon/topology"],
     "daemon/cli/spool": [*COMMON, "daemon/app", "daemon/cli", "daemon/cli/inspect"],
     "daemon": [*COMMON, "daemon/app", "daemon/cli", "daemon/cli/inspect", "daemon/cli/shell", "daemon/cli/spool",
-               "daemon/cli/parser", "daemon/cli/doctor"],
+               "daemon/cli/parser", "daemon/cli/doctor", "daemon/cli/fleet"],
 }
 
 # What writes about a message, which in a session only daemon/proxy/events/ may do. Includes alone cannot tell, since

@@ -33,7 +33,7 @@ class TaskFormatter : public CLI::Formatter {
     const std::vector<std::pair<const char*, std::vector<const char*>>> tasks{
         {"Write and test a configuration", {"init", "check", "explain", "topology", "doctor", "keygen"}},
         {"Run the sidecar", {"run", "reload", "drain", "log-level"}},
-        {"See what happens", {"status", "health", "pipelines", "runs", "tap"}},
+        {"See what happens", {"status", "health", "pipelines", "runs", "tap", "fleet"}},
         {"Deal with failed or waiting messages", {"peek", "where", "replay", "discard", "spool"}},
         {"Look after the stores", {"stores", "sweep"}},
         {"Send and receive from a shell", {"publish", "receive", "work"}},

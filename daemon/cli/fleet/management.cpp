@@ -1,0 +1,261 @@
+#include "daemon/cli/fleet/management.h"
+
+#include <fmt/format.h>
+
+#include <future>
+#include <nlohmann/json.hpp>
+
+#include "daemon/base/printable.h"
+#include "daemon/claims/remote/environment.h"
+#include "daemon/claims/remote/plain_request.h"
+#include "proto/base64.h"
+#include "proto/percent.h"
+#include "proto/text.h"
+
+namespace bellhop {
+
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+constexpr uint32_t management_answer_ms_max = 60'000;
+constexpr size_t management_answer_bytes_max = size_t{256} << 20;
+
+// RabbitMQ writes [] for some empty objects, so a member of anything else is null.
+const Json& member_at(const Json& object, const std::string& key) {
+  static const Json none;
+  return object.contains(key) ? object.at(key) : none;
+}
+
+std::optional<std::string> text_at(const Json& object, const std::string& key) {
+  const Json& value = member_at(object, key);
+  return value.is_string() ? std::optional(value.get<std::string>()) : std::nullopt;
+}
+
+VhostView::Connection connection_in(const Json& item) {
+  const Json& properties = member_at(item, "client_properties");
+  std::string client = "user " + text_at(item, "user").value_or("unknown");
+  for (const auto& part :
+       {text_at(properties, "connection_name"), text_at(properties, "product"), text_at(item, "peer_host")}) {
+    if (part) client += ", " + *part;
+  }
+  const auto property = text_at(properties, sidecar_property);
+  return {client, property ? parse_sidecar_info(*property) : std::nullopt};
+}
+
+// After the first problem it asks nothing more. An answer of another shape throws Json::exception.
+class VhostReader {
+ public:
+  VhostReader(const ManagementAccess& access, const std::string& vhost, CurlLoop& loop)
+      : access_(access),
+        vhost_(proto::percent_encoded(vhost)),
+        loop_(loop),
+        requests_(loop, access.ca_file) {}
+  ~VhostReader() {
+    loop_.stop([] {});
+  }
+
+  Result<VhostView> read() {
+    check_tags();
+    for (const Json& item : get("policies/" + vhost_)) {
+      const auto name = item.at("name").get<std::string>();
+      definitions_[name] = item.at("definition");
+      view_.policies.insert(name);
+    }
+    read_exchanges();
+    read_queues();
+    read_consumers();
+    if (!problem_.empty()) return Error{problem_};
+    return std::move(view_);
+  }
+
+ private:
+  void check_tags() {
+    const Json user = get("whoami");
+    if (!problem_.empty()) return;
+    if (!is_among("monitoring", user.at("tags")) && !is_among("administrator", user.at("tags")))
+      problem_ = "user '" + access_.user + "' sees only its own connections: give it the tag `monitoring`";
+  }
+
+  // Pages can skip an item while the list changes. A skipped queue or connection gives `unknown`, but a
+  // skipped exchange would hide its alternate, so the exchanges come in one answer.
+  void read_exchanges() {
+    for (const Json& item :
+         get("exchanges/" + vhost_ + "?disable_stats=true&columns=name,type,arguments,policy"))
+      view_.exchanges[item.at("name").get<std::string>()] = {
+          item.at("type").get<std::string>(), setting(item, "", "alternate-exchange"), {}};
+    for (const Json& item :
+         get("bindings/" + vhost_ + "?columns=source,destination,destination_type,routing_key"))
+      view_.exchanges[item.at("source").get<std::string>()].bindings.push_back(
+          {item.at("destination").get<std::string>(), item.at("routing_key").get<std::string>(),
+           item.at("destination_type") == "queue"});
+  }
+
+  void read_queues() {
+    page_through("queues/" + vhost_ + "?columns=name,arguments,policy,consumers", [this](const Json& item) {
+      VhostView::Queue& queue = view_.queues[item.at("name").get<std::string>()];
+      queue.dead_letter_exchange = setting(item, "x-", "dead-letter-exchange");
+      queue.dead_letter_key = setting(item, "x-", "dead-letter-routing-key");
+      queue.has_ttl = member_at(item, "arguments").contains("x-message-ttl") ||
+                      definitions_[text_at(item, "policy").value_or("")].contains("message-ttl");
+      if (const Json& count = member_at(item, "consumers"); count.is_number_unsigned())
+        queue.consumer_count = count.get<size_t>();
+    });
+  }
+
+  // RabbitMQ 4 lists an AMQP 1.0 consumer without its connection, and with its link's handle as the tag. It
+  // may even list it after that connection has broken off, so the queue's own count limits these.
+  void read_consumers() {
+    std::multiset<std::string> links;  // by queue
+    for (const Json& item :
+         get("consumers/" + vhost_ + "?columns=queue.name,consumer_tag,channel_details.connection_name")) {
+      const auto queue = item.at("queue").at("name").get<std::string>();
+      const auto connection = text_at(member_at(item, "channel_details"), "connection_name");
+      if (!connection && whole_number<uint32_t>(text_at(item, "consumer_tag").value_or("")))
+        links.insert(queue);
+      else
+        view_.queues[queue].consumers.push_back(connection.value_or(""));
+    }
+    read_connections(!links.empty());
+    for (const std::string& name : links) {
+      VhostView::Queue& queue = view_.queues[name];
+      if (queue.consumers.size() < queue.consumer_count.value_or(1)) queue.consumers.emplace_back();
+    }
+  }
+
+  void read_connections(bool has_links) {
+    const std::string path = "vhosts/" + vhost_ +
+                             "/connections?columns=name,user,peer_host,protocol,client_properties.product,"
+                             "client_properties.connection_name,client_properties.bellhop";
+    page_through(path, [this, has_links](const Json& item) {
+      const auto name = text_at(item, "name");
+      if (!name) return;
+      const bool is_new = !view_.connections.contains(*name);
+      view_.connections.emplace(*name, connection_in(item));
+      if (has_links && is_new && text_at(item, "protocol").value_or("").ends_with("AMQP 1-0"))
+        read_links(*name);
+    });
+  }
+
+  // Where the sessions cannot be had, as before RabbitMQ 4.1, their consumers stay unknown.
+  void read_links(const std::string& connection) {
+    if (!problem_.empty()) return;
+    const RemoteAnswer answer = request("connections/" + proto::percent_encoded(connection) + "/sessions");
+    if (answer.code != CURLE_OK) problem_ = access_.url + ": " + answer.transport_error;
+    if (!answer.ok()) return;
+    for (const Json& session : Json::parse(answer.body)) {
+      for (const Json& link : member_at(session, "outgoing_links")) {
+        const auto queue = view_.queues.find(text_at(link, "queue_name").value_or(""));
+        if (queue != view_.queues.end()) queue->second.consumers.push_back(connection);
+      }
+    }
+  }
+
+  // An argument wins over the policy.
+  std::optional<std::string> setting(const Json& item, const char* argument_prefix, const std::string& key) {
+    if (auto own = text_at(member_at(item, "arguments"), argument_prefix + key)) return own;
+    const std::string policy = text_at(item, "policy").value_or("");
+    if (!policy.empty() && !view_.policies.contains(policy))
+      problem_ = "policy '" + policy + "' has just changed: try again in a few seconds";
+    return text_at(definitions_[policy], key);
+  }
+
+  // Some versions answer with the whole list instead of a page.
+  void page_through(const std::string& path, const std::function<void(const Json&)>& take) {
+    for (size_t page = 1, pages = 1; page <= pages; ++page) {
+      const Json answer = get(fmt::format("{}&page={}&page_size=500", path, page));
+      pages = answer.is_array() ? 1 : answer.at("page_count").get<size_t>();
+      for (const Json& item : answer.is_array() ? answer : answer.at("items")) take(item);
+    }
+  }
+
+  // An empty list after a problem.
+  Json get(const std::string& path) {
+    if (!problem_.empty()) return Json::array();
+    const RemoteAnswer answer = request(path);
+    if (answer.ok()) return Json::parse(answer.body);
+    problem_ = access_.url + "/api/" + path.substr(0, path.find('?')) + ": " + refusal(answer, path);
+    return Json::array();
+  }
+
+  RemoteAnswer request(const std::string& path) {
+    const std::string login = proto::padded_base64(as_bytes(access_.user + ":" + access_.password));
+    const RemoteRequest wanted{.url = access_.url + "/api/" + path,
+                               .headers = {"authorization: Basic " + login},
+                               .answer_bytes_max = management_answer_bytes_max,
+                               .within_ms = management_answer_ms_max};
+    const auto promise = std::make_shared<std::promise<RemoteAnswer>>();
+    loop_.post([this, wanted, promise] {
+      requests_.start(wanted, [promise](const RemoteAnswer& answer) { promise->set_value(answer); });
+    });
+    return promise->get_future().get();
+  }
+
+  std::string refusal(const RemoteAnswer& answer, const std::string& path) const {
+    if (answer.code != CURLE_OK) return answer.transport_error;
+    const auto reason = text_at(Json::parse(answer.body, nullptr, false), "reason");
+    std::string text =
+        fmt::format("status {}{}", answer.status, reason ? " (" + printable(*reason) + ")" : "");
+    if (answer.status == 401)
+      text += "; user '" + access_.user +
+              "' needs its password, the tag `monitoring`, and permissions in the virtual host, which may be "
+              "empty";
+    if (answer.status == 404) text += "; check the URL, --vhost, and that the user has permissions there";
+    if (answer.status == 400 && path.starts_with("consumers/"))
+      text += "; RabbitMQ lists consumers only while its management statistics and metrics collector are on";
+    return text;
+  }
+
+  const ManagementAccess& access_;
+  const std::string vhost_;
+  CurlLoop& loop_;
+  PlainRequests requests_;
+  std::map<std::string, Json> definitions_;  // by policy
+  VhostView view_;
+  std::string problem_;
+};
+
+}  // namespace
+
+Result<ManagementAccess> management_access(std::string_view url, const config::Broker& broker) {
+  const Error malformed{
+      "the management URL is not http[s]://[user:password@]host[:port][/prefix], with %25 for a %"};
+  const std::string scheme = url.starts_with("https") ? "https://" : "http://";
+  if (!take_prefix(url, scheme)) return malformed;
+  ManagementAccess access;
+  if (const size_t at = url.rfind('@'); at != std::string_view::npos) {
+    std::string_view login = url.substr(0, at);
+    url.remove_prefix(at + 1);
+    const auto user = proto::percent_decoded(take_part(login, ':'));
+    const auto password = proto::percent_decoded(login);
+    if (!user || !password) return malformed;
+    access.user = user.value();
+    access.password = password.value();
+  } else if (broker.has_credentials()) {
+    if (broker.uses_tls() && scheme == "http://")
+      return Error{"the file's login goes only over TLS: use https, or put a login into the management URL"};
+    access.user = broker.username_for(broker.urls.front());
+    access.password = broker.password_for(broker.urls.front());
+  } else {
+    return Error{"neither the management URL nor the file has a login: write user:password@ before the host"};
+  }
+  if (url.ends_with('/')) url.remove_suffix(1);
+  if (url.ends_with("/api")) url.remove_suffix(4);
+  if (url.empty() || url.find_first_of("?#") != std::string_view::npos) return malformed;
+  access.url = scheme + std::string(url);
+  access.ca_file = variable(from_process, "CURL_CA_BUNDLE", broker.tls.ca.path);
+  if (access.ca_file.empty()) access.ca_file = find_ca_bundle(from_process);
+  return access;
+}
+
+Result<VhostView> read_vhost(const ManagementAccess& access, const std::string& vhost) {
+  const auto loop = CurlLoop::open("`bellhop fleet`");
+  if (!loop) return Error{loop.error()};
+  try {
+    return VhostReader(access, vhost, *loop.value()).read();
+  } catch (const Json::exception& error) {
+    return Error{access.url + " does not answer like RabbitMQ's management API: " + printable(error.what())};
+  }
+}
+
+}  // namespace bellhop

@@ -1,0 +1,23 @@
+// The queues that a publish can reach, through a file's routes and pipelines and then the broker's bindings,
+// alternate exchanges and dead-lettering. In doubt a queue counts. Pure.
+#pragma once
+
+#include "config/config.h"
+#include "daemon/cli/fleet/vhost_view.h"
+
+namespace bellhop {
+
+struct ReachedQueue {
+  std::set<std::string> stores;  // that its claims would name; "" if the file names none
+  bool has_only_dead_letters = true;
+};
+using ReachedQueues = std::map<std::string, ReachedQueue>;
+
+// Without `key`, for any routing key. The publish may have any headers but CC, BCC and an itinerary.
+ReachedQueues reach_of_publish(const config::Config& config, const VhostView& view,
+                               const std::string& exchange, const std::optional<std::string>& key);
+
+// One queue, for the stores of all routes.
+ReachedQueues reach_of_queue(const config::Config& config, const std::string& queue);
+
+}  // namespace bellhop
