@@ -9,7 +9,7 @@ from support.admin import Admin
 from support.bellhop import short_waits
 from support.claims import body_of
 from support.plain_steps import Steps, round_trip
-from support.rabbitmq import free_port, wait_until
+from support.rabbitmq import TIME_FACTOR, free_port, wait_until
 from support.s3_proxy import UNAVAILABLE, Hang, Reply
 from support.stalls import repeated_after_stall
 
@@ -171,7 +171,7 @@ def test_a_slow_upload_keeps_all_the_time_of_a_drain(site, bellhop, config, prox
     late = threading.Event()
     proxy.rule = lambda request: late.wait(60) and None
     queue = stop_while_it_waits(site, daemon, proxy)
-    site.direct.expect_nothing(4.5)  # a failing one has been given up by now
+    site.direct.expect_nothing(4.5 / TIME_FACTOR)  # real seconds, like the drain: a failing one has been given up
     late.set()
     assert daemon.wait() == 0
     site.wait_count(queue, 42)
