@@ -220,8 +220,12 @@ void Lifecycle::advance_stop() {
   if (!deadlines_.is_due(Deadline::stop) &&
       (is_forwarding() || (is_relaying() && (io_.has_unread_input() || consumers_.awaits_broker(*relay_)))))
     return;
-  if (!session_.gives_up_uploads &&
-      relay_->channels().any([](const Channel& each) { return each.publishes.is_held_by_unconfirmed(); })) {
+  const auto gains_by_giving_up = [this](const Channel& each) {
+    const PublishQueue& queue = each.publishes;
+    return queue.is_held_by_unconfirmed() &&
+           (queue.publishes() > 1 || io_.has_unread_input() || queue.entries().front().job->spare != nullptr);
+  };
+  if (!session_.gives_up_uploads && relay_->channels().any(gains_by_giving_up)) {
     // The publishes behind those uploads get a part of the time that is left.
     session_.gives_up_uploads = true;
     deadlines_.set(Deadline::stop, stop_within_ms_ / 3);
