@@ -96,6 +96,12 @@ void Back::on_flow(AmqpSession& session, AmqpLink* link, Composite& flow, Bytes 
   session.broker.on_flow(flow);
   if (!flow.has(Flow::handle)) return bridge_.flow_to_client(session, flow);
   if (link == nullptr || link->end.sent_to_client) return;
+  if (link->receiver && link_flow_of(flow).credit == 0 && std::exchange(link->receiver->awaits_echo, false)) {
+    frames_.clear();
+    proto::put_text_method(frames_, proto::method::basic_cancel_ok, link->channel, viewed_consumer);
+    if (bridge_.is_open(*link)) bridge_.say_as_broker(frames_);
+    return;
+  }
   if (link->receiver) {
     Buffer properties;
     if (flow.has(Flow::properties)) v1::put_value(properties, flow[Flow::properties]);

@@ -70,10 +70,11 @@ bool Front::is_idle() const {
 }
 
 void Front::stop_receivers(StoppedConsumers which) {
+  const bool cancels = which == StoppedConsumers::without_acks;
   for (auto& [channel, session] : bridge_.links.sessions()) {
     for (const auto& [handle, link] : session.links) {
-      if (!link->receiver || link->is_management || link->receiver->credit.left() == 0 ||
-          !bridge_.is_open(*link))
+      if (!link->receiver || link->is_management || link->receiver->is_cancelled ||
+          (link->receiver->credit.left() == 0 && !cancels) || !bridge_.is_open(*link))
         continue;
       const Channel* const relayed = bridge_.channel_of(*link);
       const Consumer* const consumer =
@@ -83,6 +84,8 @@ void Front::stop_receivers(StoppedConsumers which) {
         continue;
       Composite flow;
       set_link_flow(flow, handle, link->receiver->credit.revoke());
+      if (cancels) flow[Flow::echo] = boolean_value(true);
+      link->receiver->is_cancelled = link->receiver->awaits_echo = cancels;
       bridge_.flow_to_broker(session, flow);
     }
   }
@@ -225,7 +228,8 @@ void Front::on_flow(AmqpSession& session, AmqpLink* link, Composite& flow) {
     if (flow.flag(Flow::echo)) bridge_.flow_to_broker(session, flow);
     return;
   }
-  if (!bridge_.is_open(*link) || link->end.is_asked) return;
+  if (!bridge_.is_open(*link) || link->end.is_asked || (link->receiver && link->receiver->is_cancelled))
+    return;
   if (link->receiver && flow.has(Flow::link_credit)) {
     set_link_flow(flow, link->handle, link->receiver->credit.on_client_flow(link_flow_of(flow)));
     if (link->receiver->credit.left() != 0) outcomes_.decide(*link);

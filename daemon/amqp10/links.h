@@ -96,6 +96,8 @@ struct Receiver {
   size_t unhanded = 0;             // of these
   uint64_t last_answered_tag = 0;  // the highest with an outcome that is not undecided (outcomes.h)
   bool awaits_marker = false;
+  // A shutdown has taken a pre-settled link's credit for good. The broker's echo follows its last delivery.
+  bool is_cancelled = false, awaits_echo = false;
   bool discards = false;  // the client is leaving with a closed window
   Buffer method;          // the basic.deliver whose content is next
   std::unique_ptr<Backlog> backlog;

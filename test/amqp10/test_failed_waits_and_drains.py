@@ -7,6 +7,7 @@ import pytest
 from common import at
 from support.amqp10 import message
 from support.claims import MISSING, Marker, claim
+from support.proxy import Proxy
 from support.retries import fill
 from support.s3 import S3rver
 from support.s3_proxy import Reply, S3Proxy
@@ -60,6 +61,21 @@ def test_a_presettled_receiver_may_catch_up_during_a_drain(site, begin, bellhop)
     site.direct.expect_nothing(1.5)
     assert [receiver.receive().body[:8] for _ in range(999)] == [b"%08d" % number for number in range(1, 1000)]
     assert daemon.wait() == 0
+
+
+@pytest.mark.parametrize("kind, credit", [("classic", 1), ("quorum", 5)])
+def test_a_drain_waits_for_presettled_deliveries_that_are_on_their_way(site, begin, bellhop, kind, credit):
+    with Proxy(site.node.upstream) as proxy:
+        daemon, queue = bellhop({"broker": {"url": proxy.url}}), site.queue(kind)
+        receiver = begin(daemon).receiver(at(queue), credit=credit, settled=True)
+        proxy.stall("down")
+        site.put(queue, b"on its way")
+        site.wait_count(queue, 0)
+        daemon.sigterm()
+        site.direct.expect_nothing(1)
+        proxy.resume()
+        assert receiver.receive().body == b"on its way"
+        assert daemon.wait() == 0 and "closes what is left" not in daemon.log
 
 
 @pytest.mark.parametrize("others", [0, 2])

@@ -117,8 +117,7 @@ bool ConsumerDrain::stops_no_ack_consumers() const {
 
 bool ConsumerDrain::awaits_broker(const Relay& relay) const {
   if (!session_.is_draining || !session_.has_broker || session_.client_gone) return false;
-  // A blocked broker reads no cancel, and AMQP 1.0 has no answer to one.
-  const bool is_answered = !session_.is_blocked && !session_.is_translated;
+  const bool is_answered = !session_.is_blocked;  // a blocked broker reads no cancel
   return relay.channels().any([&](const Channel& channel) {
     bool awaits = false;
     channel.consumers.for_each([&](const std::string& tag, const Consumer& each) {
