@@ -12,7 +12,7 @@ void announce_sidecar(const Snapshot& snapshot) {
   SidecarInfo info{config.service, version_number()};
   std::vector<std::weak_ptr<ClaimStore>> stores;
   for (const auto& store : stores_to_ask(snapshot, "")) {
-    stores.push_back(store);
+    stores.emplace_back(store);
     info.stores.push_back({store->name(), "", store->endpoint_id()});
     const auto configured = std::ranges::find(config.stores, store->name(), &config::Store::name);
     for (const proto::AgeKey& secret_key : configured->encrypt.identities) {

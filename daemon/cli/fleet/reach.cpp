@@ -16,6 +16,7 @@ struct Transit {
   std::optional<std::string> key;  // nothing: any
   std::string store;
   bool is_dead_letter = false;
+  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the 0 that this compares with
   auto operator<=>(const Transit&) const = default;
 };
 
