@@ -8,6 +8,7 @@ namespace {
 
 CopyResult copy_of(ClaimStore& store, const std::string& key, const Expected& expected) {
   const auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
   std::optional<CopyResult> result;
   const auto copy =
       store.copy(key, expected, store, executor, [&result](CopyResult made) { result = std::move(made); });
@@ -17,6 +18,7 @@ CopyResult copy_of(ClaimStore& store, const std::string& key, const Expected& ex
 
 ObjectLook stat_of(ClaimStore& store, const std::string& key) {
   const auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
   std::optional<ObjectLook> result;
   store.stat(key, executor, [&result](ObjectLook look) { result = std::move(look); });
   executor->run_until([&result] { return result.has_value(); });
@@ -55,6 +57,7 @@ TEST_CASE("a copy that is dropped at any step leaves no object", "[object_copy]"
   bool is_done = false;
   for (size_t steps = 0; !is_done; ++steps) {
     const auto executor = std::make_shared<TestExecutor>();
+    const ExecutorCloser closer(*executor);
     auto copy =
         store.copy(claim.key, {10, {}}, store, executor, [&is_done](const CopyResult&) { is_done = true; });
     size_t step = 0;

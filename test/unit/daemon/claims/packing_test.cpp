@@ -179,6 +179,7 @@ TEST_CASE("a payload is unpacked into lent memory, which a failure gives back", 
       std::weak_ptr<uint8_t> lent;
       const auto fetch_with_memory = [&](uint64_t size_bytes, const std::string& xxh128) {
         const auto executor = std::make_shared<TestExecutor>();
+        const ExecutorCloser closer(*executor);
         const auto watch = std::make_shared<FetchWatch>();
         watch->offers_memory = true;
         std::optional<FetchResult> result;
@@ -226,6 +227,7 @@ TEST_CASE("a packing upload of another size than announced, or a dropped one, le
                ContainsSubstring("announced"));
     CHECK_THAT(put_payload(*store, payload, 65536, 1'000'000).error(), ContainsSubstring("at least"));
     const auto executor = std::make_shared<TestExecutor>();
+    const ExecutorCloser closer(*executor);
     const auto upload = store->begin(payload.size() + 1, executor);
     bool is_written = false;
     upload->write(payload, [&is_written](size_t) { is_written = true; });

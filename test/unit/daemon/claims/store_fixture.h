@@ -99,6 +99,16 @@ class TestExecutor : public Executor {
   bool closed_ = false;
 };
 
+// Closes an executor at the end of a scope, as a session does. A late task would keep its executor alive.
+class ExecutorCloser {
+ public:
+  explicit ExecutorCloser(TestExecutor& executor) : executor_(executor) {}
+  ~ExecutorCloser() { executor_.close(); }
+
+ private:
+  TestExecutor& executor_;
+};
+
 inline Buffer random_bytes(size_t count, uint64_t seed = 1) {
   std::mt19937_64 random(seed);
   Buffer bytes(count);
@@ -146,6 +156,7 @@ inline Result<std::unique_ptr<FilesystemStore>> start_store(StorePlace place) {
 inline Result<Claim> put_payload(ClaimStore& store, const Buffer& payload, size_t piece_bytes = 65536,
                                  std::optional<uint64_t> announced = {}) {
   auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
   auto upload = store.begin(announced.value_or(payload.size()), executor);
   size_t freed = 0;
   for (size_t at = 0; at < payload.size(); at += piece_bytes) {
@@ -163,6 +174,7 @@ inline Result<Claim> put_payload(ClaimStore& store, const Buffer& payload, size_
 
 inline FetchResult fetch(ClaimStore& store, const std::string& key, const Expected& expected = {}) {
   auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
   std::optional<FetchResult> result;
   const auto waiter = std::make_shared<FetchWatch>();
   store.fetch(key, expected, waiter, executor, [&result](FetchResult found) { result = std::move(found); });
@@ -172,6 +184,7 @@ inline FetchResult fetch(ClaimStore& store, const std::string& key, const Expect
 
 inline Result<Buffer> read_some(LocalObject& object, uint64_t offset, size_t count) {
   auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
   std::optional<Result<Buffer>> result;
   object.read(offset, count, executor, [&result](Result<Piece> piece) {
     if (piece)

@@ -34,6 +34,7 @@ TEST_CASE("with its marker gone the store is unavailable", "[filesystem_faults]"
   const auto before = put_payload(*store, random_bytes(10));
   REQUIRE(before.ok());
   auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
   auto under_way = store->begin(10, executor);
   bool written = false;
   under_way->write(random_bytes(10), [&written](size_t) { written = true; });
@@ -92,6 +93,7 @@ TEST_CASE("a directory that is replaced during an upload", "[filesystem_faults]"
   std::filesystem::create_directory(path);
   const auto store = open_store(path);
   auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
   auto upload = store->begin(10, executor);
   bool written = false;
   upload->write(random_bytes(10), [&written](size_t) { written = true; });
@@ -219,6 +221,7 @@ TEST_CASE("who dropped an object gets no answer", "[filesystem_faults]") {
   auto found = fetch(*store, claim.value().key);
   REQUIRE(found.object != nullptr);
   auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
   bool called = false, later = false;
   found.object->read(0, 10, executor, [&called](Result<Piece>) { called = true; });
   executor->wait_for_tasks(1);

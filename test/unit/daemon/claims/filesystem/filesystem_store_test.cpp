@@ -85,6 +85,7 @@ TEST_CASE("uploads under way together do not disturb each other", "[filesystem_s
   TemporaryDirectory directory;
   const auto store = open_store(directory.path());
   auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
   constexpr size_t count = 40;
   std::vector<Buffer> payloads;
   std::vector<std::unique_ptr<Upload>> uploads;
@@ -119,6 +120,7 @@ TEST_CASE("a stream of uploads is committed beside one that never ends", "[files
   TemporaryDirectory directory;
   const auto store = open_store(directory.path());
   auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
   const bool is_dropped_midway = GENERATE(false, true);
   const size_t window = GENERATE(size_t{1}, size_t{3}, size_t{40});
   auto stalled = store->begin(1000, executor);
@@ -173,6 +175,7 @@ TEST_CASE("a dropped upload leaves nothing", "[filesystem_store]") {
   const bool unnamed_files = GENERATE(true, false);
   auto store = open_place(place_in(directory, unnamed_files));
   auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
   bool called = false;
 
   SECTION("before a piece") {
@@ -215,6 +218,7 @@ TEST_CASE("a claim that nobody could be told of is taken back", "[filesystem_sto
   TemporaryDirectory directory;
   auto store = open_store(directory.path());
   auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
   auto upload = store->begin(100, executor);
   upload->write(random_bytes(100), [](size_t) {});
   bool called = false;
@@ -244,6 +248,7 @@ TEST_CASE("uploads and objects may outlive their store", "[filesystem_store]") {
   auto object = fetch(*store, claim.value().key).object;
   REQUIRE(object != nullptr);
   auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
   auto unfinished = store->begin(100, executor);
   unfinished->write(random_bytes(50), [](size_t) {});
   auto finished = store->begin(3, executor);
@@ -347,6 +352,7 @@ TEST_CASE("two stores on one directory: what one writes the other reads", "[file
   const auto first = open_store(directory.path());
   auto second = open_store(directory.path());
   auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
   const Buffer payload = random_bytes(300'000);
   auto upload = first->begin(payload.size(), executor);
   upload->write(Buffer(payload.begin(), payload.begin() + 100'000), [](size_t) {});
@@ -395,6 +401,7 @@ TEST_CASE("killed in the middle of an upload, nothing can be addressed", "[files
   if (child == 0) {
     auto store = start_store(place_in(directory, unnamed_files));
     auto executor = std::make_shared<TestExecutor>();
+    const ExecutorCloser closer(*executor);
     auto upload = store.value()->begin(200'000, executor);
     bool written = false;
     upload->write(Buffer(100'000), [&written](size_t) { written = true; });

@@ -39,6 +39,7 @@ TEST_CASE("a memory store tells damage as a filesystem store does", "[memory_sto
 TEST_CASE("a memory store forgets a payload that nobody was told of", "[memory_store]") {
   MemoryStore store("scratch");
   auto executor = std::make_shared<TestExecutor>();
+  const ExecutorCloser closer(*executor);
   auto upload = store.begin(3, executor);
   bool called = false;
   upload->write({1, 2, 3}, [&called](size_t) { called = true; });
