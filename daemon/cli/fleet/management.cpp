@@ -22,13 +22,13 @@ constexpr uint32_t management_answer_ms_max = 60'000;
 constexpr size_t management_answer_bytes_max = size_t{256} << 20;
 
 // RabbitMQ writes [] for some empty objects, so a member of anything else is null.
-const Json& member_at(const Json& object, const std::string& key) {
+const Json& member_at(const Json& object, const char* key) {
   static const Json none;
   return object.contains(key) ? object.at(key) : none;
 }
 
 std::optional<std::string> text_at(const Json& object, const std::string& key) {
-  const Json& value = member_at(object, key);
+  const Json& value = member_at(object, key.c_str());
   return value.is_string() ? std::optional(value.get<std::string>()) : std::nullopt;
 }
 
