@@ -33,7 +33,8 @@ def never_run(folder):
     """A case has run if it has in any entry of its file, such as the one without TLS."""
     ran, skips = set(), {}
     for run in sorted(folder.glob("*/pytest")):
-        for report in sorted(run.rglob("*.xml")):
+        # The label newer cannot run with the host's broker, so a file's other entry takes its skipped cases.
+        for report in sorted(run.rglob("*.xml"), key=lambda each: (each.parent.name == "newer", each)):
             entry = str(report.relative_to(run).with_suffix(""))
             for case in ElementTree.parse(report).iter("testcase"):
                 module, name, skipped = case.get("classname"), case.get("name"), case.find("skipped")
