@@ -38,6 +38,18 @@ endif()
 # __FILE__ is the same in every checkout, as objects from a shared compiler cache need it.
 target_compile_options(bellhop_options INTERFACE -fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
 target_include_directories(bellhop_options INTERFACE ${PROJECT_SOURCE_DIR})
+if(CMAKE_BUILD_TYPE MATCHES Rel AND NOT BELLHOP_SANITIZE)  # Release, RelWithDebInfo, MinSizeRel
+  target_compile_options(bellhop_options INTERFACE -fstack-protector-strong -fPIE)
+  target_link_options(bellhop_options INTERFACE -pie -Wl,-z,relro,-z,now)
+  # Some compilers and packagers choose a level of their own, which may be higher.
+  include(CheckCXXSymbolExists)
+  set(CMAKE_REQUIRED_FLAGS -O2)
+  check_cxx_symbol_exists(_FORTIFY_SOURCE cstddef BELLHOP_ALREADY_FORTIFIED)
+  unset(CMAKE_REQUIRED_FLAGS)
+  if(NOT BELLHOP_ALREADY_FORTIFIED)
+    target_compile_definitions(bellhop_options INTERFACE _FORTIFY_SOURCE=2)
+  endif()
+endif()
 if(BELLHOP_SANITIZE)
   target_compile_options(bellhop_options INTERFACE -fsanitize=${BELLHOP_SANITIZE} -fno-omit-frame-pointer)
   target_link_options(bellhop_options INTERFACE -fsanitize=${BELLHOP_SANITIZE})
