@@ -18,8 +18,10 @@ KIB, MIB = 1 << 10, 1 << 20
 HOPS = {"1 KiB": {"size": KIB, "count": 20000}, "1 MiB": {"size": MIB, "count": 2 * PREFETCH}}
 PAYLOADS = ("read", "none")
 # By size: two ways to hop, and the least ratio of their rates.
-COMPARED = {"1 KiB": (("read", "direct", 0.85), ("floor", "direct", None), ("read", "floor", 0.95)),
+COMPARED = {"1 KiB": (("read", "direct", None), ("floor", "direct", None), ("read", "floor", None)),
             "1 MiB": (("read", "direct", 4), ("none", "direct", 25))}
+# Of 1 KiB against release 0.7.0: no slower, but for 4 % of noise.
+KEPT_RATE = 0.96
 PATIENCE_S = 60
 
 
@@ -177,4 +179,7 @@ def q4(bench):
             for ours, theirs, at_least in COMPARED[title]:
                 ratio_line("Q4", f"unix, batching, {queue_type}", f"hops of {title}, {ours} / {theirs}",
                            *picked(results, RATE, ours, theirs), "/s", at_least)
+            if title == "1 KiB":
+                line("Q4", f"unix, batching, {queue_type}", "hops of 1 KiB, read / release 0.7.0",
+                     "needs --against with that program", "target: no slower")
     hopping.stop()

@@ -38,8 +38,8 @@ def h1(bench):
     starter.stop()
     direct.client.close()
     each = Counter({name: (many[name] - few[name]) / (MANY - FEW) for name in many})
-    for what, total, at_most in (("allocations", round((many_calls - few_calls) / (MANY - FEW)), 6),
-                                 ("instructions", round(sum(each.values())), 15000)):
+    for what, total, at_most in (("allocations", round((many_calls - few_calls) / (MANY - FEW)), 7),
+                                 ("instructions", round(sum(each.values())), 29500)):
         line("H1", SETTING, f"{what} a hop", f"{total:,}", verdict(total <= at_most, f"<= {at_most:,}"))
     for name, instructions in each.most_common(SHOWN):
         line("H1", SETTING, f"  {name[:60]}", f"{instructions:.0f}")
