@@ -15,6 +15,7 @@ struct CurlLibrary : SharedLibrary {
   CurlLibrary() : SharedLibrary(file) {}
 
   BELLHOP_LIBRARY_FUNCTION(curl_, global_init);
+  BELLHOP_LIBRARY_FUNCTION(curl_, version);
   BELLHOP_LIBRARY_FUNCTION(curl_, easy_init);
   BELLHOP_LIBRARY_FUNCTION(curl_, easy_setopt);
   BELLHOP_LIBRARY_FUNCTION(curl_, easy_getinfo);

@@ -1,5 +1,8 @@
 #include "daemon/httpio/curl_loop.h"
 
+#include <sys/socket.h>
+#include <unistd.h>
+
 #include <chrono>
 #include <string>
 #include <utility>
@@ -86,6 +89,10 @@ CurlLoop::~CurlLoop() {
 
 void CurlLoop::add(CurlTransfer& transfer) {
   curl_.easy_setopt(transfer.easy(), CURLOPT_PRIVATE, &transfer);
+  curl_.easy_setopt(transfer.easy(), CURLOPT_SOCKOPTFUNCTION, &CurlLoop::on_open);
+  curl_.easy_setopt(transfer.easy(), CURLOPT_SOCKOPTDATA, this);
+  curl_.easy_setopt(transfer.easy(), CURLOPT_CLOSESOCKETFUNCTION, &CurlLoop::on_close);
+  curl_.easy_setopt(transfer.easy(), CURLOPT_CLOSESOCKETDATA, this);
   curl_.multi_add_handle(multi_, transfer.easy());
 }
 
@@ -93,9 +100,27 @@ void CurlLoop::remove(CurlTransfer& transfer) {
   curl_.multi_remove_handle(multi_, transfer.easy());
 }
 
+// libcurl 7.88 cannot be told to empty its pool. But it checks a connection before reusing it.
+void CurlLoop::drop_idle_connections() {
+  for (const auto& [fd, is_idle] : is_idle_) {
+    if (is_idle) ::shutdown(fd, SHUT_RDWR);
+  }
+}
+
+int CurlLoop::on_open(void* self, curl_socket_t fd, curlsocktype) {
+  static_cast<CurlLoop*>(self)->is_idle_[fd] = true;
+  return CURL_SOCKOPT_OK;
+}
+
+int CurlLoop::on_close(void* self, curl_socket_t fd) {
+  static_cast<CurlLoop*>(self)->is_idle_.erase(fd);
+  return ::close(fd);
+}
+
 int CurlLoop::on_socket(CURL*, curl_socket_t fd, int what, void* self, void* socket) {
   auto* const owner = static_cast<CurlLoop*>(self);
   auto* poll = static_cast<Poll*>(socket);  // libcurl keeps it for the socket
+  if (owner->is_idle_.contains(fd)) owner->is_idle_[fd] = what == CURL_POLL_REMOVE;
   if (what == CURL_POLL_REMOVE) {
     delete poll;
     return 0;

@@ -9,8 +9,11 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
+#include <string>
 
+#include "daemon/httpio/authorities.h"
 #include "daemon/httpio/curl_library.h"
 #include "daemon/os/mailbox.h"
 #include "daemon/os/uv_handle.h"
@@ -48,11 +51,19 @@ class CurlLoop {
   void add(CurlTransfer& transfer);
   // Ends the transfer without calling it. Not inside a callback of libcurl.
   void remove(CurlTransfer& transfer);
+  // Shuts down the connections that no transfer uses, so that the next transfers make new ones.
+  void drop_idle_connections();
+  // Those with this bundle. They live as long as the loop.
+  Authorities& authorities(const std::string& bundle) {
+    return authorities_.try_emplace(bundle, curl_, bundle).first->second;
+  }
 
  private:
   explicit CurlLoop(const CurlLibrary& curl) : curl_(curl) {}
   static void* thread_main(void* self);
   static int on_socket(CURL* easy, curl_socket_t fd, int what, void* self, void* socket);
+  static int on_open(void* self, curl_socket_t fd, curlsocktype purpose);
+  static int on_close(void* self, curl_socket_t fd);
   static int on_timer(CURLM* multi, long timeout_ms, void* self);
   void run_backlog();
   void act(curl_socket_t fd, int events);
@@ -61,6 +72,8 @@ class CurlLoop {
   uv_loop_t loop_{};
   Timer timer_;
   CURLM* multi_ = nullptr;
+  std::map<curl_socket_t, bool> is_idle_;  // of each connection
+  std::map<std::string, Authorities> authorities_;
   std::shared_ptr<Mailbox> mailbox_;
   std::deque<std::function<void()>> backlog_;  // the loop's thread
   pthread_t thread_{};

@@ -9,6 +9,7 @@
 #include <ctime>
 
 #include "config/pem.h"
+#include "daemon/os/system_ca_bundles.h"
 #include "daemon/wire/tls_errors.h"
 #include "daemon/wire/tls_stream.h"
 
@@ -32,8 +33,8 @@ bool add_system_cas(X509_STORE* store) {
   const char* const own_directory = std::getenv(X509_get_default_cert_dir_env());
   if (own_file != nullptr) any = add_file(own_file);
   if (own_file == nullptr && own_directory == nullptr) {
-    for (const char* const file : {X509_get_default_cert_file(), "/etc/ssl/certs/ca-certificates.crt",
-                                   "/etc/pki/tls/certs/ca-bundle.crt"}) {
+    if (add_file(X509_get_default_cert_file())) return true;
+    for (const char* const file : system_ca_bundles) {
       if (add_file(file)) return true;
     }
   }

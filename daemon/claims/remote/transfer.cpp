@@ -39,6 +39,7 @@ Result<size_t> TextBody::read(uint64_t offset, uint8_t* into, size_t count) {
 RemoteTransfer::RemoteTransfer(CurlLoop& loop, const TransferSettings& settings, const Signer* signer,
                                const RemoteRequest& request, std::function<void(RemoteAnswer)> done)
     : loop_(loop),
+      authorities_(loop.authorities(settings.ca_bundle)),
       request_(request),
       done_(std::move(done)),
       easy_(loop.curl().easy_init()),
@@ -82,7 +83,7 @@ void RemoteTransfer::set_up(const TransferSettings& settings, const Signer* sign
   if (request_.within_ms != 0)
     curl.easy_setopt(easy_, CURLOPT_TIMEOUT_MS, static_cast<long>(request_.within_ms));
   if (request_.is_direct || has_direct_host(url)) curl.easy_setopt(easy_, CURLOPT_PROXY, "");
-  if (!settings.ca_bundle.empty()) curl.easy_setopt(easy_, CURLOPT_CAINFO, settings.ca_bundle.c_str());
+  authorities_.use_in(easy_);
   curl.easy_setopt(easy_, CURLOPT_WRITEFUNCTION, &RemoteTransfer::on_write);
   curl.easy_setopt(easy_, CURLOPT_WRITEDATA, this);
   curl.easy_setopt(easy_, CURLOPT_HEADERFUNCTION, &RemoteTransfer::on_header);
@@ -112,7 +113,9 @@ void RemoteTransfer::ended(CURLcode code) {
   running_ = false;
   answer_.code = code;
   loop_.curl().easy_getinfo(easy_, CURLINFO_RESPONSE_CODE, &answer_.status);
-  if (code != CURLE_OK)
+  if (code == CURLE_SSL_CACERT_BADFILE)
+    answer_.transport_error = "the certificate file " + authorities_.bundle() + " cannot be read as PEM";
+  else if (code != CURLE_OK)
     answer_.transport_error = error_[0] != '\0' ? error_ : loop_.curl().easy_strerror(code);
   const auto done = std::move(done_);
   done(std::move(answer_));

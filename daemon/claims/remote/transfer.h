@@ -101,6 +101,7 @@ class RemoteTransfer : public RequestAttempt, public CurlTransfer {
   void set_up(const TransferSettings& settings, const Signer* signer);
 
   CurlLoop& loop_;
+  Authorities& authorities_;
   const RemoteRequest& request_;  // the call's, which outlives its attempts
   std::function<void(RemoteAnswer)> done_;
   CURL* easy_;

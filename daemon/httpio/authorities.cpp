@@ -1,0 +1,100 @@
+#include "daemon/httpio/authorities.h"
+
+#include <fmt/format.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <string_view>
+#include <utility>
+
+#include "daemon/os/system_ca_bundles.h"
+
+namespace bellhop {
+
+namespace {
+
+std::string built_in_path(const CurlLibrary& curl, CURLINFO which) {
+  CURL* const easy = curl.easy_init();
+  const char* found = nullptr;
+  curl.easy_getinfo(easy, which, &found);
+  std::string path = found != nullptr ? found : "";
+  curl.easy_cleanup(easy);
+  return path;
+}
+
+// libcurl may have been built for another distribution.
+std::string system_bundle(const CurlLibrary& curl) {
+  const auto is_readable = [](const char* path) { return ::access(path, R_OK) == 0; };
+  const std::string built_in = built_in_path(curl, CURLINFO_CAINFO);
+  const auto* const found = std::ranges::find_if(system_ca_bundles, is_readable);
+  return is_readable(built_in.c_str()) || found == system_ca_bundles.end() ? built_in : *found;
+}
+
+bool has_our_openssl(const CurlLibrary& curl) {
+  const std::string ours = fmt::format(" OpenSSL/{} ", OpenSSL_version(OPENSSL_VERSION_STRING));
+  return std::string_view(curl.version()).find(ours) != std::string_view::npos;
+}
+
+// Such a proxy has authorities of its own, and libcurl's callback does not say whose connection it is.
+bool has_tls_proxy() {
+  for (const char* name : {"http_proxy", "https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"}) {
+    const char* const url = std::getenv(name);
+    if (url != nullptr && std::string_view(url).starts_with("https:")) return true;
+  }
+  return false;
+}
+
+std::string version_of_file(const std::string& path) {
+  struct stat status {};
+  if (::stat(path.c_str(), &status) != 0) return {};
+  return fmt::format("{} {} {}.{};", status.st_ino, status.st_size, status.st_ctim.tv_sec,
+                     status.st_ctim.tv_nsec);
+}
+
+}  // namespace
+
+Authorities::Authorities(const CurlLibrary& curl, std::string bundle)
+    : curl_(curl), bundle_(std::move(bundle)), directory_(built_in_path(curl, CURLINFO_CAPATH)) {
+  if (bundle_.empty()) bundle_ = system_bundle(curl);
+  can_share_ = !bundle_.empty() && has_our_openssl(curl) && !has_tls_proxy();
+}
+
+void Authorities::use_in(CURL* easy) {
+  if (can_share_) {
+    curl_.easy_setopt(easy, CURLOPT_SSL_CTX_FUNCTION, &Authorities::on_connection);
+    curl_.easy_setopt(easy, CURLOPT_SSL_CTX_DATA, this);
+    curl_.easy_setopt(easy, CURLOPT_CAINFO, nullptr);
+    curl_.easy_setopt(easy, CURLOPT_CAPATH, nullptr);
+  } else if (!bundle_.empty()) {
+    curl_.easy_setopt(easy, CURLOPT_CAINFO, bundle_.c_str());
+  }
+}
+
+// OpenSSL prefers a verification store to the context's ordinary one, which stays libcurl's.
+CURLcode Authorities::on_connection(CURL*, void* context, void* self) {
+  auto& authorities = *static_cast<Authorities*>(self);
+  if (authorities.refresh() && SSL_CTX_ctrl(static_cast<SSL_CTX*>(context), SSL_CTRL_SET_VERIFY_CERT_STORE, 1,
+                                            authorities.parsed_.get()) == 1)
+    return CURLE_OK;
+  ERR_clear_error();
+  return CURLE_SSL_CACERT_BADFILE;
+}
+
+bool Authorities::refresh() {
+  std::string version = version_of_file(bundle_) + version_of_file(directory_);
+  if (parsed_ && version == parsed_version_) return true;
+  std::shared_ptr<X509_STORE> store(X509_STORE_new(), X509_STORE_free);
+  if (!store || X509_STORE_load_file(store.get(), bundle_.c_str()) != 1) return false;
+  if (!directory_.empty() && X509_STORE_load_path(store.get(), directory_.c_str()) != 1) return false;
+  // As in libcurl, an intermediate authority may be trusted without its root.
+  X509_STORE_set_flags(store.get(), X509_V_FLAG_TRUSTED_FIRST | X509_V_FLAG_PARTIAL_CHAIN);
+  parsed_ = std::move(store);
+  parsed_version_ = std::move(version);
+  return true;
+}
+
+}  // namespace bellhop

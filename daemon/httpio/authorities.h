@@ -1,0 +1,38 @@
+// The certificate authorities of a loop's TLS connections: a bundle, and libcurl's directory. They are parsed
+// once, and again when either has changed. libcurl would parse them for each connection, because it has no
+// cache where it knows a directory, as on Debian; and its cache would miss a change for a day.
+//
+// One thread: the loop's.
+#pragma once
+
+#include <openssl/types.h>
+
+#include <memory>
+#include <string>
+
+#include "daemon/httpio/curl_library.h"
+
+namespace bellhop {
+
+class Authorities {
+ public:
+  // An empty `bundle` stands for the system's.
+  Authorities(const CurlLibrary& curl, std::string bundle);
+
+  // Makes the transfer trust them. It ends with CURLE_SSL_CACERT_BADFILE if they cannot be read, and must
+  // not outlive this object.
+  void use_in(CURL* easy);
+  const std::string& bundle() const { return bundle_; }
+
+ private:
+  static CURLcode on_connection(CURL* easy, void* context, void* self);
+  bool refresh();
+
+  const CurlLibrary& curl_;
+  std::string bundle_, directory_;
+  bool can_share_ = false;
+  std::shared_ptr<X509_STORE> parsed_;
+  std::string parsed_version_;
+};
+
+}  // namespace bellhop
