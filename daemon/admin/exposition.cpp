@@ -261,6 +261,9 @@ void add_stores(Families& out, const Meter& meter) {
   out.counter("bellhop_restores_total", "Payloads that a store was asked for, each attempt, by its answer.");
   for (size_t i = 0; i < names.size(); ++i)
     out.add_each(stores[i].fetches, store_result_names, "result", {{"store", names[i]}});
+  out.counter("bellhop_store_repeats_total", "Requests to a bucket that were sent again, by their cause.");
+  for (size_t i = 0; i < names.size(); ++i)
+    out.add_each(stores[i].repeats, repeat_cause_names, "cause", {{"store", names[i]}});
   out.histogram("bellhop_claim_age_ratio",
                 "The age of delivered claims, as a share of their store's retention.");
   for (size_t i = 0; i < names.size(); ++i) out.add(stores[i].claim_ages, {{"store", names[i]}});

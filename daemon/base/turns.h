@@ -51,7 +51,10 @@ class Turns {
     Job job;
   };
 
-  explicit Turns(Shares shares) : shares_(shares) {}
+  explicit Turns(Shares shares) : shares_(shares) { limits_.fill(SIZE_MAX); }
+
+  // Sets a further bound for one kind, which holds for first places too. Jobs under way go on.
+  void limit(Work work, size_t running_max) { limits_[static_cast<size_t>(work)] = running_max; }
 
   // `owner` says who waits for the job and is only compared: a session's executor, or null.
   const Line& push_back(const void* owner, Work work, Job job) {
@@ -121,13 +124,14 @@ class Turns {
 
   bool has_next() { return queued_ != 0 && next() != lines_.end(); }
   bool may_run(const Line& line) const {
-    if (line.jobs.empty()) return false;
+    if (line.jobs.empty() || running(line.work) >= limits_[static_cast<size_t>(line.work)]) return false;
     if (line.running == 0 && running_ < shares_.with_first_places_max) return true;
     return running_ < shares_.all_max && line.running < shares_.one_line_max &&
-           running_of_kinds_[static_cast<size_t>(line.work)] < shares_.one_kind_max;
+           running(line.work) < shares_.one_kind_max;
   }
   size_t queued() const { return queued_; }
   size_t running() const { return running_; }
+  size_t running(Work work) const { return running_of_kinds_[static_cast<size_t>(work)]; }
 
  private:
   using Place = typename std::list<Line>::iterator;
@@ -150,7 +154,7 @@ class Turns {
 
   const Shares shares_;
   std::list<Line> lines_;  // those with jobs, queued or under way; whose turn it is comes first
-  std::array<size_t, work_kinds> running_of_kinds_{};
+  std::array<size_t, work_kinds> running_of_kinds_{}, limits_{};
   size_t queued_ = 0, running_ = 0;
 };
 

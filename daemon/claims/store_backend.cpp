@@ -50,9 +50,15 @@ class UploadHandle : public Upload {
   }
   // The time counts from the last piece: the client's pace is not the store's.
   void finish(BackendUpload::Done done) override {
-    upload_->finish([meter = meter_, begin = Clock::now(), done = std::move(done)](Result<Claim> claim) {
+    upload_->finish([meter = meter_, upload = upload_.get(), begin = Clock::now(),
+                     done = std::move(done)](Result<Claim> claim) {
       if (meter != nullptr && claim) meter->uploaded(claim.value().size_bytes, ms_since(begin));
-      if (meter != nullptr && !claim) meter->upload_failed(ms_since(begin));
+      if (meter != nullptr && !claim) {
+        if (upload->lacked_scratch())
+          meter->upload_lacked_scratch();
+        else
+          meter->upload_failed(ms_since(begin));
+      }
       done(std::move(claim));
     });
   }

@@ -43,6 +43,8 @@ class BackendUpload : public std::enable_shared_from_this<BackendUpload> {
   virtual void drop() { dropped_ = true; }
   virtual void outlast_outages() {}
   virtual uint32_t failed_attempts() const { return 0; }
+  // Inside `done`: whether it has failed for want of a scratch file.
+  virtual bool lacked_scratch() const { return false; }
 
  protected:
   // Any thread. Posts `task` to the session; it does not run once the upload was dropped.
@@ -70,7 +72,7 @@ class StoreBackend : public ClaimStore {
 
   // Before the first transfer. `meter` outlives the store and all that it began. It does not count an upload
   // that is dropped, nor a fetch that nobody waits for or no identity opens. A copy counts as an upload.
-  void count_in(StoreMeter& meter) { meter_ = &meter; }
+  virtual void count_in(StoreMeter& meter) { meter_ = &meter; }
 
   // Where an object is, for a person: a path or a URL.
   virtual std::string locate(const std::string& key) const = 0;

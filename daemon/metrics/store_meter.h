@@ -15,6 +15,10 @@ enum class StoreResult : uint8_t { ok, missing, corrupt, unavailable };
 inline constexpr std::array<const char*, 4> store_result_names{"ok", "missing", "corrupt", "unavailable"};
 enum class StoreOperation : uint8_t { upload, fetch };
 inline constexpr std::array<const char*, 2> store_operation_names{"upload", "fetch"};
+// Why a request to a bucket was sent again.
+enum class RepeatCause : uint8_t { slow, timeout, throttled, credentials, error };
+inline constexpr std::array<const char*, 5> repeat_cause_names{"slow", "timeout", "throttled", "credentials",
+                                                               "error"};
 
 // A claim's age, in thousandths of its store's retention.
 inline constexpr std::array<uint32_t, 5> claim_age_bounds{100, 250, 500, 750, 1000};
@@ -25,6 +29,7 @@ struct StoreTotals {
   // Set while bodies fall back without trying the store: the size of the upload that failed.
   std::optional<uint64_t> bypassed_for_bytes;
   std::array<uint64_t, store_result_names.size()> fetches{};  // by StoreResult
+  std::array<uint64_t, repeat_cause_names.size()> repeats{};  // by RepeatCause
   std::array<Durations, store_operation_names.size()> durations{};
   DurationsOf<claim_age_bounds> claim_ages;
   bool is_failing = false;  // its last three operations could not be done
@@ -46,6 +51,15 @@ class StoreMeter {
     const std::lock_guard<std::mutex> lock(mutex_);
     ++totals_.failed_uploads;
     note(StoreOperation::upload, ms, false);
+  }
+  // Such a failure says nothing about the store.
+  void upload_lacked_scratch() {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    ++totals_.failed_uploads;
+  }
+  void repeated(RepeatCause cause) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    ++totals_.repeats[static_cast<size_t>(cause)];
   }
   void bypass(uint64_t failed_bytes) {
     const std::lock_guard<std::mutex> lock(mutex_);

@@ -67,6 +67,7 @@ class RangeFetch : public std::enable_shared_from_this<RangeFetch> {
     const auto call = core_->call("GET", request_.key);
     call->owner = request_.executor.get();
     call->work = Work::fetch;
+    call->payload_bytes = plan_.end_of(index) - plan_.offset_of(index);
     call->asks_in_doubt = true;
     call->before_attempt = [self, index](uint32_t) { self->prepare(index); };
     call->request.sink = [self, index](const RemoteAnswer& head, Bytes piece) {

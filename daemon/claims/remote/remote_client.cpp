@@ -1,5 +1,7 @@
 #include "daemon/claims/remote/remote_client.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 #include "daemon/log/assert.h"
@@ -7,14 +9,19 @@
 namespace bellhop {
 
 namespace {
-constexpr uint64_t check_interval_ms = 250;
+constexpr uint64_t check_interval_ms = 100;
 // A publisher stands still meanwhile, so the store's return is to be noticed soon.
 constexpr Backoff outage_backoff{2000, 2000};
+constexpr Backoff throttled_backoff{100, 1000};
 // One session's small payloads are as many requests as it has transfers; its large ones come in parts, 16
 // at a time of each. These may take half of the places. A request lasts as long as it has bytes to send, and
 // nothing takes its place from it: so who has none gets one, also when large payloads have all the others.
 constexpr Shares request_shares{
     .all_max = 64, .one_kind_max = 56, .one_line_max = 32, .with_first_places_max = 128};
+
+bool is_throttling(const RemoteAnswer& answer) {
+  return answer.status == 429 || answer.status == 503;
+}
 }  // namespace
 
 void RemoteCall::move_to(State next) {
@@ -45,7 +52,8 @@ RemoteClient::RemoteClient(std::unique_ptr<RemoteTransport> transport, const Dia
       patience_(patience),
       credentials_(std::move(credentials)),
       random_(static_cast<uint32_t>(std::random_device{}())),
-      turns_(request_shares) {
+      turns_(request_shares),
+      stragglers_(patience.timeout_ms) {
   credentials_->watch([this] { pump(); });
 }
 
@@ -73,11 +81,19 @@ void RemoteClient::queue(const std::shared_ptr<RemoteCall>& call) {
   turns_.push_back(call->owner, call->work, call);
 }
 
+// A repeat goes first, because its channel's later messages wait for it.
+void RemoteClient::requeue(const std::shared_ptr<RemoteCall>& call) {
+  call->move_to(RemoteCall::State::queued);
+  call->queued_at_ms_ = transport_->now_ms();
+  turns_.push_front(call->owner, call->work, call);
+}
+
 void RemoteClient::cancel(const std::shared_ptr<RemoteCall>& call) {
   if (call->state_ == RemoteCall::State::over || call->state_ == RemoteCall::State::fresh) return;
   // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): `call` may be an entry of ours, which goes
   const std::shared_ptr<RemoteCall> kept = call;
   kept->transfer_.reset();
+  kept->straggler_.reset();
   leave(kept);
   drop_callbacks(*kept);
   check_quiet();
@@ -95,6 +111,7 @@ void RemoteClient::leave(const std::shared_ptr<RemoteCall>& call) {
 void RemoteClient::pump() {
   if (pumping_) return;  // the loop below goes on with what has changed
   pumping_ = true;
+  turns_.limit(Work::write, write_window_.writes_max(transport_->now_ms()));
   while (turns_.has_next()) {
     if (auto signer = credentials_->signer()) {
       unsigned_since_ms_.reset();
@@ -117,7 +134,7 @@ bool RemoteClient::end_waits_for_credentials() {
     if (call->state_ != RemoteCall::State::queued) continue;
     const bool waits = credentials_->is_coming() || (patience_.outlasts_failed_source && !call->once);
     if (waits && call->on_outage && now_ms < since_ms + patience_.outage_ms) continue;
-    if (!waits || now_ms >= std::max(since_ms, call->queued_at_ms_) + patience_.credentials_wait_ms)
+    if (!waits || now_ms >= std::max(since_ms, call->queued_at_ms_) + patience_.timeout_ms)
       overdue.push_back(call);
   }
   if (overdue.empty()) return false;
@@ -135,12 +152,82 @@ bool RemoteClient::end_waits_for_credentials() {
 void RemoteClient::run(const std::shared_ptr<RemoteCall>& call, std::shared_ptr<const Signer> signer) {
   call->move_to(RemoteCall::State::running);
   call->attempt_++;
+  send(call, std::move(signer));
+}
+
+void RemoteClient::send(const std::shared_ptr<RemoteCall>& call, std::shared_ptr<const Signer> signer) {
+  call->sent_at_ms_ = transport_->now_ms();
+  call->sent_at_awake_ms_ = awake_ms();
   call->signed_with_ = std::move(signer);
   if (call->before_attempt) call->before_attempt(call->attempt_);
-  call->transfer_ = transport_->send(call->request, *call->signed_with_,
-                                     [this, weak = std::weak_ptr(call)](RemoteAnswer answer) {
-                                       if (const auto alive = weak.lock()) ended(alive, std::move(answer));
-                                     });
+  auto done = [this, weak = std::weak_ptr(call), sent_at_ms = call->sent_at_awake_ms_](RemoteAnswer answer) {
+    const auto alive = weak.lock();
+    if (!alive) return;
+    const bool is_straggler = sent_at_ms != alive->sent_at_awake_ms_;
+    if (is_straggler && !answer.ok()) return alive->straggler_.reset();
+    alive->sent_at_awake_ms_ = sent_at_ms;
+    ended(alive, std::move(answer));
+  };
+  call->transfer_ = transport_->send(call->request, *call->signed_with_, std::move(done));
+}
+
+// A clock that stands still while a check is overdue. A pause of this process or its machine must not make
+// the store look slow.
+uint64_t RemoteClient::awake_ms() const {
+  return std::min(transport_->now_ms(), check_at_ms_.value_or(UINT64_MAX)) - overslept_ms_;
+}
+
+void RemoteClient::repeat_stragglers() {
+  std::vector<std::shared_ptr<RemoteCall>> candidates;
+  uint64_t running_bytes = 0;
+  for (const auto& call : calls_) {
+    if (call->transfer_ == nullptr || !call->payload_bytes) continue;
+    running_bytes += *call->payload_bytes;
+    // An undo follows the PUT that it waits for, so that PUT must not be overtaken.
+    if (!call->once && !call->is_undo && call->repeated_after_ms_ == 0) candidates.push_back(call);
+  }
+  for (const auto& call : candidates) {
+    const uint64_t age_ms = awake_ms() - call->sent_at_awake_ms_;
+    if (!stragglers_.is_straggler(call->direction(), *call->payload_bytes, running_bytes, age_ms)) continue;
+    auto signer = credentials_->signer();
+    if (!signer || !stragglers_.take_repeat()) return;
+    on_repeat_(RepeatCause::slow, fmt::format("{}: not done after {} ms", call->request.method, age_ms));
+    call->repeated_after_ms_ = age_ms;
+    call->may_have_been_done |= call->has_sent_all();
+    if (call->races_repeat && call->has_sent_all()) call->straggler_.swap(call->transfer_);
+    call->transfer_.reset();
+    transport_->drop_idle_connections();
+    send(call, std::move(signer));
+  }
+}
+
+void RemoteClient::note_success(const RemoteCall& call) {
+  if (call.work == Work::write) outage_since_ms_.reset();
+  if (call.work == Work::write && call.request.body) write_window_.note_success(transport_->now_ms());
+  if (!call.payload_bytes) return;
+  const uint64_t bytes = *call.payload_bytes, took_ms = awake_ms() - call.sent_at_awake_ms_;
+  stragglers_.note_success(call.direction(), bytes, took_ms);
+  if (took_ms < call.repeated_after_ms_ / 2) stragglers_.refund_repeat();
+}
+
+// Notes a failure. Returns whether it is a throttled write whose next attempt is free.
+bool RemoteClient::waits_out_throttling(RemoteCall& call, const RemoteAnswer& answer) {
+  if (call.work != Work::write || call.once || !is_throttling(answer)) return false;
+  const uint64_t now_ms = transport_->now_ms();
+  if (!write_window_.note_refusal(call.sent_at_ms_, now_ms, turns_.running(Work::write))) return false;
+  if (call.throttled_attempts_++ == 0) call.first_throttled_at_ms_ = now_ms;
+  return now_ms < call.first_throttled_at_ms_ + patience_.timeout_ms;
+}
+
+void RemoteClient::retry_later(RemoteCall& call, const RemoteAnswer& answer, uint64_t pause_ms) {
+  const RepeatCause cause = is_throttling(answer)                     ? RepeatCause::throttled
+                            : answer.code == CURLE_OPERATION_TIMEDOUT ? RepeatCause::timeout
+                                                                      : RepeatCause::error;
+  on_repeat_(cause, call.request.method + ": " + words_of(answer));
+  call.move_to(RemoteCall::State::waiting);
+  turns_.ended(call.owner, call.work);
+  call.due_at_ms_ = transport_->now_ms() + std::max(pause_ms, retry_after_ms(answer));
+  pump();
 }
 
 // For its credentials, and there may be others.
@@ -169,6 +256,9 @@ bool RemoteClient::waits_out_outage(RemoteCall& call, const RemoteAnswer& answer
 
 void RemoteClient::ended(const std::shared_ptr<RemoteCall>& call, RemoteAnswer answer) {
   call->transfer_.reset();
+  call->straggler_.reset();
+  // What has silenced one connection, such as a NAT gateway that forgot it, has often silenced all.
+  if (answer.stalled) transport_->drop_idle_connections();
   // A sink that refuses a piece ends the transfer with CURLE_WRITE_ERROR.
   if (call->doubt && answer.status >= 200 && answer.status < 300 &&
       (answer.code == CURLE_OK || answer.code == CURLE_WRITE_ERROR) && !answer.endless)
@@ -178,29 +268,27 @@ void RemoteClient::ended(const std::shared_ptr<RemoteCall>& call, RemoteAnswer a
   if (is_refused(*call, answer)) {
     call->was_renewed_ = true;
     call->attempt_--;
-    call->move_to(RemoteCall::State::queued);
-    call->queued_at_ms_ = transport_->now_ms();
+    on_repeat_(RepeatCause::credentials, call->request.method + ": " + words_of(answer));
     turns_.ended(call->owner, call->work);
-    turns_.push_front(call->owner, call->work, call);
+    requeue(call);
     pump();
     return;
   }
   const bool transient = outcome_of(answer) == RemoteOutcome::transient ||
                          (!answer.ok() && call->is_transient_too && call->is_transient_too(answer));
-  if (transient && call->on_failure) call->on_failure(call->attempt_);
   if (transient && answer.sent_all) call->may_have_been_done = true;
+  if (waits_out_throttling(*call, answer)) {
+    call->attempt_--;
+    return retry_later(*call, answer, throttled_backoff.wait_ms(call->throttled_attempts_, random_));
+  }
+  if (transient && call->on_failure) call->on_failure(call->attempt_);
   const bool is_asked = call->asks_in_doubt && !answer.doubt.empty();
-  if (answer.ok() && call->work == Work::write) outage_since_ms_.reset();
+  if (answer.ok()) note_success(*call);
   const bool has_retries = call->attempt_ <= patience_.retries;
   if (transient && !call->once && !is_asked && (waits_out_outage(*call, answer) || has_retries)) {
     if (!has_retries) call->on_outage(answer);
     const Backoff& backoff = has_retries ? backoff_ : outage_backoff;
-    call->move_to(RemoteCall::State::waiting);
-    turns_.ended(call->owner, call->work);
-    call->due_at_ms_ = transport_->now_ms() +
-                       std::max<uint64_t>(backoff.wait_ms(call->attempt_, random_), retry_after_ms(answer));
-    pump();
-    return;
+    return retry_later(*call, answer, backoff.wait_ms(call->attempt_, random_));
   }
   conclude(call, std::move(answer));
 }
@@ -222,20 +310,26 @@ void RemoteClient::after(uint64_t wait_ms, std::function<void()> task) {
   arm();
 }
 
-void RemoteClient::after_failure(uint32_t failure, std::function<void()> task) {
+void RemoteClient::after_failure(uint32_t failure, const std::string& reason, std::function<void()> task) {
+  on_repeat_(RepeatCause::error, reason);
   after(backoff_.wait_ms(failure, random_), std::move(task));
 }
 
 void RemoteClient::tick() {
   const uint64_t now = transport_->now_ms();
+  if (check_at_ms_ && *check_at_ms_ <= now) {
+    overslept_ms_ += now - *check_at_ms_;
+    check_at_ms_ = now + check_interval_ms;
+  }
   std::vector<std::shared_ptr<RemoteCall>> stalled;
   for (const auto& call : calls_) {
     if (call->transfer_ != nullptr && call->transfer_->is_stalled()) stalled.push_back(call);
-    if (call->state_ == RemoteCall::State::waiting && call->due_at_ms_ <= now) queue(call);
+    if (call->state_ == RemoteCall::State::waiting && call->due_at_ms_ <= now) requeue(call);
   }
   for (const auto& call : stalled) {
     if (call->transfer_ != nullptr) call->transfer_->end_as_stalled();
   }
+  repeat_stragglers();
   std::vector<std::function<void()>> due;
   std::erase_if(later_, [&](Later& each) {
     if (each.at_ms > now) return false;
@@ -247,10 +341,14 @@ void RemoteClient::tick() {
 }
 
 void RemoteClient::arm() {
-  std::optional<uint64_t> next;
+  // A check that is planned keeps its time, or steady traffic would put it off for ever. Calls that wait for
+  // credentials need checks too: asking for a signer makes their source try again.
+  if (turns_.running() == 0 && turns_.queued() == 0)
+    check_at_ms_.reset();
+  else if (!check_at_ms_)
+    check_at_ms_ = transport_->now_ms() + check_interval_ms;
+  std::optional<uint64_t> next = check_at_ms_;
   const auto not_after = [&next](uint64_t at_ms) { next = std::min(next.value_or(at_ms), at_ms); };
-  // Also while calls wait for credentials: asking for a signer makes their source try again.
-  if (turns_.running() != 0 || turns_.queued() != 0) not_after(transport_->now_ms() + check_interval_ms);
   for (const auto& call : calls_) {
     if (call->state_ == RemoteCall::State::waiting) not_after(call->due_at_ms_);
   }

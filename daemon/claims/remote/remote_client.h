@@ -13,6 +13,9 @@
 // beyond their retries during its first Patience::outage_ms. They share that time, so a store that stays away
 // holds up a publisher once, and not at each payload.
 //
+// Two kinds of repeat cost none of the retries: a straggler is sent again once, in its place (stragglers.h),
+// and a write that is throttled while others succeed tries on for the store's timeout (write_window.h).
+//
 // One thread: the store's.
 #pragma once
 
@@ -25,6 +28,9 @@
 #include "daemon/base/backoff.h"
 #include "daemon/base/turns.h"
 #include "daemon/claims/remote/dialect.h"
+#include "daemon/claims/remote/stragglers.h"
+#include "daemon/claims/remote/write_window.h"
+#include "daemon/metrics/store_meter.h"
 
 namespace bellhop {
 
@@ -36,6 +42,7 @@ class RemoteTransport {
   // Calls `done` once, and later. `request` outlives the attempt, which `done` may destroy.
   virtual std::unique_ptr<RequestAttempt> send(const RemoteRequest& request, const Signer& signer,
                                                std::function<void(RemoteAnswer)> done) = 0;
+  virtual void drop_idle_connections() = 0;
   // Replaces the previous alarm. Without a time there is none.
   virtual void set_alarm(std::optional<uint64_t> at_ms, std::function<void()> task) = 0;
 };
@@ -43,7 +50,7 @@ class RemoteTransport {
 // How long a store's requests keep trying.
 struct Patience {
   uint32_t retries = 0;
-  uint32_t credentials_wait_ms = 30000;
+  uint32_t timeout_ms = 30000;         // also for a wait for credentials
   bool outlasts_failed_source = true;  // false: that wait ends when the source of credentials has failed once
   uint64_t outage_ms = 0;
 };
@@ -55,9 +62,12 @@ class RemoteCall {
   // In whose line it waits for its turn. Null: no session waits for it.
   const void* owner = nullptr;
   Work work = Work::upkeep;
+  // Set if its time depends only on this size, and it can safely run twice. Then it may be repeated early.
+  // That is not so for a request that begins, completes, copies or lists.
+  std::optional<uint64_t> payload_bytes;
   // Called before each attempt (counted from 1). May change the request, so that one that broke off goes on.
   std::function<void(uint32_t attempt)> before_attempt;
-  // Called after each attempt that has met a passing error.
+  // Called after each attempt that has met a passing error, unless its repeat costs no retry.
   std::function<void(uint32_t attempt)> on_failure;
   // What an answer with a success status lacks to be believed (Dialect::doubt); empty: nothing.
   std::function<std::string(const RemoteAnswer& answer)> doubt;
@@ -69,6 +79,7 @@ class RemoteCall {
   std::function<void(RemoteAnswer answer)> done;
   bool once = false;                // no second attempt, nor a wait for a second one at credentials
   bool asks_in_doubt = false;       // an answer in doubt ends the call: who made it looks further
+  bool races_repeat = false;        // a straggler that was sent whole runs on, and its success counts
   bool has_progressed = false;      // set by whoever takes the answer: the count of attempts starts anew
   bool is_undo = false;             // a store that ends waits for it
   bool may_have_been_done = false;  // an attempt sent all of its request and got no final answer
@@ -79,10 +90,18 @@ class RemoteCall {
   friend class RemoteClient;
   enum class State { fresh, queued, running, waiting, over };
   void move_to(State next);
+  Stragglers::Direction direction() const {
+    return request.body ? Stragglers::Direction::write : Stragglers::Direction::read;
+  }
 
   State state_ = State::fresh;
   std::unique_ptr<RequestAttempt> transfer_;
-  uint32_t attempt_ = 0;
+  std::unique_ptr<RequestAttempt> straggler_;  // only with races_repeat, while its repeat runs
+  uint32_t attempt_ = 0;                       // without the free ones
+  uint32_t throttled_attempts_ = 0;
+  uint64_t sent_at_ms_ = 0, first_throttled_at_ms_ = 0;
+  uint64_t sent_at_awake_ms_ = 0;   // by RemoteClient::awake_ms()
+  uint64_t repeated_after_ms_ = 0;  // its age at its early repeat; 0: it has had none
   uint64_t queued_at_ms_ = 0, due_at_ms_ = 0;
   std::optional<uint64_t> first_failure_ms_;  // only with on_outage
   std::shared_ptr<const Signer> signed_with_;
@@ -98,6 +117,9 @@ class RemoteClient {
   RemoteClient(const RemoteClient&) = delete;
   RemoteClient& operator=(const RemoteClient&) = delete;
 
+  using RepeatWatcher = std::function<void(RepeatCause cause, const std::string& reason)>;
+  void watch_repeats(RepeatWatcher watcher) { on_repeat_ = std::move(watcher); }
+
   uint32_t retries() const { return patience_.retries; }
   // How many calls of one line are queued, running or waiting.
   size_t calls_of(const void* owner, Work work) const;
@@ -107,17 +129,24 @@ class RemoteClient {
   void cancel(const std::shared_ptr<RemoteCall>& call);
   // Calls `task` after `wait_ms`, unless the client ends first.
   void after(uint64_t wait_ms, std::function<void()> task);
-  // Likewise, after the pause that is due after the n-th failure (counted from 1).
-  void after_failure(uint32_t failure, std::function<void()> task);
+  // Likewise, for a task that repeats a request after its n-th failure (counted from 1).
+  void after_failure(uint32_t failure, const std::string& reason, std::function<void()> task);
   // Cancels all calls but undos. Calls `quiet` when no undo is under way, or `patience_ms` is over.
   void finish(uint64_t patience_ms, std::function<void()> quiet);
 
  private:
   static void drop_callbacks(RemoteCall& call);
   void queue(const std::shared_ptr<RemoteCall>& call);
+  void requeue(const std::shared_ptr<RemoteCall>& call);
   void pump();
   bool end_waits_for_credentials();
   void run(const std::shared_ptr<RemoteCall>& call, std::shared_ptr<const Signer> signer);
+  void send(const std::shared_ptr<RemoteCall>& call, std::shared_ptr<const Signer> signer);
+  void note_success(const RemoteCall& call);
+  bool waits_out_throttling(RemoteCall& call, const RemoteAnswer& answer);
+  void retry_later(RemoteCall& call, const RemoteAnswer& answer, uint64_t pause_ms);
+  void repeat_stragglers();
+  uint64_t awake_ms() const;
   bool is_refused(const RemoteCall& call, const RemoteAnswer& answer);
   bool waits_out_outage(RemoteCall& call, const RemoteAnswer& answer);
   void ended(const std::shared_ptr<RemoteCall>& call, RemoteAnswer answer);
@@ -135,6 +164,11 @@ class RemoteClient {
   std::minstd_rand random_;
   std::set<std::shared_ptr<RemoteCall>> calls_;
   Turns<std::shared_ptr<RemoteCall>> turns_;
+  Stragglers stragglers_;
+  WriteWindow write_window_;
+  RepeatWatcher on_repeat_ = [](RepeatCause, const std::string&) {};
+  std::optional<uint64_t> check_at_ms_;  // set while calls are queued or running
+  uint64_t overslept_ms_ = 0;            // by how much all checks were late
   bool pumping_ = false;
   std::optional<uint64_t> unsigned_since_ms_;  // since when calls have found no credentials
   std::optional<uint64_t> outage_since_ms_;

@@ -30,6 +30,7 @@ class CurlTransport : public RemoteTransport {
                                        std::function<void(RemoteAnswer)> done) override {
     return std::make_unique<RemoteTransfer>(loop_, settings_, &signer, request, std::move(done));
   }
+  void drop_idle_connections() override { loop_.drop_idle_connections(); }
   void set_alarm(std::optional<uint64_t> at_ms, std::function<void()> task) override {
     task_ = std::move(task);
     if (at_ms)

@@ -47,7 +47,7 @@ RemoteDriver::RemoteDriver(const config::Store& configured, const config::Object
 
 Patience RemoteDriver::full_patience() const {
   return {.retries = settings_.retries,
-          .credentials_wait_ms = settings_.timeout_ms,
+          .timeout_ms = settings_.timeout_ms,
           .outage_ms = settings_.has_own_retries ? 0 : fixed_wait_ms("store_outage", 60000)};
 }
 

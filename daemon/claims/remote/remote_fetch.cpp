@@ -35,6 +35,7 @@ class RemoteFetch : public std::enable_shared_from_this<RemoteFetch> {
     const auto self = shared_from_this();
     call_->owner = request_.executor.get();
     call_->work = Work::fetch;
+    call_->payload_bytes = request_.expected.size_bytes.value_or(0);
     call_->before_attempt = [self](uint32_t) { self->prepare(); };
     call_->request.sink = [self](const RemoteAnswer& head, Bytes piece) { return self->take(head, piece); };
     // The object is another one than the half that is here: from the start then.
@@ -118,6 +119,7 @@ class RemoteFetch : public std::enable_shared_from_this<RemoteFetch> {
     is_object_ = !head.etag.empty() && !head.content_type.starts_with("text/html") &&
                  (head.content_encoding.empty() || head.content_encoding == "identity");
     if (total_bytes_.value_or(0) > object_bytes_max) return odd("with a length that no object has");
+    call_->payload_bytes = total_bytes_.value_or(0);
     is_only_counted_ = request_.expected.size_bytes && *total_bytes_ != *request_.expected.size_bytes;
     // At first its length says enough. When it comes again it is seen whether all of it is there.
     if (is_only_counted_) {
@@ -193,7 +195,7 @@ class RemoteFetch : public std::enable_shared_from_this<RemoteFetch> {
 
   void ended(const RemoteAnswer& answer) {
     call_.reset();
-    if (!failure_ && !answer.doubt.empty() && go_again()) return;
+    if (!failure_ && !answer.doubt.empty() && go_again(answer)) return;
     if (!failure_ && !answer.ok()) {
       const bool missing = outcome_of(answer) == RemoteOutcome::missing;
       const std::string why = core_->problem(answer, "GET");
@@ -216,9 +218,9 @@ class RemoteFetch : public std::enable_shared_from_this<RemoteFetch> {
   }
 
   // After an odd answer: at least once, or nothing could ever be known to be damaged.
-  bool go_again() {
+  bool go_again(const RemoteAnswer& answer) {
     if (oddities_ >= std::max<uint32_t>(core_->client->retries(), 1)) return false;
-    core_->client->after_failure(++oddities_, [self = shared_from_this()] {
+    core_->client->after_failure(++oddities_, "GET: " + words_of(answer), [self = shared_from_this()] {
       if (self->core_->client && self->request_.is_wanted()) self->start();
     });
     return true;

@@ -48,6 +48,7 @@ void RemoteObject::read(uint64_t offset, size_t count, std::shared_ptr<Executor>
     const auto call = core->call("GET", key);
     call->owner = executor.get();
     call->work = Work::read;
+    call->payload_bytes = count;
     const auto bytes = std::make_shared<Buffer>();
     bytes->reserve(count);
     call->request.headers = {fmt::format("range: bytes={}-{}", offset, offset + count - 1),

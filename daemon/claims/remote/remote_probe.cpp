@@ -75,6 +75,7 @@ class Probe : public std::enable_shared_from_this<Probe> {
  private:
   void send(const std::shared_ptr<RemoteCall>& call, void (Probe::*next)(const RemoteAnswer&)) {
     call->once = true;
+    if (call->request.method != "DELETE") call->payload_bytes = 0;  // a first measure of the store's speed
     call->done = [self = shared_from_this(), next](const RemoteAnswer& answer) {
       (self.get()->*next)(answer);
     };

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include "daemon/claims/remote/remote_fetch.h"
 #include "daemon/claims/remote/remote_upload.h"
+#include "daemon/log/trouble.h"
 
 namespace bellhop {
 
@@ -36,6 +37,7 @@ void ask_what_is_missing(const std::shared_ptr<RemoteCore>& core, const std::str
                          std::function<void(ObjectLook)> done) {
   const auto call = core->call("GET", key);
   call->request.headers = {"range: bytes=0-0"};
+  call->payload_bytes = 0;
   call->done = [core, done = std::move(done)](const RemoteAnswer& answer) {
     if (outcome_of(answer) != RemoteOutcome::missing) return done(unavailable_look(*core, answer, "GET"));
     done(ObjectLook::gone());
@@ -56,6 +58,18 @@ std::string RemoteStore::endpoint_id() const {
   return hashed_id(core_->dialect->place().endpoint);
 }
 
+void RemoteStore::count_in(StoreMeter& meter) {
+  StoreBackend::count_in(meter);
+  core_->loop->post([core = core_, &meter] {
+    core->client->watch_repeats([name = core->name, &meter](RepeatCause cause, const std::string& reason) {
+      meter.repeated(cause);
+      const std::string word = repeat_cause_names[static_cast<size_t>(cause)];
+      tell_trouble("request repeated: " + word, name, "a request to a store is sent again",
+                   {{"store", name}, {"cause", word}, {"reason", reason}}, spdlog::level::info);
+    });
+  });
+}
+
 RemoteStore::~RemoteStore() {
   if (!is_closed_) RemoteCore::close(core_, last_patience_ms);
 }
@@ -72,6 +86,7 @@ std::shared_ptr<BackendUpload> RemoteStore::make_upload(std::unique_ptr<PayloadE
 
 void RemoteStore::stat_redeemable(const std::string& key, std::function<void(ObjectLook)> done) {
   const auto call = core_->call("HEAD", key, Operation::head);
+  call->payload_bytes = 0;
   call->done = [core = core_, key, done = std::move(done)](const RemoteAnswer& answer) {
     if (outcome_of(answer) == RemoteOutcome::missing) return done(ObjectLook::gone());
     if (answer.status == 404) return ask_what_is_missing(core, key, done);

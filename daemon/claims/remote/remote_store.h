@@ -20,6 +20,7 @@ class RemoteStore : public StoreBackend {
   std::string locate(const std::string& key) const override { return core_->dialect->object_url(key); }
   std::string place_id() const override { return place_id_; }
   std::string endpoint_id() const override;
+  void count_in(StoreMeter& meter) override;
   void remove(const std::string& key) override;
   void close() override;
   std::vector<std::string> uploads_under_way() const override { return core_->keys_under_way.all(); }

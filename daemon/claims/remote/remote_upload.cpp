@@ -81,12 +81,12 @@ void RemoteUpload::keep(Bytes piece) {
       buffer_ = std::move(made.value());
       under_way_ = core_->keys_under_way.add(key_);
     } else {
-      fail(made.error());
+      fail_for_scratch(made.error());
     }
   }
   if (!is_over()) {
     digest(piece);
-    if (auto kept = buffer_->append(piece); !kept) fail(kept.error());
+    if (auto kept = buffer_->append(piece); !kept) fail_for_scratch(kept.error());
   }
 }
 
@@ -148,7 +148,9 @@ std::shared_ptr<RemoteCall> RemoteUpload::put_call(RemoteRequest request, size_t
   const uint64_t offset = plan_.offset_of(part);
   request.body = std::make_shared<UploadBufferBody>(buffer_, offset, plan_.end_of(part) - offset);
   request.sha256 = checksums_[part].sha256;
-  return core_->call(std::move(request));
+  auto call = core_->call(std::move(request));
+  call->payload_bytes = call->request.body->size_bytes();
+  return call;
 }
 
 void RemoteUpload::start(const std::shared_ptr<RemoteCall>& call,
@@ -174,6 +176,7 @@ void RemoteUpload::start(const std::shared_ptr<RemoteCall>& call,
 
 void RemoteUpload::send_whole() {
   whole_ = put_call(core_->dialect->put(key_, checksums_[0].md5), 0);
+  whole_->races_repeat = true;  // unlike a part, whose ETag must be that of its last attempt
   whole_->asks_in_doubt = true;
   whole_->doubt = [core = core_, md5 = checksums_[0].md5](const RemoteAnswer& answer) {
     const std::string doubt = core->dialect->doubt(Operation::put, answer);
@@ -202,6 +205,7 @@ void RemoteUpload::fail_unless_stored(const RemoteAnswer& answer, std::string pr
 void RemoteUpload::look(std::string problem) {
   problem_ = std::move(problem);
   whole_ = core_->call("HEAD", key_, Operation::head);
+  whole_->payload_bytes = 0;
   whole_->once = may_go_again();
   start(whole_, &RemoteUpload::looked);
 }
@@ -220,7 +224,7 @@ void RemoteUpload::looked(const RemoteAnswer& answer) {
       problem_ += "; bellhop cannot find out whether it was stored: " + core_->problem(answer, "HEAD");
     return fail(problem_);
   }
-  core_->client->after_failure(++doubts_, [self = shared()] {
+  core_->client->after_failure(++doubts_, problem_, [self = shared()] {
     if (self->is_over() || !self->core_->client) return;
     if (self->in_parts())
       self->complete();
@@ -272,6 +276,11 @@ void RemoteUpload::fail(std::string reason) {
   give_up();
   release_written();
   if (done_) settle(Error{failure_});
+}
+
+void RemoteUpload::fail_for_scratch(std::string reason) {
+  lacked_scratch_ = true;
+  fail(std::move(reason));
 }
 
 void RemoteUpload::settle(Result<Claim> result) {

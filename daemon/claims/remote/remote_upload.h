@@ -42,6 +42,7 @@ class RemoteUpload : public BackendUpload {
 
   void outlast_outages() override { outlasts_outages_ = true; }
   uint32_t failed_attempts() const override { return failed_attempts_; }
+  bool lacked_scratch() const override { return lacked_scratch_; }
   void write(Buffer piece, Written written) override;
   void finish(Done done) override;
   void drop() override;
@@ -88,6 +89,7 @@ class RemoteUpload : public BackendUpload {
   void abort_parts();
   void give_up();
   void fail(std::string reason);
+  void fail_for_scratch(std::string reason);
   void settle(Result<Claim> result);
   void release_written();
   bool is_over() const { return state_ == State::failed || state_ == State::settled || dropped_; }
@@ -111,6 +113,7 @@ class RemoteUpload : public BackendUpload {
   std::shared_ptr<UploadBuffer> buffer_;
   State state_ = State::receiving;
   std::string failure_;  // from State::failed on
+  bool lacked_scratch_ = false;
 
   std::vector<Checksum> checksums_;  // of what is complete; of what is coming:
   Digest md5_ = Digest::md5();

@@ -64,6 +64,7 @@ class Network : public RemoteTransport {
     if (on_send) on_send();
     return sent;
   }
+  void drop_idle_connections() override { ++idle_drops; }
   void set_alarm(std::optional<uint64_t> at_ms, std::function<void()> task) override {
     alarm_at_ms = at_ms;
     alarm_ = std::move(task);
@@ -74,9 +75,15 @@ class Network : public RemoteTransport {
     std::exchange(alarm_, nullptr)();
     return now_ms_ - before_ms;
   }
+  // Moves the clock, with each alarm on the way.
+  void pass(uint64_t ms) {
+    const uint64_t until_ms = now_ms_ + ms;
+    while (alarm_at_ms && *alarm_at_ms <= until_ms) ring();
+    now_ms_ = until_ms;
+  }
 
   std::deque<Sent*> running;
-  size_t attempts = 0;
+  size_t attempts = 0, idle_drops = 0;
   std::optional<uint64_t> alarm_at_ms;
   std::function<void()> on_send;
 

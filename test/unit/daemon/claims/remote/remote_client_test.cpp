@@ -31,7 +31,7 @@ struct ClientRig {
   RemoteClient client{std::unique_ptr<RemoteTransport>(network),
                       *dialect,
                       tokens,
-                      {.retries = 3, .credentials_wait_ms = 30000, .outage_ms = 60000}};
+                      {.retries = 3, .timeout_ms = 30000, .outage_ms = 60000}};
 };
 
 }  // namespace
