@@ -13,6 +13,7 @@
 #include "daemon/base/json_output.h"
 #include "daemon/log/log.h"
 #include "daemon/metrics/waits.h"
+#include "daemon/os/scratch_file.h"
 #include "proto/itinerary.h"
 
 namespace bellhop {
@@ -289,6 +290,7 @@ std::string status_json(const AdminSources& sources, const nlohmann::ordered_jso
   out["memory"] = {{"resident_bytes", process_numbers().resident_bytes},
                    {"inflight_bytes", sources.inflight_bytes()},
                    {"scratch_bytes", sources.scratch_bytes()}};
+  out["scratch_problem"] = recent_scratch_failure(fixed_wait_ms("refusing", 60'000));
   out["log_lines_dropped"] = log_lines_dropped();
   // What a client calls itself may be anything.
   return json_output(out);

@@ -111,6 +111,8 @@ std::string trouble(const Json& status) {
       out += fmt::format("REFUSING      connections at limits.{}, {} since the start; raise it and reload\n",
                          refused.at("limit").get<std::string>(), count(refused.at("count")));
   }
+  if (const std::string problem = status.value("scratch_problem", ""); !problem.empty())
+    out += "SCRATCH DISK  " + problem + "; make room, or set TMPDIR\n";
   if (status.at("held") != 0)
     out += fmt::format(
         "HELD          {} deliveries wait for a store, an identity or a step; the log says which\n",

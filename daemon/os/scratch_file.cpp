@@ -6,6 +6,8 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <chrono>
+#include <mutex>
 
 #include "daemon/os/errno_text.h"
 #include "daemon/os/read_fully.h"
@@ -14,9 +16,18 @@ namespace bellhop {
 
 namespace {
 
-std::string folder() {
-  const char* const chosen = getenv("TMPDIR");
-  return chosen == nullptr || *chosen == '\0' ? "/tmp" : chosen;
+struct ScratchFailure {
+  std::mutex mutex;
+  std::string text;
+  std::chrono::steady_clock::time_point at;
+};
+ScratchFailure last_scratch_failure;
+
+Error note_scratch_failure(const std::string& text) {
+  const std::lock_guard lock(last_scratch_failure.mutex);
+  last_scratch_failure.text = text;
+  last_scratch_failure.at = std::chrono::steady_clock::now();
+  return Error{text};
 }
 
 FileDescriptor open_in(const std::string& path) {
@@ -32,8 +43,19 @@ FileDescriptor open_in(const std::string& path) {
 
 }  // namespace
 
+std::string scratch_folder() {
+  const char* const chosen = getenv("TMPDIR");
+  return chosen == nullptr || *chosen == '\0' ? "/tmp" : chosen;
+}
+
+std::string recent_scratch_failure(uint64_t within_ms) {
+  const std::lock_guard lock(last_scratch_failure.mutex);
+  const auto age = std::chrono::steady_clock::now() - last_scratch_failure.at;
+  return age < std::chrono::milliseconds(within_ms) ? last_scratch_failure.text : "";
+}
+
 Result<FileDescriptor> open_scratch_descriptor() {
-  const std::string path = folder();
+  const std::string path = scratch_folder();
   FileDescriptor file = open_in(path);
   if (!file.is_open())
     return Error{fmt::format("cannot create a scratch file in {} (TMPDIR): {}", path, errno_text(errno))};
@@ -47,7 +69,7 @@ Result<std::unique_ptr<ScratchFile>> ScratchFile::create(std::shared_ptr<Quota> 
     return Error{fmt::format("the scratch files have {} of {} bytes; there is no room for {} more",
                              quota->used_bytes(), quota->bytes_max(), size_bytes_max)};
   auto file = open_scratch_descriptor();
-  if (!file) return Error{file.error()};
+  if (!file) return note_scratch_failure(file.error());
   return std::unique_ptr<ScratchFile>(
       new ScratchFile(std::move(quota), std::move(share), std::move(file.value())));
 }
@@ -57,7 +79,8 @@ Result<void> ScratchFile::write(uint64_t offset, Bytes bytes) {
     const ssize_t put = pwrite(file_.get(), bytes.data(), bytes.size(), static_cast<off_t>(offset));
     if (put < 0 && errno == EINTR) continue;
     if (put < 0)
-      return Error{fmt::format("cannot write to a scratch file in {}: {}", folder(), errno_text(errno))};
+      return note_scratch_failure(
+          fmt::format("cannot write to a scratch file in {}: {}", scratch_folder(), errno_text(errno)));
     offset += static_cast<uint64_t>(put);
     bytes = bytes.subspan(static_cast<size_t>(put));
   }

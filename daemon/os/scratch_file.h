@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 
 #include "daemon/base/quota.h"
 #include "daemon/os/file_descriptor.h"
@@ -12,6 +13,10 @@
 #include "proto/result.h"
 
 namespace bellhop {
+
+std::string scratch_folder();
+// Any thread. Why the disk has last refused a scratch file or its bytes; empty if not within `within_ms`.
+std::string recent_scratch_failure(uint64_t within_ms);
 
 // Such a file as a bare descriptor, without a quota. Error: no file can be made.
 Result<FileDescriptor> open_scratch_descriptor();

@@ -37,7 +37,7 @@ extraVolumeMounts:
   - { name: bellhop-run, mountPath: /run/bellhop }
 extraVolumes:
   - { name: bellhop-run, emptyDir: { sizeLimit: 1Mi } }
-  - { name: bellhop-scratch, emptyDir: { sizeLimit: 29Gi } }
+  - { name: bellhop-scratch, emptyDir: { sizeLimit: 37Gi } }
   - { name: bellhop-config, configMap: { name: bellhop } }
   - { name: bellhop-secrets, secret: { secretName: bellhop, defaultMode: 0440 } }
   # Remove these, and their mounts, if you have no shared file or no directory store.

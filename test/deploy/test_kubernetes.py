@@ -291,8 +291,8 @@ def test_the_volumes_have_room_for_all_scratch_files():
         assert found, header
         return sum(map(int, found))
 
-    doors = 2  # HTTP and AMQP 1.0
-    scratch_gib = (bound_gib("proxy/context/spill_file.h") + doors * bound_gib("proxy/context/kept_body.h") +
+    uses = 3  # HTTP, AMQP 1.0 and inline_fallback
+    scratch_gib = (bound_gib("proxy/context/spill_file.h") + uses * bound_gib("proxy/context/kept_body.h") +
                    bound_gib("claims/remote/remote_core.h"))
     ledger = one(rendered("statefulset"), "StatefulSet")
     assert {"name": "bellhop-scratch", "emptyDir": {"sizeLimit": f"{scratch_gib + 1}Gi"}} in pod_of(ledger)["volumes"]

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <filesystem>
@@ -13,9 +14,11 @@
 #include "daemon/base/shell_word.h"
 #include "daemon/base/size_text.h"
 #include "daemon/base/write_fully.h"
+#include "daemon/claims/drivers/driver_table.h"
 #include "daemon/cli/admin_client.h"
 #include "daemon/os/accounts.h"
 #include "daemon/os/errno_text.h"
+#include "daemon/os/scratch_file.h"
 #include "daemon/os/socket_address.h"
 #include "daemon/spool/spool_folder.h"
 #include "daemon/spool/sqlite_library.h"
@@ -44,6 +47,25 @@ Result<void> try_to_write_in(const std::string& folder) {
   const Result<void> written = write_fully(file.get(), std::string_view("bellhop"));
   if (written && ::fsync(file.get()) == 0) return {};
   return Error{"cannot write in " + folder + ": " + (written ? errno_text(errno) : written.error())};
+}
+
+// A folder that is missing or read-only is among the configuration's warnings.
+void try_scratch_disk(const config::Config& config, Findings& findings) {
+  // Payloads above the first size need a scratch file, and one upload takes up to the second.
+  constexpr uint64_t useless_bytes = uint64_t{1} << 20, upload_bytes = uint64_t{80} << 20;
+  std::error_code error;
+  const auto space = std::filesystem::space(scratch_folder(), error);
+  if (error || space.capacity == 0) return;
+  const bool is_full = space.available <= useless_bytes;
+  const bool has_bucket = std::ranges::any_of(
+      config.stores, [](const config::Store& store) { return driver_of(store)->traits.needs_scratch; });
+  const std::string text = fmt::format("the scratch disk at {} (TMPDIR) {} {} free", scratch_folder(),
+                                       is_full ? "is full, with" : "has only", size_text(space.available));
+  const char* const fix = "make room there, or set TMPDIR to a folder on a larger disk";
+  if (is_full && has_bucket)
+    findings.fail("scratch", text + ", so no payload above 1 MiB reaches a bucket", fix);
+  else if (is_full || (has_bucket && space.available < upload_bytes))
+    findings.warn("scratch", text + ", so large bodies may be refused", fix);
 }
 
 class HostTrial {
@@ -135,6 +157,7 @@ void try_host(const config::Config& config, bool run_makes_folders, Findings& fi
   if (!config.admin.socket.empty()) trial.try_socket(config.admin.socket, "");
   if (config.admin.tcp) trial.try_port(config.admin.tcp->host, config.admin.tcp->port);
   if (config.spool) trial.try_spool(*config.spool);
+  try_scratch_disk(config, findings);
 }
 
 }  // namespace bellhop

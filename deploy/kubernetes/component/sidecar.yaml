@@ -72,9 +72,9 @@ spec:
             sizeLimit: 1Mi
         - name: bellhop-scratch
           emptyDir:
-            # Above all that bellhop can use: 4 GiB for held deliveries and copies, and 8 GiB each for HTTP, AMQP 1.0
-            # and one bucket. Add 8Gi for each further bucket. The kubelet evicts a pod that is above its limit.
-            sizeLimit: 29Gi
+            # Above all that bellhop can use: 4 GiB for held deliveries and copies, and 8 GiB each for HTTP, AMQP 1.0,
+            # inline_fallback and one bucket. Add 8Gi for each further bucket. The kubelet evicts a pod above its limit.
+            sizeLimit: 37Gi
         - name: bellhop-config
           configMap:
             name: bellhop

@@ -148,7 +148,7 @@ spec:
           (has(object.spec.volumes) ? [] : [JSONPatch{op: "add", path: "/spec/volumes", value: []}]) +
           [
             {"name": dyn("bellhop-run"), "emptyDir": dyn({"sizeLimit": "1Mi"})},
-            {"name": dyn("bellhop-scratch"), "emptyDir": dyn({"sizeLimit": "29Gi"})},
+            {"name": dyn("bellhop-scratch"), "emptyDir": dyn({"sizeLimit": "37Gi"})},
             {"name": dyn("bellhop-config"),
              "configMap": dyn({"name": variables.config == "" ? "bellhop" : variables.config})},
             {"name": dyn("bellhop-secrets"), "secret": dyn({

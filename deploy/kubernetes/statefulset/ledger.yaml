@@ -36,7 +36,7 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests:
-            storage: 32Gi # a spool of 1 GiB, and 28 GiB of scratch files with one bucket; add 8Gi for each further one
+            storage: 40Gi # a spool of 1 GiB, and 36 GiB of scratch files with one bucket; add 8Gi for each further one
 ---
 apiVersion: v1
 kind: Service
