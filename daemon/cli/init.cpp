@@ -38,6 +38,11 @@ constexpr const char* starter_pipeline = R"(
 #   - { name: orders, match: { exchange: "", routing_key: orders }, slip: { pipeline: orders } }
 )";
 
+constexpr const char* starter_bucket_claims = R"(claim_check:
+  # A request to a bucket takes tens of milliseconds and is billed, so the broker carries smaller bodies.
+  threshold: 1MiB
+  inline_fallback: 8MiB)";
+
 bool is_system_folder(const fs::path& folder) {
   return folder.string().starts_with("/etc/") || folder == "/etc";
 }
@@ -66,6 +71,8 @@ Result<config::Source> starter_of(const fs::path& folder, const Settings& settin
   if (std::ranges::none_of(keys.value(), [](const auto& key) { return key.first == "retention"; }))
     keys.value().emplace_back("retention", "30d");
   const bool has_credentials = url_has_credentials(broker);
+  const bool is_bucket = std::ranges::any_of(
+      keys.value(), [](const auto& key) { return key.first == "bucket" || key.first == "container"; });
 
   config::Source source{"the command line", ""};
   // Each line is noted with the setting that an error in it is about.
@@ -88,15 +95,17 @@ Result<config::Source> starter_of(const fs::path& folder, const Settings& settin
           starter_listen(settings.listen.value(),
                          is_system ? default_socket_to_serve() : socket_beside(folder), has_credentials));
   add(settings.store,
-      "\n# Bodies of 64 KiB or more go here. Publishers and consumers need the same directory or bucket.\n"
-      "# Keep `retention` longer than any message waits in a queue. bellhop removes older payloads from a\n"
-      "# directory. A bucket needs a lifecycle rule, or `bellhop sweep claims --payloads`.\n"
-      "stores:\n"
-      "  claims: " +
+      std::string("\n# Bodies of ") + (is_bucket ? "1 MiB" : "64 KiB") +
+          " or more go here. Publishers and consumers need the same directory or bucket.\n"
+          "# Keep `retention` longer than any message waits in a queue. bellhop removes older payloads from "
+          "a\n"
+          "# directory. A bucket needs a lifecycle rule, or `bellhop sweep claims --payloads`.\n"
+          "stores:\n"
+          "  claims: " +
           config::store_yaml(keys.value()) + "\n");
   add(settings.store,
-      "claim_check: { inline_fallback: 8MiB }  # while the store is down, the broker carries bodies up to "
-      "this size\n");
+      std::string(is_bucket ? starter_bucket_claims : "claim_check: { inline_fallback: 8MiB }") +
+          "  # while the store is down, the broker carries bodies up to this size\n");
   if (has_credentials) {
     add(settings.broker,
         "\n# For curl and `bellhop publish`, `receive` and `work`. \"#\" is any name; \"\" publishes to "

@@ -33,7 +33,26 @@ struct StoreFaults {
   bool is_empty_directory = false;
   std::string place_id;
   std::optional<DiskSpace> disk;
+  double write_ms = 0, read_ms = 0;
 };
+
+template <typename Action>
+auto timed(double& took_ms, const Action& action) {
+  const auto began = std::chrono::steady_clock::now();
+  auto result = action();
+  took_ms = std::chrono::duration<double, std::milli>(std::chrono::steady_clock::now() - began).count();
+  return result;
+}
+
+std::string speed_text(const StoreFaults& faults) {
+  const auto rate = [](double took_ms) {
+    return fmt::format("{:.{}f}", 1000 / took_ms, took_ms > 100 ? 1 : 0);
+  };
+  return fmt::format(
+      "; a write took {:.1f} ms and a read {:.1f} ms, which allows {} publishes or {} deliveries a second, "
+      "one at a time",
+      faults.write_ms, faults.read_ms, rate(faults.write_ms), rate(faults.read_ms));
+}
 
 Result<Claim> write_trial(ClaimStore& store) {
   std::unique_ptr<Upload> upload;
@@ -72,7 +91,8 @@ StoreFaults trial_of(const config::Store& configured) {
   }
   if (driver->traits.disk_space) faults.disk = driver->traits.disk_space();
   StoreBackend& store = *opened.value();
-  const Result<Claim> claim = write_trial(store);
+  const auto write = [&store] { return write_trial(store); };
+  const Result<Claim> claim = timed(faults.write_ms, write);
   if (!claim) {
     faults.write = claim.error();
     store.close();
@@ -80,7 +100,15 @@ StoreFaults trial_of(const config::Store& configured) {
   }
   const std::string& key = claim.value().key;
   const std::string place = store.locate(key);
-  faults.read = read_fault(store, claim.value());
+  faults.read = timed(faults.read_ms, [&] { return read_fault(store, claim.value()); });
+  // A bucket's first request also waits for credentials and a connection.
+  if (driver->traits.directory.empty() && faults.read.empty()) {
+    double again_ms = 0;
+    if (const Result<Claim> again = timed(again_ms, write)) {
+      faults.write_ms = again_ms;
+      store.remove(again.value().key);
+    }
+  }
   store.remove(key);
   store.close();  // a removal has no callback, but this waits for it
   // A directory must also pass for mounted, which a trial does not ask of it.
@@ -174,11 +202,12 @@ void report_store(const config::Store& store, const StoreFaults& faults, bool is
     return findings.warn("store", name + "was written and read, but then: " + faults.look,
                          directory.empty() ? fix("list") : "if this is the right place, start bellhop once");
   if (faults.remove.empty())
-    findings.ok("store", name + "was written, read and cleaned up: " + driver->describe() + id);
+    findings.ok("store",
+                name + "was written, read and cleaned up: " + driver->describe() + speed_text(faults) + id);
   else
     findings.warn("store",
                   name + "was written and read, but does not remove objects, so " + faults.remove +
-                      " is left: " + refused_removal + id,
+                      " is left: " + refused_removal + speed_text(faults) + id,
                   "if that is intended, let a lifecycle rule remove old objects; otherwise allow deletes");
   if (retention.is_warning) findings.warn("store", name + retention.text, "");
   if (retention.is_unknown) findings.skip("store", name + retention.text);
