@@ -13,6 +13,12 @@ constexpr uint64_t rejects_wait_ms_max = 1000;
 constexpr size_t witnesses_max = 1024;
 constexpr size_t older_inputs_max = 4096;  // that are searched at a timeout
 
+// True at the second stop that leaves this message at this place, and only then.
+bool is_left_at_the_same_place(RecentHashes& stops, const Input& suspect) {
+  const uint64_t place = suspect.tag << 32 | suspect.identity;
+  return !stops.add(place) && stops.add(~place);
+}
+
 }  // namespace
 
 void LostWorkers::await_cancel(Channel& channel, const Input& input) {
@@ -112,7 +118,12 @@ void LostWorkers::accuse(Channel& channel, const Input& suspect) {
   };
   // A job that exits after one message always leaves its second delivery behind.
   const bool may_be_unseen = suspect.consumer != 0 && suspect.tag == 2;
-  if ((suspect.is_redelivered && shared.suspects.has(suspect.identity)) ||
+  // One that takes ten always leaves its eleventh. That may be the same message twice, because at a cancel a
+  // quorum queue puts those that were under way in front of it.
+  const bool is_excused = suspect.consumer != 0 && suspect.tag > 1 &&
+                          !channel.consumers.is_consuming(suspect.consumer) &&
+                          is_left_at_the_same_place(shared.bystanders, suspect);
+  if ((suspect.is_redelivered && !is_excused && shared.suspects.has(suspect.identity)) ||
       (suspect.is_marked && !may_be_unseen)) {
     remember_all_in(shared.witnesses);
     return replacements_.add_failure(channel, suspect,

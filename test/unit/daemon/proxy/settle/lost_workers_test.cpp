@@ -31,6 +31,23 @@ TEST_CASE("the oldest delivery fails when it ends its worker the second time", "
   CHECK(rig.ready.size() == 1);
 }
 
+TEST_CASE("a job that cancels after two messages may leave the same third one twice", "[retry]") {
+  WorkerRig rig("retry: [1s]");
+  rig.put_message("left");
+  const bool cancels = GENERATE(false, true);
+  int stops = 0;
+  for (; rig.waiting.empty() && stops < 5; ++stops) {
+    for (const char* id : {"a", "b"}) rig.put_message(id + std::to_string(stops));
+    std::swap(rig.ready.front(), rig.ready.back());
+    rig.start_worker();
+    rig.acknowledge(1);
+    rig.acknowledge(2);
+    if (cancels) rig.cancel_consumer();
+    rig.vanish();
+  }
+  CHECK(stops == (cancels ? 3 : 2));
+}
+
 TEST_CASE("a loss is final only after another loss", "[retry]") {
   WorkerRig rig("retry: [1s, 5s]");
   rig.put_message("m");
