@@ -78,7 +78,7 @@ Bytes ContentHeader::header_fields() const {
   return has(headers) && property[headers].size() >= 4 ? property[headers].subspan(4) : Bytes{};
 }
 
-Result<ContentHeader> decode_content_header(Bytes payload) {
+[[gnu::flatten]] Result<ContentHeader> decode_content_header(Bytes payload) {
   if (payload.size() < header_fixed_bytes) return Error{"content header: cut off before its property flags"};
   if (load_u16(payload.data()) != class_basic) return Error{"content header: its class is not 60 (basic)"};
   if (load_u16(payload.data() + 2) != 0) return Error{"content header: its weight is not 0"};

@@ -13,9 +13,10 @@ namespace bellhop {
 
 // Notes in `edits` what a message with this header gets. Returns its message id as it is sent, a view into
 // the header or into `made`; empty when it has none.
-inline std::string_view fill_in(proto::HeaderEdits& edits, const config::Plan& plan,
-                                const proto::ContentHeader& header, proto::UuidGenerator& uuids,
-                                proto::UuidGenerator::Text& made) {
+[[gnu::flatten]] inline std::string_view fill_in(proto::HeaderEdits& edits, const config::Plan& plan,
+                                                 const proto::ContentHeader& header,
+                                                 proto::UuidGenerator& uuids,
+                                                 proto::UuidGenerator::Text& made) {
   if (!header.has(proto::delivery_mode) && plan.stamp.delivery_mode != config::DeliveryMode::keep)
     edits.delivery_mode = static_cast<uint8_t>(plan.stamp.delivery_mode);
   if (header.has(proto::message_id)) return header.text(proto::message_id);

@@ -115,7 +115,7 @@ bool carries_slip(Bytes fields) {
 }
 
 // Returns the start key of the run that it begins; 0 for an itinerary, which has no run id.
-uint64_t Stamper::start_slip(const StampInput& input, Stamped& stamped) {
+[[gnu::flatten]] uint64_t Stamper::start_slip(const StampInput& input, Stamped& stamped) {
   const config::Plan& plan = input.plan;
   put(fields_, plan.slip_fields);
   if (plan.itinerary) {

@@ -11,6 +11,15 @@
 
 namespace bellhop {
 
+namespace {
+
+// Flattened, so that another name costs only the comparison of the lengths.
+[[gnu::flatten]] bool is_by_route_name(const proto::Publish& publish) {
+  return publish.exchange == route_exchange;
+}
+
+}  // namespace
+
 bool PublishWriter::knows_destination(const config::Plan& plan, const proto::ContentHeader& header) {
   if ((plan.pipeline == nullptr && !plan.itinerary) || exchanges_.know_all()) return true;
   if (carries_slip(header.header_fields())) return exchanges_.ask_all();
@@ -25,8 +34,8 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
   Stamped stamped = stamper_.write(
       out, channel.id,
       {publish, message.header, *message.snapshot.routing, message.plan, message.snapshot.origin, claim,
-       message.needs_prefix ? proto::claim_prefix_bytes : 0, publish.exchange == route_exchange,
-       &exchanges_.missing(), &state_.shared.input_index, state_.carries_headers()},
+       message.needs_prefix ? proto::claim_prefix_bytes : 0, is_by_route_name(publish), &exchanges_.missing(),
+       &state_.shared.input_index, state_.carries_headers()},
       state_.frame_bytes_max);
   if (stamped.refused_code != 0) return stamped;
   record.start_key = stamped.start_key;
