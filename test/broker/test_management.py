@@ -80,6 +80,7 @@ class Shop:
 
     def verdicts(self, daemon, *flags, **options):
         done = self.fleet(daemon, "--json", *flags, **options)
+        print(done.stderr, end="")
         found = json.loads(done.stdout)["queues"] if done.stdout else []
         assert done.returncode == (0 if {each["verdict"] for each in found} == {"yes"} else 1), done
         return {each["queue"]: f"{each['verdict']}: {each['reason']}" for each in found}
@@ -289,17 +290,20 @@ def test_every_queue_that_gets_a_message_was_judged(shop, managed, seed):
     channel = shop.site.channel(web.socket)
     shop.await_statistics()
 
+    def one_of_each():
+        return [(name, got) for name in queues if (got := direct.get(name))]
+
     def queues_with_the_message():
         """Each rejects it once for each routing key, which ends the cycles."""
         seen = set()
-        while found := [(name, got) for name in queues if (got := direct.get(name))]:
+        # A queue answers a get after it has sent its dead letters on, maybe to one that was asked before it.
+        while found := one_of_each() or one_of_each():
             for name, got in found:
                 if (name, got.routing_key) in seen:
                     direct.ack(got.delivery_tag)
                 else:
                     nack(direct, got, requeue=False)
                 seen.add((name, got.routing_key))
-                direct.count(name)  # the queue answers after it has sent the dead letter on
         return {name for name, _ in seen}
 
     reached_count = judged_count = 0
@@ -382,8 +386,8 @@ def test_it_reads_all_pages_and_no_gap_gives_a_yes(shop, relay, monkeypatch):
     web = shop.sidecar()
     for queue in "abcdee":
         shop.site.worker(web, shop.queue(queue))
+    until(lambda: shop.managed.call("GET", "queues", shop.site.vhost)[-1].get("consumers") == 2, "both consumers")
     shop.await_verdicts(web, dict.fromkeys("abcde", "yes"))
-    until(lambda: shop.managed.call("GET", "queues", shop.site.vhost)[-1]["consumers"] == 2, "both consumers")
     for listing, edit, verdict in [
             ("queues", lambda page: page, "yes"),
             ("queues", lambda page: {**page, "items": [{"name": "e"}]}, "unknown: .* no statistics"),
