@@ -73,6 +73,26 @@ TEST_CASE("a copy that the broker keeps refusing is held, and requeued after hol
   CHECK(rig.ready.size() == 1);
 }
 
+TEST_CASE("a hop that is refused after the broker took its input back is not sent again", "[retry]") {
+  WorkerRig rig("advance: ack");
+  rig.put_message("m");
+  rig.start_worker();
+  rig.holds_confirms = true;
+  rig.publishes_to_nack = 1;
+  rig.acknowledge(1);
+  REQUIRE(rig.publishes_to_nack == 0);
+  rig.close_channel();
+  for (int second = 0; second < 60; ++second) rig.pass_ms(1000);
+  REQUIRE(rig.ready.size() == 1);
+  rig.release_confirms();
+  rig.pass_ms(60'000);
+  CHECK((rig.results.empty() && rig.dead_letters.empty()));
+  rig.start_worker();
+  rig.acknowledge(1);
+  CHECK(rig.results.size() == 1);
+  CHECK(rig.unsettled.empty());
+}
+
 TEST_CASE("a delay that would outlast the expiration fails the message", "[retry]") {
   WorkerRig rig("retry: [1s]");
   rig.put_message("m", "job", "3000");
