@@ -27,7 +27,7 @@ set(BELLHOP_QUICK_TESTS "unit/.*"
 # (drains, reloads, lost peers), and publishes that cross threads. These have the label core too.
 set(BELLHOP_CORE_TESTS "flow/.*" "broker/(journey|http_hostile|reload.*|publish_ends|park_auto_delete|spool_sessions)"
   "broker/slip_(resends|failure_copies|unawaited_hops)" "fault/(broker_lost|client_dies|client_leaves|drain.*)"
-  "fault/no_ack_backlog" "amqp10/.*_drains" "s3/(drain|failed_waits|hostile)")
+  "fault/no_ack_backlog" "amqp10/(.*_drains|bad_input)" "s3/(drain|failed_waits|hostile)")
 
 # What the address sanitizer also runs once a week. These have the label extended too.
 set(BELLHOP_EXTENDED_TESTS

@@ -6,6 +6,7 @@ import pytest
 
 from common import KIB, LARGE, MIB, at, send, take
 from support.amqp10 import Composite, Ended, Raw, data, data_head, encode, frame, message, section
+from support.rabbitmq import TIME_FACTOR
 
 FRAMING, DECODE = "amqp:connection:framing-error", "amqp:decode-error"
 
@@ -49,9 +50,15 @@ BAD_MESSAGES = {
 
 
 @pytest.fixture
-def daemon(site, begin, small):
+def start(request):
+    """A sanitizer's own memory does not fit the container."""
+    return request.getfixturevalue("small" if TIME_FACTOR == 1 else "bellhop")
+
+
+@pytest.fixture
+def daemon(site, begin, start):
     """Another client's session is open during the test, and must work afterwards."""
-    daemon, queue = small({"limits": {"message_bytes": "320MiB"}}), site.queue(word="bystander")
+    daemon, queue = start({"limits": {"message_bytes": "320MiB"}}), site.queue(word="bystander")
     bystander = begin(daemon)
     yield daemon
     send(bystander, at(queue), message(LARGE))
@@ -164,8 +171,8 @@ def test_a_client_that_ignores_its_window_and_does_not_read_loses_its_session(si
     session.connection.abort()
 
 
-def test_too_many_links_end_their_session(site, begin, small):
-    address, session = at(site.queue()), begin(small({"limits": {"channels_per_session": 10}}))
+def test_too_many_links_end_their_session(site, begin, start):
+    address, session = at(site.queue()), begin(start({"limits": {"channels_per_session": 10}}))
     for _ in range(10):
         session.sender(address)
     with pytest.raises(Ended) as ended:
