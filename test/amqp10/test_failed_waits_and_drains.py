@@ -11,6 +11,7 @@ from support.proxy import Proxy
 from support.retries import fill
 from support.s3 import S3rver
 from support.s3_proxy import Reply, S3Proxy
+from support.stalls import repeated_after_stall
 
 
 def test_only_the_presettled_bodies_for_the_store_are_dropped(site, begin, bellhop, tmp_path):
@@ -51,8 +52,10 @@ def test_a_handler_gets_its_reply_during_a_drain(site, begin, bellhop, name):
     assert daemon.wait() == 0 and "closes what is left" not in daemon.log
 
 
+@repeated_after_stall(0.2)
 def test_a_presettled_receiver_may_catch_up_during_a_drain(site, begin, bellhop):
-    daemon, queue = bellhop({"limits": {"drain_timeout": "5m"}}), site.queue()
+    daemon = bellhop({"limits": {"drain_timeout": "5m"}})
+    queue = site.queue(word=f"jobs{daemon.pid}")
     fill(site, queue, 1000, 1000)
     receiver = begin(daemon).receiver(at(queue), credit=1000, settled=True)
     receiver.receive()

@@ -64,6 +64,7 @@ def test_a_drain_lets_it_catch_up(site, bellhop, door, kind, results_on):
 @repeated_after_stall(0.2)
 def test_what_it_cannot_read_in_time_is_parked(site, bellhop, door, count, size):
     daemon = start(bellhop, limits={"drain_timeout": "8s"})
+    daemon.expect_exit = None  # asserted below, for the try that counts
     queue = site.queue(word=f"jobs{daemon.pid}")
     site.direct.declare(queue + ".parked", durable=True)
     if size > 65536:

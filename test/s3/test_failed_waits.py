@@ -148,7 +148,7 @@ def stop_while_it_waits(site, daemon, proxy):
 @repeated_after_stall(0.5)
 def test_a_drain_stops_waiting_for_a_failing_store_before_its_last_closes(site, bellhop, config, proxy):
     proxy.rule = lambda request: UNAVAILABLE if request.method == "PUT" else None
-    daemon = bellhop(config({"drain_timeout": "10s", **ONE_AT_A_TIME}))
+    daemon = bellhop(config({"drain_timeout": "10s", **ONE_AT_A_TIME}), expect_exit=None)
     queue = stop_while_it_waits(site, daemon, proxy)
     assert daemon.wait() == 0 and "closes what is left" not in daemon.log
     assert_has(site, queue, SMALL)
@@ -167,7 +167,7 @@ def test_the_last_deadline_forwards_what_waits_behind_a_hung_upload(site, bellho
 
 @repeated_after_stall(0.2)
 def test_a_slow_upload_keeps_all_the_time_of_a_drain(site, bellhop, config, proxy):
-    daemon = bellhop(config({"drain_timeout": "8s"}))
+    daemon = bellhop(config({"drain_timeout": "8s"}), expect_exit=None)
     late = threading.Event()
     proxy.rule = lambda request: late.wait(60) and None
     queue = stop_while_it_waits(site, daemon, proxy)
