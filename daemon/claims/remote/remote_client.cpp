@@ -81,7 +81,7 @@ void RemoteClient::queue(const std::shared_ptr<RemoteCall>& call) {
   turns_.push_back(call->owner, call->work, call);
 }
 
-// A repeat goes first, because its channel's later messages wait for it.
+// A repeat goes before new calls, because its channel's later messages wait for it.
 void RemoteClient::requeue(const std::shared_ptr<RemoteCall>& call) {
   call->move_to(RemoteCall::State::queued);
   call->queued_at_ms_ = transport_->now_ms();
@@ -152,6 +152,7 @@ bool RemoteClient::end_waits_for_credentials() {
 void RemoteClient::run(const std::shared_ptr<RemoteCall>& call, std::shared_ptr<const Signer> signer) {
   call->move_to(RemoteCall::State::running);
   call->attempt_++;
+  call->runs_early_repeat_ = false;
   send(call, std::move(signer));
 }
 
@@ -163,6 +164,7 @@ void RemoteClient::send(const std::shared_ptr<RemoteCall>& call, std::shared_ptr
   auto done = [this, weak = std::weak_ptr(call), sent_at_ms = call->sent_at_awake_ms_](RemoteAnswer answer) {
     const auto alive = weak.lock();
     if (!alive) return;
+    // A repeat begins at least a second later, so the times tell the two attempts apart.
     const bool is_straggler = sent_at_ms != alive->sent_at_awake_ms_;
     if (is_straggler && !answer.ok()) return alive->straggler_.reset();
     alive->sent_at_awake_ms_ = sent_at_ms;
@@ -193,6 +195,7 @@ void RemoteClient::repeat_stragglers() {
     if (!signer || !stragglers_.take_repeat()) return;
     on_repeat_(RepeatCause::slow, fmt::format("{}: not done after {} ms", call->request.method, age_ms));
     call->repeated_after_ms_ = age_ms;
+    call->runs_early_repeat_ = true;
     call->may_have_been_done |= call->has_sent_all();
     if (call->races_repeat && call->has_sent_all()) call->straggler_.swap(call->transfer_);
     call->transfer_.reset();
@@ -281,8 +284,11 @@ void RemoteClient::ended(const std::shared_ptr<RemoteCall>& call, RemoteAnswer a
     call->attempt_--;
     return retry_later(*call, answer, throttled_backoff.wait_ms(call->throttled_attempts_, random_));
   }
-  if (transient && call->on_failure) call->on_failure(call->attempt_);
   const bool is_asked = call->asks_in_doubt && !answer.doubt.empty();
+  // The attempt that it replaced might have succeeded.
+  if (transient && !is_asked && call->runs_early_repeat_ && answer.code != CURLE_OPERATION_TIMEDOUT)
+    return retry_later(*call, answer, backoff_.wait_ms(call->attempt_--, random_));
+  if (transient && call->on_failure) call->on_failure(call->attempt_);
   if (answer.ok()) note_success(*call);
   const bool has_retries = call->attempt_ <= patience_.retries;
   if (transient && !call->once && !is_asked && (waits_out_outage(*call, answer) || has_retries)) {

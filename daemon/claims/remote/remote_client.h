@@ -84,7 +84,9 @@ class RemoteCall {
   bool is_undo = false;             // a store that ends waits for it
   bool may_have_been_done = false;  // an attempt sent all of its request and got no final answer
 
-  bool has_sent_all() const { return transfer_ != nullptr && transfer_->has_sent_all(); }
+  bool has_sent_all() const {
+    return straggler_ != nullptr || (transfer_ != nullptr && transfer_->has_sent_all());
+  }
 
  private:
   friend class RemoteClient;
@@ -105,6 +107,7 @@ class RemoteCall {
   uint64_t queued_at_ms_ = 0, due_at_ms_ = 0;
   std::optional<uint64_t> first_failure_ms_;  // only with on_outage
   std::shared_ptr<const Signer> signed_with_;
+  bool runs_early_repeat_ = false;
   bool was_renewed_ = false;  // made again with other credentials
 };
 

@@ -35,6 +35,7 @@ struct RemoteCore {
   const std::shared_ptr<Quota> memory = std::make_shared<Quota>(uint64_t{16} << 20);
   const std::shared_ptr<Quota> upload_scratch = std::make_shared<Quota>(uint64_t{4} << 30);
   const std::shared_ptr<Quota> fetch_scratch = std::make_shared<Quota>(uint64_t{4} << 30);
+  bool has_opaque_etags = false;  // the loop's thread; a part's ETag was not its MD5, as under KMS
   std::unique_ptr<CurlLoop> loop{};
   std::unique_ptr<RemoteClient> client{};  // the loop's thread; null once the store has ended
 

@@ -6,6 +6,7 @@
 #include <utility>
 #include "daemon/log/assert.h"
 #include "daemon/log/trouble.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -80,6 +81,8 @@ void RemoteUpload::keep(Bytes piece) {
     if (made) {
       buffer_ = std::move(made.value());
       under_way_ = core_->keys_under_way.add(key_);
+    } else if (open_scratch_descriptor()) {
+      fail(made.error());  // the disk works, so uploads that wait for the store have used up the quota
     } else {
       fail_for_scratch(made.error());
     }
@@ -332,6 +335,7 @@ void RemoteUpload::send_part(size_t part) {
   etags_.resize(plan_.count);
   parts_running_++;
   const auto made = put_call(core_->dialect->put_part(key_, upload_id_, part, checksums_[part].md5), part);
+  if (core_->has_opaque_etags) made->payload_bytes.reset();
   // The first part whose ETag is not its MD5 is sent once more. Such parts may be right all the same
   // (services that encrypt with KMS keys, or count in their own way): the size of the whole is looked at in
   // the end.
@@ -352,6 +356,12 @@ void RemoteUpload::sent_part(size_t part, const RemoteAnswer& answer) {
   if (!answer.ok())
     return fail(core_->problem(answer, fmt::format("PUT (part {} of {})", part + 1, plan_.count)));
   etags_[part] = answer.etag;
+  // An abandoned attempt that succeeds late could change such an ETag, and the completion would be refused.
+  if (!answer.etag.empty() &&
+      lower_case(answer.etag).find(to_hex(checksums_[part].md5)) == std::string::npos) {
+    core_->has_opaque_etags = true;
+    for (const auto& call : calls_) call->payload_bytes.reset();
+  }
   parts_stored_++;
   const uint64_t bytes = plan_.end_of(part) - plan_.offset_of(part);
   acknowledged_bytes_ += bytes;

@@ -49,7 +49,7 @@ struct RemoteRequest {
 
 // What all requests of a store have in common.
 struct TransferSettings {
-  std::string ca_bundle;  // empty: libcurl's own
+  std::string ca_bundle;  // empty: the system's
   uint32_t timeout_ms = 30000;
 };
 

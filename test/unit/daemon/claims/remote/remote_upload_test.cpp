@@ -78,6 +78,32 @@ TEST_CASE("an object that is smaller than its bound ends with its last byte", "[
   }
 }
 
+TEST_CASE("a slow part is repeated only if its ETag cannot change", "[remote]") {
+  const bool has_kms = GENERATE(false, true);
+  FakeBucket bucket;
+  const std::shared_ptr<RemoteCore> core(new RemoteCore{"archive", fake::dialect()});
+  core->loop = std::move(CurlLoop::open().value());
+  auto owned = std::make_unique<fake::Network>();
+  fake::Network& network = *owned;
+  const auto answer_slowly = [&bucket, &network, has_kms] {
+    if (network.running.empty()) return;
+    if (!bucket.put_sizes.empty()) network.pass(20000);
+    RemoteAnswer answer = bucket.serve(network.running.front()->request);
+    if (has_kms) {
+      answer.etag = "opaque";
+      answer.extensions["x-amz-server-side-encryption"] = "aws:kms";
+    }
+    network.running.front()->answer(answer);
+  };
+  network.on_send = [loop = core->loop.get(), answer_slowly] { loop->post(answer_slowly); };
+  core->client = std::make_unique<RemoteClient>(std::move(owned), *core->dialect,
+                                                std::make_shared<fake::Tokens>(), Patience{});
+  RemoteStore store(core, proto::KeyRule::issued);
+
+  REQUIRE(put_bounded(store, Buffer(5 * mebibyte + 5, 'a'), 100 * mebibyte));
+  CHECK(network.attempts == (has_kms ? 4U : 5U));  // the beginning, two parts and the slow completion
+}
+
 TEST_CASE("a file that is smaller than its bound has its last block", "[remote]") {
   const TemporaryDirectory directory;
   config::FilesystemStore files;
