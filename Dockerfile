@@ -22,7 +22,7 @@ COPY CMakeLists.txt CMakePresets.json ./
 COPY proto proto
 COPY config config
 COPY daemon daemon
-COPY deploy/CMakeLists.txt deploy/unity.cmake deploy/
+COPY deploy/CMakeLists.txt deploy/libraries.cmake deploy/unity.cmake deploy/
 ARG BELLHOP_COMMIT=
 # The cache makes a second build quick. (It, and the owners of folders that are copied below, need BuildKit or buildah.)
 RUN --mount=type=cache,target=/root/.cache/ccache \

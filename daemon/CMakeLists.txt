@@ -23,16 +23,12 @@ set(CMAKE_REQUIRED_LIBRARIES PkgConfig::XXHASH)
 check_symbol_exists(XXH3_128bits_update_dispatch xxh_x86dispatch.h BELLHOP_XXH_DISPATCH)
 target_compile_definitions(bellhop_daemon PRIVATE $<$<BOOL:${BELLHOP_XXH_DISPATCH}>:BELLHOP_XXH_DISPATCH>)
 # libcurl is loaded when an S3 store is configured (httpio/curl_library.h): its headers are enough here.
-find_path(CURL_INCLUDE_DIR curl/curl.h REQUIRED)
 target_include_directories(bellhop_daemon SYSTEM PUBLIC ${CURL_INCLUDE_DIR})
 # So is libmicrohttpd's, when somebody first connects to an admin listener (httpio/microhttpd_library.h).
-find_path(MICROHTTPD_INCLUDE_DIR microhttpd.h REQUIRED)
 target_include_directories(bellhop_daemon SYSTEM PRIVATE ${MICROHTTPD_INCLUDE_DIR})
 # And SQLite, when a spool is configured (spool/sqlite_library.h).
-find_path(SQLITE_INCLUDE_DIR sqlite3.h REQUIRED)
 target_include_directories(bellhop_daemon SYSTEM PUBLIC ${SQLITE_INCLUDE_DIR})
 # And libzstd, for the first compressed payload (claims/codec/zstd_library.h).
-find_path(ZSTD_INCLUDE_DIR zstd.h REQUIRED)
 target_include_directories(bellhop_daemon SYSTEM PUBLIC ${ZSTD_INCLUDE_DIR})
 # The admin page goes into the program as it stands.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/admin/page.html)

@@ -1,5 +1,4 @@
 # Tests by kind, one folder and one CTest label each (README.md lists them); and the bench.
-find_package(Catch2 REQUIRED)  # 2 or 3
 
 add_library(bellhop_catch INTERFACE)
 if(Catch2_VERSION VERSION_LESS 3)

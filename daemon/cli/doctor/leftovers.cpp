@@ -1,6 +1,7 @@
 #include "daemon/cli/doctor/leftovers.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <map>
 #include <nlohmann/json.hpp>
