@@ -346,7 +346,9 @@ def main():
     protocol.add_argument("--http", action="store_true", help="publisher and workers speak HTTP")
     protocol.add_argument("--amqp10", action="store_true", help="they speak AMQP 1.0, and the broker is RabbitMQ 4")
     options = parser.parse_args()
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) != signal.SIG_IGN:  # as under nohup
+            signal.signal(number, lambda *_: sys.exit(1))
 
     folder = pathlib.Path(tempfile.mkdtemp(prefix="bellhop-demo-"))
     socket_path, log_path = folder / "bellhop.sock", folder / "bellhop.log"
@@ -368,7 +370,9 @@ def main():
                           (HTTP if options.http else ""))
         print("\n".join("   | " + text for text in config.read_text().splitlines()))
         with open(log_path, "wb") as log:
-            daemon = subprocess.Popen([options.bellhop, "run", "--config", str(config)], stdin=subprocess.DEVNULL, stderr=log, env={**os.environ, **store.env})
+            # A signal to the whole group, as from Ctrl-C, would make the one below its second, which cuts the drain short.
+            daemon = subprocess.Popen([options.bellhop, "run", "--config", str(config)], stdin=subprocess.DEVNULL, stderr=log, env={**os.environ, **store.env},
+                                      start_new_session=True)
         wait_until(lambda: b"listening" in log_path.read_bytes() or daemon.poll() is not None, what="bellhop's start")
         check("bellhop listens", daemon.poll() is None)
         # The pipeline's exchange and queues are declared once a broker is reached.
