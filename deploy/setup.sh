@@ -44,6 +44,7 @@ missing_packages() {
 # of the installation, says that it must not. (BELLHOP_POLICY_FILE: where a test has it.)
 install_packages() {
   local missing policy=${BELLHOP_POLICY_FILE:-/usr/sbin/policy-rc.d} status=0
+  [ "${has_own_tools:-}" != yes ] || return 0  # see host.sh
   mapfile -t missing < <(missing_packages "$@")
   [ ${#missing[@]} -gt 0 ] || return 0
   if ! can_be_root; then

@@ -1,0 +1,75 @@
+"""Where deploy/demo and test/run run, and what they say if they cannot. The label roots has real containers."""
+
+import shutil
+import subprocess
+
+import pytest
+
+from support.documents import ROOT
+
+BOTH = pytest.mark.parametrize("script", ["deploy/demo", "test/run"])
+ENGINE = '[ "$1" = run ] || exit 0; printf "%s\\n" "${0##*/}" "$@"; exit 7'
+
+
+@pytest.fixture
+def host(tmp_path):
+    """Runs a command on a host that has a few standard tools, and the given ones as shell scripts."""
+    def run(script, *arguments, system="Linux", env=None, **commands):
+        for name in ("cat", "chown", "cksum", "cut", "dirname", "grep", "id", "mkdir", "sed", "sort", "stat", "tr"):
+            (tmp_path / name).symlink_to(shutil.which(name))
+        for name, text in {"uname": f"echo {system}", **commands}.items():
+            (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
+            (tmp_path / name).chmod(0o755)
+        return subprocess.run([ROOT / script, *arguments], env={"PATH": str(tmp_path), **(env or {})}, text=True,
+                              stdin=subprocess.DEVNULL, capture_output=True)
+    return run
+
+
+@BOTH
+def test_a_mac_is_told_only_to_get_an_engine(host, script):
+    done = host(script, system="Darwin")
+    assert (done.returncode, done.stdout) == (1, "")
+    assert done.stderr == f"On this system, {script} runs in a Debian container. Install Docker or Podman.\n"
+
+
+@BOTH
+def test_a_linux_without_dpkg_is_told_both_ways(host, script):
+    done = host(script, ninja="")
+    assert (done.returncode, done.stdout) == (1, "")
+    assert "Install Docker or Podman" in done.stderr and "\n  cmake\n" in done.stderr
+    assert not [word for word in ("ninja", "mold", "apt", "not found", "/etc/hosts") if word in done.stderr]
+
+
+def test_an_engine_that_does_not_answer_is_named(host):
+    assert "'docker info' fails: start docker" in host("deploy/demo", system="Darwin", docker="exit 1").stderr
+
+
+@pytest.mark.parametrize("docker, wanted, chosen", [(ENGINE, "", "docker"), ("exit 1", "", "podman"),
+                                                    (ENGINE, "podman", "podman")], ids=["first", "stopped", "named"])
+def test_the_container_gets_the_arguments_and_gives_the_exit_code(host, docker, wanted, chosen):
+    done = host("test/run", "-k", "a name * $x", system="Darwin", docker=docker, podman=ENGINE,
+                env={"BELLHOP_CONTAINER": wanted, "JOBS": "5"})
+    words = done.stdout.splitlines()
+    assert (done.returncode, words[words.index("run") - 1]) == (7, chosen)
+    assert words[-3:] == ["test/run", "-k", "a name * $x"] and "JOBS=5" in words
+
+
+@pytest.mark.parametrize("env", [{}, {"BELLHOP_IN_CONTAINER": "1"}], ids=["outside", "inside"])
+def test_tests_that_mount_are_refused_before_they_are_built(host, env):
+    done = host("test/run", "fault", docker=ENGINE, env=env)
+    assert (done.returncode, done.stdout) == (1, "") and "Run it on Debian 12" in done.stderr
+
+
+def test_an_unknown_engine_is_refused(host):
+    done = host("deploy/demo", env={"BELLHOP_CONTAINER": "yes"})
+    assert done.returncode == 2 and "allowed: docker podman" in done.stderr
+
+
+@pytest.mark.parametrize("system, debian_version, kind", [
+    ("debian", "11.11", ""), ("debian", "12.5", "debian"), ("debian", "13.0", "debian"),
+    ("debian", "forky/sid", "debian"), ("ubuntu", "bookworm/sid", ""), ("ubuntu", "trixie/sid", "derived")])
+def test_apt_is_used_only_where_its_packages_are_recent_enough(tmp_path, system, debian_version, kind):
+    (tmp_path / "os-release").write_text(f"ID={system}\nID_LIKE=debian\n")
+    (tmp_path / "debian_version").write_text(f"{debian_version}\n")
+    script = 'dpkg-query() { :; }; . "$0"; debian_kind "$1"'
+    assert subprocess.check_output(["bash", "-c", script, ROOT / "deploy/host.sh", tmp_path], text=True).strip() == kind
