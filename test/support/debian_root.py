@@ -1,4 +1,4 @@
-"""A fresh Debian 12 ("bookworm") or 13 ("trixie") in a folder of its own, entered by chroot, as root.
+"""A fresh Debian 11 ("bullseye"), 12 ("bookworm") or 13 ("trixie") in a folder of its own, entered by chroot, as root.
 
     with DebianRoot() as debian:
         debian.apt(debian.put("x.deb"))
@@ -32,7 +32,7 @@ CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / "
 
 def base(release="bookworm", packages=()):
     """The folder that debootstrap made, or a copy of it with these packages; nobody changes it."""
-    name = {"bookworm": "debian-12", "trixie": "debian-13"}[release]
+    name = {"bullseye": "debian-11", "bookworm": "debian-12", "trixie": "debian-13"}[release]
     if packages:
         name += "-" + hashlib.sha256(" ".join(sorted(packages)).encode()).hexdigest()[:8]
     folder = CACHE / name

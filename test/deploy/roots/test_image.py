@@ -17,6 +17,7 @@ from support.built_image import NAME, VERSION
 from support.certificates import shared_authority
 from support.claims import body_of
 from support.container import Engine, NameServer, as_user
+from support.hardening import missing_hardening
 from support.image import Image
 from support.publishing import CLAIM, declare
 from support.rabbitmq import wait_until
@@ -142,6 +143,10 @@ def test_it_is_small(files):
     size = sum(path.lstat().st_size for path in files.rglob("*") if not path.is_dir())
     print(f"{size / 1e6:.1f} MB")
     assert 10_000_000 < size <= SIZE_BYTES_MAX
+
+
+def test_the_images_program_is_hardened(files):
+    assert missing_hardening(files / "usr/bin/bellhop") == []
 
 
 def test_its_labels_say_what_it_is(facts):

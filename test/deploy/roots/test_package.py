@@ -12,6 +12,7 @@ from support import amqp
 from support.container import as_user
 from support.debian_root import DebianRoot
 from support.documents import ROOT
+from support.hardening import missing_hardening
 from support.publishing import MIB, declare, key_of, pattern
 from support.rabbitmq import wait_until
 
@@ -89,6 +90,10 @@ def test_lintian_finds_nothing(package):
     changes = re.sub(r"\.deb$", ".changes", package)
     done = subprocess.run(["lintian", "-E", "--pedantic", "--allow-root", changes], capture_output=True, text=True, timeout=300)
     assert (done.returncode, done.stdout) == (0, "")
+
+
+def test_the_packages_program_is_hardened(installed):
+    assert missing_hardening(installed.path("/usr/bin/bellhop")) == []
 
 
 def test_what_is_installed_has_the_right_owners_and_modes(installed):
