@@ -45,3 +45,24 @@ jobs:
         with:
           init-shell: none
       - run: .ci/run
+
+  # The README's two commands. On the runner they use its Docker; in the bare image, which has no engine, they use apt.
+  ubuntu:
+    strategy:
+      fail-fast: false
+      matrix:
+        image: ["", "ubuntu:24.04"]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container:
+      image: ${{ matrix.image }}
+      options: --init
+    env:
+      JOBS: 4
+    steps:
+      - uses: actions/checkout@v4
+      - run: deploy/demo
+      - run: test/run
+      - name: No file in the checkout is root's
+        if: matrix.image == ''
+        run: test -z "$(find . -user root)"

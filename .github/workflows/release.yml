@@ -1,4 +1,5 @@
-# A tag such as v0.3.0 makes a draft release with the Debian packages, and an archive with the image for amd64 and arm64.
+# A tag such as v0.3.0 makes a draft release with the Debian packages, the archives and the image, for amd64 and arm64.
+# publish.yml pushes the image when that draft is published.
 name: Release
 
 on:
@@ -44,6 +45,24 @@ jobs:
           name: bellhop-package-${{ matrix.debian }}-${{ matrix.runner }}
           path: out/*.deb
 
+  archive:
+    needs: version
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    steps:
+      - uses: actions/checkout@v4
+      - run: JOBS=4 deploy/archive
+      - name: It starts outside the Debian that built it
+        run: |
+          tar -C "$RUNNER_TEMP" --strip-components=1 -xzf build/archive/bellhop-*.tar.gz
+          "$RUNNER_TEMP/bin/bellhop" --version
+      - uses: actions/upload-artifact@v4
+        with:
+          name: bellhop-archive-${{ matrix.runner }}
+          path: build/archive/*.tar.gz
+
   image:
     needs: version
     runs-on: ubuntu-24.04
@@ -56,6 +75,7 @@ jobs:
           version=${GITHUB_REF_NAME#v}
           docker buildx build --platform linux/amd64,linux/arm64 --tag "bellhop:$version" \
             --build-arg "BELLHOP_VERSION=$version" --build-arg "BELLHOP_COMMIT=$GITHUB_SHA" \
+            --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
             --output "type=oci,dest=bellhop_${version}_image.tar" .
       - uses: actions/upload-artifact@v4
         with:
@@ -63,7 +83,7 @@ jobs:
           path: bellhop_*_image.tar
 
   release:
-    needs: [package, image]
+    needs: [package, archive, image]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
@@ -73,8 +93,8 @@ jobs:
           pattern: bellhop-*
           merge-multiple: true
       - run: |
-          sha256sum bellhop_* >SHA256SUMS
+          sha256sum bellhop[-_]* >SHA256SUMS
           gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --draft --verify-tag \
-            --title "bellhop ${GITHUB_REF_NAME#v}" --notes "CHANGELOG.md says what is new." bellhop_* SHA256SUMS
+            --title "bellhop ${GITHUB_REF_NAME#v}" --notes "CHANGELOG.md says what is new." bellhop[-_]* SHA256SUMS
         env:
           GH_TOKEN: ${{ github.token }}

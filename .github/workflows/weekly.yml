@@ -26,7 +26,7 @@ jobs:
         with:
           fetch-depth: 0
       - run: git config --global --add safe.directory '*'
-      # For Kubernetes, MinIO and otel-tui, which come from conda-forge.
+      # For Kubernetes, MinIO, otel-tui and the newest toolchain, which come from conda-forge.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
