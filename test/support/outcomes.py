@@ -1,6 +1,7 @@
 """Reads the JUnit reports that runs of test/run have left in FOLDER, as RUN/ctest.xml and RUN/pytest/ENTRY.xml.
 
     outcomes.py slowest FOLDER/RUN   the ten slowest CTest entries of that run
+    outcomes.py failed FOLDER/RUN    its failed cases, each with the beginning of its message
     outcomes.py skipped FOLDER       the cases that no run has done more than skip, in the form of find_tests.py
     outcomes.py check FOLDER         fails if there are any
 """
@@ -29,6 +30,13 @@ def slowest(run):
     return sorted(((float(each.get("time")), each.get("name")) for each in entries), reverse=True)[:10]
 
 
+def failures(run):
+    for report in sorted(run.rglob("*.xml")):
+        for case in ElementTree.parse(report).iter("testcase"):
+            for failure in (*case.findall("failure"), *case.findall("error")):
+                yield f"{report.stem} {case.get('name')}: {' '.join(failure.get('message', '').split())[:300]}"
+
+
 def never_run(folder):
     """A case has run if it has in any entry of its file, such as the one without TLS."""
     ran, skips = set(), {}
@@ -53,6 +61,8 @@ def main(command, folder):
     if command == "slowest":
         for time_s, entry in slowest(folder):
             print(f"{time_s:6.0f} s  {entry}")
+    elif command == "failed":
+        print(*failures(folder), sep="\n")
     elif command == "skipped":
         names = collections.defaultdict(list)
         for skip in never_run(folder):
@@ -70,6 +80,6 @@ def main(command, folder):
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3 or sys.argv[1] not in ("slowest", "skipped", "check"):
+    if len(sys.argv) != 3 or sys.argv[1] not in ("slowest", "failed", "skipped", "check"):
         sys.exit(__doc__)
     main(sys.argv[1], pathlib.Path(sys.argv[2]))
