@@ -31,7 +31,7 @@ class ProxyAcks {
   void hand_back(Channel& channel, uint64_t tag) {
     settle(channel, {tag, Kind::reject, true}, RunLocation::waiting);
   }
-  // Acknowledges an input that bellhop keeps (settle/late_hops.h). Precondition: no transaction.
+  // Acknowledges an input that bellhop keeps (match/ack_wait.h). Precondition: no transaction.
   void ack_early(Channel& channel, Input& input) {
     put_ack(channel, input.tag, false);
     channel.inputs.mark_acked_early(input);

@@ -25,6 +25,16 @@ void readdress_publish(Buffer& frames, std::string_view exchange, std::string_vi
   frames = std::move(changed);
 }
 
+// The input of a refused hop is its worker's again, but a worker that has settled it will not do so twice.
+void return_input(Channel& channel, const Republisher::Replacement& hop) {
+  const uint64_t tag = hop.replaced.tag;
+  Input* const input = hop.is_input_by_slip ? channel.inputs.find(tag) : nullptr;
+  if (input == nullptr || (input->ack_kind == AckKind::none && channel.replied.settle(tag, false)))
+    return channel.give_to_client(tag);
+  input->ack_kind = AckKind::ack;  // the hop has ended the work, so a nack counts as an ack too
+  channel.move(*input, channel.end.is_open_at_broker() ? InputState::hop_refused : InputState::given_back);
+}
+
 }  // namespace
 
 bool Republisher::write(Replacement& record, Republish& message) const {
@@ -41,7 +51,8 @@ void Republisher::begin(Channel& channel, uint64_t input_tag, std::shared_ptr<Re
   record.replaced = {channel.id, channel.generation, input_tag};
   if (record.is_park) record.where = RunLocation::kept;
   if (record.is_park || !record.failure.empty()) add_notice(record);
-  record.input_was_clients = channel.tags.owner(input_tag) == TagWindow::Owner::client;
+  record.input_was_clients =
+      record.is_input_by_slip || channel.tags.owner(input_tag) == TagWindow::Owner::client;
   record.must_redirect = !record.to.pipeline.empty() && !exchanges_.know(record.to.pipeline);
   record.began_ms = host_.now_ms();
   record.pending = Pending(channel.pending);
@@ -258,7 +269,7 @@ void Republisher::end(Replacement& record, const PrivateChannel::Outcome& answer
     } else if (outcome.is_confirmed()) {
       proxy_acks_.ack(*channel, record.replaced.tag, record.where);
     } else if (record.input_was_clients) {
-      channel->give_to_client(record.replaced.tag);
+      return_input(*channel, record);
     }
   }
   record.done(outcome);

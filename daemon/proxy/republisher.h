@@ -42,6 +42,7 @@ class Republisher : SessionPart {
     bool is_park = false;                        // its queue is declared if it is missing
     bool is_for_caller = false;                  // it counts as confirmed if the caller has gone
     bool rejects_input = false;                  // after the confirm, in place of the acknowledgement
+    bool is_input_by_slip = false;               // so its worker may settle the input too
     RunLocation where = RunLocation::next_step;  // the input's run is then
     std::string failure;  // why the step has failed for good, for its caller; a park has that in its header
     std::string_view unsendable;  // a literal; if set, `rescue` gets the message unsent, for this reason
@@ -75,8 +76,8 @@ class Republisher : SessionPart {
   // Sets the record's destination and frames. False: the header is malformed or too large.
   bool write(Replacement& record, Republish& message) const;
   // `input_tag` (0: none) is bellhop's until the outcome, and the channel's close waits for it. After a
-  // failure the tag has its former owner again. The callbacks may run before this returns. Precondition:
-  // is_available().
+  // failure the tag has its former owner again, unless its worker has settled it. The callbacks may run
+  // before this returns. Precondition: is_available().
   void begin(Channel& channel, uint64_t input_tag, std::shared_ptr<Replacement> owned);
 
   // Under `result: reply`, tells the caller of the input, whose header this is, that its step has failed for

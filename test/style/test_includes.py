@@ -12,8 +12,9 @@ COMMON = ["proto", "config", "daemon/base", "daemon/log", "daemon/os", "daemon/m
 PROXY = [*COMMON, "daemon/wire", "daemon/claims", "daemon/broker", "daemon/pipeline", "daemon/spool",
          "daemon/proxy/events"]
 # Each layer of a session may include those to its left:
-# events, context, channel, the root, settle, publish and deliver, session.
-CONTEXT = [*PROXY, "daemon/proxy/context"]
+# events, match, context, channel, the root, settle, publish and deliver, session.
+MATCH = [*PROXY, "daemon/proxy/match"]
+CONTEXT = [*MATCH, "daemon/proxy/context"]
 CHANNEL = [*CONTEXT, "daemon/proxy/channel"]
 SETTLE = [*CHANNEL, "daemon/proxy", "daemon/proxy/settle"]
 DRIVERS = ["daemon/claims/filesystem", "daemon/claims/memory", "daemon/claims/s3", "daemon/claims/gcs",
@@ -48,7 +49,9 @@ MAY_INCLUDE = {
     "daemon/depths": [*COMMON, "daemon/broker", "daemon/pipeline", "daemon/topology"],
     # It knows no session and no frame, so it serves any protocol.
     "daemon/proxy/events": [*COMMON, "daemon/runs", "daemon/traces"],
-    "daemon/proxy/context": PROXY,
+    # It knows no channel and no session, so each of its rules can be tested alone.
+    "daemon/proxy/match": [*COMMON, "daemon/pipeline"],
+    "daemon/proxy/context": MATCH,
     "daemon/proxy/channel": CONTEXT,
     "daemon/proxy": CHANNEL,
     "daemon/proxy/settle": [*CHANNEL, "daemon/proxy"],

@@ -25,6 +25,7 @@
 #include "daemon/proxy/channel/revoked_tags.h"
 #include "daemon/proxy/channel/settled_burst.h"
 #include "daemon/proxy/channel/start_book.h"
+#include "daemon/proxy/match/worker_habits.h"
 #include "proto/method.h"
 
 namespace bellhop {
@@ -110,16 +111,12 @@ struct Channel {
   // An ack or a reject waits briefly, because what follows it decides its meaning.
   bool has_held_acks() const {
     using enum InputState;
-    return inputs.count_of(awaits_hop) + inputs.count_of(awaits_resend) + inputs.count_of(awaits_cancel) +
-               inputs.count_of(awaits_late_hop) + inputs.acked_early_count() !=
+    return inputs.count_of(awaits_hop) + inputs.count_of(hop_refused) + inputs.count_of(awaits_resend) +
+               inputs.count_of(awaits_cancel) + inputs.count_of(awaits_late_hop) +
+               inputs.acked_early_count() !=
            0;
   }
-  // What its worker's hops have shown so far (named_input.h, settle/late_hops.h).
-  struct {
-    bool come_here = false, keep_message_ids = false;
-    uint64_t newest_tag = 0, newest_ms = 0;  // of the acknowledged inputs that have one
-    uint64_t bare_ack_tag = 0;               // of the first input that has waited for one in vain
-  } hops;
+  WorkerHabits::OfChannel habits;
   std::string ticket_stem;  // pipeline/reply.h; empty before its first ticket
   RepliedTags replied;
   uint64_t last_tag_with_credit = UINT64_MAX;  // AMQP 1.0: later deliveries stay in their queue

@@ -3,15 +3,22 @@
 // client in `with_worker` and to bellhop in every other state. A *settlement* is the worker's ack, nack or
 // reject.
 //
-//   arriving ─► with_worker ─a settlement that no rule takes─────────────────► finish_input()
-//      │         ▲  │  │  └─bellhop-ack─► in_hop ─confirmed──────────────────► finish_input()
-//      │         └──│──│──────refused───────┘
-//      │            │  └─a settlement─► awaits_… ─its event or deadline: the settlement is judged again
-//      │            ▼                      │
-//      │         in_reply ◄─a reply────────┘
-//      │            ▼
-//      └───────► in_lane ◄─a failure, or a hop that bellhop makes; from any state but in_hop
-//                   └─its hop or copy is confirmed, or it was held for too long─► finish_input()
+//   from                 by                                          to
+//   arriving             its last byte                               with_worker
+//   with_worker          a settlement                                a wait, or finish_input()
+//   a wait               its event or deadline: it is judged again   a wait, or finish_input()
+//   with_worker, a wait  a hop with bellhop-ack                      in_hop
+//   with_worker, a wait  a reply                                     in_reply
+//   with_worker, a wait  a requeue by bellhop                        given_back, or finish_input()
+//   awaits_commit        a rollback                                  with_worker
+//   awaits_credit        its outcome is queued again                 with_worker
+//   in_hop               a refusal before its worker's settlement    with_worker
+//   in_hop               a refusal after it                          hop_refused; given_back if closed
+//   in_reply             a store's refusal                           awaits_store
+//   in_reply             its worker's end cuts the reply off         with_worker, and is lost with it
+//   any but in_hop       a failure, or a hop that bellhop makes      in_lane
+//   in_hop, in_lane      the confirm; in a lane also a long hold     finish_input()
+//   given_back           the requeue is written                      finish_input()
 //
 // A recover or the channel's end gives an input back to the broker from any state, so whoever refers to one
 // looks it up again (Channels::find_input). Plain state.
@@ -26,8 +33,9 @@ enum class InputState : uint8_t {
   with_worker,
   // Acknowledged, or about to be overruled by a resend. A result may still come.
   awaits_hop,       // of its run, which is under way on any channel or connection
+  hop_refused,      // after the hop had taken it; the ack is judged again at the end of this turn
   awaits_resend,    // or another publish that is arriving or may come (settle/resends.h)
-  awaits_late_hop,  // which its ack may have overtaken (settle/late_hops.h)
+  awaits_late_hop,  // which its ack may have overtaken (match/ack_wait.h)
   awaits_reply,     // settle/replies.h
   awaits_reload,    // its plan header has the step advance by itself, and the file does not
   awaits_commit,    // of its channel's transaction
@@ -37,27 +45,26 @@ enum class InputState : uint8_t {
   awaits_credit,  // AMQP 1.0: which shows that its worker goes on (amqp10/outcomes.h)
   awaits_close,   // which requeues it at its place
   awaits_store,   // which has refused its reply
-  in_hop,         // of the client's
-  in_reply,       // which is arriving
-  in_lane,        // settle/replacement_queue.h
+
+  // These have no deadline.
+  in_hop,      // of the client's
+  in_reply,    // which is arriving
+  in_lane,     // settle/replacement_queue.h
+  given_back,  // to the broker
 };
 
 constexpr bool is_waiting(InputState state) {
   return state >= InputState::awaits_hop && state <= InputState::awaits_store;
 }
 
+// Its ack depends on a hop that has begun.
+constexpr bool has_open_hop(InputState state) {
+  return state == InputState::awaits_hop || state == InputState::hop_refused;
+}
+
 // Nothing has decided the attempt yet, so a copy to the step's `fails_to` does.
 constexpr bool has_failure_copies(InputState state) {
   return state >= InputState::with_worker && state <= InputState::awaits_resend;
 }
-
-// How a worker has settled a delivery.
-enum class AckKind : uint8_t {
-  none,
-  ack,
-  requeue,    // basic.nack with requeue
-  hand_back,  // basic.reject with requeue, or a nack of all, which workers send just before they cancel
-  reject,     // either of them without requeue
-};
 
 }  // namespace bellhop

@@ -20,11 +20,15 @@ bool may_move(const Input& input, InputState to) {
     case arriving:
       return false;
     case with_worker:
-      return from != with_worker && from != in_lane;
+      return from == arriving || from == in_hop || from == in_reply || from == awaits_commit ||
+             from == awaits_credit;
     case awaits_store:
       return from == in_reply;
+    case hop_refused:
+      return from == in_hop && input.ack_kind == AckKind::ack;
+    case given_back:
+      return from == with_worker || from == in_hop || is_waiting(from);
     case in_hop:
-      return from == with_worker;
     case in_reply:
       return input.takes_result();
     case in_lane:
@@ -71,7 +75,7 @@ Input* Inputs::find(uint64_t tag) {
 
 void Inputs::move(TagWindow& tags, uint64_t tag, InputState to, uint64_t due_ms) {
   Input* const input = find(tag);
-  BELLHOP_ASSERT(input != nullptr && may_move(*input, to), "an input moves as input_state.h draws it");
+  BELLHOP_ASSERT(input != nullptr && may_move(*input, to), "an input moves as input_state.h lists it");
   if (input->state == InputState::with_worker) tags.give(tag, TagWindow::Owner::bellhop);
   if (to == InputState::with_worker) tags.give(tag, TagWindow::Owner::client);
   end_wait(*input);

@@ -15,6 +15,7 @@
 #include "config/queue_plan.h"
 #include "daemon/broker/tag_window.h"
 #include "daemon/proxy/channel/input_state.h"
+#include "daemon/proxy/match/ack_wait.h"
 #include "proto/bytes.h"
 
 namespace bellhop {

@@ -1,7 +1,6 @@
 #include "daemon/proxy/channel/named_input.h"
 
-#include <algorithm>
-
+#include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
 
 namespace bellhop {
@@ -11,141 +10,167 @@ namespace {
 // Without bellhop-ack a hop works without its input too, so a long search does not pay.
 constexpr size_t searched_inputs_max = 256;
 
-// An ack cannot overtake a hop on its own channel.
-bool takes_hop(const FoundInput& found, const Channel& hops_channel) {
-  return found.input != nullptr && !found.channel->tx && found.channel->end.is_open() &&
-         found.input->takes_result() &&
-         (found.channel != &hops_channel || found.input->state != InputState::awaits_late_hop);
-}
+class SessionCandidates final : public HopCandidates {
+ public:
+  SessionCandidates(const SessionState& state, const Channels& channels, Channel& channel,
+                    const ParsedHeader& header)
+      : hop{.channel = channel.id,
+            .ack = header.ack,
+            .has_slip = header.has_route(),
+            .is_over_http = state.local != nullptr,
+            .place = {header.slip.run_id.substr(0, UINT8_MAX), header.slip.position},
+            .step = header.step,
+            .message_id = header.text(proto::message_id),
+            .sent_at_ms = header.sent_at_ms},
+        state_(state),
+        channels_(channels),
+        channel_(channel),
+        tagged_{{channel.id, channel.generation,
+                 header.ack ? input_tag_of(channel.tags, header.table).value_or(0) : 0}},
+        tagged_input_(tagged_.at.tag != 0 ? channel.inputs.find(tagged_.at.tag) : nullptr) {
+    if (tagged_input_ == nullptr) return;
+    tagged_.is_input = true;
+    tagged_.step = tagged_input_->plan->step;
+    if (const RunInput* const run = tagged_input_->run.get()) {
+      tagged_.run = run->id;
+      tagged_.message_id = run->message_id;
+      tagged_.sent_at_ms = run->sent_at_ms;
+    }
+  }
 
-// For a slip that leads to no input here. False: it is of a delivery that is gone, and the tag is another's.
-bool may_mean_tag(std::string_view step, const Channel& channel, const Input* tagged) {
-  if (step.empty()) return true;
-  const auto is_its_step = [step](const auto& each) {
-    return each.plan != nullptr && each.plan->step == step;
-  };
-  if (tagged != nullptr && is_its_step(*tagged)) return tagged->run == nullptr;
-  // A slip at a step that the channel does not serve is no input's: the worker has written it.
-  if (channel.consumers.find_if(is_its_step) == nullptr) return true;
-  // With no other consumer, the delivery came before a reload made its queue a step.
-  return tagged == nullptr &&
-         channel.consumers.find_if([](const Consumer& each) { return each.plan == nullptr; }) == nullptr;
-}
+  NamedInput choose() const {
+    const auto [rule, input] = match_hop(hop, *this, state_.shared.habits, channel_.habits);
+    if (takes_tagged(rule)) return {{&channel_, tagged_input_}, rule, input.tag};
+    if (input.tag == 0) return {{}, rule};
+    const FoundInput found = channels_.find_input(input);
+    BELLHOP_ASSERT(found.input != nullptr && found.input->run != nullptr,
+                   "a slip leads to the input of a run");
+    return {found, rule, takes_input(rule) ? input.tag : 0};
+  }
 
-// The worker has given its hop a new run id, but the message id is that of the tagged input and of no other.
-bool is_new_run_of(const Input& tagged, const ParsedHeader& hop, const Channel& channel) {
-  const std::string_view message_id = hop.text(proto::message_id);
-  const auto has_id = [&](const Input& each) {
-    return each.run != nullptr && each.run->message_id == message_id;
-  };
-  return !message_id.empty() && has_id(tagged) &&
-         (hop.sent_at_ms == 0 || hop.sent_at_ms == tagged.run->sent_at_ms) &&
-         channel.inputs.find_oldest(searched_inputs_max, [&](const Input& each) {
-           return has_id(each) && each.run->id != tagged.run->id;
-         }) == nullptr;
-}
+  const TaggedDelivery* tagged() const override { return tagged_.at.tag != 0 ? &tagged_ : nullptr; }
+
+  OwnChannel own_channel() const override {
+    return {.last_tag = channel_.out.tag,
+            .has_confirms = channel_.confirm,
+            .has_consumers_or_deliveries = channel_.consumers.size() != 0 || !channel_.inputs.empty() ||
+                                           channel_.tags.client_unsettled() != 0,
+            .was_tag_taken = channel_.replied.contains(static_cast<uint64_t>(hop.ack.value_or(0)))};
+  }
+
+  std::vector<ChannelTag> at_place(std::optional<std::string_view> message_id) const override {
+    if (!channels_.any([](const Channel& each) { return !each.inputs.empty(); })) return {};
+    auto inputs = state_.shared.input_index.inputs_at(*state_.inbox, hop.place, message_id,
+                                                      hop.ack ? SIZE_MAX : searched_inputs_max);
+    std::erase_if(inputs, [this](const ChannelTag& each) { return !takes_hop(channels_.find_input(each)); });
+    return inputs;
+  }
+
+  std::optional<ChannelTag> with_message_id() const override {
+    FoundInput found;
+    const auto find_on = [this, &found](Channel* holder) {
+      if (found.input != nullptr || holder == nullptr) return;
+      found.channel = holder;
+      found.input = holder->inputs.find_oldest(searched_inputs_max, [this, holder](const Input& each) {
+        return has_message_id(each) && each.run->position == hop.place.position && takes_hop({holder, &each});
+      });
+    };
+    find_on(&channel_);
+    for (const auto& other : channels_.all()) find_on(other.get());
+    return found.input != nullptr ? std::optional(found.place()) : std::nullopt;
+  }
+
+  bool has_message_id_outside(std::string_view run) const override {
+    const auto is_such = [this, run](const Input& each) {
+      return has_message_id(each) && each.run->id != run;
+    };
+    return channel_.inputs.find_oldest(searched_inputs_max, is_such) != nullptr;
+  }
+
+  bool was_place_delivered() const override { return state_.shared.input_index.has_delivered(hop.place); }
+
+  bool consumes_step() const override {
+    const auto is_of_step = [this](const Consumer& each) {
+      return each.plan != nullptr && each.plan->step == hop.step;
+    };
+    return channel_.consumers.find_if(is_of_step) != nullptr;
+  }
+
+  bool consumes_plain_queue() const override {
+    return channel_.consumers.find_if([](const Consumer& each) { return each.plan == nullptr; }) != nullptr;
+  }
+
+  const HopFacts hop;
+
+ private:
+  bool has_message_id(const Input& input) const {
+    return input.run != nullptr && input.run->message_id == hop.message_id;
+  }
+
+  // An ack cannot overtake a hop on its own channel.
+  bool takes_hop(const FoundInput& found) const {
+    return found.input != nullptr && !found.channel->tx && found.channel->end.is_open() &&
+           found.input->takes_result() &&
+           (found.channel != &channel_ || found.input->state != InputState::awaits_late_hop);
+  }
+
+  const SessionState& state_;
+  const Channels& channels_;
+  Channel& channel_;
+  TaggedDelivery tagged_;
+  const Input* const tagged_input_;
+};
 
 }  // namespace
 
 NamedInput input_named_by(const SessionState& state, const Channels& channels, Channel& channel,
                           const ParsedHeader& header) {
-  using How = NamedInput::How;
-  const InputIndex& index = state.shared.input_index;
-  const std::optional<uint64_t> tag = header.ack ? input_tag_of(channel.tags, header.table) : 0;
-  const Input* const tagged = channel.inputs.find(tag.value_or(0));
-  const NamedInput as_tagged{{&channel, tagged}, tag ? How::by_tag : How::wrongly, tag.value_or(0)};
-  const RunPosition place{header.slip.run_id.substr(0, UINT8_MAX), header.slip.position};
-  const std::string_view id = header.text(proto::message_id);
-  const bool is_its_run = tagged != nullptr && tagged->run != nullptr && tagged->run->id == place.run;
-  // The HTTP door writes the tag itself.
-  if (tag != 0 &&
-      (place.run.empty() || !header.has_route() || state.local != nullptr || (!tag && *header.ack <= 0) ||
-       (is_its_run && (id.empty() || tagged->run->message_id == id))))
-    return as_tagged;
-  if (!header.has_route()) return {};
-  const auto inputs_with = [&](std::optional<std::string_view> message_id) {
-    std::vector<FoundInput> inputs;
-    if (!channels.any([](const Channel& each) { return !each.inputs.empty(); })) return inputs;
-    for (const ChannelTag& each :
-         index.inputs_at(*state.inbox, place, message_id, tag == 0 ? searched_inputs_max : SIZE_MAX)) {
-      if (const FoundInput found = channels.find_input(each); takes_hop(found, channel))
-        inputs.push_back(found);
-    }
-    return inputs;
-  };
-  std::vector<FoundInput> inputs = inputs_with(id);
-  const bool has_id = !inputs.empty();
-  if (!has_id && is_its_run) return as_tagged;
-  if (!has_id) inputs = inputs_with({});
-  const auto number = static_cast<uint64_t>(header.ack.value_or(0));
-  const bool is_ambiguous = tag != 0 && state.shared.ambiguous_places.has(place.key());
-  // Among siblings the one with that tag comes first, and then the oldest of the publish's own channel.
-  const auto best = std::ranges::min_element(inputs, {}, [&](const FoundInput& each) {
-    return std::tuple(each.input->tag != number, each.channel != &channel, each.channel->id, each.input->tag);
-  });
-  if (tag == 0) return {inputs.empty() ? FoundInput{} : *best};
-  // Where no message id breaks the tie, a stale hop takes no sibling. One whose tag has an offset must take
-  // some, or that would never be settled. A tag that a hop has taken by its slip was never named, so it is
-  // not stale.
-  const bool is_tie = is_ambiguous && (!has_id || id.empty() || inputs.size() > 1);
-  const bool is_stale = (!tag && number <= channel.out.tag && !channel.replied.contains(number)) ||
-                        (!has_id && channel.hops.keep_message_ids);
-  if (!inputs.empty() && (!is_tie || !is_stale || best->input->tag == number))
-    return {*best, How::by_slip, best->input->tag};
-  if (tag && (may_mean_tag(header.step, channel, tagged) ||
-              (tagged != nullptr && is_new_run_of(*tagged, header, channel) && !index.has_delivered(place))))
-    return as_tagged;
-  // The tag cannot be meant for this channel, and no nack could tell the worker. Its ack will follow.
-  if (!channel.confirm && channel.consumers.size() == 0 && channel.inputs.empty() &&
-      channel.tags.client_unsettled() == 0)
-    return {};
-  return {{}, How::gone, 0, is_ambiguous && channel.out.tag != 0};
+  return SessionCandidates(state, channels, channel, header).choose();
+}
+
+void report_match(const SessionState& state, const Channel& channel, const PublishJob& job,
+                  const NamedInput& named) {
+  if (!logs(spdlog::level::debug)) return;
+  const char* const awaited_by = named.tag == 0 && job.running != nullptr ? name_of(job.running->rule()) : "";
+  state.events.report(event::InputMatched{name_of(named.rule), awaited_by,
+                                          named.tag != 0 ? named.channel->id : channel.id, named.tag},
+                      facts_of(channel.id, job));
 }
 
 void note_match(const SessionState& state, const NamedInput& named, const ParsedHeader& header) {
   const RunInput* const run = named.input->run.get();
-  const std::string_view id = header.text(proto::message_id);
-  if (run == nullptr || id.empty()) return;
-  named.channel->hops.keep_message_ids = id == run->message_id;
-  if ((named.how == NamedInput::How::by_slip && id != run->message_id) || header.slip.run_id != run->id)
-    state.shared.ambiguous_places.add(RunPosition{run->id, run->position}.key());
+  if (run == nullptr) return;
+  state.shared.habits.note_match(named.channel->habits, {{run->id, run->position}, run->message_id},
+                                 {{header.slip.run_id, header.slip.position}, header.text(proto::message_id)},
+                                 named.rule == HopRule::slip);
 }
 
-void take_from_worker(const NamedInput& named) {
-  if (named.how != NamedInput::How::by_slip) return;
-  if (named.input->state == InputState::with_worker) return named.channel->replied.add(named.tag);
-  named.channel->move(*named.input, InputState::with_worker);
+void ignore_workers_settlement(const NamedInput& named) {
+  if (named.rule == HopRule::slip && named.input->state == InputState::with_worker)
+    named.channel->replied.add(named.tag);
 }
 
 std::unique_ptr<InputIndex::Hop> begin_running_hop(const SessionState& state, const Channels& channels,
                                                    Channel& channel, const ParsedHeader& header) {
-  channel.hops.come_here = true;
-  const NamedInput named = header.ack ? input_named_by(state, channels, channel, header) : NamedInput{};
-  if (named.how == NamedInput::How::by_tag || named.is_forwarded || !header.has_route()) return nullptr;
-  if (!header.step.empty() && channel.out.tag == 0) {
-    const uint64_t step_hash = std::hash<std::string_view>{}(header.step);
-    state.shared.steps_hopping_apart.add(step_hash);
-    if (!channels.any([](const Channel& each) { return each.out.tag != 0; }))
-      state.shared.steps_with_publishing_connections.add(step_hash);
+  channel.habits.note_hop();
+  if (!header.has_route()) return nullptr;
+  const SessionCandidates candidates(state, channels, channel, header);
+  const HopFacts& hop = candidates.hop;
+  const NamedInput named = hop.ack ? candidates.choose() : NamedInput{{}, HopRule::no_tag};
+  if (takes_tagged(named.rule) || named.rule == HopRule::taken_by_sibling) return nullptr;
+  if (!hop.step.empty() && channel.out.tag == 0) {
+    const bool has_had_deliveries = channels.any([](const Channel& each) { return each.out.tag != 0; });
+    state.shared.habits.note_hop_apart(
+        hop.step, has_had_deliveries ? WorkerHabits::Apart::channel : WorkerHabits::Apart::connection);
   }
-  const RunPosition place{header.slip.run_id, header.slip.position};
-  const std::string_view id = header.text(proto::message_id);
-  const Input* input = named.input;
-  // A hop with a new run id is known by its message id.
-  if (named.how == NamedInput::How::unnamed && !id.empty() &&
-      !state.shared.input_index.has_delivered(place)) {
-    const auto find_on = [&](Channel* holder) {
-      if (input != nullptr || holder == nullptr) return;
-      input = holder->inputs.find_oldest(searched_inputs_max, [&](const Input& each) {
-        return each.run != nullptr && each.run->position == place.position && each.run->message_id == id &&
-               takes_hop({holder, &each}, channel);
-      });
-    };
-    find_on(&channel);
-    for (const auto& other : channels.all()) find_on(other.get());
+  if (named.rule == HopRule::slip)
+    return std::make_unique<InputIndex::Hop>(named.input->run->entry, named.rule);
+  if (named.rule == HopRule::no_tag || named.rule == HopRule::tag_ignored) {
+    if (const auto input = match_by_message_id(hop, candidates))
+      return std::make_unique<InputIndex::Hop>(channels.find_input(*input).input->run->entry,
+                                               HopRule::message_id);
   }
-  if (input != nullptr && input->run != nullptr) return std::make_unique<InputIndex::Hop>(input->run->entry);
-  return std::make_unique<InputIndex::Hop>(state.shared.input_index, place, id);
+  return std::make_unique<InputIndex::Hop>(state.shared.input_index, hop.place, hop.message_id);
 }
 
 void note_dropped_hop(const SessionState& state, Bytes header_payload) {

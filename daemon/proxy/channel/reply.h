@@ -12,8 +12,8 @@
 #include "daemon/claims/payload_hash.h"
 #include "daemon/claims/stored_claim.h"
 #include "daemon/proxy/channel/pending.h"
-#include "daemon/proxy/context/input_index.h"
 #include "daemon/proxy/context/session_memory.h"
+#include "daemon/proxy/match/input_index.h"
 #include "proto/bytes.h"
 
 namespace bellhop {

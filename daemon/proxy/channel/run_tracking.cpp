@@ -64,8 +64,7 @@ std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const 
     return nullptr;
   auto run =
       std::make_shared<RunInput>(state, header, ChannelTag{channel.id, channel.generation, channel.out.tag});
-  if (run->entry.has_older_sibling())
-    state.shared.ambiguous_places.add(RunPosition{run->id, run->position}.key());
+  if (run->entry.has_older_sibling()) state.shared.habits.note_siblings({run->id, run->position});
   if (const auto caller = plan.answers ? caller_at(header.text(proto::reply_to)) : std::nullopt) {
     run->has_caller = true;
     run->has_direct_caller = is_direct(*caller);

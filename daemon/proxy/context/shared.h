@@ -7,17 +7,18 @@
 
 #include "daemon/base/arena.h"
 #include "daemon/base/quota.h"
+#include "daemon/base/recent_hashes.h"
 #include "daemon/broker/broker_nodes.h"
 #include "daemon/broker/current_control.h"
-#include "daemon/proxy/context/input_index.h"
 #include "daemon/proxy/context/kept_body.h"
-#include "daemon/proxy/context/recent_hashes.h"
 #include "daemon/proxy/context/session_memory.h"
 #include "daemon/proxy/context/snapshot.h"
 #include "daemon/proxy/context/spill_file.h"
 #include "daemon/proxy/context/store_places.h"
 #include "daemon/proxy/context/working_handlers.h"
 #include "daemon/proxy/events/message_events.h"
+#include "daemon/proxy/match/input_index.h"
+#include "daemon/proxy/match/worker_habits.h"
 #include "daemon/spool/spool.h"
 
 namespace bellhop {
@@ -30,14 +31,11 @@ struct Shared : MessageOutlets {
   SpillSpace spill;
   CopyTotals copies;
   RecentHashes suspects, bystanders, witnesses, timed_out;  // by Input::identity; see settle/lost_workers.h
-  RecentHashes acknowledged_steps;   // the queues of which the log has said that an ack ended a run
-  RecentHashes retrying_steps;       // likewise, that their workers may need own_retries
-  RecentHashes steps_hopping_apart;  // the names of steps whose hops come on channels without their inputs
-  RecentHashes steps_with_publishing_connections;  // those of them whose hops' connections get no deliveries
-  RecentHashes ambiguous_places;  // RunPosition::key() where one message may be taken for another
+  RecentHashes retrying_steps;  // the queues of which the log has said that they may need own_retries
   RecentHashes temporary_queues, auto_delete_queues;  // see SessionState::note_declared()
   WorkingHandlers working_handlers;
   InputIndex input_index;
+  WorkerHabits habits;
   StorePlaces store_places;
   BrokerNodes nodes;
   std::shared_ptr<Spool> spool;               // null: none is configured

@@ -142,6 +142,12 @@ struct Settled {
   bool is_redelivered;
   const config::QueuePlan* plan;  // null: it is ignored, since a publish has ended the attempt
 };
+// A rule of match/hop_match.h has decided its hop or verdict. Reported only for the debug log.
+struct InputMatched {
+  std::string_view rule, awaited_by;  // the second is empty if bellhop settles the input
+  uint16_t input_channel;
+  uint64_t input_tag;  // 0: it takes none
+};
 struct AckedWithoutHop {
   bool is_last_step;
   bool is_first_of_step;  // in this process, for a step before the last
@@ -233,6 +239,7 @@ using AnyEvent =
                  event::Failed, event::FailureHeld, event::FailureRequeued, event::ReplyUnroutable,
                  event::DamagedHeader, event::PayloadNotCopied, event::ClaimArrived, event::UnknownLastStep,
                  event::RejectNotKept, event::ResendDropped, event::LikelyOwnRetry, event::CallerMissed,
-                 event::AwaitsReload, event::EndedEarly, event::AckedAfterCopy, event::Settled>;
+                 event::AwaitsReload, event::EndedEarly, event::AckedAfterCopy, event::Settled,
+                 event::InputMatched>;
 
 }  // namespace bellhop

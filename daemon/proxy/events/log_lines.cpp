@@ -215,6 +215,14 @@ void write_log(const MessageEvent& event, const event::NotParked& failed) {
                spdlog::level::err);
 }
 
+void write_log(const MessageEvent& event, const event::InputMatched& matched) {
+  LogFields fields =
+      about_channel(event).add({{"rule", matched.rule}, if_known("awaited_by", matched.awaited_by)});
+  if (matched.input_tag != 0)
+    fields.add({{"input_channel", matched.input_channel}, {"input_tag", matched.input_tag}});
+  log_debug("input chosen", add_ids(fields, event.message()));
+}
+
 void write_log(const MessageEvent& event, const event::AckedWithoutHop& acked) {
   if (!acked.is_first_of_step) return;
   log_warn(

@@ -106,7 +106,9 @@ bool PublishFrames::on_header(Channel& channel, const proto::Frame& frame) {
     if (in.reply == nullptr) in.reply = replies_.begin(channel, *ticket);
   } else if (state_.shared.input_index.may_be_failure_copy(in.publish) && in.failure_copy == nullptr &&
              !channel.tx && state_.local == nullptr && !is_virtual_exchange(in.publish.exchange)) {
-    in.failure_copy = FailureCopy::begin(state_, channel.id, in.publish, in.content);
+    in.failure_copy = FailureCopy::begin(state_.shared.input_index,
+                                         {{state_.vhost, state_.broker_user}, state_.inbox.get(), channel.id},
+                                         in.publish, in.content);
   }
   if (in.reply == nullptr && state_.shared.input_index.may_be_resend(frame.payload))
     in.reply = replies_.begin_resend(channel);

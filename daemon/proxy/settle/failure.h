@@ -5,8 +5,8 @@
 #include <functional>
 #include <string>
 
-#include "daemon/proxy/context/input_index.h"
 #include "daemon/proxy/events/event_types.h"
+#include "daemon/proxy/match/input_index.h"
 
 namespace bellhop {
 

@@ -92,9 +92,10 @@ void Hops::release(Channel& channel, PublishJob& job) {
     return refusals_.refuse(channel, job, proto::reply::internal_error, one_channel_error);
   const ParsedHeader header(job.header());
   const NamedInput named = input_named_by(state_, channels_, channel, header);
-  if (named.how == NamedInput::How::gone && !named.is_forwarded)
+  report_match(state_, channel, job, named);
+  if (named.rule == HopRule::gone)
     return refusals_.refuse(channel, job, proto::reply::precondition_failed, NamedInput::gone_error);
-  if (named.how == NamedInput::How::wrongly) {
+  if (named.rule == HopRule::bad_tag) {
     return refusals_.refuse(
         channel, job, proto::reply::precondition_failed,
         "PRECONDITION_FAILED - bellhop-ack is not the tag of an unacknowledged delivery on this "
@@ -124,18 +125,18 @@ void Hops::release(Channel& channel, PublishJob& job) {
   hop->mandatory = publish.mandatory && !(hop->is_park && request.taken.sends_input);
   hop->fell_back = job.fell_back;
   hop->input_place = named.place();
-  hop->is_input_by_slip = named.how == NamedInput::How::by_slip;
+  hop->is_input_by_slip = named.rule == HopRule::slip;
   hop->running = std::move(job.running);
   if (hop->is_input_by_slip) {
     // Another sibling may have seemed its input when it began.
     const auto announced =
-        std::exchange(hop->running, std::make_unique<InputIndex::Hop>(named.input->run->entry));
+        std::exchange(hop->running, std::make_unique<InputIndex::Hop>(named.input->run->entry, named.rule));
     if (announced != nullptr) announced->set(HopState::none);
     hop->running->set(HopState::under_way);
   }
   hop->confirm = {channel.id, channel.generation, channel.confirm ? tracker_.take_local_tag(channel) : 0};
   if (named.tag != 0 && named.channel != &channel) hop->own_pending = Pending(channel.pending);
-  take_from_worker(named);
+  ignore_workers_settlement(named);
   hop->done = [this, &sent = *hop](const Republisher::Outcome& outcome) { end(sent, outcome); };
   send(request, hop);
 }
@@ -162,7 +163,7 @@ std::optional<HopRefusal> Hops::release_own(Channel& channel, const Input& input
   const ParsedHeader& header = replied ? *replied : taken.original->header;
   const proto::Publish publish{next_exchange, input.plan->pipeline};
   const config::Plan& plan = state_.snapshot->routing->find(next_exchange, publish.routing_key, header.table);
-  const NamedInput named{{&channel, &input}, NamedInput::How::by_tag, input.tag};
+  const NamedInput named{{&channel, &input}, HopRule::tag_alone, input.tag};
   const Bytes body = reply != nullptr ? reply->body : Bytes{};
   const uint64_t body_bytes = replied ? header.body_bytes : 0;
   const Request request{channel, nullptr, state_.snapshot, plan,  publish,
@@ -353,14 +354,7 @@ void Hops::note_outcome(Hop& hop, const Republisher::Outcome& outcome) const {
                                                       : HopState::refused_for_good);
   }
   const auto [holder, input] = channels_.find_input(hop.input_place);
-  if (input == nullptr) return;
-  holder->inputs.note_refused_hop(input->tag, refusal, outcome.text);
-  // The tag is the client's again, but a worker that has settled it meanwhile will not do so twice.
-  if (hop.is_input_by_slip &&
-      (input->ack_kind != AckKind::none || !holder->replied.settle(input->tag, false))) {
-    holder->inputs.find(input->tag)->ack_kind = AckKind::ack;
-    holder->move(*input, InputState::awaits_hop, 0);
-  }
+  if (input != nullptr) holder->inputs.note_refused_hop(input->tag, refusal, outcome.text);
 }
 
 // Under `payload: read` and `none` only bellhop-ack finds the payload. Empty: this hop does not need it.

@@ -34,7 +34,7 @@ class Hops : SessionPart {
     // The rest is for a client's hop.
     ChannelTag confirm;  // tag 0 without confirms
     ChannelTag input_place;
-    bool mandatory = false, fell_back = false, is_input_by_slip = false;
+    bool mandatory = false, fell_back = false;
     Pending own_pending;  // of its channel, if that is not its input's
     std::unique_ptr<InputIndex::Hop> running;
   };

@@ -92,7 +92,7 @@ void LeftDeliveries::requeue_unanswered(const HasOutcome& has_outcome) {
     lost_workers_.on_channel_end(*channel, true);
     for (const uint64_t tag : unanswered) {
       if (channel->tags.owner(tag) != TagWindow::Owner::client) continue;
-      channel->take_from_client(tag, InputState::in_lane);
+      channel->take_from_client(tag, InputState::given_back);
       proxy_acks_.hand_back(*channel, tag);
     }
   }

@@ -11,20 +11,6 @@ namespace bellhop {
 
 namespace {
 
-// Celery publishes first, but on another connection. Symfony rejects a redelivery, and then declares a delay
-// queue before it publishes.
-constexpr uint64_t overtaken_ms = Resends::overtaken_ms, announced_ms = 4000;
-
-uint64_t resend_wait_ms(const SessionState& state, const Input& input) {
-  if (input.ack_kind == AckKind::requeue || input.ack_kind == AckKind::hand_back) return 0;
-  if (std::ranges::all_of(input.plan->habits.retry_exchanges, &std::string::empty))
-    return input.run->watch != nullptr || (state.may_be_celery && input.run->entry.is_celery_task())
-               ? overtaken_ms
-               : 0;
-  return input.ack_kind == AckKind::reject && (input.is_redelivered || input.has_waited) ? announced_ms
-                                                                                         : overtaken_ms;
-}
-
 // False: a resend or a failure's copy may be arriving.
 bool close_run(const RunInput& run) {
   return (run.watch == nullptr || run.watch->close()) && run.entry.close();
@@ -129,7 +115,8 @@ void Resends::expect(const Input& input, const Attempt& attempt) {
   // An HTTP client retries through its lease.
   if (input.run == nullptr || state_.local != nullptr) return;
   if (!plan.habits.fails_to.empty())
-    input.run->watch = std::make_shared<FailureWatch>(state_, input.run->entry, input.plan, attempt.header);
+    input.run->watch = std::make_shared<FailureWatch>(BrokerAccount{state_.vhost, state_.broker_user},
+                                                      input.run->entry, input.plan, attempt.header);
   if (!plan.takes_resends()) return;
   const std::string_view key = plan.habits.routing_key ? *plan.habits.routing_key : attempt.routing_key;
   const uint64_t task_hash = celery_task_of(attempt.header).hash;
@@ -142,7 +129,11 @@ bool Resends::defers(Channel& channel, const Input& input) {
   if (input.run->entry.resend_state() == InputIndex::ResendState::closed &&
       (input.run->watch == nullptr || input.run->watch->is_closing()))
     return false;
-  const uint64_t wait_ms = resend_wait_ms(state_, input);
+  // Celery publishes first, but on another connection.
+  const bool may_be_copied =
+      input.run->watch != nullptr || (state_.may_be_celery && input.run->entry.is_celery_task());
+  const uint64_t wait_ms =
+      resend_wait_ms(*input.plan, input.ack_kind, input.is_redelivered || input.has_waited, may_be_copied);
   if (wait_ms == 0 && close_run(*input.run)) return false;
   if (input.plan->advance != config::Advance::reply) channel.inputs.end_work(input.tag, state_.events);
   channel.move(input, InputState::awaits_resend, host_.now_ms() + wait_ms);
@@ -158,15 +149,15 @@ bool Resends::end_wait(Channel& channel, Input& input) {
   }
   input.is_overdue = true;
   channel.move(input, input.state,
-               host_.now_ms() + std::max<uint64_t>(state_.config().hold_max_ms, announced_ms));
+               host_.now_ms() + std::max<uint64_t>(state_.config().hold_max_ms, announced_resend_ms));
   return false;
 }
 
 void Resends::take(const ChannelTag& place, const std::shared_ptr<Resend>& resend) {
   const auto [channel, input] = channels_.find_input(place);
   if (resend->compared) return compare(input, resend);
-  const bool is_awaited = input != nullptr && (input->state == InputState::awaits_resend ||
-                                               input->state == InputState::awaits_hop);
+  const bool is_awaited =
+      input != nullptr && (input->state == InputState::awaits_resend || has_open_hop(input->state));
   if (resend->is_new_message || input == nullptr || !input->copy ||
       (!is_awaited && channel->tags.owner(input->tag) != TagWindow::Owner::client)) {
     if (input != nullptr) input->run->entry.reopen();

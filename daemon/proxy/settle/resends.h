@@ -4,7 +4,7 @@
 //   its session:   begin ─► compare ─► release ──┐                          ┌─► confirm or nack
 //   the input's:   expect ─► (settlement waits) ─┴─► replacement_queue.h ───┘
 //
-// The copy of a failure (proxy/context/failure_copies.h) shares that wait, but nothing of it is sent.
+// The copy of a failure (proxy/match/failure_copies.h) shares that wait, but nothing of it is sent.
 //
 // One thread (the session's). A Resend belongs to one thread at a time.
 #pragma once
@@ -18,9 +18,6 @@ namespace bellhop {
 
 class Resends : SessionPart {
  public:
-  // How far a settlement may be ahead of a publish that was sent before it, on another connection.
-  static constexpr uint64_t overtaken_ms = 25;
-
   Resends(const SessionPart& session, Copies& copies, PublishTracker& tracker, ReplacementQueue& replacements)
       : SessionPart(session), copies_(copies), tracker_(tracker), replacements_(replacements) {}
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "daemon/proxy/channel/finish_input.h"
-#include "daemon/proxy/settle/late_hops.h"
+#include "daemon/proxy/match/ack_wait.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -39,6 +39,22 @@ AckKind ack_kind_of(uint32_t method, const proto::Settle& settle) {
   if (!settle.requeue) return AckKind::reject;
   return method == proto::method::basic_reject || settle.delivery_tag == 0 ? AckKind::hand_back
                                                                            : AckKind::requeue;
+}
+
+AckFacts ack_facts_of(const SessionState& state, const Channel& channel, const Input& input) {
+  using enum InputState;
+  return {.plan = *input.plan,
+          .channel_habits = channel.habits,
+          .tag = input.tag,
+          .acked_ms = input.run->acked_ms,
+          .is_over_http = state.local != nullptr,
+          .is_revoked = channel.revoked.queue_of(input.tag) != nullptr,
+          .is_planned = input.run->is_planned,
+          .needs_result = !input.run->is_last || input.run->has_caller,
+          .is_closing = channel.have_consumers_ended || channel.tx || state.is_draining,
+          .has_open_hops = channel.inputs.count_of(awaits_hop) + channel.inputs.count_of(hop_refused) != 0,
+          .has_other_deliveries = channel.tags.client_unsettled() > (input.state == with_worker ? 1U : 0U),
+          .acked_early_count = channel.inputs.acked_early_count()};
 }
 
 }  // namespace
@@ -123,7 +139,7 @@ bool Settler::take(Channel& channel, Input& input) {
     if (is_ack && is_running(hop)) {
       channel.inputs.end_work(input.tag, state_.events);
       channel.move(input, InputState::awaits_hop,
-                   host_.now_ms() + std::max<uint64_t>(state_.config().hold_max_ms, hop_pause_ms));
+                   host_.now_ms() + running_hop_wait_ms(state_.config().hold_max_ms));
       return true;
     }
     if (resends_.defers(channel, input)) return true;
@@ -145,30 +161,29 @@ void Settler::on_news(const ChannelTag& place, InputNews news, const std::shared
   if (input == nullptr) return;
   if (news == InputNews::failure_copy) {
     if (!resends_.take_failure(*channel, *input, false)) resends_.wake(*channel, *input);
-  } else if (input->state == awaits_hop || input->state == awaits_late_hop || input->state == awaits_reload) {
+  } else if (has_open_hop(input->state) || input->state == awaits_late_hop || input->state == awaits_reload) {
     judge_again(*channel, *channel->inputs.find(place.tag));
   }
 }
 
 HopState Settler::hop_of_settled(Channel& channel, const Input& input) {
   using enum InputIndex::Settled;
-  input.run->entry.settle(input.ack_kind != AckKind::ack             ? by_nack
-                          : may_overtake_hop(state_, channel, input) ? by_overtaking_ack
-                                                                     : by_ack);
+  const bool is_ack = input.ack_kind == AckKind::ack;
+  const bool may_overtake = is_ack && awaits_workers_hop(*input.plan) &&
+                            may_overtake_hop(ack_facts_of(state_, channel, input), state_.shared.habits);
+  input.run->entry.settle(may_overtake ? by_overtaking_ack : is_ack ? by_ack : by_nack);
   const HopState hop = input.run->entry.hop_state();
   if (hop != HopState::none && hop != HopState::expected && !channel.tx)
-    note_hop_begun(channel, input, host_.now_ms());
+    channel.habits.note_hop_begun(input.tag, host_.now_ms());
   return hop;
 }
 
 // False: the wait is over.
 bool Settler::await_late_hop(Channel& channel, Input& input) {
-  const LateHopWait wait = late_hop_wait(state_, host_, channel, input);
-  const bool is_closing = channel.have_consumers_ended || channel.tx || state_.is_draining;
-  const bool holds_ack = is_closing || host_.now_ms() < wait.ack_until_ms;
-  const uint64_t due_ms = is_closing  ? wait.close_until_ms
-                          : holds_ack ? wait.ack_until_ms
-                                      : wait.copy_until_ms;
+  const LateHopWait wait =
+      late_hop_wait(ack_facts_of(state_, channel, input), state_.shared.habits, host_.now_ms());
+  const bool holds_ack = host_.now_ms() < wait.ack_until_ms;
+  const uint64_t due_ms = holds_ack ? wait.ack_until_ms : wait.copy_until_ms;
   if (host_.now_ms() >= due_ms) {
     input.run->entry.stop_expecting_hop();
     return false;
@@ -178,7 +193,7 @@ bool Settler::await_late_hop(Channel& channel, Input& input) {
   channel.move(input, InputState::awaits_late_hop, due_ms);
   if (holds_ack || input.is_acked_early) return true;
   proxy_acks_.ack_early(channel, input);
-  if (channel.hops.bare_ack_tag == 0) channel.hops.bare_ack_tag = input.tag;
+  channel.habits.note_bare_ack(input.tag);
   return true;
 }
 
@@ -190,10 +205,11 @@ bool Settler::holds_commit(Channel& channel) {
     if (input.state != InputState::awaits_commit) continue;
     const HopState hop = hop_of_settled(channel, input);
     if (hop == HopState::expected)
-      due_ms = std::max(due_ms, late_hop_wait(state_, host_, channel, input).close_until_ms);
+      due_ms = std::max(
+          due_ms,
+          late_hop_wait(ack_facts_of(state_, channel, input), state_.shared.habits, now_ms).ack_until_ms);
     if (is_running(hop))
-      due_ms = std::max(due_ms,
-                        input.run->acked_ms + std::max<uint64_t>(state_.config().hold_max_ms, hop_pause_ms));
+      due_ms = std::max(due_ms, input.run->acked_ms + running_hop_wait_ms(state_.config().hold_max_ms));
     // A requeue comes back at once, so the step would run again without a pause.
     if (const uint32_t age_ms = state_.meter.now_ms - input.arrived_ms;
         has_failed(hop) && age_ms < hop_pause_ms)
@@ -291,8 +307,7 @@ RunLocation Settler::run_location(const Channel& channel, const Input& input, Ho
   if (hop == HopState::confirmed) return RunLocation::next_step;
   if (input.copy && run->is_planned) return RunLocation::unknown;
   if (!input.plan->step.empty()) {
-    const bool is_first =
-        state_.shared.acknowledged_steps.add(std::hash<std::string>{}(input.plan->queue)) && !run->is_last;
+    const bool is_first = state_.shared.habits.note_ended_run(input.plan->queue) && !run->is_last;
     state_.events.report(event::AckedWithoutHop{run->is_last, is_first}, input,
                          backdated(place_in_run(state_, input), host_.now_ms() - run->acked_ms));
   }
@@ -331,7 +346,8 @@ bool Settler::follow_reload(Channel& channel, Input& input) {
 }
 
 void Settler::requeue(Channel& channel, uint64_t tag) {
-  if (channel.tags.owner(tag) == TagWindow::Owner::client) channel.take_from_client(tag, InputState::in_lane);
+  if (channel.tags.owner(tag) == TagWindow::Owner::client)
+    channel.take_from_client(tag, InputState::given_back);
   proxy_acks_.requeue(channel, tag);
 }
 
@@ -351,6 +367,7 @@ void Settler::end_wait(Channel& channel, Input& input, bool is_channel_end) {
   const uint64_t now_ms = host_.now_ms();
   switch (input.state) {
     case InputState::awaits_hop:
+    case InputState::hop_refused:
       if (!input.copy) return proxy_acks_.requeue(channel, input.tag);  // no retry can be made of it
       // A store or the broker has its own time limits, but a publisher may stall for ever.
       if (input.run->entry.hop_state() == HopState::arriving) return keep(channel, input, HopState::cut_off);

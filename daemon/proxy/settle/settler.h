@@ -1,5 +1,5 @@
 // Settler applies a worker's ack, nack or reject to each input that it covers (ARCHITECTURE.md, "One
-// acknowledgement"; channel/input_state.h draws the states). It takes these steps again whenever a wait ends:
+// acknowledgement"; channel/input_state.h lists the states). It takes these steps again whenever a wait ends:
 //
 // 1. An ack waits for its running hop, and any settlement for a resend or a failure's copy.
 // 2. A rule of the queue takes the input: for a hop, a reply, a retry, an undo or a dead letter.

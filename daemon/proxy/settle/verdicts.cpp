@@ -18,7 +18,8 @@ void Verdicts::release(Channel& channel, const PublishJob& job) {
   }
   const ParsedHeader header(job.header());
   const NamedInput named = input_named_by(state_, channels_, channel, header);
-  if (named.how == NamedInput::How::gone)
+  report_match(state_, channel, job, named);
+  if (named.rule == HopRule::gone || named.rule == HopRule::taken_by_sibling)
     return refusals_.refuse(channel, job, proto::reply::precondition_failed, NamedInput::gone_error);
   if (named.tag == 0) {
     return refusals_.refuse(
@@ -37,7 +38,7 @@ void Verdicts::release(Channel& channel, const PublishJob& job) {
             "with `retry`, `payload`, `undo` or `track`");
   }
   Channel& holder = *named.channel;
-  take_from_worker(named);
+  ignore_workers_settlement(named);
   lost_workers_.read_doors_refusal(holder);
   if (input->refused_hop() != RefusedHop::no) topology_.on_refused_hop(input->plan);
   const bool is_reject = tracker_.take_intent(channel) == PublishIntent::reject;
@@ -60,7 +61,7 @@ void Verdicts::release(Channel& channel, const PublishJob& job) {
   if (failure.verdict != Verdict::retry || input->refused_hop() == RefusedHop::for_good ||
       input->is_acked_early || topology_.has_retries(*input->plan))
     return replacements_.add_failure(holder, *input, std::move(failure));
-  holder.move(*input, InputState::in_lane);
+  holder.move(*input, InputState::given_back);
   proxy_acks_.requeue(holder, named.tag);
   if (failure.done) failure.done(FailureOutcome::requeued);
 }

@@ -4,7 +4,7 @@
 #include "config/load.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/pipeline/start_key.h"
-#include "daemon/proxy/context/input_index.h"
+#include "daemon/proxy/match/input_index.h"
 #include "test/support/catch.h"
 #include "test/support/random_words.h"
 #include "test/unit/daemon/pipeline/republished.h"

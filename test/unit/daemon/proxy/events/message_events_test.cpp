@@ -18,7 +18,8 @@ constexpr std::array event_names{"Published",     "PublishRefused",   "PublishDr
                                  "Failed",        "FailureHeld",      "FailureRequeued", "ReplyUnroutable",
                                  "DamagedHeader", "PayloadNotCopied", "ClaimArrived",    "UnknownLastStep",
                                  "RejectNotKept", "ResendDropped",    "LikelyOwnRetry",  "CallerMissed",
-                                 "AwaitsReload",  "EndedEarly",       "AckedAfterCopy",  "Settled"};
+                                 "AwaitsReload",  "EndedEarly",       "AckedAfterCopy",  "Settled",
+                                 "InputMatched"};
 static_assert(event_names.size() == std::variant_size_v<AnyEvent>);
 
 // A listener of the test's own.

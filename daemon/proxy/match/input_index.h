@@ -2,9 +2,8 @@
 // resend or a failure's copy (failure_copies.h) on one connection to a delivery on another, and tells that
 // delivery's session. Any thread.
 //
-// *Siblings* share a run and a step. A hop belongs to the only delivery at its place, or to the only one with
-// its message id. Any other hop enters a log that the siblings share, and an ack depends on all hops there
-// that could be its own.
+// Rules 14 to 16 of hop_match.h say whose hop it is. One that fits several siblings enters a log that they
+// share, and an ack depends on all hops there that could be its own.
 #pragma once
 
 #include <atomic>
@@ -21,16 +20,12 @@
 #include "config/queue_plan.h"
 #include "daemon/pipeline/copied_slip.h"
 #include "daemon/pipeline/resend.h"
-#include "daemon/proxy/context/hop_log.h"
+#include "daemon/proxy/match/hop_log.h"
+#include "daemon/proxy/match/hop_match.h"
+#include "daemon/proxy/match/index_lock.h"
 #include "proto/method.h"
 
 namespace bellhop {
-
-// A delivery tag or a publish's tag, in one life of a channel.
-struct ChannelTag {
-  uint16_t channel = 0;
-  uint64_t generation = 0, tag = 0;
-};
 
 // The session that a resend came on fills this in, and hands it to the input's.
 struct Resend : ResentMessage {
@@ -102,11 +97,12 @@ class InputIndex final : public HeldRuns {
   class Hop {
    public:
     Hop(InputIndex& index, const RunPosition& place, std::string_view message_id);
-    explicit Hop(Entry& input);
+    Hop(Entry& input, HopRule rule);
     ~Hop();
     Hop(const Hop&) = delete;
     Hop& operator=(const Hop&) = delete;
 
+    HopRule rule() const { return rule_; }
     // Whether a delivery here depends on its outcome.
     bool has_input() const { return log_ != nullptr; }
     // `none` withdraws the hop. Precondition: it is running.
@@ -117,12 +113,14 @@ class InputIndex final : public HeldRuns {
     void set_body_unknown() { body_hash_ = UINT64_MAX; }
 
    private:
-    void begin(Entry* input, uint64_t key);
+    void begin_at(uint64_t key, std::string_view message_id);
+    void begin_for(Entry& input);
+    void begin(Entry* input, uint64_t key) BELLHOP_INDEX_LOCKED;
 
     InputIndex& index_;
     std::shared_ptr<HopLog> log_;  // null: it has no input here, or has ended
     uint64_t number_ = 0, body_hash_ = 0;
-    bool is_shared_ = false;
+    HopRule rule_ = HopRule::no_delivery;
   };
 
   // One delivery is held while this lives. The InputIndex outlives it.
@@ -148,7 +146,7 @@ class InputIndex final : public HeldRuns {
     bool close();
     // What was arriving is no resend, or one of an earlier delivery.
     void reopen() { resend_state_ = ResendState::possible; }
-    bool is_celery_task() const { return source_.task_hash != 0; }
+    bool is_celery_task() const BELLHOP_WRITERS_READ { return source_.task_hash != 0; }
     // A publish with its run has gone to another place than its queue.
     bool was_copied() const { return was_copied_; }
     // Where the latest of them went that had its message id, its task or its size.
@@ -156,27 +154,33 @@ class InputIndex final : public HeldRuns {
 
    private:
     friend class InputIndex;
+    friend class FailureWatch;
     friend class FailureCopy;
     void post(InputNews news) const { (*inbox_)(input_, news, nullptr); }
-    void give_up_turn();
-    void await(const HopLog* log, uint64_t number);
+    void enter();
+    void leave();
+    bool is_settled() const BELLHOP_WRITERS_READ { return is_settled_; }
+    void give_up_turn() BELLHOP_INDEX_LOCKED;
+    void await(const HopLog* log, uint64_t number) BELLHOP_INDEX_LOCKED;
 
     InputIndex& index_;
     const uint64_t key_, message_hash_;
     const std::shared_ptr<const InputInbox> inbox_;
     const ChannelTag input_;
     bool has_older_sibling_ = false;
-    // These are under the mutex.
-    Entries::iterator node_;
-    std::shared_ptr<HopLog> own_hops_;
-    uint64_t shared_after_ = 0, shared_last_ = UINT64_MAX;  // the shared hops that can be its own
-    uint64_t turn_ = 0;  // it has a hop once the shared log has this many; 0: it has none there
-    std::pair<const HopLog*, uint64_t> awaited_{};
-    bool is_settled_ = false;
-    Source source_;  // under the mutex, which its own session need not take to read it
+    Entries::iterator node_ BELLHOP_INDEX_GUARDED;
+    std::shared_ptr<HopLog> own_hops_ BELLHOP_INDEX_GUARDED;
+    // The shared hops in (shared_after_, shared_last_] can be its own.
+    uint64_t shared_after_ BELLHOP_INDEX_GUARDED = 0;
+    uint64_t shared_last_ BELLHOP_INDEX_GUARDED = UINT64_MAX;
+    // It has a hop once the shared log has this many. 0: it has none there.
+    uint64_t turn_ BELLHOP_INDEX_GUARDED = 0;
+    std::pair<const HopLog*, uint64_t> awaited_ BELLHOP_INDEX_GUARDED;
+    bool is_settled_ BELLHOP_INDEX_GUARDED = false;
+    Source source_ BELLHOP_INDEX_GUARDED;
     std::atomic<ResendState> resend_state_{ResendState::closed};
     std::atomic<bool> was_copied_{false};
-    std::unique_ptr<Destination> copied_to_;  // under the mutex
+    std::unique_ptr<Destination> copied_to_ BELLHOP_INDEX_GUARDED;
   };
 
   // Up to `count_max` deliveries of that session at that place; if `message_id` is set, only those with it.
@@ -203,24 +207,26 @@ class InputIndex final : public HeldRuns {
   bool is_in_fails_to(const proto::Publish& publish) const;
   static bool names_run_or_task(Bytes content_header);
   using Range = std::pair<Entries::const_iterator, Entries::const_iterator>;
-  Range find(uint64_t key, std::optional<uint64_t> message_hash = {}) const;
-  HopLog* shared_hops(uint64_t key) const;
-  const std::shared_ptr<HopLog>& make_shared_hops(uint64_t key);
-  void wake(const HopLog* log, uint64_t number) const;
+  Range find(uint64_t key, std::optional<uint64_t> message_hash = {}) const BELLHOP_INDEX_LOCKED;
+  HopLog* shared_hops(uint64_t key) const BELLHOP_INDEX_LOCKED;
+  const std::shared_ptr<HopLog>& make_shared_hops(uint64_t key) BELLHOP_INDEX_LOCKED;
+  void wake(const HopLog* log, uint64_t number) const BELLHOP_INDEX_LOCKED;
 
   static constexpr size_t ended_count_max = 8192;
 
   mutable std::mutex mutex_;
-  std::deque<uint64_t> ended_keys_;
-  std::pmr::unsynchronized_pool_resource nodes_;
-  Entries entries_{
-      &nodes_};  // by place or Celery task, then by message id, then by age
-                 // A failure's copy may name no run, so the inputs that can have one are also listed by step.
-  std::map<const config::QueuePlan*, std::set<std::shared_ptr<FailureWatch>>> watched_;
+  std::deque<uint64_t> ended_keys_ BELLHOP_INDEX_GUARDED;
+  std::pmr::unsynchronized_pool_resource nodes_;  // of entries_
+  // By place or Celery task, then by message id, then by age.
+  Entries entries_ BELLHOP_INDEX_GUARDED = Entries(&nodes_);
+  // A failure's copy may name no run, so the inputs that can have one are also listed by step.
+  std::map<const config::QueuePlan*, std::set<std::shared_ptr<FailureWatch>>> watched_ BELLHOP_INDEX_GUARDED;
   std::atomic<bool> is_watching_{false};
-  uint64_t last_serial_ = 0, watched_settlements_ = 0;
-  std::unordered_map<uint64_t, std::shared_ptr<HopLog>> shared_hops_;  // while their place has a delivery
-  std::set<std::pair<std::pair<const HopLog*, uint64_t>, Entry*>> waiters_;
+  uint64_t last_serial_ BELLHOP_INDEX_GUARDED = 0;
+  uint64_t watched_settlements_ BELLHOP_INDEX_GUARDED = 0;
+  // Each stays while its place has a delivery.
+  std::unordered_map<uint64_t, std::shared_ptr<HopLog>> shared_hops_ BELLHOP_INDEX_GUARDED;
+  std::set<std::pair<std::pair<const HopLog*, uint64_t>, Entry*>> waiters_ BELLHOP_INDEX_GUARDED;
   std::atomic<size_t> resendable_count_{0};
 };
 

@@ -1,9 +1,10 @@
-#include "daemon/proxy/context/input_index.h"
+#include "daemon/proxy/match/input_index.h"
 
 #include <algorithm>
 #include <functional>
 #include <utility>
 #include "config/fails_to.h"
+#include "daemon/log/assert.h"
 #include "daemon/pipeline/celery.h"
 #include "daemon/pipeline/start_key.h"
 #include "proto/routing_slip.h"
@@ -34,19 +35,28 @@ void InputIndex::wake(const HopLog* log, uint64_t number) const {
 
 InputIndex::Hop::Hop(InputIndex& index, const RunPosition& place, std::string_view message_id)
     : index_(index) {
-  const std::lock_guard lock(index_.mutex_);
-  auto [first, end] = index_.find(place.key(), std::hash<std::string_view>{}(message_id));
-  if (first == end || message_id.empty()) std::tie(first, end) = index_.find(place.key());
-  if (first != end) begin(std::next(first) == end ? first->second : nullptr, place.key());
+  begin_at(place.key(), message_id);
 }
 
-InputIndex::Hop::Hop(Entry& input) : index_(input.index_) {
-  const std::lock_guard lock(index_.mutex_);
+InputIndex::Hop::Hop(Entry& input, HopRule rule) : index_(input.index_), rule_(rule) {
+  begin_for(input);
+}
+
+void InputIndex::Hop::begin_at(uint64_t key, std::string_view message_id) {
+  const IndexLock lock(index_.mutex_);
+  auto [first, end] = index_.find(key, std::hash<std::string_view>{}(message_id));
+  if (first == end || message_id.empty()) std::tie(first, end) = index_.find(key);
+  if (first == end) return;
+  rule_ = std::next(first) == end ? HopRule::only_delivery : HopRule::siblings;
+  begin(rule_ == HopRule::siblings ? nullptr : first->second, key);
+}
+
+void InputIndex::Hop::begin_for(Entry& input) {
+  const IndexLock lock(index_.mutex_);
   begin(&input, input.key_);
 }
 
 void InputIndex::Hop::begin(Entry* input, uint64_t key) {
-  is_shared_ = input == nullptr;
   if (input != nullptr) {
     if (input->own_hops_ == nullptr) input->own_hops_ = std::make_shared<HopLog>();
     std::erase_if(input->own_hops_->failed, [](const auto& each) { return each.second.body_hash == 0; });
@@ -66,10 +76,13 @@ InputIndex::Hop::~Hop() {
 
 void InputIndex::Hop::set(HopState state) {
   if (log_ == nullptr) return;
-  const std::lock_guard lock(index_.mutex_);
-  log_->running[number_] = state;
+  const IndexLock lock(index_.mutex_);
+  const auto own = log_->running.find(number_);
+  BELLHOP_ASSERT(own != log_->running.end() && state != HopState::expected,
+                 "a hop runs until its one outcome");
+  own->second = state;
   if (is_running(state)) return;
-  log_->running.erase(number_);
+  log_->running.erase(own);
   if (state == HopState::confirmed) log_->has_confirmed = true;
   if (has_failed(state))
     log_->add_failure(number_, {state, state != HopState::refused_for_good ? body_hash_ : 0});
@@ -80,13 +93,13 @@ void InputIndex::Hop::set(HopState state) {
 void InputIndex::Hop::set_body_hash(uint64_t hash) {
   if (log_ == nullptr) return;
   body_hash_ = hash;
-  const std::lock_guard lock(index_.mutex_);
+  const IndexLock lock(index_.mutex_);
   // A failure stays once a sibling's settlement may depend on it.
   const auto repeated = std::find_if(log_->failed.upper_bound(log_->settled_count), log_->failed.end(),
                                      [hash](const auto& each) { return each.second.body_hash == hash; });
   if (repeated == log_->failed.end()) return;
   log_->failed.erase(repeated);
-  if (is_shared_) log_->settled_count++;
+  if (rule_ == HopRule::siblings) log_->settled_count++;
 }
 
 InputIndex::Entry::Entry(InputIndex& index, const RunPosition& place, std::string_view message_id,
@@ -96,9 +109,17 @@ InputIndex::Entry::Entry(InputIndex& index, const RunPosition& place, std::strin
       message_hash_(std::hash<std::string_view>{}(message_id)),
       inbox_(std::move(inbox)),
       input_(input) {
-  const std::lock_guard lock(index_.mutex_);
+  enter();
+}
+
+InputIndex::Entry::~Entry() {
+  leave();
+}
+
+void InputIndex::Entry::enter() {
+  const IndexLock lock(index_.mutex_);
   const auto first = index_.entries_.lower_bound({key_, 0, 0});
-  const auto is_here = [this](auto each) {
+  const auto is_here = [this](auto each) BELLHOP_INDEX_LOCKED {
     return each != index_.entries_.end() && std::get<0>(each->first) == key_;
   };
   if (is_here(first)) {
@@ -110,8 +131,8 @@ InputIndex::Entry::Entry(InputIndex& index, const RunPosition& place, std::strin
   node_ = index_.entries_.emplace_hint(first, std::tuple(key_, message_hash_, ++index_.last_serial_), this);
 }
 
-InputIndex::Entry::~Entry() {
-  const std::lock_guard lock(index_.mutex_);
+void InputIndex::Entry::leave() {
+  const IndexLock lock(index_.mutex_);
   give_up_turn();
   await(nullptr, 0);
   if (index_.ended_keys_.size() == ended_count_max) index_.ended_keys_.pop_front();
@@ -124,8 +145,8 @@ InputIndex::Entry::~Entry() {
 }
 
 void InputIndex::Entry::settle(Settled how) {
-  if (is_settled_) return;  // only this thread writes it
-  const std::lock_guard lock(index_.mutex_);
+  if (is_settled()) return;
+  const IndexLock lock(index_.mutex_);
   is_settled_ = true;
   const bool expects_hop = how == Settled::by_overtaking_ack && own_hops_ == nullptr;
   HopLog* const log = expects_hop ? index_.make_shared_hops(key_).get() : index_.shared_hops(key_);
@@ -145,9 +166,9 @@ void InputIndex::Entry::settle(Settled how) {
 }
 
 HopState InputIndex::Entry::hop_state() {
-  const std::lock_guard lock(index_.mutex_);
+  const IndexLock lock(index_.mutex_);
   HopState state = HopState::none;
-  const auto add = [&](const HopLog& log, HopLog::Found found, bool has_hop) {
+  const auto add = [&](const HopLog& log, HopLog::Found found, bool has_hop) BELLHOP_INDEX_LOCKED {
     if (found.running_number != 0) await(&log, found.running_number);
     state =
         std::max({state, found.state, has_hop && log.has_confirmed ? HopState::confirmed : HopState::none});
@@ -167,13 +188,14 @@ HopState InputIndex::Entry::hop_state() {
 }
 
 void InputIndex::Entry::stop_expecting_hop() {
-  const std::lock_guard lock(index_.mutex_);
+  const IndexLock lock(index_.mutex_);
   give_up_turn();
 }
 
 void InputIndex::Entry::give_up_turn() {
   HopLog* const log = turn_ != 0 ? index_.shared_hops(key_) : nullptr;
   if (log == nullptr || turn_ <= log->count) return;
+  BELLHOP_ASSERT(is_settled_ && log->settled_count != 0, "an ack that expects a hop is counted in the log");
   log->settled_count--;
   turn_ = 0;
 }
@@ -185,7 +207,8 @@ void InputIndex::Entry::await(const HopLog* log, uint64_t number) {
 }
 
 void InputIndex::Entry::expect_resend(Source source) {
-  const std::lock_guard lock(index_.mutex_);
+  const IndexLock lock(index_.mutex_);
+  BELLHOP_ASSERT(source_.plan == nullptr && source.plan != nullptr, "a delivery gets its source once");
   source_ = std::move(source);
   resend_state_ = ResendState::possible;
   index_.resendable_count_++;
@@ -199,7 +222,7 @@ bool InputIndex::Entry::close() {
 }
 
 std::optional<Destination> InputIndex::Entry::copied_to() const {
-  const std::lock_guard lock(index_.mutex_);
+  const IndexLock lock(index_.mutex_);
   return copied_to_ != nullptr ? std::optional(*copied_to_) : std::nullopt;
 }
 
@@ -214,7 +237,7 @@ std::unique_ptr<ArrivingResend> InputIndex::begin_resend(std::string_view exchan
   const uint64_t task_hash = celery_task_of(header).hash;
   const std::string_view id = header.text(proto::message_id);
   const std::hash<std::string_view> hash;
-  const std::lock_guard lock(mutex_);
+  const IndexLock lock(mutex_);
   const uint64_t key =
       header.has_route() ? RunPosition{header.slip.run_id, header.slip.position}.key() : task_hash;
   auto [begin, end] = task_hash != 0 || id.empty() ? find(key) : find(key, hash(id));
@@ -257,7 +280,7 @@ std::unique_ptr<ArrivingResend> InputIndex::begin_resend(std::string_view exchan
 }
 
 bool InputIndex::is_in_fails_to(const proto::Publish& publish) const {
-  const std::lock_guard lock(mutex_);
+  const IndexLock lock(mutex_);
   return std::ranges::any_of(watched_, [&publish](const auto& each) {
     return config::find_fails_to(each.first->habits, publish.exchange, publish.routing_key) != nullptr;
   });
@@ -267,7 +290,7 @@ std::vector<ChannelTag> InputIndex::inputs_at(const InputInbox& session, const R
                                               std::optional<std::string_view> message_id,
                                               size_t count_max) const {
   std::vector<ChannelTag> found;
-  const std::lock_guard lock(mutex_);
+  const IndexLock lock(mutex_);
   auto [each, end] =
       message_id ? find(place.key(), std::hash<std::string_view>{}(*message_id)) : find(place.key());
   for (; each != end && found.size() < count_max; ++each) {
@@ -277,17 +300,17 @@ std::vector<ChannelTag> InputIndex::inputs_at(const InputInbox& session, const R
 }
 
 bool InputIndex::has_delivered(const RunPosition& place) const {
-  const std::lock_guard lock(mutex_);
+  const IndexLock lock(mutex_);
   const auto [begin, end] = find(place.key());
   return begin != end || std::ranges::find(ended_keys_, place.key()) != ended_keys_.end();
 }
 
 bool InputIndex::holds_only_others(const RunPosition& place, std::string_view message_id) const {
-  const std::lock_guard lock(mutex_);
+  const IndexLock lock(mutex_);
   const HopLog* const log = shared_hops(place.key());
   // A delivery that only expects a hop may have ended its run.
   const auto has_any = [log](const Range& range) {
-    return std::any_of(range.first, range.second, [log](const auto& each) {
+    return std::any_of(range.first, range.second, [log](const auto& each) BELLHOP_INDEX_LOCKED {
       return log == nullptr || each.second->turn_ <= log->count;
     });
   };

@@ -3,17 +3,37 @@
 //
 //   the copy's session:   begin ─► add ... ─► end_body ─► its end ──┐ fails one input, or the next of several
 //   the input's:          open ─► settle ─► close ◄─────────────────┘
+//
+// A publish to there *fits* an open input by the first of these rules that applies:
+//
+// 1. With another virtual host or user, or with the slip of another run, it does not fit.
+// 2. If both bodies have the entry's `id` member, it fits if the values are equal.
+// 3. If both have a message id, it fits if those are equal.
+// 4. It fits if it has the input's body, which is not empty, and the input's slip or connection.
+// 5. If it is cut off, its header decides instead: the message id, or the slip and the size.
+//
+// A copy fails only one of the inputs that it fits, and prefers those of its own connection. A worker sends
+// the copy and then settles, so the order of the settlements points to that one:
+//
+// 6. A settlement may overtake the copy, so it is the first input that was settled while the copy arrived.
+//    Nothing overtakes on the copy's own channel.
+// 7. Without one, it is the next input that the worker settles.
+// 8. If all were settled before the copy began, it is the last of them.
 #pragma once
 
 #include "daemon/pipeline/body_marks.h"
-#include "daemon/proxy/context/session_state.h"
+#include "daemon/proxy/match/input_index.h"
 
 namespace bellhop {
+
+struct BrokerAccount {
+  std::string_view vhost, user;
+};
 
 // Describes one input for the comparison. It must not be open when its entry ends.
 class FailureWatch : public std::enable_shared_from_this<FailureWatch> {
  public:
-  FailureWatch(const SessionState& state, const InputIndex::Entry& entry,
+  FailureWatch(const BrokerAccount& account, const InputIndex::Entry& entry,
                std::shared_ptr<const config::QueuePlan> plan, const ParsedHeader& header);
 
   // The body as its worker gets it, until the watch is first opened. A claim's payload begins anew.
@@ -26,7 +46,7 @@ class FailureWatch : public std::enable_shared_from_this<FailureWatch> {
   std::string take_failure(bool is_settled);
   // No later publish is its copy. False: one may be arriving, or has just come.
   bool close();
-  bool is_closing() const { return is_closing_; }  // only the input's thread writes it
+  bool is_closing() const BELLHOP_WRITERS_READ { return is_closing_; }
   // Where the latest publish to its `fails_to` went that was no input's copy.
   std::optional<Destination> unmatched_publish() const;
 
@@ -38,24 +58,30 @@ class FailureWatch : public std::enable_shared_from_this<FailureWatch> {
   const std::shared_ptr<const config::QueuePlan> plan_;
   const std::string vhost_, user_, message_id_, run_;
   std::unique_ptr<BodyMarksReader> reader_;
-  BodyMarks body_;
-  bool is_open_ = false, is_closing_ = false;
-  uint64_t settled_number_ = 0;  // among all settlements; 0: its worker has it
-  size_t arriving_count_ = 0;
-  std::string failure_;
+  BodyMarks body_ BELLHOP_INDEX_GUARDED;
+  bool is_open_ BELLHOP_INDEX_GUARDED = false;
+  bool is_closing_ BELLHOP_INDEX_GUARDED = false;
+  uint64_t settled_number_ BELLHOP_INDEX_GUARDED = 0;  // among all settlements; 0: its worker has it
+  size_t arriving_count_ BELLHOP_INDEX_GUARDED = 0;
+  std::string failure_ BELLHOP_INDEX_GUARDED;
   // The reasons of copies that fit other inputs too. The one that takes a reason empties it.
-  std::vector<std::shared_ptr<std::string>> shared_failures_;
-  std::optional<Destination> unmatched_;
+  std::vector<std::shared_ptr<std::string>> shared_failures_ BELLHOP_INDEX_GUARDED;
+  std::optional<Destination> unmatched_ BELLHOP_INDEX_GUARDED;
 };
 
 // A publish that may be a copy. Its candidates cannot close while it lives, and its end fails one of them.
 class FailureCopy {
  public:
+  struct Sender {
+    BrokerAccount account;
+    const InputInbox* session;
+    uint16_t channel;
+  };
   // Null: the publish is no copy.
-  static std::unique_ptr<FailureCopy> begin(const SessionState& state, uint16_t channel,
+  static std::unique_ptr<FailureCopy> begin(InputIndex& index, const Sender& sender,
                                             const proto::Publish& publish, const ParsedHeader& header);
   explicit FailureCopy(InputIndex& index) : index_(index) {}
-  ~FailureCopy();
+  ~FailureCopy() { end(); }
   FailureCopy(const FailureCopy&) = delete;
   FailureCopy& operator=(const FailureCopy&) = delete;
 
@@ -72,7 +98,8 @@ class FailureCopy {
     bool is_on_connection, is_on_channel;
     bool fits;  // until the body is whole: by the header alone
   };
-  void blame() const;
+  void end();
+  void blame() const BELLHOP_INDEX_LOCKED;
 
   InputIndex& index_;
   std::vector<Candidate> candidates_;

@@ -1,9 +1,10 @@
-#include "daemon/proxy/context/failure_copies.h"
+#include "daemon/proxy/match/failure_copies.h"
 
 #include <algorithm>
 #include <tuple>
 #include <utility>
 #include "config/fails_to.h"
+#include "daemon/log/assert.h"
 #include "daemon/pipeline/framework_errors.h"
 #include "proto/stack_trace.h"
 
@@ -21,13 +22,13 @@ std::string reason_of_copy(const proto::Publish& publish, const proto::ContentHe
 
 }  // namespace
 
-FailureWatch::FailureWatch(const SessionState& state, const InputIndex::Entry& entry,
+FailureWatch::FailureWatch(const BrokerAccount& account, const InputIndex::Entry& entry,
                            std::shared_ptr<const config::QueuePlan> plan, const ParsedHeader& header)
-    : index_(state.shared.input_index),
+    : index_(entry.index_),
       entry_(entry),
       plan_(std::move(plan)),
-      vhost_(state.vhost),
-      user_(state.broker_user),
+      vhost_(account.vhost),
+      user_(account.user),
       message_id_(header.text(proto::message_id)),
       run_(header.slip.run_id) {
   begin_body();
@@ -43,7 +44,7 @@ void FailureWatch::add(Bytes piece) {
 }
 
 void FailureWatch::set_open(bool is_open) {
-  const std::lock_guard lock(index_.mutex_);
+  const IndexLock lock(index_.mutex_);
   if (std::exchange(is_open_, is_open) == is_open) return;
   if (const auto body = std::move(reader_)) body_ = body->finish();
   auto& of_plan = index_.watched_[plan_.get()];
@@ -56,7 +57,7 @@ void FailureWatch::set_open(bool is_open) {
 }
 
 std::string FailureWatch::take_failure(bool is_settled) {
-  const std::lock_guard lock(index_.mutex_);
+  const IndexLock lock(index_.mutex_);
   if (is_settled && settled_number_ == 0) {
     settled_number_ = ++index_.watched_settlements_;
     for (const auto& reason : std::exchange(shared_failures_, {})) {
@@ -67,25 +68,24 @@ std::string FailureWatch::take_failure(bool is_settled) {
 }
 
 std::optional<Destination> FailureWatch::unmatched_publish() const {
-  const std::lock_guard lock(index_.mutex_);
+  const IndexLock lock(index_.mutex_);
   return unmatched_;
 }
 
 bool FailureWatch::close() {
-  const std::lock_guard lock(index_.mutex_);
+  const IndexLock lock(index_.mutex_);
   is_closing_ = true;
   return arriving_count_ == 0 && failure_.empty();
 }
 
-std::unique_ptr<FailureCopy> FailureCopy::begin(const SessionState& state, uint16_t channel,
+std::unique_ptr<FailureCopy> FailureCopy::begin(InputIndex& index, const Sender& sender,
                                                 const proto::Publish& publish, const ParsedHeader& header) {
-  InputIndex& index = state.shared.input_index;
   // The slip's position does not count, because a framework may change the types of numbers.
   const std::string_view run = header.slip.run_id, id = header.text(proto::message_id);
   auto copy = std::make_unique<FailureCopy>(index);
   copy->reason_ = reason_of_copy(publish, header);
   copy->to_ = {std::string(publish.exchange), std::string(publish.routing_key)};
-  const std::lock_guard lock(index.mutex_);  // it ends before `copy`, whose end takes it
+  const IndexLock lock(index.mutex_);  // it ends before `copy`, whose end takes it
   copy->settled_before_count_ = index.watched_settlements_;
   for (const auto& [plan, inputs] : index.watched_) {
     const config::FailsTo* const rule =
@@ -93,12 +93,12 @@ std::unique_ptr<FailureCopy> FailureCopy::begin(const SessionState& state, uint1
     if (rule == nullptr) continue;
     copy->body_.want_member(rule->id_member);
     for (const auto& input : inputs) {
-      if (input->is_closing_ || input->vhost_ != state.vhost || input->user_ != state.broker_user ||
-          (!run.empty() && run != input->run_))
+      if (input->is_closing_ || input->vhost_ != sender.account.vhost ||
+          input->user_ != sender.account.user || (!run.empty() && run != input->run_))
         continue;
       const bool have_ids = !id.empty() && !input->message_id_.empty();
       const bool has_id = have_ids && id == input->message_id_, has_slip = !run.empty();
-      const bool is_on_connection = input->entry_.inbox_ == state.inbox;
+      const bool is_on_connection = input->entry_.inbox_.get() == sender.session;
       // Other connections send new jobs to the step's own queue.
       if (is_on_connection || !publish.exchange.empty() || publish.routing_key != plan->queue)
         copy->open_inputs_.push_back(input);
@@ -110,7 +110,7 @@ std::unique_ptr<FailureCopy> FailureCopy::begin(const SessionState& state, uint1
       // If it is cut off, a header like this one is reason enough not to call the attempt a success.
       const bool fits = has_id || (may_have_body && has_slip);
       copy->candidates_.push_back({input, rule, has_id, may_have_body, is_on_connection,
-                                   is_on_connection && input->entry_.input_.channel == channel, fits});
+                                   is_on_connection && input->entry_.input_.channel == sender.channel, fits});
     }
   }
   if (copy->candidates_.empty()) return nullptr;
@@ -119,7 +119,7 @@ std::unique_ptr<FailureCopy> FailureCopy::begin(const SessionState& state, uint1
 
 bool FailureCopy::end_body() {
   BodyMarks body = body_.finish();
-  const std::lock_guard lock(index_.mutex_);
+  const IndexLock lock(index_.mutex_);
   for (Candidate& each : candidates_) {
     BodyMarks& original = each.input->body_;
     const std::string &id = body.members[each.rule->id_member],
@@ -133,25 +133,24 @@ bool FailureCopy::end_body() {
   return std::ranges::any_of(candidates_, &Candidate::fits);
 }
 
-FailureCopy::~FailureCopy() {
-  const std::lock_guard lock(index_.mutex_);
+void FailureCopy::end() {
+  const IndexLock lock(index_.mutex_);
   blame();
   if (std::ranges::none_of(candidates_, &Candidate::fits)) {
     for (const auto& input : open_inputs_) input->unmatched_ = to_;
   }
   for (const Candidate& each : candidates_) {
     FailureWatch& input = *each.input;
+    BELLHOP_ASSERT(input.arriving_count_ != 0, "an input counts each copy that may be its own");
     input.arriving_count_--;
     if (input.is_open_ && (!input.failure_.empty() || (input.is_closing_ && input.arriving_count_ == 0)))
       input.entry_.post(InputNews::failure_copy);
   }
 }
 
-// A worker sends the copy and then settles, but its settlement may overtake. So the first input that was
-// settled since the copy began has failed, or else the next that will be, or else the last that was.
-// On the copy's own channel none overtakes, since the copy ends at its turn in that channel's order.
+// Rules 6 to 8.
 void FailureCopy::blame() const {
-  const auto rank = [this](const Candidate& each) {
+  const auto rank = [this](const Candidate& each) BELLHOP_INDEX_LOCKED {
     const uint64_t number = each.input->settled_number_;
     const int when = number > settled_before_count_ && !each.is_on_channel ? 0 : number == 0 ? 1 : 2;
     return std::tuple(!each.is_on_connection, when, when == 0 ? number : ~number);
@@ -168,6 +167,7 @@ void FailureCopy::blame() const {
   }
   const auto reason = std::make_shared<std::string>(reason_);
   for (const Candidate* each : first) {
+    BELLHOP_ASSERT(each->input->settled_number_ == 0, "only unsettled inputs share a failure");
     std::erase_if(each->input->shared_failures_, [](const auto& other) { return other->empty(); });
     each->input->shared_failures_.push_back(reason);
   }
