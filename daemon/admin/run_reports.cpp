@@ -1,7 +1,6 @@
 #include "daemon/admin/run_reports.h"
 
 #include <algorithm>
-#include <cctype>
 #include <nlohmann/json.hpp>
 
 #include "daemon/base/epoch.h"
@@ -22,12 +21,6 @@ constexpr size_t run_groups_max = 50;  // of a virtual host
 
 std::string body_of(const Json& json) {
   return json_output(json, -1);
-}
-
-// bellhop's own run ids are UUIDs. Any other is a header's text.
-bool is_own_run_id(const std::string& run) {
-  return run.size() == 36 &&
-         std::ranges::all_of(run, [](unsigned char each) { return each == '-' || std::isxdigit(each) != 0; });
 }
 
 Json group_json(const RunGroup& group, const std::string& vhost) {
@@ -54,6 +47,7 @@ std::string failed_runs_body(const RunList& list, std::vector<Json> groups, bool
   Json runs = Json::array();
   for (const RunSummary& summary : list.runs) {
     runs.push_back(to_json(summary, with_texts));
+    if (with_texts) runs.back()["headline"] = headline_of(summary.reason);
     if (!with_texts && !is_own_run_id(summary.run)) runs.back()["run"] = nullptr;
   }
   return body_of({{"runs", runs},

@@ -14,6 +14,8 @@
 #include "daemon/log/log.h"
 #include "daemon/metrics/waits.h"
 #include "daemon/os/scratch_file.h"
+#include "daemon/problems/problem_list.h"
+#include "daemon/runs/run_json.h"
 #include "proto/itinerary.h"
 
 namespace bellhop {
@@ -117,7 +119,7 @@ std::optional<config::QueuePlan> current_plan(const config::Config& config, cons
 }
 
 // Leaves out the warnings that a reload has answered.
-void add_worker_warnings(Json& out, const Meter& meter, const config::Config& config) {
+void add_worker_warnings(Json& out, const Meter& meter, const config::Config& config, bool with_texts) {
   for (const char* key : {"acked_copies", "unmatched_copies", "requeue_loops"}) out[key] = Json::array();
   for (const auto& [name, step, exchange, routing_key, old_rule] : meter.acked_copies()) {
     const auto plan = current_plan(config, name, step);
@@ -134,8 +136,10 @@ void add_worker_warnings(Json& out, const Meter& meter, const config::Config& co
   }
   for (const auto& [name, step, run, requeues] : meter.requeue_loops().current(RequeueLoops::Clock::now())) {
     if (const auto plan = current_plan(config, name, step); plan && plan->retry_ms.empty())
-      out["requeue_loops"].push_back(
-          {{"pipeline", name}, {"step", step}, {"run", run}, {"requeues", requeues}});
+      out["requeue_loops"].push_back({{"pipeline", name},
+                                      {"step", step},
+                                      {"run", with_texts || is_own_run_id(run) ? run : ""},
+                                      {"requeues", requeues}});
   }
 }
 
@@ -221,7 +225,7 @@ Json checks(const AdminSources& sources, bool& all_ok) {
 
 }  // namespace
 
-std::string status_json(const AdminSources& sources, const nlohmann::ordered_json* depths) {
+std::string status_json(const AdminSources& sources, bool with_texts, const nlohmann::ordered_json* depths) {
   const Meter& meter = *sources.meter;
   const auto all_names = meter.names();  // before the totals, which may then know more
   const MetricNames& names = *all_names;
@@ -262,7 +266,7 @@ std::string status_json(const AdminSources& sources, const nlohmann::ordered_jso
   for (const config::Pipeline& each : config->pipelines)
     out["rules"][each.name] = config::rules_hash(each, *config);
   out["steps"] = steps(names, totals);
-  add_worker_warnings(out, meter, *config);
+  add_worker_warnings(out, meter, *config, with_texts);
   out["slips_finished"] = by_name(totals.slips_finished, names.pipelines);
   if (depths != nullptr) out["depths"] = *depths;
   out["run_events"] = {{"tracked", sources.config()->tracks_runs()},
@@ -292,6 +296,7 @@ std::string status_json(const AdminSources& sources, const nlohmann::ordered_jso
                    {"scratch_bytes", sources.scratch_bytes()}};
   out["scratch_problem"] = recent_scratch_failure(fixed_wait_ms("refusing", 60'000));
   out["log_lines_dropped"] = log_lines_dropped();
+  out["problems"] = problems_of_status(out);
   // What a client calls itself may be anything.
   return json_output(out);
 }

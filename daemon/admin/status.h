@@ -8,8 +8,9 @@
 
 namespace bellhop {
 
-// Any thread.
+// Any thread. Without `with_texts`, it leaves out run ids that a sender has chosen.
 // `depths`, unless it is null, becomes the member of that name.
-std::string status_json(const AdminSources& sources, const nlohmann::ordered_json* depths = nullptr);
+std::string status_json(const AdminSources& sources, bool with_texts,
+                        const nlohmann::ordered_json* depths = nullptr);
 
 }  // namespace bellhop

@@ -5,11 +5,8 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "config/problems.h"
-#include "config/queue_names.h"
 #include "daemon/base/duration_text.h"
 #include "daemon/base/printable.h"
-#include "daemon/base/shell_word.h"
 
 namespace bellhop {
 
@@ -26,11 +23,6 @@ std::string in_vhost(const Json& depths, const Json& object) {
   return depths.at("vhosts").size() > 1 ? " in vhost " + name_at(object, "vhost") : "";
 }
 
-std::string peek_arguments(const Json& finding) {
-  const std::string vhost = name_at(finding, "vhost");
-  return shell_word(name_at(finding, "queue")) + (vhost == "/" ? "" : " --vhost " + shell_word(vhost));
-}
-
 std::string depth_text(const Json& number) {
   return number.is_null() ? "?" : std::to_string(number.get<uint64_t>());
 }
@@ -38,14 +30,6 @@ std::string depth_text(const Json& number) {
 // 0 also if no sidecar has told it.
 uint64_t known_number(const Json& object, const char* key) {
   return object.contains(key) && !object.at(key).is_null() ? object.at(key).get<uint64_t>() : 0;
-}
-
-std::string losses_text(const Json& finding) {
-  const uint64_t lost = known_number(finding, "lost_workers");
-  if (lost == 0) return "";
-  return fmt::format(
-      "{:14}its worker may be crashing: this sidecar has retried {} with the reason \"worker lost\"\n", "",
-      lost == 1 ? "1 delivery" : std::to_string(lost) + " deliveries");
 }
 
 TableRow depth_headings(std::string first) {
@@ -78,36 +62,6 @@ void add_column(std::vector<TableRow>& rows, const Json& steps, const char* head
 }
 
 }  // namespace
-
-std::string findings_text(const nlohmann::ordered_json& depths) {
-  std::string out;
-  for (const Json& missing : depths.value("missing", Json::array()))
-    out += fmt::format("MISSING       {}{}; import what `bellhop topology` prints\n",
-                       printable_line(config::listed(missing.at("items").get<std::vector<std::string>>())),
-                       in_vhost(depths, missing));
-  for (const Json& finding : depths.at("findings")) {
-    const std::string kind = finding.at("kind");
-    const auto messages = finding.at("messages").get<uint64_t>();
-    const std::string has = fmt::format("{}{} has {} message{}", name_at(finding, "queue"),
-                                        in_vhost(depths, finding), messages, messages == 1 ? "" : "s");
-    if (kind == "no worker") {
-      out += fmt::format("NO WORKER     {} and no consumer, and its depth does not fall\n", has);
-    } else if (kind == "no consumer") {
-      out +=
-          fmt::format("NO WORKER?    {} and no consumer; look again in 5 s to rule out HTTP workers\n", has);
-    } else if (kind == "removed") {
-      out += fmt::format("REMOVED       {}, but a reload has removed {}\n", has,
-                         name_at(finding, "queue").starts_with(config::wait_prefix)
-                             ? "its delay; they return by themselves"
-                             : "it from its pipeline; the log says what to do");
-    } else {
-      const char* const label = kind == "dead" ? "DEAD LETTERS" : kind == "failed" ? "FAILED RUNS" : "PARKED";
-      out += fmt::format("{:<13} {}; `bellhop peek {}` says why\n", label, has, peek_arguments(finding));
-    }
-    out += losses_text(finding);
-  }
-  return out;
-}
 
 void add_unsettled_column(std::vector<TableRow>& rows, const std::vector<uint64_t>& ages_ms, size_t notes) {
   if (std::ranges::all_of(ages_ms, [](uint64_t ms) { return ms == 0; })) return;

@@ -1,5 +1,4 @@
-// What depths/depths_json.h writes, for a terminal. Both functions throw nlohmann's exceptions for other
-// JSON.
+// What depths/depths_json.h writes, for a terminal. Other JSON throws nlohmann's exceptions.
 #pragma once
 
 #include <cstdint>
@@ -11,8 +10,6 @@
 
 namespace bellhop {
 
-// A line for each finding, with the command that helps. Empty: there is none.
-std::string findings_text(const nlohmann::ordered_json& depths);
 // A table for each pipeline, and one of the other queues; each begins with an empty line.
 std::string depths_tables(const nlohmann::ordered_json& depths);
 

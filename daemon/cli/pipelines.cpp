@@ -15,6 +15,8 @@
 #include "daemon/cli/depths_text.h"
 #include "daemon/depths/depths_json.h"
 #include "daemon/depths/worker_watch.h"
+#include "daemon/problems/problem_list.h"
+#include "daemon/problems/problem_text.h"
 
 namespace bellhop {
 
@@ -78,7 +80,7 @@ void print_depths(const Json& depths, const PipelinesOptions& options, std::ostr
     out << json_output(depths, options.watch ? -1 : 2);
   } else {
     if (options.watch) out << "\033[H\033[2J";
-    const std::string findings = findings_text(depths), tables = depths_tables(depths);
+    const std::string findings = problems_text(problems_of_depths(depths)), tables = depths_tables(depths);
     out << findings << (findings.empty() && !tables.empty() ? tables.substr(1) : tables);
     if (tables.empty()) out << "the configuration has no pipeline\n";
   }

@@ -10,7 +10,8 @@
 #include "daemon/base/size_text.h"
 #include "daemon/base/text_table.h"
 #include "daemon/cli/depths_text.h"
-#include "daemon/metrics/disk_space.h"
+#include "daemon/problems/problem_list.h"
+#include "daemon/problems/problem_text.h"
 
 namespace bellhop {
 
@@ -45,117 +46,20 @@ void make_printable(Json& json) {
   for (Json& each : json) make_printable(each);
 }
 
-std::string worker_warnings(const Json& status) {
-  const auto step = [](const Json& each) {
-    return each.value("pipeline", "") + "." + each.value("step", "");
-  };
-  std::string out;
-  const auto advise = [&](const Json& each, const std::string& addition) {
-    out += fmt::format("copy, ack     {} acknowledged after a copy; if that went to an error queue, add {}\n",
-                       step(each), addition);
-  };
-  for (const Json& each : status.value("acked_copies", Json::array())) advise(each, each.value("line", ""));
-  for (const Json& each : status.value("unmatched_copies", Json::array())) {
-    if (each.value("listed", false))
-      out += fmt::format(
-          "copy, ack     {} acknowledged after a publish to {} that fits no input;\n"
-          "              if that reported a failure, make the worker nack instead\n",
-          step(each), each.value("entry", ""));
-    else
-      advise(each, each.value("entry", "") + " to fails_to");
-  }
-  for (const Json& each : status.value("requeue_loops", Json::array()))
-    out += fmt::format("LOOPING       {} has requeued {} {} times; give the step `retry`\n", step(each),
-                       each.value("run", "").empty() ? "messages" : "run " + each.value("run", ""),
-                       count(each.at("requeues")));
-  return out;
-}
-
 // An older daemon reports none.
 std::string pipeline_rules(const Json& status) {
   std::string out;
   const Json rules = status.value("rules", Json::object());
   for (const auto& each : rules.items())
     out += fmt::format("pipeline      {}, rules {}\n", each.key(), each.value().get<std::string>());
-  return out + worker_warnings(status);
-}
-
-std::string long_wait_line(const Json& wait) {
-  const auto text = [&wait](const char* key) { return wait.at(key).get<std::string>(); };
-  const bool is_upload = text("kind") == "publish" && text("for").starts_with("store ");
-  return fmt::format("WAITING       {}{}: {} held for {} s, waiting for {} since {}{}\n{}", text("kind"),
-                     text("queue").empty() ? "" : " from " + text("queue"), count(wait.at("count")),
-                     count(wait.at("seconds")), text("for"), text("since"),
-                     is_upload ? "; see claim_check.inline_fallback" : "",
-                     text("reason").empty() ? "" : "              " + text("reason") + "\n");
-}
-
-std::string trouble(const Json& status) {
-  std::string out;
-  for (const Json& check : status.at("checks")) {
-    if (!check.at("ok").get<bool>())
-      out += fmt::format("NOT READY     {}: {}\n", check.at("name").get<std::string>(),
-                         check.at("text").get<std::string>());
-  }
-  if (const Json& config = status.at("config"); !config.at("last_reload_successful").get<bool>()) {
-    out += "RELOAD FAILED the configuration before it is in use\n";
-    for (const Json& problem : config.at("problems"))
-      out += "              " + problem.get<std::string>() + "\n";
-  }
-  if (status.at("broker").at("blocked") != 0)
-    out +=
-        fmt::format("BLOCKED       the broker takes no publishes of {} sessions: its memory or disk alarm\n",
-                    count(status.at("broker").at("blocked")));
-  for (const Json& refused : status.value("sessions_refused", Json::array())) {
-    if (refused.at("recent").get<bool>())
-      out += fmt::format("REFUSING      connections at limits.{}, {} since the start; raise it and reload\n",
-                         refused.at("limit").get<std::string>(), count(refused.at("count")));
-  }
-  if (const std::string problem = status.value("scratch_problem", ""); !problem.empty())
-    out += "SCRATCH DISK  " + problem + "; make room, or set TMPDIR\n";
-  if (status.at("held") != 0)
-    out += fmt::format(
-        "HELD          {} deliveries wait for a store, an identity or a step; the log says which\n",
-        count(status.at("held")));
-  for (const Json& each : status.value("waits_for", Json::array())) {
-    if (status.at("held") != 0) out += "              this sidecar lacks " + each.get<std::string>() + "\n";
-  }
-  for (const Json& wait : status.value("long_waits", Json::array())) out += long_wait_line(wait);
-  for (const Json& queue : status.value("timed_out_consumers", Json::array()))
-    out += fmt::format(
-        "TIMED OUT     a consumer of {} has not come back since bellhop closed its channel; if its library\n"
-        "              recovers only connections, set on_timeout: close_connection\n",
-        queue.get<std::string>());
-  if (status.contains("spool")) {
-    const Json& spool = status.at("spool");
-    if (spool.at("waiting") != 0)
-      out += fmt::format("SPOOLED       {} messages wait on disk, the oldest for {} s; the log says why\n",
-                         count(spool.at("waiting")), count(spool.at("oldest_seconds")));
-    if (spool.at("set_aside") != 0)
-      out +=
-          fmt::format("SET ASIDE     {} messages; `bellhop spool list --set-aside --config FILE` says why\n",
-                      count(spool.at("set_aside")));
-    if (spool.at("damaged_files") != 0)
-      out += fmt::format("DAMAGED       {} files of the spool; their messages are not sent\n",
-                         count(spool.at("damaged_files")));
-  }
-  if (status.contains("depths")) out += findings_text(status.at("depths"));
-  return out.empty() ? "ready\n" : out;
-}
-
-std::string full_disks(const Json& status) {
-  std::string out;
-  for (const Json& store : status.at("stores")) {
-    if (!store.contains("disk")) continue;
-    const DiskSpace disk{
-        store.at("disk").at("size_bytes").get<uint64_t>(), store.at("disk").at("free_bytes").get<uint64_t>(),
-        store.at("disk").value("inodes", uint64_t{0}), store.at("disk").value("free_inodes", uint64_t{0})};
-    if (disk.size_bytes != 0 && disk.used_percent() >= DiskSpace::warning_percent)
-      out += fmt::format(
-          "LOW ON SPACE  the disk of store '{}' is {} % full, with {} left; see `bellhop stores`\n",
-          store.at("name").get<std::string>(), disk.used_percent(), disk.room_text());
-  }
   return out;
+}
+
+// An older daemon sends no list.
+std::string trouble(const Json& status) {
+  const Json problems = status.contains("problems") ? status.at("problems") : problems_of_status(status);
+  const bool is_ready = problems.empty() || problems.front().at("severity") == "warning";
+  return (is_ready ? "ready\n" : "") + problems_text(problems);
 }
 
 std::string dropped_publishes(const Json& status) {
@@ -309,11 +213,12 @@ std::string sessions(const Json& status) {
 Result<std::string> status_text(const std::string& json) {
   try {
     Json status = Json::parse(json);
+    const std::string problems = trouble(status);
     make_printable(status);
     const Json& config = status.at("config");
     const Json& broker = status.at("broker");
     const Json& memory = status.at("memory");
-    return trouble(status) + full_disks(status) +
+    return problems +
            fmt::format("bellhop       {} {} pid {}, since {}, log level {}\n",
                        status.at("service").get<std::string>(), status.at("version").get<std::string>(),
                        count(status.at("pid")), status.at("started_at").get<std::string>(),

@@ -35,13 +35,15 @@ std::string masked_line(std::string_view line, std::string_view type) {
   return masked;
 }
 
-std::string title_of_exception(const proto::ExceptionLine& exception) {
+using ShowLine = std::string (*)(std::string_view line, std::string_view type);
+
+std::string title_of_exception(const proto::ExceptionLine& exception, ShowLine show) {
   return std::string(exception.type) +
-         (exception.message.empty() ? "" : ": " + masked_line(exception.message, exception.type));
+         (exception.message.empty() ? "" : ": " + show(exception.message, exception.type));
 }
 
 // A text of many lines is most likely a command's log, which has the failure near its end.
-std::string title_of_text(std::string_view text) {
+std::string title_of_text(std::string_view text, ShowLine show) {
   constexpr size_t lines_max = 4;
   if (const size_t omission = text.rfind(proto::omitted_lines); omission != std::string_view::npos)
     text.remove_prefix(omission + proto::omitted_lines.size());
@@ -50,22 +52,30 @@ std::string title_of_text(std::string_view text) {
     if (const std::string_view line = trimmed(take_line(text)); !line.empty()) lines.push_back(line);
   }
   return joined(std::span(lines).last(std::min(lines.size(), lines_max)), " ",
-                [](std::string_view line) { return masked_line(line, ""); });
+                [show](std::string_view line) { return show(line, ""); });
+}
+
+std::string title_of_reason(std::string_view reason, ShowLine show) {
+  const std::string text = proto::shortened_reason(reason);  // a run event has no more of it
+  auto exceptions = proto::exceptions_in(text);
+  if (exceptions.empty()) return title_of_text(proto::without_preamble(text), show);
+  // Python and PHP print the cause first.
+  if (!exceptions.back().is_cause) std::ranges::reverse(exceptions);
+  std::string title = title_of_exception(exceptions.front(), show);
+  if (exceptions.size() == 1) return title;
+  if (const std::string cause = title_of_exception(exceptions.back(), show); !title.ends_with(cause))
+    title.append(cause_separator).append(cause);
+  return title;
 }
 
 }  // namespace
 
 std::string group_title_of(std::string_view reason) {
-  const std::string text = proto::shortened_reason(reason);  // a run event has no more of it
-  auto exceptions = proto::exceptions_in(text);
-  if (exceptions.empty()) return title_of_text(proto::without_preamble(text));
-  // Python and PHP print the cause first.
-  if (!exceptions.back().is_cause) std::ranges::reverse(exceptions);
-  std::string title = title_of_exception(exceptions.front());
-  if (exceptions.size() == 1) return title;
-  if (const std::string cause = title_of_exception(exceptions.back()); !title.ends_with(cause))
-    title.append(cause_separator).append(cause);
-  return title;
+  return title_of_reason(reason, masked_line);
+}
+
+std::string headline_of(std::string_view reason) {
+  return title_of_reason(reason, [](std::string_view line, std::string_view) { return std::string(line); });
 }
 
 // SplitMix64's rounds mix the hash. With the legacy id's one round, similar titles would share an id too

@@ -15,6 +15,8 @@ inline constexpr std::string_view cause_separator = " <- ";
 
 // What the failures of a group have in common, as one line of UTF-8: "ValueError: no customer '#'".
 std::string group_title_of(std::string_view reason);
+// The same line for one failure, with its values: "ValueError: no customer 'ana'".
+std::string headline_of(std::string_view reason);
 // Hexadecimal digits. People keep them in scripts, so they must select the same in every release.
 std::string group_id_of(std::string_view title);
 // The id that 0.6.0 printed, which stands for the whole reason with its numbers masked.

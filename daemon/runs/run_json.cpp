@@ -1,5 +1,8 @@
 #include "daemon/runs/run_json.h"
 
+#include <algorithm>
+#include <cctype>
+
 #include "daemon/base/epoch.h"
 #include "daemon/runs/run_advice.h"
 
@@ -74,6 +77,11 @@ Json to_json(const RunHistory& history, bool with_texts, std::optional<QueueCoun
   Json& events = json["events"] = Json::array();
   for (const RunEntry& entry : history.entries) events.push_back(entry_json(entry, with_texts));
   return json;
+}
+
+bool is_own_run_id(const std::string& run) {
+  return run.size() == 36 &&
+         std::ranges::all_of(run, [](unsigned char each) { return each == '-' || std::isxdigit(each) != 0; });
 }
 
 }  // namespace bellhop

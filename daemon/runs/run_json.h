@@ -13,4 +13,7 @@ nlohmann::ordered_json to_json(const RunSummary& run, bool with_texts);
 nlohmann::ordered_json to_json(const RunHistory& history, bool with_texts,
                                std::optional<QueueCounts> counts = {});
 
+// bellhop's own run ids are UUIDs. Any other is a header's text.
+bool is_own_run_id(const std::string& run);
+
 }  // namespace bellhop

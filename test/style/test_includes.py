@@ -47,6 +47,7 @@ MAY_INCLUDE = {
     "daemon/pipeline": [*COMMON, "daemon/claims", "daemon/broker"],
     "daemon/topology": [*COMMON, "daemon/broker", "daemon/claims", "daemon/pipeline"],
     "daemon/depths": [*COMMON, "daemon/broker", "daemon/pipeline", "daemon/topology"],
+    "daemon/problems": COMMON,
     # It knows no session and no frame, so it serves any protocol.
     "daemon/proxy/events": [*COMMON, "daemon/runs", "daemon/traces"],
     # It knows no channel and no session, so each of its rules can be tested alone.
@@ -67,12 +68,13 @@ MAY_INCLUDE = {
     "daemon/local_client": [*COMMON, "daemon/wire", "daemon/broker", "daemon/proxy/context"],
     "daemon/http_api": [*COMMON, "daemon/broker", "daemon/httpio", "daemon/listen", "daemon/local_client",
                         "daemon/pipeline", "daemon/proxy/context", "daemon/proxy/channel"],
-    "daemon/admin": [*COMMON, "daemon/httpio", "daemon/broker", "daemon/depths", "daemon/runs", "daemon/topology"],
+    "daemon/admin": [*COMMON, "daemon/httpio", "daemon/broker", "daemon/depths", "daemon/runs", "daemon/topology",
+                     "daemon/problems"],
     "daemon/app": [*PROXY, "daemon/runs", "daemon/claims/drivers", "daemon/listen", "daemon/proxy/context",
                    "daemon/proxy/session", "daemon/http_api", "daemon/admin", "daemon/traces", "daemon/amqp10"],
     "daemon/cli": [*COMMON, "daemon/httpio", "daemon/claims", "daemon/claims/codec", "daemon/claims/drivers",
                    "daemon/broker", "daemon/spool", "daemon/depths", "daemon/app", "daemon/cli/explain",
-                   "daemon/topology"],
+                   "daemon/topology", "daemon/problems"],
     # It asks the sessions' own code where a publish goes.
     "daemon/cli/explain": [*COMMON, "daemon/pipeline", "daemon/proxy/publish"],
     "daemon/cli/parser": [*COMMON, "daemon/cli", "daemon/cli/explain"],

@@ -182,7 +182,13 @@ TEST_CASE("a client's name cannot break /status, nor the terminal it is printed 
   REQUIRE(text);
   CHECK(text.value().find('\x1b') == std::string::npos);
   CHECK(text.value().find("shop\\x1b[2J") != std::string::npos);
-  CHECK(text.value().starts_with("NOT READY     broker: not reached yet, bellhop is trying\n"));
+  CHECK(text.value().starts_with(
+      "NOT READY     broker: not reached yet, bellhop is trying; next: `bellhop doctor`\n"));
+  auto other_release = nlohmann::ordered_json::parse(json);
+  other_release["problems"][0]["kind"] = "newer";
+  CHECK(status_text(other_release.dump()).value().starts_with("NEWER         broker: "));
+  other_release.erase("problems");
+  CHECK(status_text(other_release.dump()).value() == text.value());
   CHECK_FALSE(status_text("{}"));
   CHECK_FALSE(status_text("<html>"));
 }

@@ -6,6 +6,13 @@
 
 using namespace bellhop;
 
+TEST_CASE("a headline is the exception with its values", "[groups]") {
+  CHECK(headline_of("exhausted 2 attempts: Traceback (most recent call last):\n  File \"w.py\", line 3\n"
+                    "ValueError: no customer 'ana'\n") == "ValueError: no customer 'ana'");
+  CHECK(headline_of("exhausted 3 attempts") == "exhausted 3 attempts");
+  CHECK(headline_of("").empty());
+}
+
 TEST_CASE("a title masks values", "[groups]") {
   const std::pair<const char*, const char*> cases[] = {
       {"Duplicate entry 'Pat O'Brien' for key 'name'", "Duplicate entry '#' for key 'name'"},

@@ -30,7 +30,7 @@ class Witness {
       seen_ += (seen_.empty() ? "" : ", ") + std::string(event_names[event.what.index()]);
       if (event.run) seen_ += std::string(" (") + proto::name_of(event.run->outcome) + ")";
       message = event.message();
-      run = event.run;
+      if (event.run) run = event.run;
     });
   }
   ~Witness() { rig_.shared.listeners.clear(); }

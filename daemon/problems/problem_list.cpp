@@ -1,0 +1,266 @@
+#include "daemon/problems/problem_list.h"
+
+#include <fmt/format.h>
+
+#include <array>
+#include <nlohmann/json.hpp>
+
+#include "config/problems.h"
+#include "config/queue_names.h"
+#include "daemon/base/shell_word.h"
+#include "daemon/metrics/disk_space.h"
+
+namespace bellhop {
+
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+// critical: traffic stands still. warning: `status` still begins with "ready".
+enum class ProblemSeverity : uint8_t { critical, error, warning };
+
+struct ListedProblem {
+  const char* kind;
+  ProblemSeverity severity;
+  std::string subject, text, command;
+  std::string brief = {};  // follows the kind in a terminal; empty: `text` does
+  std::vector<std::string> details = {};
+};
+
+class ProblemList {
+ public:
+  void add_readiness(const Json& status) {
+    for (const Json& check : status.at("checks")) {
+      const std::string name = text_of(check, "name"), text = name + ": " + text_of(check, "text");
+      if (check.at("ok") != true) {
+        add({"not ready", critical, name, text, name == "draining" ? "" : "bellhop doctor"});
+      } else if (name == "broker" && status.at("broker").at("up") != true) {
+        add({"spooling", warning, name, text, ""});
+      }
+    }
+    if (const Json& file = status.at("config"); file.at("last_reload_successful") != true)
+      add({"reload failed", error, "configuration",
+           "The last reload failed, so the configuration before it is in use", "bellhop check",
+           "the configuration before it is in use", texts_of(file, "problems")});
+  }
+
+  void add_refusals(const Json& status) {
+    if (const uint64_t blocked = number_of(status.at("broker"), "blocked"); blocked != 0)
+      add({"blocked", critical, "broker",
+           "the broker takes no publishes of " + amount(blocked, "session") +
+               " during its memory or disk alarm",
+           "rabbitmq-diagnostics alarms"});
+    for (const Json& refused : list_of(status, "sessions_refused")) {
+      if (refused.at("recent") != true) continue;
+      const std::string limit = "limits." + text_of(refused, "limit");
+      const std::string where =
+          fmt::format("at {}, {} since the start; raise it and reload", limit, number_of(refused, "count"));
+      add({"refusing", critical, limit, "connections are refused " + where, "bellhop reload",
+           "connections " + where});
+    }
+    if (const std::string failure = text_of(status, "scratch_problem"); !failure.empty())
+      add({"scratch disk", critical, "scratch files", failure + "; make room, or set TMPDIR",
+           "bellhop doctor"});
+  }
+
+  void add_waits(const Json& status) {
+    if (const uint64_t held = number_of(status, "held"); held != 0) {
+      std::vector<std::string> lacking = texts_of(status, "waits_for");
+      for (std::string& each : lacking) each.insert(0, "this sidecar lacks ");
+      const std::string cause = " for a store, an identity or a step; the log says which";
+      add({"held", critical, "deliveries", amount(held, "delivery waits", "deliveries wait") + cause,
+           "bellhop doctor", std::to_string(held) + " deliveries wait" + cause, lacking});
+    }
+    for (const Json& wait : list_of(status, "long_waits")) add_long_wait(wait);
+    for (const std::string& queue : texts_of(status, "timed_out_consumers"))
+      add({"timed out",
+           critical,
+           queue,
+           "a consumer of " + queue + " has not come back since bellhop closed its channel",
+           "bellhop explain --queue " + shell_word(queue),
+           "",
+           {"if its library recovers only connections, set on_timeout: close_connection"}});
+  }
+
+  void add_spool(const Json& spool) {
+    if (const uint64_t waiting = number_of(spool, "waiting"); waiting != 0)
+      add({"spooled", error, "spool",
+           fmt::format("{} on disk, the oldest for {} s; the log says why",
+                       amount(waiting, "message waits", "messages wait"), number_of(spool, "oldest_seconds")),
+           "bellhop spool list"});
+    if (const uint64_t aside = number_of(spool, "set_aside"); aside != 0)
+      add({"set aside", error, "spool", amount(aside, "message is", "messages are") + " set aside",
+           "bellhop spool list --set-aside", amount(aside, "message")});
+    if (const uint64_t files = number_of(spool, "damaged_files"); files != 0)
+      add({"damaged", error, "spool",
+           "the spool has " + amount(files, "damaged file") + ", whose messages are not sent",
+           "bellhop doctor"});
+  }
+
+  void add_depths(const Json& depths) {
+    // With one virtual host there is no need to say which.
+    const auto vhost_of = [&depths](const Json& each) {
+      return depths.at("vhosts").size() > 1 ? " in vhost " + text_of(each, "vhost") : "";
+    };
+    for (const Json& missing : list_of(depths, "missing")) {
+      const std::string items =
+          config::listed(texts_of(missing, "items")) + vhost_of(missing) + "; import the topology";
+      add({"missing", critical, "vhost " + text_of(missing, "vhost"), "the broker lacks " + items,
+           "bellhop topology", items});
+    }
+    for (const Json& finding : depths.at("findings")) add_queue(finding, vhost_of(finding));
+  }
+
+  void add_full_disks(const Json& status) {
+    for (const Json& store : status.at("stores")) {
+      const Json room = store.value("disk", Json::object());
+      const DiskSpace disk{number_of(room, "size_bytes"), number_of(room, "free_bytes"),
+                           number_of(room, "inodes"), number_of(room, "free_inodes")};
+      if (disk.size_bytes == 0 || disk.used_percent() < DiskSpace::warning_percent) continue;
+      const std::string name = "store '" + text_of(store, "name") + "'";
+      add({"low on space", warning, name,
+           fmt::format("the disk of {} is {} % full, with {} left", name, disk.used_percent(),
+                       disk.room_text()),
+           "bellhop stores"});
+    }
+  }
+
+  void add_workers(const Json& status) {
+    const auto add_step = [this](const char* kind, const Json& each, const std::string& deed,
+                                 std::string advice) {
+      const std::string step = text_of(each, "pipeline") + "." + text_of(each, "step");
+      add({kind, warning, step, step + " " + deed, "bellhop tap", "", {std::move(advice)}});
+    };
+    for (const Json& loop : list_of(status, "requeue_loops")) {
+      const std::string run = text_of(loop, "run");
+      add_step("looping", loop,
+               fmt::format("has requeued {} {} times", run.empty() ? "messages" : "run " + run,
+                           number_of(loop, "requeues")),
+               "give the step `retry`");
+    }
+    const auto add_unlisted = [&add_step](const Json& each, const std::string& addition) {
+      add_step("acked copy", each, "acknowledged after a copy",
+               "if that went to an error queue, add " + addition);
+    };
+    for (const Json& each : list_of(status, "acked_copies")) add_unlisted(each, text_of(each, "line"));
+    for (const Json& each : list_of(status, "unmatched_copies")) {
+      if (each.value("listed", false)) {
+        add_step("acked copy", each,
+                 "acknowledged after a publish to " + text_of(each, "entry") + " that fits no input",
+                 "if that reported a failure, make the worker nack instead");
+      } else {
+        add_unlisted(each, text_of(each, "entry") + " to fails_to");
+      }
+    }
+  }
+
+  Json json() const {
+    Json all = errors_;
+    all.insert(all.end(), warnings_.begin(), warnings_.end());
+    return all;
+  }
+
+ private:
+  using enum ProblemSeverity;
+
+  // An older daemon lacks some members, so these take a missing one as empty.
+  static std::string text_of(const Json& object, const char* key) { return object.value(key, std::string()); }
+  static Json list_of(const Json& object, const char* key) { return object.value(key, Json::array()); }
+  static std::vector<std::string> texts_of(const Json& object, const char* key) {
+    return list_of(object, key).get<std::vector<std::string>>();
+  }
+  static uint64_t number_of(const Json& object, const char* key) {
+    const Json number = object.value(key, Json());
+    return number.is_null() ? 0 : number.get<uint64_t>();
+  }
+  static std::string amount(uint64_t count, const std::string& one, const std::string& many = {}) {
+    return fmt::format("{} {}", count, count == 1 ? one : many.empty() ? one + "s" : many);
+  }
+
+  void add(const ListedProblem& problem) {
+    constexpr std::array severities{"critical", "error", "warning"};
+    Json& list = problem.severity == warning ? warnings_ : errors_;
+    list.push_back({{"kind", problem.kind},
+                    {"severity", severities[static_cast<size_t>(problem.severity)]},
+                    {"subject", problem.subject},
+                    {"text", problem.text},
+                    {"brief", problem.brief.empty() ? problem.text : problem.brief},
+                    {"details", problem.details},
+                    {"command", problem.command}});
+  }
+
+  void add_long_wait(const Json& wait) {
+    const std::string kind = text_of(wait, "kind"), queue = text_of(wait, "queue"),
+                      awaited = text_of(wait, "for");
+    ListedProblem problem{"waiting", critical, queue.empty() ? awaited : queue,
+                          fmt::format("{}{}: {} held for {} s, waiting for {} since {}", kind,
+                                      queue.empty() ? "" : " from " + queue, number_of(wait, "count"),
+                                      number_of(wait, "seconds"), awaited, text_of(wait, "since")),
+                          "bellhop doctor"};
+    if (kind == "publish" && awaited.starts_with("store "))
+      problem.text += "; see claim_check.inline_fallback";
+    if (const std::string reason = text_of(wait, "reason"); !reason.empty())
+      problem.details.push_back(reason);
+    add(problem);
+  }
+
+  void add_queue(const Json& finding, const std::string& in_its_vhost) {
+    const std::string kind = text_of(finding, "kind"), queue = text_of(finding, "queue"),
+                      vhost = text_of(finding, "vhost");
+    const uint64_t messages = number_of(finding, "messages");
+    const std::string has = queue + in_its_vhost + " has " + amount(messages, "message");
+    const std::string vhost_flag = vhost == "/" ? "" : " --vhost " + shell_word(vhost);
+    const std::string peek = "bellhop peek " + shell_word(queue) + vhost_flag;
+    const std::string watch = "bellhop pipelines --watch" + vhost_flag;
+    std::vector<std::string> losses;
+    if (const uint64_t lost = number_of(finding, "lost_workers"); lost != 0)
+      losses.push_back("its worker may be crashing: this sidecar has retried " +
+                       amount(lost, "delivery", "deliveries") + " with the reason \"worker lost\"");
+    const auto add_kept = [&](const char* listed_kind, const char* noun) {
+      add({listed_kind, error, queue, queue + in_its_vhost + " holds " + amount(messages, noun), peek, has});
+    };
+    if (kind == "no worker") {
+      add({"no worker", critical, queue, has + " and no worker, and its depth does not fall", watch,
+           has + " and no consumer, and its depth does not fall", losses});
+    } else if (kind == "no consumer") {
+      add({"no worker?", error, queue, has + " and no consumer; look again in 5 s to rule out HTTP workers",
+           watch, "", losses});
+    } else if (kind == "removed" && queue.starts_with(config::wait_prefix)) {
+      add({"removed", error, queue, has + ", but a reload has removed its delay; they return by themselves",
+           ""});
+    } else if (kind == "removed") {
+      add({"removed", error, queue,
+           has + ", but a reload has removed it from its pipeline; the log says what to do", peek});
+    } else if (kind == "dead") {
+      add_kept("dead letters", "dead letter");
+    } else if (kind == "failed") {
+      add_kept("failed runs", "failed run");
+    } else {
+      add_kept("parked", "parked message");
+    }
+  }
+
+  Json errors_ = Json::array(), warnings_ = Json::array();
+};
+
+}  // namespace
+
+nlohmann::ordered_json problems_of_status(const nlohmann::ordered_json& status) {
+  ProblemList list;
+  list.add_readiness(status);
+  list.add_refusals(status);
+  list.add_waits(status);
+  if (status.contains("spool")) list.add_spool(status.at("spool"));
+  if (status.contains("depths")) list.add_depths(status.at("depths"));
+  list.add_full_disks(status);
+  list.add_workers(status);
+  return list.json();
+}
+
+nlohmann::ordered_json problems_of_depths(const nlohmann::ordered_json& depths) {
+  ProblemList list;
+  list.add_depths(depths);
+  return list.json();
+}
+
+}  // namespace bellhop

@@ -1,0 +1,74 @@
+#include "daemon/problems/problem_list.h"
+
+#include <nlohmann/json.hpp>
+
+#include "daemon/problems/problem_text.h"
+#include "test/support/catch.h"
+
+using namespace bellhop;
+
+namespace {
+
+// Without `changes` the status is healthy, and has only members that every release sends.
+nlohmann::ordered_json problems_after(const std::string& changes) {
+  auto status = nlohmann::ordered_json::parse(R"({"checks": [{"name": "broker", "ok": true, "text": "fine"}],
+      "config": {"last_reload_successful": true}, "broker": {"up": true}, "stores": []})");
+  status.merge_patch(nlohmann::ordered_json::parse("{" + changes + "}"));
+  return problems_of_status(status);
+}
+
+std::string queue_finding(const std::string& kind) {
+  return R"("depths": {"vhosts": ["v"], "findings": [{"vhost": "v", "queue": "a b", "messages": 1, "kind": ")" +
+         kind + "\"}]}";
+}
+
+}  // namespace
+
+TEST_CASE("each kind of problem has a severity, a subject and a command", "[problems]") {
+  const std::pair<std::string, const char*> rows[] = {
+      {R"("checks": [{"name": "spool", "ok": false}])", "not ready|critical|spool|bellhop doctor"},
+      {R"("broker": {"up": false})", "spooling|warning|broker|"},
+      {R"("config": {"last_reload_successful": false})", "reload failed|error|configuration|bellhop check"},
+      {R"("broker": {"blocked": 1})", "blocked|critical|broker|rabbitmq-diagnostics alarms"},
+      {R"("sessions_refused": [{"recent": false}, {"limit": "sessions", "recent": true}])",
+       "refusing|critical|limits.sessions|bellhop reload"},
+      {R"("scratch_problem": "full")", "scratch disk|critical|scratch files|bellhop doctor"},
+      {R"("held": 2)", "held|critical|deliveries|bellhop doctor"},
+      {R"("long_waits": [{"kind": "hop", "queue": "q"}])", "waiting|critical|q|bellhop doctor"},
+      {R"("timed_out_consumers": ["q"])", "timed out|critical|q|bellhop explain --queue q"},
+      {R"("spool": {"waiting": 1})", "spooled|error|spool|bellhop spool list"},
+      {R"("spool": {"set_aside": 1})", "set aside|error|spool|bellhop spool list --set-aside"},
+      {R"("spool": {"damaged_files": 1})", "damaged|error|spool|bellhop doctor"},
+      {R"("depths": {"vhosts": [], "findings": [], "missing": [{"vhost": "v", "items": ["queue q"]}]})",
+       "missing|critical|vhost v|bellhop topology"},
+      {queue_finding("no worker"), "no worker|critical|a b|bellhop pipelines --watch --vhost v"},
+      {queue_finding("no consumer"), "no worker?|error|a b|bellhop pipelines --watch --vhost v"},
+      {queue_finding("removed"), "removed|error|a b|bellhop peek 'a b' --vhost v"},
+      {queue_finding("dead"), "dead letters|error|a b|bellhop peek 'a b' --vhost v"},
+      {queue_finding("failed"), "failed runs|error|a b|bellhop peek 'a b' --vhost v"},
+      {queue_finding("parked"), "parked|error|a b|bellhop peek 'a b' --vhost v"},
+      {R"("stores": [{"name": "bucket"}, {"name": "s", "disk": {"size_bytes": 100, "free_bytes": 10}}])",
+       "low on space|warning|store 's'|bellhop stores"},
+      {R"("requeue_loops": [{"pipeline": "p", "step": "a"}])", "looping|warning|p.a|bellhop tap"},
+      {R"("acked_copies": [{"pipeline": "p", "step": "a"}])", "acked copy|warning|p.a|bellhop tap"},
+      {R"("unmatched_copies": [{"pipeline": "p", "step": "a"}])", "acked copy|warning|p.a|bellhop tap"},
+  };
+  CHECK(problems_after("").empty());
+  for (const auto& row : rows) {
+    INFO(row.first);
+    const auto problems = problems_after(row.first);
+    REQUIRE(problems.size() == 1);
+    const auto text = [&problems](const char* key) { return problems[0].at(key).get<std::string>(); };
+    CHECK(text("kind") + "|" + text("severity") + "|" + text("subject") + "|" + text("command") ==
+          row.second);
+  }
+}
+
+TEST_CASE("warnings come last, and a peer's text stays on its line", "[problems]") {
+  const std::string text =
+      problems_text(problems_after(R"("broker": {"up": false}, "held": 2, "waits_for": ["step\nready"])"));
+  CHECK(text.starts_with("HELD          2 deliveries wait for"));
+  CHECK(text.find("; next: `bellhop doctor`\n              this sidecar lacks step") != std::string::npos);
+  CHECK(text.ends_with("\nSPOOLING      broker: fine\n"));
+  CHECK(std::ranges::count(text, '\n') == 3);
+}
