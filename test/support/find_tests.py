@@ -15,7 +15,7 @@ TESTS = pathlib.Path(__file__).resolve().parents[1]
 LABELS = {"documents": "unit", "style": "unit", "contract": "s3",
           "test_spool_rounds.py": "long", "test_debian13.py": "debian13",
           "test_slip_retry_waits.py": "long", "test_pipeline_runs.py": "long", "test_cluster.py": "long",
-          "test_arm64.py": "arm64", "test_libraries.py": "newer", "test_files.py": "lint",
+          "test_arm64.py": "arm64", "test_libraries.py": "newer", "test_files.py": "lint", "test_locks.py": "lint",
           "test_debian12.py": "debian12", "test_syntax13.py": "syntax13", "test_old_in_the_middle.py": "upgrade",
           "test_defaults_by_release.py": "upgrade", "test_newest.py": "newest"}
 

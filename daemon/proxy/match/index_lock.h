@@ -1,11 +1,10 @@
-// The lock of the InputIndex, with the annotations by which clang checks it. Each build with clang does so,
-// and so does clang-tidy. Clang skips constructors and destructors, so they leave locking to other functions.
+// The lock of the InputIndex, with the annotations by which clang checks it (test/style/test_locks.py).
+// Clang skips constructors and destructors, so they leave locking to other functions.
 #pragma once
 
 #include <mutex>
 
 #ifdef __clang__
-#pragma clang diagnostic error "-Wthread-safety"
 #define BELLHOP_LOCKING(...) __attribute__((__VA_ARGS__))
 #else
 #define BELLHOP_LOCKING(...)
