@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -48,6 +49,19 @@ bool has_tls_proxy() {
   return false;
 }
 
+// In PEM. Empty if the file has none.
+std::string first_certificate_in(const std::string& path) {
+  const std::shared_ptr<BIO> file(BIO_new_file(path.c_str(), "r"), BIO_free),
+      out(BIO_new(BIO_s_mem()), BIO_free);
+  const std::shared_ptr<X509> first(
+      file ? PEM_read_bio_X509_AUX(file.get(), nullptr, nullptr, nullptr) : nullptr, X509_free);
+  ERR_clear_error();
+  if (!first || !out || PEM_write_bio_X509(out.get(), first.get()) != 1) return {};
+  std::string text(BIO_ctrl_pending(out.get()), '\0');
+  BIO_read(out.get(), text.data(), static_cast<int>(text.size()));
+  return text;
+}
+
 std::string version_of_file(const std::string& path) {
   struct stat status {};
   if (::stat(path.c_str(), &status) != 0) return {};
@@ -64,10 +78,14 @@ Authorities::Authorities(const CurlLibrary& curl, std::string bundle)
 }
 
 void Authorities::use_in(CURL* easy) {
-  if (can_share_) {
+  if (can_share_ && placeholder_.empty()) placeholder_ = first_certificate_in(bundle_);
+  if (!placeholder_.empty()) {
     curl_.easy_setopt(easy, CURLOPT_SSL_CTX_FUNCTION, &Authorities::on_connection);
     curl_.easy_setopt(easy, CURLOPT_SSL_CTX_DATA, this);
-    curl_.easy_setopt(easy, CURLOPT_CAINFO, nullptr);
+    // Without any authority of its own, libcurl 8.22 would load its built-in bundle. This one verifies
+    // nothing.
+    curl_blob blob{placeholder_.data(), placeholder_.size(), CURL_BLOB_NOCOPY};
+    curl_.easy_setopt(easy, CURLOPT_CAINFO_BLOB, &blob);
     curl_.easy_setopt(easy, CURLOPT_CAPATH, nullptr);
   } else if (!bundle_.empty()) {
     curl_.easy_setopt(easy, CURLOPT_CAINFO, bundle_.c_str());

@@ -31,6 +31,7 @@ class Authorities {
   const CurlLibrary& curl_;
   std::string bundle_, directory_;
   bool can_share_ = false;
+  std::string placeholder_;  // one certificate in PEM; it never changes once it is set
   std::shared_ptr<X509_STORE> parsed_;
   std::string parsed_version_;
 };
