@@ -16,10 +16,10 @@ def test_the_documents_show_the_saved_results():
         assert path.read_text("utf-8") == text, "edit test/bench/driver/page.py, then run test/bench/run --render"
 
 
-def test_a_ratio_is_the_median_of_its_pairs():
+def test_a_ratio_agrees_with_the_rates_beside_it():
     files, _ = page.render(SOME)
-    assert "| 1 MiB | 200 | 400 | 3.0 | 1.50 to 4.0 |" in files[PAGE] and "RabbitMQ 4.3.0" in files[PAGE]
-    assert "3.0 times at 1 MiB" in " ".join(files[README].split())
+    assert "| 1 MiB | 200 | 400 | 2.0 | 1.50 to 4.0 |" in files[PAGE] and "RabbitMQ 4.3.0" in files[PAGE]
+    assert "2.0 times at 1 MiB" in " ".join(files[README].split())
 
 
 def test_a_missing_figure_is_marked_and_its_part_named():
@@ -30,7 +30,7 @@ def test_a_missing_figure_is_marked_and_its_part_named():
 
 def test_the_neighbours_latency_is_on_the_page_and_in_the_headline():
     files, _ = page.render(SOME)
-    assert "| 100 | 9.0 | 0.10 |" in files[PAGE]
+    assert "| 100 | 9.0 | 0.09 |" in files[PAGE]
     assert "9.0 ms at the 99th percentile, against 100 ms" in " ".join(files[README].split())
 
 
@@ -42,7 +42,7 @@ def test_the_chart_draws_a_gain_above_direct_and_a_loss_below():
 
 
 def test_the_page_is_short():
-    assert len(page.render(page.load())[0][PAGE].split()) < 1050
+    assert len(page.render(page.load())[0][PAGE].split()) < 1200
 
 
 def test_results_survive_saving(tmp_path, monkeypatch):

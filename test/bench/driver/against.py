@@ -8,7 +8,7 @@ import dataclasses
 import os
 from functools import partial
 
-from . import advance, amqp10, directories, lines, processes, whole_way
+from . import advance, amqp10, cloud, directories, lines, processes, whole_way
 from .client import CPU, RATE
 from .report import ratio_line
 from .services import bellhop_with_store
@@ -65,9 +65,12 @@ def q4(bench):
 
 
 TRIALS = {"A1": a1, "A2": a2, "C1": c1, "C6": c6, "E1": e1, "P1": p1, "P2": p2, "Q4": q4}
+COMPARABLE = [*TRIALS, "C10"]
 
 
 def against(bench, identity, others):
+    if identity == "C10":
+        return cloud.c10(bench, others)
     with processes.scope():
         works, trials = zip(*(TRIALS[identity](dataclasses.replace(bench, bellhop_binary=program))
                               for program in (bench.bellhop_binary, *others)))
@@ -81,5 +84,7 @@ def against(bench, identity, others):
 def show(identity, setting, title, ours, theirs):
     for way in ours[0]:
         for name, figure, unit in (("rate", RATE, "/s"), ("CPU time", CPU, "us")):
+            is_judged = (identity, title, figure) == ("Q4", "1 KiB", RATE)
             ratio_line(identity, setting, f"{way} {title}, {name}",
-                       *([each[way][figure] for each in results] for results in (ours, theirs)), unit)
+                       *([each[way][figure] for each in results] for results in (ours, theirs)), unit,
+                       advance.KEPT_RATE if is_judged else None, named=" (no slower, within the noise)")

@@ -3,6 +3,8 @@
 import math
 from statistics import median
 
+from .report import ratios
+
 WIDTH, HEIGHT = 720, 360
 LEFT, RIGHT, TOP, BOTTOM = 50, 710, 55, 305
 GREY = "#767d86"
@@ -27,8 +29,8 @@ def share(value, least, most):
 
 
 def chart(sizes, series):
-    """`sizes` has the bytes by a size's title. For each of SERIES, `series` has all pairs' ratios by that title."""
-    shown = [0.99, 1.01, *(ratio for each in series for ratios in each.values() for ratio in ratios)]
+    """`sizes` has the bytes by a size's title. For each of SERIES, `series` has both sides' rates by that title."""
+    shown = [0.99, 1.01, *(ratio for each in series for sides in each.values() for ratio in ratios(*sides))]
     bottom = max((tick for tick in TICKS if tick <= min(shown)), default=min(shown))
     top = min((tick for tick in TICKS if tick >= max(shown)), default=max(shown))
 
@@ -47,11 +49,12 @@ def chart(sizes, series):
     # The second series stands a little to the right, so that no bar hides another.
     for (name, colour, dashes, key_x), pairs, shift in zip(SERIES, series, (0, 9)):
         style = f'stroke-width="2.5" stroke-dasharray="{dashes}"'
-        points = [(x(title) + shift, y(median(ratios))) for title, ratios in pairs.items()]
+        points = [(x(title) + shift, y(median(ours) / median(direct))) for title, (ours, direct) in pairs.items()]
         shapes += (path([(key_x, 19), (key_x + 31, 19)], colour, style), text(key_x + 38, 24, name, "start", colour),
                    path(points, colour, style))
-        for (across, down), ratios in zip(points, pairs.values()):
-            shapes += (path([(across, y(end(ratios))) for end in (min, max)], colour, 'stroke-width="3" opacity="0.5"'),
+        for (across, down), sides in zip(points, pairs.values()):
+            ends = [(across, y(end(ratios(*sides)))) for end in (min, max)]
+            shapes += (path(ends, colour, 'stroke-width="3" opacity="0.5"'),
                        f'<circle cx="{across:.0f}" cy="{down:.0f}" r="4" fill="{colour}"/>')
     return "\n".join([f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" viewBox="0 0 {WIDTH} {HEIGHT}"',
                       '     font-family="sans-serif" font-size="15">', f"<title>{TITLE}</title>", *shapes, "</svg>\n"])

@@ -2,7 +2,8 @@
 
 In a document, a block lies between <!--NAME--> and <!--end-->. In its text below, {PART: WHAT} is the median ratio of
 the bench's line WHAT. {PART ours: WHAT} and {PART theirs: WHAT} are the medians of its two sides, and
-{PART range: WHAT} is the least and the greatest ratio.
+{PART range: WHAT} is the least and the greatest ratio. For the parts of WITH_SIDES, whose sides the page shows,
+{PART: WHAT} is the ratio of those medians, so that a row agrees with itself.
 """
 
 import json
@@ -16,6 +17,7 @@ from .report import ratios
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 RESULTS = ROOT / "test/bench/results.json"
+WITH_SIDES = ("E1", "N1")
 SIZES = {"1 KiB": 1 << 10, "16 KiB": 16 << 10, "64 KiB": 64 << 10, "256 KiB": 256 << 10, "1 MiB": 1 << 20,
          "10 MiB": 10 << 20}
 
@@ -37,10 +39,13 @@ BLOCKS = {
         "{N1: whole way 1 MiB, bellhop / direct} times as fast. While 8 MiB bodies flow there, a neighbour's small "
         "publishes take {N1 ours: 99th percentile, bellhop / direct} ms at the 99th percentile, against "
         "{N1 theirs: 99th percentile, bellhop / direct} ms without bellhop. Forwarding a 1 KiB publish takes "
-        "{P4 ours: bellhop forwarding / HAProxy} µs of CPU time, and an idle bellhop {memory ours: 1 idle} MiB."),
+        "{P4 ours: bellhop forwarding / HAProxy} µs of CPU time, and an idle bellhop {memory ours: 1 idle} MiB. "
+        "A cloud's bucket adds tens of milliseconds to each claim: on a model of S3, a publisher that awaits each "
+        "confirm sends {cloud ours: single publish, bellhop / direct} bodies of 100 kB a second instead of "
+        "{cloud theirs: single publish, bellhop / direct}."),
     "machine": (
         "Clients, bellhop and RabbitMQ {rabbitmq} share {cpus} processors ({processor}) and one disk ({file_system}). "
-        "Each ratio is the median of {pairs} alternating pairs."),
+        "Figures are medians of {pairs} alternating pairs. The first two tables divide these medians."),
     "whole-way": table(
         "body | direct, messages/s | through bellhop | ratio | single pairs",
         *each("@ | {E1 theirs: @, bellhop / direct} | {E1 ours: @, bellhop / direct} | {E1: @, bellhop / direct} | "
@@ -99,6 +104,15 @@ BLOCKS = {
         "the same: bytes | {C5: bytes of 40 MiB of JSON, compressed / plain} |",
         "100 kB each: rate, relative to boto3 with 16 threads | " + " | ".join(
             each("{C4: @ 100 kB, bellhop / boto3, 16 threads}", "store", "fetch"))),
+    "cloud-machine": (
+        "Measured with pika over TCP and RabbitMQ {rabbitmq cloud}, on {cpus cloud} processors ({processor cloud})."),
+    "cloud": table(
+        "100 kB, messages/s† | direct | boto3 by hand | bellhop | with `threshold: 1MiB`",
+        *(each(title + " | {cloud theirs: @, bellhop / direct} | {cloud ours: @, boto3 / direct} | "
+               "{cloud ours: @, bellhop / direct} | {cloud ours: @, below the threshold / direct}", work)[0]
+          for title, work in (("publish, awaiting each confirm", "single publish"), ("`basic.get`", "single fetch"),
+                              ("publish without confirms", "burst publish"),
+                              ("consume, prefetch 250", "burst fetch")))),
     "memory": table(
         "connections | idle, MiB | peak while each publishes and consumes 4 MiB bodies†",
         *each("@ | {memory ours: @ idle} | {memory ours: @ busy}", 1, 10, 50, 200)),
@@ -129,12 +143,14 @@ def render(results):
     def figure(found):
         part, kind, what = found.groups()
         if not what:
-            return str(results["setting"].get(part, "?"))
+            return str(results.get(f"{kind} setting" if kind else "setting", {}).get(part, "?"))
         if not (sides := results["parts"].get(part, {}).get(what)):
             missing.add(part)
             return "?"
         if kind == "range":
             return f"{rounded(min(ratios(*sides)))} to {rounded(max(ratios(*sides)))}"
+        if not kind and part in WITH_SIDES:
+            return rounded(median(sides[0]) / median(sides[1]))
         return rounded(median(sides[("ours", "theirs").index(kind)] if kind else ratios(*sides)))
 
     def block(found):
@@ -145,7 +161,7 @@ def render(results):
              for path in (ROOT / "docs/performance.md", ROOT / "README.md")}
     rates = results["parts"].get("E1", {})
     files[ROOT / "docs/performance.svg"] = chart(SIZES, [
-        {title: ratios(*sides) for title in SIZES if (sides := rates.get(f"{title}, {proxy} / direct"))}
+        {title: sides for title in SIZES if (sides := rates.get(f"{title}, {proxy} / direct"))}
         for proxy in ("bellhop", "HAProxy")])
     return files, sorted(missing)
 

@@ -15,7 +15,8 @@ from .services import bellhop_with_store
 QUEUE_TYPE = "quorum"
 # The share of its usual messages that each id takes here.
 PARTS = {"E1": 0.75, "N1": 1, "C6": 1, "P4": 1, "memory": 1, "P1": 0.5, "P2": 0.7, "A1": 1, "Q1": 1, "Q2": 1,
-         "Q3": 0.5, "Q4": 0.5, "Q5": 0.5, "P10": 0.5, "P11": 0.5, "A2": 0.5, "C3": 1, "C4": 0.5, "C5": 1}
+         "Q3": 0.5, "Q4": 0.5, "Q5": 0.5, "P10": 0.5, "P11": 0.5, "A2": 0.5, "C3": 1, "C4": 0.5, "C5": 1,
+         "cloud": 1}
 # The ids of which the page shows only some cases.
 NARROWED = {
     "C3": partial(buckets.c3, sizes_mib=[40]),
@@ -44,7 +45,9 @@ def measure(bench, identities):
     setting, results = setting_of(bench), page.load()
     if set(identities) == set(PARTS) or not results["parts"]:
         results = {"setting": setting, "parts": {}}
-    if results["setting"] != setting:
+    if "cloud" in identities:  # its table names its own machine
+        results["cloud setting"] = setting
+    if results["setting"] != setting and identities != ["cloud"]:
         raise RuntimeError(f"the other parts were measured with {results['setting']}: run --page without ids")
     for identity in identities:
         began = time.monotonic()
