@@ -42,7 +42,7 @@ void Closing::close_at_broker(Channel& channel) {
 
 bool Closing::holds_client_close(Channel& channel) {
   upper_.end_consumers(channel, true);
-  return waits_for_republishes(channel);
+  return waits_for_republishes(channel) || is_releasing(channel);
 }
 
 bool Closing::waits_for_republishes(Channel& channel) {
@@ -51,6 +51,12 @@ bool Closing::waits_for_republishes(Channel& channel) {
 
 bool Closing::is_settling(const Channel& channel) const {
   const uint32_t left_ms = channel.settled.left_ms(state_.meter.now_ms);
+  if (left_ms != 0) host_.wake_within(left_ms);
+  return left_ms != 0;
+}
+
+bool Closing::is_releasing(const Channel& channel) const {
+  const uint64_t left_ms = channel.released.left_ms(host_.now_ms());
   if (left_ms != 0) host_.wake_within(left_ms);
   return left_ms != 0;
 }
@@ -96,7 +102,7 @@ bool Closing::is_flushed(Channel& channel) {
     if (front.job != nullptr) return front.job->is_after_flush;
     return front.kind == PublishQueue::Entry::Kind::method && front.changes_mode();
   }
-  return host_.now_ms() >= channel.end.flush_->began_ms + host_.client_burst_ms() &&
+  return host_.now_ms() >= channel.end.flush_->began_ms + host_.client_burst_ms() && !is_releasing(channel) &&
          channel.in.stage != Stage::header && channel.in.stage != Stage::start &&
          host_.has_handled_client_up_to(channel.end.flush_->until_position);
 }

@@ -52,6 +52,8 @@ class Closing : SessionPart {
   // A close would be too early for what the channel has settled (settled_burst.h). Asks for a turn after
   // that.
   bool is_settling(const Channel& channel) const;
+  // Likewise for the publishes that it has just released (released_burst.h).
+  bool is_releasing(const Channel& channel) const;
   // False once a wait for republishes has lasted too long. `until_ms` is 0 at its first call.
   bool may_wait_on(uint64_t& until_ms);
   // The client's channel.close is about to go up.

@@ -21,6 +21,7 @@
 #include "daemon/proxy/channel/pending.h"
 #include "daemon/proxy/channel/publish_queue.h"
 #include "daemon/proxy/channel/publish_state.h"
+#include "daemon/proxy/channel/released_burst.h"
 #include "daemon/proxy/channel/replied_tags.h"
 #include "daemon/proxy/channel/revoked_tags.h"
 #include "daemon/proxy/channel/settled_burst.h"
@@ -96,6 +97,7 @@ struct Channel {
   Consumers consumers;
   Inputs inputs;
   SettledBurst settled;  // of inputs
+  ReleasedBurst released;
   // `due_ms` is the deadline of a state that waits.
   void move(const Input& input, InputState to, uint64_t due_ms = 0) {
     inputs.move(tags, input.tag, to, due_ms);

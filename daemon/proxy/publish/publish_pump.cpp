@@ -70,6 +70,9 @@ bool PublishPump::pump(Channel& channel) {
     if (waits(channel, channel.publishes.front())) break;
     has_released = true;
     PublishQueue::Entry entry = channel.publishes.pop_front();
+    if (state_.broker_version.first == 3 && !channel.confirm && !channel.tx &&
+        (entry.kind == Kind::publish || entry.kind == Kind::job))
+      channel.released.add(host_.now_ms());
     switch (entry.kind) {
       case Kind::publish:
         to_broker_.append(entry.frames);

@@ -172,7 +172,7 @@ bool Relay::is_settled() const {
   // What an alarm holds up on the second connection is requeued rather than keep a close waiting.
   const auto is_unsettled = [this](const auto& channel) {
     return channel != nullptr && channel->end.is_open_at_broker() &&
-           (channel->has_held_acks() || closing_.is_settling(*channel));
+           (channel->has_held_acks() || closing_.is_settling(*channel) || closing_.is_releasing(*channel));
   };
   const bool awaits_copies = (host_.now_ms() < copies_awaited_until_ms_ || state_.is_copying_payload) &&
                              (parker_.is_parking() || !replacements_.is_settled() || !resends_.is_idle() ||

@@ -53,6 +53,26 @@ TEST_CASE("a large body goes to the store, and what follows waits for it in its 
   CHECK(rig.relay->is_settled());
 }
 
+TEST_CASE("with RabbitMQ 3 a close keeps its distance from a burst that an upload held up", "[session]") {
+  const auto [version, count, wait_ms] =
+      GENERATE(table<int, int, uint64_t>({{3, 16, 0}, {3, 100, 350}, {3, 1500, 1250}, {4, 100, 0}}));
+  const bool closes = GENERATE(false, true);
+  Rig rig(claims);
+  rig.state->broker_version = {version, 0};
+  rig.open();
+  rig.client(publish(1, "e", "large", "0123456789"));
+  for (int each = 1; each < count; ++each) rig.client(publish(1, "e", "small", "x"));
+  if (closes) rig.client(close(1, 200, "bye"));
+  rig.first->store(0, "key-1");
+  const auto may_end = [&] {
+    rig.turn();
+    return closes ? rig.to_broker().find("close") != std::string::npos : rig.relay->is_settled();
+  };
+  uint64_t waited_ms = 0;
+  for (; !may_end() && waited_ms < 5000; waited_ms += 50) rig.wait_ms(50);
+  CHECK(waited_ms == wait_ms);
+}
+
 TEST_CASE("uploads of one channel that end in another order leave in the client's", "[session]") {
   Rig rig(claims);
   rig.open();
