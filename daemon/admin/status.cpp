@@ -78,7 +78,7 @@ Json stores(const AdminSources& sources) {
     const StoreTotals store = sources.meter->store(*number).totals();
     out.push_back({{"name", configured.name},
                    {"id", sources.store_id(configured.name)},
-                   {"works", !store.is_failing && sources.store_silence(configured.name).empty()},
+                   {"works", check_store(sources, configured.name).ok},
                    {"offloads", {{"ok", store.uploads}, {"failed", store.failed_uploads}}},
                    {"offload_bytes", store.uploaded_bytes},
                    {"inline_fallbacks", store.inline_fallbacks},

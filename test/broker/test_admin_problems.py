@@ -10,7 +10,7 @@ from support import slips
 from support.admin import Admin
 from support.bellhop import run_cli
 from support.browser import Browser, forwarded
-from support.rabbitmq import free_port
+from support.rabbitmq import free_port, wait_until
 from support.retries import TIMEOUT_S, nack, verdict
 from support.stuck_shop import StuckShop, broker_of, eventually
 
@@ -94,3 +94,12 @@ def test_a_step_that_the_broker_does_not_count_is_no_alarm(bellhop, site, browse
                              ".map((each) => [each.textContent, each.closest('.doubtful') !== null])")
         save_picture(browser, "roles")
         assert marks == [["dead letters", True], ["not counted", False]]
+
+
+def test_a_store_that_was_never_reached_is_not_said_to_work(bellhop):
+    bucket = {"type": "s3", "endpoint": f"http://127.0.0.1:{free_port()}", "bucket": "claims", "region": "eu-west-1",
+              "access_key": "key", "secret_key": "secret"}
+    daemon = bellhop({"stores": {"claims": bucket}})
+    shown = wait_until(lambda: "store 'claims'" in (out := run_cli("status", "-c", daemon.config_path).stdout) and out,
+                       what="the store among the problems")
+    assert ["claims", "FAILS"] in [line.split()[:2] for line in shown.splitlines()]
