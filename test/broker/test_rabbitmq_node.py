@@ -1,6 +1,7 @@
 """The tests' own RabbitMQ node, which deploy/demo uses too: nothing of it is left behind."""
 
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -44,3 +45,12 @@ def test_a_start_that_is_interrupted_leaves_no_epmd(folder):
     starting.wait(60)
     wait_until(lambda: not alive(epmd), 60, what="the end of epmd")
     assert node._find_epmd() is None
+
+
+def test_a_node_in_a_root_greets_clients_without_dns():
+    """It resolves the host's name for each connection.start."""
+    if not rabbitmq.CHROOT:
+        pytest.skip("the host's broker has the host's resolver")
+    name = socket.gethostname().partition(".")[0]
+    found = subprocess.run([*rabbitmq.CHROOT, "getent", "--service=files", "hosts", name], capture_output=True, text=True)
+    assert found.stdout.startswith("127.0.0.1 ")
