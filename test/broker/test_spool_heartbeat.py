@@ -3,7 +3,6 @@
 import pytest
 
 from support import amqp
-from support.rabbitmq import wait_until
 
 
 @pytest.mark.parametrize("has_had_a_client", [False, True])
@@ -12,6 +11,6 @@ def test_the_remembered_heartbeat_is_offered(spooling, broker, has_had_a_client)
     if has_had_a_client:
         it.publisher().client.close()
     else:
-        wait_until(lambda: it.admin.get("/readyz").status == 200, what="bellhop's own login")
+        it.daemon.wait_log("broker lets bellhop in")
     it.broker_leaves()
     assert amqp.connect(it.daemon.socket).tuned.heartbeat == broker.tuned.heartbeat == 60
