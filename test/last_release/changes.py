@@ -155,7 +155,9 @@ class Tree:
 
 def is_program(path):
     """Programs include each other and are built under other names, so no string tells which test runs one."""
-    return path.parts[0] != "support" and (len(path.parts) > 2 or path.suffix in (".js", ".php"))
+    if path.parts[0] == "support" or path.match("test_*.py"):
+        return False
+    return len(path.parts) > 2 or path.suffix in (".js", ".php")
 
 
 def own_code(reached):

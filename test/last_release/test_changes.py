@@ -115,5 +115,11 @@ def test_a_deleted_file_selects_its_tests(tmp_path, gone, causes):
     assert selected(tmp_path, {name: text for name, text in FILES.items() if name != gone}) == causes
 
 
+def test_a_test_in_a_subfolder_is_no_program_of_its_parent(tmp_path):
+    old, new = (tree(tmp_path / age, {**FILES, "clients/roots/test_c.py": f"def test_{age}(): pass"})
+                for age in ("old", "new"))
+    assert not list(changed_tests(old, new, [pathlib.Path("clients/test_b.py")]))
+
+
 def test_new_files_select_nothing(tmp_path):
     assert not selected(tmp_path, {**FILES, "clients/go/worker.go": "", "support/more.py": "print()"})
