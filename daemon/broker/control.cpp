@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/base/fixed_wait.h"
 #include "daemon/broker/blocking_connect.h"
 #include "daemon/broker/run_stream.h"
 #include "daemon/log/trouble.h"
@@ -12,7 +13,7 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-constexpr Backoff control_backoff{500, 30'000};
+const Backoff control_backoff{500, static_cast<uint32_t>(fixed_wait_ms("login_pause", 30'000))};
 constexpr std::chrono::milliseconds last_close_wait{200};
 constexpr const char* trouble_not_declared = "pipelines not declared";
 

@@ -11,9 +11,9 @@ SILENT = "its store did not answer"
 @pytest.fixture
 def silent(bellhop, broker, name, gate):
     """A daemon with a store that can be made to stand still, and a queue: silent({...}, arguments=...).
-    The least wait is 2 s instead of 10, unless it `is_patient`."""
-    def run(config=None, is_patient=False, **options):
-        waits = {} if is_patient else short_waits(silent_store=2000)
+    The least wait is `silent_ms` instead of 10 s."""
+    def run(config=None, silent_ms=2000, **options):
+        waits = short_waits(silent_store=silent_ms)
         return bellhop(config, env={**gate.env, **waits}), Side(broker, name(), **options)
 
     yield run
@@ -79,9 +79,9 @@ def test_it_is_told_and_no_consumers_end_waits_for_it(silent, gate):
 
 def test_a_store_that_is_slow_is_not_silent(silent, gate):
     """Each piece of a large object takes its time, all of it longer than hold_max."""
-    daemon, side = silent({"consume": {"hold_max": "1s"}}, is_patient=True)
+    daemon, side = silent({"consume": {"hold_max": "1s"}}, silent_ms=4000)
     body = body_of(4 << 20)
-    gate.delay(call="pread", milliseconds=1000)
+    gate.delay(call="pread", milliseconds=400)
     side.send(claim(put_object(daemon, body)))
     assert Consumer(daemon, side.queue).deliver(timeout=120).body == body
     assert not side.exists(side.parked)

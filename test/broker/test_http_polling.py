@@ -182,7 +182,7 @@ def test_a_shutdown_counts_no_delivery_where_a_nack_counts_none(door, queue, con
 
 
 def test_a_quorum_queues_message_that_nobody_comes_for_goes_back_after_hold_max(door, queue, connect):
-    door, jobs = door({"consume": {"hold_max": "15s"}}), queue(QUORUM)
+    door, jobs = door({"consume": {"hold_max": "3s"}}, env=short_waits(unclaimed=2000)), queue(QUORUM)
     leave_unclaimed(door, connect(door), jobs, pattern(70 * KIB))
     wait_until(lambda: count(door.direct, jobs) == 1, 60, "the message in its queue")
 
@@ -250,7 +250,7 @@ def reload_with(door, old, new):
 
 def test_requests_follow_a_reloaded_broker_url_and_leases_stay(door, rabbit, connect):
     with Proxy(rabbit.address) as old, Proxy(rabbit.address) as new:
-        door = door({"broker": {"url": f"amqp://{old.address}"}})
+        door = door({"broker": {"url": f"amqp://{old.address}"}, **SHORT_DRAIN})
         wire, bodies = connect(door), [b"small", pattern(70 * KIB)]
         for body in bodies:
             assert wire.ask("POST", f"/v1/queues/{door.queue}", body=body).status == 204

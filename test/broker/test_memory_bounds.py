@@ -5,6 +5,7 @@ import struct
 import pytest
 
 from support import amqp
+from support.bellhop import short_waits
 from support.claims import CLAIM, Consumer, Marker, Side, body_of, claim
 from support.publishing import begin_hops, publisher
 from support.rabbitmq import TIME_FACTOR, version, wait_until
@@ -118,7 +119,7 @@ def test_a_content_header_larger_than_the_consumers_frames_is_handed_on(bellhop,
 
 
 def test_what_many_sessions_had_is_given_back_when_they_have_ended(bellhop, broker, name):
-    daemon = bellhop()
+    daemon = bellhop(env=short_waits(housekeeping=1000))
     stays = publisher(daemon)
     before = daemon.memory_kib("RssAnon")
     ups = [publisher(daemon) for _ in range(200)]

@@ -3,6 +3,7 @@
 import pytest
 
 from support import amqp, slips
+from support.bellhop import short_waits
 from support.claims import body_of
 from support.gate import Gate
 from support.plain_steps import Steps, round_trip
@@ -62,7 +63,7 @@ def test_no_input_of_a_large_prefetch_loses_an_attempt(site, bellhop):
 
 
 def test_a_refusal_does_not_excuse_another_message_with_the_same_run_id(site, bellhop):
-    line = Steps(site, bellhop, {}, {}, retry=["50ms"])
+    line = Steps(site, lambda config: bellhop(config, env=short_waits(batch=500)), {}, {}, retry=["50ms"])
     line.obstruct("b", "full")
     for name in ("fails", "done"):
         line.put(b"order", message_id=name)

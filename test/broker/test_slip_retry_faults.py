@@ -6,6 +6,7 @@ import pytest
 
 from support import amqp
 from support.admin import Admin
+from support.bellhop import short_waits
 from support.claims import body_of
 from support.proxy import Proxy
 from support.rabbitmq import wait_until
@@ -30,7 +31,7 @@ def kept_by(site, queue):
 @pytest.mark.parametrize("gone", ["queue", "exchange"])
 def test_a_deleted_wait_queue_is_declared_again(site, bellhop, gone):
     queue = site.queue()
-    daemon = bellhop(rule(queue, "50ms", "50ms"))
+    daemon = bellhop(rule(queue, "50ms", "50ms"), env=short_waits(batch=500))
     worker = site.worker(daemon, queue)
     site.put(queue, b"first")
     nack(worker, worker.deliver())
@@ -48,7 +49,7 @@ def test_a_deleted_wait_queue_is_declared_again(site, bellhop, gone):
 
 def test_a_deleted_dead_letter_queue_is_declared_again_and_gets_each_message_once(site, bellhop):
     queue = site.queue()
-    worker = site.worker(bellhop(rule(queue, "50ms")), queue)
+    worker = site.worker(bellhop(rule(queue, "50ms"), env=short_waits(batch=500)), queue)
     site.put(queue, *[b"alike"] * 5)
     nack(worker, [worker.deliver() for _ in range(5)][-1], multiple=True)
     last = [worker.deliver() for _ in range(5)][-1]

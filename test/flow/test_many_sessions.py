@@ -5,6 +5,7 @@ import os
 
 import pytest
 
+from support.bellhop import short_waits
 from support.rabbitmq import TIME_FACTOR, wait_until
 
 SESSION_KIB = 48
@@ -12,9 +13,9 @@ measures_memory = pytest.mark.skipif(TIME_FACTOR != 1, reason="a sanitizer's own
 
 
 @pytest.fixture
-def crowd(stage):
+def crowd(stage, request):
     """A stage whose loops all run; .more(count) opens sessions with channel 1 and gives each (client, leg)."""
-    here = stage({"limits": {"sessions": 1000}})
+    here = stage({"limits": {"sessions": 1000}}, env=getattr(request, "param", None))
     with contextlib.ExitStack() as ends:
         def more(count):
             pairs = [here.fake.connect(here.daemon.socket, channels=(1,), heartbeat=0) for _ in range(count)]
@@ -52,6 +53,7 @@ def test_each_idle_session_costs_the_same_little_memory_and_no_thread(crowd):
 
 
 @measures_memory
+@pytest.mark.parametrize("crowd", [short_waits(session_tick=1000, housekeeping=1000)], indirect=True, ids=["soon"])
 def test_sessions_that_were_busy_give_their_buffers_back_and_go_on(crowd):
     before = crowd.daemon.memory_kib("RssAnon")
     pairs = crowd.more(150)

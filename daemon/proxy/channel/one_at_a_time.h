@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 
+#include "daemon/base/fixed_wait.h"
 #include "daemon/proxy/channel/inputs.h"
 
 namespace bellhop {
@@ -15,7 +16,7 @@ class OneAtATime {
  public:
   static constexpr uint32_t wait_ms_min = 2000;
   // A worker that collects batches waits for more before it begins: Spring for a second.
-  static constexpr uint32_t batch_wait_ms = 10000;
+  static inline const auto batch_wait_ms = static_cast<uint32_t>(fixed_wait_ms("batch", 10000));
   // At a second each, the retries of a larger batch would hold up the queue for minutes.
   static constexpr size_t batch_count_max = 100;
 

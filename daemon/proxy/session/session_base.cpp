@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/base/fixed_wait.h"
 #include "daemon/log/trouble.h"
 #include "daemon/wire/socket_state.h"
 
@@ -10,8 +11,8 @@ namespace bellhop {
 
 namespace {
 
-constexpr uint64_t tick_ms_max = 5000;
 constexpr uint64_t tick_grid_ms = 250;  // idle sessions of a loop share their wake-ups
+const uint64_t tick_ms_max = std::max(fixed_wait_ms("session_tick", 5000), tick_grid_ms);
 
 }  // namespace
 
