@@ -12,6 +12,25 @@ else()
   target_link_libraries(bellhop_catch INTERFACE bellhop_options Catch2::Catch2WithMain)
 endif()
 
+# The linker keeps the first instance of each template. By default that is a test's unoptimised one, which the product's
+# code then calls too. This has PROGRAM take them from common_templates, and then from the given libraries.
+add_library(common_templates STATIC support/common_templates.cpp)
+target_link_libraries(common_templates PRIVATE bellhop_options)
+target_compile_options(common_templates PRIVATE -O2 -w)
+set_target_properties(common_templates PROPERTIES UNITY_BUILD OFF)
+function(bellhop_link_first program)
+  target_link_libraries(${program} PRIVATE common_templates)
+  foreach(library IN ITEMS common_templates ${ARGN})
+    target_link_options(${program} PRIVATE -Wl,--whole-archive,$<TARGET_FILE:${library}>,--no-whole-archive)
+  endforeach()
+endfunction()
+if(BELLHOP_SANITIZE)
+  # Only these small libraries win back the time that optimising them takes.
+  target_compile_options(bellhop_proto PRIVATE -O1)
+  target_compile_options(bellhop_config PRIVATE -O1)
+  bellhop_link_first(bellhop bellhop_proto bellhop_config)
+endif()
+
 # Plain test/run: the unit tests, and the main paths with a real broker. They have the label quick too. Keep the set cheap
 # (platforms/test_debian12.py has the budget), and free of what Debian 13 lacks.
 set(BELLHOP_QUICK_TESTS "unit/.*"
@@ -21,6 +40,10 @@ set(BELLHOP_QUICK_TESTS "unit/.*"
   "broker/(http_(publish|receive|work)|spool_(new_clients|commands))"
   "broker/(admin_counts|traces|reload|check_broker|doctor|peek|looks.*|replay|tap|where)"
   "fault/broker_lost")
+
+# Those of them in which bellhop or the test tells RabbitMQ 3 from 4. CI runs them with both.
+set(BELLHOP_VERSIONED_TESTS "broker/(tls/journey|small_frames|publish_confirms|consume_restore|park_permanent|runs)"
+  "broker/(check_broker|doctor|peek|looks.*|replay|http_receive|slip_retry)")
 
 # What the sanitizers run beside the C++ unit tests: hostile input, objects that end while work for them is under way
 # (drains, reloads, lost peers), and publishes that cross threads. These have the label core too.
@@ -42,7 +65,8 @@ set(BELLHOP_SLOW_TESTS "clients/.*" "s3/(store_.*|scratch|faults|credentials)" "
   "deploy/(kubernetes.*|notify|prometheus)" "amqp10/(faults|random_traffic|same_libraries|steps)" "newer/.*" "releases/.*"
   "amqp10_basics/.*" "s3/(answers|azure|ranges|requests)" "broker/(same_logins|spool_sessions|traces_collector)"
   "broker/(check_broker|looks|slip_pipeline|http_(answers|hostile|work))" "fault/(drain.*|fleet|moving|soak|tracked_runs)"
-  "broker/(topology_.*|selectors|slip_(result|way_out))" "amqp10/(random_journeys|results)" "fault/own_connections")
+  "broker/(topology_.*|selectors|slip_(result|way_out))" "amqp10/(random_journeys|results)" "fault/own_connections"
+  "fault/(client_leaves|no_ack_backlog|store_hangs|late_retries|federated_exchanges)" "s3/failed_waits")
 
 include(python_tests.cmake)
 foreach(kind IN ITEMS unit documents style flow broker amqp10 s3 contract clients fault deploy kubernetes mounts pods releases last_release upgrade platforms lint bench)

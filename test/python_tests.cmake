@@ -11,6 +11,9 @@ function(bellhop_python_tests label)
     set(time_factor 2)  # any factor also turns off the bounds on memory, which the counters would break
   endif()
   math(EXPR limit "1200 * ${time_factor}")
+  # Like python3 -m, but without the garbage collections that take a quarter of each start.
+  string(JOIN "\n" start "import gc, sys" "gc.disable()" "module = __import__(sys.argv.pop(1))" "gc.freeze()" "gc.enable()"
+    "sys.exit(module.console_main())")
   file(GLOB tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/test_*.py)
   foreach(test ${tests})
     get_filename_component(stem ${test} NAME_WE)
@@ -22,11 +25,11 @@ function(bellhop_python_tests label)
       string(PREPEND stem "${arg_VARIANT}/")
     endif()
     add_test(NAME ${label}/${stem}
-      COMMAND /usr/bin/python3 -X pycache_prefix=${PROJECT_BINARY_DIR}/pycache -m pytest -q -p no:cacheprovider --rootdir=${PROJECT_SOURCE_DIR}/test
+      COMMAND /usr/bin/python3 -X pycache_prefix=${PROJECT_BINARY_DIR}/pycache -c "${start}" pytest -q -p no:cacheprovider --rootdir=${PROJECT_SOURCE_DIR}/test
         --junitxml=${PROJECT_BINARY_DIR}/reports/pytest/${label}/${stem}.xml ${test}
       WORKING_DIRECTORY ${PROJECT_BINARY_DIR})
     set(labels ${label})
-    foreach(choice IN ITEMS quick core extended)
+    foreach(choice IN ITEMS quick versioned core extended)
       string(TOUPPER BELLHOP_${choice}_TESTS patterns)
       foreach(pattern IN LISTS ${patterns})
         if("${label}/${stem}" MATCHES "^${pattern}$")
@@ -40,6 +43,9 @@ function(bellhop_python_tests label)
       if(NOT bounds)
         list(APPEND labels core_only)
       endif()
+    endif()
+    if(quick IN_LIST labels AND NOT versioned IN_LIST labels)
+      list(APPEND labels quick_only)
     endif()
     foreach(pattern IN LISTS BELLHOP_SLOW_TESTS)
       if("${label}/${stem}" MATCHES "^${pattern}$")

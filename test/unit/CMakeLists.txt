@@ -1,4 +1,5 @@
 # One program for each top folder of the source that has tests here: unit_proto, unit_config, unit_daemon.
+set(libraries)
 foreach(part IN ITEMS proto config daemon)
   file(GLOB_RECURSE part_tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${part}/*.cpp)
   if(part_tests)
@@ -7,6 +8,8 @@ foreach(part IN ITEMS proto config daemon)
     target_link_libraries(unit_${part} PRIVATE bellhop_${part} bellhop_catch OpenSSL::SSL nlohmann_json::nlohmann_json)
     # The tests take far longer to compile than to run, so not even the preset release optimises them.
     target_compile_options(unit_${part} PRIVATE -O0)
+    list(APPEND libraries bellhop_${part})
+    bellhop_link_first(unit_${part} ${libraries})
     target_precompile_headers(unit_${part} PRIVATE [["test/support/catch.h"]]
       <condition_variable> <deque> <fstream> <functional> <map> <mutex> <random> <set> <span> <thread> <variant>)
     # One entry for each folder, such as unit_daemon/proxy/settle.
