@@ -28,7 +28,6 @@ void Sessions::accept(Accepted accepted, Make make_session) {
   const config::Limits& limits = snapshot->config->limits;
   std::string refusal, limit;
   if (drained_) return;  // its other end sees that
-  limit_orphans(std::max<size_t>(limits.sessions, orphans_max));
   if (accepted.local == nullptr && is_full(served_, limits.sessions, false)) {
     shared_.meter->refused_session();
     limit = "limits.sessions";
@@ -39,6 +38,8 @@ void Sessions::accept(Accepted accepted, Make make_session) {
     refusal = "NOT_ALLOWED - bellhop's limits.tcp_sessions (" + std::to_string(limits.tcp_sessions) +
               ") is reached";
   }
+  // After is_full(), or a session that is orphaned in between would count against neither limit.
+  limit_orphans(std::max<size_t>(limits.sessions, orphans_max));
   if (!refusal.empty()) {
     tell_trouble(trouble_connection_refused, limit, "connection refused",
                  {{"peer", accepted.peer}, {"limit", limit}, {"reason", refusal}});
