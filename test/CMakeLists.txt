@@ -43,7 +43,7 @@ set(BELLHOP_QUICK_TESTS "unit/.*"
 
 # Those of them in which bellhop or the test tells RabbitMQ 3 from 4. CI runs them with both.
 set(BELLHOP_VERSIONED_TESTS "broker/(tls/journey|small_frames|publish_confirms|consume_restore|park_permanent|runs)"
-  "broker/(check_broker|doctor|peek|looks.*|replay|http_receive|slip_retry)")
+  "broker/(check_broker|doctor|peek|looks.*|replay|where|http_receive|slip_(by_ack|by_reply|retry|undo|pipeline)|fleet_steps)")
 
 # What the sanitizers run beside the C++ unit tests: hostile input, objects that end while work for them is under way
 # (drains, reloads, lost peers), and publishes that cross threads. These have the label core too.

@@ -12,6 +12,7 @@ function(bellhop_python_tests label)
   endif()
   math(EXPR limit "1200 * ${time_factor}")
   # Like python3 -m, but without the garbage collections that take a quarter of each start.
+  # last_release and check_needs know these entries by the argument pytest.
   string(JOIN "\n" start "import gc, sys" "gc.disable()" "module = __import__(sys.argv.pop(1))" "gc.freeze()" "gc.enable()"
     "sys.exit(module.console_main())")
   file(GLOB tests CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/test_*.py)

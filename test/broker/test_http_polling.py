@@ -182,7 +182,7 @@ def test_a_shutdown_counts_no_delivery_where_a_nack_counts_none(door, queue, con
 
 
 def test_a_quorum_queues_message_that_nobody_comes_for_goes_back_after_hold_max(door, queue, connect):
-    door, jobs = door({"consume": {"hold_max": "3s"}}, env=short_waits(unclaimed=2000)), queue(QUORUM)
+    door, jobs = door({"consume": {"hold_max": "15s"}}, env=short_waits(unclaimed=2000)), queue(QUORUM)
     leave_unclaimed(door, connect(door), jobs, pattern(70 * KIB))
     wait_until(lambda: count(door.direct, jobs) == 1, 60, "the message in its queue")
 

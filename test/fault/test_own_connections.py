@@ -89,7 +89,8 @@ def test_the_run_events_of_a_forbidden_virtual_host_are_dropped(site, bellhop):
 def test_pipelines_are_declared_after_a_connection_limit(site, bellhop):
     with Proxy(site.node.upstream) as proxy:
         daemon = bellhop({"broker": {"url": proxy.url, **GUEST},
-                          "pipelines": {"line": {"steps": ["pick"], "declare": True}}}, env=short_waits(login_pause=1000))
+                          "pipelines": {"line": {"steps": ["pick"], "declare": True}}},
+                         env=short_waits(login_pause=1000))
         daemon.wait_log("pipelines declared", TIMEOUT_S)
         with changed(site, VHOST_LIMIT % 2, NO_VHOST_LIMIT):  # the site's own connection, and the client's
             site.channel(daemon.socket)
