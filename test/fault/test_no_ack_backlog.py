@@ -2,6 +2,7 @@
 
 import contextlib
 import select
+import time
 
 import pytest
 
@@ -53,7 +54,13 @@ def test_a_drain_lets_it_catch_up(site, bellhop, door, kind, results_on):
     out = site.channel(daemon.socket).client.channel() if results_on == "connection" else consumer
     daemon.sigterm()
     site.direct.expect_nothing(1.5)  # longer than a close waits for its answer
-    bodies = read_to_the_end(consumer, lambda body: results_on and out.publish("", results, body))
+
+    def handle(body):
+        if results_on:
+            time.sleep(0.003)  # so it still works on what it has read ahead when its socket is empty
+            out.publish("", results, body)
+
+    bodies = read_to_the_end(consumer, handle)
     assert daemon.wait() == 0
     assert bodies == [b"%08d" % number for number in range(len(bodies))]
     site.wait_count(queue, 1000 - len(bodies))

@@ -31,13 +31,13 @@ class ConsumerDrain {
 
  private:
   void report(const Relay* relay);
-  bool is_still_writing(const Relay& relay);
+  bool is_still_writing(const Relay& relay, bool is_behind);
 
   SessionState& session_;
   SessionIo& io_;
-  uint64_t next_report_ms_ = 0, caught_up_at_ms_ = 0;
-  uint64_t published_ = 0, writes_until_ms_ = 0;
-  bool has_warned_ = false;
+  uint64_t next_report_ms_ = 0, began_at_ms_ = 0, caught_up_at_ms_ = 0;
+  uint64_t published_ = 0, drain_writes_ = 0, writes_until_ms_ = 0;
+  bool was_slow_ = false, has_warned_ = false;
 };
 
 }  // namespace bellhop
