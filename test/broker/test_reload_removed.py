@@ -38,11 +38,13 @@ def test_a_renamed_step_and_a_removed_delay_are_shown_until_their_queues_are_emp
             return {each["queue"]: each["messages"] for each in depths["findings"] if each["kind"] == "removed"}
         wait_until(lambda: removed(Admin(daemon.admin_socket).get("/status?verbose").json()["depths"]) == expected,
                    TIMEOUT_S, f"the status to have {expected}")
-        return removed(json.loads(run_cli("pipelines", "-c", daemon.config_path, "--vhost", site.vhost,
-                                          "--json").stdout)) == expected
+        # On RabbitMQ 4, one look can meet a renewal, which takes the retry out for a moment.
+        command = "pipelines", "-c", daemon.config_path, "--vhost", site.vhost, "--json"
+        return wait_until(lambda: removed(json.loads(run_cli(*command).stdout)) == expected, what="the command's list")
 
     assert is_shown({old: 2, waiting: 1})
-    assert f"REMOVED       {old} has 2 messages" in run_cli("status", "-c", daemon.config_path).stdout
+    wait_until(lambda: f"REMOVED       {old} has 2 messages" in run_cli("status", "-c", daemon.config_path).stdout,
+               what="the line in the status")
     site.direct.call("queue.purge", queue=old)
     assert is_shown({waiting: 1})
     site.put(old, b"a run that was still at an earlier step")

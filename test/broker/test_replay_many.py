@@ -1,6 +1,7 @@
 """Commands that take many messages leave the queue as they report, however the broker handles their last words."""
 
 import json
+import time
 
 import pytest
 
@@ -30,7 +31,12 @@ def command(config):
 
 def counts(site, queue):
     """Of ready messages and consumers. A quorum queue counts each unsettled get as a consumer."""
-    found = site.direct.call("queue.declare", queue=queue, passive=True)
+    def prompt_answer():  # a leader that takes 250 ms counts as empty
+        asked_at = time.monotonic()
+        found = site.direct.call("queue.declare", queue=queue, passive=True)
+        return (found.message_count or time.monotonic() - asked_at < 0.25) and found
+
+    found = wait_until(prompt_answer, TIMEOUT_S, "the queue's counts")
     return found.message_count, found.consumer_count
 
 

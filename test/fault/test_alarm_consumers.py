@@ -52,7 +52,8 @@ def assert_moved(site, worker, queue, destination):
     """After the alarm: the destination has the one message, and its queue has not got it back."""
     site.wait_count(destination, 1)
     worker.close()
-    assert (site.count(queue), site.count(destination)) == (0, 1)
+    # On RabbitMQ 4, a wait queue's renewal takes it out for a moment.
+    assert (site.count(queue), wait_until(lambda: site.count(destination), what="the moved message")) == (0, 1)
 
 
 @pytest.mark.parametrize("way", ["PLAIN", "AMQPLAIN", "own login", "spool", "tls"])
