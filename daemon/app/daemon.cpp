@@ -173,6 +173,7 @@ std::shared_ptr<Control> Daemon::make_control(const Snapshot& of) const {
     opened = [spool](const std::string& vhost, const BrokerGreeting& greeting) {
       spool->broker_memory().note_own_login(vhost, greeting);
     };
+  if (of.config->broker.can_log_in()) shared_.meter->expect_login();
   return std::make_shared<Control>(of.config, of.tls, tells(shared_.meter), shared_.control.vhosts(),
                                    std::move(opened));
 }

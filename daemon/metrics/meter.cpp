@@ -101,8 +101,14 @@ void Meter::answered_login(bool is_let_in) {
     const std::lock_guard<std::mutex> lock(mutex_);
     seen_ = BrokerState::up;
     is_refused_ = !is_let_in;
+    expects_login_ = false;
   }
   saw_.notify_all();
+}
+
+void Meter::expect_login() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  expects_login_ = true;
 }
 
 void Meter::forget_broker() {
@@ -114,7 +120,10 @@ void Meter::forget_broker() {
 Meter::BrokerState Meter::broker() const {
   if (!has_session_at_broker()) {
     std::unique_lock<std::mutex> lock(mutex_);
-    saw_.wait_for(lock, first_look_wait, [this] { return seen_ != BrokerState::unknown; });
+    saw_.wait_for(lock, first_look_wait, [this] {
+      return seen_ == BrokerState::down || (seen_ == BrokerState::up && !expects_login_);
+    });
+    if (seen_ == BrokerState::up) expects_login_ = false;  // only one caller waits in vain
   }
   return seen();
 }

@@ -102,6 +102,8 @@ class Meter {
   void saw_broker(bool is_up);
   // It refuses the configuration's login, or lets bellhop or a client in.
   void answered_login(bool is_let_in);
+  // bellhop's own login is under way, and the next call of broker() waits for its answer too.
+  void expect_login();
   // It is another one now.
   void forget_broker();
   bool has_session_at_broker() const;
@@ -133,6 +135,7 @@ class Meter {
   // All under the mutex.
   BrokerState seen_ = BrokerState::unknown;  // by looks
   bool is_refused_ = false;                  // the login, until somebody is let in
+  mutable bool expects_login_ = false;
   std::shared_ptr<const MetricNames> names_;
   std::deque<StoreMeter> stores_;
   std::unordered_set<SessionMeter*> live_;

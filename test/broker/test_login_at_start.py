@@ -2,6 +2,7 @@
 
 import json
 import socket
+import time
 
 import pytest
 
@@ -9,6 +10,7 @@ from support import amqp
 from support.admin import Admin
 from support.bellhop import run_cli, short_waits
 from support.certificates import Authority
+from support.proxy import Proxy
 from support.rabbitmq import free_port, wait_until
 from support.tls_front import TlsFront
 
@@ -55,6 +57,14 @@ def test_a_refused_login_is_not_ready_until_the_broker_lets_bellhop_in(bellhop, 
     if declare:
         first(daemon, "pipelines declared")
         assert first(daemon, "broker lets bellhop in")["broker"] == rabbit.url
+
+
+def test_the_first_probe_waits_for_the_answer_to_the_login(starting, rabbit):
+    with Proxy(rabbit.upstream) as proxy:
+        proxy.delay(0.08)
+        admin = Admin(starting(url=proxy.url, username="guest", password="hunter2").admin_socket)
+        began = time.monotonic()
+        assert admin.get("/readyz").status == 503 or time.monotonic() - began >= 0.5
 
 
 def test_readiness_follows_the_user_without_a_client(bellhop, rabbit, name):
