@@ -11,7 +11,7 @@ from support.bellhop import short_waits
 from support.claims import body_of, claim, put_object
 from support.proxy import Proxy
 from support.rabbitmq import free_port, wait_until
-from support.retries import fill
+from support.retries import fill, publish
 from support.stalls import repeated_after_stall
 
 DOORS = pytest.mark.parametrize("door", ["socket", "tcp"])
@@ -65,6 +65,39 @@ def test_a_drain_lets_it_catch_up(site, bellhop, door, kind, results_on):
     assert bodies == [b"%08d" % number for number in range(len(bodies))]
     site.wait_count(queue, 1000 - len(bodies))
     site.wait_count(results, len(bodies) if results_on else 0)
+
+
+@DOORS
+@repeated_after_stall(0.2)
+def test_a_drain_awaits_the_results_of_a_backlog_in_its_memory(site, bellhop, door):
+    daemon = start(bellhop, limits={"drain_timeout": "5m"})
+    queue, results = site.queue(word=f"jobs{daemon.pid}"), site.queue(word=f"results{daemon.pid}")
+    fill(site, queue, 150, 100)
+    consumer, out = behind(site, getattr(daemon, door), queue), site.channel(daemon.socket).client.channel()
+    backlog = [consumer.deliver().body for _ in range(150)]
+    daemon.sigterm()
+    for body in backlog:
+        time.sleep(0.01)
+        out.publish("", results, body)
+    assert daemon.wait() == 0
+    site.wait_count(results, 150)
+
+
+@repeated_after_stall(0.2)
+def test_a_steady_publisher_beside_it_does_not_outlast_the_drain(site, bellhop):
+    daemon = start(bellhop, limits={"drain_timeout": "6s"})
+    daemon.expect_exit = None  # asserted below, for the try that counts
+    queue, events = site.queue(word=f"jobs{daemon.pid}"), site.queue(word=f"events{daemon.pid}")
+    site.put(queue, b"job")
+    behind(site, daemon.socket, queue).deliver()
+    out, confirmed = site.channel(daemon.socket), 0
+    daemon.sigterm()
+    with contextlib.suppress(amqp.AmqpError):
+        while publish(out, "", events) == "ack":
+            confirmed += 1
+            time.sleep(0.02)
+    assert daemon.wait() == 0 and "clients still publish" in daemon.log
+    site.wait_count(events, confirmed)
 
 
 @pytest.mark.parametrize("door, count, size", [("socket", 1000, 1000), ("tcp", 200, 50_000), ("socket", 20, 2_000_000)])

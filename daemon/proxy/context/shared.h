@@ -34,7 +34,7 @@ struct Shared : MessageOutlets {
   RecentHashes retrying_steps;  // the queues of which the log has said that they may need own_retries
   RecentHashes temporary_queues, auto_delete_queues;  // see SessionState::note_declared()
   WorkingHandlers working_handlers;
-  // During a drain, it grows whenever a client has published.
+  // During a drain, it grows whenever a client has connected or published.
   std::atomic<uint64_t> drain_writes{0};
   InputIndex input_index;
   WorkerHabits habits;

@@ -83,32 +83,31 @@ bool ConsumerDrain::advance(Relay* relay) {
     relay->park_all_no_ack();
     io_.wake_within(0);
   }
-  if (began_at_ms_ == 0) began_at_ms_ = io_.now_ms();
-  was_slow_ |= is_slow && io_.now_ms() >= began_at_ms_ + slow_after_ms;
   const bool is_writing = is_still_writing(*relay, is_behind);
   // A consumer that is not cancelled may never be quite done.
   const bool takes_jobs = relay->channels().any(takes_jobs_without_acks);
   const bool is_busy = takes_jobs ? is_writing || is_behind : is_slow;
   if (is_late && is_busy && !std::exchange(has_warned_, true))
-    log_warn(
-        "a no_ack consumer is still busy, and may lose what it has not handled: raise limits.drain_timeout",
-        session_.who());
+    log_warn(is_behind ? "a no_ack consumer is still busy, and may lose what it has not handled: raise "
+                         "limits.drain_timeout"
+                       : "clients still publish, and a no_ack consumer may lose what it has not handled: "
+                         "stop the service first",
+             session_.who());
   return relay->has_working_handler() || relay->is_half_out() ||
          (!is_late && (is_busy || awaits_broker(*relay)));
 }
 
 // Most libraries read far ahead of their handler, and discard that backlog when a publish meets the close.
-// The results may go over any connection, so a consumer that had a backlog waits for all clients to pause.
+// The results may go over any connection, so all clients have to pause.
 bool ConsumerDrain::is_still_writing(const Relay& relay, bool is_behind) {
   uint64_t published = 0;
   for (const auto& channel : relay.channels().all()) {
     if (channel != nullptr) published += channel->published;
   }
-  const bool has_written = std::exchange(published_, published) != published;
-  if (has_written) session_.shared.drain_writes++;
+  const bool is_first_turn = writes_until_ms_ == 0;  // a new connection may publish and close in one turn
+  if (std::exchange(published_, published) != published || is_first_turn) session_.shared.drain_writes++;
   const uint64_t writes = session_.shared.drain_writes;
-  const bool has_any_written = std::exchange(drain_writes_, writes) != writes;
-  if (has_written || (was_slow_ && (is_behind || has_any_written)))
+  if (std::exchange(drain_writes_, writes) != writes || is_behind)
     writes_until_ms_ = io_.now_ms() + writer_pause_ms;
   return session_.had_no_ack && io_.now_ms() < writes_until_ms_;
 }

@@ -4,7 +4,7 @@
 // 2. Once no client holds a delivery, it has the no_ack consumers cancelled. The broker's answer follows the
 //    last message that it has sent them and forgotten. Those of temporary queues may await replies, so they
 //    are cancelled only just before the close.
-// 3. It keeps the session open until the client has read those messages, and has paused in publishing.
+// 3. It keeps the session open until the client has read those messages, and no client publishes.
 // 4. Late in the drain, it parks the messages that the client's socket still has no room for.
 //
 // One thread (the session's).
@@ -35,9 +35,9 @@ class ConsumerDrain {
 
   SessionState& session_;
   SessionIo& io_;
-  uint64_t next_report_ms_ = 0, began_at_ms_ = 0, caught_up_at_ms_ = 0;
+  uint64_t next_report_ms_ = 0, caught_up_at_ms_ = 0;
   uint64_t published_ = 0, drain_writes_ = 0, writes_until_ms_ = 0;
-  bool was_slow_ = false, has_warned_ = false;
+  bool has_warned_ = false;
 };
 
 }  // namespace bellhop
