@@ -1,9 +1,12 @@
 #include "daemon/os/process_limits.h"
 
 #include <malloc.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
+#include <unistd.h>
 
 #include <atomic>
+#include <memory>
 
 namespace bellhop {
 
@@ -36,6 +39,13 @@ void give_back_free_memory() {
 #ifdef __GLIBC__
   malloc_trim(0);
 #endif
+}
+
+// malloc_trim() leaves what is free at the top of a thread's arena, up to M_TRIM_THRESHOLD in each.
+void give_back_pages(void* buffer, size_t size_bytes) {
+  const auto page_bytes = static_cast<size_t>(sysconf(_SC_PAGESIZE));
+  if (std::align(page_bytes, page_bytes, buffer, size_bytes) != nullptr)
+    madvise(buffer, size_bytes - size_bytes % page_bytes, MADV_DONTNEED);
 }
 
 void note_freed_buffers() {

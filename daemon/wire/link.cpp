@@ -90,7 +90,9 @@ void Link::release_idle() {
   was_busy_ = false;
   note_freed_buffers();
   if (tls_ != nullptr) tls_->release_idle();
+  give_back_pages(outbox_.tail().data(), outbox_.tail().capacity());
   outbox_ = Outbox();
+  give_back_pages(buffer_.get(), capacity_);
   buffer_.reset();
   wide_ = {};
   capacity_ = begin_ = end_ = 0;

@@ -63,3 +63,14 @@ def test_sessions_that_were_busy_give_their_buffers_back_and_go_on(crowd):
                what="the buffers of idle sessions are given back")
     for pair in pairs:
         exchange(*pair, 2, b"again")
+
+
+@measures_memory
+@pytest.mark.parametrize("crowd", [short_waits(session_tick=1000, housekeeping=1000)], indirect=True, ids=["soon"])
+def test_a_few_sessions_give_their_buffers_back_too(crowd):
+    pairs = crowd.more(15)
+    before = crowd.daemon.memory_kib("RssAnon")
+    for pair in pairs:
+        exchange(*pair, 1, b"x" * 2000, count=30)
+    wait_until(lambda: crowd.daemon.memory_kib("RssAnon") - before <= 2 * SESSION_KIB * len(pairs), timeout=30,
+               what="the buffers of idle sessions are given back")
