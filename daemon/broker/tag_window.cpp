@@ -14,9 +14,12 @@ bool is_clients(TagWindow::Owner owner) {
 }
 }  // namespace
 
+bool TagWindow::can_add(uint64_t tag) const {
+  return tag <= tag_max && (next_ == first() || tag > at(next_ - 1).tag);
+}
+
 void TagWindow::add(uint64_t tag, Owner owner) {
-  if (owner == Owner::settled || tag > tag_max) return;
-  if (next_ != first() && tag <= at(next_ - 1).tag) return;
+  if (owner == Owner::settled || !can_add(tag)) return;
   if (next_ - first() == ring_.size()) make_room();
   at(next_++) = {.tag = tag & tag_max, .owner = static_cast<uint64_t>(owner) & 3};
   ++(owner == Owner::client ? client_count_ : own_count_);

@@ -22,7 +22,8 @@ class TagWindow {
   // The broker delivered it. Call it for every delivery while one is bellhop's. A tag that is not greater
   // than every earlier one is ignored.
   void add(uint64_t tag, Owner owner);
-  Owner owner(uint64_t tag) const;  // settled also for a tag never seen
+  bool can_add(uint64_t tag) const;  // add() would not ignore it
+  Owner owner(uint64_t tag) const;   // settled also for a tag never seen
   // From the client to bellhop, or back. Asserts that the other of the two owns the tag.
   void give(uint64_t tag, Owner owner);
   // What the client's ack, nack or reject of `tag` covers, as frames for the broker; marks it settled. Tag 0

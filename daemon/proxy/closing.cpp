@@ -145,8 +145,11 @@ bool Closing::on_client_frame(Channel& channel, const Frame& frame) {
       // Before its close-ok: the broker's answer, which the client must not wait for in vain.
       host_.close_connection(reply::channel_error, "CHANNEL_ERROR - second 'channel.open' seen", number);
     } else if (number == method::channel_close_ok && end.client_owes_close_ok_) {
-      to_broker_.relay(frame.raw);
+      // RabbitMQ ends the channel at this answer, and may then drop its own to a close that crossed.
+      end.owes_close_ok_ = end.broker_owes_close_ok_;
+      if (!end.owes_close_ok_) to_broker_.relay(frame.raw);
       end.client_owes_close_ok_ = false;
+      end.client_close_ok_ = true;
       end_relayed(channel);
     }
     return false;
@@ -184,6 +187,7 @@ void Closing::on_publish_after_close(Channel& channel) {
 void Closing::on_broker_close(Channel& channel, const Frame& frame) {
   ChannelClose& end = channel.end;
   channel.tracked_starts.reset();
+  if (!state_.is_translated) channels_.expect_old_deliveries(channel);
   auto close = decode_close(frame.payload);
   // The HTTP API learns a queue's type from declarations that must fail (local_client/queue_probe.h).
   const bool is_expected =
@@ -224,10 +228,10 @@ void Closing::on_broker_close(Channel& channel, const Frame& frame) {
 }
 
 void Closing::on_broker_close_ok(Channel& channel, const Frame& frame) {
+  if (std::exchange(channel.end.owes_close_ok_, false))
+    put_empty_method(to_broker_.tail(), method::channel_close_ok, channel.id);
   if (channel.end.is_local()) {
     channel.end.broker_close_ok_ = true;
-    if (std::exchange(channel.end.owes_close_ok_, false))
-      put_empty_method(to_broker_.tail(), method::channel_close_ok, channel.id);
     return;
   }
   lower_.park_unhanded(channel);  // claims that crossed the close
@@ -271,11 +275,11 @@ bool Closing::tell_untold() {
   return ended != 0;
 }
 
-// Closes that were relayed: when no close-ok is owed any more and all returns are handed over, the id is free
-// (true).
+// Closes that were relayed: when no close-ok is owed any more and all contents are handed over, the id is
+// free (true).
 bool Closing::end_relayed(Channel& channel) {
   if (channel.end.client_owes_close_ok_ || channel.end.broker_owes_close_ok_) return false;
-  if (!channel.returns.empty()) {
+  if (!channel.returns.empty() || channel.out.is_half_out()) {
     unended_.push_back(channel.id);
     return false;
   }

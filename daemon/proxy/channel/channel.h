@@ -23,6 +23,7 @@
 #include "daemon/proxy/channel/publish_state.h"
 #include "daemon/proxy/channel/released_burst.h"
 #include "daemon/proxy/channel/replied_tags.h"
+#include "daemon/proxy/channel/reused_number.h"
 #include "daemon/proxy/channel/revoked_tags.h"
 #include "daemon/proxy/channel/settled_burst.h"
 #include "daemon/proxy/channel/start_book.h"
@@ -73,6 +74,7 @@ struct Channel {
 
   // --- towards the client ---
   DeliveryAssembly out;
+  ReusedNumber* reused = nullptr;  // null until the broker has closed a consuming channel of this number
   DeliveryQueue deliveries, returns;
   DeliveryQueue& queue_of(DeliveryKind kind) { return kind == DeliveryKind::returned ? returns : deliveries; }
   bool has_queued_deliveries() const { return !deliveries.empty() || !returns.empty(); }
@@ -134,8 +136,10 @@ struct Channel {
     uint32_t number;
   };
   std::list<TxEnd> tx_ends_awaited;
-  uint32_t tx_number = 0;               // of the transaction that is open
-  size_t recovers_awaited = 0;          // basic.recover sent: what is delivered before its answer is requeued
+  uint32_t tx_number = 0;  // of the transaction that is open
+  // basic.recover sent: what is delivered before its answer is requeued. Each says if the client wants that
+  // answer.
+  std::list<bool> recovers_awaited;
   uint64_t recover_waits_until_ms = 0;  // for `failures`; 0: none waits
   std::list<proto::Get> gets_awaited;
   uint64_t get_asked_at_ms = 0;        // of the latest get

@@ -44,6 +44,8 @@ class ChannelClose {
   bool is_over_at_broker() const { return is_local() && broker_close_ok_; }
   // Closed by bellhop, and the client does not know yet.
   bool is_untold() const { return untold_.has_value(); }
+  // The client has answered the broker's close, so it may open the number again.
+  bool is_over_at_client() const { return client_close_ok_; }
   // bellhop closes it when the publish that is being relayed has gone up whole.
   bool waits_for_whole() const { return when_whole_.has_value(); }
 
@@ -64,7 +66,8 @@ class ChannelClose {
   bool is_held_ = false;          // local_closing: the broker does not know yet
   bool crossed_ = false;          // local_closing: the client's close was answered
   bool broker_close_ok_ = false;  // local_closing: the broker has answered
-  bool owes_close_ok_ = false;    // local_closing: the broker's close crossed bellhop's
+  bool owes_close_ok_ = false;    // the broker's close crossed another, and is answered after that one
+  bool client_close_ok_ = false;
   // client_closing, broker_closing: closes that were relayed and are not answered. Both, when they crossed.
   bool client_owes_close_ok_ = false, broker_owes_close_ok_ = false;
   uint64_t waits_until_ms_ = 0;       // for hops and copies; 0: no close has waited yet

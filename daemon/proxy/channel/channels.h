@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -44,7 +45,17 @@ class Channels {
     if (slots_.size() <= id) slots_.resize(size_t{id} + 1);
     slots_[id] = std::make_unique<Channel>(id, ++generations_, memory_, meter_);
     open_++;
+    if (const auto found = reused_.find(id); found != reused_.end()) {
+      found->second.on_open();
+      slots_[id]->reused = &found->second;
+    }
     return *slots_[id];
+  }
+  // The broker has closed the channel, and may still deliver on it.
+  void expect_old_deliveries(Channel& channel) {
+    if (!channel.consumers.has_had_any()) return;
+    channel.reused = &reused_[channel.id];
+    channel.reused->on_broker_close(channel.consumers);
   }
   void remove(uint16_t id) {
     slots_[id].reset();
@@ -103,6 +114,7 @@ class Channels {
  private:
   SessionMemory& memory_;
   SessionMeter& meter_;
+  std::map<uint16_t, ReusedNumber> reused_;
   std::vector<std::unique_ptr<Channel>> slots_;
   size_t open_ = 0;
   uint64_t generations_ = 0;

@@ -6,8 +6,15 @@
 namespace bellhop {
 
 void Consumers::put(std::string_view tag, Consumer consumer) {
-  Known& known = known_[std::string(tag)];
-  if (known.consumer.no_ack) no_ack_--;
+  const auto [found, is_new] = known_.try_emplace(std::string(tag));
+  Known& known = found->second;
+  const auto [first, last] = cancels_.equal_range(tag);
+  if (!is_new && first != last && !std::prev(last)->second.replaced) {
+    std::prev(last)->second.replaced = known.consumer;
+  } else if (known.consumer.no_ack) {
+    no_ack_--;
+  }
+  if (first == last) forget_cancelled(tag);
   if (consumer.no_ack) no_ack_++;
   known.consumer = std::move(consumer);
   known.is_cancelled = known.is_stopped = false;
@@ -15,6 +22,7 @@ void Consumers::put(std::string_view tag, Consumer consumer) {
 
 void Consumers::ask(std::string_view tag, Consumer consumer, bool is_answered) {
   consumer.serial = ++serials_;
+  if (is_answered) unstarted_.push_back(consumer.serial);
   std::optional<Consumer> unnamed;
   if (tag.empty()) {
     unnamed = std::move(consumer);
@@ -28,14 +36,14 @@ void Consumers::accept(std::string_view tag) {
   if (asked_.empty()) return;
   std::optional<Consumer> unnamed = std::move(asked_.front());
   asked_.pop_front();
+  unstarted_.pop_front();
   if (unnamed) put(tag, std::move(*unnamed));
 }
 
 void Consumers::cancel(std::string_view tag, bool is_wanted) {
-  cancels_wanted_.push_back(is_wanted);
+  cancels_.emplace(tag, Cancel{is_wanted});
   auto found = known_.find(tag);
   if (found == known_.end()) return;
-  found->second.cancels_awaited++;
   found->second.is_cancelled = true;
 }
 
@@ -43,34 +51,56 @@ std::vector<std::string> Consumers::stop_if(const std::function<bool(const Consu
   std::vector<std::string> tags;
   for (auto& [tag, known] : known_) {
     if (known.is_cancelled || !is_it(known.consumer) || std::exchange(known.is_stopped, true)) continue;
-    cancels_wanted_.push_back(false);
-    known.cancels_awaited++;
+    cancels_.emplace(tag, Cancel{false});
     tags.push_back(tag);
   }
   return tags;
 }
 
 bool Consumers::end(std::string_view tag, bool is_asked) {
+  constexpr size_t cancelled_by_broker_max = 256;
   bool is_wanted = true;
-  if (is_asked && !cancels_wanted_.empty()) {
-    is_wanted = cancels_wanted_.front();
-    cancels_wanted_.pop_front();
+  if (const auto [cancel, last] = cancels_.equal_range(tag); is_asked && cancel != last) {
+    is_wanted = cancel->second.is_wanted;
+    if (const auto& replaced = cancel->second.replaced; replaced && replaced->no_ack) no_ack_--;
+    cancels_.erase(cancel);
   }
-  auto found = known_.find(tag);
-  if (found == known_.end()) return is_wanted;
-  Known& known = found->second;
-  if (is_asked && known.cancels_awaited != 0) known.cancels_awaited--;
-  if (!is_asked || known.is_cancelled) {
-    if (known.consumer.no_ack) no_ack_--;
-    known_.erase(found);
+  if (is_asked) forget_cancelled(tag);
+  const auto found = known_.find(tag);
+  if (found == known_.end() || cancels_.contains(tag) || (is_asked && !found->second.is_cancelled))
+    return is_wanted;
+  Consumer& consumer = found->second.consumer;
+  if (consumer.no_ack) no_ack_--;
+  if (!is_asked) {
+    if (cancelled_by_broker_.size() == cancelled_by_broker_max) cancelled_by_broker_.pop_front();
+    consumer.exclusive_queue.reset();
+    cancelled_by_broker_.emplace_back(tag, std::move(consumer));
   }
+  known_.erase(found);
   return is_wanted;
+}
+
+void Consumers::forget_cancelled(std::string_view tag) {
+  std::erase_if(cancelled_by_broker_, [tag](const auto& each) { return each.first == tag; });
+}
+
+const Consumer* Consumers::source_among_cancelled(std::string_view tag) const {
+  const auto [first, last] = cancels_.equal_range(tag);
+  const Consumer* const known = find(tag);
+  if (known != nullptr && first == last) return known;
+  for (const auto& [its_tag, consumer] : cancelled_by_broker_) {
+    if (its_tag == tag) return &consumer;
+  }
+  for (auto cancel = first; cancel != last; ++cancel) {
+    if (const auto& replaced = cancel->second.replaced) return &*replaced;
+  }
+  return known;
 }
 
 Consumers::AtBroker Consumers::at_broker(std::string_view tag) const {
   const auto found = known_.find(tag);
   if (found == known_.end()) return AtBroker::ended;
-  if (found->second.cancels_awaited != 0) return AtBroker::ending;
+  if (cancels_.contains(tag)) return AtBroker::ending;
   return found->second.is_stopped ? AtBroker::ended : AtBroker::active;
 }
 
@@ -82,9 +112,12 @@ bool Consumers::is_consuming(uint32_t serial) const {
 
 void Consumers::update_plans(const config::RoutingTable& routing) {
   for (auto& [tag, known] : known_) known.consumer.plan = routing.plan_for_queue(known.consumer.queue);
-  for (std::optional<Consumer>& each : asked_) {
+  for (auto& [tag, consumer] : cancelled_by_broker_) consumer.plan = routing.plan_for_queue(consumer.queue);
+  const auto update = [&routing](std::optional<Consumer>& each) {
     if (each) each->plan = routing.plan_for_queue(each->queue);
-  }
+  };
+  for (std::optional<Consumer>& each : asked_) update(each);
+  for (auto& [tag, cancel] : cancels_) update(cancel.replaced);
 }
 
 const Consumer* Consumers::find(std::string_view tag) const {

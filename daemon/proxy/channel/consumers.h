@@ -1,11 +1,12 @@
 // Consumers: a channel's book of its consumers. It changes with what the client asks and the broker answers,
-// in the order of the frames. A consumer is known from when it may get a delivery to when it gets none.
+// in the order of the frames. A consumer is known from its basic.consume to the end of its cancel.
 // One thread (the session's).
 #pragma once
 
 #include <algorithm>
 #include <functional>
 #include <list>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -44,8 +45,23 @@ class Consumers {
 
   // Null when there is none. Good until the next change.
   const Consumer* find(std::string_view tag) const;
+  // Whose a delivery is that arrives now with this tag. That differs from find() in two cases:
+  // - The tag is in use again, but until the cancel-ok the deliveries are the cancelled consumer's.
+  // - After a consumer timeout RabbitMQ 4.3 sends basic.cancel, and delivers again at the late settlement.
+  const Consumer* source_of(std::string_view tag) const {
+    return cancels_.empty() && cancelled_by_broker_.empty() ? find(tag) : source_among_cancelled(tag);
+  }
+  void for_each_source(const auto& visit) const {
+    for (const auto& [tag, consumer] : cancelled_by_broker_) visit(tag, consumer);
+    for_each(visit);
+  }
+  // The broker has sent its consume-ok, or owes none.
+  bool is_started(const Consumer& consumer) const {
+    return std::ranges::find(unstarted_, consumer.serial) == unstarted_.end();
+  }
+  bool has_had_any() const { return serials_ != 0; }
   uint64_t temporary_queue_of(std::string_view tag) const {
-    const Consumer* const consumer = find(tag);
+    const Consumer* const consumer = source_of(tag);
     return consumer != nullptr ? consumer->temporary_queue : 0;
   }
   void for_each(const auto& visit) const {
@@ -71,22 +87,29 @@ class Consumers {
  private:
   struct Known {
     Consumer consumer;
-    // basic.cancel sent up and not answered. The tag may be in use again meanwhile: is_cancelled is false
-    // then.
-    size_t cancels_awaited = 0;
     bool is_cancelled = false, is_stopped = false;
+  };
+  // A basic.cancel that is not answered yet.
+  struct Cancel {
+    bool is_wanted;
+    std::optional<Consumer> replaced = {};  // its consumer, if the tag is in use again
   };
   struct TextHash {
     using is_transparent = void;
     size_t operator()(std::string_view text) const { return std::hash<std::string_view>{}(text); }
   };
   void put(std::string_view tag, Consumer consumer);
+  const Consumer* source_among_cancelled(std::string_view tag) const;
+  void forget_cancelled(std::string_view tag);
 
   std::unordered_map<std::string, Known, TextHash, std::equal_to<>> known_;
   size_t no_ack_ = 0;
   uint32_t serials_ = 0;
   std::list<std::optional<Consumer>> asked_;  // a named one is known already
-  std::list<bool> cancels_wanted_;
+  std::list<uint32_t> unstarted_;             // their serials
+  // The broker answers the cancel of an unknown tag at once, so only those of one tag keep their order.
+  std::multimap<std::string, Cancel, std::less<>> cancels_;
+  std::list<std::pair<std::string, Consumer>> cancelled_by_broker_;
 };
 
 }  // namespace bellhop

@@ -143,8 +143,8 @@ void Inputs::remove(uint64_t tag) {
 void Inputs::remove_settled(const TagWindow& tags) {
   if (empty()) return;
   std::erase_if(*entries_, [&tags](const Input& each) {
-    return each.plan == nullptr ||
-           (!is_waiting(each.state) && tags.owner(each.tag) == TagWindow::Owner::settled);
+    return each.plan == nullptr || (each.state != InputState::arriving && !is_waiting(each.state) &&
+                                    tags.owner(each.tag) == TagWindow::Owner::settled);
   });
   count_ = entries_->size();
   last_found_ = nullptr;

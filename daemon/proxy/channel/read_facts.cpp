@@ -92,7 +92,7 @@ MessageFacts facts_of_arrival(const Channel& channel) {
   const DeliveryAssembly& out = channel.out;
   MessageFacts facts = facts_of_content(channel.id, out.kind, out.method.payload(), out.header.payload());
   facts.size_bytes = out.body_bytes;
-  if (const Consumer* consumer = channel.consumers.find(facts.consumer_tag)) {
+  if (const Consumer* consumer = channel.consumers.source_of(facts.consumer_tag)) {
     facts.queue = consumer->queue;
   } else if (out.kind == DeliveryKind::get_ok && !channel.gets_awaited.empty()) {
     facts.queue = channel.gets_awaited.front().queue;

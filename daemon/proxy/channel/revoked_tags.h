@@ -1,5 +1,6 @@
 // RevokedTags: the unacknowledged deliveries of a channel's consumers that the broker has cancelled. At a
-// consumer timeout RabbitMQ 4.3 takes the message back, keeps the channel open and ignores a late ack.
+// consumer timeout RabbitMQ 4.3 takes the overdue ones back, keeps the channel open and ignores their late
+// acks.
 //
 // Most channels have one consumer, so only the deliveries of the others are written down.
 // One thread (the session's). Hot path.

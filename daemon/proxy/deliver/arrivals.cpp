@@ -47,7 +47,7 @@ Origin origin_of(const Channel& channel) {
     return {channel.gets_awaited.front().queue, got.exchange, got.routing_key, got.redelivered};
   }
   const proto::Deliver deliver = proto::decode_deliver(out.method.payload()).value();
-  const Consumer* const consumer = channel.consumers.find(deliver.consumer_tag);
+  const Consumer* const consumer = channel.consumers.source_of(deliver.consumer_tag);
   if (consumer == nullptr) return {{}, deliver.exchange, deliver.routing_key, deliver.redelivered};
   return {consumer->queue, deliver.exchange, deliver.routing_key, deliver.redelivered, consumer->serial};
 }

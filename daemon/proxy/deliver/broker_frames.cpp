@@ -1,6 +1,8 @@
 #include "daemon/proxy/deliver/broker_frames.h"
 #include "daemon/broker/reply_texts.h"
 #include "daemon/broker/size_limit.h"
+#include "daemon/log/log_line.h"
+#include "proto/reply_codes.h"
 
 namespace bellhop {
 
@@ -10,6 +12,8 @@ bool BrokerFrames::on_frame(Channel& channel, const Frame& frame) {
   // The broker has closed the channel and sends nothing more on it.
   if (channel.end.is_over_at_broker()) return true;
   if (frame.type == frame_method) return on_method(channel, frame);
+  // It is the rest of an old channel's delivery.
+  if (channel.reused != nullptr && channel.out.stage == DeliveryAssembly::Stage::idle) return true;
   const bool is_queued = channel.has_queued_deliveries() || channel.parks_late_deliveries;
   const bool is_right =
       frame.type == frame_header ? contents_.on_header(channel, frame) : contents_.on_body(channel, frame);
@@ -23,9 +27,12 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
   if (channel.out.stage != DeliveryAssembly::Stage::idle) return false;
   switch (number) {
     case method::basic_deliver:
-      return contents_.begin(channel, DeliveryKind::deliver, frame);
-    case method::basic_get_ok:
-      return contents_.begin(channel, DeliveryKind::get_ok, frame);
+    case method::basic_get_ok: {
+      const DeliveryKind kind =
+          number == method::basic_deliver ? DeliveryKind::deliver : DeliveryKind::get_ok;
+      return channel.reused == nullptr ? contents_.begin(channel, kind, frame)
+                                       : begin_on_reused_number(channel, kind, frame);
+    }
     case method::basic_return:
       tracker_.nacked().on_return(channel);
       return contents_.begin(channel, DeliveryKind::returned, frame);
@@ -59,8 +66,10 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
       if (answers_declaration(channel)) return true;
       break;
     case method::basic_recover_ok:
-      if (channel.recovers_awaited != 0) channel.recovers_awaited--;
-      break;
+      if (channel.recovers_awaited.empty()) break;
+      if (channel.recovers_awaited.front()) to_client_.relay_answer(channel, frame.raw);
+      channel.recovers_awaited.pop_front();
+      return true;
     case method::basic_get_empty:
       if (channel.gets_awaited.empty()) break;
       state_.meter.awaits(state_.snapshot->routing->plan_for_queue(channel.gets_awaited.front().queue).get());
@@ -70,6 +79,8 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
       if (auto tag = decode_consume_ok(frame.payload)) {
         channel.consumers.accept(tag.value());
         if (const Consumer* consumer = channel.consumers.find(tag.value())) topology_.on_consumer(*consumer);
+        // After a cancel with nowait, this tells the client where the tag's earlier consumer ends.
+        if (pump_.end_consumer(channel, tag.value(), frame.raw)) return true;
       }
       break;
     case method::basic_cancel_ok:
@@ -93,6 +104,40 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
   return true;
 }
 
+bool BrokerFrames::begin_on_reused_number(Channel& channel, DeliveryKind kind, const Frame& frame) {
+  Reader arguments(frame.payload.subspan(4));
+  const std::string_view consumer_tag = kind == DeliveryKind::deliver ? arguments.shortstr() : "";
+  const uint64_t tag = arguments.u64();
+  if (!arguments.ok()) return false;
+  const DeliveryAge age = channel.reused->age_of(tag, consumer_tag, channel.consumers);
+  if (age == DeliveryAge::current) return contents_.begin(channel, kind, frame);
+  if (age == DeliveryAge::old_no_ack) return contents_.begin_unbooked(channel, kind, frame);
+  if (age == DeliveryAge::ambiguous) return end_ambiguity(channel, kind, frame, tag);
+  log_debug("delivery of a closed channel left to the broker",
+            state_.who({{"channel", channel.id}, {"tag", tag}}));
+  return true;
+}
+
+// No tag of the channel can be trusted, so it ends without another settlement, and without blaming a worker.
+// One that has gone up already may have removed this delivery in the other's place, which is therefore
+// parked.
+bool BrokerFrames::end_ambiguity(Channel& channel, DeliveryKind kind, const Frame& frame, uint64_t tag) {
+  auto& unsettled = channel.reused->unsettled_at_ambiguity();
+  if (!unsettled) {
+    std::erase_if(unsettled.emplace(channel.tags.unsettled()), [&channel](uint64_t each) {
+      const Input* const input = channel.inputs.find(each);
+      return input != nullptr && input->is_acked_early;
+    });
+    pump_.recover(channel);
+    closing_.close(channel, reply::precondition_failed,
+                   "PRECONDITION_FAILED - delivery tag " + std::to_string(tag) +
+                       " came twice, once from the closed channel of this number: open the channel again");
+  }
+  if (std::ranges::binary_search(*unsettled, tag)) return true;
+  channel.parks_late_deliveries = true;
+  return contents_.begin_unbooked(channel, kind, frame);
+}
+
 // True: this channel.flow-ok stood for the answer to a passive declaration, which the client now has.
 bool BrokerFrames::answers_declaration(Channel& channel) {
   if (channel.flows_awaited.empty()) return false;
@@ -112,7 +157,7 @@ bool BrokerFrames::end_consumer(Channel& channel, const Frame& frame, bool is_as
   if (channel.has_queued_deliveries()) pump_.pump(channel);
   auto tag = decode_consume_ok(frame.payload);
   if (tag && !is_asked) {
-    const Consumer* const consumer = channel.consumers.find(tag.value());
+    const Consumer* const consumer = channel.consumers.source_of(tag.value());
     if (consumer != nullptr) topology_.on_cancelled(*consumer);
     if (consumer != nullptr && state_.broker_version >= std::pair(4, 3))
       lost_workers_.on_broker_timeout(channel, consumer->serial);

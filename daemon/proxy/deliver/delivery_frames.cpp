@@ -46,12 +46,15 @@ bool may_be_awaited_reply(const SessionState& state, const Channel& channel) {
 }
 
 bool is_late(const Channel& channel) {
-  return channel.parks_late_deliveries && channel.out.no_ack && channel.out.kind == DeliveryKind::deliver;
+  const DeliveryAssembly& out = channel.out;
+  const bool is_unbooked_get = out.kind == DeliveryKind::get_ok && out.tag == 0;
+  return channel.parks_late_deliveries && out.no_ack &&
+         (out.kind == DeliveryKind::deliver || is_unbooked_get);
 }
 
 }  // namespace
 
-bool DeliveryFrames::begin(Channel& channel, DeliveryKind kind, const Frame& frame) {
+inline void DeliveryFrames::reset(Channel& channel, DeliveryKind kind, const Frame& frame) {
   DeliveryAssembly& out = channel.out;
   out.stage = DeliveryAssembly::Stage::header;
   static_cast<Settlement&>(out) = {kind};
@@ -64,13 +67,25 @@ bool DeliveryFrames::begin(Channel& channel, DeliveryKind kind, const Frame& fra
   out.start.clear();
   out.header_without_ticket.clear();
   borrowing_.push_back(channel.id);
+}
+
+bool DeliveryFrames::begin_unbooked(Channel& channel, DeliveryKind kind, const Frame& frame) {
+  reset(channel, kind, frame);
+  channel.out.no_ack = true;
+  return kind == DeliveryKind::deliver ? static_cast<bool>(decode_deliver(frame.payload))
+                                       : static_cast<bool>(decode_get_ok(frame.payload));
+}
+
+bool DeliveryFrames::begin(Channel& channel, DeliveryKind kind, const Frame& frame) {
+  reset(channel, kind, frame);
+  DeliveryAssembly& out = channel.out;
   const config::RoutingTable& routing = *state_.snapshot->routing;
   if (kind == DeliveryKind::deliver) {
     auto deliver = decode_deliver(frame.payload);
     if (!deliver) return false;
     out.tag = deliver.value().delivery_tag;
     if (channel.consumers.has_no_ack() || routing.has_queue_plans()) {
-      const Consumer* consumer = channel.consumers.find(deliver.value().consumer_tag);
+      const Consumer* consumer = channel.consumers.source_of(deliver.value().consumer_tag);
       out.no_ack = consumer != nullptr && consumer->no_ack;
       const std::shared_ptr<const config::QueuePlan> none;
       out.plan =
@@ -79,7 +94,7 @@ bool DeliveryFrames::begin(Channel& channel, DeliveryKind kind, const Frame& fra
     out.may_have_waited = deliver.value().exchange.starts_with(config::return_prefix);
     if (!out.no_ack && !out.is_released)
       channel.revoked.delivered(channel.tags, out.tag, deliver.value().consumer_tag);
-    out.stale = channel.recovers_awaited != 0 && !out.no_ack;
+    out.stale = !channel.recovers_awaited.empty() && !out.no_ack;
   } else if (kind == DeliveryKind::get_ok) {
     auto got = decode_get_ok(frame.payload);
     if (!got) return false;
@@ -94,7 +109,7 @@ bool DeliveryFrames::begin(Channel& channel, DeliveryKind kind, const Frame& fra
     bool no_ack = !channel.gets_awaited.empty() && channel.gets_awaited.front().no_ack;
     out.no_ack = no_ack && channel.tx;
     out.settle_when_handed = no_ack && !channel.tx;
-    if (channel.recovers_awaited != 0) {
+    if (!channel.recovers_awaited.empty()) {
       // Its tag is no longer valid, but the client waits for an answer.
       out.no_ack = true;
       out.settle_when_handed = false;
@@ -102,8 +117,8 @@ bool DeliveryFrames::begin(Channel& channel, DeliveryKind kind, const Frame& fra
   } else {
     out.no_ack = true;
   }
-  // A tag that is still in use would get two owners.
-  return out.no_ack || channel.tags.owner(out.tag) == TagWindow::Owner::settled;
+  // A delivery that needs an ack must not reach the client unbooked.
+  return out.no_ack || channel.tags.can_add(out.tag);
 }
 
 bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
@@ -114,7 +129,7 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
   if (state_.broker_version.first == 3 && !out.no_ack && mentions_header(frame.payload, "x-stream-offset"))
     channel.refuses_requeues = true;
   if ((state_.deliveries_stopped || channel.end.is_held()) && out.kind == DeliveryKind::deliver &&
-      !out.no_ack && !may_be_awaited_reply(state_, channel)) {
+      !out.no_ack && !out.stale && !may_be_awaited_reply(state_, channel)) {
     // The client gets none of it, and the broker requeues it when the channel ends. Until then bellhop
     // owns the tag, so that no `multiple` covers it.
     channel.tags.add(out.tag, TagWindow::Owner::bellhop);
@@ -423,7 +438,7 @@ void DeliveryFrames::finish_plain(Channel& channel) {
     std::exchange(out.entry, nullptr)->open = false;
     return;
   }
-  if (out.kind != DeliveryKind::returned && !out.no_ack && !out.tagged) {
+  if (out.kind != DeliveryKind::returned && !out.no_ack && !out.tagged && !out.stale) {
     channel.tags.add(out.tag, TagWindow::Owner::bellhop);
   }
   to_client_.end_content();
@@ -488,7 +503,7 @@ std::shared_ptr<Delivery> DeliveryFrames::new_delivery(Channel& channel) {
     const Deliver deliver = decode_deliver(out.method.payload()).value();
     delivery->consumer_tag = deliver.consumer_tag;
     delivery->redelivered = deliver.redelivered;
-    if (const Consumer* consumer = channel.consumers.find(delivery->consumer_tag)) {
+    if (const Consumer* consumer = channel.consumers.source_of(delivery->consumer_tag)) {
       delivery->queue = consumer->queue;
       delivery->has_auto_delete_queue = consumer->has_auto_delete_queue;
       delivery->names_offset = consumer->reads_stream;
@@ -556,6 +571,15 @@ void DeliveryFrames::detach_borrowed() {
         channel->out.stage == Stage::withholding)
       channel->out.header.detach();
   }
+}
+
+void DeliveryFrames::recover(Channel& channel) {
+  DeliveryAssembly& out = channel.out;
+  if (out.stage == DeliveryAssembly::Stage::idle || out.kind != DeliveryKind::deliver || out.no_ack) return;
+  out.stale = true;
+  if (out.stage == DeliveryAssembly::Stage::header) return;
+  if (out.entry != nullptr) channel.deliveries.take_out(out.entry);
+  abandon(channel);
 }
 
 void DeliveryFrames::abandon(Channel& channel) {

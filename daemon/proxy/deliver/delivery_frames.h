@@ -35,6 +35,8 @@ class DeliveryFrames : SessionPart {
 
   // The frames of a content, in their order. False: the broker broke the protocol.
   bool begin(Channel& channel, DeliveryKind kind, const proto::Frame& frame);
+  // In place of begin(), for a delivery that the broker has forgotten and whose tag is not this channel's.
+  bool begin_unbooked(Channel& channel, DeliveryKind kind, const proto::Frame& frame);
   bool on_header(Channel& channel, const proto::Frame& frame);
   bool on_body(Channel& channel, const proto::Frame& frame);
   // After a reload: the held deliveries whose steps it has brought arrive once more, in their places. Between
@@ -43,10 +45,13 @@ class DeliveryFrames : SessionPart {
   // Copies what is still borrowed from the broker link's buffer. At the end of a turn.
   void detach_borrowed();
 
+  // basic.recover takes back the delivery that is arriving. One that is half out is finished, but not booked.
+  void recover(Channel& channel);
   // The channel ends: what is arriving is dropped, but for a content that is half out.
   void abandon(Channel& channel);
 
  private:
+  void reset(Channel& channel, DeliveryKind kind, const proto::Frame& frame);
   void drop(Channel& channel);
   bool release_if_known(Channel& channel, const std::shared_ptr<Delivery>& held);
   void arrive_again(Channel& channel, const Delivery& held);

@@ -142,7 +142,9 @@ bool DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
       queue.pop_front();
       continue;
     }
+    // A worker that waits for a cancel-ok may answer nothing meanwhile.
     if (front->kind == DeliveryKind::deliver && !front->no_ack && !channel.one_at_a_time.empty() &&
+        queue.notices() == 0 &&
         channel.one_at_a_time.holds_back(front->tag, channel.inputs, state_.meter.now_ms))
       return true;
     if (front->tag > channel.last_tag_with_credit) return true;

@@ -42,6 +42,10 @@ bool ClientFrames::on_channel_frame(Channel& channel, const Frame& frame) {
     // The broker has the first frames of this publish, and cannot read anything else before the last one.
     if (frame.type == frame_body && !channel.end.is_local() && channel.is_half_sent())
       return publishes_.on_body(channel, frame);
+    // The number's next channel waits for the broker's last frames of this one.
+    if (channel.end.is_over_at_client() && frame.type == frame_method &&
+        method_number(frame.payload) == method::channel_open)
+      return false;
     if (frame.type == frame_method) channel.in.hop = is_hop_method(frame.payload);
     if (frame.type == frame_header && channel.in.hop) note_dropped_hop(state_, frame.payload);
     report_dropped_frame(state_, frame);

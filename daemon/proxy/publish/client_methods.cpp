@@ -101,10 +101,8 @@ void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_b
       break;
     case method::basic_recover:
     case method::basic_recover_async:
-      if (number == method::basic_recover) channel.recovers_awaited++;
-      channel.recover_waits_until_ms = 0;
-      lower_.recover(channel);
-      break;
+      recover(channel, frame, number == method::basic_recover);
+      return;
     case method::confirm_select:
       channel.confirm = !channel.tx;
       break;
@@ -146,6 +144,18 @@ void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_b
     to_broker_.append(frame.raw);
   }
   if (number == method::tx_rollback) proxy_acks_.say_again(channel);
+}
+
+// Only the answer tells which deliveries the broker has taken back, so a recover-async asks for one too.
+void ClientMethods::recover(Channel& channel, const proto::Frame& frame, bool wants_answer) {
+  channel.recovers_awaited.push_back(wants_answer);
+  channel.recover_waits_until_ms = 0;
+  lower_.recover(channel);
+  Buffer& out = to_broker_.own(channel);
+  const size_t number_at = out.size() + proto::frame_head_bytes;
+  put(out, frame.raw);
+  // The broker refuses one without `requeue`, and its error names the method.
+  if ((frame.payload.back() & 1U) != 0) store_u32(out.data() + number_at, proto::method::basic_recover);
 }
 
 // The client's tx.commit or tx.rollback goes up. The broker takes what follows in order, so the next

@@ -35,6 +35,7 @@ class ClientMethods : SessionPart {
  private:
   bool refuse_if_unfit(Channel& channel, const config::QueuePlan* plan, bool no_ack, bool is_transactional,
                        uint32_t method);
+  void recover(Channel& channel, const proto::Frame& frame, bool wants_answer);
   void end_transaction(Channel& channel, bool committed);
   bool answer_virtual_exchange(Channel& channel, const proto::Frame& frame, uint32_t number);
   void cancel(Channel& channel, const proto::Frame& frame);

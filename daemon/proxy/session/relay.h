@@ -140,7 +140,10 @@ class Relay final : private UpperHalf, private LowerHalf {
   }
   void park_unhanded(Channel& channel) override { undeliverable_.park_all_unhanded(channel); }
   void abandon_deliveries(Channel& channel) override;
-  void recover(Channel& channel) override { delivery_pump_.recover(channel); }
+  void recover(Channel& channel) override {
+    delivery_frames_.recover(channel);
+    delivery_pump_.recover(channel);
+  }
   void hand_back(Channel& channel, std::shared_ptr<Delivery> returned) override;
 
   SessionState& state_;

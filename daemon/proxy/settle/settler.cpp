@@ -296,14 +296,15 @@ bool Settler::take_for_retry(Channel& channel, const Input& input) {
 
 // For a settlement that no rule has taken. Reports a run that it ends.
 RunLocation Settler::run_location(const Channel& channel, const Input& input, HopState hop) const {
+  // Few workers wait for the nack, so an ack does not say that they have heard of it. That holds after a
+  // consumer timeout too, which takes back only the deliveries that are overdue.
+  if (input.ack_kind == AckKind::ack && input.copy && has_failed(hop)) return RunLocation::unknown;
   if (input.ack_kind == AckKind::requeue || input.ack_kind == AckKind::hand_back ||
       (!input.is_acked_early && channel.revoked.queue_of(input.tag) != nullptr))
     return RunLocation::waiting;
   if (input.ack_kind == AckKind::reject) return report_reject(state_, input, {});
   const RunInput* const run = input.run.get();
   if (run == nullptr) return RunLocation::next_step;
-  // Few workers wait for the nack, so an ack does not say that they have heard of it.
-  if (input.copy && has_failed(hop)) return RunLocation::unknown;
   if (hop == HopState::confirmed) return RunLocation::next_step;
   if (input.copy && run->is_planned) return RunLocation::unknown;
   if (!input.plan->step.empty()) {

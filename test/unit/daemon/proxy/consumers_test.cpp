@@ -70,3 +70,34 @@ TEST_CASE("the broker's own cancel ends a consumer, and is told", "[session]") {
   CHECK(consumers.size() == 0);
   CHECK(consumers.end("unknown", false));
 }
+
+TEST_CASE("a tag's deliveries are a cancelled consumer's until its cancel is answered", "[session]") {
+  Consumers consumers;
+  for (const char* queue : {"first", "second", "third"}) {
+    consumers.ask("c", {queue, true}, false);
+    consumers.cancel("c", false);
+  }
+  consumers.cancel("unknown", true);
+  CHECK(consumers.end("unknown", true));
+  for (const char* queue : {"first", "second", "third"}) {
+    CHECK(consumers.source_of("c")->queue == queue);
+    CHECK(consumers.has_no_ack());
+    CHECK_FALSE(consumers.end("c", true));
+  }
+  CHECK(consumers.source_of("c") == nullptr);
+  CHECK_FALSE(consumers.has_no_ack());
+}
+
+TEST_CASE("the last 256 consumers that the broker has cancelled keep their deliveries", "[session]") {
+  Consumers consumers;
+  for (int i = 0; i <= 256; ++i) {
+    consumers.ask(std::to_string(i), {"old"}, false);
+    consumers.end(std::to_string(i), false);
+  }
+  CHECK(consumers.source_of("0") == nullptr);
+  consumers.cancel("1", false);
+  consumers.ask("1", {"new"}, false);
+  CHECK(consumers.source_of("1")->queue == "old");
+  consumers.end("1", true);
+  CHECK(consumers.source_of("1")->queue == "new");
+}
