@@ -1,0 +1,1 @@
+"""Generated services: see ../README.md."""

@@ -1,0 +1,58 @@
+"""What happens to the generated services. A new event is a coroutine that takes a Trial, and a row in EVENTS."""
+
+import asyncio
+import functools
+import time
+from typing import Callable, NamedTuple
+
+from support.s3_proxy import UNAVAILABLE, Answer
+
+from .trial import STORE_WAIT_S, until
+
+
+async def restart_sidecar(pod):
+    if pod.sidecar:
+        await asyncio.sleep(pod.delay_s)
+        began = time.monotonic()
+        pod.sidecar.sigterm()
+        await until(lambda: pod.sidecar.process.poll() is not None, lambda: f"no exit:\n{pod.sidecar.log}")
+        pod.stop_s = time.monotonic() - began
+        assert pod.sidecar.process.returncode in (0, 1), pod.sidecar.log
+        await asyncio.to_thread(pod.sidecar.start, wait=False)
+    await pod.finish()
+
+
+async def restart_sidecars(trial):
+    """For a direct connection, the nearest thing is a close by the broker."""
+    await trial.close_connections(trial.direct_user)
+    await asyncio.gather(*map(restart_sidecar, trial.pods))
+
+
+async def restart_broker(trial):
+    """Its Erlang VM stays, which saves most of a start's processor time."""
+    await asyncio.to_thread(trial.rabbit.eval, "ok = rabbit:stop(), ok = rabbit:start().", 300)
+
+
+async def close_connections(trial):
+    await asyncio.gather(*map(trial.close_connections, (trial.direct_user, trial.sidecar_user)))
+
+
+async def fail_store(trial, answer, seconds):
+    trial.store.rule = lambda request: answer
+    await asyncio.sleep(seconds)
+    trial.store.rule = None
+
+
+class Event(NamedTuple):
+    play: Callable
+    configure: Callable = lambda config: None  # edits each sidecar's configuration
+    stagger_s: float = 0  # between two sidecars' Pod.delay_s, since many starts at once would stall the services
+
+
+EVENTS = {
+    "sidecar": Event(restart_sidecars, stagger_s=0.3),
+    "broker": Event(restart_broker),
+    "operator": Event(close_connections),
+    "refusal": Event(functools.partial(fail_store, answer=Answer(403, "AccessDenied"), seconds=3)),
+    "outage": Event(functools.partial(fail_store, answer=UNAVAILABLE, seconds=2 * STORE_WAIT_S)),
+}

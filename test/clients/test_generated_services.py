@@ -1,0 +1,51 @@
+"""A few cells of services_table, with fixed counts in place of the last release."""
+
+import itertools
+
+import pytest
+from generated.events import EVENTS, Event, restart_sidecar
+from generated.habits import CHOICES, Habits, services
+from generated.noise import changes
+from generated.trial import Counts, Pod, Trial
+
+from support.bellhop import binary
+from support.rabbitmq import TIME_FACTOR
+from support.s3 import S3rver
+
+CAREFUL = Habits("durable", "acks late", "busy", publishes="results", over="other connection", confirms="confirms")
+
+
+@pytest.fixture(scope="module")
+def s3(tmp_path_factory):
+    with S3rver(tmp_path_factory.mktemp("s3")) as server:
+        yield server
+
+
+def test_every_possible_pair_of_habits_meets():
+    met = set().union(*(each.pairs() for each in services()))
+    habits = [(at, value) for at, values in enumerate(CHOICES.values()) for value in values if value]
+    apart = {(one[1], other[1]) for one, other in set(itertools.combinations(habits, 2)) - met if one[0] != other[0]}
+    assert apart == {("direct reply-to", "acks early"), ("direct reply-to", "acks late")}
+
+
+@pytest.mark.parametrize("before, after, expected", [
+    ([0, 0, 0], [1, 1, 1], ["lost"]),
+    ([0, 0, 1], [1, 2, 1], []),
+    ([10, 14, 12], [16, 17, 15], []),
+    ([75, 71, 77], [0, 2, 1], ["lost", "stop_s"]),
+])
+def test_a_change_must_exceed_the_noise(before, after, expected):
+    assert changes(*([Counts(each, 0, 0, 0, each) for each in runs] for runs in (before, after))) == expected
+
+
+@pytest.mark.parametrize("event", ["sidecar", "operator", "outage"])
+def test_a_worker_with_acks_and_confirms_loses_nothing(rabbit, s3, event):
+    pods = [Pod(CAREFUL, None), Pod(CAREFUL, binary())]
+    assert [each.lost for each in Trial(rabbit, s3, pods, quiet_s=30 * TIME_FACTOR).run(EVENTS[event])] == [0, 0]
+    assert all(pod.services[0].owed for pod in pods)
+
+
+def test_a_backlog_that_ends_with_its_queue_counts_as_lost(rabbit, s3):
+    pod = Pod(CAREFUL._replace(queue="exclusive", load="behind"), binary())
+    [counts] = Trial(rabbit, s3, [pod]).run(Event(lambda trial: restart_sidecar(pod)))
+    assert 0 < counts.lost < 100 and counts.stop_s > 0
