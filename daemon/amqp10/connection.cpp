@@ -164,13 +164,10 @@ void Connection::on_end(Link& link, std::string reason) {
 void Connection::tick() {
   if (broker_state_ == BrokerState::close_sent && !broker_heartbeat_.beat(*broker_, false, now_ms())) drop();
   if (!lifecycle_.is_open()) return;
-  if (lifecycle_.outlives_client()) {
-    parts_->front.stop_receivers(StoppedConsumers::all);
-    if (has_read_all_) parts_->front.requeue_unanswered();
-  } else if (lifecycle_.awaits_other_handlers()) {
-    parts_->front.stop_receivers(StoppedConsumers::with_acks);
-  }
-  if (lifecycle_.stops_no_ack_consumers()) parts_->front.stop_receivers(StoppedConsumers::without_acks);
+  lifecycle_.stop_consumers([this](StoppedConsumers which) {
+    parts_->front.stop_receivers(which);
+    if (which == StoppedConsumers::all && has_read_all_) parts_->front.requeue_unanswered();
+  });
   if (lifecycle_.is_client_open() && !state_.client_gone &&
       !client_heartbeat_.beat(*client_, client_->outbox().empty(), now_ms()))
     lifecycle_.on_client_silent(client_heartbeat_.missed());

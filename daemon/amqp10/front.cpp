@@ -121,7 +121,7 @@ bool Front::on_frame(const v1::Frame& frame, Composite& performative, Bytes payl
   }
   if (kind == Descriptor::attach) return on_attach(*session, performative);
   if (kind == Descriptor::disposition) {
-    if (!bridge_.state.shared.refuses_settlements) outcomes_.on_disposition(*session, performative);
+    if (bridge_.state.serves().settlements) outcomes_.on_disposition(*session, performative);
     return true;
   }
   const auto handle =

@@ -258,8 +258,8 @@ bool FrontOutput::pump_backlog(AmqpLink& link) {
 // --- credit ---
 
 bool FrontOutput::may_replace(const AmqpLink& link) const {
-  return link.receiver->unhanded < unhanded_max && !bridge_.state.deliveries_stopped && !link.end.is_asked &&
-         bridge_.is_open(link);
+  return link.receiver->unhanded < unhanded_max && !bridge_.state.deliveries_stopped() &&
+         !link.end.is_asked && bridge_.is_open(link);
 }
 
 void FrontOutput::send_answers(AmqpLink& link, bool is_held) {

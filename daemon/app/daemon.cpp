@@ -24,9 +24,8 @@ namespace bellhop {
 
 namespace {
 
-// The end of drain_timeout is kept for closing the remaining sessions and the stores.
+// The end of drain_timeout is kept for closing the stores.
 constexpr uint64_t last_closes_ms_max = 2000;
-constexpr uint64_t late_drain_ms_max = 5000;
 constexpr uint64_t handlers_check_ms = 10;
 const uint64_t housekeeping_ms = fixed_wait_ms("housekeeping", 5000);
 constexpr unsigned trims_after_shrinking = 2;  // threads that have just ended give some back only later
@@ -314,13 +313,13 @@ void Daemon::drain() {
   log_info("draining", {{"sessions", sessions_->size()}, {"drain_timeout_ms", timeout_ms}});
   drain_deadline_ms_ = uv_now(&loop_) + timeout_ms;
   notices_.stopping(timeout_ms);
-  const uint64_t last_closes_ms = std::min(last_closes_ms_max, timeout_ms / 2);
-  reception_->drain(timeout_ms - last_closes_ms);
+  const DrainTimes times = drain_times(timeout_ms);
+  reception_->drain(times.stopping_ms);
   sessions_->drain();
   drain_timer_ = Timer(&loop_, [this] { close_remaining_sessions(); });
-  drain_timer_.start(timeout_ms - last_closes_ms);
-  late_drain_timer_ = Timer(&loop_, [this] { shared_.is_drain_late = true; });
-  late_drain_timer_.start(timeout_ms - std::min(late_drain_ms_max, timeout_ms / 2));
+  drain_timer_.start(times.stopping_ms);
+  late_drain_timer_ = Timer(&loop_, [this] { shared_.drain.is_late = true; });
+  late_drain_timer_.start(times.late_ms);
   // A handler may publish on any connection, also on a new one. An HTTP worker settles its lease on one.
   const auto close_unless_working = [this] {
     if (!sessions_->has_working_handler() &&
@@ -341,8 +340,8 @@ void Daemon::close_settled_sessions() {
 
 void Daemon::close_remaining_sessions() {
   const uint64_t left_ms = drain_left_ms();
-  shared_.refuses_settlements = true;
-  if (shared_.awaits_handlers) close_settled_sessions();
+  if (shared_.drain.phase.exchange(EndPhase::stopping) == EndPhase::awaiting_handlers)
+    close_settled_sessions();
   if (sessions_->size() != 0) {
     log_warn("drain_timeout is nearly over, bellhop closes what is left", {{"sessions", sessions_->size()}});
     sessions_->stop_all("bellhop is shutting down", left_ms);

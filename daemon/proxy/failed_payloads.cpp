@@ -26,7 +26,8 @@ bool is_for_kept_queue(const Destination& to) {
 bool FailedPayloads::begin(const ChannelTag& input, const Destination& to, Buffer& frames,
                            std::function<void()> done) {
   // Without an input only bellhop has the message, so the session's end must not find it here.
-  if (!is_for_kept_queue(to) || state_.ending || (input.tag == 0 && state_.deliveries_stopped)) return false;
+  if (!is_for_kept_queue(to) || state_.ending || (input.tag == 0 && state_.deliveries_stopped()))
+    return false;
   Bytes rest = frames;
   proto::take_frame(rest);
   const Bytes fields = table_of(proto::take_frame(rest).payload);
@@ -85,8 +86,9 @@ bool FailedPayloads::pump() {
   for (auto each = moves_.begin(); each != moves_.end();) {
     Move& move = *each;
     const Channel* const channel = channels_.find(move.input.channel, move.input.generation);
-    const bool is_closing = channel == nullptr || channel->have_consumers_ended || state_.deliveries_stopped;
-    if (channel == nullptr || state_.is_draining || (is_closing && move.input.tag == 0))
+    const bool is_closing =
+        channel == nullptr || channel->have_consumers_ended || state_.deliveries_stopped();
+    if (channel == nullptr || state_.is_draining() || (is_closing && move.input.tag == 0))
       move.due_ms = std::min(move.due_ms, host_.now_ms() + Closing::republish_wait_ms / 2);
     // Afterwards, the publish needs its time too.
     if (move.due_ms == UINT64_MAX) extends_waits_until_ms_ = host_.now_ms() + Closing::republish_wait_ms;

@@ -12,8 +12,8 @@ COMMON = ["proto", "config", "daemon/base", "daemon/log", "daemon/os", "daemon/m
 PROXY = [*COMMON, "daemon/wire", "daemon/claims", "daemon/broker", "daemon/pipeline", "daemon/spool",
          "daemon/proxy/events"]
 # Each layer of a session may include those to its left:
-# events, match, context, channel, the root, settle, publish and deliver, session.
-MATCH = [*PROXY, "daemon/proxy/match"]
+# events, match and end, context, channel, the root, settle, publish and deliver, session.
+MATCH = [*PROXY, "daemon/proxy/match", "daemon/proxy/end"]
 CONTEXT = [*MATCH, "daemon/proxy/context"]
 CHANNEL = [*CONTEXT, "daemon/proxy/channel"]
 SETTLE = [*CHANNEL, "daemon/proxy", "daemon/proxy/settle"]
@@ -52,6 +52,7 @@ MAY_INCLUDE = {
     "daemon/proxy/events": [*COMMON, "daemon/runs", "daemon/traces"],
     # It knows no channel and no session, so each of its rules can be tested alone.
     "daemon/proxy/match": [*COMMON, "daemon/pipeline"],
+    "daemon/proxy/end": [],
     "daemon/proxy/context": MATCH,
     "daemon/proxy/channel": CONTEXT,
     "daemon/proxy": CHANNEL,

@@ -108,24 +108,28 @@ struct SessionState {
   }
   // Whether a drain still serves that temporary_queue(), because a handler may await a reply there.
   bool serves_replies_from(uint64_t temporary) const {
-    return temporary != 0 && is_draining && !closing && !client_gone &&
-           shared.working_handlers.has_other_queue_than(temporary);
+    return temporary != 0 && is_draining() && serves(temporary).temporary_consumers;
   }
   // Steps with `payload: read` or `none` whose payload went to a client that cannot name it by bellhop-ack.
   std::set<std::string> queues_read_without_ack;
 
   bool has_broker = false;  // logged in; with a spool a session goes on without
   bool is_blocked = false;  // by a broker alarm
-  bool deliveries_stopped =
-      false;                 // no new delivery is begun: the session drains, closes or has lost its client
-  bool is_draining = false;  // the process is shutting down
+
+  EndPhase phase = EndPhase::serving;
+  // `temporary` is the temporary_queue() for which Served::temporary_consumers is wanted.
+  Served serves(uint64_t temporary = 0) const;
+  // The opposite of serves().consumers, for the path of every delivery.
+  bool deliveries_stopped() const { return phase != EndPhase::serving; }
+  // The process is shutting down. An orphan may be stopped without that.
+  bool is_draining() const {
+    return phase >= EndPhase::awaiting_handlers && shared.drain.phase != EndPhase::serving;
+  }
   // Of deliveries that no broker would send again: whether the client was ever handed one, and how many since
   // a tick last found its socket read empty.
   bool had_no_ack = false;
   uint64_t unread_no_ack = 0;
-  // Steps of a drain (session/consumer_drain.h).
-  bool ends_temporary_consumers = false, parks_no_ack = false;
-  bool gives_up_uploads = false;  // its last deadline has come, so that even a healthy store is not awaited
+  bool parks_no_ack = false;  // its consumer was too slow for the drain
   // A payload is on its way to failed_store, or has just arrived: the waits of a close do not run out.
   mutable bool is_copying_payload = false;
   bool client_gone = false;  // the client's socket ended: nothing more goes there

@@ -16,6 +16,7 @@
 #include "daemon/proxy/context/spill_file.h"
 #include "daemon/proxy/context/store_places.h"
 #include "daemon/proxy/context/working_handlers.h"
+#include "daemon/proxy/end/end_phase.h"
 #include "daemon/proxy/events/message_events.h"
 #include "daemon/proxy/match/input_index.h"
 #include "daemon/proxy/match/worker_habits.h"
@@ -33,9 +34,6 @@ struct Shared : MessageOutlets {
   RecentHashes suspects, bystanders, witnesses, timed_out;  // by Input::identity; see settle/lost_workers.h
   RecentHashes retrying_steps;  // the queues of which the log has said that they may need own_retries
   RecentHashes temporary_queues, auto_delete_queues;  // see SessionState::note_declared()
-  WorkingHandlers working_handlers;
-  // During a drain, it grows whenever a client has connected or published.
-  std::atomic<uint64_t> drain_writes{0};
   InputIndex input_index;
   WorkerHabits habits;
   StorePlaces store_places;
@@ -60,11 +58,13 @@ struct Shared : MessageOutlets {
   // AMQP 1.0 messages that are not whole yet, or wait for a client's window: in memory, and beyond that.
   Quota collected{uint64_t{32} << 20};
   BodyScratch scratch{"the scratch files of AMQP 1.0 messages are full"};
-  // The main thread sets both during a drain. While a handler works, it may need any connection. After the
-  // deadline it may settle a delivery only because its other connection was closed.
-  std::atomic<bool> awaits_handlers{false}, refuses_settlements{false};
-  // The drain has only the time left that it needs to save what still waits for a store or a slow consumer.
-  std::atomic<bool> is_drain_late{false};
+  struct Drain {
+    // The main thread sets these two. A drain may become late in any phase (end/end_rules.h).
+    std::atomic<EndPhase> phase{EndPhase::serving};
+    std::atomic<bool> is_late{false};
+    WorkingHandlers handlers;
+    std::atomic<uint64_t> writes{0};  // grows whenever a client has connected or published
+  } drain;
 
   // At the start, and for each configuration that is read again.
   void limit_inflight(uint64_t bytes_max) {

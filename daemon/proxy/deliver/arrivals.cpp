@@ -398,7 +398,8 @@ void Arrivals::pump(bool awaits_broker) {
   host_.wake_within(batch_pause_ms);
   const uint64_t now_ms = host_.now_ms();
   if (!is_full) {
-    if (now_ms >= next_batch_at_ms_ && !copies_.is_half_full() && !state_.deliveries_stopped) requeue_batch();
+    if (now_ms >= next_batch_at_ms_ && !copies_.is_half_full() && !state_.deliveries_stopped())
+      requeue_batch();
     return;
   }
   if (!full_since_ms_) {

@@ -113,7 +113,7 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
   out.body_bytes = load_u64(frame.payload.data() + 4);
   if (state_.broker_version.first == 3 && !out.no_ack && mentions_header(frame.payload, "x-stream-offset"))
     channel.refuses_requeues = true;
-  if ((state_.deliveries_stopped || channel.end.is_held()) && out.kind == DeliveryKind::deliver &&
+  if ((state_.deliveries_stopped() || channel.end.is_held()) && out.kind == DeliveryKind::deliver &&
       !out.no_ack && !may_be_awaited_reply(state_, channel)) {
     // The client gets none of it, and the broker requeues it when the channel ends. Until then bellhop
     // owns the tag, so that no `multiple` covers it.

@@ -60,7 +60,7 @@ bool ClientFrames::on_channel_frame(Channel& channel, const Frame& frame) {
   const uint32_t number = method_number(frame.payload);
   if (number == method::basic_publish) {
     publishes_.on_publish(channel, frame);
-  } else if (!state_.is_draining || !is_refused_by_drain(number)) {
+  } else if (!state_.is_draining() || !is_refused_by_drain(number)) {
     pump_.method(channel, frame);
   }
   return true;
@@ -69,7 +69,7 @@ bool ClientFrames::on_channel_frame(Channel& channel, const Frame& frame) {
 // The connection's close is the answer to such a method. AMQP 1.0 refuses its outcomes when it reads them.
 bool ClientFrames::is_refused_by_drain(uint32_t method) const {
   return (is_settlement(method) || method == method::tx_commit) && !state_.is_translated &&
-         state_.shared.refuses_settlements;
+         !state_.serves().settlements;
 }
 
 bool ClientFrames::on_publish_frame(Channel& channel, const Frame& frame) {

@@ -232,7 +232,7 @@ bool ClientMethods::get(Channel& channel, const proto::Frame& frame) {
   if (!get) return true;
   if (get.value().queue.empty()) get.value().queue = channel.last_queue;
   // In a drain the close answers it. But a client that holds a delivery may be collecting a batch.
-  if (state_.is_draining && state_.local == nullptr && channels_.unacknowledged() == 0 &&
+  if (state_.is_draining() && state_.local == nullptr && channels_.unacknowledged() == 0 &&
       !state_.serves_replies_from(state_.temporary_queue(get.value().queue)))
     return false;
   if ((get.value().no_ack || channel.tx) &&

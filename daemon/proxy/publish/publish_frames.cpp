@@ -116,7 +116,7 @@ bool PublishFrames::on_header(Channel& channel, const proto::Frame& frame) {
   const config::Limits& limits = state_.config().limits;
   if (is_verdict_exchange(in.publish.exchange)) {
     std::erase(borrowing_, channel.id);
-    if (!state_.shared.refuses_settlements || state_.is_translated) {
+    if (state_.serves().settlements || state_.is_translated) {
       UploadJobs::push_verdict(channel);
     } else if (channel.confirm) {
       refuse(channel, nullptr, proto::reply::precondition_failed,

@@ -210,8 +210,8 @@ void UploadJobs::give_up_if_due(Channel& channel) {
   if (flush != nullptr && flush->failed_store == job.store->name() &&
       host_.now_ms() >= flush->give_up_at_ms) {
     uploaded(job, Error{"it is still unavailable"});
-  } else if (state_.gives_up_uploads ||
-             (state_.shared.is_drain_late && has_met_outage(job, StoreMeter::failing_after))) {
+  } else if (const Served serves = state_.serves();
+             !serves.uploads || (!serves.failing_uploads && has_met_outage(job, StoreMeter::failing_after))) {
     uploaded(job, Error{"the connection has to end, and the store has not taken the payload"});
   }
   if (!job.is_done || channel.in.job.get() != &job) return;

@@ -5,13 +5,13 @@
 #include <vector>
 
 #include "daemon/log/log_line.h"
+#include "daemon/proxy/end/end_rules.h"
 
 namespace bellhop {
 
 namespace {
 
-constexpr uint64_t report_interval_ms = 50, writer_pause_ms = 500;
-constexpr uint64_t slow_after_ms = 500;  // without reading its socket empty
+constexpr uint64_t report_interval_ms = 50;
 
 // The tag of the delivery that needs an ack and is on its way to the client, or 0.
 uint64_t arriving_job_tag(const Channel& channel) {
@@ -59,14 +59,14 @@ void ConsumerDrain::report(const Relay* relay) {
         return arriving_job_tag(each) != 0;
       }))) {
     next_report_ms_ = 0;
-    return session_.shared.working_handlers.remove(session_.session_id);
+    return session_.shared.drain.handlers.remove(session_.session_id);
   }
   if (io_.now_ms() < next_report_ms_) return;
   WorkingHandlers::Queues queues;
   for (const auto& channel : relay->channels().all()) {
     if (channel != nullptr) add_queues_in_work(queues, *channel);
   }
-  session_.shared.working_handlers.set(session_.session_id, std::move(queues));
+  session_.shared.drain.handlers.set(session_.session_id, std::move(queues));
   next_report_ms_ = io_.now_ms() + report_interval_ms;
 }
 
@@ -75,56 +75,45 @@ bool ConsumerDrain::advance(Relay* relay) {
   if (relay == nullptr) return false;
   const bool is_behind = session_.unread_no_ack != 0 || relay->has_no_ack_to_hand_over();
   if (!is_behind) caught_up_at_ms_ = io_.now_ms();
-  const bool is_slow = io_.now_ms() >= caught_up_at_ms_ + slow_after_ms;
-  const bool is_late = session_.shared.is_drain_late;
-  if (is_late && is_slow && session_.has_broker && !session_.parks_no_ack &&
-      (!io_.outbox(Side::client).empty() || !io_.reads_broker())) {
-    session_.ends_temporary_consumers = session_.parks_no_ack = true;
+  if (has_any_client_written(*relay) || is_behind) quiet_since_ms_ = io_.now_ms();
+  const HoldFacts facts{
+      .is_late = session_.shared.drain.is_late,
+      .holds_delivery = relay->has_working_handler() || relay->is_half_out(),
+      .takes_jobs = relay->channels().any(takes_jobs_without_acks),
+      .had_no_ack = session_.had_no_ack,
+      .awaits_cancel = awaits_broker(*relay),
+      .is_behind = is_behind,
+      .is_socket_full = session_.has_broker && (!io_.outbox(Side::client).empty() || !io_.reads_broker()),
+      .behind_ms = io_.now_ms() - caught_up_at_ms_,
+      .quiet_ms = io_.now_ms() - quiet_since_ms_};
+  const DrainHold hold = drain_hold(facts);
+  if (hold.parks && !std::exchange(session_.parks_no_ack, true)) {
     relay->park_all_no_ack();
     io_.wake_within(0);
   }
-  const bool is_writing = is_still_writing(*relay, is_behind);
-  // A consumer that is not cancelled may never be quite done.
-  const bool takes_jobs = relay->channels().any(takes_jobs_without_acks);
-  const bool is_busy = takes_jobs ? is_writing || is_behind : is_slow;
-  if (is_late && is_busy && !std::exchange(has_warned_, true))
+  if (facts.is_late && hold.is_busy && !std::exchange(has_warned_, true))
     log_warn(is_behind ? "a no_ack consumer is still busy, and may lose what it has not handled: raise "
                          "limits.drain_timeout"
                        : "clients still publish, and a no_ack consumer may lose what it has not handled: "
                          "stop the service first",
              session_.who());
-  return relay->has_working_handler() || relay->is_half_out() ||
-         (!is_late && (is_busy || awaits_broker(*relay)));
+  return hold.keeps_all_open;
 }
 
-// Most libraries read far ahead of their handler, and discard that backlog when a publish meets the close.
-// The results may go over any connection, so all clients have to pause.
-bool ConsumerDrain::is_still_writing(const Relay& relay, bool is_behind) {
+// Since the last call.
+bool ConsumerDrain::has_any_client_written(const Relay& relay) {
   uint64_t published = 0;
   for (const auto& channel : relay.channels().all()) {
     if (channel != nullptr) published += channel->published;
   }
-  const bool is_first_turn = writes_until_ms_ == 0;  // a new connection may publish and close in one turn
-  if (std::exchange(published_, published) != published || is_first_turn) session_.shared.drain_writes++;
-  const uint64_t writes = session_.shared.drain_writes;
-  if (std::exchange(drain_writes_, writes) != writes || is_behind)
-    writes_until_ms_ = io_.now_ms() + writer_pause_ms;
-  return session_.had_no_ack && io_.now_ms() < writes_until_ms_;
-}
-
-bool ConsumerDrain::finish(const Relay& relay) {
-  if (!std::exchange(session_.ends_temporary_consumers, true) && awaits_broker(relay)) io_.wake_within(0);
-  return !awaits_broker(relay) && (session_.unread_no_ack == 0 || io_.outbox(Side::client).empty());
-}
-
-bool ConsumerDrain::stops_no_ack_consumers() const {
-  return session_.is_draining && session_.has_broker &&
-         (session_.parks_no_ack || !session_.shared.awaits_handlers ||
-          session_.shared.working_handlers.empty());
+  const bool is_first_turn = quiet_since_ms_ == 0;  // a new connection may publish and close in one turn
+  if (std::exchange(published_, published) != published || is_first_turn) session_.shared.drain.writes++;
+  const uint64_t writes = session_.shared.drain.writes;
+  return std::exchange(drain_writes_, writes) != writes;
 }
 
 bool ConsumerDrain::awaits_broker(const Relay& relay) const {
-  if (!session_.is_draining || !session_.has_broker || session_.client_gone) return false;
+  if (!session_.is_draining() || !session_.has_broker || session_.client_gone) return false;
   const bool is_answered = !session_.is_blocked;  // a blocked broker reads no cancel
   return relay.channels().any([&](const Channel& channel) {
     bool awaits = false;

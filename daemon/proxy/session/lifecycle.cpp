@@ -6,6 +6,7 @@
 #include "daemon/base/fixed_wait.h"
 #include "daemon/log/assert.h"
 #include "daemon/log/trouble.h"
+#include "daemon/proxy/end/end_rules.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -15,13 +16,10 @@ using namespace proto;
 namespace {
 
 constexpr uint64_t content_wait_ms = 5000;  // for returns that are being restored, before a connection.close
-constexpr uint64_t drain_wait_ms = 1000;    // for an answer while draining: the process waits with it
-constexpr uint64_t idle_close_wait_ms = 250;  // for the close-ok of a client that might begin to publish
 constexpr uint64_t body_read_wait_ms = 1000;  // for the close-ok behind a restored body
 constexpr uint64_t peer_end_wait_ms = 2000;   // for the end of a socket whose writes are shut
 
 const uint64_t close_wait_ms = fixed_wait_ms("close", 5000);  // for a close-ok
-const uint64_t backlog_wait_ms = 6 * close_wait_ms;           // for one behind unread no_ack deliveries
 const uint64_t linger_ms = fixed_wait_ms("linger", 5000);     // for copies and parks
 
 }  // namespace
@@ -115,7 +113,7 @@ void Lifecycle::on_input_end() {
   if (!std::exchange(input_ended_, true)) relay_->end_of_client_frames();
   if (state_ != State::lingering) return;
   relay_->cancel_stream();
-  session_.deliveries_stopped = true;
+  reach(EndPhase::leaving);
 }
 
 bool Lifecycle::outlives_client() const {
@@ -123,14 +121,17 @@ bool Lifecycle::outlives_client() const {
          (!input_ended_ || is_forwarding());
 }
 
-// Publishes have no deadline here: their store has its own, and Sessions bounds how many sessions wait.
 void Lifecycle::advance_gone_client() {
-  if (outlives_client() && !prolongs_alarm()) {
+  const OrphanStep step = next_orphan_step({.has_publishes = outlives_client(),
+                                            .prolongs_alarm = prolongs_alarm(),
+                                            .is_settled = input_ended_ && is_settled(),
+                                            .is_due = deadlines_.is_due(Deadline::linger),
+                                            .is_copying_payload = session_.is_copying_payload});
+  if (step == OrphanStep::stay) {
     orphaned_.store(true, std::memory_order_relaxed);
     deadlines_.set(Deadline::linger, linger_ms);
     if (input_ended_) io_.close_socket(Side::client);  // one that was only silent must not write on
-  } else if ((input_ended_ && is_settled()) ||
-             (deadlines_.is_due(Deadline::linger) && !session_.is_copying_payload)) {
+  } else if (step == OrphanStep::close) {
     close_client();
   }
 }
@@ -168,10 +169,10 @@ void Lifecycle::close(uint16_t code, const std::string& text, uint32_t method) {
   if (broker_.is_open()) {
     // Deliveries that no_ack consumers did not get are parked before the broker's leg closes.
     if (relay_ != nullptr) relay_->park_all_unhanded();
-    deadlines_.set(Deadline::linger, stop_within_ms_ != 0 ? wait_ms(linger_ms) : linger_ms);
+    deadlines_.set(Deadline::linger, is_stopping() ? wait_ms(linger_ms) : linger_ms);
   }
   const LogFields fields = about({{"code", code}, {"reason", text}});
-  if (session_.is_draining && code == reply::connection_forced) {
+  if (session_.is_draining() && code == reply::connection_forced) {
     log_info("session closed by bellhop", fields);
   } else {
     tell_trouble("session closed", subject_of_reason(text), "session closed by bellhop", fields);
@@ -194,48 +195,38 @@ void Lifecycle::cut_client_off(const std::string& reason) {
 }
 
 void Lifecycle::drain() {
-  if (!session_.is_draining && relay_ != nullptr) ConsumerDrain::begin(*relay_);
+  if (!session_.is_draining() && relay_ != nullptr) ConsumerDrain::begin(*relay_);
   io_.check_no_ack_read();
-  session_.is_draining = session_.deliveries_stopped = true;
+  reach(std::min(session_.shared.drain.phase.load(), EndPhase::settling));
   io_.wake_within(closing_tick_ms);
   shorten_waits();
 }
 
 void Lifecycle::stop(const std::string& why, uint64_t within_ms) {
-  if (stop_within_ms_ != 0) return;
+  if (is_stopping()) return;
   stop_within_ms_ = std::max<uint64_t>(within_ms, 1);
   stop_reason_ = why;
-  session_.ends_temporary_consumers = true;
+  reach(EndPhase::stopping);
   shorten_waits();
   if (is_opening()) return abort(SessionEnd::drained, why);
   if (!is_open()) return;
   // An HTTP client is told of each request that fails.
   deadlines_.set(Deadline::stop, session_.local != nullptr ? 0 : within_ms / 2);
   if (state_ == State::resting) move_to(State::running);
-  advance_stop();
+  take_end_step();
   if (is_open()) stop_within_ms_ -= within_ms / 2;
 }
 
-void Lifecycle::advance_stop() {
-  if (!deadlines_.is_due(Deadline::stop) &&
-      (is_forwarding() || (is_relaying() && (io_.has_unread_input() || consumers_.awaits_broker(*relay_)))))
-    return;
-  const auto gains_by_giving_up = [this](const Channel& each) {
-    const PublishQueue& queue = each.publishes;
-    return queue.is_held_by_unconfirmed() &&
-           (queue.publishes() > 1 || io_.has_unread_input() || queue.entries().front().job->spare != nullptr);
-  };
-  if (!session_.gives_up_uploads && relay_->channels().any(gains_by_giving_up)) {
-    // The publishes behind those uploads get a part of the time that is left.
-    session_.gives_up_uploads = true;
-    deadlines_.set(Deadline::stop, stop_within_ms_ / 3);
-    stop_within_ms_ -= stop_within_ms_ / 3;
-    return io_.wake_within(0);
+void Lifecycle::stop_consumers(const std::function<void(StoppedConsumers)>& stop_kind) {
+  if (outlives_client()) {
+    reach(EndPhase::leaving);
+    return stop_kind(StoppedConsumers::all);
   }
-  note_unsettled();
-  if (!relay_->is_drained() || !is_settled()) log_warn(not_ended_in_time, what_is_unsettled());
-  close(reply::connection_forced, "CONNECTION_FORCED - " + stop_reason_);
-  io_.flush(Side::client);
+  if (state_ != State::running) return;
+  // The session stays only for another one's handler, so other workers should get its messages.
+  if (session_.phase == EndPhase::awaiting_handlers && !has_working_handler_)
+    stop_kind(StoppedConsumers::with_acks);
+  if (session_.has_broker && !session_.serves().no_ack_consumers) stop_kind(StoppedConsumers::without_acks);
 }
 
 void Lifecycle::abort(SessionEnd kind, std::string reason) {
@@ -245,10 +236,8 @@ void Lifecycle::abort(SessionEnd kind, std::string reason) {
 
 // --- steps that all ends share ---
 
-// A process that shuts down has no time for a peer that never answers.
 uint64_t Lifecycle::wait_ms(uint64_t usual_ms) const {
-  if (stop_within_ms_ != 0) return std::min(usual_ms, std::max<uint64_t>(stop_within_ms_ / 3, 1));
-  return session_.is_draining ? std::min(usual_ms, drain_wait_ms) : usual_ms;
+  return answer_wait_ms(session_.phase, usual_ms, stop_within_ms_);
 }
 
 void Lifecycle::shorten_waits() {
@@ -259,9 +248,10 @@ void Lifecycle::shorten_waits() {
 
 void Lifecycle::queue_close(Buffer frame) {
   pending_close_ = std::move(frame);
-  session_.closing = session_.deliveries_stopped = true;
+  session_.closing = true;
+  reach(EndPhase::leaving);
   if (!delays_close()) return send_close();
-  deadlines_.set(Deadline::content, stop_within_ms_ != 0 ? wait_ms(content_wait_ms) : content_wait_ms);
+  deadlines_.set(Deadline::content, is_stopping() ? wait_ms(content_wait_ms) : content_wait_ms);
 }
 
 void Lifecycle::send_close() {
@@ -282,31 +272,28 @@ void Lifecycle::send_close() {
   deadlines_.set(Deadline::client, std::max(close_ok_wait_ms(), wait_min_ms));
 }
 
-// Some publishers without confirms never read. Only a failed write tells them of a shutdown, so the socket
-// closes right behind the frame, as RabbitMQ's does.
 uint64_t Lifecycle::close_ok_wait_ms() {
   constexpr size_t code_at = frame_head_bytes + 4;
   const bool is_forced =
       pending_close_.size() >= code_at + 2 && load_u16(&pending_close_[code_at]) == reply::connection_forced;
-  if (!is_forced || relay_ == nullptr || session_.is_translated || session_.local != nullptr ||
-      !relay_->may_publish_unconfirmed() ||
-      (!relay_->has_published_unconfirmed() && relay_->channels().may_hold_deliveries()))
-    return wait_ms(close_wait_ms);
-  // With a spool, clients may write on through an outage, and then read its confirms and the close.
-  if (session_.shared.spool != nullptr && !session_.is_draining) return wait_ms(close_wait_ms);
-  if (session_.unread_no_ack != 0) {
-    publishes_until_close_ = session_.unread_no_ack + 1;
-    return wait_ms(backlog_wait_ms);
+  if (relay_ == nullptr) return wait_ms(close_wait_ms);
+  CloseFacts facts{.is_forced = is_forced && !session_.is_translated && session_.local == nullptr,
+                   .has_published_unconfirmed = relay_->has_published_unconfirmed(),
+                   .may_publish_unconfirmed = relay_->may_publish_unconfirmed(),
+                   .may_hold_deliveries = relay_->channels().may_hold_deliveries(),
+                   .may_write_on = session_.shared.spool != nullptr && !session_.is_draining(),
+                   .had_no_ack = session_.had_no_ack,
+                   .unread_no_ack = session_.unread_no_ack};
+  if (close_manner(facts, close_wait_ms).is_prompt) {
+    io_.flush(Side::client);
+    facts.is_socket_full = !io_.outbox(Side::client).empty();
   }
-  io_.flush(Side::client);
-  if (!io_.outbox(Side::client).empty()) return wait_ms(close_wait_ms);
-  // After a FIN one more write would succeed, but a reset discards what the client has not read.
-  if (!session_.had_no_ack) io_.reset_client_at_close();
-  return relay_->has_published_unconfirmed() ? 1 : wait_ms(idle_close_wait_ms);
+  const CloseManner manner = close_manner(facts, close_wait_ms);
+  publishes_until_close_ = manner.publishes_max;
+  if (manner.resets) io_.reset_client_at_close();
+  return wait_ms(manner.wait_ms);
 }
 
-// A failed write would cost a consumer its unread backlog, so it may publish once for each such delivery.
-// Beyond that, more would be lost than saved.
 void Lifecycle::on_ignored_publish() {
   if (publishes_until_close_ != 0 && --publishes_until_close_ == 0) deadlines_.shorten(Deadline::client, 1);
 }
@@ -343,32 +330,28 @@ void Lifecycle::close_broker() {
   broker_.close(wait_ms(close_wait_ms));
 }
 
-// A blocked broker reads no nack, and its alarm may last until someone else gets those deliveries.
 bool Lifecycle::prolongs_alarm() const {
   return session_.is_blocked && had_deliveries_;
 }
 
 // A slow or blocked broker would lose the publishes that it has not read if the socket closed.
 bool Lifecycle::may_await_broker() const {
-  return had_unproven_publishes_ && !prolongs_alarm() && stop_within_ms_ == 0;
+  return had_unproven_publishes_ && !prolongs_alarm() && !is_stopping();
 }
 
 void Lifecycle::advance() {
-  if (session_.is_draining) {
+  if (session_.is_draining()) {
     has_working_handler_ = consumers_.advance(state_ == State::running ? relay_.get() : nullptr);
-    if (is_opening() && !session_.shared.awaits_handlers)
+    if (is_opening() && session_.phase >= EndPhase::settling)
       return abort(SessionEnd::drained, "bellhop is shutting down");
   }
-  if (stop_within_ms_ != 0 && is_open()) {
-    advance_stop();
-  } else if (session_.is_draining && is_open()) {
-    advance_drain();
-  }
+  if (session_.phase >= EndPhase::awaiting_handlers && is_open()) take_end_step();
   if (state_ == State::client_closing) {
     on_input_end();
     if (is_settled()) {
       move_to(State::close_relayed);
-      session_.closing = session_.deliveries_stopped = true;
+      session_.closing = true;
+      reach(EndPhase::leaving);
       close_broker();
     }
   }
@@ -401,29 +384,58 @@ void Lifecycle::note_unsettled() {
   unacknowledged_.store(relay_->unacknowledged(), std::memory_order_relaxed);
 }
 
-// A resting client is not read: what it sends then was not accepted, as the missing confirm shows. A client
-// without confirms could not tell, so it is read once more, and closed as soon as its socket is empty.
-void Lifecycle::advance_drain() {
+StepFacts Lifecycle::step_facts() const {
+  const bool has_unread_input = io_.has_unread_input();
+  const auto gains_by_giving_up = [has_unread_input](const Channel& each) {
+    const PublishQueue& queue = each.publishes;
+    return queue.is_held_by_unconfirmed() &&
+           (queue.publishes() > 1 || has_unread_input || queue.entries().front().job->spare != nullptr);
+  };
+  return {.phase = session_.phase,
+          .client = state_ == State::running     ? StepFacts::running
+                    : state_ == State::resting   ? StepFacts::resting
+                    : state_ == State::lingering ? StepFacts::gone
+                                                 : StepFacts::closing,
+          .is_due = deadlines_.is_due(is_stopping() ? Deadline::stop : Deadline::rest),
+          .is_settled = relay_->is_drained() && is_settled(),
+          .awaits_cancel = consumers_.awaits_broker(*relay_),
+          .has_unsent_no_ack = session_.unread_no_ack != 0 && !io_.outbox(Side::client).empty(),
+          .has_unread_input = has_unread_input,
+          .is_forwarding = is_forwarding(),
+          .may_publish_unconfirmed = relay_->may_publish_unconfirmed(),
+          .gains_by_giving_up = is_stopping() && relay_->channels().any(gains_by_giving_up)};
+}
+
+void Lifecycle::take_end_step() {
   note_unsettled();
-  if ((state_ != State::running && state_ != State::resting) || session_.shared.awaits_handlers) return;
-  if (!relay_->is_drained() || !is_settled() || !consumers_.finish(*relay_)) {
-    if (state_ == State::resting) move_to(State::running);
-    return;
-  }
-  if (state_ == State::running) {
-    if (io_.has_unread_input() || is_forwarding()) return;
-    if (!has_rested_) {
+  const StepFacts facts = step_facts();
+  switch (next_end_step(facts)) {
+    case EndStep::wait:
+      return;
+    case EndStep::cancel:
+      reach(EndPhase::cancelling);
+      if (consumers_.awaits_broker(*relay_)) io_.wake_within(0);  // the tick sends the cancels
+      return take_end_step();
+    case EndStep::rest:
       move_to(State::resting);
       return deadlines_.set(Deadline::rest, rest_ms);
-    }
-  } else if (!deadlines_.is_due(Deadline::rest)) {
-    return;
-  } else if (io_.has_unread_input() && relay_->may_publish_unconfirmed()) {
-    has_rested_ = true;
-    return move_to(State::running);
+    case EndStep::read_again:
+      reach(EndPhase::rested);
+      [[fallthrough]];
+    case EndStep::resume:
+      return move_to(State::running);
+    case EndStep::give_up_uploads:
+      reach(EndPhase::giving_up);
+      // The publishes behind those uploads get a part of the time that is left.
+      deadlines_.set(Deadline::stop, stop_within_ms_ / 3);
+      stop_within_ms_ -= stop_within_ms_ / 3;
+      return io_.wake_within(0);
+    case EndStep::close:
+      if (!facts.is_settled) log_warn(not_ended_in_time, what_is_unsettled());
+      close(reply::connection_forced,
+            "CONNECTION_FORCED - " + (is_stopping() ? stop_reason_ : "bellhop is shutting down"));
+      return io_.flush(Side::client);
   }
-  close(reply::connection_forced, "CONNECTION_FORCED - bellhop is shutting down");
-  io_.flush(Side::client);
 }
 
 void Lifecycle::advance_ending() {

@@ -7,10 +7,12 @@
 //                └─ the client's close ───────► client_closing ─► close_relayed ─► close_answered
 //   ending    close_pending ─► close_sent ─► half_closed ─► client_closed ─► finished
 //
+// Beside this state of the protocol it owns the session's EndPhase, and acts on end/end_rules.h.
 // It has no socket. One thread (the session's), except where noted.
 #pragma once
 
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -20,6 +22,8 @@
 #include "daemon/proxy/session/session_io.h"
 
 namespace bellhop {
+
+struct StepFacts;
 
 // What the lifecycle needs of the upstream.
 class BrokerLeg {
@@ -89,13 +93,6 @@ class Lifecycle {
   bool has_input_ended() const { return input_ended_; }
   // The client is gone or has sent its close, and publishes that it wrote may still be in bellhop.
   bool outlives_client() const;
-  // A drain keeps the session open only because another one has a working handler.
-  bool awaits_other_handlers() const {
-    return state_ == State::running && session_.shared.awaits_handlers && !has_working_handler_;
-  }
-  bool stops_no_ack_consumers() const {
-    return state_ == State::running && consumers_.stops_no_ack_consumers();
-  }
   Deadlines& deadlines() { return deadlines_; }
   Relay* relay() const { return relay_.get(); }  // null before `running`
   void release_relay() { relay_.reset(); }
@@ -134,7 +131,7 @@ class Lifecycle {
   void cut_client_off(const std::string& reason);
   // Sends FIN and waits for the client's, without waiting for a close-ok.
   void half_close();
-  // Ends once nothing is unsettled here, and no session has a working handler.
+  // Follows the process into the phase `awaiting_handlers` or `settling`.
   void drain();
   // Ends with connection.close 320. Whole publishes get half of `within_ms` first, and each later wait a
   // third of the rest.
@@ -144,11 +141,15 @@ class Lifecycle {
   // Logs the reason of the end as trouble.
   void log_end(const char* kind = "session ended", const char* message = "session ended") const;
 
+  // At each tick of an open session: calls `stop_kind` for each kind of consumer that is no longer served.
+  void stop_consumers(const std::function<void(StoppedConsumers)>& stop_kind);
   // At the end of each turn: takes the steps that deadlines and settled messages allow.
   void advance();
 
  private:
   void move_to(State next);
+  void reach(EndPhase phase) { session_.phase = std::max(session_.phase, phase); }
+  bool is_stopping() const { return session_.phase >= EndPhase::stopping; }
   uint64_t wait_ms(uint64_t usual_ms) const;
   void shorten_waits();
   void set_end(SessionEnd kind, std::string reason);
@@ -172,8 +173,8 @@ class Lifecycle {
   void send_close_ok();
   void close_client();
   void note_unsettled();
-  void advance_drain();
-  void advance_stop();
+  StepFacts step_facts() const;
+  void take_end_step();
   void advance_ending();
   void finish();
 
@@ -185,10 +186,10 @@ class Lifecycle {
   Deadlines deadlines_;
   ConsumerDrain consumers_{session_, io_};
   std::unique_ptr<Relay> relay_;
-  uint64_t stop_within_ms_ = 0;  // 0: stop() was not called
+  uint64_t stop_within_ms_ = 0;  // what is left of the time that stop() gave
   std::string stop_reason_;
   uint64_t publishes_until_close_ = 0;  // 0: they are not counted
-  bool has_rested_ = false, input_ended_ = false, channels_dropped_ = false;
+  bool input_ended_ = false, channels_dropped_ = false;
   // As of the client's end, or the close at the broker.
   bool had_unproven_publishes_ = false, had_deliveries_ = false;
   Buffer pending_close_;  // of State::close_pending

@@ -242,7 +242,6 @@ void Relay::end_stream_to_gone_client() {
 }
 
 void Relay::stop_consumers(StoppedConsumers which) {
-  state_.deliveries_stopped = true;
   if (state_.client_gone) memory_.allow_overdraft();
   if (which == StoppedConsumers::all) park_all_unhanded();
   end_stream_to_gone_client();

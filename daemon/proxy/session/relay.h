@@ -117,6 +117,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   // were not handed is parked; its consumers have ended.
   void end_of_client_frames();
   // For a session that stays although its client takes no more deliveries (settle/left_deliveries.h).
+  // Precondition: its end has begun.
   void stop_consumers(StoppedConsumers which);
   void requeue_unanswered(const LeftDeliveries::HasOutcome& has_outcome = {}) {
     left_deliveries_.requeue_unanswered(has_outcome);

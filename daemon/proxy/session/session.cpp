@@ -93,13 +93,10 @@ void Session::tick() {
     upstream_->drop();
   if (!lifecycle_.is_open()) return;
   if (second_ != nullptr) second_->release_idle();
-  if (lifecycle_.outlives_client()) {
-    relay()->stop_consumers(StoppedConsumers::all);
-    if (lifecycle_.has_input_ended()) relay()->requeue_unanswered();
-  } else if (lifecycle_.awaits_other_handlers()) {
-    relay()->stop_consumers(StoppedConsumers::with_acks);
-  }
-  if (lifecycle_.stops_no_ack_consumers()) relay()->stop_consumers(StoppedConsumers::without_acks);
+  lifecycle_.stop_consumers([this](StoppedConsumers which) {
+    relay()->stop_consumers(which);
+    if (which == StoppedConsumers::all && lifecycle_.has_input_ended()) relay()->requeue_unanswered();
+  });
   beat();
 }
 

@@ -180,7 +180,7 @@ void SessionBase::on_timer() {
     if (broker_ != nullptr) broker_->release_idle();
     next_ms = std::min({next_ms, client_heartbeat_.next_ms(), broker_heartbeat_.next_ms(),
                         lifecycle().relay()->tick().value_or(next_ms)});
-    if (state_.deliveries_stopped) next_ms = std::min(next_ms, Lifecycle::closing_tick_ms);
+    if (state_.deliveries_stopped()) next_ms = std::min(next_ms, Lifecycle::closing_tick_ms);
   }
   if (Relay* const relay = lifecycle().relay())
     next_ms = std::min(next_ms, relay->account_for_waits(

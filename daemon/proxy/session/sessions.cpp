@@ -56,7 +56,7 @@ void Sessions::accept(Accepted accepted, Make make_session) {
       make_session({shared_, loop.value(), std::move(accepted), id, std::move(refusal), ends_.teller()});
   if (session->is_counted()) served_++;
   if (session->is_counted() && session->is_tcp()) served_tcp_++;
-  if (shared_.awaits_handlers) session->drain();
+  if (shared_.drain.phase == EndPhase::awaiting_handlers) session->drain();
   sessions_[id] = std::move(session);
   most_ = std::max(most_, sessions_.size());
 }
@@ -118,7 +118,7 @@ void Sessions::ended(uint64_t id) {
     if (found->second->is_tcp()) served_tcp_--;
   }
   sessions_.erase(found);
-  shared_.working_handlers.remove(id);
+  shared_.drain.handlers.remove(id);
   if (has_trouble()) tell_free_places();
   if (sessions_.empty() && drained_) drained_();
 }
@@ -141,9 +141,9 @@ void Sessions::tell_free_places() const {
 }
 
 void Sessions::drain() {
-  shared_.awaits_handlers = true;
+  shared_.drain.phase = EndPhase::awaiting_handlers;
   // Until a session has heard of the drain, it may hold any delivery.
-  for (auto& [id, session] : sessions_) shared_.working_handlers.set(id, {WorkingHandlers::other_queue});
+  for (auto& [id, session] : sessions_) shared_.drain.handlers.set(id, {WorkingHandlers::other_queue});
   for (auto& [id, session] : sessions_) session->drain();
 }
 
@@ -152,10 +152,10 @@ bool Sessions::has_working_handler() const {
 }
 
 void Sessions::close_settled(std::function<void()> done) {
-  shared_.awaits_handlers = false;
+  shared_.drain.phase = std::max(shared_.drain.phase.load(), EndPhase::settling);
   drained_ = std::move(done);
   if (sessions_.empty()) return drained_();
-  for (auto& [id, session] : sessions_) session->drain();  // for its turn
+  for (auto& [id, session] : sessions_) session->drain();
 }
 
 void Sessions::look_at_configuration() {

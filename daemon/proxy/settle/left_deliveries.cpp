@@ -51,7 +51,7 @@ bool is_among(StoppedConsumers which, const Consumer& consumer, const SessionSta
   if (which == StoppedConsumers::with_acks)
     return !consumer.no_ack && !state.serves_replies_from(consumer.temporary_queue);
   if (which == StoppedConsumers::without_acks &&
-      (!consumer.no_ack || (consumer.temporary_queue != 0 && !state.ends_temporary_consumers)))
+      (!consumer.no_ack || (consumer.temporary_queue != 0 && state.serves().temporary_no_ack_consumers)))
     return false;
   // The broker refuses a call whose channel has no consumer for the direct reply.
   return consumer.queue != direct_reply_queue;

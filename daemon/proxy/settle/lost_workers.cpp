@@ -82,7 +82,7 @@ void LostWorkers::on_channel_end(Channel& channel, bool is_clients_doing) {
       return replacements_.add_failure(channel, input, {});
     // An HTTP client that gives a message back again and again has not died of it.
     if (is_first_call && input.consumer == 0 && input.is_worn && !input.has_queued_outcome &&
-        !has_lease_expired && !state_.is_draining)
+        !has_lease_expired && !state_.is_draining())
       return replacements_.add_failure(channel, input, fresh_copy());
     if (is_first_call && is_oldest && is_clients_doing && (input.consumer != 0 || has_lease_expired))
       accuse(channel, input);
@@ -105,7 +105,8 @@ void LostWorkers::on_broker_timeout(const Channel& channel, std::optional<uint32
 void LostWorkers::accuse(Channel& channel, const Input& suspect) {
   const config::QueuePlan& plan = *suspect.plan;
   if (!suspect.copy || !plan.counts_crashes() || suspect.refused_hop() != RefusedHop::no ||
-      state_.is_draining || channel.revoked.queue_of(suspect.tag) != nullptr || !topology_.has_retries(plan))
+      state_.is_draining() || channel.revoked.queue_of(suspect.tag) != nullptr ||
+      !topology_.has_retries(plan))
     return;
   Shared& shared = state_.shared;
   const auto remember_all_in = [&](RecentHashes& memory) {

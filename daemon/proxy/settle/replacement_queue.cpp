@@ -149,7 +149,7 @@ void ReplacementQueue::pump() {
 }
 
 void ReplacementQueue::pump(Lane& lane) {
-  if (lane.is_held() && state_.deliveries_stopped && !lane.entries.empty()) hold(lane);
+  if (lane.is_held() && state_.deliveries_stopped() && !lane.entries.empty()) hold(lane);
   while (!lane.entries.empty() && lane.sending < (lane.refusals == 0 ? lane_sending_max : 1) &&
          sending_bytes_ < sending_bytes_max) {
     if (host_.now_ms() < lane.again_at_ms) return host_.wake_within(lane.again_at_ms - host_.now_ms());
@@ -186,7 +186,7 @@ ReplacementQueue::Turn ReplacementQueue::turn_of(const Lane& lane, const Input& 
   if (failure.verdict == Verdict::retry && !topology_.has_retries(*input.plan)) {
     // A requeue comes back at once, and the step would run again without a pause while a store is away.
     const uint64_t due_ms = batch.began_ms + requeue_pause_ms;
-    if (failure.cause != RetryReason::hop_refused || host_.now_ms() >= due_ms || state_.deliveries_stopped)
+    if (failure.cause != RetryReason::hop_refused || host_.now_ms() >= due_ms || state_.deliveries_stopped())
       return Turn::requeue;
     host_.wake_within(due_ms - host_.now_ms());
     return Turn::wait;
@@ -507,7 +507,7 @@ void ReplacementQueue::hold(Lane& lane) {
     // The close that passes it would count as one more delivery.
     const bool is_worn_out = input != nullptr && entry.batch->is_hop() && input->is_worn &&
                              channels_.find(entry.batch->channel)->have_consumers_ended;
-    if (now_ms < give_up_at_ms && !state_.deliveries_stopped && input != nullptr && !is_worn_out) {
+    if (now_ms < give_up_at_ms && !state_.deliveries_stopped() && input != nullptr && !is_worn_out) {
       lane.again_at_ms = std::min(lane.again_at_ms, give_up_at_ms);
       return false;
     }
@@ -522,7 +522,7 @@ void ReplacementQueue::give_up(const Entry& entry) {
     facts.channel = entry.batch->channel;
     state_.events.report(event::FailureRequeued{*input->plan, entry.batch->is_hop()}, facts);
     // One requeue after another would look like a message that kills its sidecars.
-    if (entry.batch->is_hop() && input->is_worn && !state_.is_draining)
+    if (entry.batch->is_hop() && input->is_worn && !state_.is_draining())
       return add_failure(*channels_.find(entry.batch->channel), *input, fresh_copy());
   }
   pass_on(entry, FailureOutcome::requeued);

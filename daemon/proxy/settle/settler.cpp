@@ -51,7 +51,7 @@ AckFacts ack_facts_of(const SessionState& state, const Channel& channel, const I
           .is_revoked = channel.revoked.queue_of(input.tag) != nullptr,
           .is_planned = input.run->is_planned,
           .needs_result = !input.run->is_last || input.run->has_caller,
-          .is_closing = channel.have_consumers_ended || channel.tx || state.is_draining,
+          .is_closing = channel.have_consumers_ended || channel.tx || state.is_draining(),
           .has_open_hops = channel.inputs.count_of(awaits_hop) + channel.inputs.count_of(hop_refused) != 0,
           .has_other_deliveries = channel.tags.client_unsettled() > (input.state == with_worker ? 1U : 0U),
           .acked_early_count = channel.inputs.acked_early_count()};
@@ -380,7 +380,7 @@ void Settler::end_wait(Channel& channel, Input& input, bool is_channel_end) {
     case InputState::awaits_reply:
     case InputState::awaits_reload:
       // bellhop's own shutdown costs no attempt.
-      if (state_.is_draining) return proxy_acks_.requeue(channel, input.tag);
+      if (state_.is_draining()) return proxy_acks_.requeue(channel, input.tag);
       if (input.state == InputState::awaits_reply) return replies_.end_wait(channel, input, is_channel_end);
       return replacements_.add_failure(
           channel, input,

@@ -73,7 +73,7 @@ bool WaitQueueKeeper::is_configured(const Key& key) const {
 }
 
 void WaitQueueKeeper::pump() {
-  if (waits_.empty() || state_.ending || state_.closing || state_.deliveries_stopped) return;
+  if (waits_.empty() || state_.ending || state_.deliveries_stopped()) return;
   const uint64_t now_ms = host_.now_ms();
   if (now_ms >= due_at_ms_) {
     due_at_ms_ = now_ms + idle_every_ms;

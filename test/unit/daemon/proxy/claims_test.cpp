@@ -141,7 +141,7 @@ TEST_CASE("a drain hands over nothing that was not begun", "[session]") {
   Rig rig;
   rig.open_with_consumer("q");
   rig.broker(joined({claim(1, key_a), deliver(1, "c", 2, "small")}));
-  rig.state->deliveries_stopped = true;
+  rig.state->phase = EndPhase::settling;
   rig.turn();
   CHECK(rig.to_client().empty());
   CHECK(rig.memory->leases(MemoryUse::delivery) == 0);

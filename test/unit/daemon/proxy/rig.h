@@ -162,7 +162,8 @@ class Rig : private SessionHost {
     relay.reset();
     client_outbox.clear();
     broker_outbox.clear();
-    state->client_gone = state->deliveries_stopped = false;
+    state->client_gone = false;
+    state->phase = EndPhase::serving;
     relay.emplace(*state, host(), *memory, client_outbox, broker_outbox, tasks);
   }
 

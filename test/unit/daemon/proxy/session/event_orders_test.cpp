@@ -57,7 +57,7 @@ class RandomSession {
          [&] { rig.broker(connection_close_ok()); }},
         {"broker's broken frame", reads_broker(), [&] { upstream.on_protocol_error("no frame", {}); }},
         {"broker's end", rig.has_broker_socket, [&] { upstream.on_lost("reset"); }},
-        {"drain", true, [&] { lifecycle.drain(); }},
+        {"drain", true, [&] { rig.drain(); }},
         {"stop", true, [&] { lifecycle.stop("now", 900); }},
         {"100 ms", true, [&] { rig.wait_ms(100); }},
         {"2 s", true, [&] { rig.wait_ms(2000); }},

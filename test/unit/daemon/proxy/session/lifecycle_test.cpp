@@ -76,7 +76,7 @@ TEST_CASE("a lost client's upload is waited for until a stop", "[lifecycle]") {
   rig.lifecycle.on_input_end();
   rig.wait_ms(600'000);
   CHECK(rig.state() == State::lingering);
-  CHECK((rig.session.deliveries_stopped && !rig.session.ending));
+  CHECK((rig.session.deliveries_stopped() && !rig.session.ending));
 
   SECTION("it ends in time") {
     rig.store().store(0, "key");
@@ -121,7 +121,7 @@ TEST_CASE("bellhop's close goes to both sides once, and the session ends when bo
     rig.wait_ms(5000);
   }
   SECTION("a drain shortens the wait") {
-    rig.lifecycle.drain();
+    rig.drain();
     rig.wait_ms(1000);
   }
   SECTION("a stop shortens it to a third of its time") {
@@ -162,7 +162,7 @@ TEST_CASE("a drained session closes a rest after its last answer", "[lifecycle]"
   SessionRig rig;
   rig.open();
   begin_delivery(rig);
-  rig.lifecycle.drain();
+  rig.drain();
   rig.wait_ms(60'000);
   CHECK(rig.state() == State::running);
 
@@ -197,7 +197,7 @@ TEST_CASE("a session that is still opening ends without a close", "[lifecycle]")
   if (steps >= 2) rig.reach_broker();
 
   SECTION("at a drain") {
-    rig.lifecycle.drain();
+    rig.drain();
   }
   SECTION("at a stop") {
     rig.lifecycle.stop("now", 900);

@@ -156,6 +156,11 @@ class SessionRig final : public SessionIo {
     }
     turn();
   }
+  // No other session has a working handler.
+  void drain() {
+    session.shared.drain.phase = EndPhase::settling;
+    lifecycle.drain();
+  }
   void wait_ms(uint64_t ms) {
     now_ += ms;
     turn();

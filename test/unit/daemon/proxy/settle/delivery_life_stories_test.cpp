@@ -1,5 +1,6 @@
 // Seeded stories of a few runs at one step: random keys, one or two sidecars, workers with random habits, and
 // incidents. After each, every run is in one place that its workers' deeds explain, and nothing waits.
+// A story with SIGTERM or a failing store also has a neighbour, whose messages must each end somewhere.
 //
 //   BELLHOP_TEST_SEED=N          only this story, with bellhop's log
 //   BELLHOP_TEST_STORIES=N       the seeds 1 to N
@@ -11,6 +12,7 @@
 #include <variant>
 
 #include "config/plan_header.h"
+#include "test/unit/daemon/proxy/settle/model_neighbour.h"
 #include "test/unit/daemon/proxy/settle/model_worker.h"
 
 namespace bellhop::test::model {
@@ -119,9 +121,25 @@ class Story {
   }
   void cuts_connections() { lose_connections("loses its broker", &Sidecar::cut_connections); }
   void kills_sidecar() { lose_connections("is killed", &Sidecar::restart); }
+  void stops_sidecar() {
+    facts_ |= loses_copies;
+    has_neighbour_ = may_repeat_ = true;
+    work_.is_prompt = false;
+    incident(some_time_ms(), "sidecar 1 gets SIGTERM", [this] { sidecars_.front().sigterm(); });
+  }
+  void refuses_uploads() { fail_store(Store::Health::refuses, 4000); }
+  void loses_store() { fail_store(Store::Health::away, 90'000); }
+  void stops_without_store() {
+    stops_sidecar();
+    loses_store();
+  }
+  void stops_with_slow_store() {
+    stops_sidecar();
+    store_->latency_ms_max = 25'000;
+  }
   void reloads_same_file() {
     incident(some_time_ms(), "the last sidecar reloads", [this] {
-      if (sidecars_.size() > 1 || !has(disagrees)) sidecars_.back().reload(config_of(file_.yaml()));
+      if (sidecars_.size() > 1 || !has(disagrees)) sidecars_.back().reload(load(file_.yaml()));
     });
   }
 
@@ -155,9 +173,25 @@ class Story {
     incident(ms_max / 20 + clock_.below(ms_max), "full queues have room again",
              [this] { broker_.full.clear(); });
   }
+  void fail_store(Store::Health health, uint64_t ms_max) {
+    has_neighbour_ = true;
+    if (has(changes) && clock_.one_in(2)) {
+      stores_results_ = true;
+      facts_ |= loses_copies;
+      may_repeat_ = may_fail_ = true;
+      work_.is_prompt = false;
+    }
+    const uint64_t from_ms = some_time_ms();
+    incident(from_ms, "the store fails", [this, health] { store_->health = health; });
+    incident(from_ms + clock_.below(ms_max), "the store is back",
+             [this] { store_->health = Store::Health::well; });
+  }
+  std::shared_ptr<const config::Config> load(const std::string& pipelines) const {
+    return config_of(pipelines, stores_results_ ? 8 : 30);  // "job 1 done" lies between
+  }
   void lose_connections(const std::string& how, void (Sidecar::*lose)()) {
     facts_ |= loses_copies;
-    may_repeat_ = true;
+    is_cut_ = may_repeat_ = true;
     incident(some_time_ms(), "sidecar 1 " + how, [this, lose] {
       (sidecars_.front().*lose)();
       for (Worker& worker : workers_) {
@@ -177,13 +211,15 @@ class Story {
 
   Clock clock_;
   Broker broker_{clock_};
+  const std::shared_ptr<Store> store_ = std::make_shared<Store>(clock_);
   Work work_;
   std::list<Sidecar> sidecars_;
   std::list<Worker> workers_;
+  std::optional<Neighbour> neighbour_;
   File file_;
   std::string first_file_, shared_id_;
   unsigned facts_ = 0;
-  bool may_reload_ = true;
+  bool may_reload_ = true, has_neighbour_ = false, stores_results_ = false, is_cut_ = false;
   // What the traits excuse in a healthy run.
   bool may_park_ = false, parks_at_close_ = false, may_fail_ = false, may_repeat_ = false;
 };
@@ -276,6 +312,11 @@ const std::vector<Trait> traits{
   {"the broker is slow", Incident{&Story::slows_broker}},
   {"connections are cut", Incident{&Story::cuts_connections}},
   {"a sidecar is killed", Incident{&Story::kills_sidecar}},
+  {"a sidecar gets SIGTERM", Incident{&Story::stops_sidecar}},
+  {"the store refuses", Incident{&Story::refuses_uploads}},
+  {"the store stays away", Incident{&Story::loses_store}},
+  {"SIGTERM without the store", Incident{&Story::stops_without_store}},
+  {"SIGTERM with a slow store", Incident{&Story::stops_with_slow_store}},
   {"a sidecar reloads", Incident{&Story::reloads_same_file}},
 };
 // clang-format on
@@ -375,14 +416,15 @@ void Story::choose_traits() {
 }
 
 void Story::start() {
-  const auto file = config_of(file_.yaml());
+  const auto file = load(file_.yaml());
   clock_.note("RabbitMQ " + std::to_string(broker_.version.first) + "." +
               std::to_string(broker_.version.second) +
               (broker_.is_quorum ? ", quorum queue" : ", classic queue") +
               (has(celery) ? ", task and id" : "") + ", pipelines: " + file_.yaml());
   if (has(disagrees)) clock_.note("but sidecar 1 has " + first_file_);
-  sidecars_.emplace_back(clock_, broker_, has(disagrees) ? config_of(first_file_) : file);
-  if (clock_.one_in(2)) sidecars_.emplace_back(clock_, broker_, file);
+  sidecars_.emplace_back(clock_, broker_, store_, has(disagrees) ? load(first_file_) : file);
+  if (clock_.one_in(2)) sidecars_.emplace_back(clock_, broker_, store_, file);
+  if (has_neighbour_) neighbour_.emplace(clock_, broker_, *store_, sidecars_.front());
   for (Sidecar& sidecar : sidecars_)
     workers_.emplace_back(clock_, sidecar, work_, "worker " + std::to_string(workers_.size() + 1));
   if (may_reload_ && !may_park_ && clock_.one_in(4))
@@ -435,6 +477,8 @@ std::string Story::play() {
     if (++events > events_max || clock_.now_ms() > Clock::start_ms + story_ms_max || !clock_.advance())
       return "the story does not end: " + what_waits();
   }
+  for (auto& [queue, message] : broker_.kept) message.body = store_->payload_of(message.body);
+  if (neighbour_) neighbour_->judge(is_cut_);
   // A caller is told of a failure by an empty message.
   std::erase_if(broker_.kept,
                 [](const auto& each) { return each.first == "caller" && each.second.body.empty(); });
@@ -479,7 +523,11 @@ void Story::judge(const std::string& name, const Job& job) {
   clock_.expect(copies != 0 || has_ended, name + " is lost");
   if (!shared_id_.empty() && (may_repeat_ || work_.ends != 0))
     return;  // any page may be repeated for another
-  clock_.expect(copies <= 1 + job.spare_copies, name + " has " + std::to_string(copies) + " messages");
+  // A commit waits for its hop only for hold_max. The job then runs again, and both hops may be stored.
+  const size_t own_copies =
+      stores_results_ && work_.is_transactional ? std::max<size_t>(static_cast<size_t>(job.successes), 1) : 1;
+  clock_.expect(copies <= own_copies + job.spare_copies,
+                name + " has " + std::to_string(copies) + " messages");
   clock_.expect(may_fail_ || job.attempt <= 1 + job.failures, name + " came to attempt " +
                                                                   std::to_string(job.attempt) + " after " +
                                                                   std::to_string(job.failures) + " failures");

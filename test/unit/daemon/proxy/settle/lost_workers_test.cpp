@@ -67,7 +67,7 @@ TEST_CASE("a loss is final only after another loss", "[retry]") {
 TEST_CASE("crashes do not count without delays, with on_crash: requeue, or in a shutdown", "[retry]") {
   const std::string keys = GENERATE("payload: read", "retry: [1s], on_crash: requeue", "retry: [1s]");
   WorkerRig rig(keys);
-  rig.state->is_draining = keys == "retry: [1s]";
+  if (keys == "retry: [1s]") rig.shared.drain.phase = EndPhase::settling;
   rig.put_message("m");
   crash(rig, 5);
   CHECK(rig.ready.size() == 1);

@@ -57,7 +57,7 @@ class Broker {
     std::map<uint64_t, std::pair<uint64_t, Message>> unsettled;  // by tag, with its place in the queue
     uint64_t last_tag = 0, last_publish = 0;
     size_t prefetch = 0;
-    bool confirms = false, consumes = false, is_closing = false;
+    bool confirms = false, consumes = false, listens = false, is_closing = false;
     Message arriving;
   };
   struct Peer {  // a connection
@@ -83,8 +83,11 @@ class Broker {
     });
   }
   // Behind what the peer has sent.
-  void close_connection(Peer& peer) {
-    travel(peer.up_at_ms, [this, &peer] { end_connection(peer, false); });
+  void close_connection(Peer& peer, const Clock::Event& on_close_ok) {
+    travel(peer.up_at_ms, [this, &peer, on_close_ok] {
+      end_connection(peer, false);
+      travel(peer.down_at_ms, on_close_ok);
+    });
   }
   // At once, with all that is on its way.
   void cut(Peer& peer) { end_connection(peer, true); }
@@ -92,6 +95,17 @@ class Broker {
   void enqueue(Message message) {
     ready_.emplace(++last_place_, std::move(message));
     deliver();
+  }
+  // To the no_ack consumer. False: there is none.
+  bool broadcast(const std::string& body) {
+    for (Peer& peer : peers_) {
+      for (auto& [id, channel] : peer.channels) {
+        if (!channel.listens) continue;
+        answer(peer, test::deliver(id, "n", ++channel.last_tag, body));
+        return true;
+      }
+    }
+    return false;
   }
   // What has not come to rest, or nothing.
   std::string what_waits() const {
@@ -155,11 +169,12 @@ class Broker {
       case method::basic_consume: {
         const proto::Consume asked = proto::decode_consume(frame.payload).value();
         channel.consumes = asked.queue == queue;
+        channel.listens = asked.no_ack;
         if (!asked.nowait) answer(peer, named(id, method::basic_consume_ok, asked.consumer_tag));
         return;
       }
       case method::basic_cancel:
-        channel.consumes = false;
+        channel.consumes = channel.listens = false;
         return answer(peer,
                       named(id, method::basic_cancel_ok, proto::decode_consume_ok(frame.payload).value()));
       case method::basic_qos:

@@ -237,6 +237,7 @@ class Worker {
     is_working_ = false;
     stop_rejects_.reset();
     later(1 + clock_.below(100), [this] {
+      if (!sidecar.is_listening()) return start_later();
       first_ = &connect(true);
       Buffer frames;
       if (work_.is_transactional) {
@@ -305,6 +306,9 @@ class Worker {
       if (frame.channel == 1) leave(true);
     } else if (number == method::channel_close_ok) {
       leave(true);
+    } else if (number == method::connection_close) {
+      clock_.note(name_ + " loses a connection");
+      leave(false);
     }
   }
   void on_confirm(const proto::Settle& confirm, bool is_acked) {

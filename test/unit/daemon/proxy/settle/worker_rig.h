@@ -109,7 +109,8 @@ class WorkerRig : public Rig {
   void close_channel() { say(close(1, 200, "bye")); }
   // Its socket ends. The session lingers until it is settled, and a new one takes its place.
   void vanish() {
-    state->client_gone = state->deliveries_stopped = true;
+    state->client_gone = true;
+    state->phase = std::max(shared.drain.phase.load(), EndPhase::leaving);
     relay->end_of_client_frames();
     for (int waits = 0; serve(), !relay->is_settled(); ++waits) {
       REQUIRE(waits < 100);

@@ -1,0 +1,117 @@
+// Decides what an ending session still serves, and when and how it closes. Lifecycle gathers the facts and
+// acts on the answers. Run test/clients/services_table after any change: what helps one program here has
+// often hurt another. A *temporary* queue is exclusive, auto-delete or expires.
+//
+// What it serves
+//  1. A drain is *late* from 5 s before its timeout, and is stopping from 2 s before; neither before halfway.
+//  2. Once its end has begun, a session hands over no delivery that needs an ack.
+//  3. But a drain serves a temporary queue while a handler works on an earlier delivery from another queue,
+//     because it may await a reply.
+//  4. A drain cancels no_ack consumers once no client holds a delivery. The broker's answer follows the last
+//     message that it has sent them and forgotten.
+//  5. Those of temporary queues may await replies, so they are cancelled only just before the close.
+//  6. A stopping process takes no settlement: the handler may have failed only because its other connection
+//     was closed.
+//  7. A late drain gives up the uploads of a failing store, and rule 13 all others. What waits behind them is
+//     forwarded.
+//
+// When it closes
+//  8. All sessions stay open while any client holds a delivery.
+//  9. Until the drain is late, they also stay for a *busy* no_ack consumer. A consumer of jobs is busy until
+//     it has read its socket empty, and no client has connected or published for 500 ms. One of replies or of
+//     a temporary queue may never be quite done, so it is busy only when it has been behind for 500 ms.
+// 10. A late drain parks what the socket of such a slow consumer has no room for, and cancels it.
+// 11. After that, a session closes once it is settled, its no_ack consumers have ended, and it has rested.
+// 12. A resting client is not read: a missing confirm shows that its publish was not accepted. A client
+//     without confirms could not tell, so it is read once more, and closed as soon as its socket is empty.
+// 13. A stopping session awaits only whole publishes and cancels, until its deadline. It then gives up
+//     uploads if that saves something, and closes.
+// 14. A session outlives its client while it has publishes, unless that prolongs an alarm: a blocked broker
+//     reads no nack, and may wait for someone else to get those deliveries. Copies and parks get 5 s more.
+//
+// How it closes
+// 15. A peer's answer may take 1 s in a drain, and a third of the time that is left in a stop.
+// 16. Some publishers without confirms never read, and learn of a close with 320 only from a failed write. So
+//     their socket closes right behind the frame, as RabbitMQ's does; before their first publish, 250 ms
+//     later. With a spool that holds only in a drain: clients may write on through an outage.
+// 17. That socket is reset, because one more write would succeed after a FIN. But a reset discards unread
+//     bytes, so a socket that has carried a no_ack delivery is not reset.
+// 18. A failed write would cost a consumer its unread no_ack deliveries. So it may publish once for each of
+//     them, within 30 s. Beyond that, more would be lost than saved.
+//
+// These functions change nothing.
+#pragma once
+
+#include "daemon/proxy/end/end_phase.h"
+
+namespace bellhop {
+
+// Rules 2 to 7.
+struct ServeFacts {
+  EndPhase phase = EndPhase::serving, process_phase = EndPhase::serving;
+  bool is_late = false;
+  bool is_client_open = true;
+  bool parks_no_ack = false;
+  // Of all clients of the process: one holds any delivery; one works for another queue than the temporary
+  // one in question.
+  bool is_delivery_held = false, has_handler_elsewhere = false;
+};
+Served served(const ServeFacts& facts);
+
+// Rules 8 to 10.
+struct HoldFacts {
+  bool is_late = false;
+  bool holds_delivery = false;
+  // The rest describes its no_ack consumers.
+  bool takes_jobs = false, had_no_ack = false, awaits_cancel = false;
+  bool is_behind = false, is_socket_full = false;
+  uint64_t behind_ms = 0;
+  uint64_t quiet_ms = 0;  // since it was behind, or any client connected or published
+};
+struct DrainHold {
+  bool keeps_all_open, is_busy, parks;
+};
+DrainHold drain_hold(const HoldFacts& facts);
+
+// Rules 11 to 13, for an open session.
+struct StepFacts {
+  EndPhase phase = EndPhase::settling;
+  enum Client : uint8_t { running, resting, gone, closing } client = running;
+  bool is_due = false;  // the end of the rest, or the stop's deadline
+  bool is_settled = true;
+  bool awaits_cancel = false, has_unsent_no_ack = false;
+  bool has_unread_input = false, is_forwarding = false;
+  bool may_publish_unconfirmed = false, gains_by_giving_up = false;
+};
+enum class EndStep : uint8_t { wait, cancel, rest, resume, read_again, give_up_uploads, close };
+EndStep next_end_step(const StepFacts& facts);
+
+// Rule 14.
+struct OrphanFacts {
+  bool has_publishes = false, prolongs_alarm = false;
+  bool is_settled = false, is_due = false, is_copying_payload = false;
+};
+enum class OrphanStep : uint8_t { stay, linger, close };
+OrphanStep next_orphan_step(const OrphanFacts& facts);
+
+// Rule 15.
+uint64_t answer_wait_ms(EndPhase phase, uint64_t usual_ms, uint64_t stop_within_ms);
+
+// Rules 16 to 18.
+struct CloseFacts {
+  bool is_forced = true;  // 320, to another process that speaks AMQP 0-9-1
+  bool has_published_unconfirmed = false, may_publish_unconfirmed = true;
+  bool may_hold_deliveries = false;
+  bool may_write_on = false;  // there is a spool, and no drain
+  bool had_no_ack = false;
+  uint64_t unread_no_ack = 0;
+  bool is_socket_full = false;
+};
+struct CloseManner {
+  uint64_t wait_ms = 0;        // for the close-ok, before rule 15
+  uint64_t publishes_max = 0;  // the last of them ends that wait; 0: they are not counted
+  bool is_prompt = false, resets = false;
+};
+CloseManner close_manner(const CloseFacts& facts, uint64_t usual_wait_ms);
+
+}  // namespace bellhop
