@@ -81,6 +81,10 @@ bool has_peer_read_all(int fd) {
   return queued_bytes_of(fd, TIOCOUTQ) == 0 && peer_socket_of(fd).idiag_rqueue == 0;
 }
 
+bool is_tcp_peer_visible(int fd) {
+  return peer_socket_of(fd).idiag_state == TCP_ESTABLISHED;
+}
+
 bool has_peer_ended(int fd) {
   pollfd watched{fd, POLLRDHUP, 0};
   return ::poll(&watched, 1, 0) > 0 || peer_socket_of(fd).idiag_state == TCP_FIN_WAIT1;

@@ -11,6 +11,8 @@ bool has_bytes_to_read(int fd);
 size_t incoming_bytes_max(int fd);
 // Whether the peer has read all that was written, with the same limit.
 bool has_peer_read_all(int fd);
+// Whether the peer is a TCP socket in this network namespace, so that the limit does not apply.
+bool is_tcp_peer_visible(int fd);
 
 // Whether the peer has ended its direction, even if its last bytes are unread. A TCP peer's FIN may wait
 // behind bytes for which there is no room here; that shows only if the peer is in this network namespace.

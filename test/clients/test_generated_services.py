@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 from generated.events import EVENTS, Event, restart_sidecar
-from generated.habits import CHOICES, Habits, services
+from generated.habits import CHOICES, CHOSEN, Habits, services
 from generated.noise import changes
 from generated.trial import Counts, Pod, Trial
 
@@ -49,3 +49,9 @@ def test_a_backlog_that_ends_with_its_queue_counts_as_lost(rabbit, s3):
     pod = Pod(CAREFUL._replace(queue="exclusive", load="behind"), binary())
     [counts] = Trial(rabbit, s3, [pod]).run(Event(lambda trial: restart_sidecar(pod)))
     assert 0 < counts.lost < 100 and counts.stop_s > 0
+
+
+def test_a_caller_beside_an_idle_no_ack_consumer_is_answered_during_the_drain(rabbit, s3):
+    """It makes about 75 calls meanwhile, and only those that meet the close go unanswered."""
+    [counts] = Trial(rabbit, s3, [Pod(CHOSEN["caller"], binary())]).run(EVENTS["sidecar"])
+    assert counts.unanswered <= 25

@@ -14,6 +14,8 @@ Served SessionState::serves(uint64_t temporary) const {
     const WorkingHandlers& handlers = shared.drain.handlers;
     facts.is_delivery_held = !handlers.empty();
     facts.has_handler_elsewhere = temporary != 0 && handlers.has_other_queue_than(temporary);
+    facts.is_earlier_delivery_held = handlers.has_any_queue();
+    facts.has_busy_no_ack = handlers.has_busy_no_ack();
   }
   return served(facts);
 }

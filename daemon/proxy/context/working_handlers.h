@@ -34,10 +34,29 @@ class WorkingHandlers {
     return std::ranges::any_of(
         sessions_, [queue](const auto& each) { return each.second.size() > each.second.count(queue); });
   }
+  bool has_any_queue() const {
+    const std::lock_guard lock(mutex_);
+    return std::ranges::any_of(sessions_, [](const auto& each) { return !each.second.empty(); });
+  }
+
+  // A second list has the sessions whose no_ack consumers hold the drain.
+  void set_busy_no_ack(uint64_t session_id, bool is_busy) {
+    const std::lock_guard lock(mutex_);
+    if (is_busy) {
+      busy_no_ack_.insert(session_id);
+    } else {
+      busy_no_ack_.erase(session_id);
+    }
+  }
+  bool has_busy_no_ack() const {
+    const std::lock_guard lock(mutex_);
+    return !busy_no_ack_.empty();
+  }
 
  private:
   mutable std::mutex mutex_;
   std::map<uint64_t, Queues> sessions_;
+  std::set<uint64_t> busy_no_ack_;
 };
 
 }  // namespace bellhop

@@ -12,10 +12,13 @@ DrainTimes drain_times(uint64_t timeout_ms) {
 Served served(const ServeFacts& facts) {
   using enum EndPhase;
   const bool is_draining = facts.phase >= awaiting_handlers && facts.process_phase != serving;
-  const bool delays_cancels = facts.phase == awaiting_handlers && facts.is_delivery_held;
+  const bool is_held_by_no_ack = facts.phase == awaiting_handlers && facts.has_busy_no_ack && !facts.is_late;
+  const bool may_await_reply = facts.has_handler_elsewhere || is_held_by_no_ack;
+  const bool delays_cancels = facts.phase == awaiting_handlers &&
+                              (is_held_by_no_ack ? facts.is_earlier_delivery_held : facts.is_delivery_held);
   return {.consumers = facts.phase == serving,
           .temporary_consumers =
-              facts.phase == serving || (is_draining && facts.is_client_open && facts.has_handler_elsewhere),
+              facts.phase == serving || (is_draining && facts.is_client_open && may_await_reply),
           .no_ack_consumers = !is_draining || (delays_cancels && !facts.parks_no_ack),
           .temporary_no_ack_consumers = facts.phase < cancelling && !facts.parks_no_ack,
           .settlements = facts.process_phase != stopping,
@@ -79,7 +82,7 @@ CloseManner close_manner(const CloseFacts& facts, uint64_t usual_wait_ms) {
   if (facts.is_socket_full) return {.wait_ms = usual_wait_ms};
   return {.wait_ms = facts.has_published_unconfirmed ? 1 : idle_wait_ms,
           .is_prompt = true,
-          .resets = !facts.had_no_ack};
+          .resets = !facts.had_no_ack || facts.sees_socket};
 }
 
 }  // namespace bellhop

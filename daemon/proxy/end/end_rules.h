@@ -6,20 +6,26 @@
 //  1. A drain is *late* from 5 s before its timeout, and is stopping from 2 s before; neither before halfway.
 //  2. Once its end has begun, a session hands over no delivery that needs an ack.
 //  3. But a drain serves a temporary queue while a handler works on an earlier delivery from another queue,
-//     because it may await a reply.
+//     because it may await a reply. A no_ack consumer that holds the drain (rule 9) counts as such a handler,
+//     or its neighbours would call and hear nothing. Each worker of such a queue may have one job cut short.
 //  4. A drain cancels no_ack consumers once no client holds a delivery. The broker's answer follows the last
-//     message that it has sent them and forgotten.
+//     message that it has sent them and forgotten. While one of them holds the drain, only the deliveries
+//     from before the drain count, so that rule 3 does not delay the cancels.
 //  5. Those of temporary queues may await replies, so they are cancelled only just before the close.
 //  6. A stopping process takes no settlement: the handler may have failed only because its other connection
 //     was closed.
 //  7. A late drain gives up the uploads of a failing store, and rule 13 all others. What waits behind them is
 //     forwarded.
+//     Declined: to forward nothing behind a dropped body on a consuming channel. In a trial that saved 261
+//     repeats, and lost 590 unrelated events.
 //
 // When it closes
 //  8. All sessions stay open while any client holds a delivery.
 //  9. Until the drain is late, they also stay for a *busy* no_ack consumer. A consumer of jobs is busy until
 //     it has read its socket empty, and no client has connected or published for 500 ms. One of replies or of
 //     a temporary queue may never be quite done, so it is busy only when it has been behind for 500 ms.
+//     Declined: that a temporary queue's backlog holds no other connection. It saved 15 s of an idle Celery
+//     caller's stop, and cost a slow subscriber 273 of 300 messages.
 // 10. A late drain parks what the socket of such a slow consumer has no room for, and cancels it.
 // 11. After that, a session closes once it is settled, its no_ack consumers have ended, and it has rested.
 // 12. A resting client is not read: a missing confirm shows that its publish was not accepted. A client
@@ -35,9 +41,10 @@
 //     their socket closes right behind the frame, as RabbitMQ's does; before their first publish, 250 ms
 //     later. With a spool that holds only in a drain: clients may write on through an outage.
 // 17. That socket is reset, because one more write would succeed after a FIN. But a reset discards unread
-//     bytes, so a socket that has carried a no_ack delivery is not reset.
+//     bytes, so after a no_ack delivery bellhop must see that the client has read everything.
 // 18. A failed write would cost a consumer its unread no_ack deliveries. So it may publish once for each of
 //     them, within 30 s. Beyond that, more would be lost than saved.
+//     Declined: to allow none. It saved 22 publishes, and cost a consumer that was behind 384 of 500.
 //
 // These functions change nothing.
 #pragma once
@@ -55,6 +62,8 @@ struct ServeFacts {
   // Of all clients of the process: one holds any delivery; one works for another queue than the temporary
   // one in question.
   bool is_delivery_held = false, has_handler_elsewhere = false;
+  // One holds a delivery from before the drain; one is a busy no_ack consumer.
+  bool is_earlier_delivery_held = false, has_busy_no_ack = false;
 };
 Served served(const ServeFacts& facts);
 
@@ -103,7 +112,7 @@ struct CloseFacts {
   bool has_published_unconfirmed = false, may_publish_unconfirmed = true;
   bool may_hold_deliveries = false;
   bool may_write_on = false;  // there is a spool, and no drain
-  bool had_no_ack = false;
+  bool had_no_ack = false, sees_socket = true;
   uint64_t unread_no_ack = 0;
   bool is_socket_full = false;
 };

@@ -71,8 +71,12 @@ void ConsumerDrain::report(const Relay* relay) {
 }
 
 bool ConsumerDrain::advance(Relay* relay) {
-  report(relay);
-  if (relay == nullptr) return false;
+  WorkingHandlers& handlers = session_.shared.drain.handlers;
+  if (relay == nullptr) {
+    handlers.set_busy_no_ack(session_.session_id, false);
+    report(nullptr);
+    return false;
+  }
   const bool is_behind = session_.unread_no_ack != 0 || relay->has_no_ack_to_hand_over();
   if (!is_behind) caught_up_at_ms_ = io_.now_ms();
   if (has_any_client_written(*relay) || is_behind) quiet_since_ms_ = io_.now_ms();
@@ -87,6 +91,9 @@ bool ConsumerDrain::advance(Relay* relay) {
       .behind_ms = io_.now_ms() - caught_up_at_ms_,
       .quiet_ms = io_.now_ms() - quiet_since_ms_};
   const DrainHold hold = drain_hold(facts);
+  // In this order, so that at a drain's start no other session finds this one in neither list.
+  handlers.set_busy_no_ack(session_.session_id, hold.is_busy);
+  report(relay);
   if (hold.parks && !std::exchange(session_.parks_no_ack, true)) {
     relay->park_all_no_ack();
     io_.wake_within(0);

@@ -286,6 +286,7 @@ uint64_t Lifecycle::close_ok_wait_ms() {
                    .unread_no_ack = session_.unread_no_ack};
   if (close_manner(facts, close_wait_ms).is_prompt) {
     io_.flush(Side::client);
+    facts.sees_socket = facts.had_no_ack && io_.sees_client_socket();
     facts.is_socket_full = !io_.outbox(Side::client).empty();
   }
   const CloseManner manner = close_manner(facts, close_wait_ms);

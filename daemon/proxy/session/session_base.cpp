@@ -117,6 +117,10 @@ void SessionBase::check_no_ack_read() {
     state_.unread_no_ack = 0;
 }
 
+bool SessionBase::sees_client_socket() const {
+  return is_tcp_peer_visible(client_->fd());
+}
+
 void SessionBase::flush_no_ack() {
   if (state_.unread_no_ack == 0 || client_->flush_last()) return;
   tell_trouble("no_ack unread", "",

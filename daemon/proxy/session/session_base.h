@@ -78,6 +78,7 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   void cut_client_off(const std::string& reason) final { lifecycle().cut_client_off(reason); }
   bool has_unread_input() const final;
   void check_no_ack_read() final;
+  bool sees_client_socket() const final;
   // Before the close of the client's socket.
   void flush_no_ack();
   uint64_t client_write_position() const final;

@@ -23,6 +23,8 @@ class SessionIo : public SessionHost {
   virtual bool has_unread_input() const { return false; }
   // Brings SessionState::unread_no_ack up to date.
   virtual void check_no_ack_read() {}
+  // That check also covers what waits in a TCP client's own socket.
+  virtual bool sees_client_socket() const { return false; }
   // Makes the close of a TCP client's socket a reset.
   virtual void reset_client_at_close() {}
   // Sends what waits, and then FIN.

@@ -119,6 +119,7 @@ void Sessions::ended(uint64_t id) {
   }
   sessions_.erase(found);
   shared_.drain.handlers.remove(id);
+  shared_.drain.handlers.set_busy_no_ack(id, false);
   if (has_trouble()) tell_free_places();
   if (sessions_.empty() && drained_) drained_();
 }

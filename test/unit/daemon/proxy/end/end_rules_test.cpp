@@ -58,6 +58,12 @@ TEST_CASE("rules 2 to 5: which consumers an ending session serves", "[end]") {
            "temporary, no_ack, temporary no_ack"},
           {3, early({.is_client_open = false, .has_handler_elsewhere = true}), "temporary no_ack"},
           {4, early({.is_delivery_held = true}), "no_ack, temporary no_ack"},
+          {3, early({.has_busy_no_ack = true}), "temporary, temporary no_ack"},
+          {3, early({.is_late = true, .has_busy_no_ack = true}), "temporary no_ack"},
+          {3, {.phase = settling, .process_phase = settling, .has_busy_no_ack = true}, "temporary no_ack"},
+          {4, early({.is_delivery_held = true, .has_busy_no_ack = true}), "temporary, temporary no_ack"},
+          {4, early({.is_earlier_delivery_held = true, .has_busy_no_ack = true}),
+           "temporary, no_ack, temporary no_ack"},
           {4, early({}), "temporary no_ack"},
           {4, {.phase = settling, .process_phase = settling, .is_delivery_held = true}, "temporary no_ack"},
           {5, {cancelling, settling}, ""},
@@ -178,7 +184,9 @@ TEST_CASE("rules 16 to 18: how a client's socket closes", "[end]") {
                  {16, {.may_hold_deliveries = true}, "5000 ms"},
                  {16, {.may_write_on = true}, "5000 ms"},
                  {16, {.is_socket_full = true}, "5000 ms"},
-                 {17, {.has_published_unconfirmed = true, .had_no_ack = true}, "1 ms"},
+                 {17, {.has_published_unconfirmed = true, .had_no_ack = true}, "1 ms, reset"},
+                 {17, {.has_published_unconfirmed = true, .had_no_ack = true, .sees_socket = false}, "1 ms"},
+                 {17, {.sees_socket = false}, "250 ms, reset"},
                  {18, {.had_no_ack = true, .unread_no_ack = 20}, "30000 ms, until publish 21"},
              });
 }
