@@ -117,6 +117,10 @@ void SessionBase::check_no_ack_read() {
     state_.unread_no_ack = 0;
 }
 
+bool SessionBase::sees_client_socket() const {
+  return is_tcp_peer_visible(client_->fd());
+}
+
 void SessionBase::flush_no_ack() {
   if (state_.unread_no_ack == 0 || client_->flush_last()) return;
   tell_trouble("no_ack unread", "",
@@ -180,7 +184,7 @@ void SessionBase::on_timer() {
     if (broker_ != nullptr) broker_->release_idle();
     next_ms = std::min({next_ms, client_heartbeat_.next_ms(), broker_heartbeat_.next_ms(),
                         lifecycle().relay()->tick().value_or(next_ms)});
-    if (state_.deliveries_stopped) next_ms = std::min(next_ms, Lifecycle::closing_tick_ms);
+    if (state_.deliveries_stopped()) next_ms = std::min(next_ms, Lifecycle::closing_tick_ms);
   }
   if (Relay* const relay = lifecycle().relay())
     next_ms = std::min(next_ms, relay->account_for_waits(
