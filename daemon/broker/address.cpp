@@ -77,7 +77,14 @@ std::optional<Address> Address::without_lookup(const config::BrokerUrl& url) {
   return from_literal(url.host, url.port);
 }
 
-std::vector<Address> Address::from_resolved(const addrinfo* list, uint16_t port) {
+Result<std::vector<Address>> Address::resolve(const std::string& host, uint16_t port) {
+  addrinfo hints{};
+  hints.ai_family = AF_UNSPEC;
+  hints.ai_socktype = SOCK_STREAM;
+  hints.ai_flags = AI_ADDRCONFIG;
+  addrinfo* list = nullptr;
+  if (const int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &list); error != 0)
+    return Error{std::string("cannot resolve the name: ") + ::gai_strerror(error)};
   std::vector<Address> addresses;
   for (const addrinfo* each = list; each != nullptr; each = each->ai_next) {
     if (each->ai_family != AF_INET && each->ai_family != AF_INET6) continue;
@@ -87,6 +94,8 @@ std::vector<Address> Address::from_resolved(const addrinfo* list, uint16_t port)
     set_port(address, port);
     addresses.push_back(address);
   }
+  ::freeaddrinfo(list);
+  if (addresses.empty()) return Error{"the name has no IP address"};
   return addresses;
 }
 

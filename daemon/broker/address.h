@@ -11,6 +11,7 @@
 
 #include "config/config.h"
 #include "daemon/os/file_descriptor.h"
+#include "proto/result.h"
 
 namespace bellhop {
 
@@ -30,8 +31,8 @@ struct Address {
   static Address from_path(const std::string& path);
   // Where a broker is; nothing when its URL has a name that must be resolved.
   static std::optional<Address> without_lookup(const config::BrokerUrl& url);
-  // Every address of a resolver's answer, in its order, with `port` put in.
-  static std::vector<Address> from_resolved(const addrinfo* list, uint16_t port);
+  // Blocks. Returns at least one address, in the resolver's order.
+  static Result<std::vector<Address>> resolve(const std::string& host, uint16_t port);
 };
 
 // Begins to connect: non-blocking, close-on-exec, TCP_NODELAY. A closed descriptor is a failure, with errno.

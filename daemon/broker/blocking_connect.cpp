@@ -1,6 +1,5 @@
 #include "daemon/broker/blocking_connect.h"
 
-#include <netdb.h>
 #include <poll.h>
 
 #include <cerrno>
@@ -24,17 +23,7 @@ int wait_for(int fd, short events, int stop_fd, Clock::time_point deadline) {
 
 Result<std::vector<Address>> addresses_of(const config::BrokerUrl& url) {
   if (const auto known = Address::without_lookup(url)) return std::vector<Address>{*known};
-  addrinfo hints{};
-  hints.ai_family = AF_UNSPEC;
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_ADDRCONFIG;
-  addrinfo* list = nullptr;
-  if (const int error = ::getaddrinfo(url.host.c_str(), nullptr, &hints, &list); error != 0)
-    return Error{std::string("cannot resolve the name: ") + ::gai_strerror(error)};
-  std::vector<Address> addresses = Address::from_resolved(list, url.port);
-  ::freeaddrinfo(list);
-  if (addresses.empty()) return Error{"the name has no IP address"};
-  return addresses;
+  return Address::resolve(url.host, url.port);
 }
 
 // Empty: done.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "daemon/base/backoff.h"
+#include "daemon/broker/name_lookup.h"
 #include "daemon/log/trouble.h"
 #include "proto/amqp10/frame.h"
 #include "proto/frame.h"
@@ -23,11 +24,6 @@ constexpr size_t answer_read_bytes = 1024;
 
 }  // namespace
 
-// libuv's callback frees it; the connector only lets go.
-struct Connector::Lookup {
-  uv_getaddrinfo_t request;
-  Connector* owner;
-};
 struct Connector::Attempt {
   FileDescriptor fd;
   Poll watch;
@@ -53,9 +49,7 @@ Connector::Connector(uv_loop_t* loop, const config::Broker& broker, std::shared_
   timer_.start(0);
 }
 
-Connector::~Connector() {
-  forget_lookup();
-}
+Connector::~Connector() = default;
 
 void Connector::try_only(const config::BrokerUrl& url, const std::optional<Address>& address) {
   has_one_round_ = has_one_url_ = true;
@@ -80,7 +74,7 @@ void Connector::on_timer() {
       node_failed(attempt_address(), what_did_not_come() + " in time");
     attempt_.reset();
   } else if (lookup_ != nullptr) {
-    forget_lookup();
+    lookup_.reset();
     node_failed(url().shown, "the name was not resolved in time");
     next_url();
   }
@@ -106,7 +100,7 @@ void Connector::go_on() {
         address_index_ = 0;
         resolved_ = true;
       } else {
-        // A lookup that hangs keeps one of libuv's few threads: it is not begun again while there are others.
+        // A lookup that hangs keeps its thread: it is not begun again while there are others.
         if (nodes_.failed_lately(url().shown, uv_hrtime() / 1000000) && postpone_url()) continue;
         begin_lookup();
         if (lookup_ != nullptr) return;
@@ -166,48 +160,26 @@ void Connector::pause() {
 }
 
 void Connector::begin_lookup() {
-  auto lookup = std::make_unique<Lookup>();
-  lookup->owner = this;
-  lookup->request.data = lookup.get();
-  addrinfo hints{};
-  hints.ai_family = AF_UNSPEC;
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_ADDRCONFIG;
-  const int error = uv_getaddrinfo(loop_, &lookup->request, on_resolved, url().host.c_str(), nullptr, &hints);
-  if (error != 0) {
-    failed(std::string("cannot resolve the name: ") + uv_strerror(error));
-    return;
-  }
-  lookup_ = lookup.release();  // freed in on_resolved
+  auto mailbox = Mailbox::open(loop_);
+  if (!mailbox) return failed("cannot resolve the name: " + mailbox.error());
+  lookup_ = std::make_unique<NameLookup>(std::move(mailbox.value()), url(),
+                                         [this](auto found) { on_resolved(std::move(found)); });
   // With one URL there is nothing else to spend the time on, and a lookup given up goes on in its thread.
   timer_.start(broker_.urls.size() == 1 ? left_ms() : std::min(left_ms(), attempt_ms_max_));
 }
 
-void Connector::on_resolved(uv_getaddrinfo_t* request, int status, addrinfo* list) {
-  const std::unique_ptr<Lookup> lookup(static_cast<Lookup*>(request->data));
-  Connector* const self = lookup->owner;
-  if (self != nullptr) {
-    self->lookup_ = nullptr;
-    if (status != 0) {
-      self->node_failed(self->url().shown, std::string("cannot resolve the name: ") + uv_strerror(status));
-      self->next_url();
-    } else {
-      self->addresses_ = Address::from_resolved(list, self->url().port);
-      self->address_index_ = 0;
-      self->resolved_ = true;
-      self->nodes_.reached(self->url().shown);
-      if (self->addresses_.empty()) self->failed("the name has no IP address");
-    }
+void Connector::on_resolved(Result<std::vector<Address>> found) {
+  lookup_.reset();
+  if (found) {
+    addresses_ = std::move(found.value());
+    address_index_ = 0;
+    resolved_ = true;
+    nodes_.reached(url().shown);
+  } else {
+    node_failed(url().shown, found.error());
+    next_url();
   }
-  uv_freeaddrinfo(list);
-  if (self != nullptr) self->go_on();
-}
-
-void Connector::forget_lookup() {
-  if (lookup_ == nullptr) return;
-  lookup_->owner = nullptr;
-  uv_cancel(reinterpret_cast<uv_req_t*>(&lookup_->request));  // on_resolved comes either way
-  lookup_ = nullptr;
+  go_on();
 }
 
 // True: there is something to wait for, or done_ was called. False: failed, go on.

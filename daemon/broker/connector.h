@@ -10,7 +10,7 @@
 // 1. The first round begins at the URL that worked last (for any session), and addresses that failed lately
 // come last: a dead or silent node does not cost each session a timeout.
 // 2. An attempt gets a share of the whole time, so that one silent node leaves time for the others.
-// 3. A name is resolved on libuv's thread pool; an IP literal or a Unix socket's path is not.
+// 3. A name is resolved on another thread (name_lookup.h); an IP literal or a Unix socket's path is not.
 // 4. A TLS handshake belongs to its attempt: when it fails, or takes too long, the next address has its turn.
 // One thread: the loop's.
 #pragma once
@@ -35,6 +35,8 @@
 
 namespace bellhop {
 
+class NameLookup;
+
 struct Connected {
   FileDescriptor fd;  // non-blocking
   const config::BrokerUrl* url;
@@ -54,9 +56,7 @@ class Connector {
   // within broker.connect_timeout, and what failed at each.
   Connector(uv_loop_t* loop, const config::Broker& broker, std::shared_ptr<const TlsContext> tls,
             BrokerNodes& nodes, Done done);
-  // At any time; `done` is not called any more. libuv lets go of handles and of a lookup under way in its own
-  // callbacks, so the loop has to run until they came. (A name server that does not answer can take its own
-  // time.)
+  // At any time; `done` is not called any more. The loop has to run until libuv has let go of the handles.
   ~Connector();
   Connector(const Connector&) = delete;
   Connector& operator=(const Connector&) = delete;
@@ -71,10 +71,9 @@ class Connector {
   void speak_amqp10() { is_amqp10_ = true; }
 
  private:
-  struct Lookup;
   struct Attempt;
   void on_timer();
-  static void on_resolved(uv_getaddrinfo_t* request, int status, addrinfo* list);
+  void on_resolved(Result<std::vector<Address>> found);
 
   const config::BrokerUrl& url() const { return broker_.urls[url_index_]; }
   Bytes header() const;
@@ -94,7 +93,6 @@ class Connector {
   bool postpone_url();
   bool is_only_choice() const;
   std::string attempt_address() const { return addresses_[address_index_ - 1].text(); }
-  void forget_lookup();
   void succeed();
   std::string failures() const;
   void give_up();
@@ -111,7 +109,7 @@ class Connector {
   std::minstd_rand random_;
 
   Timer timer_;
-  Lookup* lookup_ = nullptr;
+  std::unique_ptr<NameLookup> lookup_;
   std::unique_ptr<Attempt> attempt_;
   size_t url_index_ = 0;
   std::list<size_t> round_;      // URLs that this round has still to try, the front one is url_index_

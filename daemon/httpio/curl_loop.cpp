@@ -13,6 +13,9 @@ namespace bellhop {
 
 namespace {
 constexpr long idle_connections_max = 64;
+constexpr long name_cache_s = 5;
+constexpr size_t free_lookups_max = 160;  // more than a store has requests at once
+constexpr uint64_t lookup_pause_ms = 1000;
 constexpr std::chrono::microseconds backlog_turn_max{500};
 }  // namespace
 
@@ -93,6 +96,9 @@ void CurlLoop::add(CurlTransfer& transfer) {
   curl_.easy_setopt(transfer.easy(), CURLOPT_SOCKOPTDATA, this);
   curl_.easy_setopt(transfer.easy(), CURLOPT_CLOSESOCKETFUNCTION, &CurlLoop::on_close);
   curl_.easy_setopt(transfer.easy(), CURLOPT_CLOSESOCKETDATA, this);
+  // Otherwise the end of a transfer waits for its name lookup, and so does the whole loop.
+  curl_.easy_setopt(transfer.easy(), CURLOPT_QUICK_EXIT, 1L);
+  curl_.easy_setopt(transfer.easy(), CURLOPT_DNS_CACHE_TIMEOUT, name_cache_s);
   curl_.multi_add_handle(multi_, transfer.easy());
 }
 
@@ -107,7 +113,16 @@ void CurlLoop::drop_idle_connections() {
   }
 }
 
+bool CurlLoop::admit_lookup() {
+  if (lookups_since_connect_ >= free_lookups_max && now_ms() < last_lookup_ms_ + lookup_pause_ms)
+    return false;
+  lookups_since_connect_++;
+  last_lookup_ms_ = now_ms();
+  return true;
+}
+
 int CurlLoop::on_open(void* self, curl_socket_t fd, curlsocktype) {
+  static_cast<CurlLoop*>(self)->lookups_since_connect_ = 0;
   static_cast<CurlLoop*>(self)->is_idle_[fd] = true;
   return CURL_SOCKOPT_OK;
 }

@@ -53,6 +53,9 @@ class CurlLoop {
   void remove(CurlTransfer& transfer);
   // Shuts down the connections that no transfer uses, so that the next transfers make new ones.
   void drop_idle_connections();
+  // Whether a transfer may start a name lookup now. libcurl gives each a thread, which outlives a cancelled
+  // transfer. So after many lookups without a connection, only one a second may start.
+  bool admit_lookup();
   // Those with this bundle. They live as long as the loop.
   Authorities& authorities(const std::string& bundle) {
     return authorities_.try_emplace(bundle, curl_, bundle).first->second;
@@ -76,6 +79,8 @@ class CurlLoop {
   std::map<std::string, Authorities> authorities_;
   std::shared_ptr<Mailbox> mailbox_;
   std::deque<std::function<void()>> backlog_;  // the loop's thread
+  size_t lookups_since_connect_ = 0;
+  uint64_t last_lookup_ms_ = 0;
   pthread_t thread_{};
   bool running_ = false;
 };

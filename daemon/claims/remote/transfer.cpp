@@ -82,7 +82,12 @@ void RemoteTransfer::set_up(const TransferSettings& settings, const Signer* sign
   curl.easy_setopt(easy_, CURLOPT_UPLOAD_BUFFERSIZE, curl_buffer_bytes);
   if (request_.within_ms != 0)
     curl.easy_setopt(easy_, CURLOPT_TIMEOUT_MS, static_cast<long>(request_.within_ms));
-  if (request_.is_direct || has_direct_host(url)) curl.easy_setopt(easy_, CURLOPT_PROXY, "");
+  if (request_.is_direct || has_direct_host(url)) {
+    curl.easy_setopt(easy_, CURLOPT_PROXY, "");
+  } else {
+    curl.easy_setopt(easy_, CURLOPT_RESOLVER_START_FUNCTION, &RemoteTransfer::on_lookup);
+    curl.easy_setopt(easy_, CURLOPT_RESOLVER_START_DATA, this);
+  }
   authorities_.use_in(easy_);
   curl.easy_setopt(easy_, CURLOPT_WRITEFUNCTION, &RemoteTransfer::on_write);
   curl.easy_setopt(easy_, CURLOPT_WRITEDATA, this);
@@ -111,10 +116,12 @@ void RemoteTransfer::set_up(const TransferSettings& settings, const Signer* sign
 
 void RemoteTransfer::ended(CURLcode code) {
   running_ = false;
-  answer_.code = code;
+  answer_.code = is_lookup_refused_ ? CURLE_COULDNT_RESOLVE_HOST : code;  // libcurl's versions differ
   loop_.curl().easy_getinfo(easy_, CURLINFO_RESPONSE_CODE, &answer_.status);
   if (code == CURLE_SSL_CACERT_BADFILE)
     answer_.transport_error = "the certificate file " + authorities_.bundle() + " cannot be read as PEM";
+  else if (is_lookup_refused_)
+    answer_.transport_error = "Could not resolve host: the latest lookups have all failed";
   else if (code != CURLE_OK)
     answer_.transport_error = error_[0] != '\0' ? error_ : loop_.curl().easy_strerror(code);
   const auto done = std::move(done_);
@@ -156,6 +163,12 @@ size_t RemoteTransfer::on_read(char* into, size_t size, size_t count, void* self
   transfer.sent_bytes_ += got.value();
   transfer.answer_.sent_all = transfer.sent_bytes_ == whole;
   return got.value();
+}
+
+int RemoteTransfer::on_lookup(void*, void*, void* self) {
+  auto& transfer = *static_cast<RemoteTransfer*>(self);
+  transfer.is_lookup_refused_ = !transfer.loop_.admit_lookup();
+  return transfer.is_lookup_refused_ ? 1 : 0;
 }
 
 int RemoteTransfer::on_seek(void* self, curl_off_t offset, int origin) {

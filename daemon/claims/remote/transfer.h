@@ -95,6 +95,7 @@ class RemoteTransfer : public RequestAttempt, public CurlTransfer {
 
  private:
   static size_t on_read(char* into, size_t size, size_t count, void* self);
+  static int on_lookup(void* resolver, void* reserved, void* self);
   static int on_seek(void* self, curl_off_t offset, int origin);
   static size_t on_write(char* from, size_t size, size_t count, void* self);
   static size_t on_header(char* from, size_t size, size_t count, void* self);
@@ -115,6 +116,7 @@ class RemoteTransfer : public RequestAttempt, public CurlTransfer {
   size_t header_bytes_ = 0;
   const uint32_t timeout_ms_;
   bool running_ = true;
+  bool is_lookup_refused_ = false;
 };
 
 }  // namespace bellhop
