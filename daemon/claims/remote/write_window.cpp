@@ -13,7 +13,7 @@ constexpr size_t stray_refusals_max = 3;
 
 void WriteWindow::note_success(uint64_t now_ms) {
   succeeded_at_ms_ = now_ms;
-  credit_++;
+  places_++;
   if (debt_ != 0) debt_--;
 }
 
@@ -23,20 +23,19 @@ bool WriteWindow::note_refusal(uint64_t began_ms, uint64_t now_ms, size_t runnin
     return false;
   }
   if (now_ms >= limits_until_ms_) {
-    debt_ += credit_per_place;
-    if (debt_ <= stray_refusals_max * credit_per_place) return true;
+    if (++debt_ <= stray_refusals_max) return true;
     debt_ = 0;
-    credit_ = running * credit_per_place;
+    places_ = running;
   }
   limits_until_ms_ = now_ms + write_limit_ms;
-  if (credit_ < 2 * credit_per_place) paused_until_ms_ = now_ms + write_pause_ms;
-  credit_ = std::max(credit_, 2 * credit_per_place) - credit_per_place;
+  if (places_ < 2) paused_until_ms_ = now_ms + write_pause_ms;
+  places_ = std::max<size_t>(places_, 2) - 1;
   return true;
 }
 
 size_t WriteWindow::writes_max(uint64_t now_ms) const {
   if (now_ms >= limits_until_ms_) return SIZE_MAX;
-  return now_ms < paused_until_ms_ ? 0 : credit_ / credit_per_place;
+  return now_ms < paused_until_ms_ ? 0 : places_;
 }
 
 }  // namespace bellhop

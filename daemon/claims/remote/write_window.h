@@ -1,6 +1,6 @@
-// How many writes may run at once while a store throttles them. Each refusal takes one place away, and eight
-// successes give one back, so the window settles where about one write in nine is refused. A stray refusal
-// changes nothing. With one place left, a refusal pauses all writes for a moment.
+// How many writes may run at once while a store throttles them. Each refusal takes one place away, and each
+// success gives one back. So a store that refuses a fixed share of writes, below half, is not slowed further.
+// A stray refusal changes nothing. With one place left, a refusal pauses all writes for a moment.
 //
 // It has no clock and no thread.
 #pragma once
@@ -21,12 +21,10 @@ class WriteWindow {
   size_t writes_max(uint64_t now_ms) const;
 
  private:
-  static constexpr size_t credit_per_place = 8;
-
   std::optional<uint64_t> succeeded_at_ms_;
   uint64_t limits_until_ms_ = 0, paused_until_ms_ = 0;
   size_t debt_ = 0;    // of the refusals that have not yet limited the window
-  size_t credit_ = 0;  // the window, while it is limited
+  size_t places_ = 0;  // the window, while it is limited
 };
 
 }  // namespace bellhop
