@@ -41,6 +41,7 @@ void RemoteClient::drop_callbacks(RemoteCall& call) {
   call.on_failure = nullptr;
   call.doubt = nullptr;
   call.on_outage = nullptr;
+  call.on_failed_repeat = nullptr;
   call.is_transient_too = nullptr;
   call.request.sink = nullptr;
 }
@@ -93,7 +94,6 @@ void RemoteClient::cancel(const std::shared_ptr<RemoteCall>& call) {
   // NOLINTNEXTLINE(performance-unnecessary-copy-initialization): `call` may be an entry of ours, which goes
   const std::shared_ptr<RemoteCall> kept = call;
   kept->transfer_.reset();
-  kept->straggler_.reset();
   leave(kept);
   drop_callbacks(*kept);
   check_quiet();
@@ -102,6 +102,7 @@ void RemoteClient::cancel(const std::shared_ptr<RemoteCall>& call) {
 
 // The call's place goes to the next.
 void RemoteClient::leave(const std::shared_ptr<RemoteCall>& call) {
+  call->straggler_.reset();
   if (call->state_ == RemoteCall::State::running) turns_.ended(call->owner, call->work);
   if (call->state_ == RemoteCall::State::queued) turns_.erase(call->owner, call->work, call);
   call->move_to(RemoteCall::State::over);
@@ -165,8 +166,11 @@ void RemoteClient::send(const std::shared_ptr<RemoteCall>& call, std::shared_ptr
     const auto alive = weak.lock();
     if (!alive) return;
     // A repeat begins at least a second later, so the times tell the two attempts apart.
-    const bool is_straggler = sent_at_ms != alive->sent_at_awake_ms_;
-    if (is_straggler && !answer.ok()) return alive->straggler_.reset();
+    if (alive->straggler_ != nullptr && sent_at_ms != alive->sent_at_awake_ms_) {
+      const auto straggler = std::move(alive->straggler_);
+      if (answer.ok() && alive->doubt) answer.doubt = alive->doubt(answer);
+      if (!answer.ok() && (answer.doubt.empty() || !alive->asks_in_doubt)) return;
+    }
     alive->sent_at_awake_ms_ = sent_at_ms;
     ended(alive, std::move(answer));
   };
@@ -259,7 +263,6 @@ bool RemoteClient::waits_out_outage(RemoteCall& call, const RemoteAnswer& answer
 
 void RemoteClient::ended(const std::shared_ptr<RemoteCall>& call, RemoteAnswer answer) {
   call->transfer_.reset();
-  call->straggler_.reset();
   // What has silenced one connection, such as a NAT gateway that forgot it, has often silenced all.
   if (answer.stalled) transport_->drop_idle_connections();
   // A sink that refuses a piece ends the transfer with CURLE_WRITE_ERROR.
@@ -296,7 +299,11 @@ void RemoteClient::ended(const std::shared_ptr<RemoteCall>& call, RemoteAnswer a
     const Backoff& backoff = has_retries ? backoff_ : outage_backoff;
     return retry_later(*call, answer, backoff.wait_ms(call->attempt_, random_));
   }
-  conclude(call, std::move(answer));
+  if (answer.ok() || is_asked || call->straggler_ == nullptr) return conclude(call, std::move(answer));
+  // The first attempt may still succeed, so it is the call's only one again.
+  call->transfer_ = std::move(call->straggler_);
+  call->runs_early_repeat_ = false;
+  if (const auto told = std::exchange(call->on_failed_repeat, nullptr)) told(answer);
 }
 
 void RemoteClient::conclude(const std::shared_ptr<RemoteCall>& call, RemoteAnswer answer) {
@@ -329,6 +336,7 @@ void RemoteClient::tick() {
   }
   std::vector<std::shared_ptr<RemoteCall>> stalled;
   for (const auto& call : calls_) {
+    if (call->straggler_ != nullptr && call->straggler_->is_stalled()) call->straggler_.reset();
     if (call->transfer_ != nullptr && call->transfer_->is_stalled()) stalled.push_back(call);
     if (call->state_ == RemoteCall::State::waiting && call->due_at_ms_ <= now) requeue(call);
   }

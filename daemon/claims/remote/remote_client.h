@@ -75,6 +75,8 @@ class RemoteCall {
   std::function<bool(const RemoteAnswer& answer)> is_transient_too;
   // If set, the call waits out an outage. Gets each failure that would have ended another call.
   std::function<void(const RemoteAnswer& answer)> on_outage;
+  // With races_repeat: gets the last repeat's failure, after which the call waits for its straggler.
+  std::function<void(const RemoteAnswer& answer)> on_failed_repeat;
   // Gets the last attempt's answer. The call is over when it runs.
   std::function<void(RemoteAnswer answer)> done;
   bool once = false;                // no second attempt, nor a wait for a second one at credentials
@@ -98,7 +100,7 @@ class RemoteCall {
 
   State state_ = State::fresh;
   std::unique_ptr<RequestAttempt> transfer_;
-  std::unique_ptr<RequestAttempt> straggler_;  // only with races_repeat, while its repeat runs
+  std::unique_ptr<RequestAttempt> straggler_;  // only with races_repeat, beside all later attempts
   uint32_t attempt_ = 0;                       // without the free ones
   uint32_t throttled_attempts_ = 0;
   uint64_t sent_at_ms_ = 0, first_throttled_at_ms_ = 0;

@@ -179,7 +179,10 @@ void RemoteUpload::start(const std::shared_ptr<RemoteCall>& call,
 
 void RemoteUpload::send_whole() {
   whole_ = put_call(core_->dialect->put(key_, checksums_[0].md5), 0);
-  whole_->races_repeat = true;  // unlike a part, whose ETag must be that of its last attempt
+  whole_->races_repeat = true;
+  whole_->on_failed_repeat = [this](const RemoteAnswer& answer) {
+    if (is_refusal(answer)) look_beside_put();
+  };
   whole_->asks_in_doubt = true;
   whole_->doubt = [core = core_, md5 = checksums_[0].md5](const RemoteAnswer& answer) {
     const std::string doubt = core->dialect->doubt(Operation::put, answer);
@@ -202,6 +205,18 @@ void RemoteUpload::fail_unless_stored(const RemoteAnswer& answer, std::string pr
   if (!may_be_stored_ || !is_refusal(answer)) return fail(std::move(problem));
   doubts_ = core_->client->retries();  // a further attempt would be refused too
   look(std::move(problem));
+}
+
+// The PUT that still runs may have stored the object, and only its answer be late.
+void RemoteUpload::look_beside_put() {
+  const auto head = core_->call("HEAD", key_, Operation::head);
+  start(head, [put = whole_](RemoteUpload& self, const RemoteAnswer& answer) {
+    if (self.whole_ != put || !answer.ok() || answer.content_bytes != self.received_bytes_) return;
+    self.whole_.reset();
+    self.calls_.erase(put);
+    self.core_->client->cancel(put);
+    self.stored();
+  });
 }
 
 // Whether the object came to be is not known: is it there, with its size?
@@ -336,6 +351,7 @@ void RemoteUpload::send_part(size_t part) {
   parts_running_++;
   const auto made = put_call(core_->dialect->put_part(key_, upload_id_, part, checksums_[part].md5), part);
   if (core_->has_opaque_etags) made->payload_bytes.reset();
+  made->races_repeat = parts_stored_ != 0;  // a stored part shows whether all attempts get the same ETag
   // The first part whose ETag is not its MD5 is sent once more. Such parts may be right all the same
   // (services that encrypt with KMS keys, or count in their own way): the size of the whole is looked at in
   // the end.
@@ -363,6 +379,7 @@ void RemoteUpload::sent_part(size_t part, const RemoteAnswer& answer) {
     for (const auto& call : calls_) call->payload_bytes.reset();
   }
   parts_stored_++;
+  for (const auto& call : calls_) call->races_repeat = true;
   const uint64_t bytes = plan_.end_of(part) - plan_.offset_of(part);
   acknowledged_bytes_ += bytes;
   if (buffer_) buffer_->drop(plan_.offset_of(part), bytes);

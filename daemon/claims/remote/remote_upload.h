@@ -82,6 +82,7 @@ class RemoteUpload : public BackendUpload {
   void complete();
   void completed(const RemoteAnswer& answer);
   void fail_unless_stored(const RemoteAnswer& answer, std::string problem);
+  void look_beside_put();
   void look(std::string problem);
   bool may_go_again() const;
   void looked(const RemoteAnswer& answer);

@@ -102,6 +102,43 @@ TEST_CASE_METHOD(RepeatRig, "a straggler's late failure leaves its repeat runnin
   CHECK(network->running.empty());
 }
 
+TEST_CASE_METHOD(RepeatRig, "a straggler decides once its repeats are refused", "[remote]") {
+  const long refusal = GENERATE(403, 429, 500), first = GENERATE(200, 500);
+  warm_up(30);
+  start()->races_repeat = true;
+  check_repeat_after(1000);
+  while (network->running.size() == 2) {
+    answer(refusal);
+    network->pass(1000);
+  }
+  CHECK(nacks == 0);
+  answer(first);
+  CHECK((first == 200 ? successes : nacks) == 1);
+  CHECK(network->running.empty());
+}
+
+TEST_CASE_METHOD(RepeatRig, "a straggler may succeed between two repeats", "[remote]") {
+  warm_up(30);
+  start()->races_repeat = true;
+  check_repeat_after(1000);
+  answer(500);
+  answer(200);
+  network->pass(5000);
+  CHECK(successes == 1);
+  CHECK(network->attempts == 2);
+}
+
+TEST_CASE("a steady share of refusals does not shrink the write window", "[remote]") {
+  WriteWindow window;
+  window.note_success(0);
+  for (int i = 0; i < 4; ++i) window.note_refusal(0, 0, 10);
+  for (uint64_t now_ms = 0; now_ms < 20000; now_ms += 80) {
+    for (int i = 0; i < 3; ++i) window.note_success(now_ms);
+    window.note_refusal(now_ms, now_ms, 10);
+    REQUIRE(window.writes_max(now_ms) >= 10);
+  }
+}
+
 TEST_CASE_METHOD(RepeatRig, "an early repeat that fails costs no retry", "[remote]") {
   warm_up(30);
   start();
