@@ -63,6 +63,19 @@ Policy pipeline_dlq_policy(const config::Pipeline& pipeline) {
                     "pipeline '" + pipeline.name + "'");
 }
 
+// An import replaces the pipeline's policy, perhaps with one that lacks a step. It leaves these in place.
+void add_step_dlq_policies(std::vector<Policy>& all, const config::Pipeline& pipeline) {
+  for (const auto* list : {&pipeline.steps, &pipeline.undo_steps}) {
+    for (const std::string& step : *list) {
+      const std::string queue = pipeline.queue_of(step), kept = config::dead_letter_queue_of(queue);
+      all.push_back({"bellhop-dlq-step " + queue, "^" + as_pattern(kept) + "$", keeping_definition,
+                     holding_priority - 1,
+                     "a file without step '" + step +
+                         "' would leave its dead letters to a catch-all policy. Outrank it"});
+    }
+  }
+}
+
 // A role narrows a wildcard to its own queues. Each gets its own policy, since other roles share the rule.
 std::vector<Policy> rule_dlq_policies(const config::QueueRule& rule, const config::Config& config) {
   std::vector<Policy> all;
@@ -115,7 +128,10 @@ std::vector<Policy> advised_policies(const config::Config& config,
                    "parked queues that it matches. If `rabbitmqctl list_policies` shows a "
                    "catch-all one, outrank it (") +
            former_policy_advice + ")"}};
-  for (const config::Pipeline& pipeline : config.pipelines) all.push_back(pipeline_dlq_policy(pipeline));
+  for (const config::Pipeline& pipeline : config.pipelines) {
+    all.push_back(pipeline_dlq_policy(pipeline));
+    add_step_dlq_policies(all, pipeline);
+  }
   for (const config::QueueRule& rule : config.queues) {
     for (Policy& policy : rule_dlq_policies(rule, config)) {
       if (std::ranges::count(all, policy.name, &Policy::name) == 0) all.push_back(std::move(policy));
