@@ -8,6 +8,7 @@
 
 #include "config/rules_hash.h"
 #include "daemon/admin/process_numbers.h"
+#include "daemon/broker/lockout.h"
 #include "daemon/log/log.h"
 
 namespace bellhop {
@@ -123,6 +124,9 @@ void add_sessions(Families& out, const AdminSources& sources, const Totals& tota
   out.gauge("bellhop_broker_up",
             "1: a session is at the broker, or bellhop's own last look reached it and no login was refused.",
             meter.broker() == Meter::BrokerState::up ? 1.0 : 0.0);
+  out.gauge("bellhop_broker_locked_out",
+            "1: the latest connect reached no broker, or bellhop's own login was refused.",
+            lockout().cause().summary.empty() ? 0.0 : 1.0);
   out.counter("bellhop_broker_connects_total", "Attempts to reach a broker, by how they ended.");
   out.add(meter.connects(), {{"result", "ok"}});
   out.add(meter.failed_connects(), {{"result", "failed"}});

@@ -11,6 +11,7 @@
 #include "daemon/admin/process_numbers.h"
 #include "daemon/base/fixed_wait.h"
 #include "daemon/base/json_output.h"
+#include "daemon/broker/lockout.h"
 #include "daemon/log/log.h"
 #include "daemon/metrics/waits.h"
 #include "daemon/os/scratch_file.h"
@@ -257,6 +258,9 @@ std::string status_json(const AdminSources& sources, bool with_texts, const nloh
                    {"sessions", totals.sessions_at_broker},
                    {"blocked", totals.blocked_sessions},
                    {"connects", {{"ok", meter.connects()}, {"failed", meter.failed_connects()}}}};
+  const Lockout::Cause locked_out = lockout().cause();
+  out["broker"]["lockout"] = locked_out.summary;
+  out["broker"]["lockout_reason"] = with_texts ? locked_out.reason : "";
   out["routes"] = routes(names, totals);
   out["sizes"] = publish_sizes(names, totals);
   out["publishes_dropped"] = meter.dropped_publishes();

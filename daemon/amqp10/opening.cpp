@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/broker/client_login.h"
+#include "daemon/broker/lockout.h"
 #include "daemon/broker/sidecar_info.h"
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/session/login.h"
@@ -279,6 +280,7 @@ void Opening::on_outcome(const Composite& outcome, Bytes frame) {
   if (parts_.state.has_own_login)
     reason += " (bellhop logged in as user '" + parts_.state.broker_user +
               "': check the credentials under broker in its configuration)";
+  if (terms_.has_own_login) lockout().note_refused(reason);
   has_sasl_ ? fail(std::move(reason)) : play_broker(condition::unauthorized_access, std::move(reason));
 }
 

@@ -11,6 +11,7 @@
 #include "daemon/app/warnings.h"
 #include "daemon/base/fixed_wait.h"
 #include "daemon/base/version_number.h"
+#include "daemon/broker/lockout.h"
 #include "daemon/claims/drivers/driver_table.h"
 #include "daemon/listen/paths_json.h"
 #include "daemon/log/assert.h"
@@ -226,7 +227,7 @@ void Daemon::watch_broker() {
   const auto snapshot = shared_.current.get();
   broker_watch_ = std::make_unique<BrokerWatch>(
       &loop_, snapshot->config, snapshot->tls, shared_.nodes,
-      [meter = shared_.meter.get()] { return !meter->has_session_at_broker(); },
+      [meter = shared_.meter.get()] { return lockout().take_check() || !meter->has_session_at_broker(); },
       [this](bool is_up) {
         shared_.meter->saw_broker(is_up);
         if (is_up) shared_.control.check_login();

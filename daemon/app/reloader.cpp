@@ -8,6 +8,7 @@
 #include "config/reload_warnings.h"
 #include "config/restart.h"
 #include "daemon/app/make_snapshot.h"
+#include "daemon/broker/lockout.h"
 #include "daemon/log/log_line.h"
 
 namespace bellhop {
@@ -161,7 +162,10 @@ std::shared_ptr<Control> Reloader::declare(const Snapshot& before, const Snapsho
   if (config.broker == before.config->broker && config.pipelines == before.config->pipelines &&
       config.queues == before.config->queues)
     return nullptr;
-  if (config.broker != before.config->broker) meter_.forget_broker();  // before the next one is heard of
+  if (config.broker != before.config->broker) {  // before the next one is heard of
+    meter_.forget_broker();
+    lockout().clear();
+  }
   auto control = use_.make_control(next);
   for (std::chrono::milliseconds waited{0}; waited < Control::wait_max && !is_stopping();
        waited += declare_look) {

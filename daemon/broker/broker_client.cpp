@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "daemon/broker/blocking_connect.h"
+#include "daemon/broker/lockout.h"
 #include "daemon/broker/own_login.h"
 #include "daemon/broker/reply_texts.h"
 #include "daemon/broker/sidecar_info.h"
@@ -57,7 +58,10 @@ Result<std::unique_ptr<BrokerClient>> BrokerClient::open(const config::Broker& b
                                                          const std::shared_ptr<const TlsContext>& tls,
                                                          int stop_fd) {
   Result<Connected> made = connect_blocking(url, tls, stop_fd, broker.connect_timeout_ms);
-  if (!made) return Error{made.error()};
+  if (!made) {
+    lockout().suspect();
+    return Error{made.error()};
+  }
   return std::unique_ptr<BrokerClient>(
       new BrokerClient(broker, url, std::move(made.value().fd), std::move(made.value().tls), stop_fd));
 }
@@ -67,10 +71,22 @@ Result<void> BrokerClient::log_in(std::string vhost, uint16_t heartbeat_s, uint3
   if (!broker_.has_credentials() && !broker_.has_certificate_login(url_))
     return Error{"the configuration has no credentials for this URL"};
   const Result<void> shaken = shake_hands({UINT16_MAX, frame_bytes_max, heartbeat_s});
-  if (shaken) return open_channel(control_channel);
+  if (shaken) {
+    lockout().clear();
+    return open_channel(control_channel);
+  }
   refusal_code_ = loss().code;
   const std::string whom = broker_.has_credentials() ? "as user '" + user() + "'" : "by the certificate";
-  return Error{"cannot log in " + whom + " to vhost '" + vhost_ + "': " + shaken.error()};
+  const std::string problem = "cannot log in " + whom + " to vhost '" + vhost_ + "': " + shaken.error();
+  // Clients may ask for other virtual hosts, and bring their own logins where a certificate is none.
+  const bool spares_clients = (refuses_vhost() && !url_.vhost && !was_refused_for_now()) ||
+                              (lacks_mechanism_ && !broker_.has_credentials());
+  if (spares_clients) {
+    lockout().clear();
+  } else {
+    was_refused() ? lockout().note_refused(problem) : lockout().suspect();
+  }
+  return Error{problem};
 }
 
 bool BrokerClient::was_refused_for_now() const {

@@ -1,5 +1,5 @@
-// BrokerWatch: whether a broker can be reached, for times in which no session is at one: bellhop asks itself,
-// each 10 s, as a session would: it connects and waits for connection.start. Then it ends the connection.
+// BrokerWatch: whether a broker can be reached, while no session is at one and during a lockout (lockout.h).
+// Every 10 s it connects as a session would, waits for connection.start, and ends the connection.
 //
 // One thread, the loop's.
 #pragma once

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "daemon/base/backoff.h"
+#include "daemon/broker/lockout.h"
 #include "daemon/broker/name_lookup.h"
 #include "daemon/log/trouble.h"
 #include "proto/amqp10/frame.h"
@@ -151,6 +152,7 @@ void Connector::next_url() {
 }
 
 void Connector::pause() {
+  lockout().note_unreachable(failures());
   begin_round();
   if (++failed_rounds_ == 1)
     tell_trouble(trouble_no_broker, "yet", "no broker reached yet, bellhop retries",
@@ -312,6 +314,7 @@ void Connector::failed(std::string reason) {
 }
 
 void Connector::succeed() {
+  lockout().note_reached();
   timer_.stop();
   if (!has_one_url_) nodes_.prefer(url_index_);
   if (nodes_.knows_failures()) nodes_.reached(attempt_address());
@@ -337,6 +340,7 @@ std::string Connector::failures() const {
 }
 
 void Connector::give_up() {
+  has_one_url_ ? lockout().suspect() : lockout().note_unreachable(failures());
   timer_.stop();
   const std::string text = "no broker could be reached within broker.connect_timeout (" +
                            std::to_string(broker_.connect_timeout_ms) + " ms): " + failures();

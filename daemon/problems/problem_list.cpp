@@ -44,6 +44,16 @@ class ProblemList {
            "the configuration before it is in use", texts_of(file, "problems")});
   }
 
+  // Without an older connection, the check of the broker says it.
+  void add_lockout(const Json& broker) {
+    const std::string cause = text_of(broker, "lockout"), reason = text_of(broker, "lockout_reason");
+    if (cause.empty() || broker.at("up") != true) return;
+    ListedProblem problem{"locked out", critical, "broker", "new connections fail, because " + cause,
+                          "bellhop doctor"};
+    if (!reason.empty()) problem.details.push_back(reason);
+    add(problem);
+  }
+
   void add_refusals(const Json& status) {
     if (const uint64_t blocked = number_of(status.at("broker"), "blocked"); blocked != 0)
       add({"blocked", critical, "broker",
@@ -248,6 +258,7 @@ class ProblemList {
 nlohmann::ordered_json problems_of_status(const nlohmann::ordered_json& status) {
   ProblemList list;
   list.add_readiness(status);
+  list.add_lockout(status.at("broker"));
   list.add_refusals(status);
   list.add_waits(status);
   if (status.contains("spool")) list.add_spool(status.at("spool"));

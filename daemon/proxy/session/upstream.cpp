@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "daemon/broker/lockout.h"
 #include "daemon/broker/own_login.h"
 #include "daemon/broker/reply_texts.h"
 #include "daemon/log/assert.h"
@@ -116,6 +117,7 @@ void Upstream::on_joined(const BrokerGreeting& greeting) {
   secret_.renew(session_.shared.current.get()->config->broker, io_.outbox(Side::broker).tail());
   session_.meter.at_broker = session_.has_broker = true;
   session_.shared.meter->answered_login(true);
+  lockout().clear();
   io_.start_heartbeat(Side::broker, handshake_->broker_heartbeat_s());
   if (has_trouble())
     trouble_over(trouble_no_broker, "", "a broker reached again", {{"broker", broker_name_}});
@@ -216,9 +218,13 @@ void Upstream::on_close(const Frame& frame) {
     return;
   }
   std::string reason = "closed by the broker: " + std::string(close.reply_text);
-  if (close.reply_code == reply::access_refused && lifecycle_.is_opening() && session_.has_own_login)
+  if (close.reply_code == reply::access_refused && lifecycle_.is_opening() && session_.has_own_login) {
     reason += " (bellhop logged in as user '" + session_.broker_user +
               "': check the credentials under broker in its configuration)";
+    lockout().note_refused(reason);
+  } else if (lifecycle_.is_opening() && session_.config().broker.can_log_in()) {
+    lockout().suspect();
+  }
   lifecycle_.on_broker_close(frame.raw, std::move(reason));
   drop();
 }
@@ -241,6 +247,7 @@ void Upstream::on_lost(const std::string& reason) {
   drop();
   if (was_expected) return;
   if (lifecycle_.is_opening()) {
+    if (session_.config().broker.can_log_in()) lockout().suspect();
     // As the broker itself does towards a client without authentication_failure_close.
     lifecycle_.refuse("the broker ended the connection during the handshake: " + reason);
     return lifecycle_.log_end();

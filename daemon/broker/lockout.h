@@ -1,0 +1,41 @@
+// A *lockout* lasts while new broker connections fail, although older ones may live on. Connectors and
+// bellhop's own logins note their outcomes here, and BrokerWatch tries again until one succeeds. Like
+// troubles(), it is the process's, and for all threads.
+#pragma once
+
+#include <mutex>
+#include <string>
+
+namespace bellhop {
+
+class Lockout {
+ public:
+  // Both are empty without a lockout.
+  struct Cause {
+    std::string summary;  // fixed words
+    std::string reason;   // may name hosts and users
+  };
+
+  // Every node has failed, or one has answered.
+  void note_unreachable(std::string reason);
+  void note_reached();
+  // The broker has refused the configuration's login.
+  void note_refused(std::string reason);
+  // A failure that may be one node's or one client's. The next check finds out.
+  void suspect();
+  // The broker has accepted a login, or the configuration has changed.
+  void clear();
+
+  Cause cause() const;
+  // Whether to try a connection now. A suspicion counts once.
+  bool take_check();
+
+ private:
+  mutable std::mutex mutex_;
+  std::string unreachable_, refused_;
+  bool is_suspected_ = false;
+};
+
+Lockout& lockout();
+
+}  // namespace bellhop
