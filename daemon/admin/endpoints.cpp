@@ -26,6 +26,9 @@ std::string unknown_route(const std::string& wanted, const std::vector<std::stri
 }  // namespace
 
 HttpAnswer Endpoints::answer(const HttpRequest& request) {
+  // Any site's page can post to a forwarded admin socket. bellhop's own page posts nothing.
+  if (request.method == "POST" && request.has_origin)
+    return {403, "A POST with an Origin header is refused: web pages may not control bellhop.\n"};
   std::optional<HttpAnswer> known;
   if (request.method == "GET" || request.method == "HEAD") known = look(request);
   if (request.method == "POST" && request.may_act) known = act(request);

@@ -130,6 +130,8 @@ MHD_Result HttpServer::on_request(void* self, MHD_Connection* connection, const 
     made->request.route = server.argument(connection, "route");
     made->request.id = server.argument(connection, "id");
     made->request.since = server.argument(connection, "since");
+    made->request.has_origin = server.http_->lookup_connection_value_n(connection, MHD_HEADER_KIND, "Origin",
+                                                                       6, nullptr, nullptr) == MHD_YES;
     made->request.is_verbose =
         server.http_->lookup_connection_value_n(connection, MHD_GET_ARGUMENT_KIND, "verbose", 7, nullptr,
                                                 nullptr) == MHD_YES;

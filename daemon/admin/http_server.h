@@ -28,6 +28,7 @@ struct HttpRequest {
   bool is_verbose = false;             // ?verbose
   bool may_act = false;                // it came by the admin socket
   std::string route{}, id{}, since{};  // ?route= and so on
+  bool has_origin = false;             // a browser sent it for a web page
 };
 
 struct HttpAnswer {

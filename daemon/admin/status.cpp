@@ -144,7 +144,12 @@ void add_worker_warnings(Json& out, const Meter& meter, const config::Config& co
   }
 }
 
-Json long_waits(const LongWaits& waits) {
+// A text may quote the file, or name a claim's key.
+std::string text_or_hint(const std::string& text, bool with_texts) {
+  return with_texts || text.empty() ? text : "`bellhop status` has the text";
+}
+
+Json long_waits(const LongWaits& waits, bool with_texts) {
   Json out = Json::array();
   for (const auto& [subject, wait] : waits)
     out.push_back({{"kind", subject.kind_name()},
@@ -153,7 +158,7 @@ Json long_waits(const LongWaits& waits) {
                    {"for", subject.awaited},
                    {"since", utc(std::chrono::system_clock::now() - std::chrono::milliseconds(wait.age_ms))},
                    {"seconds", wait.age_ms / 1000},
-                   {"reason", wait.reason}});
+                   {"reason", text_or_hint(wait.reason, with_texts)}});
   return out;
 }
 
@@ -231,7 +236,8 @@ std::string status_json(const AdminSources& sources, bool with_texts, const nloh
   const auto all_names = meter.names();  // before the totals, which may then know more
   const MetricNames& names = *all_names;
   const Totals totals = meter.totals();
-  const ReloadView reload = sources.reload->view();
+  ReloadView reload = sources.reload->view();
+  if (!with_texts && !reload.problems.empty()) reload.problems = {"`bellhop check` has the text"};
   bool ready = true;
   Json out;
   out["service"] = sources.config()->service;
@@ -260,7 +266,7 @@ std::string status_json(const AdminSources& sources, bool with_texts, const nloh
                    {"connects", {{"ok", meter.connects()}, {"failed", meter.failed_connects()}}}};
   const Lockout::Cause locked_out = lockout().cause();
   out["broker"]["lockout"] = locked_out.summary;
-  out["broker"]["lockout_reason"] = with_texts ? locked_out.reason : "";
+  out["broker"]["lockout_reason"] = text_or_hint(locked_out.reason, with_texts);
   out["routes"] = routes(names, totals);
   out["sizes"] = publish_sizes(names, totals);
   out["publishes_dropped"] = meter.dropped_publishes();
@@ -280,7 +286,7 @@ std::string status_json(const AdminSources& sources, bool with_texts, const nloh
     out["spans"] = {{"sent", meter.spans().sent.load()}, {"dropped", meter.spans().dropped.load()}};
   out["deliveries"] = by_name(totals.deliveries, delivery_path_names);
   out["held"] = totals.held;
-  out["long_waits"] = long_waits(totals.long_waits);
+  out["long_waits"] = long_waits(totals.long_waits, with_texts);
   out["waits_for"] = what_is_waited_for();
   out["timed_out_consumers"] = what_is_waited_for(Wait::For::consumer);
   out["parked"] = by_name(totals.parked, park_reason_names);

@@ -8,7 +8,8 @@
 
 namespace bellhop {
 
-// Any thread. Without `with_texts`, it leaves out run ids that a sender has chosen.
+// Any thread. Without `with_texts`, it leaves out run ids that a sender has chosen, the reasons of waits
+// and of a lockout, and the file's errors.
 // `depths`, unless it is null, becomes the member of that name.
 std::string status_json(const AdminSources& sources, bool with_texts,
                         const nlohmann::ordered_json* depths = nullptr);
