@@ -34,8 +34,9 @@ uint32_t put_queue_touch(Buffer& out, uint16_t channel, const std::string& queue
   return method::basic_cancel_ok;
 }
 
-void put_refused_publish(Buffer& out, uint16_t channel, std::string_view exchange) {
-  put_publish(out, channel, {exchange, "", true, false});
+void put_refused_publish(Buffer& out, uint16_t channel, std::string_view exchange,
+                         std::string_view routing_key) {
+  put_publish(out, channel, {exchange, routing_key, true, false});
   const size_t begin = begin_frame(out, frame_header, channel);
   put_u32(out, uint32_t{class_basic} << 16);  // and a weight of 0
   out.resize(out.size() + 8);                 // no body

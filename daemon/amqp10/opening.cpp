@@ -245,6 +245,7 @@ void Opening::on_init(const Composite& init, Bytes frame) {
     log_in();
   } else {
     parts_.state.broker_user = login.user;
+    parts_.state.login_id = login_id_of(login, parts_.state.session_id);
     put(to_broker(), frame);
     step_ = Step::outcome;
   }

@@ -273,8 +273,7 @@ bool PrivateSession::send(Request& request) {
   if (request.kind != Kind::publish && !live_->sent.empty()) return false;
   if (request.kind == Kind::exchange_probe || request.kind == Kind::queue_probe) {
     const bool is_of_queue = request.kind == Kind::queue_probe;
-    has_link(probes, is_of_queue ? v1::address_of("", request.name) : v1::address_of(request.exchange, ""),
-             is_of_queue);
+    has_link(probes, v1::address_of(request.exchange, request.name), is_of_queue);
     asked_ = std::move(request);
     return true;
   }

@@ -18,6 +18,12 @@
 
 namespace bellhop {
 
+// Of a publish that would be the resend of another login's input.
+struct WriteTest {
+  std::shared_ptr<ResendHold> hold;
+  std::optional<bool> may_write;  // unset until the broker has answered
+};
+
 struct ReplyEnd {
   ChannelTag input;    // tag 0: it has none, or has passed it on
   ChannelTag confirm;  // tag 0: none is owed

@@ -69,6 +69,7 @@ struct SessionState {
   // Its starts and copies may reach an AMQP 1.0 worker (proto/amqp10/carried_fields.h).
   bool carries_headers() const { return !is_translated && broker_version.first >= 4; }
   std::string broker_user;  // empty: not known (another mechanism than PLAIN or AMQPLAIN was passed on)
+  uint64_t login_id = 0;    // equal in sessions with the same login; 0: bellhop's own
   RepublishOn private_channel() const { return {private_channel_id, broker_user, broker_frame_bytes_max}; }
   bool has_own_login = false;  // bellhop is that user; else the client is, and the broker decides what it may
 

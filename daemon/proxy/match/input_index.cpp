@@ -216,7 +216,22 @@ void InputIndex::Entry::expect_resend(Source source) {
     index_.entries_.emplace(std::tuple(source_.task_hash, message_hash_, std::get<2>(node_->first)), this);
 }
 
+std::shared_ptr<ResendHold> InputIndex::Entry::share_hold() {
+  was_held_ = true;
+  if (resend_state_ != ResendState::possible) return nullptr;
+  auto hold = hold_.lock();
+  if (hold == nullptr) hold_ = hold = std::make_shared<ResendHold>(inbox_, input_);
+  return hold->is_awaited ? nullptr : hold;
+}
+
 bool InputIndex::Entry::close() {
+  if (was_held_) {
+    const IndexLock lock(index_.mutex_);
+    if (const auto hold = hold_.lock()) {
+      hold->is_awaited = true;
+      return false;
+    }
+  }
   ResendState state = ResendState::possible;
   return resend_state_.compare_exchange_strong(state, ResendState::closed) || state == ResendState::closed;
 }
@@ -231,9 +246,9 @@ bool InputIndex::names_run_or_task(Bytes content_header) {
          as_text(content_header).find("\4task") != std::string_view::npos;
 }
 
-std::unique_ptr<ArrivingResend> InputIndex::begin_resend(std::string_view exchange,
-                                                         std::string_view routing_key,
-                                                         const ParsedHeader& header, std::string_view vhost) {
+InputIndex::BegunResend InputIndex::begin_resend(std::string_view exchange, std::string_view routing_key,
+                                                 const ParsedHeader& header, std::string_view vhost,
+                                                 std::optional<uint64_t> untested_login) {
   const uint64_t task_hash = celery_task_of(header).hash;
   const std::string_view id = header.text(proto::message_id);
   const std::hash<std::string_view> hash;
@@ -266,17 +281,20 @@ std::unique_ptr<ArrivingResend> InputIndex::begin_resend(std::string_view exchan
     }
     // A publisher may write one run id into all its slips, so the slip alone proves no copy.
     const bool is_copy = has_id || header.plan;
-    ResendState state = ResendState::possible;
-    if (!(is_delayed || (is_direct && is_copy)) ||
-        !entry.resend_state_.compare_exchange_strong(state, ResendState::arriving))
+    if (!is_delayed && !(is_direct && is_copy)) continue;
+    if (untested_login && *untested_login != source.login_id) {
+      if (auto hold = entry.share_hold()) return {.hold = std::move(hold)};
       continue;
+    }
+    ResendState state = ResendState::possible;
+    if (!entry.resend_state_.compare_exchange_strong(state, ResendState::arriving)) continue;
     auto arriving = std::make_unique<ArrivingResend>(entry.inbox_, entry.input_, plan.pipeline);
     arriving->needs_inputs_body = !is_delayed && task_hash == 0 && !is_listed("");
     arriving->resend->to = is_delayed ? Destination{std::string(exchange), std::string(routing_key)}
                                       : Destination{"", plan.queue};
-    return arriving;
+    return {.arriving = std::move(arriving)};
   }
-  return nullptr;
+  return {};
 }
 
 bool InputIndex::is_in_fails_to(const proto::Publish& publish) const {

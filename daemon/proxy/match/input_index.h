@@ -45,7 +45,7 @@ struct Resend : ResentMessage {
 };
 
 // Posts news of an input to its session. It is called on any thread, perhaps under the index's mutex.
-enum class InputNews : uint8_t { hop, failure_copy, resend };
+enum class InputNews : uint8_t { hop, failure_copy, resend, hold_ended };
 using InputInbox =
     std::function<void(const ChannelTag& input, InputNews news, std::shared_ptr<Resend> resend)>;
 
@@ -75,6 +75,25 @@ class ArrivingResend {
   const ChannelTag input_;
 };
 
+// Keeps an input's settlement waiting while the broker is asked whether another login may send its resend.
+// Unlike an ArrivingResend, it can neither fail the input nor keep the worker's own resend out.
+class ResendHold {
+ public:
+  ResendHold(std::shared_ptr<const InputInbox> inbox, const ChannelTag& input)
+      : inbox_(std::move(inbox)), input_(input) {}
+  ~ResendHold() {
+    if (is_awaited) (*inbox_)(input_, InputNews::hold_ended, nullptr);
+  }
+  ResendHold(const ResendHold&) = delete;
+  ResendHold& operator=(const ResendHold&) = delete;
+
+  std::atomic<bool> is_awaited{false};  // the settlement is due, so no further publish may share the hold
+
+ private:
+  const std::shared_ptr<const InputInbox> inbox_;
+  const ChannelTag input_;
+};
+
 class FailureWatch;
 
 class InputIndex final : public HeldRuns {
@@ -91,6 +110,7 @@ class InputIndex final : public HeldRuns {
     uint64_t task_hash = 0;     // CeleryTask::hash
     uint64_t vhost_hash = 0;
     uint64_t size_bytes = 0;  // of its payload
+    uint64_t login_id = 0;    // of its session
   };
 
   // A hop that has not taken its input by its tag, from its first frames on. The InputIndex outlives it.
@@ -142,7 +162,7 @@ class InputIndex final : public HeldRuns {
     // Once. From now on a publish may be its resend.
     void expect_resend(Source source);
     ResendState resend_state() const { return resend_state_; }
-    // No later publish is its resend. False: one is arriving.
+    // No later publish is its resend. False: one is arriving, or has a hold.
     bool close();
     // What was arriving is no resend, or one of an earlier delivery.
     void reopen() { resend_state_ = ResendState::possible; }
@@ -160,6 +180,7 @@ class InputIndex final : public HeldRuns {
     void enter();
     void leave();
     bool is_settled() const BELLHOP_WRITERS_READ { return is_settled_; }
+    std::shared_ptr<ResendHold> share_hold() BELLHOP_INDEX_LOCKED;
     void give_up_turn() BELLHOP_INDEX_LOCKED;
     void await(const HopLog* log, uint64_t number) BELLHOP_INDEX_LOCKED;
 
@@ -179,6 +200,8 @@ class InputIndex final : public HeldRuns {
     bool is_settled_ BELLHOP_INDEX_GUARDED = false;
     Source source_ BELLHOP_INDEX_GUARDED;
     std::atomic<ResendState> resend_state_{ResendState::closed};
+    std::weak_ptr<ResendHold> hold_ BELLHOP_INDEX_GUARDED;
+    std::atomic<bool> was_held_{false};  // spares close() the lock
     std::atomic<bool> was_copied_{false};
     std::unique_ptr<Destination> copied_to_ BELLHOP_INDEX_GUARDED;
   };
@@ -193,9 +216,15 @@ class InputIndex final : public HeldRuns {
   bool may_be_resend(Bytes content_header) const {
     return resendable_count_.load(std::memory_order_relaxed) != 0 && names_run_or_task(content_header);
   }
-  // Null: the publish is no resend.
-  std::unique_ptr<ArrivingResend> begin_resend(std::string_view exchange, std::string_view routing_key,
-                                               const ParsedHeader& header, std::string_view vhost);
+  // Both are null if the publish is no resend.
+  struct BegunResend {
+    std::unique_ptr<ArrivingResend> arriving = {};
+    std::shared_ptr<ResendHold> hold = {};  // it is one only if its login may write there
+  };
+  // `untested_login` is the sender's login id, unless the broker is known to let it write there.
+  BegunResend begin_resend(std::string_view exchange, std::string_view routing_key,
+                           const ParsedHeader& header, std::string_view vhost,
+                           std::optional<uint64_t> untested_login);
   // Cheap while no input is watched. False: no publish to there is a failure's copy.
   bool may_be_failure_copy(const proto::Publish& publish) const {
     return is_watching_.load(std::memory_order_relaxed) && is_in_fails_to(publish);

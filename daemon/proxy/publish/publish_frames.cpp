@@ -44,6 +44,7 @@ void PublishFrames::on_publish(Channel& channel, const proto::Frame& frame) {
   in.method.borrow(frame.raw);
   in.received_bytes = 0;
   in.start.clear();
+  in.write_test.reset();
   borrowing_.push_back(channel.id);
 }
 
@@ -110,8 +111,9 @@ bool PublishFrames::on_header(Channel& channel, const proto::Frame& frame) {
                                          {{state_.vhost, state_.broker_user}, state_.inbox.get(), channel.id},
                                          in.publish, in.content);
   }
-  if (in.reply == nullptr && state_.shared.input_index.may_be_resend(frame.payload))
-    in.reply = replies_.begin_resend(channel);
+  if (in.reply == nullptr && state_.shared.input_index.may_be_resend(frame.payload) &&
+      !replies_.begin_resend(channel))
+    return false;
   in.hop = in.publish.exchange == next_exchange || in.reply != nullptr;
   const config::Limits& limits = state_.config().limits;
   if (is_verdict_exchange(in.publish.exchange)) {
@@ -317,6 +319,7 @@ void PublishFrames::drop_incomplete(Channel& channel) {
     in.job.reset();
   }
   in.reply.reset();
+  in.write_test.reset();
   in.failure_copy.reset();
   in.stage = PublishAssembly::Stage::idle;
   std::erase(borrowing_, channel.id);
@@ -333,6 +336,7 @@ void PublishFrames::abandon(Channel& channel) {
   channel.publishes.clear();
   channel.in.job.reset();
   channel.in.reply.reset();
+  channel.in.write_test.reset();
   channel.in.failure_copy.reset();
   if (!half_sent) channel.in.stage = PublishAssembly::Stage::idle;
   channel.after_publish.clear();

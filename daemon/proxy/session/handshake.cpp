@@ -177,6 +177,7 @@ void Handshake::on_start_ok(const Frame& frame) {
     passed_mechanism_ = std::move(start_ok.mechanism);
     passed_response_ = std::move(start_ok.response);
     state_.broker_user = login.user;
+    state_.login_id = login_id_of(login, state_.session_id);
     move_to(Step::tune);
   }
 }

@@ -33,6 +33,11 @@ SaslLogin login_of(const std::string& mechanism, const std::string& response) {
   return login;
 }
 
+uint64_t login_id_of(const SaslLogin& login, uint64_t session_id) {
+  return login.password.empty() ? ~session_id
+                                : std::hash<std::string>{}(plain_response(login.user, login.password));
+}
+
 Result<void> check_login(const SessionState& state, const config::TcpListen* tcp,
                          const std::string& mechanism, const SaslLogin& login) {
   if (tcp == nullptr || tcp->users.empty()) return {};

@@ -12,6 +12,10 @@ struct SaslLogin {
   std::string user, password;
 };
 
+// For SessionState::login_id. The password counts, because with a token the broker ignores the user's name.
+// A login that bellhop cannot read equals no other.
+uint64_t login_id_of(const SaslLogin& login, uint64_t session_id);
+
 std::string plain_response(const std::string& user, const std::string& password);
 // Of a PLAIN or AMQPLAIN response; empty where there is none.
 SaslLogin login_of(const std::string& mechanism, const std::string& response);

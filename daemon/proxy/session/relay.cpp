@@ -54,7 +54,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       topology_(session_, private_channel_.get(), exchanges_),
       replacements_(session_, copies_, topology_, exchanges_, republisher_, proxy_acks_, hop_inputs_, hops_),
       resends_(session_, copies_, tracker_, replacements_),
-      replies_(session_, tracker_, closing_, hops_, replacements_, resends_),
+      replies_(session_, tracker_, closing_, hops_, replacements_, resends_, exchanges_),
       lost_workers_(session_, topology_, replacements_, proxy_acks_),
       hung_workers_(session_, replacements_, closing_),
       settler_(session_, to_broker_, proxy_acks_, closing_, topology_, replacements_, replies_, lost_workers_,

@@ -44,17 +44,33 @@ std::shared_ptr<Reply> Replies::new_reply() {
   return std::make_shared<Reply>(ends_);
 }
 
-std::shared_ptr<Reply> Replies::begin_resend(const Channel& channel) {
-  const proto::Publish& publish = channel.in.publish;
-  if (channel.tx || is_virtual_exchange(publish.exchange)) return nullptr;
-  auto resend = state_.shared.input_index.begin_resend(publish.exchange, publish.routing_key,
-                                                       channel.in.content, state_.vhost);
-  if (resend == nullptr) return nullptr;
-  auto reply = new_reply();
-  reply->pipeline = resend->pipeline;
-  if (resend->needs_inputs_body) reply->hash.emplace();
-  reply->resend = std::move(resend);
-  return reply;
+bool Replies::begin_resend(Channel& channel) {
+  PublishAssembly& in = channel.in;
+  const proto::Publish& publish = in.publish;
+  if (channel.tx || is_virtual_exchange(publish.exchange)) return true;
+  const bool is_tested = in.write_test != nullptr;
+  if (is_tested && !in.write_test->may_write) return false;
+  if (is_tested && !*in.write_test->may_write) return true;  // the broker gets it, and refuses it
+  auto begun = state_.shared.input_index.begin_resend(
+      publish.exchange, publish.routing_key, in.content, state_.vhost,
+      is_tested || exchanges_.is_writable(publish) ? std::nullopt : std::optional(state_.login_id));
+  if (is_tested) in.write_test->hold.reset();
+  if (begun.hold != nullptr) {
+    in.write_test = std::make_shared<WriteTest>(WriteTest{std::move(begun.hold), {}});
+    exchanges_.test_write(publish, [weak = std::weak_ptr(in.write_test)](bool may_write) {
+      const auto test = weak.lock();
+      if (test == nullptr) return;
+      test->may_write = may_write;
+      if (!may_write) test->hold.reset();
+    });
+    return in.write_test->may_write.has_value();
+  }
+  if (begun.arriving == nullptr) return true;
+  in.reply = new_reply();
+  in.reply->pipeline = begun.arriving->pipeline;
+  if (begun.arriving->needs_inputs_body) in.reply->hash.emplace();
+  in.reply->resend = std::move(begun.arriving);
+  return true;
 }
 
 std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& ticket) {

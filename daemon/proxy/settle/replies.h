@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "daemon/pipeline/reply.h"
+#include "daemon/proxy/broker_exchanges.h"
 #include "daemon/proxy/channel/reply.h"
 #include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/hops.h"
@@ -20,18 +21,20 @@ std::optional<Ticket> ticket_of(const proto::Publish& publish, const config::Con
 class Replies : SessionPart {
  public:
   Replies(const SessionPart& session, PublishTracker& tracker, Closing& closing, Hops& hops,
-          ReplacementQueue& replacements, Resends& resends)
+          ReplacementQueue& replacements, Resends& resends, BrokerExchanges& exchanges)
       : SessionPart(session),
         tracker_(tracker),
         closing_(closing),
         hops_(hops),
         replacements_(replacements),
-        resends_(resends) {}
+        resends_(resends),
+        exchanges_(exchanges) {}
 
   // The content header of a publish to `ticket` has come on the channel.
   std::shared_ptr<Reply> begin(const Channel& channel, const Ticket& ticket);
-  // The same for any other publish. Null: it is not the worker's own retry (resends.h).
-  std::shared_ptr<Reply> begin_resend(const Channel& channel);
+  // The same for any other publish. Sets its `reply` if it is the worker's own retry (resends.h).
+  // False: the header has to wait for a WriteTest.
+  bool begin_resend(Channel& channel);
   // The reply's turn in its channel's order. Takes what it needs out of the job.
   void release(Channel& channel, PublishJob& job);
   // The worker has acknowledged the input before it replied.
@@ -53,6 +56,7 @@ class Replies : SessionPart {
   Hops& hops_;
   ReplacementQueue& replacements_;
   Resends& resends_;
+  BrokerExchanges& exchanges_;
   Reply::Ends ends_;                           // null before the first reply
   std::optional<uint64_t> unstored_since_ms_;  // no reply could be stored since then
   bool has_client_ended_ = false;
