@@ -74,6 +74,11 @@ class StoreDriver {
   virtual std::optional<Result<ProbeFinding>> probe() const { return {}; }
   // Blocks for a bounded time. Call it before touching Traits::directory. Error: its mount hangs.
   virtual Result<void> check_mount() const { return {}; }
+  // Blocks. Why sidecars of different users may not read each other's payloads; empty if nothing says so.
+  // `own_key` names an object that this process has written, or is empty. `is_written`: a route stores here.
+  virtual std::string sharing_problem(const std::string& /*own_key*/, bool /*is_written*/) const {
+    return {};
+  }
   // Blocks. Does what `bellhop sweep` does, and returns its exit code.
   virtual int sweep(const SweepJob& job) const = 0;
   // Blocks. Lists the store, and changes nothing. Errors name the store. Nothing: it cannot be listed from

@@ -7,6 +7,7 @@
 #include "daemon/base/printable.h"
 #include "daemon/claims/filesystem/filesystem_store.h"
 #include "daemon/claims/filesystem/retention.h"
+#include "daemon/claims/filesystem/sharing.h"
 
 namespace bellhop {
 
@@ -70,6 +71,10 @@ class FilesystemDriver : public StoreDriver {
   Result<std::unique_ptr<StoreBackend>> open(StoreUse use) const override;
   std::string describe() const override;
   Result<void> check_mount() const override;
+  std::string sharing_problem(const std::string& own_key, bool is_written) const override {
+    const auto place = FilesystemStore::place_of(store.name, files_);
+    return place ? find_sharing_problem(place.value(), own_key, is_written) : "";
+  }
   // Removes now what retention would remove within the hour. Without an age it removes only unfinished files.
   int sweep(const SweepJob& job) const override;
   std::optional<Result<StoreUsage>> usage() const override;

@@ -27,7 +27,7 @@ constexpr const char* absent_key = "00000000-0000-4000-8000-000000000000";
 
 // Each is empty if that went well, or was not reached.
 struct StoreFaults {
-  std::string open, write, read, remove;
+  std::string open, write, read, remove, sharing;
   std::string look;  // it takes objects, but cannot say that one is missing
   ProbeFinding probed;
   bool is_empty_directory = false;
@@ -81,7 +81,7 @@ ObjectLook look_at(const StoreDriver& driver, StoreUse use, const std::string& k
   return look;
 }
 
-StoreFaults trial_of(const config::Store& configured) {
+StoreFaults trial_of(const config::Store& configured, bool is_written) {
   StoreFaults faults;
   const auto driver = driver_of(configured);
   const auto opened = driver->open(StoreUse::trial);
@@ -93,6 +93,8 @@ StoreFaults trial_of(const config::Store& configured) {
   StoreBackend& store = *opened.value();
   const auto write = [&store] { return write_trial(store); };
   const Result<Claim> claim = timed(faults.write_ms, write);
+  if (claim || !is_written)
+    faults.sharing = driver->sharing_problem(claim ? claim.value().key : "", is_written);
   if (!claim) {
     faults.write = claim.error();
     store.close();
@@ -128,7 +130,7 @@ StoreFaults trial_of(const config::Store& configured) {
 
 // One that this bellhop only reads from may well refuse to be written.
 StoreFaults faults_of(const config::Store& store, bool is_written) {
-  StoreFaults faults = trial_of(store);
+  StoreFaults faults = trial_of(store, is_written);
   if (faults.write.empty() || is_written) return faults;
   const ObjectLook look = look_at(*driver_of(store), StoreUse::inspect, absent_key, faults.place_id);
   if (look.kind == ObjectLook::Kind::unavailable) faults.read = look.reason;
@@ -179,6 +181,11 @@ void report_store(const config::Store& store, const StoreFaults& faults, bool is
   };
   if (!faults.open.empty())
     return findings.fail("store", name + "cannot be opened: " + faults.open, "correct stores." + store.name);
+  if (!faults.sharing.empty())
+    findings.warn("store", name + "is shared with another user: " + faults.sharing,
+                  fmt::format("put the users of all sidecars into one group, set stores.{}.group to it in "
+                              "each, and run `chgrp -R GROUP {}`",
+                              store.name, shell_word(directory)));
   if (report_room(store, faults, is_written, findings)) return;
   if (!faults.write.empty() && is_written)
     return findings.fail("store", name + "cannot be written: " + faults.write, fix("write"));
