@@ -20,6 +20,9 @@ namespace bellhop {
 // trial: likewise, but it takes uploads as if it had been prepared.
 enum class StoreUse { serve, inspect, trial };
 
+// In the reason of a failure, before the name of a proxy that may have caused it.
+inline constexpr const char* through_proxy = ", through the proxy ";
+
 struct SweepJob {
   std::optional<uint64_t> older_than_ms;  // unset: the driver's default
   bool dry_run;

@@ -12,6 +12,8 @@
 #include <string_view>
 #include <utility>
 
+#include "config/read_file.h"
+#include "daemon/log/trouble.h"
 #include "daemon/os/system_ca_bundles.h"
 
 namespace bellhop {
@@ -71,10 +73,21 @@ std::string version_of_file(const std::string& path) {
 
 }  // namespace
 
-Authorities::Authorities(const CurlLibrary& curl, std::string bundle)
-    : curl_(curl), bundle_(std::move(bundle)), directory_(built_in_path(curl, CURLINFO_CAPATH)) {
+Authorities::Authorities(const CurlLibrary& curl, std::string bundle, std::string extra)
+    : curl_(curl),
+      bundle_(std::move(bundle)),
+      extra_(std::move(extra)),
+      directory_(built_in_path(curl, CURLINFO_CAPATH)) {
   if (bundle_.empty()) bundle_ = system_bundle(curl);
   can_share_ = !bundle_.empty() && has_our_openssl(curl) && !has_tls_proxy();
+}
+
+// A profile that is mounted into a container often names a file of the host.
+bool Authorities::has_extra() const {
+  if (extra_.empty()) return false;
+  if (!first_certificate_in(extra_).empty()) return true;
+  tell_trouble("ca_bundle", extra_, "ca_bundle is ignored: it cannot be read as PEM", {{"file", extra_}});
+  return false;
 }
 
 void Authorities::use_in(CURL* easy) {
@@ -87,6 +100,14 @@ void Authorities::use_in(CURL* easy) {
     curl_blob blob{placeholder_.data(), placeholder_.size(), CURL_BLOB_NOCOPY};
     curl_.easy_setopt(easy, CURLOPT_CAINFO_BLOB, &blob);
     curl_.easy_setopt(easy, CURLOPT_CAPATH, nullptr);
+  } else if (has_extra()) {
+    constexpr size_t bundle_bytes_max = size_t{16} << 20;
+    std::string both;
+    for (const std::string& path : {bundle_, extra_}) {
+      if (const auto text = config::read_file(path, bundle_bytes_max)) both += text.value() + '\n';
+    }
+    curl_blob blob{both.data(), both.size(), CURL_BLOB_COPY};
+    curl_.easy_setopt(easy, CURLOPT_CAINFO_BLOB, &blob);
   } else if (!bundle_.empty()) {
     curl_.easy_setopt(easy, CURLOPT_CAINFO, bundle_.c_str());
   }
@@ -103,10 +124,11 @@ CURLcode Authorities::on_connection(CURL*, void* context, void* self) {
 }
 
 bool Authorities::refresh() {
-  std::string version = version_of_file(bundle_) + version_of_file(directory_);
+  std::string version = version_of_file(bundle_) + version_of_file(extra_) + version_of_file(directory_);
   if (parsed_ && version == parsed_version_) return true;
   std::shared_ptr<X509_STORE> store(X509_STORE_new(), X509_STORE_free);
   if (!store || X509_STORE_load_file(store.get(), bundle_.c_str()) != 1) return false;
+  if (has_extra() && X509_STORE_load_file(store.get(), extra_.c_str()) != 1) ERR_clear_error();
   if (!directory_.empty() && X509_STORE_load_path(store.get(), directory_.c_str()) != 1) return false;
   // As in libcurl, an intermediate authority may be trusted without its root.
   X509_STORE_set_flags(store.get(), X509_V_FLAG_TRUSTED_FIRST | X509_V_FLAG_PARTIAL_CHAIN);

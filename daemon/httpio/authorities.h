@@ -16,8 +16,8 @@ namespace bellhop {
 
 class Authorities {
  public:
-  // An empty `bundle` stands for the system's.
-  Authorities(const CurlLibrary& curl, std::string bundle);
+  // An empty `bundle` stands for the system's. `extra` may be empty, and is left out while it cannot be read.
+  Authorities(const CurlLibrary& curl, std::string bundle, std::string extra);
 
   // Makes the transfer trust them. It ends with CURLE_SSL_CACERT_BADFILE if they cannot be read, and must
   // not outlive this object.
@@ -27,9 +27,10 @@ class Authorities {
  private:
   static CURLcode on_connection(CURL* easy, void* context, void* self);
   bool refresh();
+  bool has_extra() const;
 
   const CurlLibrary& curl_;
-  std::string bundle_, directory_;
+  std::string bundle_, extra_, directory_;
   bool can_share_ = false;
   std::string placeholder_;  // one certificate in PEM; it never changes once it is set
   std::shared_ptr<X509_STORE> parsed_;

@@ -38,6 +38,8 @@ class CurlLoop {
   CurlLoop(const CurlLoop&) = delete;
   CurlLoop& operator=(const CurlLoop&) = delete;
 
+  // Before the first post(). All transfers trust this bundle besides their own.
+  void also_trust(std::string bundle) { extra_bundle_ = std::move(bundle); }
   // Any thread, at any time. Tasks run in order. After stop() they are dropped.
   void post(std::function<void()> task);
   // Any other thread. Runs `last` as the last task; then the thread ends and is joined. Precondition: no
@@ -58,7 +60,7 @@ class CurlLoop {
   bool admit_lookup();
   // Those with this bundle. They live as long as the loop.
   Authorities& authorities(const std::string& bundle) {
-    return authorities_.try_emplace(bundle, curl_, bundle).first->second;
+    return authorities_.try_emplace(bundle, curl_, bundle, extra_bundle_).first->second;
   }
 
  private:
@@ -76,6 +78,7 @@ class CurlLoop {
   Timer timer_;
   CURLM* multi_ = nullptr;
   std::map<curl_socket_t, bool> is_idle_;  // of each connection
+  std::string extra_bundle_;
   std::map<std::string, Authorities> authorities_;
   std::shared_ptr<Mailbox> mailbox_;
   std::deque<std::function<void()>> backlog_;  // the loop's thread

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string_view>
 
+#include "daemon/claims/store_driver.h"
 #include "proto/text.h"
 
 namespace bellhop {
@@ -91,10 +92,14 @@ std::string words_of(const RemoteAnswer& answer) {
   if (answer.unsent) return answer.transport_error;
   if (!answer.doubt.empty()) return fmt::format("{} {}", answer.status, shown(answer.doubt));
   const ServiceError& error = answer.error;
+  // An error with a code is the service's own.
+  const std::string via =
+      answer.proxy.empty() || !error.code.empty() ? "" : through_proxy + shown(answer.proxy);
   if (answer.status >= 300)
-    return fmt::format("{}{}{}{}", answer.status, error.code.empty() ? "" : " ", error.code, error.detail);
+    return fmt::format("{}{}{}{}", answer.status, error.code.empty() ? "" : " ", error.code, error.detail) +
+           via;
   if (answer.endless) return fmt::format("{} with an answer that does not end", answer.status);
-  return shown(answer.transport_error);
+  return shown(answer.transport_error) + via;
 }
 
 }  // namespace bellhop

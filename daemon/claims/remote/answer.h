@@ -38,6 +38,7 @@ struct RemoteAnswer {
   bool endless = false;   // ended by bellhop: it went beyond what is kept
   bool unsent = false;    // no attempt was made: transport_error says why
   std::string doubt;      // why a 2xx does not show that the request was carried out
+  std::string proxy;      // that has refused the request, or may have
   ServiceError error;
 
   // Empty if the answer has no such field.

@@ -6,6 +6,7 @@
 #include <array>
 #include <string>
 
+#include "daemon/claims/remote/environment.h"
 #include "proto/bytes.h"
 #include "proto/text.h"
 
@@ -50,6 +51,20 @@ bool has_direct_host(std::string_view url) {
   if (in_addr v4{}; inet_aton(host.c_str(), &v4) != 0)
     return is_direct_ipv4(reinterpret_cast<const uint8_t*>(&v4.s_addr));
   return host == "localhost" || host.ends_with(".localhost") || host == "metadata.google.internal";
+}
+
+std::string shown_proxy_for(std::string_view url) {
+  const bool is_tls = url.starts_with("https:");
+  // In libcurl's order. It ignores HTTP_PROXY.
+  for (const char* name : {is_tls ? "https_proxy" : "http_proxy", is_tls ? "HTTPS_PROXY" : "http_proxy",
+                           "all_proxy", "ALL_PROXY"}) {
+    std::string proxy = variable(from_process, name);
+    if (proxy.empty()) continue;
+    if (const size_t scheme = proxy.find("://"); scheme != std::string::npos) proxy.erase(0, scheme + 3);
+    proxy.erase(0, proxy.rfind('@') + 1);
+    return proxy.substr(0, proxy.find('/')) + " (" + name + ")";
+  }
+  return {};
 }
 
 }  // namespace bellhop

@@ -114,6 +114,18 @@ void RemoteTransfer::set_up(const TransferSettings& settings, const Signer* sign
   curl.easy_setopt(easy_, CURLOPT_HTTPHEADER, headers_);
 }
 
+bool RemoteTransfer::may_be_refused_by_proxy() const {
+  long tunnel_status = 0, port = 0;
+  loop_.curl().easy_getinfo(easy_, CURLINFO_HTTP_CONNECTCODE, &tunnel_status);
+  if (tunnel_status >= 300 || answer_.code == CURLE_COULDNT_RESOLVE_PROXY) return true;
+  std::string_view url = request_.url;
+  if (!take_prefix(url, "http://") || (answer_.status != 403 && answer_.status != 407)) return false;
+  // libcurl before 8.7 does not say whether it used a proxy, but another port than the URL's shows it.
+  loop_.curl().easy_getinfo(easy_, CURLINFO_PRIMARY_PORT, &port);
+  const std::string_view host = take_part(url, '/');
+  return port != whole_number<uint16_t>(host.substr(host.rfind(':') + 1)).value_or(80);
+}
+
 void RemoteTransfer::ended(CURLcode code) {
   running_ = false;
   answer_.code = is_lookup_refused_ ? CURLE_COULDNT_RESOLVE_HOST : code;  // libcurl's versions differ
@@ -124,6 +136,7 @@ void RemoteTransfer::ended(CURLcode code) {
     answer_.transport_error = "Could not resolve host: the latest lookups have all failed";
   else if (code != CURLE_OK)
     answer_.transport_error = error_[0] != '\0' ? error_ : loop_.curl().easy_strerror(code);
+  if (may_be_refused_by_proxy()) answer_.proxy = shown_proxy_for(request_.url);
   const auto done = std::move(done_);
   done(std::move(answer_));
 }

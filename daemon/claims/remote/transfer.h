@@ -99,6 +99,7 @@ class RemoteTransfer : public RequestAttempt, public CurlTransfer {
   static int on_seek(void* self, curl_off_t offset, int origin);
   static size_t on_write(char* from, size_t size, size_t count, void* self);
   static size_t on_header(char* from, size_t size, size_t count, void* self);
+  bool may_be_refused_by_proxy() const;
   void set_up(const TransferSettings& settings, const Signer* signer);
 
   CurlLoop& loop_;

@@ -41,6 +41,7 @@ class S3Driver : public RemoteDriver {
     if (!placed) return Error{placed.error()};
     auto loop = CurlLoop::open();
     if (!loop) return Error{loop.error()};
+    loop.value()->also_trust(find_profile_ca_bundle(from_process));
     const auto credentials = S3CredentialsProvider::open(store.name, s3_, from_process, *loop.value());
     if (!credentials) return Error{credentials.error()};
     return RemoteCore::open(store.name,

@@ -22,6 +22,20 @@ std::string shared_file(const Environment& environment, const char* name, const 
   return variable(environment, name, home.empty() ? "" : home + below_home);
 }
 
+// Empty if neither shared file has it.
+std::string profile_setting(const Environment& environment, const char* key) {
+  const std::string name = aws_profile(environment);
+  for (const auto& [path, is_config] :
+       {std::pair(aws_config_file(environment), true), std::pair(credentials_file(environment), false)}) {
+    if (path.empty()) continue;
+    const Result<std::string> text = config::read_file(path, aws_file_bytes_max);
+    if (!text) continue;
+    const std::string section = is_config ? config_section(text.value(), name) : name;
+    if (auto value = ini_value(text.value(), section, key); value && !value->empty()) return *value;
+  }
+  return {};
+}
+
 }  // namespace
 
 std::string aws_profile(const Environment& environment) {
@@ -73,16 +87,8 @@ std::string find_s3_region(const config::S3Store& store, const Environment& envi
   for (const char* name : {"AWS_REGION", "AWS_DEFAULT_REGION"}) {
     if (std::string region = variable(environment, name); !region.empty()) return region;
   }
-  const std::string name = aws_profile(environment);
-  for (const auto& [path, is_config] :
-       {std::pair(aws_config_file(environment), true), std::pair(credentials_file(environment), false)}) {
-    if (path.empty()) continue;
-    const Result<std::string> text = config::read_file(path, aws_file_bytes_max);
-    if (!text) continue;
-    const std::string section = is_config ? config_section(text.value(), name) : name;
-    if (auto region = ini_value(text.value(), section, "region"); region && !region->empty()) return *region;
-  }
-  return "us-east-1";
+  const std::string region = profile_setting(environment, "region");
+  return region.empty() ? "us-east-1" : region;
 }
 
 const char* endpoint_variable(const Environment& environment, const char* own) {
@@ -107,6 +113,10 @@ Result<config::S3Store> with_endpoint_of(const Environment& environment, config:
 
 std::string find_s3_ca_bundle(const Environment& environment) {
   return variable(environment, "AWS_CA_BUNDLE", find_ca_bundle(environment));
+}
+
+std::string find_profile_ca_bundle(const Environment& environment) {
+  return variable(environment, "AWS_CA_BUNDLE").empty() ? profile_setting(environment, "ca_bundle") : "";
 }
 
 }  // namespace bellhop

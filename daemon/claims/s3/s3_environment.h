@@ -35,5 +35,7 @@ const char* endpoint_variable(const Environment& environment, const char* own);
 Result<config::S3Store> with_endpoint_of(const Environment& environment, config::S3Store store);
 // AWS_CA_BUNDLE, else find_ca_bundle().
 std::string find_s3_ca_bundle(const Environment& environment);
+// The profile's ca_bundle, which is trusted as well. Empty: it has none, or AWS_CA_BUNDLE overrides it.
+std::string find_profile_ca_bundle(const Environment& environment);
 
 }  // namespace bellhop

@@ -171,6 +171,9 @@ void report_store(const config::Store& store, const StoreFaults& faults, bool is
   const std::string name = "'" + store.name + "' ", &directory = driver->traits.directory;
   const std::string id = faults.place_id.empty() ? "" : "; id " + faults.place_id;
   const auto fix = [&](const char* action) {
+    if ((faults.write + faults.read).find(through_proxy) != std::string::npos)
+      return fmt::format("let that proxy pass the requests of stores.{}, or add their host to no_proxy",
+                         store.name);
     if (directory.empty())
       return fmt::format(
           "check the address and the credentials of stores.{}, that the place exists, and that they may {} "
