@@ -23,7 +23,6 @@ struct ListedProblem {
   const char* kind;
   ProblemSeverity severity;
   std::string subject, text, command;
-  std::string brief = {};  // follows the kind in a terminal; empty: `text` does
   std::vector<std::string> details = {};
 };
 
@@ -40,8 +39,8 @@ class ProblemList {
     }
     if (const Json& file = status.at("config"); file.at("last_reload_successful") != true)
       add({"reload failed", error, "configuration",
-           "The last reload failed, so the configuration before it is in use", "bellhop check",
-           "the configuration before it is in use", texts_of(file, "problems")});
+           "the last reload failed, so the configuration before it is in use", "bellhop check",
+           texts_of(file, "problems")});
   }
 
   // Without an older connection, the check of the broker says it.
@@ -63,10 +62,10 @@ class ProblemList {
     for (const Json& refused : list_of(status, "sessions_refused")) {
       if (refused.at("recent") != true) continue;
       const std::string limit = "limits." + text_of(refused, "limit");
-      const std::string where =
-          fmt::format("at {}, {} since the start; raise it and reload", limit, number_of(refused, "count"));
-      add({"refusing", critical, limit, "connections are refused " + where, "bellhop reload",
-           "connections " + where});
+      add({"refusing", critical, limit,
+           fmt::format("connections are refused at {}, {} since the start; raise it and reload", limit,
+                       number_of(refused, "count")),
+           "bellhop reload"});
     }
     if (const std::string failure = text_of(status, "scratch_problem"); !failure.empty())
       add({"scratch disk", critical, "scratch files", failure + "; make room, or set TMPDIR",
@@ -79,7 +78,7 @@ class ProblemList {
       for (std::string& each : lacking) each.insert(0, "this sidecar lacks ");
       const std::string cause = " for a store, an identity or a step; the log says which";
       add({"held", critical, "deliveries", amount(held, "delivery waits", "deliveries wait") + cause,
-           "bellhop doctor", std::to_string(held) + " deliveries wait" + cause, lacking});
+           "bellhop doctor", lacking});
     }
     for (const Json& wait : list_of(status, "long_waits")) add_long_wait(wait);
     for (const std::string& queue : texts_of(status, "timed_out_consumers"))
@@ -88,7 +87,6 @@ class ProblemList {
            queue,
            "a consumer of " + queue + " has not come back since bellhop closed its channel",
            "bellhop explain --queue " + shell_word(queue),
-           "",
            {"if its library recovers only connections, set on_timeout: close_connection"}});
   }
 
@@ -100,7 +98,7 @@ class ProblemList {
            "bellhop spool list"});
     if (const uint64_t aside = number_of(spool, "set_aside"); aside != 0)
       add({"set aside", error, "spool", amount(aside, "message is", "messages are") + " set aside",
-           "bellhop spool list --set-aside", amount(aside, "message")});
+           "bellhop spool list --set-aside"});
     if (const uint64_t files = number_of(spool, "damaged_files"); files != 0)
       add({"damaged", error, "spool",
            "the spool has " + amount(files, "damaged file") + ", whose messages are not sent",
@@ -116,7 +114,7 @@ class ProblemList {
       const std::string items =
           config::listed(texts_of(missing, "items")) + vhost_of(missing) + "; import the topology";
       add({"missing", critical, "vhost " + text_of(missing, "vhost"), "the broker lacks " + items,
-           "bellhop topology", items});
+           "bellhop topology"});
     }
     for (const Json& finding : depths.at("findings")) add_queue(finding, vhost_of(finding));
   }
@@ -139,7 +137,7 @@ class ProblemList {
     const auto add_step = [this](const char* kind, const Json& each, const std::string& deed,
                                  std::string advice) {
       const std::string step = text_of(each, "pipeline") + "." + text_of(each, "step");
-      add({kind, warning, step, step + " " + deed, "bellhop tap", "", {std::move(advice)}});
+      add({kind, warning, step, step + " " + deed, "bellhop tap", {std::move(advice)}});
     };
     for (const Json& loop : list_of(status, "requeue_loops")) {
       const std::string run = text_of(loop, "run");
@@ -194,7 +192,7 @@ class ProblemList {
                     {"severity", severities[static_cast<size_t>(problem.severity)]},
                     {"subject", problem.subject},
                     {"text", problem.text},
-                    {"brief", problem.brief.empty() ? problem.text : problem.brief},
+                    {"brief", problem.text},
                     {"details", problem.details},
                     {"command", problem.command}});
   }
@@ -227,14 +225,13 @@ class ProblemList {
       losses.push_back("its worker may be crashing: this sidecar has retried " +
                        amount(lost, "delivery", "deliveries") + " with the reason \"worker lost\"");
     const auto add_kept = [&](const char* listed_kind, const char* noun) {
-      add({listed_kind, error, queue, queue + in_its_vhost + " holds " + amount(messages, noun), peek, has});
+      add({listed_kind, error, queue, queue + in_its_vhost + " holds " + amount(messages, noun), peek});
     };
     if (kind == "no worker") {
-      add({"no worker", critical, queue, has + " and no worker, and its depth does not fall", watch,
-           has + " and no consumer, and its depth does not fall", losses});
+      add({"no worker", critical, queue, has + " and no worker, and its depth does not fall", watch, losses});
     } else if (kind == "no consumer") {
       add({"no worker?", error, queue, has + " and no consumer; look again in 5 s to rule out HTTP workers",
-           watch, "", losses});
+           watch, losses});
     } else if (kind == "removed" && queue.starts_with(config::wait_prefix)) {
       add({"removed", error, queue, has + ", but a reload has removed its delay; they return by themselves",
            ""});

@@ -19,7 +19,7 @@ std::string problems_text(const nlohmann::ordered_json& problems) {
     for (char& each : label) each = static_cast<char>(std::toupper(static_cast<unsigned char>(each)));
     const auto command = problem.at("command").get<std::string>();
     add_line(label,
-             problem.at("brief").get<std::string>() + (command.empty() ? "" : "; next: `" + command + "`"));
+             problem.at("text").get<std::string>() + (command.empty() ? "" : "; next: `" + command + "`"));
     for (const auto& detail : problem.at("details")) add_line("", detail.get<std::string>());
   }
   return out;

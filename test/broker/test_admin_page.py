@@ -108,7 +108,7 @@ def test_it_says_what_is_wrong(watched, browse):
     admin.post("/reload")
     wait_until(lambda: admin.status()["config"]["problems"], 20, "the failed reload")
     document = browse(url)
-    assert "The last reload failed" in document and "brokr" not in document
+    assert "the last reload failed" in document and "brokr" not in document
     assert ">not ready</span>" in document and "broker: no broker can be reached" in document
     assert tile(document, "broker") == "down"
 

@@ -198,7 +198,7 @@ def test_a_held_delivery_goes_on_when_a_reload_brings_its_identity(bellhop, key,
     consumer = Consumer(daemon, side.queue, no_ack=True)
     daemon.wait_log("delivery held.*no identity opens it")
     status = run_cli("status", "--socket", daemon.admin_socket).stdout
-    assert "1 deliveries wait for a store, an identity or a step" in status
+    assert "1 delivery waits for a store, an identity or a step" in status
     daemon.reconfigure(stores=memory(key))
     assert consumer.deliver(timeout=60).body == LARGE
     assert Admin(daemon.admin_socket).metrics()["bellhop_restores_total", "result=ok,store=m"] == 1

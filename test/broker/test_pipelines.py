@@ -57,10 +57,10 @@ def test_the_command_and_status_say_where_a_pipeline_is_stuck(bellhop, site, nam
     assert ["dispatch", "229", "0", "0", "0", "0", "no", "worker"] in rows
     assert ["charge", "0", "0", "0", "0", "2"] in rows and ["failed", "1"] in rows
 
-    findings = [f"DEAD LETTERS  {shop.queue('validate.dlq')} has 1 message;",
-                f"PARKED        {shop.queue('charge.parked')} has 2 messages;",
-                f"NO WORKER     {shop.queue('dispatch')} has 229 messages and no consumer",
-                f"FAILED RUNS   {shop.queue('failed')} has 1 message;"]
+    findings = [f"DEAD LETTERS  {shop.queue('validate.dlq')} holds 1 dead letter;",
+                f"PARKED        {shop.queue('charge.parked')} holds 2 parked messages;",
+                f"NO WORKER     {shop.queue('dispatch')} has 229 messages and no worker",
+                f"FAILED RUNS   {shop.queue('failed')} holds 1 failed run;"]
     for text in (done.stdout, status_with(daemon, "NO WORKER  ")):
         assert [line[:len(each)] for line, each in zip(text.splitlines(), findings)] == findings
     assert Admin(daemon.admin_socket).get("/readyz").body == "ready\n"
@@ -104,7 +104,7 @@ def test_status_names_a_dead_letter_queue_that_no_configuration_names(bellhop, s
     site.put(queue, b"job")
     worker = site.worker(daemon, queue)
     assert verdict(worker, "bellhop.fail", worker.deliver()) == "ack"
-    assert status_with(daemon, "DEAD LETTERS").startswith(f"DEAD LETTERS  {queue}.dlq has 1 message;")
+    assert status_with(daemon, "DEAD LETTERS").startswith(f"DEAD LETTERS  {queue}.dlq holds 1 dead letter;")
 
 
 def test_the_broker_is_asked_only_while_somebody_looks_and_once_in_five_seconds(bellhop, site, name):

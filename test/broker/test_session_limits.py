@@ -48,7 +48,7 @@ def test_a_refusal_shows_in_status_metrics_and_page(bellhop, tmp_path):
     daemon = bellhop({"listen": LISTEN, "limits": {"tcp_sessions": 1}, "admin": {"tcp": f"127.0.0.1:{port}"}},
                      env=short_waits(refusing=600_000))
     refuse_one(tcp_of(daemon))
-    assert status_of(daemon).startswith("REFUSING      connections at limits.tcp_sessions, 1 since")
+    assert status_of(daemon).startswith("REFUSING      connections are refused at limits.tcp_sessions, 1 since")
     admin = Admin(daemon.admin_socket)
     assert admin.metrics()["bellhop_sessions_refused_total", "limit=tcp_sessions"] == 1 and admin.status()["ready"]
     with Browser(tmp_path) as browser:

@@ -79,7 +79,7 @@ def test_what_is_missing_holds_its_messages_until_it_is_imported(shop):
     worker = shop.worker(daemon, "p.a")
     wait_until(lambda: sum(wait["count"] for wait in status_of(daemon)["long_waits"]) == lost + 3, TIMEOUT_S,
                "all messages to wait", pause_s=0.3)
-    wait_output(daemon, "MISSING       exchange bellhop.return.", "status")
+    wait_output(daemon, "MISSING       the broker lacks exchange bellhop.return.", "status")
     [missing] = json.loads(command(daemon, "status", "--json").stdout)["depths"]["missing"]
     failures = "\n".join(findings(daemon, "fail", code=1))
     for item in ("queue p.a.dlq", "queue p.a.parked", "queue bellhop.runs", "exchange bellhop.wait.50ms.p.a"):

@@ -122,7 +122,7 @@ def test_an_empty_annotation_counts_as_none(server):
     ("memory-request", ["64MB"], "a quantity of at least 0, such as 128Mi"),
     ("memory-limit", ["512m", "512", "1GB", "None"], "none or a quantity of at least 32Mi, such as 1Gi"),
     ("ephemeral-storage-request", ["1 Gi"], "a quantity of at least 0, such as 1Gi"),
-    ("ephemeral-storage-limit", ["29"], "none or a quantity of at least 1Mi, such as 29Gi"),
+    ("ephemeral-storage-limit", ["29"], "none or a quantity of at least 1Mi, such as 37Gi"),
     ("user", ["1000", "true"], "cluster, or empty for user 10001"),
     ("admin-port", ["0", "65536", "http", "9" * 30], "a port from 1 to 65535"),
     ("env-from", ["otel", "pod/otel", "secret/", "secret/A_B", "secret/a,", "secret/a secret/b"],

@@ -24,7 +24,7 @@ spec:
          "bellhop/memory-request":            {"least": "0",    "example": "128Mi"},
          "bellhop/memory-limit":              {"least": "32Mi", "example": "1Gi"},
          "bellhop/ephemeral-storage-request": {"least": "0",    "example": "1Gi"},
-         "bellhop/ephemeral-storage-limit":   {"least": "1Mi",  "example": "29Gi"}}
+         "bellhop/ephemeral-storage-limit":   {"least": "1Mi",  "example": "37Gi"}}
     # For each annotation what it must be, or "" if it is good.
     - name: wanted
       expression: |

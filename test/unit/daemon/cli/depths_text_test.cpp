@@ -21,7 +21,7 @@ TEST_CASE("the depths show what a sidecar knows of hung and lost workers, and on
   pipeline.steps[1].queue = {"p.b", QueueDepth::State::counted, 7, 0};
   pipeline.steps[1].workers = Workers::none;
   const std::string no_worker =
-      "NO WORKER     p.b has 7 messages and no consumer, and its depth does not fall; "
+      "NO WORKER     p.b has 7 messages and no worker, and its depth does not fall; "
       "next: `bellhop pipelines --watch`\n";
 
   const auto alone = depths_json(all);
