@@ -53,8 +53,14 @@ Json properties_of(const proto::ContentHeader& header) {
   return out;
 }
 
+constexpr size_t value_column = 20;
+
 std::string line(std::string_view name, const std::string& text, size_t indent = 2) {
-  return fmt::format("{:{}}{:<{}}{}\n", "", indent, name, 20 - indent, text);
+  return fmt::format("{:{}}{:<{}}{}\n", "", indent, name, value_column - indent, text);
+}
+
+std::string reason_lines(std::string_view name, std::string_view reason) {
+  return line(name, printable_lines(proto::shortened_reason(reason, 2000), value_column));
 }
 
 std::string in_words(const Death& death) {
@@ -99,12 +105,12 @@ std::string framework_reason(const MessageView& view) {
 std::string failures_in_words(const MessageView& view) {
   std::string out;
   if (const std::string why = framework_reason(view); !why.empty())
-    out += line("failed because", printable_line(proto::shortened_reason(why)));
+    out += reason_lines("failed because", proto::shortened_reason(why));
   if (const auto retry = retry_of(view)) {
     out += line("attempt",
                 fmt::format("{} in queue '{}', first published to {}", retry->attempt,
                             printable(retry->queue), place_in_words(retry->exchange, retry->routing_key)));
-    if (!retry->reason.empty()) out += line("retried because", printable(retry->reason, 2000));
+    if (!retry->reason.empty()) out += reason_lines("retried because", retry->reason);
   } else if (const auto attempt = attempt_number_of(view); attempt > 1) {
     out += line("attempt", std::to_string(*attempt));
   }
@@ -112,7 +118,7 @@ std::string failures_in_words(const MessageView& view) {
   out += line("undo", fmt::format("step '{}' failed, of {}",
                                   printable(header_text(view.fields(), failed_step_header)),
                                   printable(header_text(view.fields(), failed_route_header), 2000)));
-  if (const auto why = view.text_of(reason_header)) out += line("undone because", printable(*why, 2000));
+  if (const auto why = view.text_of(reason_header)) out += reason_lines("undone because", *why);
   return out;
 }
 
@@ -220,8 +226,7 @@ std::string in_words(const MessageView& view, uint64_t number, const ClaimReport
                                   (message.redelivered ? ", redelivered" : ""));
   const bool is_dead_letter = message.routing_key.ends_with(config::dead_letter_suffix);
   if (const auto why = view.text_of(error_header))
-    out += line(is_dead_letter ? "failed because" : "parked because",
-                printable_line(proto::shortened_reason(*why, 2000)));
+    out += reason_lines(is_dead_letter ? "failed because" : "parked because", *why);
   out += failures_in_words(view);
   const auto deaths = deaths_of(view.fields());
   for (const Death& death : deaths) out += line(&death == &deaths.front() ? "died" : "", in_words(death));

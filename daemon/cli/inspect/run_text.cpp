@@ -18,6 +18,7 @@ using proto::RunOutcome;
 
 constexpr size_t name_bytes_max = 80, listed_reason_bytes_max = 100;
 constexpr uint64_t bar_width = 24;
+constexpr size_t trace_indent = 6;
 
 std::string name_text(const std::string& name) {
   return printable(name, name_bytes_max);
@@ -74,7 +75,9 @@ std::string what_happened(const RunEntry& entry) {
   if (event.has_edited_headers) text += ", with edited headers";
   if (entry.is_duplicate) text = "a duplicate: " + text;
   if (entry.is_duplicate && !event.queue.empty()) text += " (" + name_text(event.queue) + ")";
-  return event.reason.empty() ? text : text + ": " + printable_line(proto::shortened_reason(event.reason));
+  return event.reason.empty()
+             ? text
+             : text + ": " + printable_lines(proto::shortened_reason(event.reason), trace_indent);
 }
 
 // Waits as dots and work as hashes, end to end, so that no clock has to agree with another.
@@ -172,7 +175,7 @@ std::string timeline_text(const RunHistory& history, const RunAdvice& advice) {
       fmt::format(", {} {}\n\n", run.lacks_start ? "first seen" : "began", utc_in_words(run.began_ms / 1000));
   text += timeline_rows(history) + '\n';
   const auto say = [&text](const char* name, const std::string& what) {
-    text += fmt::format("{:<6}{}\n", name, printable_line(what));
+    text += fmt::format("{:<6}{}\n", name, printable_lines(what, trace_indent));
   };
   for (const std::string& trace_id : history.trace_ids) say("trace", trace_id);
   if (run.has_gap)
@@ -188,7 +191,7 @@ std::string timeline_text(const RunHistory& history, const RunAdvice& advice) {
   }
   if (history.is_found_in_queue)
     say("note", "its message was found in " + name_text(run.queue) +
-                    ", though no event says so: " + printable_line(proto::shortened_reason(run.reason)));
+                    ", though no event says so: " + proto::shortened_reason(run.reason));
   say("now", advice.now);
   if (!advice.command.empty()) say("try", advice.command);
   return text;

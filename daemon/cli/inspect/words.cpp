@@ -6,6 +6,7 @@
 
 #include "daemon/base/size_text.h"
 #include "proto/itinerary.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -45,6 +46,19 @@ std::string counted(uint64_t count, std::string_view what) {
   std::string number = std::to_string(count);
   for (size_t at = number.size(); at > 3;) number.insert(at -= 3, ",");
   return fmt::format("{} {}{}", number, what, count == 1 ? "" : "s");
+}
+
+std::string printable_lines(std::string_view text, size_t indent) {
+  std::string out;
+  while (!text.empty()) {
+    std::string_view row = take_part(text, '\n');
+    if (row.ends_with('\r')) row.remove_suffix(1);
+    if (row.empty()) continue;
+    if (!out.empty()) out += '\n' + std::string(indent, ' ');
+    while (take_prefix(row, "\t")) out += "    ";
+    out += printable_line(row);
+  }
+  return out;
 }
 
 }  // namespace bellhop
