@@ -34,8 +34,9 @@ SaslLogin login_of(const std::string& mechanism, const std::string& response) {
 }
 
 uint64_t login_id_of(const SaslLogin& login, uint64_t session_id) {
-  return login.password.empty() ? ~session_id
-                                : std::hash<std::string>{}(plain_response(login.user, login.password));
+  if (login.password.empty()) return 2 * (session_id + 1);
+  // Odd, so that no chosen password gives one of the other kinds.
+  return std::hash<std::string>{}(plain_response(login.user, login.password)) | 1U;
 }
 
 Result<void> check_login(const SessionState& state, const config::TcpListen* tcp,
