@@ -17,6 +17,15 @@ groups:
           description: "For two minutes no broker has been reached. Clients wait in their handshake and are then cut off.
             Look at the broker first, then at the log's lines `session gets no broker` and `broker refuses bellhop's login`."
           runbook: docs/troubleshooting.md#troubleshooting
+      - alert: BellhopLockedOut
+        expr: bellhop_broker_locked_out == 1 and bellhop_broker_up == 1
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: "bellhop at {{ $labels.instance }} gets no new connections to the broker"
+          description: "Old connections still work, but new clients are refused. `bellhop status` has the cause, such as an
+            expired certificate or a changed password."
+          runbook: docs/troubleshooting.md#troubleshooting
       - alert: BellhopBrokerBlocks
         expr: bellhop_broker_blocked > 0
         for: 5m
@@ -118,6 +127,17 @@ groups:
           description: "They are in the queue <queue>.parked, with the reason in a header. `bellhop peek` shows them; mend the
             cause, then `bellhop replay` sends them back."
           runbook: docs/troubleshooting.md#troubleshooting
+      - alert: BellhopKeepsMessages
+        # It needs RabbitMQ's own metrics for each queue. Narrow both patterns if other teams use these suffixes.
+        expr: >-
+          max by (namespace, job, vhost, queue) (rabbitmq_detailed_queue_messages{queue=~".+[.](parked|dlq|failed)"}
+          or rabbitmq_queue_messages{queue=~".+[.](parked|dlq|failed)"}) > 0
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Queue {{ $labels.queue }} in virtual host {{ $labels.vhost }} holds failed messages: {{ $value }}"
+          description: "`bellhop peek` shows why. Mend the cause, then run `bellhop replay` or `bellhop discard`."
+          runbook: docs/commands.md#failed-messages
       - alert: BellhopRetriesExhausted
         # After the last attempt a message is dead-lettered, or starts an undo.
         expr: >-

@@ -50,6 +50,28 @@ tests:
         eval_time: 5m
         exp_samples: [{ labels: 'ALERTS{alertname="BellhopBrokerDown", alertstate="firing", instance="a", severity="page"}', value: 1 }]
 
+  - name: BellhopLockedOut, in two minutes
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_broker_up{instance="a"}', values: "1x24" }
+      - { series: 'bellhop_broker_locked_out{instance="a"}', values: "0x4 1x20" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 4m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 5m
+        exp_samples: [{ labels: 'ALERTS{alertname="BellhopLockedOut", alertstate="firing", instance="a", severity="page"}', value: 1 }]
+
+  - name: BellhopKeepsMessages, until the queue is empty
+    interval: 30s
+    input_series:
+      - { series: 'rabbitmq_detailed_queue_messages{instance="a", queue="q.parked"}', values: "3x60 0x9" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 4m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 30m
+        exp_samples: [{ labels: 'ALERTS{alertname="BellhopKeepsMessages", alertstate="firing", queue="q.parked", severity="ticket"}', value: 1 }]
+      - { expr: ALERTS, eval_time: 31m, exp_samples: [] }
+
   - name: BellhopBrokerBlocks, in five minutes
     interval: 30s
     input_series:

@@ -1,9 +1,11 @@
 """Sidecars that disagree, crashes, resends and error replies, with workers that speak AMQP 1.0."""
 
+import contextlib
+
 import pytest
 
 from common import LARGE, at, send
-from support.amqp10 import message, section
+from support.amqp10 import Ended, message, section
 from support.fleet import directory, status_of, wait_held
 from support.rabbitmq import wait_until
 from support.retries import ATTEMPT, ERROR, REASON, TIMEOUT_S
@@ -75,6 +77,23 @@ def test_a_resend_takes_the_run_over(fleet, begin, site, body):
     session.connection.close()
     assert (result.body, result.headers["tries"]) == (body, 1)
     assert [site.count(line.queue(step)) for step in "ab"] == [0, 0]
+
+
+@pytest.mark.parametrize("write, tries", [("^amq.default$", 1), ("^$", None)])
+def test_another_logins_resend_needs_its_permission(fleet, begin, connect, site, write, tries):
+    line = fleet({}, {}, config={"broker": {"url": site.node.url}, "http": {"enabled": False}})
+    site.node.add_user(site.name("other"), "word", "^$", write, "^$", site.vhost)
+    line.start(b"order")
+    receiver = worker(begin(line.daemon), line)
+    got = receiver.receive()
+    other = connect(line.daemon, user=site.name("other"), password="word").session()
+    again = message(b"order", annotations=got.annotations, application={"tries": 1}, to=at(line.queue("a")))
+    with contextlib.nullcontext() if tries else pytest.raises(Ended, match="unauthorized"):
+        send(other, None, again)
+    got.accept()
+    if tries:
+        receiver.receive().accept()
+    assert line.raw("b").headers.get("tries") == tries and site.count(line.queue("a")) == 0
 
 
 def test_a_string_can_be_an_error_reply(fleet, begin):

@@ -55,6 +55,17 @@ def test_imports_spare_neighbours_each_other_and_the_former_policy(shop):
     assert set(map(policy_of, expected)) == {"bellhop-keep"}
 
 
+def test_an_import_without_a_step_leaves_its_dead_letters_covered(shop):
+    shop.queue(word="till")
+    shop.set_policy(".*", {"message-ttl": 1000})
+    for steps in ["scan", {"name": "book", "undo": True}, {"name": "pay", "queue": "till"}], ["scan"]:
+        shop.sidecar(None, start=False, pipelines={"loans": {"steps": steps}})
+    policies = dict(shop.node.rows("list_queues", "-p", shop.vhost, "name", "policy"))
+    assert {queue: policy for queue, policy in policies.items() if queue.endswith(".dlq")} == {
+        "loans.scan.dlq": "bellhop-dlq loans",
+        **{f"{queue}.dlq": f"bellhop-dlq-step {queue}" for queue in ("loans.book", "loans.book.undo", "till")}}
+
+
 @pytest.mark.parametrize("match, queues", [("a.b", "a.b"), ("a.*", "a.b"), ("a.#", "a a.b a.b.c"), ("#.b", "a.b b")])
 def test_a_rules_policy_covers_what_it_matches_and_a_wildcard_is_warned_of(file, match, queues):
     done = run_cli("topology", file(queues=[{"match": match, "retry": ["1s"]}, {"match": "a-b"}]))

@@ -3,6 +3,7 @@ no ordinary retry has helped."""
 
 import itertools
 import threading
+import time
 
 import pytest
 
@@ -74,6 +75,25 @@ def test_a_first_put_that_succeeds_late_counts(warm, cloud):
     warm.publish(PAYLOAD)
     warm.expect(PAYLOAD)
     assert repeated.is_set()
+
+
+@ONLY_S3
+@pytest.mark.parametrize("status", [403, 429])
+def test_a_slow_put_outlasts_the_refusal_of_its_repeats(warm, cloud, status):
+    puts = itertools.count()
+
+    def rule(request):
+        if request.method != "PUT":
+            return None
+        if next(puts) > 0:
+            return Reply(status)
+        wait_until(lambda: cloud.proxy.seen("PUT")[-1].status == status, what="the refused repeat")
+        time.sleep(2)
+        return None
+    cloud.proxy.rule = rule
+    warm.publish(PAYLOAD)
+    warm.expect(PAYLOAD)
+    assert next(puts) > 1 and not cloud.proxy.seen("DELETE")
 
 
 @ONLY_S3

@@ -103,7 +103,9 @@ def known(rabbit):
         yield known_series(Admin(("127.0.0.1", port)).metrics())
 
 
-@ALERT
+# test_queue_alert.py has the one about RabbitMQ's metrics.
+@pytest.mark.parametrize("alert", [each for each in ALERTS if each["alert"] != "BellhopKeepsMessages"],
+                         ids=lambda alert: alert["alert"])
 def test_what_an_alert_names_is_in_the_metrics(alert, known):
     assert re.search(r"bellhop_\w+", alert["expr"])
     assert not list(unknown_words(alert, known))
