@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import re
 import traceback
 
 import pytest
@@ -79,6 +80,19 @@ def test_a_run_that_is_being_undone_shows_its_failed_step_and_its_exception(bell
         assert trace.strip() in browser.each("#run .reason", "each.innerText")[-1]
         widths = browser.each("#groups th", "each.offsetWidth")
         assert widths[1] > 0.4 * sum(widths)
+
+
+def test_peek_and_runs_print_a_trace_as_indented_lines(bellhop, site):
+    shop = StuckShop(site, "lines", track=True)
+    daemon = bellhop(shop.config)
+    shop.connect(daemon)
+    got = shop.start()
+    assert verdict(shop.channel, "bellhop.fail", got, "Error: no card\r\n\tat charge\nnow \x1b[2J\n") == "ack"
+    for words in ("peek", "lines.validate.dlq"), ("runs", got.headers[slips.RUN]):
+        def output():
+            return run_cli(*words, "-c", daemon.config_path, timeout=TIMEOUT_S).stdout
+        eventually(lambda: "no card" in output(), "the failure")
+        assert re.search(r"Error: no card\n( +)    at charge\n\1now \\x1b\[2J\n", output())
 
 
 def test_a_step_that_the_broker_does_not_count_is_no_alarm(bellhop, site, browser):

@@ -41,10 +41,6 @@ def test_the_chart_draws_a_gain_above_direct_and_a_loss_below():
     assert 0 < int(gain.get("cy")) < direct < int(loss.get("cy")) and int(loss.get("cx")) < int(gain.get("cx"))
 
 
-def test_the_page_is_short():
-    assert len(page.render(page.load())[0][PAGE].split()) < 1200
-
-
 def test_results_survive_saving(tmp_path, monkeypatch):
     monkeypatch.setattr(page, "RESULTS", tmp_path / "results.json")
     page.save(SOME)

@@ -49,6 +49,13 @@ def test_an_entry_needs_a_reason_and_a_test(line, says):
         read_corrected(f"# a comment\n{line}", ["a::test_good"])
 
 
+@pytest.mark.parametrize("kind", ["wording", "addition"])
+def test_a_wording_or_an_addition_must_say_what_changed(kind):
+    assert read_corrected(f"a::test_good  {kind}: a line of status", ["a::test_good"]) == ["a::test_good"]
+    with pytest.raises(ValueError, match="no reason"):
+        read_corrected(f"a::test_good  {kind}:", ["a::test_good"])
+
+
 def test_a_clone_without_the_newest_release_is_told_what_to_fetch(tmp_path):
     subprocess.run(["git", "init", "-q", tmp_path], check=True)
     for commit, time in ("aaaaaaaa", 1), ("bbbbbbbb", 3), ("cccccccc", 2):

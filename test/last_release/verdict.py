@@ -5,6 +5,7 @@ from typing import NamedTuple
 from xml.etree import ElementTree
 
 CORRECTED = "test/releases/corrected"
+REASONS = "the wrong result that it expected, `wording: what was reworded` or `addition: what is new`"
 
 
 class Result(NamedTuple):
@@ -32,9 +33,8 @@ def read_corrected(text, tests):
     for number, line in enumerate(map(str.strip, text.splitlines()), 1):
         if line and not line.startswith("#"):
             name, *reason = re.split(r"\s{2,}", line)
-            if not reason:
-                raise ValueError(f"{CORRECTED}:{number}: no reason. Write the test's name, two spaces, and the wrong "
-                                 "result that it expected.")
+            if not re.sub(r"^(wording|addition)\b:?", "", "".join(reason)):
+                raise ValueError(f"{CORRECTED}:{number}: no reason. Write the test's name, two spaces, and {REASONS}.")
             if without_parameters(name) not in tests:
                 raise ValueError(f"{CORRECTED}:{number}: the last release has no end-to-end test {name}, allowed: a "
                                  "name like broker/test_x.py::test_name")
@@ -46,8 +46,8 @@ def problems(results, corrected):
     failed = [each for each in results if each.outcome == "failed"]
     for each in failed:
         if not {each.case, without_parameters(each.case)} & set(corrected):
-            yield (f"{each.text}\nBroken promise: {each.case} fails. Fix the program or, if the test expected a wrong "
-                   f"result, name that in {CORRECTED}.")
+            yield (f"{each.text}\nBroken promise: {each.case} fails. Fix the program, or list the test in "
+                   f"{CORRECTED} with {REASONS}.")
     tried = {without_parameters(each.case) for each in results if each.outcome != "skipped"}
     needed = {name for each in failed for name in (each.case, without_parameters(each.case))}
     for name in corrected:
