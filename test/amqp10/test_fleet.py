@@ -86,7 +86,7 @@ def test_another_logins_resend_needs_its_permission(fleet, begin, connect, site,
     line.start(b"order")
     receiver = worker(begin(line.daemon), line)
     got = receiver.receive()
-    other = connect(line.daemon, user=site.name("other"), password="word").session()
+    other = connect(line.daemon, username=site.name("other"), password="word").session()
     again = message(b"order", annotations=got.annotations, application={"tries": 1}, to=at(line.queue("a")))
     with contextlib.nullcontext() if tries else pytest.raises(Ended, match="unauthorized"):
         send(other, None, again)

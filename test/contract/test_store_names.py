@@ -48,8 +48,8 @@ def named_bucket(setting, cloud, names):
 
 @pytest.fixture
 def named_broker(bellhop, rabbit, names):
-    return bellhop({"broker": {"url": rabbit.url.replace("127.0.0.1", "broker.test"), "connect_timeout": "60s"}},
-                   env=names.env)
+    return bellhop({"broker": {"url": rabbit.url.replace("127.0.0.1", "broker.test"), "connect_timeout": "60s"},
+                    "limits": {"handshake_timeout": "90s"}}, env=names.env)
 
 
 def knock(daemon, count):

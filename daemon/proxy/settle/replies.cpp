@@ -53,7 +53,7 @@ bool Replies::begin_resend(Channel& channel) {
   if (is_tested && !*in.write_test->may_write) return true;  // the broker gets it, and refuses it
   auto begun = state_.shared.input_index.begin_resend(
       publish.exchange, publish.routing_key, in.content, state_.vhost,
-      is_tested || exchanges_.is_writable(publish) ? std::nullopt : std::optional(state_.login_id));
+      is_tested || exchanges_.is_writable(publish.exchange) ? std::nullopt : std::optional(state_.login_id));
   if (is_tested) in.write_test->hold.reset();
   if (begun.hold != nullptr) {
     in.write_test = std::make_shared<WriteTest>(WriteTest{std::move(begun.hold), {}});
