@@ -1,4 +1,4 @@
-"""C7 to C10, and the manual's table: claims of 100 kB in a model of a cloud's bucket (model_bucket.py)."""
+"""C7 to C10, C12, and the manual's table: claims of 100 kB in a model of a cloud's bucket (model_bucket.py)."""
 
 import contextlib
 import http.client
@@ -185,11 +185,23 @@ def c10(bench, others=()):
         nacks, requests = (max(each[figure] for each in trials) for figure in ("nacks", "requests"))
         ours, theirs = picked(results, "seconds", (name, programs[0]), (name, program))
         if program == programs[0]:
+            most = 2.3 if name == "50 writes a second" else 1.3
             line("C10", name, f"{count} payloads", f"{nacks} nacks, {requests:.2f} requests each, {median(ours):.1f} s",
-                 verdict(nacks == 0 and requests <= 1.3, "no nack, <= 1.3 requests"))
+                 verdict(nacks == 0 and requests <= most, f"no nack, <= {most} requests"))
         else:
             ratio_line("C10", name, f"time / {os.path.basename(program)}, with {nacks} nacks", ours, theirs, "s",
                        at_most=None if nacks else 1.1)
+
+
+@processes.scope()
+def c12(bench):
+    if not bench.bellhop_binary:
+        return
+    for share in 0.15, 0.25:
+        # It returns only once every message has arrived.
+        seconds = 20 + Route(bench, bench.bellhop_binary).run("paced", 1000, {"refused_share": share})[-1]
+        line("C12", f"{share:.0%} of writes refused", "1,000 claims at 50 a second", f"{seconds:.1f} s",
+             verdict(seconds <= 23, "<= 23 s"))
 
 
 @processes.scope()

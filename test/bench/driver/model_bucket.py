@@ -31,6 +31,7 @@ class Behaviour:
     fixed_s: float = 0  # instead of the random delay
     straggle_every: int = 0  # of each method
     fail_every: int = 0  # with 500 and 503 in turn
+    refused_share: float = 0  # of writes, at random
     writes_per_s: int = 0  # enforced for each tenth of a second
     link_bytes_per_s: int = 0  # for all connections together
     hangs: str = ""  # the next request of this method
@@ -55,6 +56,8 @@ class Behaviour:
             delay_s = self.fixed_s or MEDIAN_S[method] * self.random[method].lognormvariate(0, SIGMA)
             if self.fail_every and number % self.fail_every == 0:
                 return delay_s, (500, 503)[number // self.fail_every % 2]
+            if method == "PUT" and self.refused_share and self.random[method].random() < self.refused_share:
+                return delay_s, 503
             if method == "PUT" and self.writes_per_s:
                 if len(self.written_at) == self.written_at.maxlen and self.written_at[0] > time.monotonic() - 0.1:
                     return delay_s, 503
