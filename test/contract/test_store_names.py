@@ -88,7 +88,7 @@ def test_a_buckets_lookups_are_bounded_while_dns_is_down(named_bucket, cloud, na
     for _ in range(300):
         here.up.channel.publish("", here.side.queue, PAYLOAD)
     assert set(here.up.channel.confirms(300, timeout=60).values()) == {"nack"}
-    assert 100 < names.hung() < 220
+    assert 10 < names.hung() < 220  # a recent libcurl stops at 20 by itself
     names.set("release")
     wait_for_an_ack(here)
 
