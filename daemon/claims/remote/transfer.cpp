@@ -82,7 +82,12 @@ void RemoteTransfer::set_up(const TransferSettings& settings, const Signer* sign
   curl.easy_setopt(easy_, CURLOPT_UPLOAD_BUFFERSIZE, curl_buffer_bytes);
   if (request_.within_ms != 0)
     curl.easy_setopt(easy_, CURLOPT_TIMEOUT_MS, static_cast<long>(request_.within_ms));
-  if (request_.is_direct || has_direct_host(url)) curl.easy_setopt(easy_, CURLOPT_PROXY, "");
+  if (request_.is_direct || has_direct_host(url)) {
+    curl.easy_setopt(easy_, CURLOPT_PROXY, "");
+  } else {
+    curl.easy_setopt(easy_, CURLOPT_RESOLVER_START_FUNCTION, &RemoteTransfer::on_lookup);
+    curl.easy_setopt(easy_, CURLOPT_RESOLVER_START_DATA, this);
+  }
   authorities_.use_in(easy_);
   curl.easy_setopt(easy_, CURLOPT_WRITEFUNCTION, &RemoteTransfer::on_write);
   curl.easy_setopt(easy_, CURLOPT_WRITEDATA, this);
@@ -109,14 +114,29 @@ void RemoteTransfer::set_up(const TransferSettings& settings, const Signer* sign
   curl.easy_setopt(easy_, CURLOPT_HTTPHEADER, headers_);
 }
 
+bool RemoteTransfer::may_be_refused_by_proxy() const {
+  long tunnel_status = 0, port = 0;
+  loop_.curl().easy_getinfo(easy_, CURLINFO_HTTP_CONNECTCODE, &tunnel_status);
+  if (tunnel_status >= 300 || answer_.code == CURLE_COULDNT_RESOLVE_PROXY) return true;
+  std::string_view url = request_.url;
+  if (!take_prefix(url, "http://") || (answer_.status != 403 && answer_.status != 407)) return false;
+  // libcurl before 8.7 does not say whether it used a proxy, but another port than the URL's shows it.
+  loop_.curl().easy_getinfo(easy_, CURLINFO_PRIMARY_PORT, &port);
+  const std::string_view host = take_part(url, '/');
+  return port != whole_number<uint16_t>(host.substr(host.rfind(':') + 1)).value_or(80);
+}
+
 void RemoteTransfer::ended(CURLcode code) {
   running_ = false;
-  answer_.code = code;
+  answer_.code = is_lookup_refused_ ? CURLE_COULDNT_RESOLVE_HOST : code;  // libcurl's versions differ
   loop_.curl().easy_getinfo(easy_, CURLINFO_RESPONSE_CODE, &answer_.status);
   if (code == CURLE_SSL_CACERT_BADFILE)
     answer_.transport_error = "the certificate file " + authorities_.bundle() + " cannot be read as PEM";
+  else if (is_lookup_refused_)
+    answer_.transport_error = "Could not resolve host: the latest lookups have all failed";
   else if (code != CURLE_OK)
     answer_.transport_error = error_[0] != '\0' ? error_ : loop_.curl().easy_strerror(code);
+  if (may_be_refused_by_proxy()) answer_.proxy = shown_proxy_for(request_.url);
   const auto done = std::move(done_);
   done(std::move(answer_));
 }
@@ -156,6 +176,12 @@ size_t RemoteTransfer::on_read(char* into, size_t size, size_t count, void* self
   transfer.sent_bytes_ += got.value();
   transfer.answer_.sent_all = transfer.sent_bytes_ == whole;
   return got.value();
+}
+
+int RemoteTransfer::on_lookup(void*, void*, void* self) {
+  auto& transfer = *static_cast<RemoteTransfer*>(self);
+  transfer.is_lookup_refused_ = !transfer.loop_.admit_lookup();
+  return transfer.is_lookup_refused_ ? 1 : 0;
 }
 
 int RemoteTransfer::on_seek(void* self, curl_off_t offset, int origin) {
