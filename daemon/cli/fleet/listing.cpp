@@ -2,6 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "config/queue_names.h"
 #include "daemon/base/json_output.h"
 #include "daemon/base/text_table.h"
 #include "daemon/topology/topology.h"
@@ -58,6 +59,18 @@ std::string list_direct_consumers(const VhostView& view, Json& json) {
                       : text_table(rows, Columns::Align::left);
 }
 
+// By their names, since the list needs no file.
+std::string list_kept_queues(const VhostView& view, Json& json) {
+  std::vector<TableRow> rows{{"kept queue", "messages"}};
+  for (const auto& [name, queue] : view.queues) {
+    const bool is_kept = config::is_holding_queue(name) || name.ends_with(config::failed_queue_of(""));
+    if (!is_kept || name.starts_with(config::wait_prefix) || queue.messages == 0) continue;
+    json.push_back({{"queue", name}, {"messages", queue.messages}});
+    rows.push_back({printable(name), std::to_string(queue.messages)});
+  }
+  return json.empty() ? "" : "\n" + text_table(rows, Columns::Align::left);
+}
+
 bool has_binding(const VhostView& view, const Declaration& wanted) {
   const auto exchange = view.exchanges.find(wanted.exchange);
   return exchange != view.exchanges.end() &&
@@ -82,13 +95,14 @@ std::string list_missing_bindings(const config::Config& config, const VhostView&
 
 int print_fleet_listing(const config::Config& config, const VhostView& view, bool as_json,
                         std::ostream& out) {
-  Json sidecars = Json::array(), direct = Json::array(), missing = Json::array();
+  Json sidecars = Json::array(), direct = Json::array(), kept = Json::array(), missing = Json::array();
   const std::string text = list_sidecars(view, sidecars) + "\n" + list_direct_consumers(view, direct) +
-                           list_missing_bindings(config, view, missing);
+                           list_kept_queues(view, kept) + list_missing_bindings(config, view, missing);
   const Json all{{"ok", missing.empty()},
                  {"sidecars", sidecars},
                  {"direct_consumers", direct},
-                 {"missing_bindings", missing}};
+                 {"missing_bindings", missing},
+                 {"kept_queues", kept}};
   out << (as_json ? json_output(all) : text);
   return missing.empty() ? 0 : 1;
 }

@@ -1,5 +1,5 @@
-// `bellhop fleet` alone: a virtual host's sidecars, the consumers without one, and the bindings that an
-// external topology lacks.
+// `bellhop fleet` alone: a virtual host's sidecars, the consumers without one, the kept queues that hold
+// messages, and the bindings that an external topology lacks.
 #pragma once
 
 #include <ostream>

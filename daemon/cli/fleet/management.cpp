@@ -92,7 +92,8 @@ class VhostReader {
   }
 
   void read_queues() {
-    page_through("queues/" + vhost_ + "?columns=name,arguments,policy,consumers", [this](const Json& item) {
+    const std::string path = "queues/" + vhost_ + "?columns=name,arguments,policy,consumers,messages";
+    page_through(path, [this](const Json& item) {
       VhostView::Queue& queue = view_.queues[item.at("name").get<std::string>()];
       queue.dead_letter_exchange = setting(item, "x-", "dead-letter-exchange");
       queue.dead_letter_key = setting(item, "x-", "dead-letter-routing-key");
@@ -100,6 +101,8 @@ class VhostReader {
                       definitions_[text_at(item, "policy").value_or("")].contains("message-ttl");
       if (const Json& count = member_at(item, "consumers"); count.is_number_unsigned())
         queue.consumer_count = count.get<size_t>();
+      if (const Json& count = member_at(item, "messages"); count.is_number_unsigned())
+        queue.messages = count.get<uint64_t>();
     });
   }
 

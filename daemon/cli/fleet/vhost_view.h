@@ -24,6 +24,7 @@ struct VhostView {
   struct Queue {
     std::optional<std::string> dead_letter_exchange, dead_letter_key;
     bool has_ttl = false;
+    uint64_t messages = 0;
     std::optional<size_t> consumer_count;  // the queue's own; nothing: it has no statistics
     std::vector<std::string> consumers;    // the name of each one's connection; empty if unknown
   };
