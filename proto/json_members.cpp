@@ -52,6 +52,31 @@ bool is_json(std::string_view json_text, int depth_max) {
   return json::accept(json_text.begin(), json_text.end());
 }
 
+Result<void> check_json_limits(std::string_view text, size_t members_max) {
+  const auto beyond = [](size_t limit, const char* unit) {
+    return Error{"the answer exceeds the limit of " + std::to_string(limit) + " " + unit};
+  };
+  if (text.size() > json_answer_bytes_max) return beyond(json_answer_bytes_max >> 20, "MiB");
+  Scanner scanner;
+  std::vector<size_t> members;  // of each open object or array
+  size_t values = 1;
+  for (const char c : text) {
+    if (!scanner.is_structure(c)) continue;
+    const bool opens = c == '{' || c == '[';
+    if ((opens || c == ',') && ++values > json_answer_values_max)
+      return beyond(json_answer_values_max, "values");
+    if (opens) {
+      if (members.size() == json_answer_depth_max) return beyond(json_answer_depth_max, "levels of nesting");
+      members.push_back(0);
+    } else if ((c == '}' || c == ']') && !members.empty()) {
+      members.pop_back();
+    } else if (c == ':' && !members.empty() && ++members.back() > members_max) {
+      return beyond(members_max, "members in one object");
+    }
+  }
+  return {};
+}
+
 bool is_json_object(std::string_view value) {
   return value.starts_with('{');
 }

@@ -2,10 +2,13 @@
 // number of any precision, a key that is there twice), which parsing into values and back would lose.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "proto/result.h"
 
 namespace bellhop::proto {
 
@@ -18,6 +21,17 @@ struct JsonMember {
 
 // Whether the text is JSON in UTF-8, nested at most depth_max deep. A root object or array has depth 1.
 bool is_json(std::string_view json, int depth_max);
+
+// The limits of a JSON answer that a command reads (docs/limits.md, "JSON answers").
+inline constexpr size_t json_answer_bytes_max = size_t{64} << 20;
+inline constexpr size_t json_answer_values_max = 4'000'000;
+inline constexpr size_t json_answer_depth_max = 256;
+// For nlohmann::ordered_json, which compares each name of an object with all before it.
+inline constexpr size_t ordered_json_members_max = 10'000;
+
+// Call it before a parser builds values. The error names the limit that `text` exceeds. The syntax is not
+// checked.
+Result<void> check_json_limits(std::string_view text, size_t members_max = SIZE_MAX);
 
 // The parts of one value. Precondition of each: the value is part of a text for which is_json() returned
 // true.

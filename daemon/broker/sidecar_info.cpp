@@ -3,6 +3,7 @@
 #include <mutex>
 #include <nlohmann/json.hpp>
 
+#include "proto/json_members.h"
 #include "proto/table.h"
 
 namespace bellhop {
@@ -37,6 +38,7 @@ std::string property_text(const SidecarInfo& info) {
 }  // namespace
 
 std::optional<SidecarInfo> parse_sidecar_info(const std::string& text) {
+  if (text.size() > 8192 || !proto::is_json(text, 16)) return std::nullopt;  // any client can write it
   try {
     const Json all = Json::parse(text);
     SidecarInfo info{all.at("service").get<std::string>(), all.at("version").get<std::string>()};

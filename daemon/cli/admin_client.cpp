@@ -11,6 +11,7 @@
 
 #include "daemon/httpio/curl_library.h"
 #include "daemon/os/file_descriptor.h"
+#include "proto/json_members.h"
 
 namespace bellhop {
 
@@ -20,6 +21,7 @@ struct Followed {
   const CurlLibrary& curl;
   CURL* request;
   const AdminClient::OnBytes& on_bytes;
+  size_t bytes_max;
   AdminClient::Answer answer;
   bool was_ended = false;  // by on_bytes
 };
@@ -30,7 +32,7 @@ size_t follow_bytes(char* bytes, size_t one, size_t count, void* raw) {
   followed.curl.easy_getinfo(followed.request, CURLINFO_RESPONSE_CODE, &followed.answer.status);
   if (followed.answer.status != 200 || !followed.on_bytes) {
     followed.answer.body += text;
-    return text.size();
+    return followed.answer.body.size() <= followed.bytes_max ? text.size() : 0;
   }
   if (followed.on_bytes(text)) return text.size();
   followed.was_ended = true;
@@ -76,7 +78,9 @@ Result<AdminClient::Answer> AdminClient::ask(const std::string& path, const std:
   const CurlLibrary& curl = *library.value();
   const std::unique_ptr<CURL, decltype(curl.easy_cleanup)> request(curl.easy_init(), curl.easy_cleanup);
   if (request == nullptr) return Error{"libcurl cannot create a request"};
-  Followed followed{curl, request.get(), on_bytes, {}};
+  // No POST is answered with JSON, and the spool's answer holds whole messages.
+  const bool is_get = body == nullptr;
+  Followed followed{curl, request.get(), on_bytes, is_get ? proto::json_answer_bytes_max : SIZE_MAX, {}};
   const std::string url = "http://bellhop" + path;
   curl.easy_setopt(request.get(), CURLOPT_UNIX_SOCKET_PATH, socket_.c_str());
   curl.easy_setopt(request.get(), CURLOPT_URL, url.c_str());
@@ -85,11 +89,15 @@ Result<AdminClient::Answer> AdminClient::ask(const std::string& path, const std:
   curl.easy_setopt(request.get(), CURLOPT_TIMEOUT_MS, static_cast<long>(within_ms));
   curl.easy_setopt(request.get(), CURLOPT_WRITEFUNCTION, follow_bytes);
   curl.easy_setopt(request.get(), CURLOPT_WRITEDATA, &followed);
-  if (body != nullptr) {
+  if (!is_get) {
     curl.easy_setopt(request.get(), CURLOPT_POSTFIELDSIZE, static_cast<long>(body->size()));
     curl.easy_setopt(request.get(), CURLOPT_POSTFIELDS, body->c_str());
   }
   const CURLcode code = curl.easy_perform(request.get());
+  if (is_get) {
+    const auto within = proto::check_json_limits(followed.answer.body, proto::ordered_json_members_max);
+    if (!within) return Error{socket_ + ": " + within.error()};
+  }
   if (code != CURLE_OK && on_bytes && !followed.was_ended) {
     return Error{fmt::format("the answer from {} broke off: {}; bellhop has ended, or was killed", socket_,
                              curl.easy_strerror(code))};

@@ -8,11 +8,14 @@
 
 #include "daemon/base/problem_lines.h"
 #include "daemon/log/log.h"
+#include "proto/json_members.h"
 #include "proto/percent.h"
 
 namespace bellhop {
 
 namespace {
+
+constexpr size_t tap_line_bytes_max = size_t{4} << 20;
 
 // Whole lines are written at once, so nothing is left to do.
 void end_at_once(int) {
@@ -48,6 +51,7 @@ int tap(const AdminClient& client, const TapOptions& options, std::ostream& out,
   std::string pending;
   uint64_t lines = 0;
   bool is_done = false;
+  Result<void> within;
   const auto on_bytes = [&](std::string_view bytes) {
     pending += bytes;
     std::string shown;
@@ -55,17 +59,21 @@ int tap(const AdminClient& client, const TapOptions& options, std::ostream& out,
       const std::string line = pending.substr(0, end);
       pending.erase(0, end + 1);
       if (line.empty()) continue;
+      within = proto::check_json_limits(line, proto::ordered_json_members_max);
+      if (!within) break;
       shown += (options.as_json ? line : tap_text(line)) + "\n";
       if (!is_missed(line)) is_done = ++lines == options.lines_max;
     }
     out << shown;
     out.flush();
-    return !is_done && out.good();
+    if (pending.size() > tap_line_bytes_max) within = Error{"a line exceeds the limit of 4 MiB"};
+    return within && !is_done && out.good();
   };
   const std::string path =
       "/tap" + (options.route.empty() ? "" : "?route=" + proto::percent_encoded(options.route));
   const auto answer = client.follow(path, on_bytes);
   if (!answer) return fail_with(1, err, answer.error());
+  if (!within) return fail_with(1, err, within.error());
   if (answer.value().status != 200) {
     err << "bellhop: " << answer.value().body;
     return 1;

@@ -9,6 +9,7 @@
 #include "daemon/claims/remote/environment.h"
 #include "daemon/claims/remote/plain_request.h"
 #include "proto/base64.h"
+#include "proto/json_members.h"
 #include "proto/percent.h"
 #include "proto/text.h"
 
@@ -16,10 +17,11 @@ namespace bellhop {
 
 namespace {
 
-using Json = nlohmann::ordered_json;
+using Json = nlohmann::json;  // ordered_json takes quadratic time for a large object
 
 constexpr uint32_t management_answer_ms_max = 60'000;
-constexpr size_t management_answer_bytes_max = size_t{256} << 20;
+constexpr size_t management_bytes_max = size_t{512} << 20;  // of all answers together
+constexpr size_t management_page_items = 500, management_items_max = 1'000'000;
 
 // RabbitMQ writes [] for some empty objects, so a member of anything else is null.
 const Json& member_at(const Json& object, const char* key) {
@@ -144,6 +146,7 @@ class VhostReader {
   void read_links(const std::string& connection) {
     if (!problem_.empty()) return;
     const RemoteAnswer answer = request("connections/" + proto::percent_encoded(connection) + "/sessions");
+    if (!problem_.empty()) return;
     if (answer.code != CURLE_OK) problem_ = access_.url + ": " + answer.transport_error;
     if (!answer.ok()) return;
     for (const Json& session : Json::parse(answer.body)) {
@@ -165,10 +168,16 @@ class VhostReader {
 
   // Some versions answer with the whole list instead of a page.
   void page_through(const std::string& path, const std::function<void(const Json&)>& take) {
-    for (size_t page = 1, pages = 1; page <= pages; ++page) {
-      const Json answer = get(fmt::format("{}&page={}&page_size=500", path, page));
+    for (size_t page = 1, pages = 1, count = 0; page <= pages; ++page) {
+      const Json answer = get(fmt::format("{}&page={}&page_size={}", path, page, management_page_items));
       pages = answer.is_array() ? 1 : answer.at("page_count").get<size_t>();
-      for (const Json& item : answer.is_array() ? answer : answer.at("items")) take(item);
+      const Json& items = answer.is_array() ? answer : answer.at("items");
+      count += items.size();
+      if (constexpr size_t pages_max = management_items_max / management_page_items;
+          pages > pages_max || count > management_items_max)
+        return fail(path, fmt::format("the list exceeds the limit of {} pages or {} items", pages_max,
+                                      management_items_max));
+      for (const Json& item : items) take(item);
     }
   }
 
@@ -176,22 +185,33 @@ class VhostReader {
   Json get(const std::string& path) {
     if (!problem_.empty()) return Json::array();
     const RemoteAnswer answer = request(path);
+    if (!problem_.empty()) return Json::array();
     if (answer.ok()) return Json::parse(answer.body);
-    problem_ = access_.url + "/api/" + path.substr(0, path.find('?')) + ": " + refusal(answer, path);
+    fail(path, refusal(answer, path));
     return Json::array();
   }
 
+  void fail(const std::string& path, const std::string& why) {
+    problem_ = access_.url + "/api/" + path.substr(0, path.find('?')) + ": " + why;
+  }
+
+  // An answer beyond a limit sets the problem, and must not be parsed.
   RemoteAnswer request(const std::string& path) {
     const std::string login = proto::padded_base64(as_bytes(access_.user + ":" + access_.password));
     const RemoteRequest wanted{.url = access_.url + "/api/" + path,
                                .headers = {"authorization: Basic " + login},
-                               .answer_bytes_max = management_answer_bytes_max,
+                               .answer_bytes_max = proto::json_answer_bytes_max + 1,
                                .within_ms = management_answer_ms_max};
     const auto promise = std::make_shared<std::promise<RemoteAnswer>>();
     loop_.post([this, wanted, promise] {
       requests_.start(wanted, [promise](const RemoteAnswer& answer) { promise->set_value(answer); });
     });
-    return promise->get_future().get();
+    RemoteAnswer answer = promise->get_future().get();
+    if (const auto within = proto::check_json_limits(answer.body); !within) fail(path, within.error());
+    read_bytes_ += answer.body.size();
+    if (read_bytes_ > management_bytes_max)
+      fail(path, fmt::format("the answers exceed the limit of {} MiB in all", management_bytes_max >> 20));
+    return answer;
   }
 
   std::string refusal(const RemoteAnswer& answer, const std::string& path) const {
@@ -215,6 +235,7 @@ class VhostReader {
   PlainRequests requests_;
   std::map<std::string, Json> definitions_;  // by policy
   VhostView view_;
+  size_t read_bytes_ = 0;
   std::string problem_;
 };
 

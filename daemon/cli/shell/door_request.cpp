@@ -14,6 +14,7 @@
 #include "daemon/cli/admin_client.h"
 #include "daemon/httpio/curl_library.h"
 #include "daemon/os/errno_text.h"
+#include "proto/json_members.h"
 #include "proto/text.h"
 
 namespace bellhop {
@@ -62,7 +63,7 @@ size_t take_body(char* bytes, size_t, size_t count, void* raw) {
   transfer.curl.easy_getinfo(transfer.handle, CURLINFO_RESPONSE_CODE, &status);
   if (status != 200 || transfer.request.payload_fd < 0) {
     transfer.answer.body.append(bytes, count);
-    return count;
+    return transfer.answer.body.size() <= proto::json_answer_bytes_max ? count : 0;
   }
   const auto written = write_fully(transfer.request.payload_fd, {bytes, count});
   if (!written) transfer.answer.problem = "cannot write the payload: " + written.error();
@@ -150,7 +151,9 @@ DoorAnswer ask_door(const std::string& socket, const DoorRequest& request) {
   const std::unique_ptr<CURL, decltype(curl.easy_cleanup)> handle(curl.easy_init(), curl.easy_cleanup);
   Transfer transfer{curl, handle.get(), request, answer, bytes_left_in(request.body_fd)};
   const CURLcode code = handle == nullptr ? CURLE_FAILED_INIT : perform(socket, transfer);
-  if (code == CURLE_OK) {
+  if (const auto within = proto::check_json_limits(answer.body); !within) {
+    answer.problem = socket + ": " + within.error();
+  } else if (code == CURLE_OK) {
     curl.easy_getinfo(handle.get(), CURLINFO_RESPONSE_CODE, &answer.status);
     if (answer.status / 100 != 2) answer.problem = refusal_in(answer);
   } else if (const int error = code == CURLE_COULDNT_CONNECT ? try_to_connect(socket) : 0; error != 0) {
