@@ -216,6 +216,7 @@ slip:
   # Where an itinerary that a message carries may send it. Default: the exchanges that this file names (pipelines, and routes'
   # match, to and itinerary). The default exchange only when "" is written here.
   allowed_exchanges: [orders-events, fulfilment]
+  envelope: none                    # default; acemq: each hop of an itinerary gets a new x-acemq-id
 
 consume:
   undeliverable: park               # default; reject: without requeue, so without a dead-letter exchange it drops

@@ -449,6 +449,7 @@ struct Config {
   std::vector<QueueRule> queues;
   KeptQueues kept_queues = KeptQueues::classic;
   std::vector<std::string> slip_allowed_exchanges;  // with the default already worked out
+  bool slip_envelope = false;                       // each hop of an itinerary gets a new x-acemq-id
   bool undeliverable_reject = false;
   std::vector<std::string> consume_stores;  // which stores a delivery may be fetched from; empty: all
   uint32_t hold_max_ms = 600000;

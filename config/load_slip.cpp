@@ -42,6 +42,7 @@ void load_slip(Section& root, Config& config) {
   } else {
     std::ranges::for_each(named_exchanges(config), allow);
   }
+  section.read_choice<bool>("envelope", config.slip_envelope, {{"none", false}, {"acemq", true}});
   section.finish();
 }
 

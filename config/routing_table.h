@@ -100,6 +100,7 @@ class RoutingTable {
   // The plan may be an earlier table's. Nothing where this one has no such pipeline.
   PipelineStep step_of(const QueuePlan& plan) const;
   bool may_send_to(std::string_view exchange) const;  // slip.allowed_exchanges
+  bool renews_itinerary_ids() const { return config_->slip_envelope; }
   // False: find() depends on exchange and key alone.
   bool matches_on_headers() const { return matches_on_headers_; }
 

@@ -378,6 +378,7 @@ void print_itineraries(const config::Config& config, Report& report) {
   if (!is_among("", allowed))
     line += "; to queues by the default exchange only when slip.allowed_exchanges lists \"\"";
   report.line(line);
+  if (config.slip_envelope) report.line("each hop of an itinerary gets a new x-acemq-id");
 }
 
 void print_spool(const config::Spool& spool, Report& report) {

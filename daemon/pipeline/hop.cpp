@@ -25,12 +25,14 @@ void take_address(HeaderRewrite& hop, const proto::ContentHeader& input) {
 }
 
 // For `envelope: acemq`. A hop that is repeated gets the same id.
-void renew_envelope_id(HeaderRewrite& hop, const ParsedHeader& input, const proto::SlipHeaders& slip) {
+void renew_envelope_id(HeaderRewrite& hop, const ParsedHeader& input, std::string_view run_id,
+                       uint64_t position) {
   std::string_view cause = header_text(input.table, "x-acemq-id");
   if (cause.empty()) cause = input.text(proto::message_id);
-  if (cause.empty()) cause = slip.run_id;
+  if (cause.empty()) cause = run_id;
+  if (cause.empty()) return;  // all such messages would get the same id
   PayloadHash hash;
-  hash.update(as_bytes(std::string(cause) + ":" + std::to_string(slip.position)));
+  hash.update(as_bytes(std::string(cause) + ":" + std::to_string(position)));
   std::string id = hash.hex();
   id[12] = id[16] = '8';  // a UUID of version 8 (RFC 9562)
   for (const size_t at : {20U, 16U, 12U, 8U}) id.insert(at, 1, '-');
@@ -59,8 +61,12 @@ Republish hop_of(const StepResult& result, NextStop& next, const config::ClaimCh
   }
   if (result.address != nullptr) take_address(hop, *result.address);
   if (next.is_finished) set_encoded(hop.header, proto::reply_to, {});
-  if (next.pipeline != nullptr && next.pipeline->envelope)
-    renew_envelope_id(hop, result.input, KnownFields(next.fields).slip);
+  if (next.envelope_position) {
+    renew_envelope_id(hop, result.input, {}, *next.envelope_position);
+  } else if (next.pipeline != nullptr && next.pipeline->envelope) {
+    const KnownFields known(next.fields);
+    renew_envelope_id(hop, result.input, known.slip.run_id, known.slip.position);
+  }
   rename_for_publishing(hop, broker_user);
 
   if (result.body_from == BodyFrom::input)

@@ -108,6 +108,7 @@ Result<NextStop> next_stop(KnownFields known, std::string_view routing_key, cons
     if (!next.was_finished) itinerary.value().advance(proto::utc_seconds(now_s));
     next.is_finished = ends_early || itinerary.value().is_finished();
     proto::put_field(next.fields, proto::itinerary_header, itinerary.value().to_json());
+    if (routing.renews_itinerary_ids()) next.envelope_position = itinerary.value().done().size();
     if (next.is_finished) return next;
     auto to = destination_of(*itinerary.value().current(), routing);
     if (!to) return Error{to.error()};

@@ -37,6 +37,7 @@ struct NextStop {
   bool is_undoing = false;
   Destination to;
   Buffer fields;  // encoded: a declared route with its companions (undo.h), or the itinerary
+  std::optional<uint64_t> envelope_position;  // of an itinerary under slip.envelope: the stops that are done
 };
 
 // The stop that a message which already carries a slip is at. Nothing: it carries none, or one that is
