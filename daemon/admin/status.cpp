@@ -8,6 +8,7 @@
 #include "config/fails_to.h"
 #include "config/queue_plan.h"
 #include "config/rules_hash.h"
+#include "daemon/admin/large_bodies_json.h"
 #include "daemon/admin/process_numbers.h"
 #include "daemon/base/fixed_wait.h"
 #include "daemon/base/json_output.h"
@@ -259,6 +260,7 @@ std::string status_json(const AdminSources& sources, bool with_texts, const nloh
                    {"connects", {{"ok", meter.connects()}, {"failed", meter.failed_connects()}}}};
   out["routes"] = routes(names, totals);
   out["sizes"] = publish_sizes(names, totals);
+  out["large_bodies"] = large_bodies_json(meter.large_bodies());
   out["publishes_dropped"] = meter.dropped_publishes();
   out["stores"] = stores(sources);
   const auto config = sources.config();

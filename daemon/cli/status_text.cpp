@@ -10,6 +10,7 @@
 #include "daemon/base/size_text.h"
 #include "daemon/base/text_table.h"
 #include "daemon/cli/depths_text.h"
+#include "daemon/cli/large_bodies_text.h"
 #include "daemon/problems/problem_list.h"
 #include "daemon/problems/problem_text.h"
 
@@ -238,7 +239,8 @@ Result<std::string> status_text(const std::string& json) {
                        size_text(memory.at("resident_bytes").get<uint64_t>()),
                        size_text(memory.at("inflight_bytes").get<uint64_t>()),
                        size_text(memory.at("scratch_bytes").get<uint64_t>())) +
-           routes(status) + size_shares(status) + stores(status) + steps(status) + sessions(status);
+           routes(status) + size_shares(status) + large_bodies_text(status) + stores(status) + steps(status) +
+           sessions(status);
   } catch (const Json::exception& error) {
     return Error{std::string("the running bellhop sent an answer that this version cannot read (") +
                  error.what() + "); `bellhop status --json` prints it"};

@@ -43,6 +43,7 @@ class Meter {
   const StoreMeter& store(size_t number) const;
   HttpMeter& http() { return http_; }
   const HttpMeter& http() const { return http_; }
+  const LargeBodies& large_bodies() const { return large_bodies_; }
 
   // No queue took a message, and neither a nack nor a return tells its publisher which.
   void dropped_unroutable() { unroutable_.fetch_add(1); }
@@ -124,6 +125,7 @@ class Meter {
   void ends(SessionMeter& session);
 
   HttpMeter http_;
+  LargeBodies large_bodies_;
   SpanCounts spans_;
   RequeueLoops requeue_loops_;
   std::array<Refusals, 2> refusals_{Refusals("sessions"), Refusals("tcp_sessions")};

@@ -4,6 +4,7 @@
 
 #include "config/queue_plan.h"
 #include "daemon/metrics/meter.h"
+#include "proto/method.h"
 
 namespace bellhop {
 
@@ -78,6 +79,11 @@ StepTimeCounters& SessionMeter::times(const std::string& pipeline, const std::st
 
 void SessionMeter::awaits(const config::QueuePlan* plan) {
   if (plan != nullptr && !plan->step.empty()) times(plan->pipeline, plan->step);
+}
+
+void SessionMeter::note_large_body(const std::string& vhost, const proto::Publish& publish,
+                                   uint64_t body_bytes) {
+  meter_.large_bodies_.count(vhost, publish.exchange, publish.routing_key, body_bytes);
 }
 
 void SessionMeter::hopped(const std::string& pipeline, const std::string& step, HopOutcome outcome) {

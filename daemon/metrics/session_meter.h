@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "daemon/metrics/counter.h"
+#include "daemon/metrics/large_bodies.h"
 #include "daemon/metrics/long_waits.h"
 #include "daemon/metrics/metric_names.h"
 
@@ -21,6 +22,9 @@ namespace bellhop {
 
 namespace config {
 struct QueuePlan;
+}
+namespace proto {
+struct Publish;
 }
 
 // The upper bounds of the buckets of publishes' sizes; a last bucket has all larger ones.
@@ -151,6 +155,9 @@ class SessionMeter {
     RouteCounters* const known = routes_[route_number].get();
     return {known != nullptr ? known : &make_route(route_number), now_ms};
   }
+  void note_target(const std::string& vhost, const proto::Publish& publish, uint64_t body_bytes) {
+    if (body_bytes >= LargeBodies::body_bytes_min) note_large_body(vhost, publish, body_bytes);
+  }
   // The publish has no confirm to wait for, or will have none.
   void settle(const PublishMark& mark, PublishOutcome outcome) {
     if (mark.route != nullptr) mark.route->settled(outcome);
@@ -193,6 +200,8 @@ class SessionMeter {
   void add_to(Totals& sum) const;
 
  private:
+  [[gnu::cold]] void note_large_body(const std::string& vhost, const proto::Publish& publish,
+                                     uint64_t body_bytes);
   friend class Meter;
   RouteCounters& make_route(size_t number);
   size_t step_number(const std::string& pipeline, const std::string& step);

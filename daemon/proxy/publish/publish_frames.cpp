@@ -250,6 +250,7 @@ void PublishFrames::begin_relay(Channel& channel, const config::Plan& plan, bool
   if (stamped.refused_code != 0)
     return refuse(channel, &plan, stamped.refused_code, std::move(stamped.refused_text));
   entry.record.mark = state_.meter.begin_publish(plan.counter, in.body_bytes);
+  state_.meter.note_target(state_.vhost, in.publish, in.body_bytes);
   in.stage = PublishAssembly::Stage::relaying;
   if (is_direct) {
     if (!in.start.empty()) to_broker_.append(in.start);

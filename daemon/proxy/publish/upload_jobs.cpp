@@ -86,6 +86,7 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
   if (job->running != nullptr) job->body_hash = std::make_shared<PayloadHash>();
   if (in.hop && !drops_body && BodyFacts::are_in(in.content)) job->body_facts = std::make_shared<BodyFacts>();
   if (!in.hop) job->mark = state_.meter.begin_publish(plan.counter, in.body_bytes);
+  if (!in.hop) state_.meter.note_target(state_.vhost, in.publish, in.body_bytes);
   job->memory = MemoryLease(memory_, store == nullptr ? MemoryUse::arriving_hop : MemoryUse::publish, 0);
   if (store == nullptr) {
     job->reserved = std::move(reserved);

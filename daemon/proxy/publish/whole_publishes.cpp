@@ -56,6 +56,7 @@ bool WholePublishes::send(Channel& channel, const proto::WholePublish& whole) {
     to_broker_.relay(whole.body());
   }
   record.mark = state_.meter.begin_publish(last.plan->counter, body.size());
+  state_.meter.note_target(state_.vhost, last.publish, body.size());
   writer_.book(channel, std::move(record));
   return true;
 }

@@ -32,6 +32,7 @@ bool Resends::is_comparing(const std::shared_ptr<PublishJob>& job) {
     alive->reply.reset();
     alive->hop = false;
     alive->mark = state_.meter.begin_publish(alive->plan != nullptr ? alive->plan->counter : 0, body_bytes);
+    state_.meter.note_target(state_.vhost, proto::decode_publish(alive->method()).value(), body_bytes);
   };
   reply->resend->compare({body_bytes, reply->hash->hex()}, [own = executor_, on_answer](bool is_same) {
     own->post([on_answer, is_same] { on_answer(is_same); });
