@@ -112,10 +112,13 @@ void add_fleet(Commands& commands) {
         if (to->management.empty()) to->management = variable_value("BELLHOP_MANAGEMENT");
         if (to->management.empty())
           return commands.wrong_usage("fleet needs --management URL, or BELLHOP_MANAGEMENT");
-        if (to->exchange && to->queue) return commands.wrong_usage("--exchange excludes --queue");
-        if (to->key && !to->exchange) return commands.wrong_usage("--key needs --exchange");
+        if (!to->exchanges.empty() && !to->queues.empty())
+          return commands.wrong_usage("--exchange excludes --queue");
+        if (to->key && to->exchanges.empty()) return commands.wrong_usage("--key needs --exchange");
         if (!to->trusted.empty() && !to->judges())
           return commands.wrong_usage("--trust needs --exchange or --queue");
+        if (!to->trusted_patterns.empty() && !to->judges())
+          return commands.wrong_usage("--trust-matching needs --exchange or --queue");
         const auto found = find_config_or_ask(location);
         if (found && !found.value() && !to->judges()) return show_fleet(nullptr, *to, std::cout, std::cerr);
         return commands.with_config(found, "--config", [to](const config::Source& source) {
@@ -127,17 +130,20 @@ void add_fleet(Commands& commands) {
                   "RabbitMQ's management API, as in https://rabbitmq:15671 (BELLHOP_MANAGEMENT)")
       ->type_name("URL");
   command.add_option("--vhost", to->vhost, "The virtual host, if not the configuration's")->type_name("NAME");
-  add_optional(command, "--exchange", to->exchange, "EXCHANGE",
-               "Judge each queue that a publish to it can reach");
+  const auto add_repeatable = [&command](const char* name, std::vector<std::string>& values, const char* type,
+                                         const char* help) {
+    command.add_option(name, values, help)->type_name(type)->allow_extra_args(false);
+  };
+  add_repeatable("--exchange", to->exchanges, "EXCHANGE", "Judge each queue that a publish to it can reach");
   add_optional(command, "--key,--routing-key", to->key, "KEY", "Only with this routing key");
-  add_optional(command, "--queue", to->queue, "QUEUE", "Judge this queue");
-  command.add_option("--trust", to->trusted, "Take this queue's consumers to read claims")
-      ->type_name("QUEUE")
-      ->allow_extra_args(false);
+  add_repeatable("--queue", to->queues, "QUEUE", "Judge this queue");
+  add_repeatable("--trust", to->trusted, "QUEUE", "Take this queue's consumers to read claims");
+  add_repeatable("--trust-matching", to->trusted_patterns, "REGEX",
+                 "Trust each queue whose name matches, as with grep -E");
   add_json(command, to->json);
   command.footer(
       "Run it beside the publisher, with its file. It only reads. The login is the URL's, else the file's,\n"
-      "and needs the tag monitoring.\n\n"
+      "and needs the tag monitoring. --exchange, --queue and the --trust flags may be repeated.\n\n"
       "Exit codes: 0 all verdicts are yes, 1 one is not, a binding is missing or the broker cannot be "
       "asked,\n"
       "2 wrong usage or configuration.");

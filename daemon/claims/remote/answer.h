@@ -30,7 +30,7 @@ struct RemoteAnswer {
   std::string content_range, content_type, content_encoding;
   std::string date;         // the service's clock, as it wrote it
   std::string retry_after;  // as the service wrote it
-  std::string last_modified, content_md5;
+  std::string last_modified, content_md5, location;
   std::map<std::string, std::string> extensions;  // the fields named x-..., in lower case
   std::string body;       // an error's, or a small answer's; at most what its request keeps
   bool sent_all = false;  // the whole request was handed to the connection

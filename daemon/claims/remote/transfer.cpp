@@ -25,6 +25,7 @@ constexpr Field fields[] = {{"etag", &RemoteAnswer::etag},
                             {"content-encoding", &RemoteAnswer::content_encoding},
                             {"content-md5", &RemoteAnswer::content_md5},
                             {"date", &RemoteAnswer::date},
+                            {"location", &RemoteAnswer::location},
                             {"retry-after", &RemoteAnswer::retry_after},
                             {"last-modified", &RemoteAnswer::last_modified}};
 

@@ -16,11 +16,11 @@ namespace bellhop {
 
 struct FleetOptions {
   std::string management, vhost;
-  std::optional<std::string> exchange, key, queue;
-  std::vector<std::string> trusted;
+  std::optional<std::string> key;
+  std::vector<std::string> exchanges, queues, trusted, trusted_patterns;
   bool json = false;
 
-  bool judges() const { return exchange || queue; }
+  bool judges() const { return !exchanges.empty() || !queues.empty(); }
 };
 
 // Returns the exit code. `source` may be null unless options.judges().

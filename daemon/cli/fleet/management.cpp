@@ -23,6 +23,9 @@ constexpr uint32_t management_answer_ms_max = 60'000;
 constexpr size_t management_bytes_max = size_t{512} << 20;  // of all answers together
 constexpr size_t management_page_items = 500, management_items_max = 1'000'000;
 
+constexpr const char* amqp_port_advice =
+    "; this looks like the AMQP port, but the management API has its own, usually 15672, or 15671 with https";
+
 // RabbitMQ writes [] for some empty objects, so a member of anything else is null.
 const Json& member_at(const Json& object, const char* key) {
   static const Json none;
@@ -215,10 +218,19 @@ class VhostReader {
   }
 
   std::string refusal(const RemoteAnswer& answer, const std::string& path) const {
-    if (answer.code != CURLE_OK) return answer.transport_error;
+    if (answer.code != CURLE_OK) {
+      // An AMQP listener answers with its protocol header, which libcurl takes for HTTP/0.9.
+      const bool may_be_amqp = answer.code == CURLE_UNSUPPORTED_PROTOCOL ||
+                               answer.code == CURLE_WEIRD_SERVER_REPLY || access_.url.ends_with(":5672") ||
+                               access_.url.ends_with(":5671");
+      return answer.transport_error + (may_be_amqp ? amqp_port_advice : "");
+    }
     const auto reason = text_at(Json::parse(answer.body, nullptr, false), "reason");
     std::string text =
         fmt::format("status {}{}", answer.status, reason ? " (" + printable(*reason) + ")" : "");
+    if (answer.status / 100 == 3)
+      text += "; it redirects to '" + printable(answer.location.substr(0, answer.location.find('?'))) +
+              "', and the login follows no redirect: give the API's own URL";
     if (answer.status == 401)
       text += "; user '" + access_.user +
               "' needs its password, the tag `monitoring`, and permissions in the virtual host, which may be "
@@ -226,6 +238,8 @@ class VhostReader {
     if (answer.status == 404) text += "; check the URL, --vhost, and that the user has permissions there";
     if (answer.status == 400 && path.starts_with("consumers/"))
       text += "; RabbitMQ lists consumers only while its management statistics and metrics collector are on";
+    if (answer.status / 100 == 4 && path.find("%2F") != std::string::npos)
+      text += "; or a proxy decodes the %2F in this path, which must reach RabbitMQ unchanged";
     return text;
   }
 
@@ -244,6 +258,9 @@ class VhostReader {
 Result<ManagementAccess> management_access(std::string_view url, const config::Broker& broker) {
   const Error malformed{
       "the management URL is not http[s]://[user:password@]host[:port][/prefix], with %25 for a %"};
+  url = trimmed(url);
+  if (url.starts_with("amqp")) return Error{malformed.text + amqp_port_advice};
+  url = url.substr(0, url.rfind("/#/"));  // a page of the UI, which may have an @, as in /#/nodes/rabbit@host
   const std::string scheme = url.starts_with("https") ? "https://" : "http://";
   if (!take_prefix(url, scheme)) return malformed;
   ManagementAccess access;
@@ -263,9 +280,11 @@ Result<ManagementAccess> management_access(std::string_view url, const config::B
   } else {
     return Error{"neither the management URL nor the file has a login: write user:password@ before the host"};
   }
+  url = url.substr(0, url.find('#'));
+  if (url.ends_with("/index.html")) url.remove_suffix(11);
   if (url.ends_with('/')) url.remove_suffix(1);
   if (url.ends_with("/api")) url.remove_suffix(4);
-  if (url.empty() || url.find_first_of("?#") != std::string_view::npos) return malformed;
+  if (url.empty() || url.find('?') != std::string_view::npos) return malformed;
   access.url = scheme + std::string(url);
   access.ca_file = variable(from_process, "CURL_CA_BUNDLE", broker.tls.ca.path);
   if (access.ca_file.empty()) access.ca_file = find_ca_bundle(from_process);

@@ -16,6 +16,7 @@ struct Transit {
   std::optional<std::string> key;  // nothing: any
   std::string store;
   bool is_dead_letter = false;
+  bool has_slip = false;
   // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the 0 that this compares with
   auto operator<=>(const Transit&) const = default;
 };
@@ -44,7 +45,7 @@ class ReachWalk {
  public:
   ReachWalk(const config::Config& config, const VhostView& view) : config_(config), view_(view) {}
 
-  ReachedQueues from(const Transit& publish) {
+  PublishReach from(const Transit& publish) {
     apply_routes(publish);
     std::set<Transit> seen;
     while (!pending_.empty()) {
@@ -74,7 +75,7 @@ class ReachWalk {
     const std::string& store = route.claim_check.store;
     if (!route.slip_pipeline.empty()) return run_pipeline(route.slip_pipeline, route.slip_skip, store);
     for (const config::ItineraryStop& stop : route.slip_itinerary)
-      pending_.push_back({stop.exchange, stop.routing_key, store});
+      pending_.push_back({stop.exchange, stop.routing_key, store, false, true});
     if (!route.slip_itinerary.empty()) return;
     if (!config::has_wildcard(config::topic_words(route.match_routing_key.value_or("#"))))
       key = route.match_routing_key;
@@ -88,25 +89,27 @@ class ReachWalk {
   }
 
   // Where the pipeline's exchange is missing, hops go straight to the queues.
+  void stop_at(const config::Pipeline& pipeline, const std::string& step, const std::string& store) {
+    const Transit hop{pipeline.name, step, store, pipeline.has_undo() && step == config::failed_step, true};
+    pending_.push_back(hop);
+    enter(pipeline.queue_of(step), hop);
+  }
+
   void run_pipeline(const std::string& name, const std::vector<std::string>& skipped,
                     const std::string& store) {
     const auto pipeline = std::ranges::find(config_.pipelines, name, &config::Pipeline::name);
     if (pipeline == config_.pipelines.end()) return;
-    const auto stop_at = [&](const std::string& step, bool is_dead_letter) {
-      const Transit hop{name, step, store, is_dead_letter};
-      pending_.push_back(hop);
-      enter(pipeline->queue_of(step), hop);
-    };
     for (const std::string& step : pipeline->active_steps(skipped)) {
-      stop_at(step, false);
-      if (const std::string* const undo = pipeline->undo_step_of(step)) stop_at(*undo, false);
+      stop_at(*pipeline, step, store);
+      if (const std::string* const undo = pipeline->undo_step_of(step)) stop_at(*pipeline, *undo, store);
     }
-    if (pipeline->has_undo()) stop_at(std::string(config::failed_step), true);
+    if (pipeline->has_undo()) stop_at(*pipeline, std::string(config::failed_step), store);
   }
 
   // RabbitMQ lists a binding of each queue to the default exchange. A queue that is named counts even if it
   // is missing.
   void pass_exchange(const Transit& message) {
+    if (!message.is_dead_letter) reached_.exchanges.insert(message.exchange);
     if (message.exchange.empty() && message.key && !message.is_dead_letter)
       return enter(*message.key, message);
     const auto found = view_.exchanges.find(message.exchange);
@@ -118,15 +121,28 @@ class ReachWalk {
       if (matching == Matching::never) continue;
       is_routed = is_routed || matching == Matching::always;
       const Transit next{binding.destination, exchange.type == "direct" ? binding.key : message.key,
-                         message.store, message.is_dead_letter};
+                         message.store, message.is_dead_letter, message.has_slip};
       binding.is_to_queue ? enter(binding.destination, next) : pending_.push_back(next);
     }
     if (exchange.alternate && !is_routed)
-      pending_.push_back({*exchange.alternate, message.key, message.store, message.is_dead_letter});
+      pending_.push_back(
+          {*exchange.alternate, message.key, message.store, message.is_dead_letter, message.has_slip});
+  }
+
+  // A message without a slip starts a run at the step of its queue, unless the step names that with `queue`.
+  void start_run_at(const std::string& queue, const std::string& store) {
+    for (const config::Pipeline& pipeline : config_.pipelines) {
+      if (!queue.starts_with(pipeline.name + ".")) continue;
+      const auto step = std::ranges::find(pipeline.steps, queue.substr(pipeline.name.size() + 1));
+      if (step == pipeline.steps.end() || pipeline.existing_queues.contains(*step)) continue;
+      run_pipeline(pipeline.name, {pipeline.steps.begin(), step + 1}, store);
+      if (const std::string* const undo = pipeline.undo_step_of(*step)) stop_at(pipeline, *undo, store);
+    }
   }
 
   void enter(const std::string& name, const Transit& message) {
-    ReachedQueue& reached = reached_[name];
+    if (!message.has_slip) start_run_at(name, message.store);
+    ReachedQueue& reached = reached_.queues[name];
     reached.stores.insert(message.store);
     if (!message.is_dead_letter) reached.has_only_dead_letters = false;
     if (message.is_dead_letter && !config_.failed_store.empty()) reached.stores.insert(config_.failed_store);
@@ -141,23 +157,31 @@ class ReachWalk {
     const bool is_delay = queue.has_ttl && queue.consumers.empty();
     pending_.push_back({*queue.dead_letter_exchange,
                         queue.dead_letter_key ? queue.dead_letter_key : message.key, message.store,
-                        message.is_dead_letter || !is_delay});
+                        message.is_dead_letter || !is_delay, message.has_slip});
   }
 
   const config::Config& config_;
   const VhostView& view_;
   std::vector<Transit> pending_;
-  ReachedQueues reached_;
+  PublishReach reached_;
 };
 
 }  // namespace
 
-ReachedQueues reach_of_publish(const config::Config& config, const VhostView& view,
-                               const std::string& exchange, const std::optional<std::string>& key) {
+void PublishReach::add(const PublishReach& other) {
+  for (const auto& [name, reached] : other.queues) {
+    queues[name].stores.insert(reached.stores.begin(), reached.stores.end());
+    if (!reached.has_only_dead_letters) queues[name].has_only_dead_letters = false;
+  }
+  exchanges.insert(other.exchanges.begin(), other.exchanges.end());
+}
+
+PublishReach reach_of_publish(const config::Config& config, const VhostView& view,
+                              const std::string& exchange, const std::optional<std::string>& key) {
   return ReachWalk(config, view).from({exchange, key, config.claim_check.store});
 }
 
-ReachedQueues reach_of_queue(const config::Config& config, const std::string& queue) {
+PublishReach reach_of_queue(const config::Config& config, const std::string& queue) {
   ReachedQueue reached{{config.claim_check.store}, config::is_holding_queue(queue)};
   for (const config::Route& route : config.routes) reached.stores.insert(route.claim_check.store);
   for (const config::Pipeline& pipeline : config.pipelines) {
@@ -167,7 +191,7 @@ ReachedQueues reach_of_queue(const config::Config& config, const std::string& qu
   if (reached.has_only_dead_letters && !config.failed_store.empty())
     reached.stores.insert(config.failed_store);
   if (reached.stores.size() > 1) reached.stores.erase("");
-  return {{queue, reached}};
+  return {{{queue, reached}}, {}};
 }
 
 }  // namespace bellhop

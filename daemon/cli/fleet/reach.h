@@ -11,13 +11,19 @@ struct ReachedQueue {
   std::set<std::string> stores;  // that its claims would name; "" if the file names none
   bool has_only_dead_letters = true;
 };
-using ReachedQueues = std::map<std::string, ReachedQueue>;
+
+struct PublishReach {
+  std::map<std::string, ReachedQueue> queues;
+  std::set<std::string> exchanges;  // that it passes, other than as a dead letter
+
+  void add(const PublishReach& other);
+};
 
 // Without `key`, for any routing key. The publish may have any headers but CC, BCC and an itinerary.
-ReachedQueues reach_of_publish(const config::Config& config, const VhostView& view,
-                               const std::string& exchange, const std::optional<std::string>& key);
+PublishReach reach_of_publish(const config::Config& config, const VhostView& view,
+                              const std::string& exchange, const std::optional<std::string>& key);
 
 // One queue, for the stores of all routes.
-ReachedQueues reach_of_queue(const config::Config& config, const std::string& queue);
+PublishReach reach_of_queue(const config::Config& config, const std::string& queue);
 
 }  // namespace bellhop
