@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <array>
 #include <future>
 #include <nlohmann/json.hpp>
 
@@ -24,7 +25,8 @@ constexpr size_t management_bytes_max = size_t{512} << 20;  // of all answers to
 constexpr size_t management_page_items = 500, management_items_max = 1'000'000;
 
 constexpr const char* amqp_port_advice =
-    "; this looks like the AMQP port, but the management API has its own, usually 15672, or 15671 with https";
+    "; this looks like the AMQP port, or the wrong scheme: the management API is usually http on 15672, or "
+    "https on 15671";
 
 // RabbitMQ writes [] for some empty objects, so a member of anything else is null.
 const Json& member_at(const Json& object, const char* key) {
@@ -219,10 +221,11 @@ class VhostReader {
 
   std::string refusal(const RemoteAnswer& answer, const std::string& path) const {
     if (answer.code != CURLE_OK) {
-      // An AMQP listener answers with its protocol header, which libcurl takes for HTTP/0.9.
-      const bool may_be_amqp = answer.code == CURLE_UNSUPPORTED_PROTOCOL ||
-                               answer.code == CURLE_WEIRD_SERVER_REPLY || access_.url.ends_with(":5672") ||
-                               access_.url.ends_with(":5671");
+      // An AMQP listener sends its protocol header and resets the connection. libcurl may notice either.
+      constexpr std::array not_http{CURLE_UNSUPPORTED_PROTOCOL, CURLE_WEIRD_SERVER_REPLY,
+                                    CURLE_GOT_NOTHING,          CURLE_SEND_ERROR,
+                                    CURLE_RECV_ERROR,           CURLE_SSL_CONNECT_ERROR};
+      const bool may_be_amqp = path == "whoami" && answer.status == 0 && is_among(answer.code, not_http);
       return answer.transport_error + (may_be_amqp ? amqp_port_advice : "");
     }
     const auto reason = text_at(Json::parse(answer.body, nullptr, false), "reason");
