@@ -22,6 +22,7 @@ install(DIRECTORY ../docs DESTINATION ${CMAKE_INSTALL_DOCDIR})
 set(documents
   config/bellhop.yaml config/bellhop.schema.json config/bellhop-tests.schema.json
   deploy/compose.yaml deploy/pika_unix.py deploy/publish.py
+  deploy/systemd/bellhop-fleet.service deploy/systemd/bellhop-fleet.timer
   test/packages
   test/clients/python_kombu/unix_transport.py test/clients/java_amqp_client/UnixSocketFactory.java
   test/clients/ruby_bunny/unix_session.rb test/clients/php_amqplib/UnixConnection.php)

@@ -81,6 +81,7 @@ _bellhop() {
     fleet:--key|fleet:--routing-key) kind=value-nothing ;;
     fleet:--queue) kind=value-nothing ;;
     fleet:--trust) kind=value-nothing ;;
+    fleet:--trust-matching) kind=value-nothing ;;
     peek:-c|peek:--config) kind=value-files ;;
     peek:--socket) kind=value-files ;;
     peek:--reason) kind=value-nothing ;;
@@ -206,7 +207,7 @@ _bellhop() {
     pipelines) options='-h --help -c --config --socket --vhost --watch --json' ;;
     runs) options='-h --help -c --config --socket --pipeline --since --failed --stuck --follow --expect-failure --timeout -n --limit --vhost --json' ;;
     tap) options='-h --help -c --config --socket --route -n --limit --json' ;;
-    fleet) options='-h --help -c --config --socket --management --vhost --exchange --key --routing-key --queue --trust --json' ;;
+    fleet) options='-h --help -c --config --socket --management --vhost --exchange --key --routing-key --queue --trust --trust-matching --json' ;;
     peek) options='-h --help -c --config --socket --reason --group --id --older-than --match -n --limit --vhost --force --offset --body --save --summary --json' ;;
     where) options='-h --help -c --config --socket --reason --group --id --older-than --match --queue -n --limit --vhost --force --offset --xxh128 --json' ;;
     replay) options='-h --help -c --config --socket --reason --group --id --older-than --match --from --to --step -n --limit --body --header --rate --dry-run --force --without-cc --vhost --json' ;;

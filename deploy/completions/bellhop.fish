@@ -150,6 +150,7 @@ complete -c bellhop -n '__fish_seen_subcommand_from fleet' -l exchange -x -d 'Ju
 complete -c bellhop -n '__fish_seen_subcommand_from fleet' -l key -l routing-key -x -d 'Only with this routing key'
 complete -c bellhop -n '__fish_seen_subcommand_from fleet' -l queue -x -d 'Judge this queue'
 complete -c bellhop -n '__fish_seen_subcommand_from fleet' -l trust -x -d 'Take this queue'\''s consumers to read claims'
+complete -c bellhop -n '__fish_seen_subcommand_from fleet' -l trust-matching -x -d 'Trust each queue whose name matches, as with grep -E'
 complete -c bellhop -n '__fish_seen_subcommand_from fleet' -l json -d 'Print JSON, for programs'
 complete -c bellhop -n '__fish_seen_subcommand_from peek' -s h -l help -d 'Print this help message and exit'
 complete -c bellhop -n '__fish_seen_subcommand_from peek' -s c -l config -r -F -d 'The YAML configuration'

@@ -427,3 +427,117 @@ def test_what_hides_the_broker_is_an_error(shop, managed):
         managed.node.eval(switch.format("false"))
     rewrite(web, broker={**shop.broker, "url": "amqps://127.0.0.1:1"})
     assert "only over TLS" in refusal(url=f"http://127.0.0.1:{managed.port}", code=2)
+
+
+def test_a_new_direct_subscriber_fails_the_next_scheduled_run(shop, managed):
+    job = yaml.safe_load(text_of(ROOT / "deploy/kubernetes/fleet/cronjob.yaml"))["spec"]["jobTemplate"]
+    commands = [job["spec"]["template"]["spec"]["containers"][0]["args"],
+                re.search("ExecStart=(.*)", text_of(ROOT / "deploy/systemd/bellhop-fleet.service"))[1].split()[1:]]
+    web = shop.sidecar()
+
+    def runs():
+        return [run_cli(*(web.config_path if word.endswith(".yaml") else word for word in words), timeout=TIMEOUT_S,
+                        env={"BELLHOP_MANAGEMENT": managed.url}) for words in commands]
+    shop.site.direct.call("exchange.declare", exchange="orders", type="fanout", durable=True)
+    shop.site.worker(web, shop.queue("billing", "orders"))
+    until(lambda: all(done.returncode == 0 for done in runs()), "a yes")
+    shop.consume_directly(shop.queue("newcomer", "orders"))
+    assert all(done.returncode == 1 and "newcomer" in done.stdout for done in runs())
+
+
+def test_exchanges_and_queues_may_be_repeated(shop):
+    web = shop.sidecar()
+    shop.site.worker(web, shop.queue("a", **{"x-dead-letter-exchange": "amq.direct"}))
+    shop.queue("b", "amq.direct")
+    shop.await_verdicts(web, {"a": "yes", "b": "yes: dead letters"})
+    for first, second in ("amq.fanout", "amq.direct"), ("amq.direct", "amq.fanout"), ("", "amq.fanout"):
+        shop.await_verdicts(web, {"a": "yes", "b": "unknown"}, "--exchange", first, "--exchange", second)
+    assert set(shop.verdicts(web, "--queue", "a", "--queue", "[b,c]")) == {"a", "[b,c]"}
+    done = shop.fleet(web, "--json", "--exchange", "amq.fanout", "--exchange", "typo")
+    assert done.returncode == 1 and "'typo' reaches no queue" in done.stderr and not json.loads(done.stdout)["ok"]
+
+
+def test_a_run_that_starts_from_an_event_is_judged_to_its_end(shop):
+    steps = [{"name": "a", "undo": True}, {"name": "b", "undo": True}, {"name": "old", "retired": True},
+             {"name": "c", "queue": shop.queue("legacy", "amq.direct")}, "d"]
+    web = shop.sidecar(pipelines={"p": {"advance": "ack", "steps": steps}})
+    worker, direct = shop.site.worker(web, shop.queue("p.b")), shop.consume_directly("legacy")
+    assert publish(shop.site.channel(web.socket), "amq.fanout", "", LARGE) == "ack"
+    worker.ack(worker.deliver().delivery_tag)
+    assert len(direct.deliver().body) == 39
+    shop.await_verdicts(web, {"p.b": "yes", "legacy": "no", "p.d": "", "p.b.undo": "", "p.failed": ""})
+    assert set(shop.verdicts(web, "--queue", "p.b")) == {"p.b"}
+    assert set(shop.verdicts(web, "--exchange", "amq.direct")) == {"legacy"}
+
+
+def test_it_says_which_readers_it_cannot_see(shop):
+    web = shop.sidecar(start=False)
+    assert "MQTT" in shop.fleet(web, "--exchange", "amq.topic").stderr
+    assert "reply queues" in shop.fleet(web, "--queue", shop.queue("a")).stdout
+
+    def notes(exchange):
+        return "".join(json.loads(shop.fleet(web, "--json", "--exchange", exchange).stdout)["notes"])
+    assert "reply queues" in notes("") and not notes("amq.fanout")
+    shop.site.direct.call("exchange.bind", source="amq.fanout", destination="amq.topic")
+    assert "MQTT" in notes("amq.fanout")
+
+
+def test_trust_by_pattern_shows_the_no_that_it_hides(shop):
+    web = shop.sidecar(start=False)
+    flags = "--exchange", "amq.fanout", *shlex.split(re.search("`(--trust-matching '.*')`",
+                                                               text_of(ROOT / "docs/fleet.md"))[1])
+    shop.queue("celery_delayed_0")
+    shop.consume_directly(shop.queue("celery_delayed_27"))
+    until(lambda: "trusted, despite NO: connected directly" in shop.fleet(web, *flags).stdout, "the hidden NO")
+    assert set(shop.verdicts(web, *flags).values()) == {"yes: trusted"}
+    idle, direct = json.loads(shop.fleet(web, "--json", *flags).stdout)["queues"]
+    assert "despite" not in idle and "pika" in direct["despite"]
+    other = shop.queue("celery_delayed_x")
+    assert shop.verdicts(web, *flags)[other].startswith("unknown")
+    for pattern, code, words in ("(", 2, "regular"), ("", 2, "every queue"), (r"\d", 2, "[0-9]"), ("z", 1, "none of"):
+        done = shop.fleet(web, *flags[:3], pattern)
+        assert done.returncode == code and words in done.stderr, done
+
+
+def test_the_list_names_kept_queues_that_hold_messages(shop):
+    web, kept = shop.sidecar(start=False), ["a.dlq", "bellhop.parked", "p.failed"]
+    shop.queue("empty.dlq")
+    for name in "a", "bellhop.wait.1s.a", *kept:
+        kind = "quorum" if name == "a.dlq" else "classic"
+        shop.site.put(shop.queue(name, **{"x-queue-type": kind}), b"1", b"2")
+    expected = [{"queue": name, "messages": 2} for name in kept]
+    until(lambda: json.loads(shop.fleet(web, "--json").stdout)["kept_queues"] == expected, "the kept queues")
+    done = shop.fleet(web)
+    assert done.returncode == 0 and re.search(r"a\.dlq +2\n", done.stdout)
+
+
+def test_a_pasted_url_works_and_a_wrong_one_has_its_cause(shop, managed):
+    web = shop.sidecar(start=False)
+    for end in "/#/queues", "\n", "/#/nodes/rabbit@localhost\r\n", "/#", "/index.html#/":
+        assert shop.fleet(web, url=managed.url + end).returncode == 0, end
+
+    def refusal(port, prefix=""):
+        done = shop.fleet(web, "--vhost", "/", url=managed.url.replace(str(managed.port), f"{port}{prefix}"))
+        assert done.returncode == 1, done
+        return done.stderr
+
+    class Proxy(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            _, mode, path = self.path.replace("%2F", "/").split("/", 2)
+            broker = http.client.HTTPConnection("127.0.0.1", managed.port)
+            broker.request("GET", "/" + (re.sub("/+", "/", path) if mode == "merges" else path), headers=self.headers)
+            answer = broker.getresponse()
+            self.send_response_only(302 if mode == "redirects" else answer.status)
+            self.send_header("Location", "/login?token=1")
+            self.end_headers()
+            self.wfile.write(answer.read())
+
+    assert "AMQP port" in refusal(managed.node.port)
+    with http.server.HTTPServer(("127.0.0.1", 0), Proxy) as proxy:
+        threading.Thread(target=proxy.serve_forever).start()
+        try:
+            assert "redirects to '/login'" in refusal(proxy.server_port, "/redirects")
+            for mode in "/decodes", "/merges":
+                assert "proxy decodes the %2F" in refusal(proxy.server_port, mode)
+        finally:
+            proxy.shutdown()

@@ -27,6 +27,7 @@ FILES = """
 DOCUMENTS = """
     ARCHITECTURE.md CHANGELOG.md LICENSE README.md
     config/bellhop-tests.schema.json config/bellhop.schema.json config/bellhop.yaml
+    deploy/systemd/bellhop-fleet.service deploy/systemd/bellhop-fleet.timer
     test/clients/java_amqp_client/UnixSocketFactory.java test/clients/php_amqplib/UnixConnection.php
     test/clients/python_kombu/unix_transport.py test/clients/ruby_bunny/unix_session.rb test/packages
     """.split()

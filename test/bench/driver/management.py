@@ -14,7 +14,7 @@ from .runs import amqp
 
 CONNECTIONS, QUEUES, MEMORY_MIB_MAX = 1000, 5000, 128
 # As daemon/cli/fleet/management.cpp asks for them.
-QUEUE_LIST = "queues/%2F?columns=name,arguments,policy,consumers"
+QUEUE_LIST = "queues/%2F?columns=name,arguments,policy,consumers,messages"
 OTHER_LISTS = ["whoami", "policies/%2F", "exchanges/%2F?disable_stats=true&columns=name,type,arguments,policy",
                "bindings/%2F?columns=source,destination,destination_type,routing_key",
                "consumers/%2F?columns=queue.name,consumer_tag,channel_details.connection_name",
