@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <array>
 #include <future>
 #include <nlohmann/json.hpp>
 
@@ -9,6 +10,7 @@
 #include "daemon/claims/remote/environment.h"
 #include "daemon/claims/remote/plain_request.h"
 #include "proto/base64.h"
+#include "proto/json_members.h"
 #include "proto/percent.h"
 #include "proto/text.h"
 
@@ -16,10 +18,15 @@ namespace bellhop {
 
 namespace {
 
-using Json = nlohmann::ordered_json;
+using Json = nlohmann::json;  // ordered_json takes quadratic time for a large object
 
 constexpr uint32_t management_answer_ms_max = 60'000;
-constexpr size_t management_answer_bytes_max = size_t{256} << 20;
+constexpr size_t management_bytes_max = size_t{512} << 20;  // of all answers together
+constexpr size_t management_page_items = 500, management_items_max = 1'000'000;
+
+constexpr const char* amqp_port_advice =
+    "; this looks like the AMQP port, or the wrong scheme: the management API is usually http on 15672, or "
+    "https on 15671";
 
 // RabbitMQ writes [] for some empty objects, so a member of anything else is null.
 const Json& member_at(const Json& object, const char* key) {
@@ -92,7 +99,8 @@ class VhostReader {
   }
 
   void read_queues() {
-    page_through("queues/" + vhost_ + "?columns=name,arguments,policy,consumers", [this](const Json& item) {
+    const std::string path = "queues/" + vhost_ + "?columns=name,arguments,policy,consumers,messages";
+    page_through(path, [this](const Json& item) {
       VhostView::Queue& queue = view_.queues[item.at("name").get<std::string>()];
       queue.dead_letter_exchange = setting(item, "x-", "dead-letter-exchange");
       queue.dead_letter_key = setting(item, "x-", "dead-letter-routing-key");
@@ -100,6 +108,8 @@ class VhostReader {
                       definitions_[text_at(item, "policy").value_or("")].contains("message-ttl");
       if (const Json& count = member_at(item, "consumers"); count.is_number_unsigned())
         queue.consumer_count = count.get<size_t>();
+      if (const Json& count = member_at(item, "messages"); count.is_number_unsigned())
+        queue.messages = count.get<uint64_t>();
     });
   }
 
@@ -141,6 +151,7 @@ class VhostReader {
   void read_links(const std::string& connection) {
     if (!problem_.empty()) return;
     const RemoteAnswer answer = request("connections/" + proto::percent_encoded(connection) + "/sessions");
+    if (!problem_.empty()) return;
     if (answer.code != CURLE_OK) problem_ = access_.url + ": " + answer.transport_error;
     if (!answer.ok()) return;
     for (const Json& session : Json::parse(answer.body)) {
@@ -162,10 +173,16 @@ class VhostReader {
 
   // Some versions answer with the whole list instead of a page.
   void page_through(const std::string& path, const std::function<void(const Json&)>& take) {
-    for (size_t page = 1, pages = 1; page <= pages; ++page) {
-      const Json answer = get(fmt::format("{}&page={}&page_size=500", path, page));
+    for (size_t page = 1, pages = 1, count = 0; page <= pages; ++page) {
+      const Json answer = get(fmt::format("{}&page={}&page_size={}", path, page, management_page_items));
       pages = answer.is_array() ? 1 : answer.at("page_count").get<size_t>();
-      for (const Json& item : answer.is_array() ? answer : answer.at("items")) take(item);
+      const Json& items = answer.is_array() ? answer : answer.at("items");
+      count += items.size();
+      if (constexpr size_t pages_max = management_items_max / management_page_items;
+          pages > pages_max || count > management_items_max)
+        return fail(path, fmt::format("the list exceeds the limit of {} pages or {} items", pages_max,
+                                      management_items_max));
+      for (const Json& item : items) take(item);
     }
   }
 
@@ -173,29 +190,50 @@ class VhostReader {
   Json get(const std::string& path) {
     if (!problem_.empty()) return Json::array();
     const RemoteAnswer answer = request(path);
+    if (!problem_.empty()) return Json::array();
     if (answer.ok()) return Json::parse(answer.body);
-    problem_ = access_.url + "/api/" + path.substr(0, path.find('?')) + ": " + refusal(answer, path);
+    fail(path, refusal(answer, path));
     return Json::array();
   }
 
+  void fail(const std::string& path, const std::string& why) {
+    problem_ = access_.url + "/api/" + path.substr(0, path.find('?')) + ": " + why;
+  }
+
+  // An answer beyond a limit sets the problem, and must not be parsed.
   RemoteAnswer request(const std::string& path) {
     const std::string login = proto::padded_base64(as_bytes(access_.user + ":" + access_.password));
     const RemoteRequest wanted{.url = access_.url + "/api/" + path,
                                .headers = {"authorization: Basic " + login},
-                               .answer_bytes_max = management_answer_bytes_max,
+                               .answer_bytes_max = proto::json_answer_bytes_max + 1,
                                .within_ms = management_answer_ms_max};
     const auto promise = std::make_shared<std::promise<RemoteAnswer>>();
     loop_.post([this, wanted, promise] {
       requests_.start(wanted, [promise](const RemoteAnswer& answer) { promise->set_value(answer); });
     });
-    return promise->get_future().get();
+    RemoteAnswer answer = promise->get_future().get();
+    if (const auto within = proto::check_json_limits(answer.body); !within) fail(path, within.error());
+    read_bytes_ += answer.body.size();
+    if (read_bytes_ > management_bytes_max)
+      fail(path, fmt::format("the answers exceed the limit of {} MiB in all", management_bytes_max >> 20));
+    return answer;
   }
 
   std::string refusal(const RemoteAnswer& answer, const std::string& path) const {
-    if (answer.code != CURLE_OK) return answer.transport_error;
+    if (answer.code != CURLE_OK) {
+      // An AMQP listener sends its protocol header and resets the connection. libcurl may notice either.
+      constexpr std::array not_http{CURLE_UNSUPPORTED_PROTOCOL, CURLE_WEIRD_SERVER_REPLY,
+                                    CURLE_GOT_NOTHING,          CURLE_SEND_ERROR,
+                                    CURLE_RECV_ERROR,           CURLE_SSL_CONNECT_ERROR};
+      const bool may_be_amqp = path == "whoami" && answer.status == 0 && is_among(answer.code, not_http);
+      return answer.transport_error + (may_be_amqp ? amqp_port_advice : "");
+    }
     const auto reason = text_at(Json::parse(answer.body, nullptr, false), "reason");
     std::string text =
         fmt::format("status {}{}", answer.status, reason ? " (" + printable(*reason) + ")" : "");
+    if (answer.status / 100 == 3)
+      text += "; it redirects to '" + printable(answer.location.substr(0, answer.location.find('?'))) +
+              "', and the login follows no redirect: give the API's own URL";
     if (answer.status == 401)
       text += "; user '" + access_.user +
               "' needs its password, the tag `monitoring`, and permissions in the virtual host, which may be "
@@ -203,6 +241,8 @@ class VhostReader {
     if (answer.status == 404) text += "; check the URL, --vhost, and that the user has permissions there";
     if (answer.status == 400 && path.starts_with("consumers/"))
       text += "; RabbitMQ lists consumers only while its management statistics and metrics collector are on";
+    if (answer.status / 100 == 4 && path.find("%2F") != std::string::npos)
+      text += "; or a proxy decodes the %2F in this path, which must reach RabbitMQ unchanged";
     return text;
   }
 
@@ -212,6 +252,7 @@ class VhostReader {
   PlainRequests requests_;
   std::map<std::string, Json> definitions_;  // by policy
   VhostView view_;
+  size_t read_bytes_ = 0;
   std::string problem_;
 };
 
@@ -220,6 +261,9 @@ class VhostReader {
 Result<ManagementAccess> management_access(std::string_view url, const config::Broker& broker) {
   const Error malformed{
       "the management URL is not http[s]://[user:password@]host[:port][/prefix], with %25 for a %"};
+  url = trimmed(url);
+  if (url.starts_with("amqp")) return Error{malformed.text + amqp_port_advice};
+  url = url.substr(0, url.rfind("/#/"));  // a page of the UI, which may have an @, as in /#/nodes/rabbit@host
   const std::string scheme = url.starts_with("https") ? "https://" : "http://";
   if (!take_prefix(url, scheme)) return malformed;
   ManagementAccess access;
@@ -239,9 +283,11 @@ Result<ManagementAccess> management_access(std::string_view url, const config::B
   } else {
     return Error{"neither the management URL nor the file has a login: write user:password@ before the host"};
   }
+  url = url.substr(0, url.find('#'));
+  if (url.ends_with("/index.html")) url.remove_suffix(11);
   if (url.ends_with('/')) url.remove_suffix(1);
   if (url.ends_with("/api")) url.remove_suffix(4);
-  if (url.empty() || url.find_first_of("?#") != std::string_view::npos) return malformed;
+  if (url.empty() || url.find('?') != std::string_view::npos) return malformed;
   access.url = scheme + std::string(url);
   access.ca_file = variable(from_process, "CURL_CA_BUNDLE", broker.tls.ca.path);
   if (access.ca_file.empty()) access.ca_file = find_ca_bundle(from_process);
