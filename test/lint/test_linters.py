@@ -12,6 +12,8 @@ WRONG = {
     "flake8": ("test/test_new.py", "import os\n"),
     "mypy": ("deploy/tool", '#!/usr/bin/python3\ndef size(text):\n    return len(text)\n'),
     "shellcheck": ("deploy/script", "#!/bin/sh\nrm $1\n"),
+    "eslint": ("test/clients/worker.js", "chanel.ack();\n"),
+    "cppcheck": ("deploy/tool.c", "int last(void) {\n  int pair[2] = {0};\n  return pair[2];\n}\n"),
     "clang-tidy": ("test/unit/new_test.cpp", "int* nothing() {\n  return 0;\n}\n"),
 }
 
@@ -49,6 +51,21 @@ def test_clang_tidy_runs_again_only_after_a_file_that_it_read_has_changed(tmp_pa
     assert "as it was remembered" in complaints(tmp_path, exempt)["clang-tidy"]
     write(tmp_path, "test/unit/result.h", "using Result = int*;\n")
     assert "modernize-use-nullptr" in complaints(tmp_path, exempt)["clang-tidy"]
+
+
+def test_eslint_knows_both_kinds_of_node_module(tmp_path):
+    script = "console.log(require('node:os')?.EOL ?? __dirname);\n"
+    write(tmp_path, "test/script.js", script)
+    write(tmp_path, "test/module.mjs", "import os from 'node:os';\nawait fetch(process.argv[2] + os.EOL);\n")
+    assert complaints(tmp_path) == {}
+    write(tmp_path, "test/module.mjs", script)
+    assert "no-undef" in complaints(tmp_path)["eslint"]
+
+
+def test_the_header_of_a_c_file_is_not_taken_for_cpp(tmp_path):
+    write(tmp_path, "test/tool.h", "typedef int count;\ncount next(void);\n")
+    write(tmp_path, "test/tool.c", '#include "tool.h"\ncount next(void) { return 1; }\n')
+    assert complaints(tmp_path) == {}
 
 
 def test_tests_need_no_annotations(tmp_path):

@@ -47,7 +47,7 @@ def remove_what_others_installed(debian, label):
     debian.run("apt-mark", "manual", *installed & keep)
     debian.run("apt-get", "autopurge", "-o", "APT::AutoRemove::RecommendsImportant=false",
                "-o", "APT::AutoRemove::SuggestsImportant=false")
-    debian.in_checkout("rm -rf build/{node,s3rver,azurite,kubernetes,rabbitmq-*,dev/CMakeCache.txt}")
+    debian.in_checkout("rm -rf build/{node,s3rver,azurite,kubernetes,eslint,rabbitmq-*,dev/CMakeCache.txt}")
 
 
 # Labels with similar packages are neighbours, so that few are installed twice. Any other label comes last.
