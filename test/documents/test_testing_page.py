@@ -7,6 +7,7 @@ from fault import soak_page
 from support.documents import ROOT, text_of
 from support.find_tests import python_tests
 
+PAGE = ROOT / "docs/testing.md"
 TEST = re.compile(r"`(test_\w+)`")
 
 
@@ -22,13 +23,13 @@ def saved():
 
 
 def test_each_named_test_exists_once():
-    known, named = [test.name for test in python_tests()], TEST.findall(text_of(soak_page.PAGE))
+    known, named = [test.name for test in python_tests()], TEST.findall(text_of(PAGE))
     assert named and [name for name in named if known.count(name) != 1] == []
 
 
 def test_each_guarantee_of_the_readme_has_a_row_with_a_test():
     promised = rows(ROOT / "README.md", "Guarantees")
-    shown = rows(soak_page.PAGE, "The test behind each guarantee")
+    shown = rows(PAGE, "The test behind each guarantee")
     assert promised and [words for words, rest in shown.items() if TEST.search(rest)] == list(promised)
 
 

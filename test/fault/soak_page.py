@@ -1,4 +1,4 @@
-"""The figures of the cluster and fleet soaks, and their table in docs/testing.md. `test/fault/soaks` writes both."""
+"""The cluster and fleet soaks' figures, and their table in docs/performance.md. `test/fault/soaks` writes both."""
 
 import collections
 import re
@@ -7,7 +7,7 @@ import textwrap
 from bench.driver.page import table
 from support.documents import ROOT, text_of
 
-PAGE, RESULTS = ROOT / "docs/testing.md", ROOT / "test/fault/soaks.json"
+PAGE, RESULTS = ROOT / "docs/performance.md", ROOT / "test/fault/soaks.json"
 SETTING = "Measured with {program} and three nodes of RabbitMQ {rabbitmq}, on one machine with {cpus} processors."
 OUTCOMES = {"finished": "finished", "failed": "undone", "dlq": "kept", "parked": "kept"}  # the first that fits counts
 COUNTS = ["confirmed", "finished", "undone", "kept", "duplicated", "lost"]

@@ -154,6 +154,8 @@ def render(results):
         return rounded(median(sides[("ours", "theirs").index(kind)] if kind else ratios(*sides)))
 
     def block(found):
+        if found[1] == "soaks":  # test/fault/soaks writes this one
+            return found[0]
         text = re.sub(r"\{(\w+)(?: (\w+))?(?:: ([^}]+))?\}", figure, BLOCKS[found[1]])
         return f"<!--{found[1]}-->\n\n{text if text.startswith('|') else textwrap.fill(text, 120)}\n\n<!--end-->"
 
