@@ -84,3 +84,15 @@ def test_a_workers_second_login_is_tested_once(line, site):
     assert_goes_on_once(line, b"again")
     refusal = f"user: '{site.name('other')}'), channel"
     assert wait_until(lambda: site.node.log_path.read_text(errors="replace").count(refusal), what="the log") == 1
+
+
+def test_a_sender_that_does_not_read_its_deliveries_is_not_held_for_ever(line, site):
+    user, backlog = site.name("reader"), site.queue()
+    site.node.add_user(user, "word", vhost=site.vhost)
+    site.put(backlog, *[bytes(1 << 20)] * 8)
+    other = site.worker(line.daemon, backlog, username=user, password="word")
+    site.wait_count(backlog, 0)
+    wait_until(line.daemon.rests, what="a full socket")
+    other.publish("", line.queue("a"), bytes(8 << 20), headers=TASK)
+    line.daemon.wait_log("passes as a new message")
+    other.wait_for("basic.ack")

@@ -22,6 +22,7 @@ namespace bellhop {
 struct WriteTest {
   std::shared_ptr<ResendHold> hold;
   std::optional<bool> may_write;  // unset until the broker has answered
+  uint64_t began_ms = 0;
 };
 
 struct ReplyEnd {
