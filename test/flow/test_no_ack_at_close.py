@@ -112,3 +112,15 @@ def test_without_a_hold_a_message_that_crosses_the_close_is_relayed(here):
     here.leg.send(1, "channel.close-ok")
     assert here.client.expect("basic.deliver", 1).body == b"plain"
     here.client.expect("channel.close-ok", 1)
+
+
+def test_the_log_tells_of_a_refused_park_that_gets_no_further_try(here):
+    hold(here, [])
+    here.client.abort()
+    private = here.leg.wait_for("channel.open").channel
+    here.leg.send(private, "channel.open-ok")
+    here.leg.answer("confirm.select", private)
+    here.leg.published(private)
+    here.leg.send(private, "basic.nack", delivery_tag=1)
+    here.leg.answer("connection.close", 0)
+    here.daemon.wait_log("message not parked, it is lost")

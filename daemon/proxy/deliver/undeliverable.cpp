@@ -222,7 +222,6 @@ void Undeliverable::add_waits(WaitAccount& account, const ClaimStore* store) {
 }
 
 std::optional<uint64_t> Undeliverable::tick() {
-  const uint64_t now = host_.now_ms();
   std::optional<uint64_t> next;
   for (Aside& aside : std::exchange(aside_, {})) {
     Channel* channel = channels_.of(*aside.delivery);
@@ -233,6 +232,7 @@ std::optional<uint64_t> Undeliverable::tick() {
     if (!is_open ||
         (!aside.delivery->no_ack && channel->tags.owner(aside.delivery->tag) != TagWindow::Owner::bellhop))
       continue;
+    const uint64_t now = host_.now_ms();
     if (now >= aside.retry_at_ms) {
       park(aside.delivery);
       continue;

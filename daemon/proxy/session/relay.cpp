@@ -92,6 +92,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
 
 Relay::~Relay() {
   closing_.forget_all();
+  undeliverable_.tick();  // logs the no_ack deliveries whose refused parks get no further try
 }
 
 void Relay::pump() {
