@@ -128,7 +128,13 @@ bool BrokerFrames::end_ambiguity(Channel& channel, DeliveryKind kind, const Fram
       const Input* const input = channel.inputs.find(each);
       return input != nullptr && input->is_acked_early;
     });
-    pump_.recover(channel);
+    // Those that were acknowledged early stay, since the close has to wait for their hops.
+    for (const uint64_t each : *unsettled) {
+      channel.inputs.remove(each);
+      channel.tags.settle_own(each);
+      channel.tags.settle_plain(each, false);
+    }
+    channel.after_commit.clear();
     closing_.close(channel, reply::precondition_failed,
                    "PRECONDITION_FAILED - delivery tag " + std::to_string(tag) +
                        " came twice, once from the closed channel of this number: open the channel again");

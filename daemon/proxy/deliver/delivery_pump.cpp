@@ -25,6 +25,15 @@ auto first_notice(const DeliveryQueue& queue) {
                       [](const auto& delivery) { return delivery->kind == DeliveryKind::notice; });
 }
 
+// A worker that waits for a cancel-ok or a consume-ok may answer no delivery meanwhile.
+bool has_awaited_notice(const DeliveryQueue& queue) {
+  return queue.notices() != 0 && std::any_of(queue.begin(), queue.end(), [](const auto& each) {
+           return each->kind == DeliveryKind::notice && !each->frames.empty() &&
+                  proto::method_number(proto::whole_frame(each->frames).payload) !=
+                      proto::method::basic_cancel;
+         });
+}
+
 // A consumer's end stands behind a delivery that may be held for long.
 bool has_held_consumer_end(const DeliveryQueue& queue) {
   if (queue.notices() == 0) return false;
@@ -142,9 +151,8 @@ bool DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
       queue.pop_front();
       continue;
     }
-    // A worker that waits for a cancel-ok may answer nothing meanwhile.
     if (front->kind == DeliveryKind::deliver && !front->no_ack && !channel.one_at_a_time.empty() &&
-        queue.notices() == 0 &&
+        !has_awaited_notice(queue) &&
         channel.one_at_a_time.holds_back(front->tag, channel.inputs, state_.meter.now_ms))
       return true;
     if (front->tag > channel.last_tag_with_credit) return true;
