@@ -227,7 +227,7 @@ Result<std::string> status_text(const std::string& json) {
            fmt::format("configuration number {}, read {}\n", count(config.at("generation")),
                        config.at("read_at").get<std::string>()) +
            pipeline_rules(status) +
-           fmt::format("broker        {}, {} sessions there, {} connects failed\n",
+           fmt::format("broker        {}; sessions there: {}, failed connects: {}\n",
                        broker.at("state").get<std::string>(), count(broker.at("sessions")),
                        count(broker.at("connects").at("failed"))) +
            fmt::format("deliveries    {}\n", what_there_is(status.at("deliveries"))) +
