@@ -18,6 +18,7 @@ class RunLedger:
     def __init__(self):
         self.due = set()  # the runs that were confirmed or delivered
         self.found = set()
+        self.has_restored_tags = False  # after an error; a tag that then comes twice may be parked
         self.completed = collections.defaultdict(set)
 
     def complete(self, run, word):
@@ -42,7 +43,8 @@ class RunLedger:
 
     def look_for_all(self, player):
         def note(word, message, payload):
-            require(not word.endswith(".parked"), "parked", message)
+            is_ambiguous = self.has_restored_tags and "its consumer ended" in str(message.headers)
+            require(not word.endswith(".parked") or is_ambiguous, "parked", message)
             self.check(message.properties["message_id"], word, message.headers, payload)
             self.found.add(message.properties["message_id"])
         player.look_for(lambda: self.due - self.found, WORKER_QUEUES, note)

@@ -36,6 +36,7 @@ class WorkerPlayer(ChannelPlayer):
         super().do_get(slot, word, no_ack and word == "plain")
 
     def do_restore(self, slot):
+        self.ledger.has_restored_tags |= self.errors[slot] > 0
         super().do_restore(slot, keeps_tags=True)  # as aio-pika does
 
     def do_publish(self, slot, word, sizes, is_apart):
