@@ -47,9 +47,10 @@ TEST_CASE("closes that cross are both answered", "[session]") {
   rig.broker(close(1, 404, "NOT_FOUND"));
   CHECK(rig.to_client() == "1 close 404");
   rig.client(close_ok);
-  CHECK(rig.to_broker() == "1 close 200, 1 close-ok");
+  CHECK(rig.to_broker() == "1 close 200");
   CHECK(rig.relay->channels().find(1) != nullptr);
   rig.broker(close_ok);
+  CHECK(rig.to_broker() == "1 close-ok");
   CHECK(rig.to_client() == "1 close-ok");
   CHECK(rig.relay->channels().find(1) == nullptr);
 }

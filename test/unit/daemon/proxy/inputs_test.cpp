@@ -19,8 +19,11 @@ TEST_CASE("inputs are found by tag across gaps and removals", "[session]") {
   CHECK(plan.use_count() == 4);
   TagWindow tags;
   tags.add(1000, TagWindow::Owner::client);
+  for (const uint64_t tag : {2U, 1000U}) inputs.find(tag)->state = InputState::with_worker;
   inputs.remove_settled(tags);
   CHECK(inputs.find(2) == nullptr);
+  CHECK(inputs.find(2000) != nullptr);  // it is still arriving, so its tag is not booked yet
+  inputs.remove(2000);
   inputs.remove(1000);
   CHECK(inputs.empty());
 }
