@@ -107,3 +107,15 @@ def test_a_tag_that_cannot_be_booked_ends_only_its_connection(stage):
     here.leg.send_raw(b"".join(frames_of(5) + frames_of(2)))
     assert here.client.wait_for(("connection.close",), 0).reply_code == 541
     assert [each.delivery_tag for each in here.client.inbox] == [5]
+
+
+def test_a_closing_channel_hands_over_no_delivery_whose_queue_is_in_doubt(session):
+    client, leg = session
+    consume(client, leg)
+    client.send(1, "basic.cancel", consumer_tag="c", nowait=True)
+    client.send(1, "basic.consume", queue="other", consumer_tag="c", nowait=True)
+    client.send(1, "channel.close", reply_code=200)
+    leg.wait_for(("channel.close",), 1)
+    leg.deliver(1, "c", 1, b"of either queue")
+    leg.send(1, "channel.close-ok")
+    client.expect("channel.close-ok", 1)

@@ -6,8 +6,9 @@ import select
 
 from generator import CHANNELS, FRAME_MAX
 from player import Player, require
-from support import amqp
+from support import amqp, rabbitmq
 
+IS_RABBITMQ_3 = rabbitmq.version() < (4, 0)
 ERROR_CODES = {"exchange": 404, "queue": 404, "crossing": 404, "tag": 406, "refused": 403}
 
 
@@ -19,7 +20,7 @@ class Life:
         self.mode = self.awaited = self.reply = self.close = self.expected_code = None
         self.consumers = {}  # the program's tag: the real one, and its queue
         self.sources = {}  # a real tag: the queues that may still deliver to it
-        self.queues = set()  # all that it has read
+        self.queues, self.subscriptions = set(), set()  # all that it has read, and under which tags
         self.held, self.in_tx, self.last_tag = [], [], 0
         self.published, self.confirmed = [], set()  # the message ids since its mode was selected, and their tags
         self.unproven, self.acked = [], []  # publishes and acks that the broker may not have yet
@@ -157,6 +158,10 @@ class ChannelPlayer(Player):
             return
         life.queues.add(word)
         real_tag = real_tag or (f"c{tag}.{self.errors[slot]}" if tag else "")
+        # RabbitMQ 3's channel crashes, also without bellhop, if a tag returns to a quorum queue that it has read.
+        if real_tag and (real_tag, word) in life.subscriptions and self.arena.quorum and IS_RABBITMQ_3:
+            real_tag += f".{len(self.trace)}"
+        life.subscriptions.add((real_tag, word))
         arguments = {"queue": self.arena.queue(word), "consumer_tag": real_tag, "no_ack": word == "auto"}
         if nowait and tag:
             life.sources.setdefault(real_tag, set()).add(word)

@@ -45,6 +45,13 @@ bool may_be_awaited_reply(const SessionState& state, const Channel& channel) {
          state.serves_replies_from(channel.consumers.temporary_queue_of(consumer_tag));
 }
 
+// A closing channel of RabbitMQ delivers, but sends no cancel-ok that would part two consumers of one tag.
+bool may_be_of_next_consumer(const Channel& channel, std::string_view consumer_tag) {
+  if (channel.end.is_open_at_broker()) return false;
+  const Consumer* const next = channel.consumers.find(consumer_tag);
+  return next != nullptr && !next->no_ack && next != channel.consumers.source_of(consumer_tag);
+}
+
 bool is_late(const Channel& channel) {
   const DeliveryAssembly& out = channel.out;
   const bool is_unbooked_get = out.kind == DeliveryKind::get_ok && out.tag == 0;
@@ -94,7 +101,8 @@ bool DeliveryFrames::begin(Channel& channel, DeliveryKind kind, const Frame& fra
     out.may_have_waited = deliver.value().exchange.starts_with(config::return_prefix);
     if (!out.no_ack && !out.is_released)
       channel.revoked.delivered(channel.tags, out.tag, deliver.value().consumer_tag);
-    out.stale = !channel.recovers_awaited.empty() && !out.no_ack;
+    out.stale = !out.no_ack && (!channel.recovers_awaited.empty() ||
+                                may_be_of_next_consumer(channel, deliver.value().consumer_tag));
   } else if (kind == DeliveryKind::get_ok) {
     auto got = decode_get_ok(frame.payload);
     if (!got) return false;
@@ -139,7 +147,7 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
     return true;
   }
   if (out.stale || (out.settle_when_handed && channel.end.is_local())) {
-    // Sent before the broker took the recover: it is in its queue again, and comes with a tag that counts. Or
+    // A recover or a close takes it back: it is in its queue again, and comes with a tag that counts. Or
     // it cannot be acknowledged any more, and would come twice.
     drop(channel);
     return true;
