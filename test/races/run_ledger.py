@@ -31,6 +31,7 @@ class RunLedger:
         self.due.add(run)
         author = ""
         if not word.startswith("plain"):
+            require(slips.ROUTE in (headers or {}), "misplaced", (run, word, headers))
             route, position = headers[slips.ROUTE].split(","), headers[slips.POSITION]
             require(word.startswith(route[position]), "misplaced", (run, word, headers))
             passed = route[:position]
