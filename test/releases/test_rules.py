@@ -135,6 +135,8 @@ def test_commands_tell_the_same_of_its_runs_and_print_the_same_keys(site, record
     for name in ("dead", "undone"):
         site.put_back(recorded["messages"][name])
     assert {name: site.history(then["run"]) for name, then in recorded["runs"].items()} == recorded["runs"]
+    # Like the recorded daemon, this one has seen a publish, so `status` has sizes.
+    assert publish(site.channel(), "", "nowhere", b"small") == "ack"
     for command, then in recorded["commands"].items():
         now = site.outcome(command)
         assert now["exit_code"] == then["exit_code"], command
