@@ -17,7 +17,7 @@ constexpr const char* second_broke_protocol = "the broker broke the protocol";
 }  // namespace
 
 void SecondConnection::post(PrivateChannel::Item item, bool is_last_copy) {
-  if (host_.now_ms() < paused_until_ms_) return first_.post(std::move(item));
+  if (host_.now_ms() < paused_until_ms_) return first_->post(std::move(item));
   has_last_copy_ = has_last_copy_ || is_last_copy;
   if (is_open()) return send(std::move(item));
   waiting_.push_back(std::move(item));
@@ -52,7 +52,7 @@ void SecondConnection::advance(bool session_ends) {
   if (step_ == Step::closing) {
     if (is_due) return drop();
   } else if (!is_open()) {
-    if (is_due) return give_up("it was not open within " + std::to_string(opening_ms_max / 1000) + " s");
+    if (is_due) return give_up("it was not open within " + std::to_string(opening_ms() / 1000) + " s");
     if (session_ends && has_last_copy_) return use_first();
   } else if (!channel_->is_idle()) {
     due_ms_ = now_ms + idle_ms_max;
@@ -68,12 +68,19 @@ void SecondConnection::advance(bool session_ends) {
 
 // --- opening ---
 
+uint64_t SecondConnection::opening_ms() const {
+  const config::Config& config = state_.config();
+  return first_ != nullptr ? opening_ms_max
+                           : config.broker.connect_timeout_ms + config.limits.handshake_timeout_ms;
+}
+
 void SecondConnection::connect() {
   auto terms = io_.connect();
   if (!terms) return give_up(terms.error());
-  login_.emplace(std::move(terms.value()));
+  log_in_with(std::move(terms.value()));
   step_ = Step::connecting;
-  due_ms_ = host_.now_ms() + opening_ms_max;
+  if (problem_.empty()) problem_ = "no node has answered yet";
+  due_ms_ = host_.now_ms() + opening_ms();
 }
 
 void SecondConnection::on_connected(Outbox& to_broker) {
@@ -83,8 +90,9 @@ void SecondConnection::on_connected(Outbox& to_broker) {
 
 void SecondConnection::on_open() {
   step_ = Step::open;
+  problem_.clear();
   login_.reset();
-  channel_.emplace(first_.id(), *to_broker_);
+  channel_.emplace(channel_id(), *to_broker_);
   log_debug("second connection opened", state_.who());
   if (const auto secret = std::exchange(new_secret_, {})) renew_secret(*secret);
   for (PrivateChannel::Item& item : std::exchange(waiting_, {})) send(std::move(item));
@@ -114,6 +122,8 @@ void SecondConnection::on_connection_method(Bytes payload) {
     if (login_->is_open()) on_open();
   } else if (step_ == Step::closing) {
     if (number == method::connection_close_ok) drop();
+  } else if (first_ == nullptr) {
+    problem_ = number == method::connection_blocked ? "the broker has a memory or disk alarm" : "";
   } else if (number == method::connection_blocked) {
     is_blocked_ = true;
     tell_trouble(
@@ -131,6 +141,7 @@ void SecondConnection::on_connection_method(Bytes payload) {
 // --- ending ---
 
 void SecondConnection::on_lost(const std::string& reason) {
+  if (first_ == nullptr) return give_up(reason);
   const bool was_open = is_open();
   drop();
   if (waiting_.empty()) return;
@@ -163,6 +174,11 @@ void SecondConnection::drop() {
 }
 
 void SecondConnection::give_up(const std::string& reason) {
+  if (first_ == nullptr) {
+    problem_ = reason;
+    drop();
+    return waiting_.clear();
+  }
   if (!std::exchange(is_logged_, true)) {
     tell_trouble("no second connection", subject_of_reason(reason),
                  "no second connection for retries and parks: they use the client's, which a broker alarm "
@@ -176,7 +192,7 @@ void SecondConnection::use_first() {
   drop();
   has_last_copy_ = false;
   paused_until_ms_ = host_.now_ms() + pause_ms;
-  for (PrivateChannel::Item& item : std::exchange(waiting_, {})) first_.post(std::move(item));
+  for (PrivateChannel::Item& item : std::exchange(waiting_, {})) first_->post(std::move(item));
 }
 
 }  // namespace bellhop

@@ -10,6 +10,9 @@
 //    as 1.
 // 3. A session that ends does not wait for a login with a message that only bellhop has.
 //
+// A session that has lost its first connection has another of these for its late publishes. That one forgets
+// its messages when it is lost, and its owner decides when to connect.
+//
 // It has no socket. One thread (the session's).
 #pragma once
 
@@ -43,8 +46,9 @@ class SecondConnection {
   static constexpr uint64_t opening_ms_max = 3000;
   static constexpr uint64_t idle_ms_max = 60'000, pause_ms = 60'000;
 
-  // `first` is the private channel of the client's connection. The references outlive the last call.
-  SecondConnection(const SessionState& state, SessionHost& host, Io& io, PrivateChannel& first)
+  // `first` is the private channel of the client's connection, or null for late publishes. All outlive the
+  // last call.
+  SecondConnection(const SessionState& state, SessionHost& host, Io& io, PrivateChannel* first)
       : state_(state), host_(host), io_(io), first_(first) {}
 
   // As PrivateChannel::post(), for a publish. `is_last_copy`: the broker has forgotten the message.
@@ -58,7 +62,16 @@ class SecondConnection {
   // The session is over: drops the connection, with what it has not confirmed.
   void abandon();
   bool is_open() const { return step_ == Step::open; }
+  bool is_closing() const { return step_ == Step::closing; }
+  bool is_closed() const { return step_ == Step::closed; }
+  uint16_t channel_id() const { return first_ != nullptr ? first_->id() : 1; }
+  // Precondition: is_closed().
+  void connect();
+  // For late publishes: why it is not open, or confirms nothing. Empty if all is well.
+  const std::string& problem() const { return problem_; }
 
+  // Before on_connected(), if the node that has answered needs another login than Io::connect() gave.
+  void log_in_with(ClientLogin::Terms terms) { login_.emplace(std::move(terms)); }
   // `to_broker` lasts until disconnect().
   void on_connected(Outbox& to_broker);
   void on_frame(const proto::Frame& frame);
@@ -67,7 +80,7 @@ class SecondConnection {
  private:
   enum class Step { closed, connecting, logging_in, open, closing };
 
-  void connect();
+  uint64_t opening_ms() const;
   void on_connection_method(Bytes payload);
   void on_open();
   void send(PrivateChannel::Item item);
@@ -78,7 +91,8 @@ class SecondConnection {
   const SessionState& state_;
   SessionHost& host_;
   Io& io_;
-  PrivateChannel& first_;
+  PrivateChannel* const first_;
+  std::string problem_;
   Step step_ = Step::closed;
   std::optional<ClientLogin> login_;
   Outbox* to_broker_ = nullptr;

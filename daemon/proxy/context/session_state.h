@@ -72,6 +72,8 @@ struct SessionState {
   uint64_t login_id = 0;    // equal in sessions with the same login; 0: bellhop's own
   RepublishOn private_channel() const { return {private_channel_id, broker_user, broker_frame_bytes_max}; }
   bool has_own_login = false;  // bellhop is that user; else the client is, and the broker decides what it may
+  // Virtual host and user, whichever node the session has reached.
+  std::string login_name() const { return vhost + '\0' + (has_own_login ? "" : broker_user); }
 
   // That the broker has let this connection declare, under names of the client's. A queue that the broker
   // named is parked like an exclusive one by its name. Nothing tells of an auto-delete queue's end, so old
@@ -138,6 +140,7 @@ struct SessionState {
   bool closing = false;      // the connection's close waits for the returns that are being restored
 
   MessageEvents events;
+  bool outlives_broker = false;  // its broker has gone, and it stays for its unsent publishes
 };
 
 }  // namespace bellhop

@@ -11,6 +11,7 @@
 #include "daemon/broker/broker_nodes.h"
 #include "daemon/broker/current_control.h"
 #include "daemon/proxy/context/kept_body.h"
+#include "daemon/proxy/context/late_senders.h"
 #include "daemon/proxy/context/session_memory.h"
 #include "daemon/proxy/context/snapshot.h"
 #include "daemon/proxy/context/spill_file.h"
@@ -38,6 +39,7 @@ struct Shared : MessageOutlets {
   WorkerHabits habits;
   StorePlaces store_places;
   BrokerNodes nodes;
+  LateSenders late_senders;
   std::shared_ptr<Spool> spool;               // null: none is configured
   std::atomic<uint64_t> held_for_clients{0};  // bytes in all sessions' delivery queues
   Quota parks{uint64_t{64} << 20};       // what all sessions keep in memory of messages that are being parked

@@ -34,6 +34,7 @@
 //     uploads if that saves something, and closes.
 // 14. A session outlives its client while it has publishes, unless that prolongs an alarm: a blocked broker
 //     reads no nack, and may wait for someone else to get those deliveries. Copies and parks get 5 s more.
+//     It also outlives its broker, by the rules of publish/late_publishes.h.
 //
 // How it closes
 // 15. A peer's answer may take 1 s in a drain, and a third of the time that is left in a stop.

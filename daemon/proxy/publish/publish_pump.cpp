@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "daemon/pipeline/fill_in.h"
 #include "daemon/proxy/channel/dropped_publishes.h"
 #include "daemon/proxy/channel/named_input.h"
 #include "daemon/proxy/channel/read_facts.h"
@@ -63,6 +62,7 @@ bool PublishPump::pump() {
 }
 
 bool PublishPump::pump(Channel& channel) {
+  if (state_.outlives_broker) return false;
   auto goes_on = [&] { return !state_.ending && (channel.end.is_open() || channel.end.is_client_closing()); };
   bool has_released = false;
   while (!channel.publishes.empty() && goes_on()) {
@@ -121,28 +121,11 @@ void PublishPump::release_job(Channel& channel, PublishJob& job) {
     hops_.release(channel, job);
     return;
   }
-  const proto::Publish publish = proto::decode_publish(job.method()).value();
-  const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
   PublishRecord record;
-  // A body is in memory only if it fell back, or was collected as a resend or a failure's copy and is none.
-  const StoredClaim* const stored = job.stored.claim() ? &job.stored : nullptr;
-  const bool needs_prefix =
-      stored == nullptr && needs_inline_prefix(job.plan->claim_check, proto::framing_of(job.body),
-                                               is_direct_reply(publish) || has_amqp10_body(header));
-  Buffer frames;
-  const Stamped stamped = writer_.write(
-      channel,
-      {*job.snapshot, *job.plan, job.method_frame, job.header_frame, publish, header, stored, needs_prefix},
-      stored != nullptr ? nullptr : &frames, record);
-  if (stamped.refused_code != 0)
-    return refusals_.refuse(channel, job, stamped.refused_code, stamped.refused_text);
-  if (stored == nullptr) {
-    to_broker_.append(frames);
-    proto::put_body_frames(to_broker_.tail(), channel.id, job.body, state_.frame_bytes_max);
-  }
+  if (!writer_.write_job(channel, job, to_broker_.tail(), record))
+    return refusals_.refuse(channel, job, job.refused_code, job.refused_text);
   if (!channel.tx) job.stored.sent();
   if (record.sent != nullptr) record.sent->stored = std::move(job.stored);
-  record.mark = job.mark;
   writer_.book(channel, std::move(record));
 }
 

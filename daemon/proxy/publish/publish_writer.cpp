@@ -2,6 +2,7 @@
 
 #include <tuple>
 
+#include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/proxy/channel/pending_starts.h"
 #include "daemon/proxy/channel/read_facts.h"
@@ -86,6 +87,36 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
     proto::put_frame(out, proto::frame_body, channel.id, proto::claim_inline_prefix);
   }
   return stamped;
+}
+
+bool PublishWriter::write_job(const Channel& channel, PublishJob& job, Buffer& out, PublishRecord& record) {
+  if (job.refused_code != 0) return false;
+  const proto::Publish publish = proto::decode_publish(job.method()).value();
+  const proto::ContentHeader header = proto::decode_content_header(job.header()).value();
+  // A body is in memory only if it fell back, or was collected as a resend or a failure's copy and is none.
+  const StoredClaim* const stored = job.stored.claim() ? &job.stored : nullptr;
+  const bool needs_prefix =
+      stored == nullptr && needs_inline_prefix(job.plan->claim_check, proto::framing_of(job.body),
+                                               is_direct_reply(publish) || has_amqp10_body(header));
+  Stamped stamped = write(
+      channel,
+      {*job.snapshot, *job.plan, job.method_frame, job.header_frame, publish, header, stored, needs_prefix},
+      &out, record);
+  if (stamped.refused_code != 0) {
+    job.refused_code = stamped.refused_code;
+    job.refused_text = std::move(stamped.refused_text);
+    job.store.reset();  // or the refusal would count as the store's
+    return false;
+  }
+  if (stored == nullptr) proto::put_body_frames(out, channel.id, job.body, state_.frame_bytes_max);
+  record.mark = job.mark;
+  return true;
+}
+
+void PublishWriter::book_late(Channel& channel, const PublishRecord& record) {
+  if (record.facts != nullptr) report(*record.facts);
+  state_.meter.settle(record.mark, PublishOutcome::unconfirmed);
+  if (record.tracked != nullptr) book_start(channel, *record.tracked);
 }
 
 void PublishWriter::report(const MessageFacts& facts) const {

@@ -45,6 +45,10 @@ class PublishWriter {
   // if that is null to the broker's leg, which may borrow the client's frames until the end of the turn.
   // Nothing is written of a publish that is refused.
   Stamped write(const Channel& channel, const Message& message, Buffer* queued, PublishRecord& record);
+  // Appends the whole publish of a job that is done, and fills in `record`. False: the job has a refusal.
+  bool write_job(const Channel& channel, PublishJob& job, Buffer& out, PublishRecord& record);
+  // In place of book(), for a publish that has reached the broker on another connection.
+  void book_late(Channel& channel, const PublishRecord& record);
   // The publish has begun to leave for the broker. Call it in the channel's order.
   void book(Channel& channel, PublishRecord&& record) {
     if (record.facts != nullptr) report(*record.facts);

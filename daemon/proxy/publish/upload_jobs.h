@@ -28,7 +28,8 @@ class UploadJobs : SessionPart {
   // complete ones give their place back by themselves.
   // A client that is gone gets more places, so that the acks at the end of its socket are read.
   bool has_place() const {
-    return !slots_.is_full() || slots_.finishing() < (state_.client_gone ? 128U : 1U);
+    return !slots_.is_full() || slots_.finishing() < (state_.client_gone ? 128U : 1U) ||
+           state_.outlives_broker;
   }
   // The publish that is arriving becomes a job at the end of its channel's queue; without a store it is
   // collected in memory. False: there is no memory for it, and nothing was done.

@@ -448,7 +448,14 @@ void Lifecycle::advance_ending() {
   const bool is_parking = broker_.is_open() && relay_ != nullptr && relay_->is_parking();
   if (is_parking && !deadlines_.is_due(Deadline::linger)) return;
   if (!std::exchange(channels_dropped_, true)) close_broker();
-  if (state_ == State::client_closed && broker_.is_over()) finish();
+  if (!session_.outlives_broker) {
+    if (state_ == State::client_closed && broker_.is_over()) finish();
+    return;
+  }
+  orphaned_.store(true, std::memory_order_relaxed);
+  if (!is_stopping()) return;
+  reach(EndPhase::giving_up);
+  relay_->late()->stop_within(stop_within_ms_ / 2);
 }
 
 void Lifecycle::finish() {

@@ -60,7 +60,7 @@ class Lifecycle {
     close_pending,   // a connection.close for the client waits behind returns or a half-sent content
     close_sent,      // the client's close-ok is awaited
     half_closed,     // the end of the client's socket is awaited
-    client_closed,   // only the broker's leg is left
+    client_closed,   // only the broker's leg is left, or late publishes
     finished,
   };
 
@@ -105,7 +105,7 @@ class Lifecycle {
   bool has_working_handler() const { return has_working_handler_; }
   // Any thread. The client was told its connection's end, and may be back already.
   bool is_leaving() const { return leaving_.load(std::memory_order_relaxed); }
-  // Any thread. The client is gone, and the session has stayed for its publishes.
+  // Any thread. The client or the broker is gone, and the session has stayed for its publishes.
   bool is_orphaned() const { return orphaned_.load(std::memory_order_relaxed); }
 
   void begin_connecting() { move_to(State::connecting); }

@@ -91,7 +91,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
 }
 
 Relay::~Relay() {
-  closing_.forget_all();
+  end_late();
   undeliverable_.tick();  // logs the no_ack deliveries whose refused parks get no further try
 }
 
@@ -148,6 +148,10 @@ uint64_t Relay::account_for_waits(const Link* broker, bool awaits_close_ok) {
   const bool is_connected = broker != nullptr && !broker->is_closed();
   const bool reads_broker = !is_connected || !broker->is_paused();
   waits_.begin(host_.now_ms());
+  if (late_ != nullptr) {
+    late_->add_waits(waits_);
+    return waits_.end();
+  }
   replacements_.add_waits(waits_, renewals_.busy_store());
   undeliverable_.add_waits(waits_, renewals_.busy_store());
   if (reads_broker) {
@@ -275,6 +279,11 @@ bool Relay::has_no_ack_to_hand_over() const {
 
 void Relay::abandon() {
   body_stream_.cancel();
+  late_ != nullptr ? late_->keep([this] { closing_.forget_all(); }) : closing_.forget_all();
+}
+
+void Relay::end_late() {
+  late_.reset();
   closing_.forget_all();
 }
 

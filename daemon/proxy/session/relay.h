@@ -18,6 +18,7 @@
 #include "daemon/proxy/closing.h"
 #include "daemon/proxy/deliver/broker_frames.h"
 #include "daemon/proxy/publish/client_frames.h"
+#include "daemon/proxy/publish/late_publishes.h"
 #include "daemon/proxy/publish/whole_publishes.h"
 #include "daemon/proxy/settle/hops.h"
 #include "daemon/proxy/settle/hung_workers.h"
@@ -61,6 +62,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   void use(std::shared_ptr<const Snapshot> snapshot);
   // Copies what is still borrowed from the links' buffers. At the end of a turn.
   void detach_client_frames() { publish_frames_.detach_borrowed(); }
+  void detach_relayed_frames() { to_broker_.detach(); }
   void detach_broker_frames() { delivery_frames_.detach_borrowed(); }
   // Retries what waited long enough. Milliseconds until something waits for its turn, or nothing.
   std::optional<uint64_t> tick();
@@ -128,8 +130,14 @@ class Relay final : private UpperHalf, private LowerHalf {
   void park_all_no_ack();
   // A no_ack delivery waits only for its turn, or for a store that works.
   bool has_no_ack_to_hand_over() const;
-  // Drops all channels, and a content that is half out.
+  // Drops all channels, and a content that is half out. Late publishes stay.
   void abandon();
+  // From the broker's loss until the last late publish is sent or dropped; null before and after.
+  LatePublishes* late() const { return late_.get(); }
+  void begin_late() {
+    late_ = std::make_unique<LatePublishes>(session_, to_broker_, publish_writer_, jobs_, fallbacks_);
+  }
+  void end_late();
 
  private:
   static constexpr uint64_t backlog_bytes_high = 16 << 20;  // more is held for the client: too much
@@ -202,6 +210,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   GetOrder get_order_;
   PublishPump publish_pump_;
   ClientFrames client_frames_;
+  std::unique_ptr<LatePublishes> late_;
 };
 
 }  // namespace bellhop

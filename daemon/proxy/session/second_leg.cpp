@@ -13,12 +13,12 @@ namespace bellhop {
 namespace {
 
 // The name is what RabbitMQ's management page and its log show.
-Buffer second_properties(const SessionState& session) {
+Buffer second_properties(const SessionState& session, const std::string& purpose) {
   const std::string client = session.meter.client();
   Buffer fields;
   proto::put_field(fields, "product", "bellhop");
   proto::put_field(fields, "connection_name",
-                   "bellhop retries and parks, session " + std::to_string(session.session_id) +
+                   "bellhop " + purpose + ", session " + std::to_string(session.session_id) +
                        (client.empty() ? "" : " (" + client + ")"));
   return client_properties(
       fields, {"publisher_confirms", "basic.nack", "connection.blocked", "authentication_failure_close"});
@@ -36,28 +36,42 @@ std::optional<Address> peer_address_of(int fd) {
 
 }  // namespace
 
+Result<ClientLogin::Terms> SecondLeg::terms_at(const config::BrokerUrl& url) const {
+  auto terms = parts_.upstream.login_again(config_->broker, url);
+  if (!terms) return terms;
+  proto::StartOk& start_ok = terms.value().start_ok;
+  start_ok.client_properties = second_properties(
+      parts_.session, parts_.first_channel != nullptr ? "retries and parks" : "late publishes");
+  start_ok = with_sidecar_property(start_ok);
+  return terms;
+}
+
 Result<ClientLogin::Terms> SecondLeg::connect() {
   const std::shared_ptr<const Snapshot> snapshot = parts_.session.shared.current.get();
-  auto login = parts_.upstream.login_again(snapshot->config->broker);
-  if (!login) return Error{login.error()};
   config_ = snapshot->config;
+  const bool takes_any_node = parts_.first_channel == nullptr;
+  using Url = Result<const config::BrokerUrl*>;
+  const Url url =
+      takes_any_node ? Url(&config_->broker.urls.front()) : parts_.upstream.url_in(config_->broker);
+  if (!url) return Error{url.error()};
+  auto terms = terms_at(*url.value());
+  if (!terms) return terms;
   connector_ = std::make_unique<Connector>(parts_.loop, config_->broker, snapshot->tls,
                                            parts_.session.shared.nodes, [this](Result<Connected> result) {
                                              on_connected(std::move(result));
                                              parts_.turn();
                                            });
-  connector_->try_only(*login.value().url, peer_address_of(parts_.first_link->fd()));
-  ClientLogin::Terms& terms = login.value().terms;
-  terms.start_ok.client_properties = second_properties(parts_.session);
-  terms.start_ok = with_sidecar_property(terms.start_ok);
-  heartbeat_.start(terms.tune_ok->heartbeat_s, parts_.host.now_ms());
-  return std::move(terms);
+  takes_any_node ? connector_->stop_after_one_round()
+                 : connector_->try_only(*url.value(), peer_address_of(parts_.first_link->fd()));
+  heartbeat_.start(terms.value().tune_ok->heartbeat_s, parts_.host.now_ms());
+  return terms;
 }
 
 void SecondLeg::on_connected(Result<Connected> result) {
   connector_.reset();
   if (!result) return connection_.on_lost(result.error());
   Connected& connected = result.value();
+  if (auto terms = terms_at(*connected.url)) connection_.log_in_with(std::move(terms.value()));
   link_ = std::make_unique<Link>(std::move(connected.fd), static_cast<LinkOwner&>(*this),
                                  std::move(connected.tls), connected.answer);
   if (auto started = link_->start(parts_.loop, std::move(connected.watch)); !started)

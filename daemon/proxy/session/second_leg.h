@@ -1,6 +1,6 @@
 // SecondLeg: the socket of a session's SecondConnection, with its heartbeats. It connects to the address of
 // the session's first connection, whose node knows at once what the session has declared. A session makes it
-// at its first copy or park. One thread (the session's).
+// at its first copy or park. The leg for late publishes takes any node. One thread (the session's).
 #pragma once
 
 #include <functional>
@@ -21,7 +21,7 @@ class SecondLeg final : private LinkOwner, private SecondConnection::Io {
     SessionHost& host;
     const Upstream& upstream;
     const std::unique_ptr<Link>& first_link;
-    PrivateChannel& first_channel;
+    PrivateChannel* first_channel;  // null: the leg is for late publishes
     std::function<void()> turn;
   };
 
@@ -42,6 +42,7 @@ class SecondLeg final : private LinkOwner, private SecondConnection::Io {
   void on_writable_again(Link&) override {}
   void on_end(Link& link, std::string reason) override;
 
+  Result<ClientLogin::Terms> terms_at(const config::BrokerUrl& url) const;
   void on_connected(Result<Connected> result);
   void handle_frames();
   bool has_link() const { return link_ != nullptr && !link_->is_closed(); }

@@ -23,13 +23,15 @@ Session::Session(Start start)
 
 // --- sockets ---
 
+std::unique_ptr<SecondLeg> Session::make_leg(PrivateChannel* first) {
+  return std::make_unique<SecondLeg>(
+      SecondLeg::Parts{loop_->loop(), state_, *this, *upstream_, broker_, first, [this] { turn(); }});
+}
+
 // An HTTP lease has a session to itself, so its copy holds up nobody else.
 SecondConnection* Session::second_connection(PrivateChannel& first) {
   if (state_.local != nullptr || !upstream_->is_open()) return nullptr;
-  if (second_ == nullptr) {
-    second_ = std::make_unique<SecondLeg>(
-        SecondLeg::Parts{loop_->loop(), state_, *this, *upstream_, broker_, first, [this] { turn(); }});
-  }
+  if (second_ == nullptr) second_ = make_leg(&first);
   return &second_->connection();
 }
 
@@ -79,6 +81,7 @@ void Session::release() {
 }
 
 void Session::destroy_parts() {
+  late_leg_.reset();
   second_.reset();  // its messages belong to the relay's parts
   lifecycle_.release_relay();
   upstream_.reset();
@@ -87,7 +90,7 @@ void Session::destroy_parts() {
 // --- time ---
 
 void Session::tick() {
-  if (upstream_->holds_open_ok()) upstream_->poll_pipelines();
+  if (upstream_->holds_open_ok()) upstream_->poll_open_ok();
   if (upstream_->holds_open_ok()) broker_heartbeat_.beat(*broker_, broker_->outbox().empty(), now_ms());
   if (upstream_->state() == Upstream::State::close_sent && !broker_heartbeat_.beat(*broker_, false, now_ms()))
     upstream_->drop();
@@ -125,6 +128,7 @@ void Session::turn() {
   for (int round = 0; again && round < rounds_max; ++round) again = run_round();
   if (again) mailbox_->post([] {});  // the next turn, after those of the others
   if (lifecycle_.state() == State::lingering) read_gone_client();
+  if (state_.outlives_broker) send_late_publishes();
   lifecycle_.advance();
   if (lifecycle_.state() == State::finished) return;
   if (second_ != nullptr) {
@@ -317,6 +321,51 @@ void Session::read_gone_client() {
   } else if (!read_gone_socket()) {
     lifecycle_.on_input_end();
   }
+}
+
+// --- after the broker ---
+
+// A direct connection would also have taken what back-pressure has left in the client's socket, and an ack in
+// there decides what is kept. Later frames stay out: their client may see the close, and send them again.
+void Session::keep_unsent_publishes() {
+  const auto has_waiting = [this](const Channel& each) {
+    return LatePublishes::serves(each) &&
+           (stalled_ || memory_.over_budget() || each.publishes.has_publishes());
+  };
+  if (!lifecycle_.is_open() || late_leg_ != nullptr || state_.local != nullptr ||
+      !relay()->channels().any(has_waiting))
+    return;
+  late_leg_ = make_leg(nullptr);
+  relay()->begin_late();
+  if (lifecycle_.has_input_ended() || lifecycle_.discards_input()) return;
+  for (const uint64_t end = client_write_position(); lifecycle_.is_open();) {
+    const SplitResult split = split_frame(client_->unread(), state_.frame_bytes_max);
+    if (split.status == Split::need_more) {
+      relay()->detach_client_frames();
+      relay()->detach_relayed_frames();
+      client_->expect(split.need_bytes);
+      if (client_->read_now()) continue;
+      break;
+    }
+    const Frame& frame = split.frame;
+    if (split.status == Split::error || client_read_position() + frame.raw.size() > end ||
+        !(frame.channel == 0 ? frame.type == frame_heartbeat : relay()->on_client_frame(frame)))
+      break;
+    client_->consume(frame.raw.size());
+  }
+}
+
+void Session::send_late_publishes() {
+  LatePublishes& late = *relay()->late();
+  const auto is_spool_busy = [this] { return spooling_ != nullptr && spooling_->is_writing(); };
+  late.pump(late_leg_->connection(), is_spool_busy());
+  if (spooling_ != nullptr) spooling_->end_turn();
+  late_leg_->end_turn(late.has_sent_all());
+  if (!late.has_given_up() &&
+      (!late.has_sent_all() || is_spool_busy() || late_leg_->connection().is_closing()))
+    return;
+  late_leg_->close();
+  relay()->end_late();
 }
 
 // --- back-pressure: a leg is not read while its frames could not go on ---

@@ -38,6 +38,7 @@ class Session final : public SessionBase {
   void shut_down_client() override { client_->shut_down_writes(); }
   void on_connected(Result<Connected> result) override { upstream_->on_connected(std::move(result)); }
   void on_new_secret(std::string_view password) override;
+  void keep_unsent_publishes() override;
   void release() override;
 
   Relay* relay() const { return lifecycle_.relay(); }
@@ -55,6 +56,8 @@ class Session final : public SessionBase {
   bool pump_relay();
   bool pump_spooling();
   void read_gone_client();
+  std::unique_ptr<SecondLeg> make_leg(PrivateChannel* first);
+  void send_late_publishes();
 
   bool client_may_advance() const;
   bool broker_may_advance() const;
@@ -65,8 +68,9 @@ class Session final : public SessionBase {
   std::unique_ptr<Upstream> upstream_;
   SpoolingUpstream* const spooling_;  // upstream_ if it spools, else null: for calls that are not virtual
   Lifecycle lifecycle_;
-  std::unique_ptr<SecondLeg> second_;  // null until the first copy or park
-  bool stalled_ = false;               // a client frame waits for a limit
+  std::unique_ptr<SecondLeg> second_;    // null until the first copy or park
+  std::unique_ptr<SecondLeg> late_leg_;  // null until the session outlives its broker
+  bool stalled_ = false;                 // a client frame waits for a limit
 };
 
 }  // namespace bellhop

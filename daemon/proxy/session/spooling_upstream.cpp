@@ -81,6 +81,7 @@ bool SpoolingUpstream::play_broker() {
     refuse_vhost();
     return true;
   }
+  if (awaits_late_publishes(LateSenders::Target::spool)) return false;
   make_standby();
   reconnect();
   if (session_.shared.spool->broker_memory().was_open(handshake().vhost())) {
@@ -199,7 +200,8 @@ bool SpoolingUpstream::survive_loss(const std::string& text) {
   if (!lifecycle_.is_open() || !is_open()) return false;
   go_away();
   session_.shared.meter->saw_broker(false);
-  if (!standby_->can_stay() || lifecycle_.relay()->is_parking()) {
+  if (!standby_->can_stay() || lifecycle_.relay()->is_parking() ||
+      LatePublishes::needs_broker(lifecycle_.relay()->channels())) {
     leave(text);
     return true;
   }
@@ -219,6 +221,7 @@ void SpoolingUpstream::go_away() {
 // The client gets the confirms of what goes to the spool now, and then 320.
 void SpoolingUpstream::leave(const std::string& text) {
   standby_->lose_broker(false);
+  io_.keep_unsent_publishes();
   leave_text_ = text;
   deadlines().clear(Deadline::reconnect);
   deadlines().set(Deadline::offline, standby_->is_writing() ? disk_wait_ms : 0);

@@ -21,6 +21,7 @@ class SpoolingUpstream final : public Upstream {
   bool on_spooling_frame(const proto::Frame& frame);
   // The client is not to be read.
   bool is_full() const { return standby_ && (standby_->is_full() || !leave_text_.empty()); }
+  bool is_writing() const { return standby_->is_writing(); }
 
   // The steps of a turn, in their order. First: acts on deadlines.
   void begin_turn();

@@ -16,7 +16,7 @@ using namespace proto;
 namespace {
 
 constexpr uint64_t first_tick_ms = 250;  // soon enough for the shortest heartbeat; a brief session needs none
-constexpr uint64_t pipelines_poll_ms = 25;
+constexpr uint64_t open_ok_poll_ms = 25;
 
 // What answers a protocol header where TLS is spoken (RFC 8446 sections 5.1 and 6).
 bool is_tls_alert(Bytes answer) {
@@ -83,28 +83,38 @@ void Upstream::on_opening_frame(const Frame& frame) {
   open_session();
 }
 
-// True: `frame` is an open-ok that waits while the pipelines are declared in the session's virtual host.
+bool Upstream::awaits_late_publishes(LateSenders::Target target) {
+  const bool awaits = session_.local == nullptr &&
+                      session_.shared.late_senders.hold(session_.login_name(), target, io_.now_ms());
+  if (awaits) io_.wake_within(open_ok_poll_ms);
+  return awaits;
+}
+
+bool Upstream::must_hold_open_ok() {
+  const bool awaits_pipelines = session_.shared.control.holds_clients(session_.vhost);
+  return awaits_late_publishes(LateSenders::Target::broker) || awaits_pipelines;
+}
+
+// True: `frame` is an open-ok that waits.
 bool Upstream::hold_open_ok(const Frame& frame) {
-  if (frame.channel != 0 || method_of(frame) != method::connection_open_ok ||
-      !session_.shared.control.holds_clients(session_.vhost))
+  if (frame.channel != 0 || method_of(frame) != method::connection_open_ok || !must_hold_open_ok())
     return false;
   held_open_ok_.assign(frame.raw.begin(), frame.raw.end());
-  deadlines().set(Deadline::pipelines, static_cast<uint64_t>(Control::wait_max.count()));
+  deadlines().set(Deadline::open_ok, static_cast<uint64_t>(Control::wait_max.count()));
   io_.start_heartbeat(Side::broker, handshake_->broker_heartbeat_s());
-  io_.wake_within(pipelines_poll_ms);
+  io_.wake_within(open_ok_poll_ms);
   return true;
 }
 
-void Upstream::poll_pipelines() {
+void Upstream::poll_open_ok() {
   // The delay is bellhop's own, so it counts against neither peer.
   const uint64_t timeout_ms = session_.config().limits.handshake_timeout_ms;
   if (lifecycle_.is_opening() && deadlines().is_set(Deadline::client))
     deadlines().set(Deadline::client, timeout_ms);
   if (state_ == State::rejoining) deadlines().set(Deadline::reconnect, timeout_ms);
-  if (!lifecycle_.is_ending() && !deadlines().is_due(Deadline::pipelines) &&
-      session_.shared.control.holds_clients(session_.vhost))
-    return io_.wake_within(pipelines_poll_ms);
-  deadlines().clear(Deadline::pipelines);
+  if (!lifecycle_.is_ending() && !deadlines().is_due(Deadline::open_ok) && must_hold_open_ok())
+    return io_.wake_within(open_ok_poll_ms);
+  deadlines().clear(Deadline::open_ok);
   const Buffer open_ok = std::exchange(held_open_ok_, {});
   if (lifecycle_.is_ending()) return;
   on_opening_frame(whole_frame(open_ok));
@@ -153,13 +163,18 @@ void Upstream::pass_secret_on(const Frame& frame) {
   io_.on_new_secret(password);
 }
 
-Result<Upstream::LoginAgain> Upstream::login_again(const config::Broker& broker) const {
+Result<const config::BrokerUrl*> Upstream::url_in(const config::Broker& broker) const {
   if (!is_open()) return Error{"the session has no broker"};
   const config::BrokerUrl* const url = find_login(broker, broker_name_, secret_.user());
   if (url == nullptr) return Error{"a reload has removed the session's broker URL or user"};
-  auto terms = handshake_->terms_again(broker, *url);
-  if (!terms) return Error{terms.error()};
-  return LoginAgain{url, std::move(terms.value())};
+  return url;
+}
+
+Result<ClientLogin::Terms> Upstream::login_again(const config::Broker& broker,
+                                                 const config::BrokerUrl& url) const {
+  if (handshake_->passed_login_on() && broker.has_credentials())
+    return Error{"a reload has replaced the client's login with bellhop's own"};
+  return handshake_->terms_again(broker, url);
 }
 
 bool Upstream::on_channel_frame(const Frame& frame) {
@@ -225,6 +240,9 @@ void Upstream::on_close(const Frame& frame) {
   } else if (lifecycle_.is_opening() && session_.config().broker.can_log_in()) {
     lockout().suspect();
   }
+  // Other codes answer a fault of the client, behind which the broker takes nothing.
+  if (close.reply_code == reply::connection_forced || close.reply_code == reply::internal_error)
+    io_.keep_unsent_publishes();
   lifecycle_.on_broker_close(frame.raw, std::move(reason));
   drop();
 }
@@ -252,6 +270,7 @@ void Upstream::on_lost(const std::string& reason) {
     lifecycle_.refuse("the broker ended the connection during the handshake: " + reason);
     return lifecycle_.log_end();
   }
+  io_.keep_unsent_publishes();
   lifecycle_.close(reply::connection_forced, text);
   session_.meter.ends(SessionEnd::broker_lost);
   session_.shared.meter->saw_broker(false);
@@ -282,7 +301,7 @@ void Upstream::detach() {
   session_.meter.at_broker = session_.has_broker = false;
   session_.meter.blocked = session_.is_blocked = false;
   deadlines().clear(Deadline::broker_close);
-  deadlines().clear(Deadline::pipelines);
+  deadlines().clear(Deadline::open_ok);
   held_open_ok_.clear();
   io_.cancel_connect();
   io_.close_socket(Side::broker);

@@ -1,6 +1,6 @@
 // Upstream: a session's connection to the broker. It connects, runs the handshake, dispatches the broker's
 // frames and closes. This class is the direct upstream: the relay writes to the broker's socket, and the
-// session ends with the broker. SpoolingUpstream outlasts the broker.
+// client's connection ends with the broker. SpoolingUpstream outlasts the broker.
 //
 //   none ─► open ─► close_sent ─► closed        with a spool also: none, open ─► away ◄─► rejoining ─► open
 //
@@ -43,15 +43,14 @@ class Upstream : public BrokerLeg {
   State state() const { return state_; }
   // From Lifecycle::State::handshake on.
   Handshake& handshake() { return *handshake_; }
-  // The broker's open-ok waits for the pipelines' declarations, and its later frames wait behind it.
+  // The broker's open-ok waits for the pipelines' declarations or for late publishes, and its later frames
+  // wait behind it.
   bool holds_open_ok() const { return !held_open_ok_.empty(); }
 
-  struct LoginAgain {
-    const config::BrokerUrl* url;  // one of `broker`
-    ClientLogin::Terms terms;
-  };
-  // How another connection becomes the same user at the same URL, by the configuration that counts now.
-  Result<LoginAgain> login_again(const config::Broker& broker) const;
+  // The URL of the open connection, in the configuration that counts now.
+  Result<const config::BrokerUrl*> url_in(const config::Broker& broker) const;
+  // How another connection logs in as this one did. `url` is one of `broker`.
+  Result<ClientLogin::Terms> login_again(const config::Broker& broker, const config::BrokerUrl& url) const;
 
   // The client has sent its protocol header.
   virtual void connect();
@@ -70,7 +69,7 @@ class Upstream : public BrokerLeg {
   // The client's connection.update-secret, where its login was passed on.
   void pass_secret_on(const proto::Frame& frame);
   // At each tick while holds_open_ok().
-  void poll_pipelines();
+  void poll_open_ok();
 
   bool is_open() const final { return state_ == State::open; }
   bool is_over() const final { return state_ == State::none || state_ == State::closed; }
@@ -85,6 +84,7 @@ class Upstream : public BrokerLeg {
   Result<void> attach(Connected& connected, const config::Broker& broker);
   void detach();
   void begin_handshake(Outbox& to_broker, const config::BrokerUrl& url);
+  bool awaits_late_publishes(LateSenders::Target target);
   bool hold_open_ok(const proto::Frame& frame);
   void open_session();
   bool on_channel_frame(const proto::Frame& frame);
@@ -108,6 +108,7 @@ class Upstream : public BrokerLeg {
   std::string broker_name_ = "away";
 
  private:
+  bool must_hold_open_ok();
   void pass_down(Bytes frame);
   void on_close(const proto::Frame& frame);
 

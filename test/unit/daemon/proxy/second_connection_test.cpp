@@ -57,7 +57,7 @@ class SecondRig final : private SessionHost, private SecondConnection::Io {
   PrivateChannel first_{id, first_outbox_};
 
  public:
-  SecondConnection connection{*base_.state, *this, *this, first_};
+  SecondConnection connection{*base_.state, *this, *this, &first_};
   std::string events;  // of the items
   int connects = 0;
   bool has_socket = false, can_log_in = true;

@@ -1,0 +1,57 @@
+// LateSenders lists the sessions that have late publishes (publish/late_publishes.h). New connections of the
+// same user and virtual host wait for them, so that a client does not overtake its own messages. Any thread.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <mutex>
+#include <string>
+#include <utility>
+
+namespace bellhop {
+
+class LateSenders {
+ public:
+  static constexpr uint64_t hold_ms_max = 2000;
+  // Where a session's publishes go for now.
+  enum class Target : uint8_t { broker, spool };
+
+  // `login` is SessionState::login_name().
+  void add(uint64_t session_id, std::string login, Target target) {
+    const std::lock_guard lock(mutex_);
+    senders_[session_id] = {std::move(login), target};
+  }
+  void remove(uint64_t session_id) {
+    const std::lock_guard lock(mutex_);
+    senders_.erase(session_id);
+  }
+  // Whether a new connection has to wait. A sender's hold ends for good hold_ms_max after its first yes. A
+  // connection that has only the spool does not wait for a sender that needs a broker.
+  bool hold(const std::string& login, Target target, uint64_t now_ms) {
+    const std::lock_guard lock(mutex_);
+    bool holds = false;
+    for (auto& [id, sender] : senders_) {
+      if (sender.login != login || (target == Target::spool && sender.target == Target::broker)) continue;
+      if (sender.holds_until_ms == 0) sender.holds_until_ms = now_ms + hold_ms_max;
+      holds = holds || now_ms < sender.holds_until_ms;
+    }
+    return holds;
+  }
+  // Precondition: the session is listed.
+  bool is_awaited(uint64_t session_id, uint64_t now_ms) const {
+    const std::lock_guard lock(mutex_);
+    return now_ms < senders_.at(session_id).holds_until_ms;
+  }
+
+ private:
+  struct Sender {
+    std::string login;
+    Target target = Target::broker;
+    uint64_t holds_until_ms = 0;  // 0: no connection has waited yet
+  };
+
+  mutable std::mutex mutex_;
+  std::map<uint64_t, Sender> senders_;
+};
+
+}  // namespace bellhop

@@ -1,0 +1,252 @@
+#include "daemon/proxy/publish/late_publishes.h"
+
+#include <algorithm>
+#include <random>
+#include <utility>
+
+#include "daemon/base/backoff.h"
+#include "daemon/base/fixed_wait.h"
+#include "daemon/log/trouble.h"
+#include "daemon/pipeline/header_edits.h"
+#include "daemon/proxy/channel/read_facts.h"
+#include "daemon/proxy/channel_waits.h"
+#include "proto/text.h"
+#include "proto/topology.h"
+
+namespace bellhop {
+
+namespace {
+
+using QueuedEntry = PublishQueue::Entry;
+
+constexpr Backoff late_backoff{100, 2000};
+constexpr uint64_t late_tick_ms = 100;
+constexpr uint32_t late_attempts_max = 3;
+constexpr size_t late_spool_batch_bytes = size_t{1} << 20;
+
+bool is_method(const QueuedEntry& entry) {
+  return entry.kind == QueuedEntry::Kind::method;
+}
+
+bool may_come_late(const QueuedEntry& entry) {
+  if (const PublishJob* const job = entry.job.get())
+    return job->plan != nullptr && !job->hop && job->failure_copy == nullptr;
+  if (!is_method(entry)) return entry.is_publish();
+  // An exclusive queue would be locked against the client's next connection.
+  const auto method = proto::decode_topology_method(proto::whole_frame(entry.frames).payload);
+  return method && method->is_declaration() && !method->exclusive && !method->name.empty();
+}
+
+bool goes_to_spool(const QueuedEntry& entry) {
+  return entry.job != nullptr ? entry.job->plan->durability == config::Durability::spool
+                              : entry.record.terms && entry.record.terms->spools;
+}
+
+// Rules 1 and 2. The other entries stay in the channel's queue.
+std::list<QueuedEntry> take_late_entries(Channel& channel) {
+  using Stage = PublishAssembly::Stage;
+  PublishQueue& queue = channel.publishes;
+  bool keeps = LatePublishes::serves(channel) && std::ranges::none_of(queue.entries(), [](const auto& each) {
+                 return is_method(each) && is_settlement(each.method_number());
+               });
+  const bool is_last_whole = channel.in.stage != Stage::job && channel.in.stage != Stage::relaying;
+  std::list<QueuedEntry> kept;
+  for (size_t left = queue.entries().size(); left != 0; --left) {
+    QueuedEntry entry = queue.pop_front();
+    if ((is_method(entry) && entry.changes_mode()) || (left == 1 && !is_last_whole)) keeps = false;
+    if (keeps && may_come_late(entry)) {
+      kept.push_back(std::move(entry));
+    } else {
+      queue.push(std::move(entry));
+    }
+  }
+  return kept;
+}
+
+// The publish in `frames` for another channel, with what is left of its expiration. Empty: it has expired.
+Buffer late_frames(Bytes frames, uint16_t channel, uint32_t age_ms) {
+  using namespace proto;
+  Publish publish = decode_publish(take_frame(frames).payload).value();
+  // A return from another exchange would not show a loss: it may have no subscriber, or deliver later.
+  publish.mandatory = publish.mandatory || publish.exchange.empty();
+  const Bytes own_header = take_frame(frames).payload;
+  HeaderRewrite header(decode_content_header(own_header).value());
+  const auto life_ms = whole_number<uint64_t>(header.header.text(expiration));
+  if (life_ms && *life_ms <= age_ms) return {};
+  if (life_ms) header.set(expiration, std::to_string(*life_ms - age_ms));
+  const std::optional<Buffer> edited = life_ms ? header.payload() : std::nullopt;
+  Buffer out;
+  put_publish(out, channel, publish);
+  put_frame(out, frame_header, channel, edited ? Bytes(*edited) : own_header);
+  while (!frames.empty()) put_frame(out, frame_body, channel, take_frame(frames).payload);
+  return out;
+}
+
+}  // namespace
+
+bool LatePublishes::needs_broker(const Channels& channels) {
+  return channels.any([](const Channel& channel) {
+    return serves(channel) && std::ranges::any_of(channel.publishes.entries(), [](const auto& each) {
+             return each.is_publish() && may_come_late(each) && !goes_to_spool(each);
+           });
+  });
+}
+
+LatePublishes::LatePublishes(const SessionPart& session, BrokerWriter& to_standby, PublishWriter& writer,
+                             UploadJobs& jobs, InlineFallbacks& fallbacks)
+    : SessionPart(session),
+      to_standby_(to_standby),
+      writer_(writer),
+      jobs_(jobs),
+      fallbacks_(fallbacks),
+      began_ms_(host_.now_ms()),
+      due_ms_(began_ms_ + fixed_wait_ms("broker_outage", 300'000)) {
+  using enum LateSenders::Target;
+  state_.outlives_broker = true;
+  state_.shared.late_senders.add(state_.session_id, state_.login_name(),
+                                 needs_broker(channels_) ? broker : spool);
+  // Only a queue that is not empty takes the frames that are still in the client's socket.
+  for (const auto& channel : channels_.all()) {
+    if (channel == nullptr || !channel->end.is_open()) continue;
+    if (channel->is_half_sent()) channel->in.stage = PublishAssembly::Stage::dropping;
+    channel->publishes.push_front_get();
+  }
+}
+
+LatePublishes::~LatePublishes() {
+  if (count() != 0) {
+    log_error("late publishes given up",
+              state_.who({{"count", count()}, if_known("reason", broker_problem_)}));
+  } else if (sent_count_ != 0) {
+    log_info("late publishes sent", state_.who({{"count", sent_count_}}));
+  }
+  if (next_) drop_next("no broker confirmed it in time");
+  state_.shared.late_senders.remove(state_.session_id);
+  state_.outlives_broker = false;
+}
+
+void LatePublishes::keep(const std::function<void()>& forget_channels) {
+  // The standby knows a publish by its number on the channel.
+  std::map<uint16_t, std::pair<uint64_t, std::list<QueuedEntry>>> kept;
+  for (const auto& channel : channels_.all()) {
+    if (channel != nullptr) kept[channel->id] = {channel->published, take_late_entries(*channel)};
+  }
+  forget_channels();
+  for (auto& [id, each] : kept) {
+    if (each.second.empty()) continue;
+    Channel& channel = channels_.open(id);
+    channel.published = each.first;
+    for (QueuedEntry& entry : each.second) channel.publishes.push(std::move(entry));
+  }
+  has_kept_ = true;
+  host_.wake_within(0);
+  if (count() != 0)
+    tell_trouble("late publishes", "", "broker lost, bellhop keeps the publishes that it has not sent",
+                 state_.who({{"count", count()}}));
+}
+
+void LatePublishes::pump(SecondConnection& connection, bool is_spool_busy) {
+  if (!has_kept_) return;
+  host_.wake_within(late_tick_ms);
+  broker_problem_ = connection.problem();
+  if (next_ && !connection.is_open()) next_->is_in_flight = false;
+  if (connection.is_closed() && (next_ || needs_broker(channels_))) connect(connection);
+  // A body that falls back is loaded into memory that all sessions share, so it waits for a way out.
+  if (!connection.is_open() && (next_ || state_.shared.spool == nullptr)) return;
+  for (bool again = true; again;) {
+    again = false;
+    for (const auto& channel : channels_.all()) {
+      if (channel != nullptr && !next_ && !is_spool_busy && take_next(*channel)) again = true;
+    }
+    if (next_ && !next_->is_in_flight && connection.is_open()) {
+      send(connection);
+      again = true;
+    }
+    if (fallbacks_.pump()) again = true;
+  }
+}
+
+// A client that waits for this session has just found a broker, so the pause ends early.
+void LatePublishes::connect(SecondConnection& connection) {
+  const uint64_t now_ms = host_.now_ms();
+  if (connects_ != 0 && state_.phase >= EndPhase::stopping) return stop_within(0);
+  const bool is_awaited = state_.shared.late_senders.is_awaited(state_.session_id, now_ms);
+  if (now_ms < connected_at_ms_ + (is_awaited ? late_tick_ms : pause_ms_)) return;
+  std::minstd_rand random(static_cast<unsigned>(now_ms + state_.session_id));
+  connected_at_ms_ = now_ms;
+  pause_ms_ = late_backoff.wait_ms(++connects_, random);
+  connection.connect();
+}
+
+// Returns whether the channel's first entry has left its queue.
+bool LatePublishes::take_next(Channel& channel) {
+  if (channel.publishes.empty()) return false;
+  jobs_.give_up_if_due(channel);
+  const auto job = channel.publishes.front().job;
+  const bool spools = goes_to_spool(channel.publishes.front());
+  if ((job != nullptr && !job->is_done) || (spools && to_standby_.open_bytes() >= late_spool_batch_bytes))
+    return false;
+  QueuedEntry entry = channel.publishes.pop_front();
+  if (job != nullptr && !writer_.write_job(channel, *job, entry.frames, entry.record)) {
+    state_.events.report(event::PublishDropped{job->refused_text, job->mark}, facts_of(channel.id, *job));
+  } else if (spools) {
+    if (job != nullptr) job->stored.sent();
+    to_standby_.append(entry.frames);
+    writer_.book(channel, std::move(entry.record));
+    sent_count_++;
+  } else {
+    if (job != nullptr && !job->stored.claim()) entry.job.reset();  // the frames have its body
+    entry.memory = MemoryLease(memory_, MemoryUse::publish, entry.frames.size());
+    next_ = Next{channel.id, std::move(entry)};
+  }
+  return true;
+}
+
+void LatePublishes::send(SecondConnection& connection) {
+  if (next_->attempts++ == late_attempts_max) return drop_next("three connections ended before its confirm");
+  const QueuedEntry& entry = next_->entry;
+  PrivateChannel::Item item;
+  item.asks = is_method(entry);
+  if (item.asks) {
+    proto::put_frame(item.frames, proto::frame_method, connection.channel_id(),
+                     proto::decode_topology_method(proto::whole_frame(entry.frames).payload)->payload);
+  } else {
+    item.frames =
+        late_frames(entry.frames, connection.channel_id(), state_.meter.now_ms - entry.record.mark.began_ms);
+    if (item.frames.empty()) return drop_next("it expired while the broker was away");
+  }
+  if (entry.job != nullptr) entry.job->stored.sent();
+  item.done = [this](const PrivateChannel::Outcome& outcome) { on_outcome(outcome); };
+  next_->is_in_flight = true;
+  connection.post(std::move(item), false);
+}
+
+void LatePublishes::on_outcome(const PrivateChannel::Outcome& outcome) {
+  if (outcome.kind != PrivateChannel::Outcome::Kind::acked)
+    return drop_next("it came late, and the broker answered " + outcome.text);
+  if (next_->entry.is_publish()) {
+    writer_.book_late(*channels_.find(next_->channel), next_->entry.record);
+    sent_count_++;
+  }
+  next_.reset();
+}
+
+void LatePublishes::drop_next(std::string_view reason) {
+  if (Bytes frames = next_->entry.frames; next_->entry.is_publish()) {
+    const proto::Publish publish = proto::decode_publish(proto::take_frame(frames).payload).value();
+    MessageFacts facts = read_facts(next_->channel, proto::take_frame(frames).payload);
+    facts.address = {std::string(publish.exchange), std::string(publish.routing_key)};
+    state_.events.report(event::PublishDropped{reason, next_->entry.record.mark}, facts);
+  }
+  next_.reset();
+}
+
+void LatePublishes::add_waits(WaitAccount& account) const {
+  if (next_ || !broker_problem_.empty())
+    return account.add({WaitKind::publish}, began_ms_, count(), broker_problem_);
+  for (const auto& channel : channels_.all()) {
+    if (channel != nullptr) add_store_waits(account, *channel);
+  }
+}
+
+}  // namespace bellhop

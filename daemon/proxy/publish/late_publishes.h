@@ -1,0 +1,80 @@
+// LatePublishes sends the publishes that still waited in bellhop when their session lost its broker. On a
+// direct connection they would be in their queues, and no missing confirm makes their client repeat them.
+//
+//   the broker goes ─► made: nothing is released ─► the client is told ─► keep() ─► pump() ─► destroyed
+//
+// 1. It keeps the whole publishes of channels without confirms or a transaction, and their declarations.
+// 2. It keeps nothing that settles an input, and nothing of a channel on which a settlement waits. That job
+//    runs again, so its results would come twice.
+// 3. A publish whose route spools goes to the spool. The others go over a new connection, one at a time and
+//    each confirmed: a refusal among many would repeat its neighbours.
+// 4. It drops a publish that is refused, has expired, or was under way at three losses of that connection.
+// 5. It drops the rest after five minutes, or when the session has to stop.
+//
+// While it exists, SessionState::outlives_broker is set. One thread (the session's).
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "daemon/proxy/context/wait_account.h"
+#include "daemon/proxy/publish/publish_writer.h"
+#include "daemon/proxy/publish/upload_jobs.h"
+#include "daemon/proxy/second_connection.h"
+
+namespace bellhop {
+
+class LatePublishes : SessionPart {
+ public:
+  // Whether the channel is of the kind whose publishes are kept.
+  static bool serves(const Channel& channel) {
+    return channel.end.is_open() && !channel.confirm && !channel.tx;
+  }
+  // Whether such a channel has a queued publish that the spool would not take.
+  static bool needs_broker(const Channels& channels);
+
+  LatePublishes(const SessionPart& session, BrokerWriter& to_standby, PublishWriter& writer, UploadJobs& jobs,
+                InlineFallbacks& fallbacks);
+  ~LatePublishes();
+
+  // Calls `forget_channels`, and puts what it keeps into new channels of the same numbers.
+  void keep(const std::function<void()>& forget_channels);
+  // Once a turn. `connection` must be abandoned before this object ends.
+  void pump(SecondConnection& connection, bool is_spool_busy);
+  void stop_within(uint64_t ms) { due_ms_ = std::min(due_ms_, host_.now_ms() + ms); }
+  bool has_sent_all() const { return has_kept_ && !next_ && !channels_.has_queued_publishes(); }
+  // The time is up, or a stop finds no broker.
+  bool has_given_up() const { return has_kept_ && host_.now_ms() >= due_ms_; }
+  void add_waits(WaitAccount& account) const;
+
+ private:
+  // The publish or declaration that has left its queue for the broker.
+  struct Next {
+    uint16_t channel = 0;
+    PublishQueue::Entry entry;
+    uint32_t attempts = 0;
+    bool is_in_flight = false;
+  };
+
+  size_t count() const { return channels_.unconfirmed() + (next_ && next_->entry.is_publish() ? 1 : 0); }
+  void connect(SecondConnection& connection);
+  bool take_next(Channel& channel);
+  void send(SecondConnection& connection);
+  void on_outcome(const PrivateChannel::Outcome& outcome);
+  void drop_next(std::string_view reason);
+
+  BrokerWriter& to_standby_;
+  PublishWriter& writer_;
+  UploadJobs& jobs_;
+  InlineFallbacks& fallbacks_;
+  const uint64_t began_ms_;
+  uint64_t due_ms_, connected_at_ms_ = 0, pause_ms_ = 0;
+  uint32_t connects_ = 0;
+  size_t sent_count_ = 0;
+  bool has_kept_ = false;
+  std::string broker_problem_;
+  std::optional<Next> next_;
+};
+
+}  // namespace bellhop
