@@ -8,11 +8,12 @@
 #include <string>
 #include <utility>
 
+#include "daemon/base/fixed_wait.h"
+
 namespace bellhop {
 
 class LateSenders {
  public:
-  static constexpr uint64_t hold_ms_max = 2000;
   // Where a session's publishes go for now.
   enum class Target : uint8_t { broker, spool };
 
@@ -25,14 +26,14 @@ class LateSenders {
     const std::lock_guard lock(mutex_);
     senders_.erase(session_id);
   }
-  // Whether a new connection has to wait. A sender's hold ends for good hold_ms_max after its first yes. A
+  // Whether a new connection has to wait. A sender's hold ends for good 2 s after its first yes. A
   // connection that has only the spool does not wait for a sender that needs a broker.
   bool hold(const std::string& login, Target target, uint64_t now_ms) {
     const std::lock_guard lock(mutex_);
     bool holds = false;
     for (auto& [id, sender] : senders_) {
       if (sender.login != login || (target == Target::spool && sender.target == Target::broker)) continue;
-      if (sender.holds_until_ms == 0) sender.holds_until_ms = now_ms + hold_ms_max;
+      if (sender.holds_until_ms == 0) sender.holds_until_ms = now_ms + fixed_wait_ms("late_hold", 2000);
       holds = holds || now_ms < sender.holds_until_ms;
     }
     return holds;

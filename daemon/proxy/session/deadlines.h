@@ -16,7 +16,7 @@ enum class Deadline {
   rest,          // between a drained session's last answer and its close
   stop,          // for the whole publishes of a session that has to end
   content,       // for returns and a half-sent content, before a close
-  open_ok,       // for the pipelines' declarations and for late publishes, before a client gets it
+  pipelines,     // for the pipelines' declarations, before the broker's open-ok is passed on
   reconnect,     // with a spool: the next attempt begins, or a silent broker is given up
   offline,       // with a spool: for the first broker, or for the disk before a close
   count

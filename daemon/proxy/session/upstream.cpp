@@ -91,7 +91,8 @@ bool Upstream::awaits_late_publishes(LateSenders::Target target) {
 }
 
 bool Upstream::must_hold_open_ok() {
-  const bool awaits_pipelines = session_.shared.control.holds_clients(session_.vhost);
+  const bool awaits_pipelines =
+      !deadlines().is_due(Deadline::pipelines) && session_.shared.control.holds_clients(session_.vhost);
   return awaits_late_publishes(LateSenders::Target::broker) || awaits_pipelines;
 }
 
@@ -100,7 +101,7 @@ bool Upstream::hold_open_ok(const Frame& frame) {
   if (frame.channel != 0 || method_of(frame) != method::connection_open_ok || !must_hold_open_ok())
     return false;
   held_open_ok_.assign(frame.raw.begin(), frame.raw.end());
-  deadlines().set(Deadline::open_ok, static_cast<uint64_t>(Control::wait_max.count()));
+  deadlines().set(Deadline::pipelines, static_cast<uint64_t>(Control::wait_max.count()));
   io_.start_heartbeat(Side::broker, handshake_->broker_heartbeat_s());
   io_.wake_within(open_ok_poll_ms);
   return true;
@@ -112,9 +113,8 @@ void Upstream::poll_open_ok() {
   if (lifecycle_.is_opening() && deadlines().is_set(Deadline::client))
     deadlines().set(Deadline::client, timeout_ms);
   if (state_ == State::rejoining) deadlines().set(Deadline::reconnect, timeout_ms);
-  if (!lifecycle_.is_ending() && !deadlines().is_due(Deadline::open_ok) && must_hold_open_ok())
-    return io_.wake_within(open_ok_poll_ms);
-  deadlines().clear(Deadline::open_ok);
+  if (!lifecycle_.is_ending() && must_hold_open_ok()) return io_.wake_within(open_ok_poll_ms);
+  deadlines().clear(Deadline::pipelines);
   const Buffer open_ok = std::exchange(held_open_ok_, {});
   if (lifecycle_.is_ending()) return;
   on_opening_frame(whole_frame(open_ok));
@@ -301,7 +301,7 @@ void Upstream::detach() {
   session_.meter.at_broker = session_.has_broker = false;
   session_.meter.blocked = session_.is_blocked = false;
   deadlines().clear(Deadline::broker_close);
-  deadlines().clear(Deadline::open_ok);
+  deadlines().clear(Deadline::pipelines);
   held_open_ok_.clear();
   io_.cancel_connect();
   io_.close_socket(Side::broker);
