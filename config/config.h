@@ -204,6 +204,7 @@ struct ClaimCheck {
   bool pass_already_framed = false;
   bool replies = false;                // direct replies are offloaded too
   uint64_t inline_fallback_bytes = 0;  // 0: off; see inline_fallback.h
+  bool is_fallback_written = false;
   bool offloads() const { return enabled && !store.empty(); }
   bool operator==(const ClaimCheck&) const = default;
 };

@@ -37,6 +37,7 @@ void read_claim_check(const Value& value, const Config& config, ClaimCheck& out,
   }
   section.read_bytes("threshold", out.threshold_bytes, 0);
   section.read_bytes("inline_fallback", out.inline_fallback_bytes, 0);
+  if (section.find("inline_fallback")) out.is_fallback_written = true;
   section.read_choice<bool>("inline_framing", out.inline_always, {{"as_needed", false}, {"always", true}});
   section.read_choice<bool>("already_framed", out.pass_already_framed, {{"escape", false}, {"pass", true}});
   section.read("replies", out.replies);

@@ -49,9 +49,9 @@ Buffer slip_fields_of(const Plan& plan) {
 Shortcuts shortcuts_of(const Route& route, const Limits& limits) {
   const auto& [name, match_exchange, match_routing_key, match_headers, to_exchange, to_routing_key, pipeline,
                itinerary, claim_check, headers, stamp, durability, skip, shown_headers] = route;
-  // pass_already_framed concerns only bodies that look framed, the last two only those above the threshold.
+  // pass_already_framed concerns only bodies that look framed, the last three only offloaded ones.
   const auto& [enabled, store, threshold_bytes, inline_always, pass_already_framed, replies,
-               inline_fallback_bytes] = claim_check;
+               inline_fallback_bytes, is_fallback_written] = claim_check;
   const auto& [delivery_mode, fill_message_id, envelope] = stamp;
   Shortcuts shortcuts;
   if (durability != Durability::confirm || (enabled && inline_always)) return shortcuts;

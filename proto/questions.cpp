@@ -35,11 +35,12 @@ uint32_t put_queue_touch(Buffer& out, uint16_t channel, const std::string& queue
 }
 
 void put_refused_publish(Buffer& out, uint16_t channel, std::string_view exchange,
-                         std::string_view routing_key) {
+                         std::string_view routing_key, uint32_t body_bytes) {
   put_publish(out, channel, {exchange, routing_key, true, false});
   const size_t begin = begin_frame(out, frame_header, channel);
   put_u32(out, uint32_t{class_basic} << 16);  // and a weight of 0
-  out.resize(out.size() + 8);                 // no body
+  put_u32(out, 0);
+  put_u32(out, body_bytes);
   constexpr unsigned flags = 0x8000U >> expiration;
   put_u8(out, flags >> 8);
   put_u8(out, flags & 0xFF);

@@ -17,7 +17,8 @@ uint32_t put_queue_touch(Buffer& out, uint16_t channel, const std::string& queue
 
 // A publish that RabbitMQ can only refuse, by closing the channel: with 403 if the user may not write to the
 // exchange, else with 404 if it is not there, else with 406 because its expiration is no number.
+// The caller appends the frames of `body_bytes`.
 void put_refused_publish(Buffer& out, uint16_t channel, std::string_view exchange,
-                         std::string_view routing_key = {});
+                         std::string_view routing_key = {}, uint32_t body_bytes = 0);
 
 }  // namespace bellhop::proto

@@ -285,7 +285,7 @@ bool Front::on_transfer(AmqpLink& link, const Composite& transfer, Bytes payload
 }
 
 // What a publish may take of the broker's window. Precondition: header_ is its view.
-uint32_t Front::frames_of(const v1::Sections& sections, const proto::Publish& to) const {
+uint32_t Front::frames_of(const v1::Sections& sections, const proto::Publish& to, bool is_settled) const {
   const uint64_t frames = bridge_.broker.frames_for(sections.message_bytes());
   if (frames == 1) return 1;
   const Bytes fields =
@@ -294,7 +294,8 @@ uint32_t Front::frames_of(const v1::Sections& sections, const proto::Publish& to
       bridge_.state.snapshot->routing->find(to.exchange, to.routing_key, fields).claim_check;
   // Any upload may be the one that meets a failure, and then needs all its frames.
   if (check.offloads() && sections.body_bytes >= check.threshold_bytes &&
-      !config::falls_back(bridge_.state.config(), check, sections.body_bytes))
+      !config::falls_back(bridge_.state.config(), check, sections.body_bytes) &&
+      !(is_settled && config::has_last_resort(bridge_.state.config(), check, sections.body_bytes)))
     return 1;
   return static_cast<uint32_t>(std::min<uint64_t>(frames, client_window_frames_max));
 }
@@ -340,9 +341,9 @@ void Front::publish(AmqpLink& link, const Arrival& arrival, Bytes payload) {
     to = {address->exchange, address->key_is_subject ? facts.value().subject.substr(0, UINT8_MAX)
                                                      : std::string_view(address->routing_key)};
   const uint64_t tag = ++publisher.last_tag;
-  link.session.hold(publisher.publishes.add(
-      tag, {arrival.delivery_id, arrival.is_settled, false, frames_of(*sections.value(), to),
-            destination_of(to.exchange, to.routing_key)}));
+  link.session.hold(publisher.publishes.add(tag, {arrival.delivery_id, arrival.is_settled, false,
+                                                  frames_of(*sections.value(), to, arrival.is_settled),
+                                                  destination_of(to.exchange, to.routing_key)}));
   const AmqpSession::Step step{
       to.exchange == next_exchange ? AmqpSession::Step::Kind::hop : AmqpSession::Step::Kind::publish,
       {link.channel, tag}};

@@ -296,6 +296,7 @@ void Daemon::housekeeping() {
   spool_.housekeeping(shared_.current.get()->config);
   troubles().sum_up(TroubleBook::Clock::now());
   shared_.unpacked.trim();
+  shared_.spare_blocks.drop_spares();
   if (sessions_->has_shrunk()) trims_due_ = trims_after_shrinking;
   if (trims_due_ > 0 || has_much_free_memory()) give_back_free_memory();
   if (trims_due_ > 0) --trims_due_;

@@ -8,7 +8,7 @@ namespace bellhop {
 
 namespace {
 
-std::atomic<uint64_t> known_size_limit_bytes{UINT64_MAX};
+std::atomic<uint64_t> known_size_limit_bytes{UINT64_MAX}, passed_size_bytes{0};
 
 }  // namespace
 
@@ -22,6 +22,14 @@ void note_broker_size_limit(uint64_t bytes) {
 
 void note_size_refusal(std::string_view reply_text) {
   note_broker_size_limit(parse_size_limit(reply_text).value_or(0));
+}
+
+bool is_size_tried(uint64_t bytes) {
+  return known_size_limit_bytes != UINT64_MAX || bytes <= passed_size_bytes;
+}
+
+void note_size_passed(uint64_t bytes) {
+  if (bytes > passed_size_bytes) passed_size_bytes = bytes;  // a lost race costs one more try
 }
 
 }  // namespace bellhop

@@ -13,5 +13,8 @@ uint64_t broker_size_limit_bytes();
 void note_broker_size_limit(uint64_t bytes);
 // Takes the reply text of any channel.close of the broker.
 void note_size_refusal(std::string_view reply_text);
+// Whether the limit is known, or a body of at least this size has passed it.
+bool is_size_tried(uint64_t bytes);
+void note_size_passed(uint64_t bytes);
 
 }  // namespace bellhop

@@ -72,6 +72,14 @@ class Upload {
   // No more pieces come. Makes the object durable, verifies that it has exactly the announced size, and gives
   // the claim. Errors: another size came, or the store could not keep it.
   virtual void finish(std::function<void(Result<Claim>)> done) = 0;
+
+  using Lent = std::function<void(Buffer payload)>;
+  // Before the first write() of a few megabytes that are not encrypted. A failure then keeps the bytes that
+  // the upload still has. That costs nothing until then.
+  virtual void keep_for_lending() {}
+  // After that, and the last write(). `lent` gets the payload, perhaps within this call, or no bytes if the
+  // upload does not have them now. The upload goes on.
+  virtual void lend(const Lent& lent) { lent({}); }
 };
 
 // A payload that is local and verified. The session's thread and the store's share it; the last reference
@@ -225,6 +233,7 @@ class ClaimStore {
   virtual std::vector<std::string> uploads_under_way() const { return {}; }
   // Any thread. What it has in scratch files at the moment.
   virtual uint64_t scratch_bytes() const { return 0; }
+  virtual bool uploads_need_scratch() const { return false; }
 
  private:
   // fetch, with a key that may be part of a path or a URL.

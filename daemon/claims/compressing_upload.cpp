@@ -2,12 +2,29 @@
 
 #include <utility>
 
+#include "daemon/claims/codec/zstd_reader.h"
+
 namespace bellhop {
 
 namespace {
 
 // A few milliseconds of work, so that other uploads soon have their turn.
 constexpr size_t batch_bytes = 512 * 1024;
+
+// Empty if it fails.
+Buffer inflate_whole(Bytes stored, size_t payload_bytes) {
+  auto reader = ZstdReader::begin();
+  if (!reader) return {};
+  reader.value().feed(stored);
+  Buffer payload;
+  payload.reserve(payload_bytes);
+  while (payload.size() < payload_bytes) {
+    const auto block = reader.value().next();
+    if (!block || block.value().empty()) return {};
+    put(payload, block.value());
+  }
+  return payload;
+}
 
 }  // namespace
 
@@ -30,6 +47,19 @@ void CompressingUpload::write(Buffer piece, BackendUpload::Written written) {
 void CompressingUpload::finish(BackendUpload::Done done) {
   done_ = std::move(done);
   compress_next();
+}
+
+// Inflating holds the session's loop up for some milliseconds, but only at the start of an outage.
+void CompressingUpload::lend(const Lent& lent) {
+  if (is_compressing_ && compressor_ != nullptr) {
+    lent_ = lent;
+  } else if (stored_ == nullptr) {
+    lent({});
+  } else {
+    stored_->lend([this, lent](Buffer stored) {
+      lent(is_compressed_ ? inflate_whole(stored, payload_bytes_) : std::move(stored));
+    });
+  }
 }
 
 void CompressingUpload::Batch::compress(PayloadCompressor& compressor) {
@@ -55,6 +85,7 @@ void CompressingUpload::compress_next() {
                if (batch->outcome && !alive.expired()) batch->compress(*compressor);
                executor->post([this, alive, batch] {
                  if (!alive.expired()) on_compressed(*batch);
+                 if (!alive.expired() && lent_) lend(std::exchange(lent_, nullptr));
                });
              });
 }
@@ -71,6 +102,8 @@ void CompressingUpload::on_compressed(Batch& batch) {
                                          proto::KeyMarks{compressor_->is_compressed(), false}, recipients_),
         executor_);
     if (outlasts_outages_) stored_->outlast_outages();
+    if (lends_) stored_->keep_for_lending();
+    is_compressed_ = compressor_->is_compressed();
   }
   if (batch.is_last) {
     compressor_.reset();

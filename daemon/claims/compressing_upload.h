@@ -28,6 +28,8 @@ class CompressingUpload : public Upload {
   uint32_t failed_attempts() const override { return stored_ != nullptr ? stored_->failed_attempts() : 0; }
   void write(Buffer piece, BackendUpload::Written written) override;
   void finish(BackendUpload::Done done) override;
+  void keep_for_lending() override { lends_ = true; }
+  void lend(const Lent& lent) override;
 
  private:
   struct Receipt {
@@ -57,7 +59,8 @@ class CompressingUpload : public Upload {
   std::deque<Buffer> queued_;
   std::deque<Receipt> receipts_;  // of the pieces at the driver, then at the pool, then in `queued_`
   size_t pieces_at_driver_ = 0;
-  bool is_compressing_ = false, outlasts_outages_ = false;
+  bool is_compressing_ = false, outlasts_outages_ = false, lends_ = false, is_compressed_ = false;
+  Lent lent_;  // waits for the last batch
   BackendUpload::Done done_;
   std::optional<std::string> failure_;
   std::unique_ptr<Upload> stored_;  // begun with the first output, when the marks are known

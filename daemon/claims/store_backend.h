@@ -9,6 +9,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include "daemon/base/quota.h"
 #include "daemon/claims/claim_store.h"
 #include "daemon/claims/payload_codec.h"
 #include "daemon/metrics/store_meter.h"
@@ -42,6 +43,8 @@ class BackendUpload : public std::enable_shared_from_this<BackendUpload> {
   virtual void finish(Done done) = 0;
   virtual void drop() { dropped_ = true; }
   virtual void outlast_outages() {}
+  virtual void keep_for_lending() { lends_ = true; }
+  virtual void lend(const Upload::Lent& lent) { lent({}); }
   virtual uint32_t failed_attempts() const { return 0; }
   // Inside `done`: whether it has failed for want of a scratch file.
   virtual bool lacked_scratch() const { return false; }
@@ -55,6 +58,9 @@ class BackendUpload : public std::enable_shared_from_this<BackendUpload> {
   const std::unique_ptr<PayloadEncoder> encoder_;
   const std::shared_ptr<Executor> executor_;
   std::atomic<bool> dropped_ = false;
+  bool lends_ = false;  // set before the store's threads see the upload
+  // For the payloads of such uploads that a disk has refused.
+  static inline Quota rescue_memory{uint64_t{32} << 20};
 };
 
 class StoreBackend : public ClaimStore {

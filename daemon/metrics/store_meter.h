@@ -28,6 +28,7 @@ struct StoreTotals {
   uint64_t inline_fallbacks = 0;
   // Set while bodies fall back without trying the store: the size of the upload that failed.
   std::optional<uint64_t> bypassed_for_bytes;
+  bool is_given_up = false;  // meanwhile: publishes without inline_fallback have stopped waiting for it too
   std::array<uint64_t, store_result_names.size()> fetches{};  // by StoreResult
   std::array<uint64_t, repeat_cause_names.size()> repeats{};  // by RepeatCause
   std::array<Durations, store_operation_names.size()> durations{};
@@ -44,6 +45,7 @@ class StoreMeter {
     const std::lock_guard<std::mutex> lock(mutex_);
     ++totals_.uploads;
     totals_.bypassed_for_bytes.reset();
+    totals_.is_given_up = false;
     totals_.uploaded_bytes += bytes;
     note(StoreOperation::upload, ms, true);
   }
@@ -61,9 +63,10 @@ class StoreMeter {
     const std::lock_guard<std::mutex> lock(mutex_);
     ++totals_.repeats[static_cast<size_t>(cause)];
   }
-  void bypass(uint64_t failed_bytes) {
+  void bypass(uint64_t failed_bytes, bool gives_up = false) {
     const std::lock_guard<std::mutex> lock(mutex_);
     totals_.bypassed_for_bytes = failed_bytes;
+    totals_.is_given_up |= gives_up;
   }
   void fell_back() {
     const std::lock_guard<std::mutex> lock(mutex_);

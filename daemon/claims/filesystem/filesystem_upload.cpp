@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "daemon/os/read_fully.h"
+
 namespace bellhop {
 
 namespace {
@@ -43,6 +45,18 @@ void FilesystemUpload::drop() {
   if (may_have_file_) start_strand(lock);
 }
 
+void FilesystemUpload::lend(const Upload::Lent& lent) {
+  Buffer payload;
+  {
+    const std::lock_guard lock(mutex_);
+    if (has_failed_) payload.swap(rescued_);
+    if (!has_taken_pieces_) {
+      for (const Piece& piece : queued_) put(payload, piece.bytes);
+    }
+  }
+  lent(std::move(payload));
+}
+
 void FilesystemUpload::start_strand(std::unique_lock<std::mutex>& lock) {
   const bool is_first = !std::exchange(may_have_file_, true);
   if (std::exchange(scheduled_, true)) return;
@@ -53,10 +67,13 @@ void FilesystemUpload::start_strand(std::unique_lock<std::mutex>& lock) {
 }
 
 void FilesystemUpload::run() {
+  // If this hangs, the pieces are still in the queue, where lend() finds them.
+  if (lends_ && key_.empty() && !dropped_) create_file();
   std::vector<Piece> batch;
   {
     std::lock_guard lock(mutex_);
     batch.swap(queued_);
+    has_taken_pieces_ = true;
   }
   append(std::move(batch));
   // The end has often come meanwhile, and then needs no job of its own.
@@ -87,6 +104,7 @@ void FilesystemUpload::append(std::vector<Piece> batch) {
 void FilesystemUpload::append_some(std::vector<Piece> pieces) {
   for (Piece& piece : pieces) {
     Buffer bytes = std::move(piece.bytes);
+    if (rescue_share_) put(rescued_, bytes);
     if (failure_ || dropped_) continue;
     if (const auto encoded = encoder_->encode(bytes); encoded) {
       gather(std::move(bytes));
@@ -137,9 +155,26 @@ void FilesystemUpload::let_go() {
   gathering_ = {};
 }
 
+// Only a file without a name can be read back. It is local, so it has what was written.
+void FilesystemUpload::rescue() {
+  QuotaShare share(rescue_memory, encoder_->stored_bytes_max());
+  if (!share) return;
+  Buffer bytes;
+  bytes.reserve(encoder_->stored_bytes_max());
+  bytes.resize(blocks_.written_bytes());
+  if (!bytes.empty()) {
+    const auto got = read_fully(file_->fd(), 0, bytes.data(), bytes.size());
+    if (!got || got.value() != bytes.size()) return;
+  }
+  blocks_.put_unwritten(bytes);
+  rescued_ = std::move(bytes);
+  rescue_share_ = std::move(share);
+}
+
 // The disk space is given back at once, not when the session notices.
 void FilesystemUpload::fail(std::string reason) {
   failure_ = std::move(reason);
+  if (lends_) rescue();
   let_go();
 }
 
@@ -161,6 +196,7 @@ Result<void> FilesystemUpload::seal() {
 void FilesystemUpload::commit(Done done) {
   if (const auto sealed = seal(); !sealed) {
     let_go();
+    has_failed_ = true;
     return deliver(Error{sealed.error()}, std::move(done), {});
   }
   auto committed = [this, self = shared_from_this(), under_way = std::move(under_way_),

@@ -28,6 +28,7 @@ class FilesystemUpload : public BackendUpload {
   void write(Buffer piece, Written written) override;
   void finish(Done done) override;
   void drop() override;
+  void lend(const Upload::Lent& lent) override;
 
  private:
   struct Piece {
@@ -44,18 +45,21 @@ class FilesystemUpload : public BackendUpload {
   void create_file();
   void write_blocks(bool is_last);
   void let_go();
+  void rescue();
   void fail(std::string reason);
   Result<void> seal();
   void commit(Done done);
 
   const std::shared_ptr<FilesystemCore> core_;
 
-  std::mutex mutex_;  // the next five, and setting dropped_
+  std::mutex mutex_;  // the next six, and setting dropped_
   std::vector<Piece> queued_;
   Done done_;
   bool finishing_ = false;
   bool scheduled_ = false;      // a pool thread has the strand, or will have it
   bool may_have_file_ = false;  // the strand was started and has not finished
+  bool has_taken_pieces_ = false;
+  std::atomic<bool> has_failed_ = false;  // the strand is done with `rescued_`
 
   // The strand's own.
   std::string key_;
@@ -65,6 +69,8 @@ class FilesystemUpload : public BackendUpload {
   WriteBlocks blocks_;
   QuotaShare gathering_;  // without it, each piece is written at once
   uint64_t stored_bytes_ = 0;
+  QuotaShare rescue_share_;
+  Buffer rescued_;  // with that share: the payload so far, after a failure
 };
 
 }  // namespace bellhop

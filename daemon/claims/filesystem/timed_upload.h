@@ -22,6 +22,8 @@ class TimedUpload : public BackendUpload {
   void finish(Done done) override;
   void drop() override;
   void outlast_outages() override { may_expire_ = false; }
+  void keep_for_lending() override { upload_->keep_for_lending(); }
+  void lend(const Upload::Lent& lent) override { upload_ != nullptr ? upload_->lend(lent) : lent({}); }
 
  private:
   struct Receipt {

@@ -27,19 +27,26 @@ Result<void> WriteBlocks::flush(bool keeps_rest, const Write& write) {
 Result<void> WriteBlocks::write_up_to(uint64_t end, const Write& write) {
   std::vector<iovec> parts;
   auto piece = pieces_.begin();
-  while (written_bytes_ < end) {
-    const auto count =
-        static_cast<size_t>(std::min<uint64_t>(piece->size() - skipped_bytes_, end - written_bytes_));
-    parts.push_back({piece->data() + skipped_bytes_, count});
-    written_bytes_ += count;
-    skipped_bytes_ += count;
-    if (skipped_bytes_ < piece->size()) break;
+  size_t skipped = skipped_bytes_;
+  for (uint64_t at = written_bytes_; at < end;) {
+    const auto count = static_cast<size_t>(std::min<uint64_t>(piece->size() - skipped, end - at));
+    parts.push_back({piece->data() + skipped, count});
+    at += count;
+    skipped += count;
+    if (skipped < piece->size()) break;
     ++piece;
-    skipped_bytes_ = 0;
+    skipped = 0;
   }
-  Result<void> written = write(parts);
+  if (auto written = write(parts); !written) return written;
   pieces_.erase(pieces_.begin(), piece);
-  return written;
+  skipped_bytes_ = skipped;
+  written_bytes_ = end;
+  return {};
+}
+
+void WriteBlocks::put_unwritten(Buffer& out) const {
+  for (const Buffer& piece : pieces_)
+    put(out, Bytes(piece).subspan(&piece == pieces_.data() ? skipped_bytes_ : 0));
 }
 
 }  // namespace bellhop

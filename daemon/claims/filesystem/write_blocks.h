@@ -24,6 +24,9 @@ class WriteBlocks {
   // Writes all whole blocks. The begun one is written too, unless `keeps_rest` and its pieces are not very
   // many. Error: that of `write`.
   Result<void> flush(bool keeps_rest, const Write& write);
+  // Both also hold after an error.
+  uint64_t written_bytes() const { return written_bytes_; }
+  void put_unwritten(Buffer& out) const;
 
  private:
   Result<void> write_up_to(uint64_t end, const Write& write);

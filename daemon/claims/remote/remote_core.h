@@ -9,12 +9,10 @@
 #include "daemon/claims/key_source.h"
 #include "daemon/claims/keys_under_way.h"
 #include "daemon/claims/remote/remote_client.h"
+#include "daemon/claims/scratch_room.h"
 #include "daemon/httpio/curl_loop.h"
 
 namespace bellhop {
-
-// Payloads up to this size stay in memory while there is room. Larger ones go to scratch files.
-inline constexpr uint64_t small_payload_bytes_max = uint64_t{1} << 20;
 
 struct RemoteCore {
   // Takes over a loop that has no transfers. Sends nothing yet.
@@ -32,8 +30,8 @@ struct RemoteCore {
   KeysUnderWay keys_under_way{};
   // For payloads on their way in, in memory and in scratch files, and for those on their way out in scratch
   // files.
-  const std::shared_ptr<Quota> memory = std::make_shared<Quota>(uint64_t{16} << 20);
-  const std::shared_ptr<Quota> upload_scratch = std::make_shared<Quota>(uint64_t{4} << 30);
+  const std::shared_ptr<Quota> memory = std::make_shared<Quota>(upload_memory_bytes_max);
+  const std::shared_ptr<Quota> upload_scratch = std::make_shared<Quota>(upload_scratch_bytes_max);
   const std::shared_ptr<Quota> fetch_scratch = std::make_shared<Quota>(uint64_t{4} << 30);
   bool has_opaque_etags = false;  // the loop's thread; a part's ETag was not its MD5, as under KMS
   std::unique_ptr<CurlLoop> loop{};

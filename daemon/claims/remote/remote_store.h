@@ -24,6 +24,7 @@ class RemoteStore : public StoreBackend {
   void remove(const std::string& key) override;
   void close() override;
   std::vector<std::string> uploads_under_way() const override { return core_->keys_under_way.all(); }
+  bool uploads_need_scratch() const override { return true; }
   uint64_t scratch_bytes() const override {
     return core_->upload_scratch->used_bytes() + core_->fetch_scratch->used_bytes();
   }

@@ -55,6 +55,14 @@ void RemoteUpload::drop() {
   });
 }
 
+void RemoteUpload::lend(const Upload::Lent& lent) {
+  core_->loop->post([self = shared(), lent] {
+    self->notify([lent, all = self->buffer_ ? self->buffer_->read_all() : Buffer()]() mutable {
+      lent(std::move(all));
+    });
+  });
+}
+
 void RemoteUpload::move_to(State next) {
   BELLHOP_ASSERT(next > state_ && (next != State::settled || state_ != State::receiving),
                  "an upload to an object store follows its state diagram");
@@ -63,7 +71,7 @@ void RemoteUpload::move_to(State next) {
 
 void RemoteUpload::append(Buffer& piece, Written written) {
   const size_t payload_bytes = piece.size();
-  if (!is_over()) {
+  if (keeps_bytes()) {
     if (const auto encoded = encoder_->encode(piece); encoded)
       keep(piece);
     else
@@ -77,7 +85,8 @@ void RemoteUpload::append(Buffer& piece, Written written) {
 void RemoteUpload::keep(Bytes piece) {
   received_bytes_ += piece.size();
   if (!is_over() && !buffer_) {
-    auto made = UploadBuffer::create(*core_, plan_.payload_bytes, window_bytes_);
+    auto made =
+        UploadBuffer::create(*core_, plan_.payload_bytes, window_bytes_, lends_ ? &rescue_memory : nullptr);
     if (made) {
       buffer_ = std::move(made.value());
       under_way_ = core_->keys_under_way.add(key_);
@@ -87,7 +96,7 @@ void RemoteUpload::keep(Bytes piece) {
       fail_for_scratch(made.error());
     }
   }
-  if (!is_over()) {
+  if (keeps_bytes()) {
     digest(piece);
     if (auto kept = buffer_->append(piece); !kept) fail_for_scratch(kept.error());
   }
@@ -278,7 +287,7 @@ void RemoteUpload::give_up() {
     }
     core_->client->cancel(each);
   }
-  buffer_.reset();
+  if (!keeps_bytes()) buffer_.reset();
   if (whole_ || state_ == State::settled)
     return;  // undone when its request has ended, or with the word of it
   if (whole && whole->may_have_been_done) may_be_stored_ = true;
@@ -302,7 +311,7 @@ void RemoteUpload::fail_for_scratch(std::string reason) {
 }
 
 void RemoteUpload::settle(Result<Claim> result) {
-  buffer_.reset();
+  if (result || !keeps_bytes()) buffer_.reset();
   if (!done_) return;
   move_to(State::settled);
   if (result) under_way_.reset();
@@ -382,7 +391,7 @@ void RemoteUpload::sent_part(size_t part, const RemoteAnswer& answer) {
   for (const auto& call : calls_) call->races_repeat = true;
   const uint64_t bytes = plan_.end_of(part) - plan_.offset_of(part);
   acknowledged_bytes_ += bytes;
-  if (buffer_) buffer_->drop(plan_.offset_of(part), bytes);
+  if (buffer_ && !lends_) buffer_->drop(plan_.offset_of(part), bytes);
   release_written();
   advance();
 }

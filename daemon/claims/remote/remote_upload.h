@@ -46,6 +46,7 @@ class RemoteUpload : public BackendUpload {
   void write(Buffer piece, Written written) override;
   void finish(Done done) override;
   void drop() override;
+  void lend(const Upload::Lent& lent) override;
 
  private:
   //   receiving ─► sealed ─► settled      sealed: the last piece has come
@@ -94,6 +95,7 @@ class RemoteUpload : public BackendUpload {
   void settle(Result<Claim> result);
   void release_written();
   bool is_over() const { return state_ == State::failed || state_ == State::settled || dropped_; }
+  bool keeps_bytes() const { return !is_over() || (lends_ && buffer_ && !dropped_ && !lacked_scratch_); }
   bool in_parts() const { return encoder_->stored_bytes_max() > single_request_bytes_max; }
   std::shared_ptr<RemoteUpload> shared() {
     return std::static_pointer_cast<RemoteUpload>(shared_from_this());

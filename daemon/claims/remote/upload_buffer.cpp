@@ -5,23 +5,45 @@
 namespace bellhop {
 
 Result<std::shared_ptr<UploadBuffer>> UploadBuffer::create(const RemoteCore& core, uint64_t payload_bytes,
-                                                           uint64_t window_bytes) {
+                                                           uint64_t window_bytes, Quota* rescue) {
   std::shared_ptr<UploadBuffer> buffer(new UploadBuffer);
   buffer->memory_ = core.memory;
+  buffer->rescue_ = rescue;
+  buffer->payload_bytes_ = payload_bytes;
   if (payload_bytes <= small_payload_bytes_max) buffer->share_ = QuotaShare(*core.memory, payload_bytes);
   if (buffer->share_) {
     buffer->bytes_.reserve(static_cast<size_t>(payload_bytes));
     return buffer;
   }
   auto file = ScratchFile::create(core.upload_scratch, std::min(payload_bytes, window_bytes));
-  if (!file) return Error{file.error()};
-  buffer->file_ = std::move(file.value());
+  if (!file && !buffer->move_to_memory()) return Error{file.error()};
+  if (file) buffer->file_ = std::move(file.value());
   return buffer;
+}
+
+bool UploadBuffer::move_to_memory() {
+  if (rescue_ != nullptr) share_ = QuotaShare(*rescue_, payload_bytes_);
+  if (!share_) return false;
+  bytes_ = read_all();
+  if (bytes_.size() != size_bytes_) return false;
+  bytes_.reserve(payload_bytes_);
+  ScratchRoom::written_bytes -= std::exchange(file_bytes_, 0);
+  file_.reset();
+  return true;
+}
+
+Buffer UploadBuffer::read_all() const {
+  Buffer all(size_bytes_);
+  if (const auto got = read(0, all.data(), all.size()); !got || got.value() != all.size()) return {};
+  return all;
 }
 
 Result<void> UploadBuffer::append(Bytes piece) {
   if (file_) {
-    if (auto written = file_->write(size_bytes_, piece); !written) return written;
+    if (auto written = file_->write(size_bytes_, piece); !written)
+      return move_to_memory() ? append(piece) : written;
+    file_bytes_ += piece.size();
+    ScratchRoom::written_bytes += piece.size();
   } else {
     put(bytes_, piece);
   }
@@ -37,7 +59,10 @@ Result<size_t> UploadBuffer::read(uint64_t offset, uint8_t* into, size_t count) 
 }
 
 void UploadBuffer::drop(uint64_t offset, uint64_t bytes) {
-  if (file_) file_->drop(offset, bytes);
+  if (!file_) return;
+  file_bytes_ -= bytes;
+  ScratchRoom::written_bytes -= bytes;
+  file_->drop(offset, bytes);
 }
 
 Result<size_t> UploadBufferBody::read(uint64_t offset, uint8_t* into, size_t count) {

@@ -16,25 +16,31 @@ namespace bellhop {
 class UploadBuffer {
  public:
   // `window_bytes`: the most that it keeps at one time of the `payload_bytes`. Error: no scratch file can be
-  // had.
+  // had. With `rescue`, a payload that the disk refuses moves to that memory; drop no part of it then.
   static Result<std::shared_ptr<UploadBuffer>> create(const RemoteCore& core, uint64_t payload_bytes,
-                                                      uint64_t window_bytes);
+                                                      uint64_t window_bytes, Quota* rescue = nullptr);
+  ~UploadBuffer() { ScratchRoom::written_bytes -= file_bytes_; }
 
   Result<void> append(Bytes piece);
   uint64_t size_bytes() const { return size_bytes_; }  // so far
   // Precondition: this part was not dropped. Returns how many bytes it read: fewer than `count` only at the
   // end of what is there.
   Result<size_t> read(uint64_t offset, uint8_t* into, size_t count) const;
+  // The same for all of it. Empty if that fails.
+  Buffer read_all() const;
   // This part is not needed again.
   void drop(uint64_t offset, uint64_t bytes);
 
  private:
   UploadBuffer() = default;
+  bool move_to_memory();
+
+  Quota* rescue_ = nullptr;
   std::shared_ptr<Quota> memory_;
-  QuotaShare share_;  // of memory_; empty: a file
+  QuotaShare share_;  // of one of those; empty: a file
   Buffer bytes_;
   std::unique_ptr<ScratchFile> file_;
-  uint64_t size_bytes_ = 0;
+  uint64_t payload_bytes_ = 0, size_bytes_ = 0, file_bytes_ = 0;
 };
 
 // A piece of a buffer as a request's body.

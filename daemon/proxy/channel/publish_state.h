@@ -9,6 +9,7 @@
 #include <string>
 
 #include "daemon/base/quota.h"
+#include "daemon/claims/scratch_room.h"
 #include "daemon/claims/stored_claim.h"
 #include "daemon/metrics/session_meter.h"
 #include "daemon/pipeline/retry.h"
@@ -95,6 +96,8 @@ struct PublishJob {
   std::shared_ptr<SpareBody> spare;  // publish/inline_fallbacks.h; may be null
   bool fell_back = false;            // `body` is large only because its store is down
 
+  std::unique_ptr<ScratchRoom> scratch;  // may be null
+
   TransferSlot slot;    // of its upload
   QuotaShare reserved;  // of what hops may collect, until `body` is whole
   MemoryLease memory;   // pieces that the store has not taken yet, or `body`
@@ -102,9 +105,15 @@ struct PublishJob {
   // Gives back what it holds but its stored payload. Aborts an upload that is under way. Again is harmless.
   void end_transfer() {
     upload.reset();
+    scratch.reset();
     slot.end();
     reserved = {};
     memory.end();
+  }
+  void refuse_for_store(const std::string& reason) {
+    const std::string where = "store '" + store->name() + "': ";
+    refused_code = proto::reply::internal_error;
+    refused_text = "INTERNAL_ERROR - " + (reason.starts_with(where) ? reason : where + reason);
   }
 };
 

@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "daemon/base/arena.h"
+#include "daemon/base/buffer_pool.h"
 #include "daemon/base/quota.h"
 #include "daemon/base/recent_hashes.h"
 #include "daemon/broker/broker_nodes.h"
@@ -55,6 +56,7 @@ struct Shared : MessageOutlets {
   Quota spare_bodies{0};
   BodyScratch spare_scratch{"the scratch files of claim_check.inline_fallback are full"};
   Quota loaded_spares{2};
+  BufferPool spare_blocks{size_t{32} << 20};
   CurrentControl control;
   Quota tracked_starts{uint64_t{16} << 20};  // the events of starts that wait for the broker's answer
   // AMQP 1.0 messages that are not whole yet, or wait for a client's window: in memory, and beyond that.

@@ -1,31 +1,64 @@
 #include "daemon/proxy/publish/inline_fallbacks.h"
 
+#include <algorithm>
+#include <bit>
+
 #include "config/inline_fallback.h"
 #include "config/units.h"
-#include "daemon/base/fixed_wait.h"
 #include "daemon/broker/size_limit.h"
 #include "daemon/log/trouble.h"
 #include "daemon/pipeline/fill_in.h"
+#include "daemon/proxy/context/store_order.h"
+#include "proto/questions.h"
 
 namespace bellhop {
 
 namespace {
 
 constexpr uint64_t upload_watch_ms = 250, spare_room_poll_ms = 10;
-constexpr size_t spare_read_bytes = size_t{512} << 10;
+constexpr size_t spare_read_bytes = size_t{512} << 10, spare_block_bytes = size_t{1} << 20;
 // The same as SessionBase::outbox_bytes_high, so that a flush below it is followed by another pump().
 constexpr size_t drained_outbox_bytes = size_t{256} << 10;
 
 void end_upload(PublishJob& job) {
   job.upload.reset();
+  job.scratch.reset();
   job.memory.resize(0);
 }
 
 }  // namespace
 
+// Above 2 KiB glibc 2.36 copies by `rep movsb`. AMD's Zen 3 runs that many times slower when source and
+// target have nearly the same place in their pages (glibc bug 30994). Frames of 128 KiB are allocated whole
+// pages apart, so all of a body's copies can meet that case.
+void put_in_steps(Buffer& out, Bytes bytes) {
+  constexpr size_t step_bytes = 2048;
+  for (size_t at = 0; at < bytes.size(); at += step_bytes)
+    put(out, bytes.subspan(at, std::min(step_bytes, bytes.size() - at)));
+}
+
+void SpareBody::free_memory() {
+  blocks.clear();
+  room = {};
+}
+
+// The page faults of fresh memory would cost more than the upload, so whole blocks come from a pool.
 void SpareBody::add(Bytes piece) {
+  while (pool != nullptr && !piece.empty()) {
+    if (received_bytes % spare_block_bytes == 0) {
+      const size_t block_bytes = std::min<uint64_t>(size_bytes - received_bytes, spare_block_bytes);
+      blocks.push_back(block_bytes == spare_block_bytes ? pool->take(block_bytes)
+                                                        : std::make_shared<Buffer>());
+      blocks.back()->clear();
+      blocks.back()->reserve(block_bytes);
+    }
+    const size_t count = std::min(piece.size(), spare_block_bytes - blocks.back()->size());
+    put_in_steps(*blocks.back(), piece.first(count));
+    piece = piece.subspan(count);
+    received_bytes += count;
+  }
   received_bytes += piece.size();
-  if (scratch == nullptr) return put(bytes, piece);
+  if (scratch == nullptr) return;
   unwritten.grow(piece.size());
   scratch->add(piece);
   scratch->set_aside();
@@ -35,8 +68,32 @@ StoreMeter& InlineFallbacks::meter_of(const std::string& store) const {
   return state_.shared.meter->store(*state_.snapshot->names->stores.number(store));
 }
 
-bool InlineFallbacks::is_bypassed(const std::string& store) const {
-  return meter_of(store).totals().bypassed_for_bytes.has_value();
+bool InlineFallbacks::skips_store(const std::string& store, Fallback kind, uint64_t body_bytes) const {
+  const StoreTotals totals = meter_of(store).totals();
+  if (kind == Fallback::at_once) return totals.bypassed_for_bytes.has_value();
+  return totals.is_given_up && !must_try_size(body_bytes);
+}
+
+// AMQP 1.0 announces the limit. Without a broker, a body is later sent with a confirm, and refused alone.
+bool InlineFallbacks::must_try_size(uint64_t body_bytes) const {
+  return !state_.is_translated && state_.has_broker && !state_.outlives_broker &&
+         private_channel_ != nullptr && !is_size_tried(body_bytes + proto::claim_prefix_bytes);
+}
+
+// RabbitMQ checks a publish's size before all else, and names its limit, which the private channel notes.
+void InlineFallbacks::try_size(uint64_t body_bytes) {
+  if (std::exchange(is_trying_size_, true)) return;
+  const uint64_t bytes = std::bit_ceil(body_bytes) + proto::claim_prefix_bytes;
+  PrivateChannel::Item question;
+  question.asks = true;
+  proto::put_refused_publish(question.frames, private_channel_->id(), "", "", static_cast<uint32_t>(bytes));
+  proto::put_body_frames(question.frames, private_channel_->id(), Buffer(bytes),
+                         state_.broker_frame_bytes_max);
+  question.done = [this, bytes](const PrivateChannel::Outcome&) {
+    is_trying_size_ = false;
+    if (!is_size_tried(bytes)) note_size_passed(bytes);
+  };
+  private_channel_->post(std::move(question));
 }
 
 // In AMQP 1.0 the sections around the body count too, with what bellhop will add to them.
@@ -46,23 +103,47 @@ bool InlineFallbacks::fits_broker(uint64_t body_bytes, size_t header_bytes) cons
          broker_size_limit_bytes();
 }
 
-bool InlineFallbacks::allows(const config::ClaimCheck& rule, const PublishAssembly& in,
-                             proto::Framing framing) const {
+Fallback InlineFallbacks::kind_for(const config::ClaimCheck& rule, const Channel& channel,
+                                   proto::Framing framing) const {
+  const PublishAssembly& in = channel.in;
   // RabbitMQ would fail to decode an AMQP 1.0 body behind an inline prefix.
-  return config::falls_back(state_.config(), rule, in.body_bytes) &&
-         fits_broker(in.body_bytes, in.header.view().size()) &&
-         (framing == proto::Framing::raw || !has_amqp10_body(in.content));
+  if (!fits_broker(in.body_bytes, in.header.view().size()) ||
+      (framing != proto::Framing::raw && has_amqp10_body(in.content)))
+    return Fallback::none;
+  if (is_arriving_unconfirmed(channel) && config::has_last_resort(state_.config(), rule, in.body_bytes))
+    return Fallback::last_resort;
+  return config::falls_back(state_.config(), rule, in.body_bytes) ? Fallback::at_once : Fallback::none;
 }
 
-void InlineFallbacks::keep_spare(const Channel& channel, const std::shared_ptr<PublishJob>& job) {
+bool InlineFallbacks::frees_memory_soon() const {
+  constexpr uint32_t commit_ms_max = 250;
+  const auto oldest = std::ranges::find_if(spares_, [](const auto& each) { return !each->blocks.empty(); });
+  const auto job = oldest != spares_.end() ? (*oldest)->job.lock() : nullptr;
+  return job != nullptr && job->upload != nullptr && (*oldest)->received_bytes == (*oldest)->size_bytes &&
+         state_.meter.now_ms - job->last_piece_ms < commit_ms_max;
+}
+
+void InlineFallbacks::keep_spare(const Channel& channel, const std::shared_ptr<PublishJob>& job,
+                                 Fallback kind, bool skips_store) {
   job->spare = spares_.emplace_back(std::make_shared<SpareBody>());
   SpareBody& spare = *job->spare;
   spare.job = job;
+  spare.kind = kind;
   spare.channel = channel.id;
   spare.size_bytes = channel.in.body_bytes;
   spare.progress_at_ms = host_.now_ms();
+  if (kind == Fallback::last_resort && !skips_store) {
+    const StoreTotals totals = meter_of(job->store->name()).totals();
+    const bool is_down = totals.is_failing || totals.bypassed_for_bytes || !job->store->silence().empty();
+    spare.is_wait_over = totals.is_given_up;
+    spare.borrows = !is_down || job->store->uploads_need_scratch();
+    if (spare.borrows) return;
+  }
   spare.room = QuotaShare(state_.shared.spare_bodies, spare.size_bytes);
-  if (spare.room) return spare.bytes.reserve(spare.size_bytes);
+  if (spare.room) {
+    spare.pool = &state_.shared.spare_blocks;
+    return;
+  }
   spare.scratch = std::make_unique<KeptBody>(state_.shared.spare_scratch, spare_read_bytes, executor_);
   spare.unwritten = MemoryLease(memory_, MemoryUse::publish, 0);
 }
@@ -71,16 +152,36 @@ void InlineFallbacks::keep_spare(const Channel& channel, const std::shared_ptr<P
 std::string InlineFallbacks::obstacle_of(const PublishJob& job) const {
   if (!fits_broker(job.spare->size_bytes, job.header_frame.size()))
     return "it exceeds the broker's max_message_size";
+  if (job.spare->loan == SpareBody::Loan::denied) return "the upload no longer has its bytes";
   return job.spare->scratch != nullptr ? job.spare->scratch->problem() : "";
+}
+
+void InlineFallbacks::bypass(const PublishJob& job, const std::string& reason) const {
+  const std::string& store = job.store->name();
+  const bool gives_up = job.spare->kind == Fallback::last_resort;
+  meter_of(store).bypass(job.spare->size_bytes, gives_up);
+  tell_trouble(
+      trouble_store_bypassed, store,
+      gives_up ? "store takes no payloads: bodies up to 8MiB without confirms go through the broker"
+               : "store takes no payloads: bodies up to claim_check.inline_fallback go through the broker",
+      {{"store", store}, {"reason", reason}});
 }
 
 bool InlineFallbacks::take_over(PublishJob& job, const std::string& reason) {
   if (job.spare == nullptr) return false;
+  SpareBody& spare = *job.spare;
+  if (spare.failure.empty()) bypass(job, reason);
+  if (spare.borrows) {
+    // A directory that had no bytes to lend while it wrote may have them now.
+    if (spare.failure.empty() && spare.loan == SpareBody::Loan::denied) spare.loan = SpareBody::Loan::unasked;
+    if (job.scratch != nullptr) job.scratch->set_whole(false);  // its room now waits for the broker
+    spare.failure = reason;
+    spare.is_wait_over = true;
+    // The rest of such a body cannot be read while a hung store holds its beginning.
+    return spare.received_bytes == spare.size_bytes ||
+           job.memory.bytes() < state_.config().limits.inflight_bytes;
+  }
   const std::string& store = job.store->name();
-  meter_of(store).bypass(job.spare->size_bytes);
-  tell_trouble(trouble_store_bypassed, store,
-               "store takes no payloads: bodies up to claim_check.inline_fallback go through the broker",
-               {{"store", store}, {"reason", reason}});
   if (const std::string obstacle = obstacle_of(job); !obstacle.empty()) {
     tell_trouble("no fallback", store, "a body cannot fall back", {{"store", store}, {"reason", obstacle}});
     return false;
@@ -89,10 +190,20 @@ bool InlineFallbacks::take_over(PublishJob& job, const std::string& reason) {
   return true;
 }
 
+void InlineFallbacks::watch_last_resort(PublishJob& job) {
+  SpareBody& spare = *job.spare;
+  if (spare.is_wait_over) return;
+  spare.is_wait_over = meter_of(job.store->name()).totals().is_given_up;
+  if (spare.is_wait_over || !state_.outlives_broker) return;
+  spare.is_wait_over = job.upload->failed_attempts() != 0 || !job.store->silence().empty() ||
+                       host_.now_ms() - spare.progress_at_ms >= stalled_after_ms;
+  if (spare.is_wait_over) bypass(job, "it was failing when the broker was lost");
+}
+
 // A store is silent while it neither takes a piece of this upload nor completes any other.
 void InlineFallbacks::watch_upload(PublishJob& job) {
-  static const uint64_t silent_ms_max = fixed_wait_ms("silent_store", 10'000);
-  if (is_bypassed(job.store->name())) {
+  if (job.spare->kind == Fallback::last_resort) return watch_last_resort(job);
+  if (skips_store(job.store->name(), Fallback::at_once, job.spare->size_bytes)) {
     if (obstacle_of(job).empty()) end_upload(job);
     return;
   }
@@ -103,24 +214,40 @@ void InlineFallbacks::watch_upload(PublishJob& job) {
   const bool awaits_client = spare.received_bytes < spare.size_bytes && job.memory.bytes() == 0;
   if (std::exchange(spare.progress, progress) != progress || awaits_client)
     spare.progress_at_ms = host_.now_ms();
-  if (host_.now_ms() - spare.progress_at_ms >= silent_ms_max)
-    take_over(job, "no upload has made progress for " + config::show_time(silent_ms_max));
+  if (host_.now_ms() - spare.progress_at_ms >= stalled_after_ms)
+    take_over(job, "no upload has made progress for " + config::show_time(stalled_after_ms));
 }
 
-// Reads on in the scratch file, and returns whether the whole body is in memory.
-bool InlineFallbacks::load(SpareBody& spare) {
+// Goes on fetching the body from where it is kept, and returns whether `bytes` has all of it.
+bool InlineFallbacks::load(PublishJob& job) {
+  SpareBody& spare = *job.spare;
+  if (!spare.room && spare.borrows) spare.room = QuotaShare(state_.shared.spare_bodies, spare.size_bytes);
   if (!spare.room) spare.room = QuotaShare(state_.shared.loaded_spares, 1);
   if (!spare.room) {
     host_.wake_within(spare_room_poll_ms);
     return false;
   }
+  if (spare.borrows) {
+    if (std::exchange(spare.loan, SpareBody::Loan::asked) == SpareBody::Loan::unasked) {
+      // The job has its spare for as long as its upload.
+      job.upload->lend([this, &spare](Buffer payload) {
+        if (payload.size() == spare.size_bytes) return spare.bytes.swap(payload);
+        spare.loan = SpareBody::Loan::denied;
+        spare.free_memory();
+        host_.wake_within(0);
+      });
+    }
+    return spare.bytes.size() == spare.size_bytes;
+  }
+  state_.shared.spare_blocks.drop_spares();
   spare.bytes.reserve(spare.size_bytes);
+  for (auto& block : std::exchange(spare.blocks, {})) put(spare.bytes, *std::exchange(block, nullptr));
   while (spare.bytes.size() < spare.size_bytes && !spare.scratch->is_busy())
     put(spare.bytes, spare.scratch->from(spare.bytes.size()));
   return spare.bytes.size() == spare.size_bytes;
 }
 
-// Makes a job without an upload done once it can leave at once, and returns whether it has.
+// Makes a job that waits for no upload done once it can leave at once, and returns whether it has.
 bool InlineFallbacks::complete(PublishJob& job) {
   SpareBody& spare = *job.spare;
   Channel* const channel = channels_.find(spare.channel);
@@ -130,10 +257,14 @@ bool InlineFallbacks::complete(PublishJob& job) {
   // Hops and replies stay in memory until their confirms, which need nothing from the client.
   if (job.hop && memory_.over_budget() && (*channel->pending != 0 || !last_reply_.expired())) return false;
   if (const std::string obstacle = obstacle_of(job); !obstacle.empty()) {
-    job.refused_code = proto::reply::internal_error;
-    job.refused_text = "INTERNAL_ERROR - store '" + job.store->name() +
-                       "': it takes no payloads, and the body cannot fall back: " + obstacle;
-  } else if (load(spare)) {
+    if (job.upload != nullptr && spare.failure.empty()) return false;
+    job.refuse_for_store((spare.failure.empty() ? "it takes no payloads" : spare.failure) +
+                         ", and the body cannot fall back: " + obstacle);
+  } else if (spare.kind == Fallback::last_resort && must_try_size(spare.size_bytes)) {
+    try_size(spare.size_bytes);
+    return false;
+  } else if (load(job)) {
+    job.upload.reset();  // before its store
     count(std::exchange(job.store, nullptr)->name());
     job.body = std::move(spare.bytes);
     job.fell_back = spare.is_handed_over = true;
@@ -166,7 +297,7 @@ bool InlineFallbacks::pump() {
       spares_.erase(each);
     } else {
       if (job->upload != nullptr && is_watch_due) watch_upload(*job);
-      if (job->upload == nullptr && complete(*job)) has_completed = true;
+      if ((job->upload == nullptr || spare.is_wait_over) && complete(*job)) has_completed = true;
     }
   }
   if (!spares_.empty()) host_.wake_within(upload_watch_ms);

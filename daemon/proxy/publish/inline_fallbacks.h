@@ -7,45 +7,78 @@
 // From there the job is like one below the threshold. The first failure makes all sessions *bypass* the
 // store, until an upload succeeds (app/store_probes.h).
 //
+// Where the key is not written, the broker is the *last resort* of a publish without confirms:
+//
+// 1. Its wait ends only where it would be dropped, where another's has ended, or where the session has lost
+//    its broker and the store is failing.
+// 2. Its spare is no copy, but borrows the upload's bytes, unless a directory is known to be down.
+// 3. Nobody has chosen its size to fit the broker, so the broker is asked first.
+// 4. Its upload goes on until the body is ready to leave, so a body that cannot leave keeps its chance.
+//
 // One thread (the session's).
 #pragma once
 
 #include <list>
 #include <memory>
 #include <string>
+#include <vector>
 
+#include "daemon/broker/private_channel.h"
 #include "daemon/proxy/session_part.h"
 #include "daemon/wire/outbox.h"
 
 namespace bellhop {
 
+enum class Fallback : uint8_t { none, at_once, last_resort };
+
+inline bool is_arriving_unconfirmed(const Channel& channel) {
+  return (!channel.confirm && !channel.tx) || channel.in.is_presettled;
+}
+
+// put(), for a piece of a large body.
+void put_in_steps(Buffer& out, Bytes bytes);
+
 struct SpareBody {
   std::weak_ptr<PublishJob> job;
+  Fallback kind = Fallback::at_once;
   uint16_t channel = 0;
   uint64_t size_bytes = 0, received_bytes = 0;
-  Buffer bytes;
-  QuotaShare room;                            // for `bytes`, until they have left the broker's outbox
-  std::unique_ptr<KeptBody> scratch;          // null: it had room from the beginning
+  BufferPool* pool = nullptr;
+  std::vector<std::shared_ptr<Buffer>> blocks;  // the copy, if it had room from the beginning
+  std::unique_ptr<KeptBody> scratch;            // or else
+  Buffer bytes;                                 // the body, when its turn has come
+  QuotaShare room;                            // for the body in memory, until it has left the broker's outbox
   MemoryLease unwritten;                      // of `scratch`
   uint64_t progress = 0, progress_at_ms = 0;  // of its upload
   bool is_handed_over = false;
 
+  // Of a last resort.
+  bool borrows = false, is_wait_over = false;
+  enum class Loan : uint8_t { unasked, asked, denied } loan = Loan::unasked;
+  std::string failure;  // not empty: its upload has failed or was given up
+
   void add(Bytes piece);
+  void free_memory();
 };
 
 class InlineFallbacks : SessionPart {
  public:
-  InlineFallbacks(const SessionPart& session, const Outbox& broker_outbox)
-      : SessionPart(session), broker_outbox_(broker_outbox) {}
+  // `private_channel` may be null.
+  InlineFallbacks(const SessionPart& session, const Outbox& broker_outbox, PrivateChannel* private_channel)
+      : SessionPart(session), broker_outbox_(broker_outbox), private_channel_(private_channel) {}
 
-  // Whether the arriving publish, which `rule` offloads, may travel through the broker instead.
-  bool allows(const config::ClaimCheck& rule, const PublishAssembly& in, proto::Framing framing) const;
-  bool is_bypassed(const std::string& store) const;
+  // How the arriving publish, which `rule` offloads, may travel through the broker instead.
+  Fallback kind_for(const config::ClaimCheck& rule, const Channel& channel, proto::Framing framing) const;
+  // Whether it does so without an upload. Precondition: `kind` is not none.
+  bool skips_store(const std::string& store, Fallback kind, uint64_t body_bytes) const;
   // Counts a body that goes to the broker in place of this store.
   void count(const std::string& store) const { meter_of(store).fell_back(); }
   // Gives the job of the channel's arriving publish its spare.
-  void keep_spare(const Channel& channel, const std::shared_ptr<PublishJob>& job);
-  // Ends a failed upload if the job can go on with its spare, and returns whether it can.
+  void keep_spare(const Channel& channel, const std::shared_ptr<PublishJob>& job, Fallback kind,
+                  bool skips_store);
+  // Whether the oldest copy is about to be dropped. Waiting for its memory is cheaper than a scratch file.
+  bool frees_memory_soon() const;
+  // For an upload that has failed. Returns whether the job goes on with its spare.
   bool take_over(PublishJob& job, const std::string& reason);
   // Returns whether a job has become done.
   bool pump();
@@ -55,10 +88,16 @@ class InlineFallbacks : SessionPart {
   bool fits_broker(uint64_t body_bytes, size_t header_bytes) const;
   std::string obstacle_of(const PublishJob& job) const;
   void watch_upload(PublishJob& job);
-  bool load(SpareBody& spare);
+  void watch_last_resort(PublishJob& job);
+  void bypass(const PublishJob& job, const std::string& reason) const;
+  bool must_try_size(uint64_t body_bytes) const;
+  void try_size(uint64_t body_bytes);
+  bool load(PublishJob& job);
   bool complete(PublishJob& job);
 
   const Outbox& broker_outbox_;
+  PrivateChannel* const private_channel_;
+  bool is_trying_size_ = false;
   std::list<std::shared_ptr<SpareBody>> spares_;
   std::weak_ptr<Reply> last_reply_;  // that fell back
   uint64_t next_watch_ms_ = 0;

@@ -208,17 +208,20 @@ bool PublishFrames::begin(Channel& channel, proto::Framing framing) {
   }
   if (!writer_.knows_destination(*plan, in.content)) return false;
   bool offloaded = is_offloaded(plan->claim_check, in, framing);
-  const bool may_fall_back = offloaded && fallbacks_.allows(plan->claim_check, in, framing);
+  const Fallback fallback =
+      offloaded ? fallbacks_.kind_for(plan->claim_check, channel, framing) : Fallback::none;
   // What can be relayed needs no spare copy.
-  if (may_fall_back && !in.hop && in.failure_copy == nullptr &&
-      fallbacks_.is_bypassed(plan->claim_check.store)) {
+  if (fallback != Fallback::none && !in.hop && in.failure_copy == nullptr &&
+      fallbacks_.skips_store(plan->claim_check.store, fallback, in.body_bytes)) {
     fallbacks_.count(plan->claim_check.store);
     offloaded = false;
   }
-  if (offloaded && (!jobs_.has_place() || waits_for_alarm(*plan))) return false;
+  if (offloaded &&
+      (!jobs_.has_place() || waits_for_alarm(*plan) || !jobs_.find_room(*plan, in.body_bytes, fallback)))
+    return false;
   std::erase(borrowing_, channel.id);
   if (offloaded || in.hop) {
-    begin_job(channel, *plan, offloaded, may_fall_back);
+    begin_job(channel, *plan, offloaded, fallback);
   } else if (in.failure_copy == nullptr || !jobs_.begin(channel, *plan, nullptr)) {
     // A failure's copy that is too large to be collected goes to the broker, and still fails its attempt.
     const bool must_stay_raw = is_direct_reply(in.publish) || has_amqp10_body(in.content);
@@ -263,10 +266,9 @@ void PublishFrames::begin_relay(Channel& channel, const config::Plan& plan, bool
   channel.publishes.push(std::move(entry));
 }
 
-void PublishFrames::begin_job(Channel& channel, const config::Plan& plan, bool offloaded,
-                              bool may_fall_back) {
+void PublishFrames::begin_job(Channel& channel, const config::Plan& plan, bool offloaded, Fallback fallback) {
   if (jobs_.begin(channel, plan, offloaded ? state_.snapshot->stores->find(plan.claim_check.store) : nullptr,
-                  may_fall_back))
+                  fallback))
     return;
   refuse(channel, &plan, proto::reply::precondition_failed,
          "PRECONDITION_FAILED - a hop of " + std::to_string(channel.in.body_bytes) +

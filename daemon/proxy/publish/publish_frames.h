@@ -51,7 +51,7 @@ class PublishFrames : SessionPart {
   bool begin(Channel& channel, proto::Framing framing);
   bool waits_for_alarm(const config::Plan& plan);
   void begin_relay(Channel& channel, const config::Plan& plan, bool needs_prefix);
-  void begin_job(Channel& channel, const config::Plan& plan, bool offloaded, bool may_fall_back);
+  void begin_job(Channel& channel, const config::Plan& plan, bool offloaded, Fallback fallback);
   void refuse(Channel& channel, const config::Plan* plan, uint16_t code, std::string text,
               bool closes = false);
   void finish(Channel& channel);

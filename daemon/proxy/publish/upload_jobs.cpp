@@ -15,16 +15,11 @@ namespace bellhop {
 
 namespace {
 
-// Above 2 KiB glibc 2.36 copies by `rep movsb`. AMD's Zen 3 runs that many times slower when source and
-// target have nearly the same place in their pages (glibc bug 30994). Frames of 128 KiB are allocated whole
-// pages apart, so all of a body's copies can meet that case.
 Buffer copy_in_steps(Bytes bytes) {
-  constexpr size_t step_bytes = 2048;
   constexpr size_t spare_bytes = 64;  // so that encryption, which adds tags, can reuse the buffer
   Buffer copy;
   copy.reserve(bytes.size() + spare_bytes);
-  for (size_t at = 0; at < bytes.size(); at += step_bytes)
-    put(copy, bytes.subspan(at, std::min(step_bytes, bytes.size() - at)));
+  put_in_steps(copy, bytes);
   return copy;
 }
 
@@ -57,15 +52,39 @@ void UploadJobs::push(Channel& channel, std::shared_ptr<PublishJob> job) {
   channel.publishes.push(std::move(entry));
 }
 
+bool UploadJobs::find_room(const config::Plan& plan, uint64_t body_bytes, Fallback fallback) {
+  constexpr uint64_t parts_bytes_max = uint64_t{80} << 20;  // that one upload has under way
+  if (state_.outlives_broker || state_.phase == EndPhase::giving_up) return true;
+  const Quota& spares = state_.shared.spare_bodies;
+  const bool spills_spare =
+      fallback == Fallback::at_once && spares.used_bytes() + body_bytes > spares.bytes_max();
+  if (state_.snapshot->stores->find(plan.claim_check.store)->uploads_need_scratch()) {
+    if (!lacks_room_since_) lacks_room_since_ = ScratchRoom::Clock::now();
+    const uint64_t bytes = std::min(body_bytes, parts_bytes_max + state_.config().limits.inflight_bytes);
+    found_room_ = ScratchRoom::take(bytes + (spills_spare ? body_bytes : 0), *lacks_room_since_);
+    if (found_room_ != nullptr) {
+      lacks_room_since_.reset();
+      return true;
+    }
+    if (!std::exchange(has_logged_wait_, true))
+      tell_trouble("scratch room", "", "publishes wait for room on the scratch disk (TMPDIR)", state_.who());
+  } else if (!spills_spare || !fallbacks_.frees_memory_soon()) {
+    return true;
+  }
+  host_.wake_within(ScratchRoom::ask_again_ms);
+  return false;
+}
+
 bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_ptr<ClaimStore> store,
-                       bool may_fall_back) {
+                       Fallback fallback) {
+  auto room = std::move(found_room_);
   PublishAssembly& in = channel.in;
   auto input = in.hop ? hop_inputs_.begin(channel, store != nullptr) : nullptr;
   const bool drops_body = input != nullptr && input->drops_body();
   if (input != nullptr && input->is_direct && !drops_body && !plan.claim_check.replies) {
     input->is_too_large = store != nullptr && in.body_bytes > state_.shared.hop_bodies->bytes_max();
     if (!input->is_too_large) store = nullptr;
-    may_fall_back = false;
+    fallback = Fallback::none;
   }
   if (drops_body) store = nullptr;
   QuotaShare reserved;
@@ -79,7 +98,7 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
   job->last_piece_ms = state_.meter.now_ms;
   job->hop = in.hop;
   job->input = std::move(input);
-  job->is_unconfirmed = (!channel.confirm && !channel.tx) || in.is_presettled;
+  job->is_unconfirmed = is_arriving_unconfirmed(channel);
   if (const auto* const flush = channel.end.flush())
     job->is_after_flush = host_.has_handled_client_up_to(flush->until_position);
   job->running = hop_inputs_.announce(channel);
@@ -93,8 +112,13 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
   } else {
     job->store = std::move(store);
     job->slot = slots_.take(in.body_bytes);
-    if (may_fall_back) fallbacks_.keep_spare(channel, job);
-    if (!may_fall_back || !fallbacks_.is_bypassed(job->store->name())) begin_upload(channel, *job);
+    const bool skips_store =
+        fallback != Fallback::none && fallbacks_.skips_store(job->store->name(), fallback, in.body_bytes);
+    if (fallback != Fallback::none) fallbacks_.keep_spare(channel, job, fallback, skips_store);
+    if (!skips_store) {
+      job->scratch = std::move(room);
+      begin_upload(channel, *job);
+    }
   }
   in.job = job;
   in.stage = PublishAssembly::Stage::job;
@@ -107,8 +131,10 @@ void UploadJobs::begin_upload(const Channel& channel, PublishJob& job) {
   const PublishAssembly& in = channel.in;
   job.upload_began_ms = epoch_ms();
   job.upload = job.store->begin(in.body_bytes, executor_);
+  if (job.spare != nullptr && job.spare->borrows) job.upload->keep_for_lending();
   // A spare in a scratch file may yet be lost.
-  const bool has_safe_spare = job.spare != nullptr && job.spare->scratch == nullptr;
+  const bool has_safe_spare =
+      job.spare != nullptr && job.spare->scratch == nullptr && job.spare->kind == Fallback::at_once;
   if ((!channel.confirm || in.is_presettled) && !has_safe_spare && channel.end.flush() == nullptr)
     job.upload->outlast_outages();
   if (!nacked_.has_size(in.body_bytes)) return;
@@ -182,6 +208,7 @@ void UploadJobs::finish(const std::shared_ptr<PublishJob>& job) {
     return;
   }
   job->slot.finish();
+  if (job->scratch != nullptr) job->scratch->set_whole(true);
   if (job->upload == nullptr) return;  // it falls back
   if (job->digest == nullptr) return commit(job, {});
   borrow_or_commit(job, job->digest->finish());
@@ -238,12 +265,14 @@ void UploadJobs::commit(const std::shared_ptr<PublishJob>& job, Buffer fingerpri
 }
 
 void UploadJobs::uploaded(PublishJob& job, Result<Claim> result) {
+  if (!result) job.met_outage = has_met_outage(job, 1);
   if (!result && fallbacks_.take_over(job, result.error())) return;
   if (result) {
     result.value().upload_began_ms = job.upload_began_ms;
     result.value().written_at_ms = epoch_ms();
     result.value().place = job.store->place_id();
     job.stored.stored(job.store, std::move(result.value()));
+    if (job.spare != nullptr) job.spare->free_memory();  // the next publish may wait for it
     if (has_trouble()) {
       const std::string store = "store '" + job.store->name() + "'";
       trouble_over(trouble_publish_refused, store, "store takes payloads again",
@@ -252,11 +281,7 @@ void UploadJobs::uploaded(PublishJob& job, Result<Claim> result) {
                    {{"store", job.store->name()}});
     }
   } else {
-    job.met_outage = has_met_outage(job, 1);
-    job.refused_code = proto::reply::internal_error;
-    const std::string where = "store '" + job.store->name() + "': ";
-    job.refused_text =
-        "INTERNAL_ERROR - " + (result.error().starts_with(where) ? result.error() : where + result.error());
+    job.refuse_for_store(result.error());
   }
   job.is_done = true;
   job.end_transfer();

@@ -34,7 +34,9 @@ class UploadJobs : SessionPart {
   // The publish that is arriving becomes a job at the end of its channel's queue; without a store it is
   // collected in memory. False: there is no memory for it, and nothing was done.
   bool begin(Channel& channel, const config::Plan& plan, std::shared_ptr<ClaimStore> store,
-             bool may_fall_back = false);
+             Fallback fallback = Fallback::none);
+  // Right before begin() with a store. False: the publish has to wait for other uploads to free room.
+  bool find_room(const config::Plan& plan, uint64_t body_bytes, Fallback fallback);
   // The publish that is arriving is refused. A job of the channel's queue, since the refusal comes in its
   // turn. `plan` is null where no route has the name.
   void refuse(Channel& channel, const config::Plan* plan, uint16_t code, std::string text, bool closes);
@@ -62,6 +64,9 @@ class UploadJobs : SessionPart {
   HopInputs& hop_inputs_;
   const NackedPayloads& nacked_;
   InlineFallbacks& fallbacks_;
+  std::unique_ptr<ScratchRoom> found_room_;  // from find_room() to begin()
+  std::optional<ScratchRoom::Clock::time_point> lacks_room_since_;
+  bool has_logged_wait_ = false;
 };
 
 }  // namespace bellhop

@@ -73,7 +73,7 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
       delivery_frames_(session_, to_client_, returned_starts_, arrivals_, fetcher_, handover_),
       broker_frames_(state, to_client_, tracker_, proxy_acks_, closing_, returned_starts_, delivery_frames_,
                      delivery_pump_, topology_, lost_workers_),
-      fallbacks_(session_, broker_outbox),
+      fallbacks_(session_, broker_outbox, private_channel_.get()),
       jobs_(session_, slots_, hop_inputs_, tracker_.nacked(), fallbacks_),
       publish_writer_(state, to_broker_, tracker_, exchanges_),
       whole_publishes_(session_, to_broker_, exchanges_, publish_writer_),
