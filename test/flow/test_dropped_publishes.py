@@ -3,6 +3,7 @@
 import re
 
 from support.admin import Admin
+from support.bellhop import short_waits
 from support.rabbitmq import wait_until
 
 LARGE = b"x" * 70_000
@@ -44,7 +45,8 @@ def test_the_refused_one_those_behind_it_and_those_that_cross_the_close(stage, g
 
 
 def test_those_that_are_queued_stalled_or_unread_when_the_broker_is_lost(stage, gate):
-    here = stage({"limits": {"transfers_per_session": 1, "small_transfers_per_session": 1}}, env=gate.env)
+    here = stage({"limits": {"transfers_per_session": 1, "small_transfers_per_session": 1}},
+                 env={**gate.env, **short_waits(broker_outage=500)})
     gate.close()
     for body in LARGE, b"queued":
         here.client.publish(1, "", "q", body)

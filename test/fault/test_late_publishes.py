@@ -1,0 +1,294 @@
+"""Publishes without confirms that still wait for an upload when the broker goes come late, once and in order."""
+
+import pytest
+
+from support import amqp
+from support.admin import Admin
+from support.bellhop import short_waits
+from support.claims import body_of
+from support.drains import SHORT_DRAIN
+from support.proxy import Proxy
+from support.rabbitmq import free_port, wait_until
+
+LARGE = body_of(70_000)
+BODIES = [LARGE, b"first", b"", b"\xac\x01\x00 looks framed", LARGE[::-1], b"last"]
+ONE_AT_A_TIME = {"limits": {"transfers_per_session": 1, "small_transfers_per_session": 1}}
+OWN_LOGIN = {"username": "guest", "password": "guest"}
+
+
+class Outage:
+    """A daemon whose uploads wait, and whose broker can leave."""
+
+    def __init__(self, site, daemon, proxy, gate):
+        self.site, self.daemon, self.proxy, self.gate = site, daemon, proxy, gate
+        self.admin, self.queue, self.clients = Admin(daemon.admin_socket), site.queue("quorum", "late"), []
+        gate.close(len(LARGE))
+
+    def channel(self, door="socket", **login):
+        self.clients.append(amqp.connect(getattr(self.daemon, door), vhost=self.site.vhost, **login))
+        return self.clients[-1].channel()
+
+    def send(self, channel, bodies=BODIES, **properties):
+        for body in bodies:
+            channel.publish("", self.queue, body, **properties)
+        return channel
+
+    def broker_leaves(self):
+        wait_until(lambda: self.daemon.objects() or self.daemon.debris(), what="an upload")
+        self.proxy.refuse()
+        self.proxy.cut()
+        self.expect_closes()
+
+    def expect_closes(self):
+        while self.clients:
+            client = self.clients.pop()
+            assert client.wait_for("connection.close").reply_code == 320
+            client.abort()
+
+    def ends(self):
+        self.gate.open()
+        self.proxy.accept()
+
+    def wait_for_no_session(self):
+        wait_until(lambda: not self.admin.status()["sessions"], what="the last session's end")
+
+    def assert_arrived(self, bodies=BODIES, dropped=0):
+        while self.clients:
+            self.clients.pop().close()
+        self.wait_for_no_session()
+        self.site.wait_count(self.queue, len(bodies))
+        reader = self.site.channel(self.daemon.socket)
+        got = [reader.get_wait(self.queue) for _ in bodies]
+        assert [each.body for each in got] == bodies
+        assert self.admin.status()["publishes_dropped"] == dropped
+        return got
+
+
+@pytest.fixture
+def proxy(rabbit):
+    with Proxy(rabbit.upstream) as made:
+        yield made
+
+
+@pytest.fixture
+def outage(proxy, site, bellhop, gate):
+    def start(config=None, broker=None, **waits_ms):
+        config = {"listen": [{"unix": "{socket}"}, {"tcp": f"127.0.0.1:{free_port()}"}][:1 if broker else 2],
+                  "broker": {"url": proxy.url, **(broker or {})}, **(config or {})}
+        env = {**gate.env, **short_waits(silent_store=120_000, **waits_ms)}
+        return Outage(site, bellhop(config, env=env), proxy, gate)
+    return start
+
+
+@pytest.mark.parametrize("client", ["stays", "closes its channel", "closes its connection", "exits"])
+def test_they_arrive_when_the_broker_is_back(outage, client):
+    it = outage()
+    channel = it.send(it.channel())
+    if client == "closes its channel":
+        channel.send("channel.close", reply_code=200)
+    elif client == "closes its connection":
+        channel.client.send(0, "connection.close", reply_code=200)
+    elif client == "exits":
+        it.clients.pop().abort()
+    it.broker_leaves()
+    it.daemon.wait_log("keeps the publishes.* count=6")
+    it.ends()
+    it.assert_arrived()
+    assert it.admin.metrics()["bellhop_publishes_total", "outcome=unconfirmed,route=(no route)"] == len(BODIES)
+
+
+def test_a_narrow_user_is_closed_by_the_broker_and_gains_no_right(outage, rabbit, name):
+    it, user = outage(), name("writer")
+    rabbit.add_user(user, "secret", configure="^$", write="^amq.default$", read="^$", vhost=it.site.vhost)
+    it.site.direct.call("queue.bind", queue=it.queue, exchange="amq.direct", routing_key=it.queue)
+    channel = it.send(it.channel(username=user, password="secret"), user_id=user)
+    channel.publish("amq.direct", it.queue, b"forbidden")
+    channel.client.channel()
+    rabbit.eval(f'rabbit_networking:close_all_user_connections(<<"{user}">>, "by the test").')
+    it.expect_closes()
+    it.ends()
+    it.assert_arrived(dropped=1)
+
+
+def test_another_node_takes_them(outage, proxy, rabbit):
+    it = outage(broker={"url": [proxy.url, rabbit.url]})
+    it.send(it.channel())
+    it.broker_leaves()
+    it.gate.open()
+    it.assert_arrived()
+
+
+@pytest.mark.parametrize("door", ["socket", "tcp"])
+def test_whole_publishes_in_the_socket_are_kept(outage, door):
+    it = outage(ONE_AT_A_TIME)
+    channel = it.send(it.channel(door))
+    channel.client.send_raw(b"".join(channel.publish_frames("", it.queue, b"half of it", split=[4])[:-1]))
+    it.broker_leaves()
+    it.ends()
+    it.assert_arrived(dropped=1)
+
+
+@pytest.mark.parametrize("config", [{}, ONE_AT_A_TIME], ids=["queued", "unread"])
+def test_a_waiting_ack_drops_only_its_channel(outage, config):
+    it = outage(config)
+    jobs, worker = it.site.queue(), it.channel()
+    neighbour = worker.client.channel()
+    it.site.put(jobs, b"job")
+    tag = worker.get_wait(jobs, no_ack=False).delivery_tag
+    it.send(worker).ack(tag)
+    it.send(neighbour, [b"event"] if config else [LARGE, b"event"])
+    it.broker_leaves()
+    it.ends()
+    it.assert_arrived([b"event"] if config else [LARGE, b"event"], dropped=len(BODIES))
+    it.site.wait_count(jobs, 1)
+
+
+@pytest.mark.parametrize("mode", ["confirm.select", "tx.select"])
+def test_nothing_is_kept_that_the_client_will_repeat(outage, mode):
+    it = outage()
+    early = it.channel()
+    late = early.client.channel()
+    early.call(mode)
+    it.send(early)
+    it.send(late).send(mode)
+    it.send(late, [b"behind the select"])
+    late.client.channel()
+    it.broker_leaves()
+    it.ends()
+    it.assert_arrived(dropped=len(BODIES) + 1)
+
+
+@pytest.mark.parametrize("exchange, key, properties", [
+    ("missing", None, {}), ("", "no such queue", {}), ("", None, {"reply_to": "amq.rabbitmq.reply-to"}),
+    ("", None, {"expiration": "1"}), ("bellhop.next", None, {}), ("bellhop.retry", None, {})])
+def test_one_that_cannot_go_costs_and_repeats_no_other(outage, exchange, key, properties):
+    it = outage()
+    channel = it.send(it.channel(), BODIES[:3])
+    channel.publish(exchange, key or it.queue, b"dropped", **properties)
+    it.send(channel, BODIES[3:])
+    it.broker_leaves()
+    it.ends()
+    it.assert_arrived(dropped=1)
+
+
+def test_one_that_ends_each_connection_is_given_up(outage):
+    it = outage()
+    channel = it.send(it.channel(), BODIES[:3])
+    channel.send("basic.publish", exchange="", routing_key=it.queue, immediate=True)
+    channel.client.send_raw(b"".join(channel.publish_frames("", it.queue, b"not implemented")[1:]))
+    it.send(channel, BODIES[3:])
+    it.broker_leaves()
+    it.ends()
+    it.assert_arrived(dropped=1)
+
+
+def test_a_declaration_between_them_is_made(outage, name):
+    it = outage()
+    channel = it.send(it.channel())
+    channel.send("queue.declare", queue=name("new"), durable=True, nowait=True)
+    channel.publish("", name("new"), b"for the new queue")
+    it.broker_leaves()
+    it.ends()
+    it.assert_arrived()
+    assert it.site.direct.get_wait(name("new")).body == b"for the new queue"
+
+
+def test_status_shows_the_wait_which_shortens_an_expiration(outage):
+    it = outage(long_wait=500)
+    it.send(it.channel(), expiration="600000")
+    it.broker_leaves()
+    wait_until(lambda: [(each["kind"], each["for"], each["count"]) for each in it.admin.status()["long_waits"]]
+               == [("publish", "the broker", len(BODIES))], what="the wait in status")
+    it.ends()
+    assert all(500_000 < int(each.properties["expiration"]) <= 599_500 for each in it.assert_arrived())
+    assert it.admin.status()["long_waits"] == []
+
+
+def test_a_client_that_reconnects_does_not_overtake_them(outage):
+    it = outage(late_hold=60_000)
+    it.send(it.channel())
+    it.broker_leaves()
+    it.proxy.accept()
+    amqp.connect(it.daemon.socket).close()  # another virtual host does not wait
+    it.gate.delay("fsync", 300)
+    it.send(it.channel(), [b"after"])
+    it.assert_arrived([*BODIES, b"after"])
+
+
+def test_the_hold_on_new_connections_ends(outage):
+    it = outage()
+    it.send(it.channel())
+    it.broker_leaves()
+    it.proxy.accept()
+    it.send(it.channel(), [b"overtakes"])
+    it.site.wait_count(it.queue, 1)
+    it.ends()
+    it.assert_arrived([b"overtakes", *BODIES])
+
+
+def test_they_are_dropped_with_their_payloads_when_the_time_is_up(outage):
+    it = outage(broker_outage=1000)
+    it.send(it.channel())
+    it.broker_leaves()
+    it.gate.open()
+    it.daemon.wait_log("late publishes given up.* count=6")
+    wait_until(lambda: not it.daemon.objects(), what="an empty store")
+    it.ends()
+    it.assert_arrived([], dropped=len(BODIES))
+
+
+@pytest.mark.parametrize("broker_returns", [True, False])
+def test_a_stop_waits_for_the_broker(outage, broker_returns):
+    it = outage({} if broker_returns else SHORT_DRAIN)
+    it.send(it.channel())
+    it.broker_leaves()
+    it.gate.open()
+    it.daemon.sigterm()
+    it.daemon.wait_log("draining")
+    if broker_returns:
+        it.ends()
+    assert it.daemon.wait() == 0
+    it.daemon.wait_log(f"late publishes {'sent' if broker_returns else 'given up'}.* count=6")
+    it.site.wait_count(it.queue, len(BODIES) if broker_returns else 0)
+
+
+def test_the_oldest_of_too_many_orphans_is_stopped(outage):
+    it = outage({"limits": {"sessions": 33}}, late_hold=1)
+    for count in 33, 32:
+        for _ in range(count):
+            it.send(it.channel(), [LARGE]).client.channel()
+        it.broker_leaves()
+        it.proxy.accept()
+    it.channel()
+    wait_until(lambda: len(it.admin.status()["sessions"]) == 65, what="the end of one orphan")
+    dropped = it.admin.status()["publishes_dropped"]
+    assert dropped <= 1
+    it.ends()
+    it.assert_arrived([LARGE] * (65 - dropped), dropped)
+
+
+def test_the_spool_takes_those_of_a_connection_that_consumes(outage, tmp_path):
+    it = outage({"spool": {"path": str(tmp_path / "spool")},
+                 "routes": [{"name": "all", "match": {"exchange": ""}, "durability": "spool"}]},
+                OWN_LOGIN, late_hold=60_000)
+    channel = it.channel()
+    channel.call("basic.consume", queue=it.site.queue(word="idle"))
+    it.send(channel)
+    it.broker_leaves()
+    it.gate.open()
+    it.send(it.channel(), [b"after"])
+    it.clients.pop().close()
+    it.wait_for_no_session()
+    assert it.admin.status()["spool"]["waiting"] == len(BODIES) + 1
+    it.daemon.restart()
+    it.ends()
+    it.assert_arrived([*BODIES, b"after"])
+
+
+def test_beside_a_spool_other_routes_wait_for_the_broker(outage, tmp_path):
+    it = outage({"spool": {"path": str(tmp_path / "spool")}}, OWN_LOGIN, late_hold=60_000)
+    it.send(it.channel())
+    it.broker_leaves()
+    it.send(it.channel(), [b"after"])
+    it.ends()
+    it.assert_arrived([*BODIES, b"after"])
