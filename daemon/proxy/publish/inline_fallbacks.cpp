@@ -230,11 +230,10 @@ bool InlineFallbacks::load(PublishJob& job) {
   if (spare.borrows) {
     if (std::exchange(spare.loan, SpareBody::Loan::asked) == SpareBody::Loan::unasked) {
       // The job has its spare for as long as its upload.
-      job.upload->lend([this, &spare](Buffer payload) {
+      job.upload->lend([&spare](Buffer payload) {
         if (payload.size() == spare.size_bytes) return spare.bytes.swap(payload);
         spare.loan = SpareBody::Loan::denied;
         spare.free_memory();
-        host_.wake_within(0);
       });
     }
     return spare.bytes.size() == spare.size_bytes;
@@ -273,7 +272,7 @@ bool InlineFallbacks::complete(PublishJob& job) {
       last_reply_ = job.reply;
     }
   } else {
-    return false;
+    return spare.loan == SpareBody::Loan::denied && complete(job);
   }
   job.is_done = true;
   job.end_transfer();
