@@ -109,7 +109,7 @@ claim_check:
   store: claims                     # default: the store, when there is exactly one; required with more than one
   failed_store: archive             # default: none; gets the payloads of .dlq, .parked and .failed. Not in a route
   threshold: 64KiB                  # default; a body of this size or more is offloaded, 0 offloads every body
-  inline_fallback: 8MiB             # default: off; bodies up to this size go through the broker while the store is down
+  inline_fallback: 8MiB             # through the broker while the store is down; default: only instead of a drop
   inline_framing: as_needed         # default; always: smaller bodies are framed too
   already_framed: escape            # default; pass: a body that is already framed is left as it is
   replies: false                    # default; true: direct replies are offloaded too, so callers need a bellhop

@@ -17,7 +17,7 @@ from support.stalls import repeated_after_stall
 def test_only_the_presettled_bodies_for_the_store_are_dropped(site, begin, bellhop, tmp_path):
     with S3rver(tmp_path) as server, S3Proxy(server.address) as proxy:
         daemon = bellhop({"stores": {"s3": server.store(endpoint=proxy.endpoint, probe=False)},
-                          "claim_check": {"threshold": "2KiB"},
+                          "claim_check": {"threshold": "2KiB", "inline_fallback": 0},
                           "limits": {"transfers_per_session": 1, "small_transfers_per_session": 1}})
         written, jobs, results = threading.Event(), site.queue(), site.queue(word="results")
         proxy.rule = lambda request: written.wait(60) and Reply(400)

@@ -8,9 +8,10 @@ from support.claims import body_of
 from support.fallback import FALLBACK, LARGE, LOOKS_FRAMED, assert_bodies, lose, store_status
 
 
-@pytest.mark.parametrize("settled", [False, True], ids=["unsettled", "pre-settled"])
-def test_messages_arrive_whole_and_in_order(site, begin, bellhop, settled):
-    queue, daemon = site.queue(), bellhop({**FALLBACK, "limits": {"inflight_bytes": "1MiB"}})
+@pytest.mark.parametrize("settled, keys", [(False, FALLBACK), (True, FALLBACK), (True, {})],
+                         ids=["unsettled", "pre-settled", "last resort"])
+def test_messages_arrive_whole_and_in_order(site, begin, bellhop, settled, keys):
+    queue, daemon = site.queue(), bellhop({**keys, "limits": {"inflight_bytes": "1MiB"}})
     session, bodies = begin(daemon), [body_of(3 * MIB), b"small", LOOKS_FRAMED]
     sender, receiver = session.sender(at(queue), settled=settled), begin(daemon).receiver(at(queue), 6, settled=True)
     lose(daemon.store_path)

@@ -83,7 +83,7 @@ def is_upload(link, daemon):
 def test_without_confirms_a_failed_store_closes_the_channel_with_541(bellhop, broker, name):
     queue = name()
     direct = declare(broker, queue)
-    daemon = bellhop()
+    daemon = bellhop({"claim_check": {"inline_fallback": 0}})
     up = publisher(daemon, confirm=False)
     break_store(daemon)
     up.channel.publish("", queue, b"before")

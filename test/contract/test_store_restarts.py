@@ -12,6 +12,7 @@ from support.s3_proxy import Reply, ResetUp
 LARGE = body_of(100_000)
 WAITS = "publishes without confirms wait for their store"
 USUAL_ATTEMPTS = 6
+NO_FALLBACK = {"claim_check": {"inline_fallback": 0}}
 ONLY_S3 = pytest.mark.parametrize("cloud", ["s3"], indirect=True)
 
 
@@ -71,7 +72,7 @@ def test_a_compressed_payload_waits_too(start, cloud):
 @pytest.mark.parametrize("status, keys, attempts_max", [(403, {}, 2), (507, {}, USUAL_ATTEMPTS),
                                                         (503, {"retries": 5}, USUAL_ATTEMPTS)])
 def test_a_forbidden_or_full_store_and_written_retries_close_promptly(start, cloud, status, keys, attempts_max):
-    _, queue, channel = start(**keys)
+    _, queue, channel = start(sections=NO_FALLBACK, **keys)
     cloud.proxy.rule = lambda request: Reply(status)
     channel.publish("", queue, LARGE)
     channel.expect_close(541, timeout=60)
@@ -80,7 +81,7 @@ def test_a_forbidden_or_full_store_and_written_retries_close_promptly(start, clo
 
 @ONLY_S3
 def test_the_channel_closes_when_the_outage_lasts(start, cloud):
-    daemon, queue, channel = start(outage_ms=4000)
+    daemon, queue, channel = start(outage_ms=4000, sections=NO_FALLBACK)
     cloud.take_away()
     for body in LARGE, b"one", b"two":
         channel.publish("", queue, body)

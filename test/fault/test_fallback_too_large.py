@@ -63,6 +63,19 @@ def test_a_refused_hop_costs_no_attempt(own_rabbit, fleet, advance):
     assert_limit_is_known(line.channel, line.queue("b"))
 
 
+@pytest.mark.parametrize("write", [".*", "^amq.direct$"], ids=["any exchange", "narrow user"])
+def test_the_last_resort_learns_the_limit_first(own_rabbit, site, bellhop, name, write):
+    daemon, queue, user = bellhop(), site.queue(), name("user")
+    own_rabbit.add_user(user, "guest", "^$", write, "^$", vhost="small")
+    site.direct.call("queue.bind", queue=queue, exchange="amq.direct", routing_key=queue)
+    channel = publisher(daemon, confirm=False, vhost="small", username=user).channel
+    lose(daemon.store_path)
+    channel.client.send_raw(b"".join(frame for body in (LARGE, TOO_LARGE, b"small", LARGE[:70_000])
+                                     for frame in channel.publish_frames("amq.direct", queue, body)))
+    assert "max_message_size" in channel.expect_close(541).reply_text
+    assert [len(site.direct.get_wait(queue).body) for _ in range(3)] == [len(LARGE), 5, 70_000]
+
+
 def test_a_spooled_one_is_set_aside(own_rabbit, spooling):
     it = spooling(FALLBACK)
     channel = it.publisher().channel

@@ -1,4 +1,4 @@
-"""A wait for the store fails, and costs a publisher without confirms only the bodies that needed the store."""
+"""With `inline_fallback: 0`, a failed wait costs a publisher without confirms only the bodies that needed the store."""
 
 import threading
 
@@ -23,7 +23,8 @@ def config(plain_s3rver, proxy):
     def make(limits=None, claim_check=None, **keys):
         return {"stores": {"archive": plain_s3rver.store(endpoint=proxy.endpoint, probe=False, **keys)},
                 "listen": [{"unix": "{socket}"}, {"tcp": f"127.0.0.1:{free_port()}"}],
-                "claim_check": {"threshold": "2KiB", **(claim_check or {})}, "limits": limits or {}}
+                "claim_check": {"threshold": "2KiB", "inline_fallback": 0, **(claim_check or {})},
+                "limits": limits or {}}
     return make
 
 
