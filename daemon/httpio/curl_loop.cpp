@@ -13,7 +13,8 @@ namespace bellhop {
 
 namespace {
 constexpr long idle_connections_max = 64;
-constexpr long name_cache_s = 5;
+// An address that works is kept through a short outage of DNS. After a failure, it may have changed.
+constexpr long name_cache_s = 60, doubted_name_cache_s = 5;
 constexpr size_t free_lookups_max = 160;  // more than a store has requests at once
 constexpr uint64_t lookup_pause_ms = 1000;
 constexpr std::chrono::microseconds backlog_turn_max{500};
@@ -98,12 +99,18 @@ void CurlLoop::add(CurlTransfer& transfer) {
   curl_.easy_setopt(transfer.easy(), CURLOPT_CLOSESOCKETDATA, this);
   // Otherwise the end of a transfer waits for its name lookup, and so does the whole loop.
   curl_.easy_setopt(transfer.easy(), CURLOPT_QUICK_EXIT, 1L);
-  curl_.easy_setopt(transfer.easy(), CURLOPT_DNS_CACHE_TIMEOUT, name_cache_s);
+  curl_.easy_setopt(transfer.easy(), CURLOPT_DNS_CACHE_TIMEOUT,
+                    now_ms() < doubts_names_until_ms_ ? doubted_name_cache_s : name_cache_s);
   curl_.multi_add_handle(multi_, transfer.easy());
 }
 
 void CurlLoop::remove(CurlTransfer& transfer) {
+  doubt_names();  // it may have stalled
   curl_.multi_remove_handle(multi_, transfer.easy());
+}
+
+void CurlLoop::doubt_names() {
+  doubts_names_until_ms_ = now_ms() + name_cache_s * 1000;
 }
 
 // libcurl 7.88 cannot be told to empty its pool. But it checks a connection before reusing it.
@@ -173,6 +180,9 @@ void CurlLoop::act(curl_socket_t fd, int events) {
     if (message->msg != CURLMSG_DONE) continue;
     CURL* const easy = message->easy_handle;
     const CURLcode code = message->data.result;
+    long status = 0;
+    curl_.easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
+    if (code != CURLE_OK || status >= 400) doubt_names();
     char* transfer = nullptr;
     curl_.easy_getinfo(easy, CURLINFO_PRIVATE, &transfer);
     curl_.multi_remove_handle(multi_, easy);

@@ -1,5 +1,7 @@
 """A name lookup that hangs delays only its own request or connection, and a new address is soon used."""
 
+import time
+
 import pytest
 
 from support import amqp
@@ -79,6 +81,18 @@ def test_a_buckets_new_address_is_used(named_bucket, cloud, names):
     here.publish(PAYLOAD, answer="basic.nack")
     names.point_to("127.0.0.1")
     wait_for_an_ack(here)
+
+
+@ONLY_S3
+def test_an_address_that_works_outlasts_a_short_outage_of_dns(named_bucket, cloud, names):
+    last_on_its_connection = cloud.stored(PAYLOAD)
+    last_on_its_connection.headers["Connection"] = "close"
+    cloud.proxy.rule = lambda request: last_on_its_connection
+    here = named_bucket(retries=0)
+    here.publish(PAYLOAD)
+    (names.folder / "address").unlink()
+    time.sleep(6)  # longer than an address is kept after a failure
+    here.publish(PAYLOAD)
 
 
 @ONLY_S3
