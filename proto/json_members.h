@@ -23,7 +23,7 @@ struct JsonMember {
 bool is_json(std::string_view json, int depth_max);
 
 // The limits of a JSON answer that a command reads (docs/limits.md, "JSON answers").
-inline constexpr size_t json_answer_bytes_max = size_t{64} << 20;
+inline constexpr size_t json_answer_bytes_max = size_t{256} << 20;
 inline constexpr size_t json_answer_values_max = 4'000'000;
 inline constexpr size_t json_answer_depth_max = 256;
 // For nlohmann::ordered_json, which compares each name of an object with all before it.

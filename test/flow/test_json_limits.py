@@ -15,7 +15,7 @@ DEEP = [b'{"tags":' + b"[" * 200_000 + b"]" * 200_000 + b',"name":1}\n']
 MANY = [b"[" + b"{}," * 2_100_000 + b"{}]"]
 WIDE = [b'{"tags":["monitoring"],' + b",".join(b'"%d":0' % number for number in range(100_000)) + b"}"]
 ENDLESS = itertools.repeat(b" " * (1 << 20))
-BEYOND = [(DEEP, "256 levels"), (MANY, "4000000 values"), (ENDLESS, "64 MiB")]
+BEYOND = [(DEEP, "256 levels"), (MANY, "4000000 values"), (ENDLESS, "256 MiB")]
 
 
 @contextlib.contextmanager
