@@ -8,6 +8,7 @@
 //  3. But a drain serves a temporary queue while a handler works on an earlier delivery from another queue,
 //     because it may await a reply. A no_ack consumer that holds the drain (rule 9) counts as such a handler,
 //     or its neighbours would call and hear nothing. Each worker of such a queue may have one job cut short.
+//     Its results also hold the drain until it is late, because they cannot be told from that consumer's.
 //  4. A drain cancels no_ack consumers once no client holds a delivery. The broker's answer follows the last
 //     message that it has sent them and forgotten. While one of them holds the drain, only the deliveries
 //     from before the drain count, so that rule 3 does not delay the cancels.
