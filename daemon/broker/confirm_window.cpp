@@ -50,6 +50,12 @@ uint64_t ConfirmWindow::push_local(uint32_t token) {
   return push(token, false, {});
 }
 
+void ConfirmWindow::skip_broker_tag() {
+  expand_runs();
+  skipped_ = next_broker_++;
+  ++special_;  // for good: equal counts no longer show that no publish is local
+}
+
 void ConfirmWindow::begin_run(PublishMark mark) {
   if (runs_.size() == runs_max) expand_runs();
   runs_.push_back({mark, 0});
@@ -148,14 +154,14 @@ bool ConfirmWindow::on_broker(uint64_t broker_tag, bool multiple, bool nack, std
   if (broker_tag >= next_broker_ || (broker_tag == 0 && !multiple)) return false;
   if (!multiple) {
     const uint64_t client_tag = find(broker_tag);
-    if (client_tag == 0) return false;
+    if (client_tag == 0) return broker_tag == skipped_;
     take_broker(client_tag, nack, answers, tokens);
     advance();
     return true;
   }
   if (broker_tag == 0) broker_tag = next_broker_ - 1;
   const size_t before = answers.size();
-  bool any = false;
+  bool any = skipped_ != 0 && broker_tag == skipped_;
   for (uint64_t tag = waits_from_; tag < next_client_ && at(tag).broker_tag <= broker_tag; ++tag) {
     if (!at(tag).waits) continue;
     take_broker(tag, nack, answers, tokens);

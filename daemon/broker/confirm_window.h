@@ -48,6 +48,8 @@ class ConfirmWindow {
   // A publish that takes no broker tag of this channel (a hop, a local refusal, the end of a slip). Returns
   // its client tag.
   uint64_t push_local(uint32_t token = 0);
+  // A publish of bellhop's own on this channel. It takes no client tag, and its confirm goes to nobody.
+  void skip_broker_tag();
 
   // The broker's ack or nack. Appends the client's frames to `answers`, and the token of each settled publish
   // to `tokens`. False: the broker named a tag that is not outstanding; log it and go on.
@@ -131,6 +133,7 @@ class ConfirmWindow {
   uint64_t counted_ = 0;     // in runs_
   uint64_t next_client_ = 1;
   uint64_t next_broker_ = 1;
+  uint64_t skipped_ = 0;     // the latest such broker tag
   uint64_t open_from_ = 1;   // no entry before it is open
   uint64_t waits_from_ = 1;  // no entry before it waits for the broker
   size_t unsettled_ = 0;     // open entries

@@ -77,27 +77,6 @@ void BrokerExchanges::ask_by_publish(const std::string& pipeline) {
   private_channel_->post_first(std::move(question));
 }
 
-void BrokerExchanges::test_write(const proto::Publish& to, std::function<void(bool may_write)> answer) {
-  if (private_channel_ == nullptr) return answer(false);
-  PrivateChannel::Item question;
-  question.asks = true;
-  proto::put_refused_publish(question.frames, private_channel_->id(), to.exchange, to.routing_key);
-  question.done = [this, exchange = std::string(to.exchange),
-                   answer = std::move(answer)](const PrivateChannel::Outcome& outcome) {
-    constexpr size_t writable_max = 256;
-    const bool may_write =
-        outcome.code == proto::reply::precondition_failed || outcome.code == proto::reply::not_found;
-    if (may_write) writable_.push_back(exchange);
-    if (writable_.size() > writable_max) writable_.erase(writable_.begin());
-    answer(may_write);
-  };
-  private_channel_->post(std::move(question));
-}
-
-bool BrokerExchanges::is_writable(std::string_view exchange) const {
-  return std::ranges::count(writable_, exchange) != 0;
-}
-
 // `why_missing` is empty if the pipeline has its exchange.
 void BrokerExchanges::learn(const std::string& pipeline, const std::string& why_missing) {
   std::erase(asked_, pipeline);

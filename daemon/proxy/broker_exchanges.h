@@ -18,7 +18,6 @@
 #include <vector>
 
 #include "daemon/proxy/context/session_state.h"
-#include "proto/method.h"
 
 namespace bellhop {
 
@@ -51,12 +50,6 @@ class BrokerExchanges {
   std::optional<Keeps> ask_what_it_keeps(const std::string& exchange,
                                          std::function<void(Keeps keeps)> answer);
 
-  // Asks whether the session's login may publish to the exchange. RabbitMQ 4.3 refuses the question before it
-  // looks at topic permissions. Without a private channel, the answer is no at once.
-  void test_write(const proto::Publish& to, std::function<void(bool may_write)> answer);
-  // Whether such a test has passed. A refusal is not remembered, since the permission may be granted later.
-  bool is_writable(std::string_view exchange) const;
-
  private:
   void ask(const std::string& pipeline);
   void ask_by_publish(const std::string& pipeline);
@@ -68,7 +61,6 @@ class BrokerExchanges {
   std::vector<std::string> asked_, known_, missing_;  // pipelines
   // Of the configuration that is in use; said once for it.
   mutable uint64_t all_known_of_ = 0;
-  std::vector<std::string> writable_;  // exchanges, the oldest first
   std::map<std::string, Keeps> keeps_;
   std::map<std::string, std::vector<std::function<void(Keeps)>>>
       awaited_;  // by exchange: one question for all

@@ -151,8 +151,10 @@ struct Channel {
     return answer != nullptr && answer->memory.is_active() && !answer->is_answered;
   }
   std::list<proto::QueueDeclare> declares_awaited;
-  std::string last_queue;         // what an empty queue name stands for
-  std::list<bool> flows_awaited;  // channel.flow: it stands for a passive declaration of a virtual exchange
+  std::string last_queue;  // what an empty queue name stands for
+  // What a channel.flow stands for. A declaration is a passive one of a virtual exchange.
+  enum class Flow : uint8_t { clients, declaration, write_test };
+  std::list<Flow> flows_awaited;
 };
 
 }  // namespace bellhop

@@ -22,7 +22,15 @@ namespace bellhop {
 struct WriteTest {
   std::shared_ptr<ResendHold> hold;
   std::optional<bool> may_write;  // unset until the broker has answered
-  uint64_t began_ms = 0;
+  enum class Asked : uint8_t { not_yet, on_own_channel, on_private_channel } asked = Asked::not_yet;
+  bool is_asked_again = false;
+  std::optional<uint64_t> unread_since_ms;
+
+  void answer(bool is_allowed) {
+    if (may_write) return;
+    may_write = is_allowed;
+    if (!is_allowed) hold.reset();
+  }
 };
 
 struct ReplyEnd {

@@ -63,7 +63,7 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
       }
       break;
     case method::channel_flow_ok:
-      if (answers_declaration(channel)) return true;
+      if (take_flow_ok(channel)) return true;
       break;
     case method::basic_recover_ok:
       if (channel.recovers_awaited.empty()) break;
@@ -144,12 +144,17 @@ bool BrokerFrames::end_ambiguity(Channel& channel, DeliveryKind kind, const Fram
   return contents_.begin_unbooked(channel, kind, frame);
 }
 
-// True: this channel.flow-ok stood for the answer to a passive declaration, which the client now has.
-bool BrokerFrames::answers_declaration(Channel& channel) {
+// True: this channel.flow-ok answers a channel.flow of bellhop's.
+bool BrokerFrames::take_flow_ok(Channel& channel) {
   if (channel.flows_awaited.empty()) return false;
-  const bool is_declaration = channel.flows_awaited.front();
+  const Channel::Flow flow = channel.flows_awaited.front();
   channel.flows_awaited.pop_front();
-  if (!is_declaration) return false;
+  if (flow == Channel::Flow::clients) return false;
+  if (flow == Channel::Flow::write_test) {
+    WriteTest* const test = channel.in.write_test.get();
+    if (test != nullptr && test->asked == WriteTest::Asked::on_own_channel) test->answer(true);
+    return true;
+  }
   Buffer answer;
   put_empty_method(answer, method::exchange_declare_ok, channel.id);
   to_client_.answer(channel, answer);

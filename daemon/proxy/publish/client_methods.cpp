@@ -122,7 +122,7 @@ void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_b
       if (!declare(channel, frame)) return;
       break;
     case method::channel_flow:
-      channel.flows_awaited.push_back(false);
+      channel.flows_awaited.push_back(Channel::Flow::clients);
       break;
     case method::channel_close:
       closing_.on_client_close(channel);
@@ -290,7 +290,7 @@ bool ClientMethods::answer_virtual_exchange(Channel& channel, const proto::Frame
     // its turn among the others.
     if (names.nowait) return true;
     proto::put_flow_active(to_broker_.own(channel), proto::method::channel_flow, channel.id);
-    channel.flows_awaited.push_back(true);
+    channel.flows_awaited.push_back(Channel::Flow::declaration);
     return true;
   }
   closing_.close(channel, proto::reply::access_refused,

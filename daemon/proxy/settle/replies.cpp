@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "daemon/log/trouble.h"
 #include "daemon/pipeline/caller.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
@@ -12,8 +11,6 @@
 namespace bellhop {
 
 namespace {
-
-constexpr uint64_t unread_answer_ms_max = 5000, write_test_check_ms = 1000;
 
 constexpr uint64_t held_up_pause_ms = 50, unstored_pause_ms_max = 30000;
 
@@ -52,34 +49,16 @@ bool Replies::begin_resend(Channel& channel) {
   const proto::Publish& publish = in.publish;
   if (channel.tx || is_virtual_exchange(publish.exchange)) return true;
   const bool is_tested = in.write_test != nullptr;
-  if (is_tested && !in.write_test->may_write) {
-    // The answer may stand behind deliveries that the client reads only after it has written this publish.
-    if (host_.reads_broker() || host_.now_ms() < in.write_test->began_ms + unread_answer_ms_max) {
-      host_.wake_within(write_test_check_ms);
-      return false;
-    }
-    in.write_test->may_write = false;
-    in.write_test->hold.reset();
-    tell_trouble("untested resend", "",
-                 "a resend of another login passes as a new message, because its client does not read: "
-                 "publish on a connection of its own",
-                 state_.who({{"channel", channel.id}}));
-  }
+  if (is_tested && !write_tests_.advance(channel)) return false;
   if (is_tested && !*in.write_test->may_write) return true;  // the broker gets it, and decides
   auto begun = state_.shared.input_index.begin_resend(
       publish.exchange, publish.routing_key, in.content, state_.vhost,
-      is_tested || exchanges_.is_writable(publish.exchange) ? std::nullopt : std::optional(state_.login_id));
+      write_tests_.has_passed(publish.exchange) ? std::nullopt : std::optional(state_.login_id));
   if (is_tested) in.write_test->hold.reset();
   if (begun.hold != nullptr) {
-    in.write_test = std::make_shared<WriteTest>(WriteTest{std::move(begun.hold), {}, host_.now_ms()});
-    host_.wake_within(write_test_check_ms);
-    exchanges_.test_write(publish, [weak = std::weak_ptr(in.write_test)](bool may_write) {
-      const auto test = weak.lock();
-      if (test == nullptr || test->may_write) return;
-      test->may_write = may_write;
-      if (!may_write) test->hold.reset();
-    });
-    return in.write_test->may_write.has_value();
+    in.write_test = std::make_shared<WriteTest>();
+    in.write_test->hold = std::move(begun.hold);
+    return write_tests_.advance(channel);  // only a no comes at once
   }
   if (begun.arriving == nullptr) return true;
   in.reply = new_reply();

@@ -6,12 +6,12 @@
 #include <optional>
 
 #include "daemon/pipeline/reply.h"
-#include "daemon/proxy/broker_exchanges.h"
 #include "daemon/proxy/channel/reply.h"
 #include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/hops.h"
 #include "daemon/proxy/settle/replacement_queue.h"
 #include "daemon/proxy/settle/resends.h"
+#include "daemon/proxy/settle/write_tests.h"
 
 namespace bellhop {
 
@@ -21,14 +21,14 @@ std::optional<Ticket> ticket_of(const proto::Publish& publish, const config::Con
 class Replies : SessionPart {
  public:
   Replies(const SessionPart& session, PublishTracker& tracker, Closing& closing, Hops& hops,
-          ReplacementQueue& replacements, Resends& resends, BrokerExchanges& exchanges)
+          ReplacementQueue& replacements, Resends& resends, WriteTests write_tests)
       : SessionPart(session),
         tracker_(tracker),
         closing_(closing),
         hops_(hops),
         replacements_(replacements),
         resends_(resends),
-        exchanges_(exchanges) {}
+        write_tests_(std::move(write_tests)) {}
 
   // The content header of a publish to `ticket` has come on the channel.
   std::shared_ptr<Reply> begin(const Channel& channel, const Ticket& ticket);
@@ -56,7 +56,7 @@ class Replies : SessionPart {
   Hops& hops_;
   ReplacementQueue& replacements_;
   Resends& resends_;
-  BrokerExchanges& exchanges_;
+  WriteTests write_tests_;
   Reply::Ends ends_;                           // null before the first reply
   std::optional<uint64_t> unstored_since_ms_;  // no reply could be stored since then
   bool has_client_ended_ = false;

@@ -1,0 +1,80 @@
+#include "daemon/proxy/settle/write_tests.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "daemon/log/trouble.h"
+#include "daemon/proxy/second_connection.h"
+#include "proto/questions.h"
+#include "proto/reply_codes.h"
+
+namespace bellhop {
+
+bool WriteTests::advance(Channel& channel) {
+  constexpr uint64_t check_ms = 50, ask_again_ms = 250, unread_ms_max = 5000;
+  constexpr size_t passed_max = 256;
+  WriteTest& test = *channel.in.write_test;
+  if (!test.may_write && state_.outlives_broker) give_up(channel, "its broker connection has ended");
+  if (!test.may_write && test.asked == WriteTest::Asked::not_yet) ask(channel);
+  if (!test.may_write && !host_.reads_broker()) {
+    if (!test.unread_since_ms) test.unread_since_ms = host_.now_ms();
+    const uint64_t unread_ms = host_.now_ms() - *test.unread_since_ms;
+    if (unread_ms >= unread_ms_max) {
+      give_up(channel, "its client does not read: publish on a connection of its own");
+    } else if (unread_ms >= ask_again_ms && private_channel_ != nullptr &&
+               !std::exchange(test.is_asked_again, true)) {
+      if (SecondConnection* const second = host_.second_connection(*private_channel_))
+        second->post(question(channel.in), false);
+    }
+  }
+  if (!test.may_write) {
+    host_.wake_within(check_ms);
+    return false;
+  }
+  const std::string_view exchange = channel.in.publish.exchange;
+  if (*test.may_write && !has_passed(exchange)) passed_.emplace_back(exchange);
+  if (passed_.size() > passed_max) passed_.erase(passed_.begin());
+  return true;
+}
+
+bool WriteTests::has_passed(std::string_view exchange) const {
+  return std::ranges::count(passed_, exchange) != 0;
+}
+
+void WriteTests::ask(Channel& channel) {
+  WriteTest& test = *channel.in.write_test;
+  // AMQP 1.0 has no channel.flow. No standby answers one here, since with a spool all clients have one login.
+  if (!channel.in.publish.exchange.empty() || state_.is_translated) {
+    if (private_channel_ == nullptr)
+      return give_up(channel, "bellhop has no channel to test its permission on: raise the broker's limit");
+    test.asked = WriteTest::Asked::on_private_channel;
+    private_channel_->post(question(channel.in));
+  } else if (channel.publishes.empty()) {  // a 403 must not overtake them
+    test.asked = WriteTest::Asked::on_own_channel;
+    proto::put_publish_to_no_queue(to_broker_.own(channel), channel.id);
+    if (channel.confirm) channel.confirms.skip_broker_tag();
+    proto::put_flow_active(to_broker_.own(channel), proto::method::channel_flow, channel.id);
+    channel.flows_awaited.push_back(Channel::Flow::write_test);
+  }
+}
+
+PrivateChannel::Item WriteTests::question(const PublishAssembly& in) const {
+  PrivateChannel::Item item;
+  item.asks = true;
+  proto::put_refused_publish(item.frames, private_channel_->id(), in.publish.exchange,
+                             in.publish.routing_key);
+  item.done = [weak = std::weak_ptr(in.write_test)](const PrivateChannel::Outcome& outcome) {
+    if (const auto test = weak.lock())
+      test->answer(outcome.code == proto::reply::precondition_failed ||
+                   outcome.code == proto::reply::not_found);
+  };
+  return item;
+}
+
+void WriteTests::give_up(const Channel& channel, const std::string& why) {
+  channel.in.write_test->answer(false);
+  tell_trouble("untested resend", "", "a resend of another login passes as a new message, because " + why,
+               state_.who({{"channel", channel.id}}));
+}
+
+}  // namespace bellhop
