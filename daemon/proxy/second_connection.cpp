@@ -70,8 +70,7 @@ void SecondConnection::advance(bool session_ends) {
 
 uint64_t SecondConnection::opening_ms() const {
   const config::Config& config = state_.config();
-  return first_ != nullptr ? opening_ms_max
-                           : config.broker.connect_timeout_ms + config.limits.handshake_timeout_ms;
+  return is_late() ? config.broker.connect_timeout_ms + config.limits.handshake_timeout_ms : opening_ms_max;
 }
 
 void SecondConnection::connect() {
@@ -122,7 +121,7 @@ void SecondConnection::on_connection_method(Bytes payload) {
     if (login_->is_open()) on_open();
   } else if (step_ == Step::closing) {
     if (number == method::connection_close_ok) drop();
-  } else if (first_ == nullptr) {
+  } else if (is_late()) {
     problem_ = number == method::connection_blocked ? "the broker has a memory or disk alarm" : "";
   } else if (number == method::connection_blocked) {
     is_blocked_ = true;
@@ -141,7 +140,7 @@ void SecondConnection::on_connection_method(Bytes payload) {
 // --- ending ---
 
 void SecondConnection::on_lost(const std::string& reason) {
-  if (first_ == nullptr) return give_up(reason);
+  if (is_late()) return give_up(reason);
   const bool was_open = is_open();
   drop();
   if (waiting_.empty()) return;
@@ -174,7 +173,7 @@ void SecondConnection::drop() {
 }
 
 void SecondConnection::give_up(const std::string& reason) {
-  if (first_ == nullptr) {
+  if (is_late()) {
     problem_ = reason;
     drop();
     return waiting_.clear();

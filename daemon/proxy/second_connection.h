@@ -62,9 +62,10 @@ class SecondConnection {
   // The session is over: drops the connection, with what it has not confirmed.
   void abandon();
   bool is_open() const { return step_ == Step::open; }
+  bool is_late() const { return first_ == nullptr; }  // it is for late publishes
   bool is_closing() const { return step_ == Step::closing; }
   bool is_closed() const { return step_ == Step::closed; }
-  uint16_t channel_id() const { return first_ != nullptr ? first_->id() : 1; }
+  uint16_t channel_id() const { return is_late() ? 1 : first_->id(); }
   // Precondition: is_closed().
   void connect();
   // For late publishes: why it is not open, or confirms nothing. Empty if all is well.

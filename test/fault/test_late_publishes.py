@@ -143,6 +143,28 @@ def test_a_waiting_ack_drops_only_its_channel(outage, config):
     it.site.wait_count(jobs, 1)
 
 
+def test_a_waiting_verdict_drops_its_channel(outage):
+    it = outage()
+    jobs, worker = it.site.queue(), it.channel()
+    it.site.put(jobs, b"job")
+    tag = worker.get_wait(jobs, no_ack=False).delivery_tag
+    it.send(worker).publish("bellhop.retry", "", headers={"bellhop-ack": tag})
+    it.broker_leaves()
+    it.ends()
+    it.assert_arrived([], dropped=len(BODIES) + 1)
+    it.site.wait_count(jobs, 1)
+
+
+def test_no_session_stays_for_a_declaration(outage):
+    it = outage()
+    channel = it.channel()
+    channel.publish("bellhop.next", "", LARGE)
+    channel.send("queue.declare", queue=it.queue, passive=True)
+    it.broker_leaves()
+    it.wait_for_no_session()
+    it.ends()
+
+
 @pytest.mark.parametrize("mode", ["confirm.select", "tx.select"])
 def test_nothing_is_kept_that_the_client_will_repeat(outage, mode):
     it = outage()
@@ -160,7 +182,7 @@ def test_nothing_is_kept_that_the_client_will_repeat(outage, mode):
 
 @pytest.mark.parametrize("exchange, key, properties", [
     ("missing", None, {}), ("", "no such queue", {}), ("", None, {"reply_to": "amq.rabbitmq.reply-to"}),
-    ("", None, {"expiration": "1"}), ("bellhop.next", None, {}), ("bellhop.retry", None, {})])
+    ("", None, {"expiration": "1"}), ("bellhop.next", None, {})])
 def test_one_that_cannot_go_costs_and_repeats_no_other(outage, exchange, key, properties):
     it = outage()
     channel = it.send(it.channel(), BODIES[:3])
@@ -283,6 +305,19 @@ def test_the_spool_takes_those_of_a_connection_that_consumes(outage, tmp_path):
     it.daemon.restart()
     it.ends()
     it.assert_arrived([*BODIES, b"after"])
+
+
+def test_one_that_needs_the_broker_keeps_none_from_the_spool(outage, tmp_path):
+    it = outage({"spool": {"path": str(tmp_path / "spool")},
+                 "routes": [{"name": "all", "match": {"exchange": ""}, "durability": "spool"}]}, OWN_LOGIN)
+    channel = it.channel()
+    channel.publish("amq.direct", it.queue, LARGE)
+    it.send(channel)
+    it.broker_leaves()
+    it.gate.open()
+    wait_until(lambda: it.admin.status()["spool"]["waiting"] == len(BODIES), what="the publishes in the spool")
+    it.ends()
+    it.assert_arrived()
 
 
 def test_beside_a_spool_other_routes_wait_for_the_broker(outage, tmp_path):

@@ -10,6 +10,7 @@
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel_waits.h"
+#include "daemon/proxy/publish/publish_pump.h"
 #include "proto/text.h"
 #include "proto/topology.h"
 
@@ -43,12 +44,15 @@ bool goes_to_spool(const QueuedEntry& entry) {
 }
 
 // Rules 1 and 2. The other entries stay in the channel's queue.
-std::list<QueuedEntry> take_late_entries(Channel& channel) {
+std::list<QueuedEntry> take_late_entries(const SessionState& state, const Channels& channels,
+                                         Channel& channel) {
   using Stage = PublishAssembly::Stage;
   PublishQueue& queue = channel.publishes;
-  bool keeps = LatePublishes::serves(channel) && std::ranges::none_of(queue.entries(), [](const auto& each) {
-                 return is_method(each) && is_settlement(each.method_number());
-               });
+  const auto settles = [&](const QueuedEntry& each) {
+    return each.job != nullptr ? settles_input(state, channels, channel, *each.job)
+                               : is_method(each) && is_settlement(each.method_number());
+  };
+  bool keeps = LatePublishes::serves(channel) && std::ranges::none_of(queue.entries(), settles);
   const bool is_last_whole = channel.in.stage != Stage::job && channel.in.stage != Stage::relaying;
   std::list<QueuedEntry> kept;
   for (size_t left = queue.entries().size(); left != 0; --left) {
@@ -60,6 +64,8 @@ std::list<QueuedEntry> take_late_entries(Channel& channel) {
       queue.push(std::move(entry));
     }
   }
+  while (!kept.empty() && is_method(kept.back())) kept.pop_back();
+  kept.sort([](const auto& one, const auto& other) { return goes_to_spool(one) && !goes_to_spool(other); });
   return kept;
 }
 
@@ -129,7 +135,8 @@ void LatePublishes::keep(const std::function<void()>& forget_channels) {
   // The standby knows a publish by its number on the channel.
   std::map<uint16_t, std::pair<uint64_t, std::list<QueuedEntry>>> kept;
   for (const auto& channel : channels_.all()) {
-    if (channel != nullptr) kept[channel->id] = {channel->published, take_late_entries(*channel)};
+    if (channel != nullptr)
+      kept[channel->id] = {channel->published, take_late_entries(state_, channels_, *channel)};
   }
   forget_channels();
   for (auto& [id, each] : kept) {
@@ -150,26 +157,35 @@ void LatePublishes::pump(SecondConnection& connection, bool is_spool_busy) {
   host_.wake_within(late_tick_ms);
   broker_problem_ = connection.problem();
   if (next_ && !connection.is_open()) next_->is_in_flight = false;
-  if (connection.is_closed() && (next_ || needs_broker(channels_))) connect(connection);
-  // A body that falls back is loaded into memory that all sessions share, so it waits for a way out.
-  if (!connection.is_open() && (next_ || state_.shared.spool == nullptr)) return;
+  const auto has_first = [this](bool for_spool) {
+    return channels_.any([for_spool](const Channel& each) {
+      return !each.publishes.empty() && goes_to_spool(each.publishes.entries().front()) == for_spool;
+    });
+  };
+  if (connection.is_closed() && (next_ || has_first(false))) connect(connection);
   for (bool again = true; again;) {
     again = false;
     for (const auto& channel : channels_.all()) {
-      if (channel != nullptr && !next_ && !is_spool_busy && take_next(*channel)) again = true;
+      if (channel == nullptr || channel->publishes.empty()) continue;
+      const bool has_way = goes_to_spool(channel->publishes.front())
+                               ? !is_spool_busy && to_standby_.open_bytes() < late_spool_batch_bytes
+                               : !next_ && connection.is_open();
+      if (has_way && take_next(*channel)) again = true;
     }
     if (next_ && !next_->is_in_flight && connection.is_open()) {
       send(connection);
       again = true;
     }
-    if (fallbacks_.pump()) again = true;
+    // A body that falls back is loaded into memory that all sessions share, so it waits for a way out.
+    if ((connection.is_open() || has_first(true)) && fallbacks_.pump()) again = true;
   }
 }
 
 // A client that waits for this session has just found a broker, so the pause ends early.
 void LatePublishes::connect(SecondConnection& connection) {
   const uint64_t now_ms = host_.now_ms();
-  if (connects_ != 0 && state_.phase >= EndPhase::stopping) return stop_within(0);
+  if (connects_ != 0 && state_.phase >= EndPhase::stopping && state_.shared.spool == nullptr)
+    return stop_within(0);
   const bool is_awaited = state_.shared.late_senders.is_awaited(state_.session_id, now_ms);
   if (now_ms < connected_at_ms_ + (is_awaited ? late_tick_ms : pause_ms_)) return;
   std::minstd_rand random(static_cast<unsigned>(now_ms + state_.session_id));
@@ -180,16 +196,13 @@ void LatePublishes::connect(SecondConnection& connection) {
 
 // Returns whether the channel's first entry has left its queue.
 bool LatePublishes::take_next(Channel& channel) {
-  if (channel.publishes.empty()) return false;
   jobs_.give_up_if_due(channel);
   const auto job = channel.publishes.front().job;
-  const bool spools = goes_to_spool(channel.publishes.front());
-  if ((job != nullptr && !job->is_done) || (spools && to_standby_.open_bytes() >= late_spool_batch_bytes))
-    return false;
+  if (job != nullptr && !job->is_done) return false;
   QueuedEntry entry = channel.publishes.pop_front();
   if (job != nullptr && !writer_.write_job(channel, *job, entry.frames, entry.record)) {
     state_.events.report(event::PublishDropped{job->refused_text, job->mark}, facts_of(channel.id, *job));
-  } else if (spools) {
+  } else if (goes_to_spool(entry)) {
     if (job != nullptr) job->stored.sent();
     to_standby_.append(entry.frames);
     writer_.book(channel, std::move(entry.record));

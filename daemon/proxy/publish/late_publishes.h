@@ -4,10 +4,10 @@
 //   the broker goes ─► made: nothing is released ─► the client is told ─► keep() ─► pump() ─► destroyed
 //
 // 1. It keeps the whole publishes of channels without confirms or a transaction, and their declarations.
-// 2. It keeps nothing that settles an input, and nothing of a channel on which a settlement waits. That job
+// 2. It keeps no hop, reply or verdict, and nothing of a channel on which a settlement waits. That job
 //    runs again, so its results would come twice.
-// 3. A publish whose route spools goes to the spool. The others go over a new connection, one at a time and
-//    each confirmed: a refusal among many would repeat its neighbours.
+// 3. Publishes whose routes spool go to the spool first. The others go over a new connection, one at a time
+//    and each confirmed: a refusal among many would repeat its neighbours.
 // 4. It drops a publish that is refused, has expired, or was under way at three losses of that connection.
 // 5. It drops the rest after five minutes, or when the session has to stop.
 //

@@ -206,7 +206,7 @@ bool PublishFrames::begin(Channel& channel, proto::Framing framing) {
            true);
     return true;
   }
-  if (!writer_.knows_destination(*plan, in.content)) return false;
+  if (!writer_.knows_destination(*plan, in.content) && !state_.outlives_broker) return false;
   bool offloaded = is_offloaded(plan->claim_check, in, framing);
   const Fallback fallback =
       offloaded ? fallbacks_.kind_for(plan->claim_check, channel, framing) : Fallback::none;
@@ -237,7 +237,7 @@ bool PublishFrames::begin(Channel& channel, proto::Framing framing) {
 bool PublishFrames::waits_for_alarm(const config::Plan& plan) {
   constexpr uint64_t check_again_ms = 1000;
   if (!state_.is_blocked || state_.is_translated || state_.local != nullptr || state_.client_gone ||
-      plan.durability == config::Durability::spool || !host_.reads_broker())
+      state_.outlives_broker || plan.durability == config::Durability::spool || !host_.reads_broker())
     return false;
   host_.wake_within(check_again_ms);
   return true;

@@ -93,15 +93,16 @@ bool PublishPump::pump(Channel& channel) {
   return has_released;
 }
 
-bool PublishPump::settles_input(Channel& channel, const PublishJob& job) const {
+bool settles_input(const SessionState& state, const Channels& channels, Channel& channel,
+                   const PublishJob& job) {
   if (job.is_verdict || job.reply != nullptr || job.failure_copy != nullptr) return true;
   return job.hop && ((job.running != nullptr && job.running->has_input()) ||
-                     input_named_by(state_, channels_, channel, ParsedHeader(job.header())).tag != 0);
+                     input_named_by(state, channels, channel, ParsedHeader(job.header())).tag != 0);
 }
 
 void PublishPump::release_job(Channel& channel, PublishJob& job) {
   job.end_transfer();
-  if (channel.end.flush() != nullptr && !channel.confirm && settles_input(channel, job))
+  if (channel.end.flush() != nullptr && !channel.confirm && settles_input(state_, channels_, channel, job))
     return report_dropped(state_, DropCause::closed, facts_of(channel.id, job), job.mark);
   if (job.failure_copy != nullptr) return resends_.release_failure_copy(channel, job);
   if (job.reply != nullptr && job.refused_code != 0 && !channel.confirm)

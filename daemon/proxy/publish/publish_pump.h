@@ -17,6 +17,10 @@
 
 namespace bellhop {
 
+// Whether the job acknowledges or fails a delivery when it is released.
+bool settles_input(const SessionState& state, const Channels& channels, Channel& channel,
+                   const PublishJob& job);
+
 class PublishPump : SessionPart {
  public:
   PublishPump(const SessionPart& session, BrokerWriter& to_broker, PublishWriter& writer, UploadJobs& jobs,
@@ -47,7 +51,6 @@ class PublishPump : SessionPart {
  private:
   bool waits(Channel& channel, const PublishQueue::Entry& front);
   bool waits(Channel& channel, Bytes method);
-  bool settles_input(Channel& channel, const PublishJob& job) const;
   void release_job(Channel& channel, PublishJob& job);
 
   BrokerWriter& to_broker_;

@@ -40,8 +40,8 @@ Result<ClientLogin::Terms> SecondLeg::terms_at(const config::BrokerUrl& url) con
   auto terms = parts_.upstream.login_again(config_->broker, url);
   if (!terms) return terms;
   proto::StartOk& start_ok = terms.value().start_ok;
-  start_ok.client_properties = second_properties(
-      parts_.session, parts_.first_channel != nullptr ? "retries and parks" : "late publishes");
+  start_ok.client_properties =
+      second_properties(parts_.session, connection_.is_late() ? "late publishes" : "retries and parks");
   start_ok = with_sidecar_property(start_ok);
   return terms;
 }
@@ -49,7 +49,7 @@ Result<ClientLogin::Terms> SecondLeg::terms_at(const config::BrokerUrl& url) con
 Result<ClientLogin::Terms> SecondLeg::connect() {
   const std::shared_ptr<const Snapshot> snapshot = parts_.session.shared.current.get();
   config_ = snapshot->config;
-  const bool takes_any_node = parts_.first_channel == nullptr;
+  const bool takes_any_node = connection_.is_late();
   using Url = Result<const config::BrokerUrl*>;
   const Url url =
       takes_any_node ? Url(&config_->broker.urls.front()) : parts_.upstream.url_in(config_->broker);
