@@ -14,7 +14,7 @@ target_link_options(fuzzed_proto PUBLIC -fsanitize=address,undefined)
 set(CMAKE_UNITY_BUILD OFF)
 add_custom_target(fuzz_targets)
 foreach(target IN ITEMS age_header amqp10_frame amqp10_view carried_fields frame table content_header claim_frame routing_slip run_event otlp itinerary xml http_message http_request config_text
-    stack_trace saved_message body_marks)
+    stack_trace saved_message body_marks json_limits)
   add_executable(fuzz_${target} EXCLUDE_FROM_ALL ${target}_fuzz.cpp)
   target_link_libraries(fuzz_${target} PRIVATE fuzzed_proto)
   target_link_options(fuzz_${target} PRIVATE -fsanitize=fuzzer)
