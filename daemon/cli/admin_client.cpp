@@ -17,6 +17,8 @@ namespace bellhop {
 
 namespace {
 
+constexpr size_t admin_answer_bytes_max = size_t{64} << 20;  // it has only seconds to arrive
+
 struct Followed {
   const CurlLibrary& curl;
   CURL* request;
@@ -80,7 +82,7 @@ Result<AdminClient::Answer> AdminClient::ask(const std::string& path, const std:
   if (request == nullptr) return Error{"libcurl cannot create a request"};
   // No POST is answered with JSON, and the spool's answer holds whole messages.
   const bool is_get = body == nullptr;
-  Followed followed{curl, request.get(), on_bytes, is_get ? proto::json_answer_bytes_max : SIZE_MAX, {}};
+  Followed followed{curl, request.get(), on_bytes, is_get ? admin_answer_bytes_max : SIZE_MAX, {}};
   const std::string url = "http://bellhop" + path;
   curl.easy_setopt(request.get(), CURLOPT_UNIX_SOCKET_PATH, socket_.c_str());
   curl.easy_setopt(request.get(), CURLOPT_URL, url.c_str());
@@ -94,6 +96,9 @@ Result<AdminClient::Answer> AdminClient::ask(const std::string& path, const std:
     curl.easy_setopt(request.get(), CURLOPT_POSTFIELDS, body->c_str());
   }
   const CURLcode code = curl.easy_perform(request.get());
+  if (followed.answer.body.size() > followed.bytes_max)
+    return Error{
+        fmt::format("{}: the answer exceeds the limit of {} MiB", socket_, followed.bytes_max >> 20)};
   if (is_get) {
     const auto within = proto::check_json_limits(followed.answer.body, proto::ordered_json_members_max);
     if (!within) return Error{socket_ + ": " + within.error()};

@@ -71,7 +71,7 @@ def test_a_client_with_a_deep_property_is_no_sidecar():
 
 
 @pytest.mark.parametrize("command, status, pieces, limit", [
-    *(("status", 200, *each) for each in [*BEYOND, (WIDE, "10000 members")]),
+    *(("status", 200, *each) for each in [*BEYOND[:2], (ENDLESS, "64 MiB"), (WIDE, "10000 members")]),
     *(("receive jobs", 500, *each) for each in BEYOND), ("tap", 200, DEEP, "256"), ("tap", 200, ENDLESS, "4 MiB")])
 def test_a_sidecars_sockets(command, status, pieces, limit, tmp_path):
     with serving(str(tmp_path / "s"), lambda _: pieces, status) as socket:
