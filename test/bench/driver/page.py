@@ -44,8 +44,9 @@ BLOCKS = {
         "confirm sends {cloud ours: single publish, bellhop / direct} bodies of 100 kB a second instead of "
         "{cloud theirs: single publish, bellhop / direct}."),
     "machine": (
-        "Clients, bellhop and RabbitMQ {rabbitmq} share {cpus} processors ({processor}) and one disk ({file_system}). "
-        "Figures are medians of {pairs} alternating pairs. The first two tables divide these medians."),
+        "Clients, bellhop {bellhop} and RabbitMQ {rabbitmq} share {cpus} processors ({processor}) and one disk "
+        "({file_system}). Figures are medians of {pairs} alternating pairs. The first two tables divide these "
+        "medians."),
     "whole-way": table(
         "body | direct, messages/s | through bellhop | ratio | single pairs",
         *each("@ | {E1 theirs: @, bellhop / direct} | {E1 ours: @, bellhop / direct} | {E1: @, bellhop / direct} | "
@@ -105,7 +106,8 @@ BLOCKS = {
         "100 kB each: rate, relative to boto3 with 16 threads | " + " | ".join(
             each("{C4: @ 100 kB, bellhop / boto3, 16 threads}", "store", "fetch"))),
     "cloud-machine": (
-        "Measured with pika over TCP and RabbitMQ {rabbitmq cloud}, on {cpus cloud} processors ({processor cloud})."),
+        "Measured with bellhop {bellhop cloud}, pika over TCP and RabbitMQ {rabbitmq cloud}, on {cpus cloud} "
+        "processors ({processor cloud})."),
     "cloud": table(
         "100 kB, messages/s† | direct | boto3 by hand | bellhop | with `threshold: 1MiB`",
         *(each(title + " | {cloud theirs: @, bellhop / direct} | {cloud ours: @, boto3 / direct} | "

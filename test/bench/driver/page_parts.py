@@ -38,7 +38,8 @@ def setting_of(bench):
     if os.path.exists(journal) and "none" in output_of("cat", journal):
         file_system += " without a journal"
     return {"processor": re.sub(r"\((R|TM)\)| Processor| CPU", "", model), "cpus": len(os.sched_getaffinity(0)),
-            "file_system": file_system, "rabbitmq": bench.broker.version(), "pairs": bench.pairs}
+            "file_system": file_system, "rabbitmq": bench.broker.version(), "pairs": bench.pairs,
+            "bellhop": output_of(bench.bellhop_binary, "--version").split()[1]}
 
 
 def measure(bench, identities):
