@@ -14,7 +14,7 @@ namespace bellhop {
 namespace {
 constexpr long idle_connections_max = 64;
 // An address that works is kept through a short outage of DNS. After a failure, it may have changed.
-constexpr long name_cache_s = 60, doubted_name_cache_s = 5;
+constexpr long name_cache_s = 60, short_name_cache_s = 5;
 constexpr size_t free_lookups_max = 160;  // more than a store has requests at once
 constexpr uint64_t lookup_pause_ms = 1000;
 constexpr std::chrono::microseconds backlog_turn_max{500};
@@ -100,17 +100,17 @@ void CurlLoop::add(CurlTransfer& transfer) {
   // Otherwise the end of a transfer waits for its name lookup, and so does the whole loop.
   curl_.easy_setopt(transfer.easy(), CURLOPT_QUICK_EXIT, 1L);
   curl_.easy_setopt(transfer.easy(), CURLOPT_DNS_CACHE_TIMEOUT,
-                    now_ms() < doubts_names_until_ms_ ? doubted_name_cache_s : name_cache_s);
+                    now_ms() < short_name_cache_until_ms_ ? short_name_cache_s : name_cache_s);
   curl_.multi_add_handle(multi_, transfer.easy());
 }
 
 void CurlLoop::remove(CurlTransfer& transfer) {
-  doubt_names();  // it may have stalled
+  shorten_name_cache();  // it may have stalled
   curl_.multi_remove_handle(multi_, transfer.easy());
 }
 
-void CurlLoop::doubt_names() {
-  doubts_names_until_ms_ = now_ms() + name_cache_s * 1000;
+void CurlLoop::shorten_name_cache() {
+  short_name_cache_until_ms_ = now_ms() + name_cache_s * 1000;
 }
 
 // libcurl 7.88 cannot be told to empty its pool. But it checks a connection before reusing it.
@@ -182,7 +182,7 @@ void CurlLoop::act(curl_socket_t fd, int events) {
     const CURLcode code = message->data.result;
     long status = 0;
     curl_.easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
-    if (code != CURLE_OK || status >= 400) doubt_names();
+    if (code != CURLE_OK || (status >= 400 && status != 404)) shorten_name_cache();
     char* transfer = nullptr;
     curl_.easy_getinfo(easy, CURLINFO_PRIVATE, &transfer);
     curl_.multi_remove_handle(multi_, easy);

@@ -71,7 +71,7 @@ class CurlLoop {
   static int on_close(void* self, curl_socket_t fd);
   static int on_timer(CURLM* multi, long timeout_ms, void* self);
   void run_backlog();
-  void doubt_names();
+  void shorten_name_cache();
   void act(curl_socket_t fd, int events);
 
   const CurlLibrary& curl_;
@@ -84,7 +84,7 @@ class CurlLoop {
   std::shared_ptr<Mailbox> mailbox_;
   std::deque<std::function<void()>> backlog_;  // the loop's thread
   size_t lookups_since_connect_ = 0;
-  uint64_t last_lookup_ms_ = 0, doubts_names_until_ms_ = 0;
+  uint64_t last_lookup_ms_ = 0, short_name_cache_until_ms_ = 0;
   pthread_t thread_{};
   bool running_ = false;
 };
