@@ -150,9 +150,10 @@ def test_a_sender_that_does_not_read_its_deliveries_is_tested_all_the_same(line,
     assert [site.count(line.queue(stop)) for stop in "ab"] == [0, 0]
 
 
-def test_without_a_second_connection_it_is_not_held_for_ever(line, site):
+@pytest.mark.parametrize("reached", ["max-connections", "max-channels"])
+def test_without_a_second_connection_it_is_not_held_for_ever(line, site, reached):
     other = sender_that_does_not_read(line)
-    limit(line, site.name("reader"), "max-connections")
+    limit(line, site.name("reader"), reached)
     other.publish("", line.queue("a"), bytes(8 << 20), headers=TASK)
     line.daemon.wait_log("passes as a new message")
     other.wait_for("basic.ack")

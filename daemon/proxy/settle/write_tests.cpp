@@ -64,6 +64,7 @@ PrivateChannel::Item WriteTests::question(const PublishAssembly& in) const {
   proto::put_refused_publish(item.frames, private_channel_->id(), in.publish.exchange,
                              in.publish.routing_key);
   item.done = [weak = std::weak_ptr(in.write_test)](const PrivateChannel::Outcome& outcome) {
+    if (outcome.kind == PrivateChannel::Outcome::Kind::nacked) return;  // the second connection was lost
     if (const auto test = weak.lock())
       test->answer(outcome.code == proto::reply::precondition_failed ||
                    outcome.code == proto::reply::not_found);
