@@ -143,6 +143,11 @@ void SecondConnection::on_lost(const std::string& reason) {
   if (is_late()) return give_up(reason);
   const bool was_open = is_open();
   drop();
+  // A user's channel limit would end the client's connection too, and no question is worth that.
+  waiting_.remove_if([was_open](const PrivateChannel::Item& item) {
+    if (was_open && item.asks) item.done({PrivateChannel::Outcome::Kind::nacked, 0, "connection lost"});
+    return was_open && item.asks;
+  });
   if (waiting_.empty()) return;
   if (!was_open || host_.now_ms() < reopens_from_ms_) return give_up(reason);
   reopens_from_ms_ = host_.now_ms() + pause_ms;

@@ -162,7 +162,7 @@ def test_a_delivery_waits_for_its_store(site, begin, bellhop):
 
 
 def test_a_failed_store_rejects_or_detaches(site, begin, bellhop):
-    queue, daemon = site.queue(), bellhop()
+    queue, daemon = site.queue(), bellhop({"claim_check": {"inline_fallback": 0}})
     session = begin(daemon)
     sender, presettled = session.sender(at(queue)), session.sender(at(queue), settled=True)
     daemon.store_path.rename(daemon.folder / "away")

@@ -76,6 +76,33 @@ def test_the_last_resort_learns_the_limit_first(own_rabbit, site, bellhop, name,
     assert [len(site.direct.get_wait(queue).body) for _ in range(3)] == [len(LARGE), 5, 70_000]
 
 
+def test_a_user_at_its_channel_limit_keeps_its_connection(own_rabbit, site, bellhop, name):
+    daemon, queue, user = bellhop(), site.queue(), name("user")
+    own_rabbit.add_user(user, "guest", vhost="small")
+    own_rabbit.eval(f'rabbit_auth_backend_internal:set_user_limits(<<"{user}">>, #{{<<"max-channels">> => 1}}, <<>>).')
+    channel = publisher(daemon, confirm=False, vhost="small", username=user).channel
+    lose(daemon.store_path)
+    for body in LARGE, b"small":
+        channel.publish("", queue, body)
+    site.wait_count(queue, 2)
+    channel.close()
+
+
+def test_the_limit_is_learnt_after_an_alarm(own_rabbit, site, bellhop):
+    daemon, queue = bellhop(), site.queue()
+    channel = publisher(daemon, confirm=False, vhost="small").channel
+    lose(daemon.store_path)
+    own_rabbit.block()
+    try:
+        for body in TOO_LARGE, LARGE:
+            channel.publish("", queue, body)
+        daemon.wait_log("memory or disk alarm")
+    finally:
+        own_rabbit.unblock()
+    channel.expect_close(541, timeout=60)
+    site.wait_count(queue, 1)
+
+
 def test_a_spooled_one_is_set_aside(own_rabbit, spooling):
     it = spooling(FALLBACK)
     channel = it.publisher().channel

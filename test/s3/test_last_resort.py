@@ -4,11 +4,13 @@ import os
 
 import pytest
 
+from support import slips
 from support.admin import Admin
 from support.bellhop import run_cli, short_waits
 from support.claims import CLAIM, INLINE, Side, body_of
 from support.disks import Mount, needs_root
 from support.fallback import LARGE, LOOKS_FRAMED, assert_bodies, lose, store_status, wait_for_claims
+from support.plain_steps import Steps
 from support.proxy import Proxy
 from support.publishing import MIB, publisher
 from support.rabbitmq import wait_until
@@ -82,6 +84,18 @@ def test_a_refused_upload_lends_its_bytes(bellhop, bucket, side, tmp_path, store
     channel.close()
 
 
+def test_a_workers_hops_and_acks_go_on(site, bellhop, bucket):
+    line = Steps(site, bellhop, {}, {}, config=bucket(Reply(403)))
+    line.put(b"meets the failure", b"bypasses the store")
+    worker = line.worker()
+    for count in 1, 2:
+        job = worker.deliver()
+        slips.hop(worker, job, LARGE, ack=False)
+        worker.ack(job.delivery_tag)
+        site.wait_count(line.queue("b"), count)
+    line.assert_left(worker, b=2)
+
+
 @needs_root
 def test_a_directory_that_fills_up_gives_back_what_it_has_written(bellhop, side, tmp_path):
     with Mount.tmpfs(tmp_path / "claims", "1m") as mount:
@@ -111,16 +125,26 @@ def test_the_loss_of_the_broker_ends_the_wait(bellhop, rabbit, bucket, proxy, si
         send(daemon, side.queue, BODIES).client.channel()
         way.cut()
         assert_inline(side, BODIES)
+        assert store_status(daemon)["bypassed"]
         proxy.hang_over()
 
 
+def test_a_body_goes_although_the_brokers_limit_stays_unknown(bellhop, rabbit, bucket, side):
+    with Proxy(rabbit.address) as way:
+        daemon = bellhop({**bucket(Reply(403)), "broker": {"url": way.url}}, env=PATIENT)
+        channel = publisher(daemon, confirm=False).channel
+        way.stall_new()
+        channel.publish("", side.queue, LARGE)
+        assert_inline(side, [LARGE])
+        daemon.wait_log("max_message_size is unknown")
+
+
 @pytest.mark.parametrize("has_broker", [True, False])
-def test_a_route_that_spools_takes_the_bodies(spooling, has_broker):
-    it = spooling()
+def test_a_route_that_spools_takes_the_bodies(spooling, bucket, has_broker):
+    it = spooling(bucket(Reply(403) if has_broker else UNAVAILABLE), env=PATIENT)
     channel = it.publisher(confirm=False).channel
     if not has_broker:
         it.broker_leaves()
-    lose(it.daemon.store_path)
     for body in BODIES[3:]:
         channel.publish("", it.queue, body)
     wait_until(lambda: store_status(it.daemon)["inline_fallbacks"] == 1, 60, "the fallback")
@@ -131,6 +155,7 @@ def test_a_route_that_spools_takes_the_bodies(spooling, has_broker):
 def test_confirms_transactions_and_larger_bodies_still_fail(bellhop, bucket, side):
     daemon = bellhop(bucket(Reply(403)))
     send(daemon, side.queue, [LARGE, bytes(8 * MIB + 1), LARGE]).expect_close(541)
+    daemon.wait_log("claim_check.inline_fallback")
     assert_inline(side, [LARGE, LARGE])
     for mode, answer in ("confirm.select", "basic.nack"), ("tx.select", "channel.close"):
         channel = publisher(daemon, confirm=False).channel

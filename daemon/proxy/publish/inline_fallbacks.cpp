@@ -1,15 +1,14 @@
 #include "daemon/proxy/publish/inline_fallbacks.h"
 
 #include <algorithm>
-#include <bit>
 
 #include "config/inline_fallback.h"
 #include "config/units.h"
+#include "daemon/base/put_in_steps.h"
 #include "daemon/broker/size_limit.h"
 #include "daemon/log/trouble.h"
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/proxy/context/store_order.h"
-#include "proto/questions.h"
 
 namespace bellhop {
 
@@ -27,15 +26,6 @@ void end_upload(PublishJob& job) {
 }
 
 }  // namespace
-
-// Above 2 KiB glibc 2.36 copies by `rep movsb`. AMD's Zen 3 runs that many times slower when source and
-// target have nearly the same place in their pages (glibc bug 30994). Frames of 128 KiB are allocated whole
-// pages apart, so all of a body's copies can meet that case.
-void put_in_steps(Buffer& out, Bytes bytes) {
-  constexpr size_t step_bytes = 2048;
-  for (size_t at = 0; at < bytes.size(); at += step_bytes)
-    put(out, bytes.subspan(at, std::min(step_bytes, bytes.size() - at)));
-}
 
 void SpareBody::free_memory() {
   blocks.clear();
@@ -71,29 +61,7 @@ StoreMeter& InlineFallbacks::meter_of(const std::string& store) const {
 bool InlineFallbacks::skips_store(const std::string& store, Fallback kind, uint64_t body_bytes) const {
   const StoreTotals totals = meter_of(store).totals();
   if (kind == Fallback::at_once) return totals.bypassed_for_bytes.has_value();
-  return totals.is_given_up && !must_try_size(body_bytes);
-}
-
-// AMQP 1.0 announces the limit. Without a broker, a body is later sent with a confirm, and refused alone.
-bool InlineFallbacks::must_try_size(uint64_t body_bytes) const {
-  return !state_.is_translated && state_.has_broker && !state_.outlives_broker &&
-         private_channel_ != nullptr && !is_size_tried(body_bytes + proto::claim_prefix_bytes);
-}
-
-// RabbitMQ checks a publish's size before all else, and names its limit, which the private channel notes.
-void InlineFallbacks::try_size(uint64_t body_bytes) {
-  if (std::exchange(is_trying_size_, true)) return;
-  const uint64_t bytes = std::bit_ceil(body_bytes) + proto::claim_prefix_bytes;
-  PrivateChannel::Item question;
-  question.asks = true;
-  proto::put_refused_publish(question.frames, private_channel_->id(), "", "", static_cast<uint32_t>(bytes));
-  proto::put_body_frames(question.frames, private_channel_->id(), Buffer(bytes),
-                         state_.broker_frame_bytes_max);
-  question.done = [this, bytes](const PrivateChannel::Outcome&) {
-    is_trying_size_ = false;
-    if (!is_size_tried(bytes)) note_size_passed(bytes);
-  };
-  private_channel_->post(std::move(question));
+  return totals.is_given_up && !size_trial_.is_needed(body_bytes);
 }
 
 // In AMQP 1.0 the sections around the body count too, with what bellhop will add to them.
@@ -158,12 +126,14 @@ std::string InlineFallbacks::obstacle_of(const PublishJob& job) const {
 
 void InlineFallbacks::bypass(const PublishJob& job, const std::string& reason) const {
   const std::string& store = job.store->name();
-  const bool gives_up = job.spare->kind == Fallback::last_resort;
-  meter_of(store).bypass(job.spare->size_bytes, gives_up);
+  const bool is_last_resort = job.spare->kind == Fallback::last_resort;
+  // A wait that the broker's loss has cut short is no reason to end those of other sessions.
+  meter_of(store).bypass(job.spare->size_bytes, is_last_resort && !job.spare->is_wait_over);
   tell_trouble(
       trouble_store_bypassed, store,
-      gives_up ? "store takes no payloads: bodies up to 8MiB without confirms go through the broker"
-               : "store takes no payloads: bodies up to claim_check.inline_fallback go through the broker",
+      is_last_resort
+          ? "store takes no payloads: bodies up to 8MiB without confirms go through the broker"
+          : "store takes no payloads: bodies up to claim_check.inline_fallback go through the broker",
       {{"store", store}, {"reason", reason}});
 }
 
@@ -190,32 +160,31 @@ bool InlineFallbacks::take_over(PublishJob& job, const std::string& reason) {
   return true;
 }
 
-void InlineFallbacks::watch_last_resort(PublishJob& job) {
-  SpareBody& spare = *job.spare;
-  if (spare.is_wait_over) return;
-  spare.is_wait_over = meter_of(job.store->name()).totals().is_given_up;
-  if (spare.is_wait_over || !state_.outlives_broker) return;
-  spare.is_wait_over = job.upload->failed_attempts() != 0 || !job.store->silence().empty() ||
-                       host_.now_ms() - spare.progress_at_ms >= stalled_after_ms;
-  if (spare.is_wait_over) bypass(job, "it was failing when the broker was lost");
-}
-
 // A store is silent while it neither takes a piece of this upload nor completes any other.
 void InlineFallbacks::watch_upload(PublishJob& job) {
-  if (job.spare->kind == Fallback::last_resort) return watch_last_resort(job);
-  if (skips_store(job.store->name(), Fallback::at_once, job.spare->size_bytes)) {
-    if (obstacle_of(job).empty()) end_upload(job);
-    return;
-  }
-  if (const std::string silence = job.store->silence(); !silence.empty() && take_over(job, silence)) return;
   SpareBody& spare = *job.spare;
-  const uint64_t progress =
-      meter_of(job.store->name()).totals().uploads + spare.received_bytes - job.memory.bytes();
+  const StoreTotals totals = meter_of(job.store->name()).totals();
+  const uint64_t progress = totals.uploads + spare.received_bytes - job.memory.bytes();
   const bool awaits_client = spare.received_bytes < spare.size_bytes && job.memory.bytes() == 0;
   if (std::exchange(spare.progress, progress) != progress || awaits_client)
     spare.progress_at_ms = host_.now_ms();
-  if (host_.now_ms() - spare.progress_at_ms >= stalled_after_ms)
-    take_over(job, "no upload has made progress for " + config::show_time(stalled_after_ms));
+  std::string silence = job.store->silence();
+  if (silence.empty() && host_.now_ms() - spare.progress_at_ms >= stalled_after_ms)
+    silence = "no upload has made progress for " + config::show_time(stalled_after_ms);
+  if (spare.kind == Fallback::last_resort) {
+    const bool is_failing = !silence.empty() || job.upload->failed_attempts() != 0;
+    const bool spools = !state_.has_broker && !state_.is_translated && !job.hop &&
+                        job.plan->durability == config::Durability::spool;
+    if (totals.is_given_up) spare.is_wait_over = true;
+    if ((state_.outlives_broker || spools) && is_failing && !std::exchange(spare.is_wait_over, true))
+      bypass(job, "it was failing when the broker was lost");
+    if (state_.phase == EndPhase::stopping)
+      size_trial_.holds(spare.size_bytes);  // while there is time to ask
+  } else if (totals.bypassed_for_bytes) {
+    if (obstacle_of(job).empty()) end_upload(job);
+  } else if (!silence.empty()) {
+    take_over(job, silence);
+  }
 }
 
 // Goes on fetching the body from where it is kept, and returns whether `bytes` has all of it.
@@ -259,8 +228,7 @@ bool InlineFallbacks::complete(PublishJob& job) {
     if (job.upload != nullptr && spare.failure.empty()) return false;
     job.refuse_for_store((spare.failure.empty() ? "it takes no payloads" : spare.failure) +
                          ", and the body cannot fall back: " + obstacle);
-  } else if (spare.kind == Fallback::last_resort && must_try_size(spare.size_bytes)) {
-    try_size(spare.size_bytes);
+  } else if (spare.kind == Fallback::last_resort && size_trial_.holds(spare.size_bytes)) {
     return false;
   } else if (load(job)) {
     job.upload.reset();  // before its store

@@ -23,7 +23,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/broker/private_channel.h"
+#include "daemon/proxy/publish/size_trial.h"
 #include "daemon/proxy/session_part.h"
 #include "daemon/wire/outbox.h"
 
@@ -34,9 +34,6 @@ enum class Fallback : uint8_t { none, at_once, last_resort };
 inline bool is_arriving_unconfirmed(const Channel& channel) {
   return (!channel.confirm && !channel.tx) || channel.in.is_presettled;
 }
-
-// put(), for a piece of a large body.
-void put_in_steps(Buffer& out, Bytes bytes);
 
 struct SpareBody {
   std::weak_ptr<PublishJob> job;
@@ -65,7 +62,7 @@ class InlineFallbacks : SessionPart {
  public:
   // `private_channel` may be null.
   InlineFallbacks(const SessionPart& session, const Outbox& broker_outbox, PrivateChannel* private_channel)
-      : SessionPart(session), broker_outbox_(broker_outbox), private_channel_(private_channel) {}
+      : SessionPart(session), broker_outbox_(broker_outbox), size_trial_(session, private_channel) {}
 
   // How the arriving publish, which `rule` offloads, may travel through the broker instead.
   Fallback kind_for(const config::ClaimCheck& rule, const Channel& channel, proto::Framing framing) const;
@@ -88,16 +85,12 @@ class InlineFallbacks : SessionPart {
   bool fits_broker(uint64_t body_bytes, size_t header_bytes) const;
   std::string obstacle_of(const PublishJob& job) const;
   void watch_upload(PublishJob& job);
-  void watch_last_resort(PublishJob& job);
   void bypass(const PublishJob& job, const std::string& reason) const;
-  bool must_try_size(uint64_t body_bytes) const;
-  void try_size(uint64_t body_bytes);
   bool load(PublishJob& job);
   bool complete(PublishJob& job);
 
   const Outbox& broker_outbox_;
-  PrivateChannel* const private_channel_;
-  bool is_trying_size_ = false;
+  SizeTrial size_trial_;
   std::list<std::shared_ptr<SpareBody>> spares_;
   std::weak_ptr<Reply> last_reply_;  // that fell back
   uint64_t next_watch_ms_ = 0;

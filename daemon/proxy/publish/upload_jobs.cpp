@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "config/inline_fallback.h"
 #include "daemon/base/epoch.h"
+#include "daemon/base/put_in_steps.h"
 #include "daemon/claims/digest.h"
 #include "daemon/claims/payload_codec.h"
 #include "daemon/log/trouble.h"
@@ -281,7 +283,12 @@ void UploadJobs::uploaded(PublishJob& job, Result<Claim> result) {
                    {{"store", job.store->name()}});
     }
   } else {
-    job.refuse_for_store(result.error());
+    const bool is_too_large =
+        job.is_unconfirmed && config::has_last_resort(*job.snapshot->config, job.plan->claim_check, 0) &&
+        proto::decode_content_header(job.header()).value().body_bytes > config::last_resort_bytes_max;
+    job.refuse_for_store(
+        result.error() +
+        (is_too_large ? "; a body above 8MiB falls back only by claim_check.inline_fallback" : ""));
   }
   job.is_done = true;
   job.end_transfer();

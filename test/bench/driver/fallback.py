@@ -28,7 +28,7 @@ def cpu_ms(bellhop, folder, body, count):
     while channel.count(queue) < count:
         time.sleep(0.01)
     took_s = processes.cpu_s_of(bellhop.pid) - before_s
-    if any(len(channel.get(queue).body) >= len(body) for _ in range(count)):
+    if "takes no payloads" in pathlib.Path(bellhop.log_path).read_text():
         raise RuntimeError("a body has reached the broker")
     channel.client.abort()
     for payload in folder.glob("[0-9a-f]*"):

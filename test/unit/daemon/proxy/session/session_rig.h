@@ -202,9 +202,8 @@ class SessionRig final : public SessionIo {
 
  private:
   Shared& configure(const std::string& yaml, std::shared_ptr<Spool> spool) {
-    config::Loaded loaded = config::load_text(
-        yaml + "stores: { first: { type: memory } }\nclaim_check: { store: first, threshold: 1KiB }\n",
-        "test");
+    const std::string rule = "claim_check: { store: first, threshold: 1KiB, inline_fallback: 0 }\n";
+    config::Loaded loaded = config::load_text(yaml + "stores: { first: { type: memory } }\n" + rule, "test");
     CAPTURE(loaded.errors);
     REQUIRE(loaded.errors.empty());
     base_.shared.current.set(

@@ -3,6 +3,7 @@
 // come. A real one also ticks every few seconds, which would hide a wake-up that nobody asked for.
 #pragma once
 
+#include "daemon/broker/size_limit.h"
 #include "daemon/proxy/channel/dropped_publishes.h"
 #include "daemon/proxy/session/lifecycle.h"
 #include "proto/reply_codes.h"
@@ -18,6 +19,7 @@ inline std::shared_ptr<const config::Config> config_of(const std::string& pipeli
       "stores: { bucket: { type: memory } }\nclaim_check: { threshold: " +
           std::to_string(threshold_bytes) + " }\npipelines: " + pipelines,
       "test");
+  note_size_passed(UINT32_MAX);  // the process would ask only in its first story, so no seed would repeat
   CAPTURE(loaded.errors);
   REQUIRE(loaded.errors.empty());
   return std::make_shared<const config::Config>(std::move(loaded.config));
@@ -312,6 +314,7 @@ class Sidecar {
     shared.meter = std::make_unique<Meter>(*file_);
     shared.budget = std::make_unique<Quota>(file_->limits.inflight_bytes);
     shared.hop_bodies = std::make_unique<Quota>(file_->limits.inflight_bytes);
+    shared.spare_bodies.set_bytes_max(UINT32_MAX);  // a scratch file would need a thread
     reload(file_);
   }
   std::string what_waits() const {

@@ -47,6 +47,10 @@ class Store final : public ClaimStore {
       put->done = std::move(done);
       store.attempt(put, store.clock_.below(store.latency_ms_max));
     }
+    // Like a directory, it does not always have the bytes.
+    void lend(const Lent& lent) override {
+      lent(store.clock_.below(2) == 0 ? Buffer() : Buffer(put->payload.begin(), put->payload.end()));
+    }
     Store& store;
     const std::shared_ptr<Put> put;
   };
