@@ -1,4 +1,4 @@
-"""The events that meet a busy service, or outlast a wait of bellhop. Most cost some messages. Each takes a Trial."""
+"""The events that meet a busy service, or outlast a wait of bellhop. Each takes a Trial."""
 
 import concurrent.futures
 import functools
@@ -13,6 +13,8 @@ from support.s3_proxy import UNAVAILABLE, Delay, S3Proxy
 
 FALLBACK = Setting("with `inline_fallback`", {"claim_check": {"inline_fallback": "1MiB"}}, libraries=("celery",),
                    unknown_to=("0.6.0",))
+NO_FALLBACK = Setting("with `inline_fallback: 0`", {"claim_check": {"inline_fallback": 0}}, libraries=("python-pika",),
+                      unknown_to=("0.6.0",))
 SPOOL = Setting("with a spool", {"spool": {}, "routes": [
     {"name": "all", "match": {"routing_key": "#"}, "durability": "spool"}]}, libraries=("python-pika", *CONFIRMS))
 BACKLOG = [1000] * 1000
@@ -54,11 +56,6 @@ def store_with_uploads_of(trial, seconds):
     store = trial.enter_context(S3Proxy(trial.s3.address))
     store.rule = lambda request: Delay(seconds) if request.method == "PUT" else None
     return store
-
-
-def at_risk(services):
-    """The ids whose publishes have neither confirms, nor a fallback, nor a spool."""
-    return {key for each in services if each.library not in CONFIRMS and not each.setting for key in each.owed}
 
 
 def signal_stop(trial, services):
@@ -116,8 +113,9 @@ def steady_restart(trial, upload_s):
 def begin_outage(trial, seconds, setting=Setting()):
     """Returns the store, which still answers 503, and the Traffic."""
     store = trial.enter_context(S3Proxy(trial.s3.address))
-    services = [each for role, own in ((Publisher, setting), (Publisher, FALLBACK), (Worker, setting))
-                for each in trial.start(role, endpoint=store.endpoint, setting=own)]
+    strict = NO_FALLBACK._replace(config={**NO_FALLBACK.config, **setting.config}, env=setting.env)
+    rows = (Publisher, setting), (Publisher, FALLBACK), (Publisher, strict), (Worker, setting), (Worker, strict)
+    services = [each for role, own in rows for each in trial.start(role, endpoint=store.endpoint, setting=own)]
     store.rule = lambda request: UNAVAILABLE
     traffic = Traffic(trial, services, one_or_every_tenth)
     traffic.flow(seconds)
@@ -125,7 +123,8 @@ def begin_outage(trial, seconds, setting=Setting()):
 
 
 def end_outage(trial, store):
-    trial.excused.update(key for key in at_risk(trial.services) if trial.bodies[key] == LARGE)
+    trial.excused.update(key for each in trial.services if each.setting == NO_FALLBACK.name
+                         for key in each.owed if trial.bodies[key] == LARGE)
     store.rule = None
 
 
@@ -156,9 +155,7 @@ def restart_in_outage(trial):
     store, traffic = begin_outage(trial, 20)
     trial.catch_up([each for each in traffic.services if not each.sidecar])  # The restart drops transient results.
     with trial.broker_down(trial.rabbit.shutdown):
-        for each in traffic.services:
-            trial.excused.update(sorted(at_risk([each]))[2:])  # from the first large one on
-        end_outage(trial, store)
+        store.rule = None
     traffic.end()
 
 
@@ -189,9 +186,8 @@ def call(trial):
 
 OVERRUNS = {
     "steady stop": Event(steady_stop, tolerance=3),
-    # Each upload that ends just in time saves three messages.
-    "steady restart": Event(functools.partial(steady_restart, upload_s=0.1), tolerance=6, libraries=WITH_KOMBU),
-    "slow restart": Event(functools.partial(steady_restart, upload_s=1), tolerance=6, libraries=WITH_KOMBU),
+    "steady restart": Event(functools.partial(steady_restart, upload_s=0.1), tolerance=3, libraries=WITH_KOMBU),
+    "slow restart": Event(functools.partial(steady_restart, upload_s=1), tolerance=3, libraries=WITH_KOMBU),
     # pika drops the deliveries that it reads together with a close: up to 128 KiB.
     "backlog": Event(functools.partial(backlog, role=Listener), tolerance=130, libraries=WITH_KOMBU),
     "noisy backlog": Event(functools.partial(backlog, role=Reporter), tolerance=130, libraries=WITH_KOMBU),

@@ -45,7 +45,7 @@ class Trial(contextlib.ExitStack):
         self.callback(rabbit.delete_user, self.direct_user)
         self.rabbit, self.s3, self.folder, self.libraries = rabbit, s3, folder, libraries
         self.services, self.bodies, self.arrived = [], {}, set()
-        self.excused = set()  # The ids whose loss docs/testing.md names as an exception.
+        self.excused = set()  # The ids whose loss README.md names as an exception.
         self.results = f"results-{uuid.uuid4().hex}"
         self.has_broker = self.has_store = True
         self.callback(self._delete_queues)

@@ -1,7 +1,7 @@
-"""Some rows of test_defaults_by_release.py, with shorter waits, and with fixed counts in place of the old programs."""
+"""Some rows of test_default_overruns.py, with shorter waits, and with fixed counts in place of direct connections."""
 
 import pytest
-from default_overruns import OVERRUNS
+from default_overruns import NO_FALLBACK, OVERRUNS
 from default_services import LIBRARIES
 from default_trial import Trial
 
@@ -11,7 +11,7 @@ from support.s3 import S3rver
 
 # A program without confirms may publish once more before it sees that its channel has closed.
 @pytest.mark.parametrize("name, library, lost_max", [
-    ("outage", "python-pika", 3),
+    ("outage", "python-pika", 0),
     ("outage, stop", "python-pika", 3),
     ("backlog", "python-kombu", 0),
     ("call", "python-kombu", 0),
@@ -21,7 +21,8 @@ def test_defaults_lose_no_more_than_a_fixed_count(name, library, lost_max, rabbi
         OVERRUNS[name].play(trial)
 
         def too_many():
-            return {each: trial.unexcused(each) for each in trial.services if trial.unexcused(each) > lost_max}
+            return {each: trial.unexcused(each) for each in trial.services
+                    if trial.unexcused(each) > (3 if each.setting == NO_FALLBACK.name else lost_max)}
 
         trial.run(15 * TIME_FACTOR, until=lambda: not too_many())
         print({each: (len(trial.lost(each)), trial.unexcused(each)) for each in trial.services})

@@ -1,6 +1,6 @@
 """A service with its library's defaults loses no more through today's program than through the best earlier release.
 
-All ways meet each event together, with the real waits. docs/testing.md describes the events and the exceptions.
+All ways meet each event together, with the real waits. README.md describes the events and the exceptions.
 """
 
 import pytest
@@ -23,7 +23,7 @@ def releases():
 
 
 @pytest.mark.parametrize("name", TABLE)
-def test_defaults_lose_no_more_than_through_a_release(name, releases, own_rabbit, tmp_path, record_property):
+def test_defaults_lose_no_more_than_through_a_release(name, releases, own_rabbit, tmp_path):
     event = TABLE[name]
     libraries = {library: LIBRARIES[library] for library in event.libraries}
     if not PERMITS_TRANSIENT_QUEUES:  # This Celery declares some.
@@ -40,6 +40,5 @@ def test_defaults_lose_no_more_than_through_a_release(name, releases, own_rabbit
         trial.run(15 * TIME_FACTOR, until=lambda: not worse())
         for row, ways in trial.rows().items():
             counts = {way: str(len(trial.lost(ways[way]))) for way in trial.ways}
-            record_property("row", (name, *row, len(ways["through"].owed), counts))
             print(*row, counts, "unexcused:", *(trial.unexcused(ways[way]) for way in trial.ways))
         assert not worse(), f"{worse()} lost more\n{trial.logs(worse())}"

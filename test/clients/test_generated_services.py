@@ -3,7 +3,7 @@
 import itertools
 
 import pytest
-from generated.events import EVENTS, Event, restart_sidecar
+from generated.events import EVENTS, Event, close_connections, during, restart_sidecar
 from generated.habits import CHOICES, CHOSEN, Habits, services
 from generated.noise import changes
 from generated.trial import Counts, Pod, Trial
@@ -11,6 +11,7 @@ from generated.trial import Counts, Pod, Trial
 from support.bellhop import binary
 from support.rabbitmq import TIME_FACTOR
 from support.s3 import S3rver
+from support.s3_proxy import UNAVAILABLE, Delay
 
 CAREFUL = Habits("durable", "acks late", "busy", publishes="results", over="other connection", confirms="confirms")
 
@@ -35,7 +36,7 @@ def test_every_possible_pair_of_habits_meets():
     ([75, 71, 77], [0, 2, 1], ["lost", "stop_s"]),
 ])
 def test_a_change_must_exceed_the_noise(before, after, expected):
-    assert changes(*([Counts(each, 0, 0, 0, each) for each in runs] for runs in (before, after))) == expected
+    assert changes(*([Counts(each, 0, 0, 0, 0, each) for each in runs] for runs in (before, after))) == expected
 
 
 @pytest.mark.parametrize("event", ["sidecar", "operator", "outage"])
@@ -43,6 +44,19 @@ def test_a_worker_with_acks_and_confirms_loses_nothing(rabbit, s3, event):
     pods = [Pod(CAREFUL, None), Pod(CAREFUL, binary())]
     assert [each.lost for each in Trial(rabbit, s3, pods, quiet_s=30 * TIME_FACTOR).run(EVENTS[event])] == [0, 0]
     assert all(pod.services[0].owed for pod in pods)
+
+
+@pytest.mark.parametrize("event, lost_max", [
+    pytest.param(during(Delay(2), close_connections), 3, id="upload+operator"),
+    pytest.param(during(UNAVAILABLE, close_connections), 3, id="outage+operator"),
+    pytest.param(EVENTS["outage"], 0, id="outage"),
+])
+def test_publishes_without_confirms_outlast_their_wait_for_the_store(rabbit, s3, event, lost_max):
+    """As on a direct connection, a publish that crosses the broker's close is lost."""
+    pods = [Pod(CHOSEN["spooling consumer"]._replace(over=over, spool=spool), binary())
+            for over in ("same channel", "other connection") for spool in CHOICES["spool"]]
+    for pod, counts in zip(pods, Trial(rabbit, s3, pods, quiet_s=15 * TIME_FACTOR).run(event)):
+        assert pod.services[0].owed and counts.lost <= lost_max and not counts.repeated, f"{pod.habits}: {counts!r}"
 
 
 def test_a_backlog_that_ends_with_its_queue_counts_as_lost(rabbit, s3):

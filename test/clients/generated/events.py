@@ -5,7 +5,7 @@ import functools
 import time
 from typing import Callable, NamedTuple
 
-from support.s3_proxy import UNAVAILABLE, Answer
+from support.s3_proxy import UNAVAILABLE, Answer, Delay
 
 from .trial import STORE_WAIT_S, until
 
@@ -33,20 +33,33 @@ async def restart_broker(trial):
     await asyncio.to_thread(trial.rabbit.eval, "ok = rabbit:stop(), ok = rabbit:start().", 300)
 
 
+async def drain_node(trial):
+    await asyncio.to_thread(trial.rabbit.eval, "ok = rabbit_maintenance:drain(), ok = rabbit_maintenance:revive().")
+
+
 async def close_connections(trial):
     await asyncio.gather(*map(trial.close_connections, (trial.direct_user, trial.sidecar_user)))
 
 
-async def fail_store(trial, answer, seconds):
+async def fail_store(trial, answer, seconds, then=None):
+    """The fault lasts until the event `then` is over too."""
     trial.store.rule = lambda request: answer
     await asyncio.sleep(seconds)
+    if then:
+        await then(trial)
     trial.store.rule = None
 
 
 class Event(NamedTuple):
     play: Callable
-    configure: Callable = lambda config: None  # edits each sidecar's configuration
+    large_bytes: int = 2000
+    scratch_size: str = ""  # of a tmpfs for each sidecar, which only root may mount
     stagger_s: float = 0  # between two sidecars' Pod.delay_s, since many starts at once would stall the services
+
+
+def during(answer, then):
+    """By then, a steady publisher's first large body has about seven small ones behind it."""
+    return Event(functools.partial(fail_store, answer=answer, seconds=2, then=then))
 
 
 EVENTS = {
@@ -55,4 +68,8 @@ EVENTS = {
     "operator": Event(close_connections),
     "refusal": Event(functools.partial(fail_store, answer=Answer(403, "AccessDenied"), seconds=3)),
     "outage": Event(functools.partial(fail_store, answer=UNAVAILABLE, seconds=2 * STORE_WAIT_S)),
+    "upload+broker": during(Delay(2), restart_broker),
+    "upload+drain": during(Delay(2), drain_node),
+    "outage+broker": during(UNAVAILABLE, restart_broker),
+    "scratch": Event(functools.partial(fail_store, answer=Delay(3), seconds=5), 1_200_000, "2m"),
 }

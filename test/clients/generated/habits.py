@@ -12,6 +12,7 @@ CHOICES = {
     "over": ("", "same channel", "other connection"),
     "confirms": ("", "confirms", "no confirms"),
     "beside": ("", "beside no_ack", "beside a long job", "beside a publisher"),
+    "spool": ("", "with a spool"),
 }
 
 
@@ -24,6 +25,7 @@ class Habits(NamedTuple):
     over: str = ""
     confirms: str = ""
     beside: str = ""
+    spool: str = ""
 
     def __str__(self):
         return ", ".join(filter(None, self))
@@ -51,6 +53,7 @@ CHOSEN = {
     "slow subscriber": Habits("exclusive", "no_ack", "behind", "does not read", "results", "other connection",
                               "no confirms"),
     "slow reporter": Habits("durable", "no_ack", "behind", "does not read", "results", **_PLAIN),
+    "spooling consumer": Habits("durable", "acks late", publishes="events", spool="with a spool", **_PLAIN),
 }
 
 

@@ -2,7 +2,7 @@
 
 from .trial import Counts
 
-NOISE_MIN = Counts(lost=0, repeated=0, unanswered=0, pause_s=1, stop_s=1)
+NOISE_MIN = Counts(lost=0, repeated=0, disordered=0, unanswered=0, pause_s=1, stop_s=1)
 
 
 def changes(before, after):

@@ -11,7 +11,7 @@ from .link import Link
 TICK_S, RECONNECT_S = 0.2, 0.2
 WORK_S = {"idle": 0, "busy": 0.1, "behind": 0.05, "long job": 6}
 BACKLOG = {"behind": 100, "long job": 1}
-SMALL, LARGE = 100, 2000
+SMALL = 100
 DIRECT_REPLIES = "amq.rabbitmq.reply-to"
 DECLARATIONS = {"durable": {}, "exclusive": {"exclusive": True}, "auto-delete": {"auto_delete": True},
                 "x-expires": {"arguments": {"x-expires": 600_000}}}
@@ -26,8 +26,9 @@ class Service:
     """After any error it drops what it has read, connects again, and repeats the event or call that failed.
     A message's type says what it is, and its id is a number. All publishes go to the queue `outlet`."""
 
-    def __init__(self, habits, name, address, user, outlet):
+    def __init__(self, habits, name, address, user, outlet, large_bytes):
         self.habits, self.name, self.address, self.user, self.outlet = habits, name, address, user, outlet
+        self.large_bytes = large_bytes
         self.inlet = None  # the routing key that reaches its consumer
         self.is_connected = self.has_traffic = self.is_working = self.is_greeted = False
         self.error = None  # the latest
@@ -52,6 +53,11 @@ class Service:
 
     def missing(self, *kinds):
         return sum(kind in kinds for kind, _ in self.owed - self.done.keys())
+
+    def disordered(self):
+        """The calls and events that first arrived behind a later one."""
+        numbers = [int(number) for kind, number in self.done if kind in ("call", "event")]
+        return sum(each < highest for each, highest in zip(numbers, itertools.accumulate(numbers, max)))
 
     async def run(self):
         while True:
@@ -107,7 +113,7 @@ class Service:
         self.is_working, self.active_at = False, time.monotonic()
 
     async def _publish(self, out, kind, number):
-        size = LARGE if number.endswith("9") else SMALL
+        size = self.large_bytes if number.endswith("9") else SMALL
         while not await out.publish(self.outlet, size, app_id=self.name, type=kind, message_id=number,
                                     reply_to=self.inlet if kind == "call" else ""):
             await tick()

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import tempfile
 import time
 import uuid
 from typing import NamedTuple
@@ -10,6 +11,7 @@ from default_trial import CLOSE_CONNECTIONS
 
 from support import amqp
 from support.bellhop import Bellhop, short_waits
+from support.disks import Mount
 from support.rabbitmq import TIME_FACTOR, free_port
 from support.s3_proxy import S3Proxy
 
@@ -24,12 +26,13 @@ DIE_WITH_PARENT = ("setpriv", "--pdeathsig=KILL")  # also for one that a thread 
 class Counts(NamedTuple):
     lost: int
     repeated: int
+    disordered: int
     unanswered: int
     pause_s: float
     stop_s: float
 
     def __str__(self):
-        return "{:4} {:8} {:10} {:7.1f} {:6.1f}".format(*self)
+        return "{:4} {:8} {:10} {:10} {:7.1f} {:6.1f}".format(*self)
 
 
 class Pod:
@@ -43,6 +46,7 @@ class Pod:
     def counts(self):
         return Counts(sum(each.missing("job", "event", "call") for each in self.services),
                       sum(each.done.total() - len(each.done) for each in self.services),
+                      sum(each.disordered() for each in self.services),
                       sum(each.missing("reply") for each in self.services),
                       max(each.pause_s for each in self.services), self.stop_s)
 
@@ -99,14 +103,22 @@ class Trial:
             config = {"listen": [{"unix": "{socket}"}, {"tcp": address}], "broker": {"url": self.rabbit.url},
                       "stores": {"claims": self.s3.store(endpoint=self.store.endpoint, probe=False)},
                       "claim_check": {"threshold": "1KiB"}, "log": {"level": "error"}}
-            event.configure(config)
-            pod.sidecar = Bellhop(config, program=pod.program, start=False, wrapper=DIE_WITH_PARENT,
-                                  env=short_waits(store_outage=STORE_WAIT_S * 1000)).start(wait=False)
+            folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="bellhop-"))
+            env = short_waits(store_outage=STORE_WAIT_S * 1000)
+            if pod.habits.spool:
+                config["broker"].update(username=user, password="guest")
+                config["listen"][1]["anonymous"] = True
+                config.update(spool={"path": f"{folder}/spool"},
+                              routes=[{"name": "all", "match": {"routing_key": "#"}, "durability": "spool"}])
+            if event.scratch_size:
+                env["TMPDIR"] = str(stack.enter_context(Mount.tmpfs(f"{folder}/scratch", event.scratch_size)).folder)
+            pod.sidecar = Bellhop(config, folder=folder, program=pod.program, start=False, wrapper=DIE_WITH_PARENT,
+                                  env=env).start(wait=False)
             stack.callback(pod.sidecar.stop)
             stack.callback(pod.sidecar.kill)
         for habits in filter(None, (pod.habits, NEIGHBOURS.get(pod.habits.beside))):
             name = f"{self.name}-{len(self.services)}"
-            self.services[name] = Service(habits, name, address, user, self.name)
+            self.services[name] = Service(habits, name, address, user, self.name, event.large_bytes)
             pod.services.append(self.services[name])
 
     def _delete_queues(self):
