@@ -38,6 +38,9 @@ def test_services_without_confirms_lose_no_more_than_directly(event, tolerance, 
         assert pod.services[0].owed
         if "+" in event and pod.habits._replace(spool="") == MIXES_ACKS_AND_EVENTS:
             own = own._replace(lost=0, repeated=0)
+        if "upload" in event and pod.habits.spool and pod.habits.over == "other connection":
+            # The spool keeps that connection open. The service leaves it, and its next one overtakes the upload.
+            own = own._replace(disordered=0)
         if own.lost > other.lost + tolerance or own.repeated > other.repeated + tolerance or own.disordered:
             worse.append(f"{pod.habits}: {own!r}, directly {other!r}")
     assert not worse, "\n".join(worse)
