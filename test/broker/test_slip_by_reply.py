@@ -270,7 +270,7 @@ def test_an_ack_without_a_reply_fails_when_the_channel_ends(steps, end):
 @pytest.mark.parametrize("confirms", [False, True], ids=["plain", "confirms"])
 @pytest.mark.parametrize("retry", [{}, {"retry": ["50ms"]}], ids=["no retry", "retry"])
 def test_a_reply_that_cannot_be_stored_is_an_uncounted_retry(steps, retry, confirms):
-    line = steps({**REPLY, **retry}, {})
+    line = steps({**REPLY, **retry}, {}, config={} if confirms else {"claim_check": {"inline_fallback": 0}})
     worker, delivery = at_work(line, confirms)
     away = line.daemon.store_path.rename(line.daemon.folder / "away")
     for _ in range(2):
@@ -284,6 +284,16 @@ def test_a_reply_that_cannot_be_stored_is_an_uncounted_retry(steps, retry, confi
     away.rename(line.daemon.store_path)
     finish(worker, delivery)
     assert line.arrived().body == b"order"
+    line.assert_left(worker)
+
+
+def test_without_confirms_the_broker_is_a_replys_last_resort(steps):
+    line = steps(REPLY, {})
+    worker, delivery = at_work(line)
+    line.daemon.store_path.rename(line.daemon.folder / "away")
+    reply(worker, delivery, LARGE)
+    worker.ack(delivery.delivery_tag)
+    assert line.arrived().body == LARGE
     line.assert_left(worker)
 
 
