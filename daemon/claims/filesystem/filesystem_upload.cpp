@@ -1,6 +1,8 @@
 #include "daemon/claims/filesystem/filesystem_upload.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 
@@ -155,7 +157,7 @@ void FilesystemUpload::let_go() {
   gathering_ = {};
 }
 
-// Only a file without a name can be read back. It is local, so it has what was written.
+// Only a file without a name is read back. It is local, so it has what was written.
 void FilesystemUpload::rescue() {
   QuotaShare share(rescue_memory, encoder_->stored_bytes_max());
   if (!share) return;
@@ -163,7 +165,11 @@ void FilesystemUpload::rescue() {
   bytes.reserve(encoder_->stored_bytes_max());
   bytes.resize(blocks_.written_bytes());
   if (!bytes.empty()) {
-    const auto got = read_fully(file_->fd(), 0, bytes.data(), bytes.size());
+    struct stat status {};
+    if (fstat(file_->fd(), &status) != 0 || status.st_nlink != 0) return;
+    const FileDescriptor readable(
+        ::open(fmt::format("/proc/self/fd/{}", file_->fd()).c_str(), O_RDONLY | O_CLOEXEC));
+    const auto got = read_fully(readable.get(), 0, bytes.data(), bytes.size());
     if (!got || got.value() != bytes.size()) return;
   }
   blocks_.put_unwritten(bytes);

@@ -25,7 +25,7 @@ constexpr std::chrono::seconds surely_unswept_for{5};
 // Linux holds the directory's lock for all round trips of a create or a rename. O_EXCL would add one, and a
 // random key cannot exist. Until seal() has set the configured group, no other group may read the file.
 int create_in(const StorePlace& place, const UploadDirectory& directory, const std::string& name) {
-  if (name.empty()) return openat(directory.fd(), ".", O_TMPFILE | O_RDWR | O_CLOEXEC, place.mode);
+  if (name.empty()) return openat(directory.fd(), ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, place.mode);
   constexpr int flags = O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC;
   if (!directory.can.is_network) return openat(directory.fd(), name.c_str(), flags | O_EXCL, 0600);
   return openat(directory.fd(), name.c_str(), flags, place.group ? 0600 : place.mode);
