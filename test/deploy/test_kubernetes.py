@@ -293,7 +293,7 @@ def test_the_volumes_have_room_for_all_scratch_files():
 
     uses = 3  # HTTP, AMQP 1.0 and inline_fallback
     scratch_gib = (bound_gib("proxy/context/spill_file.h") + uses * bound_gib("proxy/context/kept_body.h") +
-                   bound_gib("claims/remote/remote_core.h"))
+                   bound_gib("claims/remote/remote_core.h") + bound_gib("claims/scratch_room.h"))
     ledger = one(rendered("statefulset"), "StatefulSet")
     assert {"name": "bellhop-scratch", "emptyDir": {"sizeLimit": f"{scratch_gib + 1}Gi"}} in pod_of(ledger)["volumes"]
     with_spool = ledger["spec"]["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"]
