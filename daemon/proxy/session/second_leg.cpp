@@ -71,7 +71,8 @@ void SecondLeg::on_connected(Result<Connected> result) {
   connector_.reset();
   if (!result) return connection_.on_lost(result.error());
   Connected& connected = result.value();
-  if (auto terms = terms_at(*connected.url)) connection_.log_in_with(std::move(terms.value()));
+  if (auto terms = terms_at(*connected.url); terms && connection_.is_late())
+    connection_.log_in_with(std::move(terms.value()));
   link_ = std::make_unique<Link>(std::move(connected.fd), static_cast<LinkOwner&>(*this),
                                  std::move(connected.tls), connected.answer);
   if (auto started = link_->start(parts_.loop, std::move(connected.watch)); !started)
