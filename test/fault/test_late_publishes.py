@@ -281,8 +281,14 @@ def test_the_oldest_of_too_many_orphans_is_stopped(outage):
             it.send(it.channel(), [LARGE]).client.channel()
         it.broker_leaves()
         it.proxy.accept()
-    it.channel()
-    wait_until(lambda: len(it.admin.status()["sessions"]) == 65, what="the end of one orphan")
+
+    def count_then_connect():
+        """A new connection applies the limit, and a session is an orphan only after its client has the close."""
+        count = len(it.admin.status()["sessions"])
+        amqp.connect(it.daemon.socket).close()
+        return count
+
+    wait_until(lambda: count_then_connect() == 64, what="the end of one orphan", pause_s=0.3)
     dropped = it.admin.status()["publishes_dropped"]
     assert dropped <= 1
     it.ends()
