@@ -26,7 +26,8 @@ void SecondConnection::post(PrivateChannel::Item item, bool is_last_copy) {
 }
 
 void SecondConnection::send(PrivateChannel::Item item) {
-  due_ms_ = host_.now_ms() + idle_ms_max;
+  has_published_ = has_published_ || !item.asks;
+  due_ms_ = host_.now_ms() + idle_ms();
   const auto blocked = is_blocked_ ? std::exchange(item.blocked, {}) : nullptr;
   channel_->post(std::move(item));
   if (blocked) blocked();
@@ -55,7 +56,7 @@ void SecondConnection::advance(bool session_ends) {
     if (is_due) return give_up("it was not open within " + std::to_string(opening_ms() / 1000) + " s");
     if (session_ends && has_last_copy_) return use_first();
   } else if (!channel_->is_idle()) {
-    due_ms_ = now_ms + idle_ms_max;
+    due_ms_ = now_ms + idle_ms();
   } else if (is_due || session_ends) {
     proto::put_close(to_broker_->tail(), proto::method::connection_close, 0,
                      {proto::reply::success, "Goodbye", 0, 0});
@@ -172,7 +173,7 @@ void SecondConnection::drop() {
   login_.reset();
   new_secret_.reset();
   to_broker_ = nullptr;
-  is_blocked_ = false;
+  is_blocked_ = has_published_ = false;
   step_ = Step::closed;
   io_.disconnect();
 }

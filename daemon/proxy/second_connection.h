@@ -44,7 +44,7 @@ class SecondConnection {
 
   // Less than a close waits for copies, which then have time to go the other way.
   static constexpr uint64_t opening_ms_max = 3000;
-  static constexpr uint64_t idle_ms_max = 60'000, pause_ms = 60'000;
+  static constexpr uint64_t idle_ms_max = 60'000, question_idle_ms_max = 1000, pause_ms = 60'000;
 
   // `first` is the private channel of the client's connection, or null for late publishes. All outlive the
   // last call.
@@ -82,6 +82,8 @@ class SecondConnection {
   enum class Step { closed, connecting, logging_in, open, closing };
 
   uint64_t opening_ms() const;
+  // Questions are rare, and the connection counts towards its user's limit.
+  uint64_t idle_ms() const { return has_published_ || is_late() ? idle_ms_max : question_idle_ms_max; }
   void on_connection_method(Bytes payload);
   void on_open();
   void send(PrivateChannel::Item item);
@@ -102,7 +104,7 @@ class SecondConnection {
   std::optional<std::string> new_secret_;    // that came during the login
   uint64_t due_ms_ = 0;                      // the step's deadline
   uint64_t paused_until_ms_ = 0, reopens_from_ms_ = 0;
-  bool has_last_copy_ = false, is_blocked_ = false, is_logged_ = false;
+  bool has_last_copy_ = false, is_blocked_ = false, is_logged_ = false, has_published_ = false;
 };
 
 }  // namespace bellhop

@@ -139,6 +139,16 @@ def test_a_body_goes_although_the_brokers_limit_stays_unknown(bellhop, rabbit, b
         daemon.wait_log("max_message_size is unknown")
 
 
+def test_the_question_for_that_limit_soon_frees_its_connection(bellhop, rabbit, bucket, side):
+    with Proxy(rabbit.address) as way:
+        daemon = bellhop({**bucket(Reply(403)), "broker": {"url": way.url}}, env=PATIENT)
+        channel = send(daemon, side.queue, [LARGE])
+        assert_inline(side, [LARGE])
+        _, second = (each for each in way.pairs if each.carried["up"] > len(LARGE))
+        wait_until(lambda: second.carriers == 0, 20, "the second connection's end")
+        channel.close()
+
+
 @pytest.mark.parametrize("has_broker", [True, False])
 def test_a_route_that_spools_takes_the_bodies(spooling, bucket, has_broker):
     it = spooling(bucket(Reply(403) if has_broker else UNAVAILABLE), env=PATIENT)
