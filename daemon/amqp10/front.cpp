@@ -292,10 +292,17 @@ uint32_t Front::frames_of(const v1::Sections& sections, const proto::Publish& to
       proto::decode_content_header(proto::whole_frame(header_).payload).value().header_fields();
   const config::ClaimCheck& check =
       bridge_.state.snapshot->routing->find(to.exchange, to.routing_key, fields).claim_check;
-  // Any upload may be the one that meets a failure, and then needs all its frames.
+  // Any upload may be the one that meets a failure, and then needs all its frames. But that lets fewer run at
+  // a time, and a last resort must cost a healthy store nothing.
+  const auto is_store_down = [&state = bridge_.state, &check] {
+    const StoreTotals totals =
+        state.shared.meter->store(*state.snapshot->names->stores.number(check.store)).totals();
+    return totals.is_failing || totals.bypassed_for_bytes;
+  };
   if (check.offloads() && sections.body_bytes >= check.threshold_bytes &&
       !config::falls_back(bridge_.state.config(), check, sections.body_bytes) &&
-      !(is_settled && config::has_last_resort(bridge_.state.config(), check, sections.body_bytes)))
+      !(is_settled && config::has_last_resort(bridge_.state.config(), check, sections.body_bytes) &&
+        is_store_down()))
     return 1;
   return static_cast<uint32_t>(std::min<uint64_t>(frames, client_window_frames_max));
 }

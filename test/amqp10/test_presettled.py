@@ -1,11 +1,14 @@
 """A pre-settled message cannot be rejected, so it waits for its store, and counts if it is dropped."""
 
+import threading
+
 from common import LARGE, at
 from support.admin import Admin
 from support.amqp10 import message
+from support.bellhop import short_waits
 from support.rabbitmq import wait_until
 from support.s3 import S3rver
-from support.s3_proxy import UNAVAILABLE, S3Proxy
+from support.s3_proxy import UNAVAILABLE, Reply, S3Proxy
 
 
 def test_it_waits_out_an_outage_in_which_an_unsettled_one_is_rejected(site, begin, bellhop, tmp_path):
@@ -33,3 +36,21 @@ def test_each_one_arrives_or_is_counted(site, begin, bellhop):
     sender.wait_ended()
     wait_until(lambda: Admin(daemon.admin_socket).status()["publishes_dropped"] == 1, 20, "the dropped message")
     site.wait_count(queue, 1)
+
+
+def test_more_than_the_brokers_window_is_uploaded_at_once_and_can_fall_back(site, begin, bellhop, tmp_path):
+    bodies, is_refused = [bytes([number]) * (6 << 20) for number in range(10)], threading.Event()
+    with S3rver(tmp_path) as server, S3Proxy(server.address) as proxy:
+        store = server.store(endpoint=proxy.endpoint, probe=False, timeout="10m")
+        queue, daemon = site.queue(), bellhop({"stores": {"s3": store}}, env=short_waits(silent_store=600_000))
+        proxy.rule = lambda request: is_refused.wait() and Reply(403)
+        session = begin(daemon)
+        sender = session.sender(at(queue), settled=True)
+        for body in bodies:
+            sender.send(message(body))
+        session.wait_sent()
+        wait_until(lambda: len({each.target for each in proxy.seen("PUT")}) == len(bodies), what="all uploads")
+        is_refused.set()
+        site.wait_count(queue, len(bodies))
+        receiver = begin(daemon).receiver(at(queue), credit=len(bodies), settled=True)
+        assert all(receiver.receive().body == body for body in bodies)
