@@ -97,6 +97,51 @@ def test_they_arrive_when_the_broker_is_back(outage, client):
     assert it.admin.metrics()["bellhop_publishes_total", "outcome=unconfirmed,route=(no route)"] == len(BODIES)
 
 
+@pytest.mark.parametrize("lag, end, rounds", [("up", "close", 1), ("up", "close", 2), ("down", "close", 2),
+                                              ("down", "cut", 1)])
+def test_a_burst_that_meets_the_end_arrives_once(outage, rabbit, name, lag, end, rounds):
+    """The broker has not read the burst yet, or bellhop has not seen that it has."""
+    it, user, bodies = outage(), name("writer"), BODIES[:4]
+    rabbit.add_user(user, "secret", vhost=it.site.vhost)
+    channel = it.channel(username=user, password="secret")
+    it.proxy.stall(lag)
+
+    def forwarded():
+        return it.admin.metrics().get(("bellhop_publishes_total", "outcome=unconfirmed,route=(no route)"))
+
+    for done in range(1, rounds + 1):
+        it.gate.close(len(LARGE))
+        it.send(channel, bodies)
+        wait_until(lambda: len(it.daemon.objects()) + len(it.daemon.debris()) >= done, what="an upload")
+        channel.expect_nothing(0.3)
+        it.gate.open()
+        wait_until(lambda: forwarded() == done * len(bodies), what="the burst")
+    if lag == "down":
+        it.site.wait_count(it.queue, rounds * len(bodies))
+    if end == "close":
+        rabbit.eval(f'rabbit_networking:close_all_user_connections(<<"{user}">>, "by the test").')
+    else:
+        it.proxy.cut()
+    if lag == "down":
+        it.proxy.resume()
+    it.expect_closes()
+    it.proxy.resume()
+    it.assert_arrived(bodies * rounds)
+    assert forwarded() == rounds * len(bodies)
+
+
+def test_the_client_sees_only_its_own_flow_ok_behind_a_burst(outage):
+    it = outage()
+    channel = it.send(it.channel())
+    channel.send("channel.flow", active=True)
+    channel.send("basic.qos")
+    channel.expect_nothing(0.3)
+    it.ends()
+    channel.expect("channel.flow-ok")
+    channel.expect("basic.qos-ok")
+    it.assert_arrived()
+
+
 def test_a_narrow_user_is_closed_by_the_broker_and_gains_no_right(outage, rabbit, name):
     it, user = outage(), name("writer")
     rabbit.add_user(user, "secret", configure="^$", write="^amq.default$", read="^$", vhost=it.site.vhost)

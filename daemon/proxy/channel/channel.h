@@ -27,6 +27,7 @@
 #include "daemon/proxy/channel/revoked_tags.h"
 #include "daemon/proxy/channel/settled_burst.h"
 #include "daemon/proxy/channel/start_book.h"
+#include "daemon/proxy/channel/unread_bursts.h"
 #include "daemon/proxy/match/worker_habits.h"
 #include "proto/method.h"
 
@@ -153,8 +154,9 @@ struct Channel {
   std::list<proto::QueueDeclare> declares_awaited;
   std::string last_queue;  // what an empty queue name stands for
   // What a channel.flow stands for. A declaration is a passive one of a virtual exchange.
-  enum class Flow : uint8_t { clients, declaration, write_test };
+  enum class Flow : uint8_t { clients, declaration, write_test, burst };
   std::list<Flow> flows_awaited;
+  UnreadBursts unread;
 };
 
 }  // namespace bellhop

@@ -81,6 +81,10 @@ class PublishQueue {
                     entry.frames.size() + (entry.record.facts != nullptr ? entry.record.facts->bytes() : 0));
     entries_.push_back(std::move(entry));
   }
+  void push_front(Entry entry) {
+    push(std::move(entry));
+    entries_.splice(entries_.begin(), entries_, std::prev(entries_.end()));
+  }
   // A basic.get goes up: all that is here stands behind it.
   void push_front_get() {
     Entry& entry = entries_.emplace_front();

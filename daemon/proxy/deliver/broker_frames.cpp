@@ -150,6 +150,10 @@ bool BrokerFrames::take_flow_ok(Channel& channel) {
   const Channel::Flow flow = channel.flows_awaited.front();
   channel.flows_awaited.pop_front();
   if (flow == Channel::Flow::clients) return false;
+  if (flow == Channel::Flow::burst) {
+    channel.unread.on_answer();
+    return true;
+  }
   if (flow == Channel::Flow::write_test) {
     WriteTest* const test = channel.in.write_test.get();
     if (test != nullptr && test->asked == WriteTest::Asked::on_own_channel) test->answer(true);

@@ -109,14 +109,15 @@ LatePublishes::LatePublishes(const SessionPart& session, BrokerWriter& to_standb
       due_ms_(began_ms_ + fixed_wait_ms("broker_outage", 300'000)) {
   using enum LateSenders::Target;
   state_.outlives_broker = true;
-  state_.shared.late_senders.add(state_.session_id, state_.login_name(),
-                                 needs_broker(channels_) ? broker : spool);
   // Only a queue that is not empty takes the frames that are still in the client's socket.
   for (const auto& channel : channels_.all()) {
     if (channel == nullptr || !channel->end.is_open()) continue;
     if (channel->is_half_sent()) channel->in.stage = PublishAssembly::Stage::dropping;
+    channel->unread.put_back(channel->publishes);
     channel->publishes.push_front_get();
   }
+  state_.shared.late_senders.add(state_.session_id, state_.login_name(),
+                                 needs_broker(channels_) ? broker : spool);
 }
 
 LatePublishes::~LatePublishes() {

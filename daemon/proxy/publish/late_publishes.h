@@ -4,6 +4,7 @@
 //   the broker goes ─► made: nothing is released ─► the client is told ─► keep() ─► pump() ─► destroyed
 //
 // 1. It keeps the whole publishes of channels without confirms or a transaction, and their declarations.
+//    That includes those that the broker has surely not read (channel/unread_bursts.h).
 // 2. It keeps no hop, reply or verdict, and nothing of a channel on which a settlement waits. That job
 //    runs again, so its results would come twice.
 // 3. Publishes whose routes spool go to the spool first. The others go over a new connection, one at a time

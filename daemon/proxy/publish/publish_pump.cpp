@@ -1,12 +1,15 @@
 #include "daemon/proxy/publish/publish_pump.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "daemon/proxy/channel/dropped_publishes.h"
 #include "daemon/proxy/channel/named_input.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/hop_input.h"
+#include "daemon/proxy/publish/late_publishes.h"
 #include "proto/method.h"
+#include "proto/questions.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -19,6 +22,11 @@ bool adds_topology(uint32_t number) {
   using namespace proto::method;
   return number == exchange_declare || number == exchange_bind || number == queue_declare ||
          number == queue_bind;
+}
+
+bool is_ready_publish(const PublishQueue::Entry& entry) {
+  const PublishJob* const job = entry.job.get();
+  return entry.is_publish() && (job == nullptr || (job->is_done && job->refused_code == 0 && !job->hop));
 }
 
 }  // namespace
@@ -61,14 +69,32 @@ bool PublishPump::pump() {
   return has_released;
 }
 
+// For channel/unread_bursts.h. The results of an unsettled job come again by themselves. With a spool, the
+// standby decides what reaches the broker.
+bool PublishPump::begin_burst(Channel& channel) {
+  constexpr uint32_t waited_ms_min = 50, publishes_min = 3;
+  const auto& entries = channel.publishes.entries();
+  const PublishJob* const job = entries.front().job.get();
+  if (job == nullptr || !LatePublishes::serves(channel) || entries.size() < publishes_min ||
+      state_.meter.now_ms - job->mark.began_ms < waited_ms_min || channel.tags.client_unsettled() != 0 ||
+      state_.shared.spool != nullptr || state_.is_translated || !host_.reads_broker() ||
+      !std::all_of(entries.begin(), std::next(entries.begin(), publishes_min), is_ready_publish))
+    return false;
+  proto::put_flow_active(to_broker_.tail(), proto::method::channel_flow, channel.id);
+  channel.flows_awaited.push_back(Channel::Flow::burst);
+  channel.unread.begin();
+  return true;
+}
+
 bool PublishPump::pump(Channel& channel) {
   if (state_.outlives_broker) return false;
   auto goes_on = [&] { return !state_.ending && (channel.end.is_open() || channel.end.is_client_closing()); };
-  bool has_released = false;
+  bool has_released = false, is_in_burst = false;
   while (!channel.publishes.empty() && goes_on()) {
     jobs_.give_up_if_due(channel);
     if (waits(channel, channel.publishes.front())) break;
     has_released = true;
+    is_in_burst = is_in_burst || begin_burst(channel);
     PublishQueue::Entry entry = channel.publishes.pop_front();
     if (state_.broker_version.first == 3 && !channel.confirm && !channel.tx &&
         (entry.kind == Kind::publish || entry.kind == Kind::job))
@@ -76,14 +102,17 @@ bool PublishPump::pump(Channel& channel) {
     switch (entry.kind) {
       case Kind::publish:
         to_broker_.append(entry.frames);
+        if (is_in_burst && !channel.is_half_sent())
+          channel.unread.add(entry.frames, entry.record.mark.began_ms);
         writer_.book(channel, std::move(entry.record));
         break;
       case Kind::method:
+        is_in_burst = false;  // what follows may depend on it
         if (channel.end.flush() == nullptr || adds_topology(entry.method_number()))
           methods_.apply(channel, proto::whole_frame(entry.frames), false);
         break;
       case Kind::job:
-        release_job(channel, *entry.job);
+        release_job(channel, *entry.job, is_in_burst);
         break;
       case Kind::get:
         gets_.end_hold(channel);
@@ -100,7 +129,7 @@ bool settles_input(const SessionState& state, const Channels& channels, Channel&
                      input_named_by(state, channels, channel, ParsedHeader(job.header())).tag != 0);
 }
 
-void PublishPump::release_job(Channel& channel, PublishJob& job) {
+void PublishPump::release_job(Channel& channel, PublishJob& job, bool is_in_burst) {
   job.end_transfer();
   if (channel.end.flush() != nullptr && !channel.confirm && settles_input(state_, channels_, channel, job))
     return report_dropped(state_, DropCause::closed, facts_of(channel.id, job), job.mark);
@@ -123,8 +152,11 @@ void PublishPump::release_job(Channel& channel, PublishJob& job) {
     return;
   }
   PublishRecord record;
-  if (!writer_.write_job(channel, job, to_broker_.tail(), record))
+  Buffer& out = to_broker_.tail();
+  const size_t begin = out.size();
+  if (!writer_.write_job(channel, job, out, record))
     return refusals_.refuse(channel, job, job.refused_code, job.refused_text);
+  if (is_in_burst) channel.unread.add(Bytes(out).subspan(begin), job.mark.began_ms);
   if (!channel.tx) job.stored.sent();
   if (record.sent != nullptr) record.sent->stored = std::move(job.stored);
   writer_.book(channel, std::move(record));

@@ -51,7 +51,8 @@ class PublishPump : SessionPart {
  private:
   bool waits(Channel& channel, const PublishQueue::Entry& front);
   bool waits(Channel& channel, Bytes method);
-  void release_job(Channel& channel, PublishJob& job);
+  bool begin_burst(Channel& channel);
+  void release_job(Channel& channel, PublishJob& job, bool is_in_burst);
 
   BrokerWriter& to_broker_;
   PublishWriter& writer_;

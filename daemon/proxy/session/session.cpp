@@ -327,14 +327,16 @@ void Session::read_gone_client() {
 
 // A direct connection would also have taken what back-pressure has left in the client's socket, and an ack in
 // there decides what is kept. Later frames stay out: their client may see the close, and send them again.
-void Session::keep_unsent_publishes() {
+void Session::keep_unsent_publishes(bool has_answered) {
+  if (!lifecycle_.is_open() || late_leg_ != nullptr || state_.local != nullptr) return;
+  for (const auto& channel : relay()->channels().all()) {
+    if (channel != nullptr && !has_answered) channel->unread.clear();
+  }
   const auto has_waiting = [this](const Channel& each) {
     return LatePublishes::serves(each) &&
-           (stalled_ || memory_.over_budget() || each.publishes.has_publishes());
+           (stalled_ || memory_.over_budget() || each.publishes.has_publishes() || !each.unread.empty());
   };
-  if (!lifecycle_.is_open() || late_leg_ != nullptr || state_.local != nullptr ||
-      !relay()->channels().any(has_waiting))
-    return;
+  if (!relay()->channels().any(has_waiting)) return;
   late_leg_ = make_leg(nullptr);
   relay()->begin_late();
   if (lifecycle_.has_input_ended() || lifecycle_.discards_input()) return;

@@ -38,7 +38,7 @@ class Session final : public SessionBase {
   void shut_down_client() override { client_->shut_down_writes(); }
   void on_connected(Result<Connected> result) override { upstream_->on_connected(std::move(result)); }
   void on_new_secret(std::string_view password) override;
-  void keep_unsent_publishes() override;
+  void keep_unsent_publishes(bool has_answered) override;
   void release() override;
 
   Relay* relay() const { return lifecycle_.relay(); }

@@ -36,8 +36,9 @@ class SessionIo : public SessionHost {
   virtual Result<void> attach_broker(Connected& connected) = 0;
   // The broker was told a new password, which the session's second connection needs too.
   virtual void on_new_secret(std::string_view /*password*/) {}
-  // The broker is lost, and the client is about to be told (publish/late_publishes.h).
-  virtual void keep_unsent_publishes() {}
+  // The broker is lost, and the client is about to be told (publish/late_publishes.h). `has_answered`: it
+  // has answered all that it has read.
+  virtual void keep_unsent_publishes(bool /*has_answered*/) {}
 
   // The session is over: everything is closed and freed.
   virtual void release() = 0;

@@ -221,7 +221,7 @@ void SpoolingUpstream::go_away() {
 // The client gets the confirms of what goes to the spool now, and then 320.
 void SpoolingUpstream::leave(const std::string& text) {
   standby_->lose_broker(false);
-  io_.keep_unsent_publishes();
+  io_.keep_unsent_publishes(false);
   leave_text_ = text;
   deadlines().clear(Deadline::reconnect);
   deadlines().set(Deadline::offline, standby_->is_writing() ? disk_wait_ms : 0);

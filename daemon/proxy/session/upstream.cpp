@@ -242,7 +242,7 @@ void Upstream::on_close(const Frame& frame) {
   }
   // Other codes answer a fault of the client, behind which the broker takes nothing.
   if (close.reply_code == reply::connection_forced || close.reply_code == reply::internal_error)
-    io_.keep_unsent_publishes();
+    io_.keep_unsent_publishes(close.reply_code == reply::connection_forced);
   lifecycle_.on_broker_close(frame.raw, std::move(reason));
   drop();
 }
@@ -270,7 +270,7 @@ void Upstream::on_lost(const std::string& reason) {
     lifecycle_.refuse("the broker ended the connection during the handshake: " + reason);
     return lifecycle_.log_end();
   }
-  io_.keep_unsent_publishes();
+  io_.keep_unsent_publishes(false);
   lifecycle_.close(reply::connection_forced, text);
   session_.meter.ends(SessionEnd::broker_lost);
   session_.shared.meter->saw_broker(false);

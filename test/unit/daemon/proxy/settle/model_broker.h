@@ -187,6 +187,8 @@ class Broker {
         take_back(channel, false);
         peer.channels.erase(id);
         return answer_ok(0);
+      case method::channel_flow:
+        return answer_ok(1);
       case method::channel_open:
         return answer_ok(4);
       case method::channel_close_ok:
