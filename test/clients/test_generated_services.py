@@ -3,7 +3,7 @@
 import itertools
 
 import pytest
-from generated.events import EVENTS, Event, close_connections, during, restart_sidecar
+from generated.events import EVENTS, Event, close_connections, during_outage, during_upload, restart_sidecar
 from generated.habits import CHOICES, CHOSEN, Habits, services
 from generated.noise import changes
 from generated.trial import Counts, Pod, Trial
@@ -11,7 +11,6 @@ from generated.trial import Counts, Pod, Trial
 from support.bellhop import binary
 from support.rabbitmq import TIME_FACTOR
 from support.s3 import S3rver
-from support.s3_proxy import UNAVAILABLE, Delay
 
 CAREFUL = Habits("durable", "acks late", "busy", publishes="results", over="other connection", confirms="confirms")
 
@@ -47,8 +46,8 @@ def test_a_worker_with_acks_and_confirms_loses_nothing(rabbit, s3, event):
 
 
 @pytest.mark.parametrize("event, lost_max", [
-    pytest.param(during(Delay(2), close_connections), 3, id="upload+operator"),
-    pytest.param(during(UNAVAILABLE, close_connections), 3, id="outage+operator"),
+    pytest.param(during_upload(close_connections), 3, id="upload+operator"),
+    pytest.param(during_outage(close_connections), 3, id="outage+operator"),
     pytest.param(EVENTS["outage"], 0, id="outage"),
 ])
 def test_publishes_without_confirms_outlast_their_wait_for_the_store(rabbit, s3, event, lost_max):

@@ -2,12 +2,13 @@
 
 import asyncio
 import functools
+import threading
 import time
 from typing import Callable, NamedTuple
 
 from support.s3_proxy import UNAVAILABLE, Answer, Delay
 
-from .trial import STORE_WAIT_S, until
+from .trial import until
 
 
 async def restart_sidecar(pod):
@@ -50,16 +51,39 @@ async def fail_store(trial, answer, seconds, then=None):
     trial.store.rule = None
 
 
+async def hold_uploads(trial, then):
+    """They end once the attentive consumers have lost their connections. An upload that ended while the broker was
+    closing would be another event, which test_steady_publishers.py has."""
+    is_over = threading.Event()
+    trial.store.rule = lambda request: is_over.wait() and None
+    try:
+        await asyncio.sleep(2)
+        errors = {each: each.error for each in trial.services.values()
+                  if each.habits.queue and each.habits.reads == "reads ahead" and each.habits.load in ("idle", "busy")}
+        event = asyncio.create_task(then(trial))
+        await until(lambda: all(each.error is not error for each, error in errors.items()),
+                    lambda: "a consumer has kept its connection")
+        await asyncio.sleep(0.2)
+    finally:
+        is_over.set()
+    await event
+
+
 class Event(NamedTuple):
     play: Callable
     large_bytes: int = 2000
     scratch_size: str = ""  # of a tmpfs for each sidecar, which only root may mount
     stagger_s: float = 0  # between two sidecars' Pod.delay_s, since many starts at once would stall the services
+    store_wait_s: int = 60
 
 
-def during(answer, then):
-    """By then, a steady publisher's first large body has about seven small ones behind it."""
-    return Event(functools.partial(fail_store, answer=answer, seconds=2, then=then))
+# After 2 s, a steady publisher's first large body has about seven small ones behind it.
+def during_upload(then):
+    return Event(functools.partial(hold_uploads, then=then))
+
+
+def during_outage(then):
+    return Event(functools.partial(fail_store, answer=UNAVAILABLE, seconds=2, then=then))
 
 
 EVENTS = {
@@ -67,9 +91,9 @@ EVENTS = {
     "broker": Event(restart_broker),
     "operator": Event(close_connections),
     "refusal": Event(functools.partial(fail_store, answer=Answer(403, "AccessDenied"), seconds=3)),
-    "outage": Event(functools.partial(fail_store, answer=UNAVAILABLE, seconds=2 * STORE_WAIT_S)),
-    "upload+broker": during(Delay(2), restart_broker),
-    "upload+drain": during(Delay(2), drain_node),
-    "outage+broker": during(UNAVAILABLE, restart_broker),
+    "outage": Event(functools.partial(fail_store, answer=UNAVAILABLE, seconds=8), store_wait_s=4),
+    "upload+broker": during_upload(restart_broker),
+    "upload+drain": during_upload(drain_node),
+    "outage+broker": during_outage(restart_broker),
     "scratch": Event(functools.partial(fail_store, answer=Delay(3), seconds=5), 1_200_000, "2m"),
 }

@@ -19,7 +19,6 @@ from .habits import NEIGHBOURS
 from .link import Link
 from .service import BACKLOG, RECONNECT_S, Service, tick
 
-STORE_WAIT_S = 4  # in place of a minute
 DIE_WITH_PARENT = ("setpriv", "--pdeathsig=KILL")  # also for one that a thread starts again
 
 
@@ -104,7 +103,7 @@ class Trial:
                       "stores": {"claims": self.s3.store(endpoint=self.store.endpoint, probe=False)},
                       "claim_check": {"threshold": "1KiB"}, "log": {"level": "error"}}
             folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="bellhop-"))
-            env = short_waits(store_outage=STORE_WAIT_S * 1000)
+            env = short_waits(store_outage=event.store_wait_s * 1000)
             if pod.habits.spool:
                 config["broker"].update(username=user, password="guest")
                 config["listen"][1]["anonymous"] = True
