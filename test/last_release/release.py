@@ -73,10 +73,16 @@ class Release:
                 address = node.stdout.readline().strip() or sys.exit("RabbitMQ did not start")
                 yield {**env, "BELLHOP_TEST_AMQP": address, "BELLHOP_TEST_AMQP_DIR": folder}
 
-    def run(self, entries, tests, program, rabbitmq_root=None):
-        """Runs those of `tests` that the entries have, and returns their Results."""
-        work = [(entry, own) for entry in entries
-                if (own := [self.tests / test for test in tests if test.startswith(f"{entry.path}::")])]
+    def run(self, entries, tests, program, corrected, rabbitmq_root=None):
+        """Runs those of `tests` that the entries have, and returns their Results. A corrected test often fails by a
+        timeout, so it runs beside the rest of its file, and only up to its first failure."""
+        work = []
+        for entry in entries:
+            own = [test for test in tests if test.startswith(f"{entry.path}::")]
+            work += [(entry._replace(name=f"{entry.name}/{test.partition('::')[2]}"), ["-x", self.tests / test])
+                     for test in own if test in corrected]
+            if rest := [self.tests / test for test in own if test not in corrected]:
+                work.append((entry, rest))
         if not work:
             return []
         jobs = os.environ.get("JOBS", "2")
