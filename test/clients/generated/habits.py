@@ -13,6 +13,7 @@ CHOICES = {
     "confirms": ("", "confirms", "no confirms"),
     "beside": ("", "beside no_ack", "beside a long job", "beside a publisher"),
     "spool": ("", "with a spool"),
+    "renews": ("", "reopens its channel", "consumes again"),
 }
 
 
@@ -26,13 +27,15 @@ class Habits(NamedTuple):
     confirms: str = ""
     beside: str = ""
     spool: str = ""
+    renews: str = ""
 
     def __str__(self):
         return ", ".join(filter(None, self))
 
     def is_possible(self):
         return (bool(self.publishes) == bool(self.over) == bool(self.confirms)
-                and (self.queue != "direct reply-to" or self.acks == "no_ack"))
+                and (self.queue != "direct reply-to" or self.acks == "no_ack")
+                and (not self.renews or self.load != "idle" or self.publishes == "calls"))  # it takes deliveries
 
     def pairs(self):
         return set(itertools.combinations(enumerate(self), 2))
@@ -63,8 +66,9 @@ def possible():
 
 def services():
     """Always the same list. Each further service brings the most pairs that are still missing."""
-    pairs, found = {each: each.pairs() for each in possible()}, list(CHOSEN.values())
-    missing = set().union(*pairs.values()).difference(*map(pairs.get, found))
+    # A sample has every pair too, and is quicker to search.
+    pairs, found = {each: each.pairs() for each in possible()[::7]}, list(CHOSEN.values())
+    missing = set().union(*pairs.values()).difference(*map(Habits.pairs, found))
     while missing:
         found.append(max(pairs, key=lambda each: len(pairs[each] & missing)))
         missing -= pairs[found[-1]]

@@ -23,6 +23,7 @@ class Link:
         self._events, self._waiters = collections.defaultdict(collections.deque), {}
         self._is_awaited, self._writing = asyncio.Event(), asyncio.Lock()
         self._reader = self._error = None
+        self._expects_close = False
 
     async def __aenter__(self):
         return self
@@ -53,6 +54,18 @@ class Link:
         await self.send(name, **arguments)
         self.confirms |= name == "confirm.select"
         return await self.receive(name + "-ok")
+
+    async def fail_and_reopen(self, keeps_deliveries):
+        """Makes the broker close the channel, and opens the same number again."""
+        self._expects_close = True
+        await self.send("queue.declare", queue="no such queue", passive=True)
+        await self.receive("channel.close")
+        self._expects_close = False
+        await self.call("channel.open")
+        if self.confirms:
+            await self.call("confirm.select")
+        if not keeps_deliveries:
+            self._events["basic.deliver"].clear()
 
     async def publish(self, queue, size=100, **properties):
         """False after a nack."""
@@ -99,7 +112,8 @@ class Link:
                     continue
                 if event.name.endswith(".close"):
                     await self.send(event.name + "-ok")
-                if event.name.endswith((".close", ".cancel")):
+                is_expected = self._expects_close and event.name == "channel.close"
+                if event.name.endswith((".close", ".cancel")) and not is_expected:
                     raise ConnectionError(repr(event))
                 name = "basic.ack" if event.name == "basic.nack" else event.name
                 self._events[name].append(event)

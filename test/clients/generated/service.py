@@ -12,6 +12,7 @@ TICK_S, RECONNECT_S = 0.2, 0.2
 WORK_S = {"idle": 0, "busy": 0.1, "behind": 0.05, "long job": 6}
 BACKLOG = {"behind": 100, "long job": 1}
 SMALL = 100
+FIXED_TAG, RENEWS_EVERY = "worker", 12  # deliveries
 DIRECT_REPLIES = "amq.rabbitmq.reply-to"
 DECLARATIONS = {"durable": {}, "exclusive": {"exclusive": True}, "auto-delete": {"auto_delete": True},
                 "x-expires": {"arguments": {"x-expires": 600_000}}}
@@ -35,7 +36,7 @@ class Service:
         self.owed, self.done = set(), collections.Counter()  # of (type, id)
         self.pause_s, self.active_at = 0, 0
         self._last_at, self._numbers = {}, collections.defaultdict(itertools.count)
-        self._unsent = None
+        self._unsent, self._publishing, self._deliveries = None, asyncio.Lock(), itertools.count(1)
 
     @property
     def is_deaf(self):
@@ -83,17 +84,30 @@ class Service:
                 tasks.create_task(self._publish_steadily(out, self.habits.publishes.removesuffix("s")))
             while not (self.is_deaf and self.is_greeted):
                 await self._handle(await link.receive("basic.deliver"), link, out)
+                if self.habits.renews and next(self._deliveries) % RENEWS_EVERY == 0:
+                    await self._renew(link)
             await asyncio.Future()
 
-    async def _subscribe(self, link):
+    async def _renew(self, link):
+        async with self._publishing:
+            if self.habits.renews == "reopens its channel":
+                await link.fail_and_reopen(keeps_deliveries=self.habits.acks == "no_ack")
+            else:
+                await link.call("basic.cancel", consumer_tag=FIXED_TAG)
+            await self._subscribe(link, has_queue=self.habits.queue != "auto-delete")
+
+    async def _subscribe(self, link, has_queue=False):
         queue = DIRECT_REPLIES
-        if self.habits.queue in DECLARATIONS:
+        if self.habits.queue in DECLARATIONS and has_queue:
+            queue = self.inlet
+        elif self.habits.queue in DECLARATIONS:
             name = "" if self.habits.queue == "exclusive" else self.name
             declared = await link.call("queue.declare", queue=name, durable=bool(name),
                                        **DECLARATIONS[self.habits.queue])
             queue = self.inlet = declared.queue
         await link.call("basic.qos", prefetch_count=10)
-        await link.call("basic.consume", queue=queue, no_ack=self.habits.acks == "no_ack")
+        await link.call("basic.consume", queue=queue, no_ack=self.habits.acks == "no_ack",
+                        consumer_tag=FIXED_TAG if self.habits.renews else "")
         if queue == DIRECT_REPLIES:  # only the receiver of a call learns this address
             await link.publish(self.outlet, app_id=self.name, type="address", reply_to=queue)
 
@@ -123,6 +137,7 @@ class Service:
             await tick()
             if self.has_traffic or self._unsent:
                 self._unsent = self._unsent or self.next_id(kind)
-                await self._publish(out, kind, self._unsent)
+                async with self._publishing:
+                    await self._publish(out, kind, self._unsent)
                 self.owed.add((kind, self._unsent))
                 self._unsent = None
