@@ -5,6 +5,7 @@ import pathlib
 import tempfile
 import time
 from functools import partial
+from statistics import mean
 
 from . import processes
 from .client import fresh_queue
@@ -15,6 +16,7 @@ from .services import Bellhop
 
 KEYS = {"off": "inline_fallback: 0", "without the key": "", "with the key": "inline_fallback: 8MiB"}
 TARGETS = {"without the key": 1.05, "with the key": 1.3}
+PROCESSES = 4  # for each key: by their page faults, two with the same key can differ by a tenth
 
 
 def cpu_ms(bellhop, folder, body, count):
@@ -36,6 +38,10 @@ def cpu_ms(bellhop, folder, body, count):
     return 1000 * took_s / count
 
 
+def mean_cpu_ms(bellhops, *work):
+    return mean(cpu_ms(each, *work) for each in bellhops)
+
+
 @processes.scope()
 def c11(bench):
     if not bench.bellhop_binary:
@@ -45,12 +51,13 @@ def c11(bench):
               "bucket": f"type: s3, endpoint: 'https://127.0.0.1:{bucket.bucket_port}', bucket: bench, "
                         "access_key: bench, secret_key: bench, probe: false"}
     for kind, store in stores.items():
-        bellhops = {name: Bellhop(bench.folder, bench.broker, bench.bellhop_binary, "stamp", "fallback",
-                                  f"stores: {{ claims: {{ {store} }} }}\nclaim_check: {{ {key} }}\n",
-                                  ["env", f"AWS_CA_BUNDLE={bucket.certificate}"]) for name, key in KEYS.items()}
+        bellhops = {name: [Bellhop(bench.folder, bench.broker, bench.bellhop_binary, "stamp", "fallback",
+                                   f"stores: {{ claims: {{ {store} }} }}\nclaim_check: {{ {key} }}\n",
+                                   ["env", f"AWS_CA_BUNDLE={bucket.certificate}"]) for _ in range(PROCESSES)]
+                    for name, key in KEYS.items()}
         for mib in 1, 6:
-            work = folder, os.urandom(mib << 20), bench.scaled((600 if kind == "directory" else 180) // mib)
-            results = bench.interleaved({name: partial(cpu_ms, each, *work) for name, each in bellhops.items()})
+            work = folder, os.urandom(mib << 20), bench.scaled((150 if kind == "directory" else 60) // mib)
+            results = bench.interleaved({name: partial(mean_cpu_ms, each, *work) for name, each in bellhops.items()})
             for name, most in TARGETS.items():
                 ratio_line("C11", f"{kind}, {mib} MiB, no confirms", f"CPU time, {name} / 0", results[name],
                            results["off"], "ms", at_most=most)
