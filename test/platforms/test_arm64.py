@@ -44,9 +44,10 @@ def unpacked(debian, with_arm64, tmp_path_factory):
     debian.with_ccache(f"cmake --preset release {CROSS}\n"
                        "cmake --build --preset release -j $JOBS --target bellhop\n"
                        "cp build/release/daemon/bellhop /srv/arm64/program")
+    env = {**ENVIRONMENT, "container": "lxc"}  # tells debootstrap that a user namespace can make no devices
     for command in ["/debootstrap/debootstrap", "--second-stage"], ["/bellhop/deploy/archive", "--program", "/program"]:
         subprocess.run([*with_arm64, "unshare", "--pid", "--fork", "--kill-child", f"--mount-proc={root}/proc",
-                        "chroot", root, *command], env=ENVIRONMENT, check=True)
+                        "chroot", root, *command], env=env, check=True)
     [archive] = root.glob("bellhop/build/archive/bellhop-*-linux-arm64.tar.gz")
     subprocess.run(["tar", "-C", folder, "--strip-components=1", "-xf", archive], check=True)
     return folder
