@@ -100,5 +100,8 @@ def test_the_first_write_fails_for_a_publisher_that_has_read_its_reply(site, bel
         publisher.client.send_raw(amqp.HEARTBEAT)  # it carries TCP's acknowledgement, which may else be delayed
         daemon.sigterm() if ends == "sidecar" else proxy.cut()
         daemon.wait_log("session closed session=1 ")
+        end = select.poll()  # the socket closes after that line; a FIN would end this wait too
+        end.register(publisher.client.sock, select.POLLRDHUP)
+        assert end.poll(10_000)
         with pytest.raises(amqp.SocketClosed):
             publisher.publish("", "nowhere", b"would be lost without an error")
