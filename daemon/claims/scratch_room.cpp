@@ -14,20 +14,22 @@ namespace {
 
 struct ScratchAccounts {
   Quota in_memory{upload_memory_bytes_max}, on_disk{UINT64_MAX};
+  Quota growing{UINT64_MAX};  // the part of `on_disk` whose files may still grow
   std::atomic<int> whole_count{0};
   std::mutex mutex;  // for what follows, and for taking from `on_disk`
   ScratchRoom::Clock::time_point arriving_until, first_waits_since, first_until;
 };
 ScratchAccounts scratch_accounts;
 
-bool scratch_disk_holds(uint64_t upload_bytes) {
+bool scratch_disk_holds(uint64_t upload_bytes, uint64_t growing_bytes) {
   constexpr uint64_t margin_bytes = uint64_t{1} << 20;  // for begun blocks, and for encryption's tags
   const uint64_t written_before = ScratchRoom::written_bytes;
   struct statvfs disk {};
   if (upload_bytes > upload_scratch_bytes_max || statvfs(scratch_folder().c_str(), &disk) != 0) return false;
   const uint64_t written = std::min(written_before, ScratchRoom::written_bytes.load());
+  const uint64_t needed_bytes = std::min(upload_bytes - std::min(upload_bytes, written), growing_bytes);
   // A filesystem without a limit reports no blocks.
-  return disk.f_blocks == 0 || upload_bytes + margin_bytes <= disk.f_bavail * disk.f_frsize + written;
+  return disk.f_blocks == 0 || needed_bytes + margin_bytes <= disk.f_bavail * disk.f_frsize;
 }
 
 }  // namespace
@@ -42,7 +44,7 @@ std::unique_ptr<ScratchRoom> ScratchRoom::take(uint64_t bytes, Clock::time_point
   const auto now = Clock::now();
   if (now < all.first_until && all.first_waits_since < waits_since) return nullptr;
   if (const uint64_t promised = all.on_disk.used_bytes();
-      promised == 0 || scratch_disk_holds(promised + bytes)) {
+      promised == 0 || scratch_disk_holds(promised + bytes, all.growing.used_bytes() + bytes)) {
     all.arriving_until = now + arrival_max;
   } else if (all.whole_count != 0 || now < all.arriving_until) {
     all.first_waits_since = waits_since;
@@ -51,6 +53,7 @@ std::unique_ptr<ScratchRoom> ScratchRoom::take(uint64_t bytes, Clock::time_point
   }
   all.first_until = {};
   room->on_disk_ = QuotaShare(all.on_disk, bytes);
+  room->growing_ = QuotaShare(all.growing, bytes);
   return room;
 }
 

@@ -34,9 +34,14 @@ class ScratchRoom {
   static std::unique_ptr<ScratchRoom> take(uint64_t bytes, Clock::time_point waits_since);
   ~ScratchRoom();
   void set_whole(bool is_whole);
+  // The disk has all that has arrived. A whole upload then needs no more, although compression may have left
+  // most of its room unused.
+  void on_written() {
+    if (is_whole_) growing_ = {};
+  }
 
  private:
-  QuotaShare in_memory_, on_disk_;
+  QuotaShare in_memory_, on_disk_, growing_;
   bool is_whole_ = false;
 };
 

@@ -10,6 +10,8 @@ from support.claims import Consumer, Side, body_of
 from support.disks import Mount, needs_root
 from support.fallback import assert_bodies, store_status
 from support.publishing import MIB, publisher
+from support.rabbitmq import wait_until
+from support.s3_proxy import Hang
 
 pytestmark = needs_root
 BODY = body_of(1_500_000)
@@ -18,8 +20,9 @@ BODY = body_of(1_500_000)
 @pytest.fixture
 def start(bellhop, broker, name, plain_s3rver, tmp_path):
     with Mount.tmpfs(tmp_path / "scratch", "5m") as mount:
-        def run(silent_ms=600_000, **claim_check):
-            config = {"stores": {"archive": plain_s3rver.store(probe=False)}, "claim_check": claim_check}
+        def run(silent_ms=600_000, store=(), **claim_check):
+            archive = plain_s3rver.store(probe=False, **dict(store))
+            config = {"stores": {"archive": archive}, "claim_check": claim_check}
             env = {"TMPDIR": str(mount.folder), **short_waits(silent_store=silent_ms)}
             return bellhop(config, env=env), Side(broker, name())
         yield run
@@ -39,6 +42,16 @@ def test_a_burst_waits_for_room(start, sessions):
         channels = list(pool.map(burst, range(sessions)))
     side.wait_count(12)
     assert len(channels) == sessions and "No space left" not in daemon.log
+
+
+def test_compressed_uploads_hold_only_what_they_have_written(start, proxy):
+    proxy.rule = lambda request: Hang() if request.method == "PUT" else None
+    daemon, side = start(store={"endpoint": proxy.endpoint, "compress": "zstd", "timeout": "5m"})
+    channel = publisher(daemon).channel
+    for _ in range(6):
+        channel.publish("", side.queue, bytes(len(BODY)))
+    wait_until(lambda: len({each.target for each in proxy.seen("PUT")}) == 6, what="six uploads at once")
+    daemon.kill()
 
 
 def test_bodies_that_arrive_frame_by_frame_do_not_wait_for_each_other(start):

@@ -190,8 +190,11 @@ void UploadJobs::add(const std::shared_ptr<PublishJob>& job, Bytes payload) {
   if (job->digest != nullptr) job->digest->update(payload);
   job->upload->write(copy_in_steps(payload), [weak = std::weak_ptr(job)](size_t bytes) {
     auto alive = weak.lock();
-    if (alive != nullptr && alive->memory.is_active() && alive->memory.bytes() >= bytes)
-      alive->memory.shrink(bytes);
+    if (alive == nullptr || !alive->memory.is_active() || alive->memory.bytes() < bytes) return;
+    alive->memory.shrink(bytes);
+    const bool writes_spare = alive->spare != nullptr && alive->spare->unwritten.bytes() != 0;
+    if (alive->scratch != nullptr && alive->memory.bytes() == 0 && !writes_spare)
+      alive->scratch->on_written();
   });
 }
 
