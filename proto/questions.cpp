@@ -48,8 +48,8 @@ void put_refused_publish(Buffer& out, uint16_t channel, std::string_view exchang
   end_frame(out, begin);
 }
 
-void put_publish_to_no_queue(Buffer& out, uint16_t channel) {
-  put_publish(out, channel, {"", "", false, false});
+void put_publish_to_no_queue(Buffer& out, uint16_t channel, std::string_view exchange) {
+  put_publish(out, channel, {exchange, "", false, false});
   const size_t begin = begin_frame(out, frame_header, channel);
   put_u32(out, uint32_t{class_basic} << 16);
   out.resize(out.size() + 10);  // no body and no property

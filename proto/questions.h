@@ -21,7 +21,8 @@ uint32_t put_queue_touch(Buffer& out, uint16_t channel, const std::string& queue
 void put_refused_publish(Buffer& out, uint16_t channel, std::string_view exchange,
                          std::string_view routing_key = {}, uint32_t body_bytes = 0);
 
-// An empty message for the default exchange, which drops it. It gets 403 if the user may not write there.
-void put_publish_to_no_queue(Buffer& out, uint16_t channel);
+// An empty message without a routing key, for which a direct exchange has no queue. It gets 403 if the
+// user may not write there.
+void put_publish_to_no_queue(Buffer& out, uint16_t channel, std::string_view exchange);
 
 }  // namespace bellhop::proto

@@ -117,6 +117,19 @@ def test_neither_a_channel_limit_nor_a_flow_of_its_own_admits_a_login(line, site
     assert_goes_on_once(line, b"order")
 
 
+@pytest.mark.parametrize("may_write", [True, False])
+def test_a_pipelines_exchange_is_tested_at_both_limits(line, site, may_write):
+    other = other_login(line, f"^{line.name}$" if may_write else "^amq.default$")
+    for reached in "max-connections", "max-channels":
+        limit(line, site.name("other"), reached)
+    other.publish(line.name, "a", b"again", headers=TASK)
+    other.expect("basic.ack", delivery_tag=1) if may_write else other.expect_close(403)
+    line.holder.ack(line.got.delivery_tag)
+    if may_write:
+        line.holder.ack(line.holder.deliver().delivery_tag)
+    assert_goes_on_once(line, b"again" if may_write else b"order")
+
+
 def test_a_403_does_not_overtake_an_earlier_upload(line, site):
     other, events = other_login(line, "^amq.direct$"), site.queue()
     line.channel.call("queue.bind", queue=events, exchange="amq.direct", routing_key=events)

@@ -43,15 +43,17 @@ bool WriteTests::has_passed(std::string_view exchange) const {
 
 void WriteTests::ask(Channel& channel) {
   WriteTest& test = *channel.in.write_test;
+  const std::string exchange(channel.in.publish.exchange);
+  const bool is_direct = exchange.empty() || state_.snapshot->routing->pipeline(exchange) != nullptr;
   // AMQP 1.0 has no channel.flow. No standby answers one here, since with a spool all clients have one login.
-  if (!channel.in.publish.exchange.empty() || state_.is_translated) {
+  if (!is_direct || state_.is_translated) {
     if (private_channel_ == nullptr)
       return give_up(channel, "bellhop has no channel to test its permission on: raise the broker's limit");
     test.asked = WriteTest::Asked::on_private_channel;
     private_channel_->post(question(channel.in));
   } else if (channel.publishes.empty()) {  // a 403 must not overtake them
     test.asked = WriteTest::Asked::on_own_channel;
-    proto::put_publish_to_no_queue(to_broker_.own(channel), channel.id);
+    proto::put_publish_to_no_queue(to_broker_.own(channel), channel.id, exchange);
     if (channel.confirm) channel.confirms.skip_broker_tag();
     proto::put_flow_active(to_broker_.own(channel), proto::method::channel_flow, channel.id);
     channel.flows_awaited.push_back(Channel::Flow::write_test);

@@ -1,9 +1,10 @@
 // WriteTests: asks the broker whether the session's login may publish to an exchange, before that login's
 // resend counts. The first answer decides.
 //
-// 1. The default exchange is tested on the publish's own channel, since the user may be allowed no other. An
-//    empty message goes to no queue, and a channel.flow follows. The broker either answers that, or closes
-//    the channel with the 403 that the publish would have got.
+// 1. The default exchange and a pipeline's are tested on the publish's own channel, since the user may be
+//    allowed no other. An empty message goes to no queue, and a channel.flow follows. The broker either
+//    answers that, or closes the channel with the 403 that the publish would have got.
+//    Declined: to ask on the second connection first. That locked out a user at its connection limit.
 // 2. Any other exchange might route such a message, so it gets an invalid one on the private channel.
 //    RabbitMQ 4.3 refuses that before it looks at topic permissions.
 // 3. The answer may stand behind deliveries that the client reads only after it has written this publish.
