@@ -88,6 +88,27 @@ def test_a_user_at_its_channel_limit_keeps_its_connection(own_rabbit, site, bell
     channel.close()
 
 
+def test_a_user_at_both_limits_keeps_its_messages(own_rabbit, site, bellhop, name):
+    daemon, queue, user = bellhop(), site.queue(), name("user")
+    own_rabbit.add_user(user, "guest", vhost="small")
+    own_rabbit.eval(f'rabbit_auth_backend_internal:set_user_limits(<<"{user}">>, '
+                    '#{<<"max-channels">> => 1, <<"max-connections">> => 1}, <<>>).')
+    channel = publisher(daemon, confirm=False, vhost="small", username=user).channel
+    lose(daemon.store_path)
+    bodies = [LARGE[:70_000], b"one", b"two"]
+    channel.client.send_raw(b"".join(frame for body in bodies for frame in channel.publish_frames("", queue, body)))
+    site.wait_count(queue, 3)
+    assert [site.direct.get_wait(queue).body for _ in bodies] == bodies
+    daemon.wait_log("late publishes sent")
+    rabbitmq.wait_until(lambda: "false" in own_rabbit.eval(
+        f'rabbit_auth_backend_internal:is_over_connection_limit(<<"{user}">>) =/= false orelse '
+        f'rabbit_auth_backend_internal:is_over_channel_limit(<<"{user}">>) =/= false.'), what="the user's places")
+    channel = publisher(daemon, confirm=False, vhost="small", username=user).channel
+    channel.publish("", queue, bodies[0])
+    channel.close()
+    site.wait_count(queue, 1)
+
+
 def test_the_limit_is_learnt_after_an_alarm(own_rabbit, site, bellhop):
     daemon, queue = bellhop(), site.queue()
     channel = publisher(daemon, confirm=False, vhost="small").channel

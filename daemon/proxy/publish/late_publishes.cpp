@@ -6,6 +6,7 @@
 
 #include "daemon/base/backoff.h"
 #include "daemon/base/fixed_wait.h"
+#include "daemon/broker/size_limit.h"
 #include "daemon/log/trouble.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/proxy/channel/read_facts.h"
@@ -239,6 +240,10 @@ void LatePublishes::on_outcome(const PrivateChannel::Outcome& outcome) {
   if (outcome.kind != PrivateChannel::Outcome::Kind::acked)
     return drop_next("it came late, and the broker answered " + outcome.text);
   if (next_->entry.is_publish()) {
+    // A size trial may be what has ended the session, and would end the next one too.
+    const auto header = proto::decode_content_header(proto::header_in(next_->entry.frames));
+    if (const uint64_t bytes = header.value().body_bytes + proto::claim_prefix_bytes; !is_size_tried(bytes))
+      note_size_passed(bytes);
     writer_.book_late(*channels_.find(next_->channel), next_->entry.record);
     sent_count_++;
   }

@@ -240,8 +240,10 @@ void Upstream::on_close(const Frame& frame) {
   } else if (lifecycle_.is_opening() && session_.config().broker.can_log_in()) {
     lockout().suspect();
   }
-  // Other codes answer a fault of the client, behind which the broker takes nothing.
-  if (close.reply_code == reply::connection_forced || close.reply_code == reply::internal_error)
+  // Other codes answer a fault of the client, behind which the broker takes nothing. But a channel too many
+  // may have been bellhop's.
+  if (close.reply_code == reply::connection_forced || close.reply_code == reply::internal_error ||
+      says_channel_limit(close.reply_text))
     io_.keep_unsent_publishes(close.reply_code == reply::connection_forced);
   lifecycle_.on_broker_close(frame.raw, std::move(reason));
   drop();
