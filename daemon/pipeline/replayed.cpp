@@ -39,6 +39,10 @@ Found take_fields(Bytes header_fields, bool without_cc, Buffer& fields) {
   proto::TableCursor cursor(header_fields);
   while (const auto field = cursor.next()) {
     const std::string_view name = field->name;
+    // As in a park, the header replaces its older stand-in. AMQP 1.0 allows no name twice.
+    if ((name == cc_header && proto::find_field(header_fields, "CC")) ||
+        (name == bcc_header && proto::find_field(header_fields, "BCC")))
+      continue;
     const bool stays_aside = without_cc || field->type != 'A';  // the broker refuses any other type
     if (name == "CC" || name == cc_header) put_renamed(fields, stays_aside ? cc_header : "CC", *field);
     if (name == "BCC" || name == bcc_header) put_renamed(fields, stays_aside ? bcc_header : "BCC", *field);

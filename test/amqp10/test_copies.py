@@ -101,6 +101,12 @@ def test_a_replay_loses_nothing(course):
     assert course().travel(sent, ["1.0 retry", "1.0 retry", "replay"], has_sidecar=False) == {}
 
 
+@pytest.mark.parametrize("header", ["CC", "BCC"])
+def test_a_second_replay_writes_no_header_twice(course, header):
+    sent = letter(V1, application={header: "boss"})
+    assert course().travel(sent, ["1.0 retry", "1.0 retry", "replay"] * 2, has_sidecar=False) == {}
+
+
 def test_a_change_by_a_0_9_1_worker_wins_over_the_original(course):
     line = course("publish")
     line.start(letter(V1, subject="s", reply_to="/exchanges/e/k", correlation_id=uuid.UUID(int=7),
