@@ -29,7 +29,8 @@ constexpr uint64_t index_entry_bytes = sizeof(Input) + 8;  // with its place in 
 // Each session may use its floor, whatever the others hold.
 constexpr uint64_t floor_bytes = uint64_t{1} << 20, index_floor_bytes = uint64_t{128} << 10;
 constexpr uint64_t session_bytes_max = uint64_t{16} << 20, process_bytes_max = uint64_t{48} << 20;
-constexpr uint64_t index_bytes_max = uint64_t{80} << 20;
+constexpr uint64_t index_bytes_max = uint64_t{92} << 20;
+static_assert(index_bytes_max / index_entry_bytes >= 750'000, "docs/limits.md states this room");
 
 struct ParsedBlock : CopyBlock {
   explicit ParsedBlock(Attempt&& arrived) : attempt(std::move(arrived)) { parsed = &attempt; }
