@@ -241,7 +241,7 @@ def peak_of(command, **options):
     return output, int(peak_kib) / 1024
 
 
-def test_a_long_stream_is_read_in_bounded_memory_with_progress(site, bellhop):
+def test_a_long_stream_is_read_in_bounded_memory_with_progress(site, bellhop, tmp_path):
     """A fifth of the runs is still open, and in the full size they alone exceed the reader's memory."""
     declare_stream(site)
     runs, now = (556_000 if FULL_SIZE else 2000), int(time.time() * 1000)
@@ -254,10 +254,14 @@ def test_a_long_stream_is_read_in_bounded_memory_with_progress(site, bellhop):
         line = Tracked(site, bellhop, "pick", config={"broker": {"url": f"{proxy.url}/{site.vhost}"}})
         proxy.delay(0 if FULL_SIZE else 0.1)  # so that the read is long enough for its progress to be shown
         terminal, its_end = pty.openpty()
-        output, peak_mib = peak_of([binary(), "runs", "--json", "-n", "10", "-c", line.daemon.config_path],
-                                   stderr=its_end)
-        os.close(its_end)
-        assert b"reading bellhop.runs: " in os.read(terminal, 4096)
+        # A terminal that nobody reads is full after half a minute of progress, and would stop the command.
+        with open(tmp_path / "shown", "wb") as shown, subprocess.Popen("cat", stdin=terminal, stdout=shown):
+            try:
+                output, peak_mib = peak_of([binary(), "runs", "--json", "-n", "10", "-c", line.daemon.config_path],
+                                           stderr=its_end)
+            finally:
+                os.close(its_end)
+        assert b"reading bellhop.runs: " in (tmp_path / "shown").read_bytes()
         os.close(terminal)
         site.clients.pop().abort()
         line.daemon.stop()
