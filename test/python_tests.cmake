@@ -11,6 +11,9 @@ function(bellhop_python_tests label)
     set(time_factor 2)  # any factor also turns off the bounds on memory, which the counters would break
   endif()
   math(EXPR limit "1200 * ${time_factor}")
+  if(label STREQUAL "long")
+    math(EXPR limit "3 * ${limit}")  # most of these compute, and four of them share a core
+  endif()
   # Like python3 -m, but without the garbage collections that take a quarter of each start.
   # last_release and check_needs know these entries by the argument pytest.
   string(JOIN "\n" start "import gc, sys" "gc.disable()" "module = __import__(sys.argv.pop(1))" "gc.freeze()" "gc.enable()"

@@ -1,7 +1,6 @@
 bellhop_python_tests(broker EXCEPT slip_retry_waits)
 # Those wait for the broker's own timers, for minutes.
 bellhop_python_tests(long ONLY slip_retry_waits)
-set_tests_properties(long/slip_retry_waits PROPERTIES TIMEOUT 1800)
 # Some of them over TLS as well: the main paths, and where bytes are borrowed, split and held back. `test/run --tls` runs all.
 bellhop_python_tests(broker BELLHOP_TEST_TLS=1 VARIANT tls
   ONLY journey publish_bytes publish_confirms publish_ends consume_restore consume_streaming slip_pipeline)

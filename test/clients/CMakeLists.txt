@@ -69,14 +69,13 @@ bellhop_python_tests(clients ${places} EXCEPT spool_rounds defaults_by_release d
 bellhop_python_tests(long ${places} ONLY spool_rounds)
 bellhop_python_tests(long ${places} BELLHOP_TEST_FULL_SIZE=1 ONLY defaults http_clients worker_restarts)
 # It runs some 70 programs at once.
-set_tests_properties(long/defaults PROPERTIES RUN_SERIAL ON TIMEOUT 2400)
+set_tests_properties(long/defaults PROPERTIES RUN_SERIAL ON)
 # These hold losses against those of a direct connection, which needs a machine that does little else.
 bellhop_python_tests(long ${places} ONLY default_overruns generated_losses)
 bellhop_python_tests(long ${places} BELLHOP_TEST_RABBITMQ_ROOT=${PROJECT_SOURCE_DIR}/build/rabbitmq-4.3 ONLY steady_publishers)
 set_tests_properties(long/default_overruns long/generated_losses long/steady_publishers PROPERTIES RUN_SERIAL ON)
 bellhop_python_tests(upgrade ${places} ONLY defaults_by_release)
 set_tests_properties(upgrade/defaults_by_release PROPERTIES RUN_SERIAL ON TIMEOUT 5400)
-set_tests_properties(long/spool_rounds PROPERTIES TIMEOUT 2400)
 # With an upper bound on the delays, which holds only on a machine that does little else.
 bellhop_python_tests(long ${places} BELLHOP_TEST_TIMED=1 ONLY retries)
 set_tests_properties(long/retries PROPERTIES RUN_SERIAL ON)

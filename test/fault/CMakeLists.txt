@@ -8,8 +8,7 @@ bellhop_python_tests(long BELLHOP_TEST_FULL_SIZE=1 BELLHOP_TEST_CLIENTS_DIR=$<TA
 bellhop_python_tests(long BELLHOP_TEST_FULL_SIZE=1 ONLY tracked_runs)
 # With 10,000 runs.
 bellhop_python_tests(long BELLHOP_TEST_FULL_SIZE=1 ONLY pipeline_runs)
-set_tests_properties(long/pipeline_runs PROPERTIES TIMEOUT 2400)
 # Three nodes of RabbitMQ 4.3, whichever broker the other tests have. They need the machine to themselves.
 bellhop_python_tests(long BELLHOP_TEST_FULL_SIZE=1 BELLHOP_TEST_RABBITMQ_ROOT=${PROJECT_SOURCE_DIR}/build/rabbitmq-4.3
   ONLY cluster fleet)
-set_tests_properties(long/cluster long/fleet PROPERTIES TIMEOUT 2400 RUN_SERIAL ON)
+set_tests_properties(long/cluster long/fleet PROPERTIES RUN_SERIAL ON)
