@@ -29,6 +29,7 @@ WORKERS = {"pika": ["/usr/bin/python3", "-B", HERE / "retrying" / "worker.py"],
 IS_TIMED = os.environ.get("BELLHOP_TEST_TIMED") == "1"
 DELAYS = {"1s": 1, "200ms": 0.2, "5s": 5} if IS_TIMED else {"300ms": 0.3, "100ms": 0.1, "200ms": 0.2}
 BROKER_CLOCK_STEP_S = 0.002
+BATCH_WAIT_S = 10  # for an answer to the first retry of a batch, once a channel (docs/reference/workers.md, "Batches")
 
 BODIES = {"empty": b"", "small": b"hello bellhop", "like-a-claim": CLAIM + b"key", "frames": body_of(150_000),
           "claim": body_of(1_000_000)}
@@ -58,7 +59,7 @@ class Worker:
             print(json.dumps([*command, None, None][:3]), file=self.process.stdin)
         self.process.stdin.flush()
 
-    def take(self, words, attempt, delay_s=None):
+    def take(self, words, attempt, delay_s=None, held_s=0):
         """The deliveries of these messages by their ids, in the order of their tags."""
         settled_at = self.told_at
         self.tell(*[["take"]] * len(words))
@@ -71,7 +72,7 @@ class Worker:
             first_s, last_s = times[0] - settled_at, times[-1] - settled_at
             print(f"a delay of {delay_s} s took {first_s:.3f} to {last_s:.3f} s")
             assert first_s >= delay_s - BROKER_CLOCK_STEP_S
-            assert not IS_TIMED or last_s <= delay_s * 1.1 + 0.5
+            assert not IS_TIMED or max(first_s, last_s - held_s) <= delay_s * 1.1 + 0.5
         return taken
 
     def finish(self):
@@ -129,7 +130,7 @@ def test_messages_come_back_as_they_were_and_end_in_the_dlq_once(orders, daemon,
     assert_as_published(taken, orders, {})
     worker.tell(["nack multiple", max(each["tag"] for each in taken.values())])
 
-    taken = worker.take(BODIES, attempt=2, delay_s=first_s)
+    taken = worker.take(BODIES, attempt=2, delay_s=first_s, held_s=BATCH_WAIT_S)
     assert_as_published(taken, orders, {})
     tags = {word: each["tag"] for word, each in taken.items()}
     worker.tell(["reject", tags["empty"]], ["nack", tags["claim"]], ["nack", tags["frames"]],
