@@ -270,8 +270,9 @@ def test_a_message_whose_receiver_goes_before_the_answers_end_is_its_queues_agai
 
 def test_many_who_wait_are_served_in_turn(door, wires):
     door = door()
-    waiting = [wires(door) for _ in range(50)]
-    for number, wire in enumerate(waiting, 1):
+    waiting = []
+    for number in range(1, 51):
+        waiting.append(wire := wires(door))
         wire.send(request("POST", f"/v1/queues/{door.queue}/receive?wait={2**64 - 1}ms"))
         wait_until(lambda: waiters(door) == number, what="one more who waits")
     for number in range(50):
