@@ -11,6 +11,7 @@
 #include "daemon/log/assert.h"
 #include "daemon/os/process_limits.h"
 #include "daemon/os/socket_address.h"
+#include "daemon/wire/socket_state.h"
 
 namespace bellhop {
 namespace {
@@ -95,6 +96,7 @@ void Link::release_idle() {
   give_back_pages(buffer_.get(), capacity_);
   buffer_.reset();
   wide_ = {};
+  ahead_ = {};
   capacity_ = begin_ = end_ = 0;
   small_reads_ = 0;
 }
@@ -109,6 +111,11 @@ bool Link::widen() {
 // As large as the next frame or the last batch, or as small as the buffer usually needs to be.
 size_t Link::next_capacity() {
   const size_t left = end_ - begin_;
+  if (ahead_) {
+    if (left > wide_read_bytes) return std::max(capacity_, need_bytes_);
+    ahead_ = {};
+    return std::max(left + read_bytes, need_bytes_);
+  }
   if (need_bytes_ > read_bytes) {
     small_reads_ = 0;
     if (need_bytes_ <= wide_read_bytes / 3 && widen()) return wide_read_bytes;
@@ -129,12 +136,12 @@ size_t Link::next_capacity() {
 }
 
 // Moves what is left to the front.
-void Link::make_room() {
+void Link::make_room(size_t capacity) {
   const size_t left = end_ - begin_;
-  const size_t capacity = next_capacity();
   if (capacity != capacity_) {
     std::unique_ptr<uint8_t[]> larger(new uint8_t[capacity]);  // not zeroed
     if (left > 0) std::memcpy(larger.get(), buffer_.get() + begin_, left);
+    if (capacity_ > 2 * wide_read_bytes) give_back_pages(buffer_.get(), capacity_);
     buffer_ = std::move(larger);
     capacity_ = capacity;
   } else if (begin_ > 0 && left > 0) {
@@ -145,11 +152,11 @@ void Link::make_room() {
 }
 
 // Into the buffer's free end, as recv does.
-ssize_t Link::receive() {
-  if (tls_ != nullptr) return tls_->receive(fd_.get(), buffer_.get() + end_, capacity_ - end_);
+ssize_t Link::receive(size_t bytes_max) {
+  if (tls_ != nullptr) return tls_->receive(fd_.get(), buffer_.get() + end_, bytes_max);
   ssize_t received;
   do {
-    received = ::recv(fd_.get(), buffer_.get() + end_, capacity_ - end_, 0);
+    received = ::recv(fd_.get(), buffer_.get() + end_, bytes_max, 0);
   } while (received < 0 && errno == EINTR);
   return received;
 }
@@ -163,11 +170,11 @@ std::string Link::reason_of(const char* what) const {
 // One recv. False: nothing more to do for this event, because the link ended, closed or has nothing to read.
 // An end that follows a failed write is told by whoever called.
 bool Link::read_once(Handle* handle) {
-  make_room();
+  make_room(next_capacity());
   if (end_ == capacity_) {  // only in drain_then_end: otherwise a full buffer is not polled for
     return false;
   }
-  const ssize_t received = receive();
+  const ssize_t received = receive(capacity_ - end_);
   if (received > 0) {
     end_ += static_cast<size_t>(received);
     moved_bytes_ += static_cast<size_t>(received);
@@ -193,6 +200,7 @@ Buffer Link::peek_rest() const {
   int queued_bytes = 0;
   if (is_closed() || ioctl(fd(), FIONREAD, &queued_bytes) != 0) return {};
   Buffer rest;
+  rest.reserve(unread().size() + static_cast<size_t>(queued_bytes));
   put(rest, unread());
   const size_t read_size = rest.size();
   rest.resize(read_size + static_cast<size_t>(queued_bytes));
@@ -204,9 +212,32 @@ Buffer Link::peek_rest() const {
 
 bool Link::read_now() {
   if (is_closed()) return false;
-  make_room();
+  make_room(next_capacity());
+  return read_up_to(capacity_);
+}
+
+bool Link::read_ahead(Quota* quota) {
+  if (is_closed() || !has_bytes_to_read(fd())) return true;
+  // Linux reopens a closed window only when a sixteenth of the receive buffer is free, in whole packets.
+  const auto kernel_bytes = static_cast<size_t>(socket_option_of(fd(), SO_RCVBUF).value_or(0));
+  const size_t step_bytes = std::max(kernel_bytes / 16, wide_read_bytes) / 2 + read_bytes;
+  const size_t left = end_ - begin_, larger = left + 2 * step_bytes;
+  const bool needs_room = quota != nullptr && capacity_ - left < step_bytes;
+  if (QuotaShare share = needs_room ? QuotaShare(*quota, larger) : QuotaShare()) {
+    make_room(larger);
+    ahead_ = std::move(share);
+    wide_ = {};
+    was_busy_ = true;
+  } else {
+    make_room(capacity_);
+  }
+  read_up_to(step_bytes);
+  return !needs_room || capacity_ == larger;
+}
+
+bool Link::read_up_to(size_t bytes_max) {
   if (end_ == capacity_) return false;
-  const ssize_t received = receive();
+  const ssize_t received = receive(std::min(bytes_max, capacity_ - end_));
   if (received <= 0) return false;
   received_bytes_ += static_cast<size_t>(received);
   end_ += static_cast<size_t>(received);

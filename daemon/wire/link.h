@@ -88,6 +88,9 @@ class Link {
   // Reads once into unread(), with no callback. False: nothing came. Earlier views become invalid. It also
   // works after on_end, which does not wait until the owner has room for the peer's last bytes.
   bool read_now();
+  // Like read_now(), for a paused TCP link: two calls read enough to let the peer send again. The buffer
+  // grows within `quota`, which outlives the link; null allows no growth. False: the quota is used up.
+  bool read_ahead(Quota* quota);
   // A copy of unread() and of what the kernel holds behind it. Empty once closed. Precondition: no TLS.
   Buffer peek_rest() const;
   // All bytes that were ever put into unread().
@@ -135,8 +138,9 @@ class Link {
   bool has_room() const { return end_ - begin_ < capacity_ || need_bytes_ > capacity_ || capacity_ == 0; }
   bool widen();
   size_t next_capacity();
-  void make_room();
-  ssize_t receive();
+  void make_room(size_t capacity);
+  bool read_up_to(size_t bytes_max);
+  ssize_t receive(size_t bytes_max);
   ssize_t send();
   bool has_unsent() const;
   std::string reason_of(const char* what) const;
@@ -168,7 +172,7 @@ class Link {
   uint64_t moved_bytes_ = 0;  // in and out, since release_idle()
   bool was_busy_ = false;     // since its buffers were last freed
   Quota* wide_quota_ = nullptr;
-  QuotaShare wide_;
+  QuotaShare wide_, ahead_;  // for the buffer; at most one is held
   Outbox outbox_;
   uint64_t last_read_ms_ = 0, last_written_ms_ = 0;
 };

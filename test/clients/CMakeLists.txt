@@ -77,5 +77,5 @@ set_tests_properties(long/default_overruns long/generated_losses long/steady_pub
 bellhop_python_tests(upgrade ${places} ONLY defaults_by_release)
 set_tests_properties(upgrade/defaults_by_release PROPERTIES RUN_SERIAL ON TIMEOUT 5400)
 # With an upper bound on the delays, which holds only on a machine that does little else.
-bellhop_python_tests(long ${places} BELLHOP_TEST_TIMED=1 ONLY retries)
-set_tests_properties(long/retries PROPERTIES RUN_SERIAL ON)
+bellhop_python_tests(long ${places} BELLHOP_TEST_TIMED=1 ONLY retries read_ahead)
+set_tests_properties(long/retries long/read_ahead PROPERTIES RUN_SERIAL ON)

@@ -36,11 +36,9 @@ std::string_view client_name(Bytes properties) {
   return product;
 }
 
-// Celery uses py-amqp, or librabbitmq, which announces the C library inside it.
-bool is_library_of_celery(Bytes properties) {
+std::string_view client_library(Bytes properties) {
   const auto product = properties.size() < 4 ? std::nullopt : find_field(properties.subspan(4), "product");
-  const std::string_view name = product ? field_string(*product).value_or("") : "";
-  return name == "py-amqp" || name == "librabbitmq" || name == "rabbitmq-c";
+  return product ? field_string(*product).value_or("") : "";
 }
 
 bool has_capability(Bytes properties, std::string_view name) {
@@ -152,7 +150,10 @@ void Handshake::on_start_ok(const Frame& frame) {
   }
   StartOk& start_ok = decoded.value();
   state_.meter.set_client(client_name(start_ok.client_properties));
-  state_.may_be_celery = is_library_of_celery(start_ok.client_properties);
+  const std::string_view library = client_library(start_ok.client_properties);
+  is_py_amqp_ = library == "py-amqp";
+  // Celery uses py-amqp, or librabbitmq, which announces the C library inside it.
+  state_.may_be_celery = is_py_amqp_ || library == "librabbitmq" || library == "rabbitmq-c";
   SaslLogin login = login_of(start_ok.mechanism, start_ok.response);
   client_user_ = login.user;
   if (const auto checked = check_login(state_, tcp_, start_ok.mechanism, login); !checked)

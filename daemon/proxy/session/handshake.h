@@ -55,6 +55,7 @@ class Handshake {
   bool is_done() const { return step_ == Step::done; }
   // The client's own credentials went to the broker.
   bool passed_login_on() const { return passes_on_; }
+  bool is_py_amqp() const { return is_py_amqp_; }
   uint16_t client_heartbeat_s() const { return client_heartbeat_s_; }
   uint16_t broker_heartbeat_s() const { return broker_heartbeat_s_; }
   const std::string& vhost() const { return vhost_; }
@@ -98,6 +99,7 @@ class Handshake {
   bool challenged_ = false;  // connection.secure went down, secure-ok is awaited
   std::string mechanisms_;   // the broker's, with a blank between two; only if bellhop may log in itself
   bool passes_on_ = false;
+  bool is_py_amqp_ = false;
   std::string passed_mechanism_, passed_response_;  // no mechanism: the login took a challenge
   proto::Tune offered_;                             // to the client
   uint16_t broker_heartbeat_offer_s_ = 0;

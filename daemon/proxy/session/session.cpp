@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/log/trouble.h"
 #include "daemon/proxy/channel/dropped_publishes.h"
 #include "daemon/proxy/session/http_refusal.h"
 #include "daemon/wire/unix_socket.h"
@@ -95,6 +96,7 @@ void Session::tick() {
   if (upstream_->state() == Upstream::State::close_sent && !broker_heartbeat_.beat(*broker_, false, now_ms()))
     upstream_->drop();
   if (!lifecycle_.is_open()) return;
+  read_ahead();
   if (second_ != nullptr) second_->release_idle();
   lifecycle_.stop_consumers([this](StoppedConsumers which) {
     relay()->stop_consumers(which);
@@ -202,7 +204,9 @@ bool Session::run_client() {
   Link& link = *client_;
   while (client_may_advance()) {
     if (lifecycle_.is_relaying()) {
-      const size_t taken_bytes = relay()->on_whole_publishes(link.unread());
+      // What was read ahead enters the broker's outbox in batches, too.
+      const Bytes batch = link.unread().first(std::min(link.unread().size(), Link::wide_read_bytes));
+      const size_t taken_bytes = relay()->on_whole_publishes(batch);
       link.consume(taken_bytes);
       if (taken_bytes != 0) progress = true;
     }
@@ -409,6 +413,23 @@ void Session::decide_reading() {
   if (upstream_->is_open() || upstream_->state() == Upstream::State::close_sent)
     set_reading(*broker_, lifecycle_.is_opening() || broker_may_advance(), broker_heartbeat_);
   if (relay() != nullptr && relay()->is_yielding()) let_broker_speak();
+}
+
+// py-amqp sets TCP_USER_TIMEOUT to a second. If it cannot send for that long, its kernel ends the connection
+// and discards the publishes in its buffer. The broker's own back-pressure passes through, as it would
+// directly.
+void Session::read_ahead() {
+  static Quota memory{uint64_t{48} << 20};
+  constexpr uint64_t pause_ms = unread_client_check_ms * 3 / 4;  // other ticks may come in between
+  if (!is_tcp() || !lifecycle_.is_relaying() || !client_->is_paused() ||
+      !upstream_->handshake().is_py_amqp() || now_ms() < read_ahead_due_ms_)
+    return;
+  read_ahead_due_ms_ = now_ms() + pause_ms;
+  if (client_->read_ahead(is_backed_up(broker_) ? nullptr : &memory)) return;
+  tell_trouble("py-amqp unread", "",
+               "a py-amqp client is held back for too long, and may drop its connection with its last "
+               "publishes: use confirms, or set TCP_USER_TIMEOUT to 0 in its socket_settings",
+               lifecycle_.about());
 }
 
 }  // namespace bellhop

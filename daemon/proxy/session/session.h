@@ -64,6 +64,7 @@ class Session final : public SessionBase {
   bool is_client_backed_up() const;
   bool has_room_for_client() const;
   void decide_reading();
+  void read_ahead();
 
   std::unique_ptr<Upstream> upstream_;
   SpoolingUpstream* const spooling_;  // upstream_ if it spools, else null: for calls that are not virtual
@@ -71,6 +72,7 @@ class Session final : public SessionBase {
   std::unique_ptr<SecondLeg> second_;    // null until the first copy or park
   std::unique_ptr<SecondLeg> late_leg_;  // null until the session outlives its broker
   bool stalled_ = false;                 // a client frame waits for a limit
+  uint64_t read_ahead_due_ms_ = 0;
 };
 
 }  // namespace bellhop

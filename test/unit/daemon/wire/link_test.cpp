@@ -330,6 +330,45 @@ TEST_CASE("what has come already can be read without a round of the loop", "[lin
   REQUIRE(rig.loop.run_until([&] { return rig.owner.received == "AMQP"; }));
 }
 
+TEST_CASE("a paused link reads ahead within its quota, and gives that back", "[link]") {
+  Quota quota{2 << 20};
+  Rig rig;
+  rig.link->pause_reading();
+  REQUIRE(rig.link->read_ahead(&quota));
+  REQUIRE(quota.used_bytes() == 0);
+  std::string sent;
+  bool has_room = true;
+  while (rig.link->unread().size() == sent.size()) {
+    REQUIRE(sent.size() < quota.bytes_max());
+    const std::string more(50'000, static_cast<char>('a' + sent.size() % 23));
+    rig.peer_sends(more);
+    sent += more;
+    has_room = rig.link->read_ahead(&quota);
+  }
+  REQUIRE_FALSE(has_room);
+  REQUIRE(sent.size() > 2 * Link::wide_read_bytes);
+
+  // Room that the owner has made needs no quota.
+  rig.link->consume(60'000);
+  sent.erase(0, 60'000);
+  REQUIRE(rig.link->read_ahead(nullptr));
+  REQUIRE(rig.link->unread().size() == sent.size());
+
+  rig.peer_sends("end");
+  sent += "end";
+  rig.link->resume_reading();
+  REQUIRE(rig.loop.run_until([&] { return rig.owner.received == sent; }));
+
+  SECTION("at the next read") {
+    rig.link->read_now();
+  }
+  SECTION("when it is idle") {
+    rig.link->release_idle();
+    rig.link->release_idle();
+  }
+  REQUIRE(quota.used_bytes() == 0);
+}
+
 TEST_CASE("a link that was never started closes its descriptor too", "[link]") {
   SocketPair pair;
   Owner owner;
