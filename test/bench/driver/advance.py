@@ -20,7 +20,7 @@ PAYLOADS = ("read", "none")
 # By size: two ways to hop, and the least ratio of their rates.
 COMPARED = {"1 KiB": (("read", "direct", None), ("floor", "direct", None), ("read", "floor", None)),
             "1 MiB": (("read", "direct", 4), ("none", "direct", 25))}
-# Of 1 KiB against release 0.7.0: no slower, but for 4 % of noise.
+# Of 1 KiB against release 0.8.0: no slower, but for 4 % of noise.
 KEPT_RATE = 0.96
 PATIENCE_S = 60
 
@@ -180,6 +180,6 @@ def q4(bench):
                 ratio_line("Q4", f"unix, batching, {queue_type}", f"hops of {title}, {ours} / {theirs}",
                            *picked(results, RATE, ours, theirs), "/s", at_least)
             if title == "1 KiB":
-                line("Q4", f"unix, batching, {queue_type}", "hops of 1 KiB, read / release 0.7.0",
+                line("Q4", f"unix, batching, {queue_type}", "hops of 1 KiB, read / release 0.8.0",
                      "needs --against with that program", "target: no slower")
     hopping.stop()
