@@ -13,7 +13,7 @@ from support.old_programs import program_of
 from support.rabbitmq import PERMITS_TRANSIENT_QUEUES, TIME_FACTOR
 from support.s3 import S3rver
 
-RELEASES = {"0.6.0": "86fde854", "0.7.0": "e2a81e71"}
+RELEASES = {"0.6.0": "86fde854", "0.7.0": "e2a81e71", "0.8.0": "26df3c5e"}
 TABLE = {**EVENTS, **OVERRUNS}
 
 
