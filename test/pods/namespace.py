@@ -75,10 +75,13 @@ class Namespace:
         finally:
             self.node.guest.run(f"iptables -D {rule}")
 
+    def pod_states(self):
+        """Every state that any pod has had, the oldest first."""
+        return [json.loads(line)["object"] for line in self.changes.read_text().split("\n")[:-1]]
+
     def pods(self):
         """{uid: the last state} of every pod that there has been."""
-        pods = [json.loads(line)["object"] for line in self.changes.read_text().split("\n")[:-1]]
-        return {pod["metadata"]["uid"]: pod for pod in pods}
+        return {pod["metadata"]["uid"]: pod for pod in self.pod_states()}
 
     def pod(self, workload, other_than=None):
         """The workload's newest pod, once there is one."""
@@ -149,7 +152,11 @@ class Pod:
     def wait_restarted(self):
         """Until the kubelet has restarted a killed sidecar, and the services that lost their connection with it."""
         wait(lambda: all(each["restartCount"] and each["ready"] for each in statuses(self.state).values()), "restarts")
-        assert statuses(self.state)["bellhop"]["lastState"]["terminated"]["exitCode"] == 137
+        # The kubelet may have removed the dead container by now, and its exit code with it.
+        history = [statuses(pod).get("bellhop", {}) for pod in self.namespace.pod_states()
+                   if pod["metadata"]["uid"] == self.uid]
+        assert {status[key]["terminated"]["exitCode"] for status in history for key in ("state", "lastState")
+                if "terminated" in status.get(key, {})} == {137}
 
     def exit_codes(self):
         """{container: exit code}, once the pod has ended."""

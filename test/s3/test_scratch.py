@@ -153,7 +153,9 @@ def test_a_scratch_file_that_lost_what_it_had_completes_nothing(bellhop, broker,
 def test_a_service_that_is_slower_than_the_client_stops_the_client_and_not_the_disk(bellhop, broker, name, s3, tmp_path):
     with S3Proxy(s3.address) as proxy:
         proxy.rule = lambda request: Hang() if "partNumber=" in request.target else None
-        daemon = bellhop({"stores": {"archive": s3.store(endpoint=proxy.endpoint, probe=False)}}, env={"TMPDIR": str(tmp_path)})
+        # Unlike S3, s3rver is silent while it joins the parts, which takes long on a busy machine.
+        archive = s3.store(endpoint=proxy.endpoint, probe=False, timeout="5m")
+        daemon = bellhop({"stores": {"archive": archive}}, env={"TMPDIR": str(tmp_path)})
         side = Side(broker, name())
         up, other = publisher(daemon), publisher(daemon)
         body = body_of(300 * MIB)
