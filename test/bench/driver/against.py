@@ -8,10 +8,11 @@ import dataclasses
 import os
 from functools import partial
 
-from . import advance, amqp10, cloud, directories, lines, processes, whole_way
-from .client import CPU, RATE
+from . import advance, amqp10, buckets, cloud, directories, lines, processes, whole_way
+from .client import CPU, RATE, fresh_queue
 from .report import ratio_line
-from .services import bellhop_with_store
+from .services import Bellhop, Cluster4, bellhop_with_store
+from .slow_s3 import SlowS3
 
 
 def a1(bench):
@@ -32,6 +33,19 @@ def a2(bench):
 def c1(bench):
     store, bellhop = bellhop_with_store(bench)
     return directories.WORKS, lambda *job: {"publish": directories.publish_claims(bench, store, bellhop, *job)}
+
+
+def c3(bench):
+    bellhop, _ = buckets.start_with_bucket(bench, bytes_per_s=10_000_000)
+
+    def trial(queue_type, work):
+        messages = {"queue": fresh_queue(), "queue_type": queue_type, "cpu_of": bellhop.pid, **work}
+        ways = {"store": bench.client.publish(bellhop.unix, window=1, keep_queue=True, **messages),
+                "fetch": bench.client.run("consume", bellhop.unix, prefetch=1, **messages)}
+        # The client's rate has one decimal, too few for a message a second.
+        return {way: result | {RATE: work["count"] / result["seconds"]} for way, result in ways.items()}
+
+    return {"40 MiB": {"count": 1, "size": 40 << 20}}, trial
 
 
 def c6(bench):
@@ -59,12 +73,18 @@ def p2(bench):
         "consume": lines.consume_small(bench, bellhop.unix, kind, work["count"], bellhop.pid)}
 
 
+def p9(bench):
+    bellhop = Bellhop(bench.folder, bench.broker, bench.bellhop_binary, "stamp", "bellhop-s3", SlowS3(0.05).config)
+    return {"1 MiB": {"count": 100, "size": 1 << 20, "window": 100}}, lambda kind, work: {
+        "publish": bench.client.publish(bellhop.unix, cpu_of=bellhop.pid, queue_type=kind, **work)}
+
+
 def q4(bench):
     hopping = advance.Hopping(bench)
     return advance.HOPS, lambda *job: {"hops of": hopping.measure("read", *job)}
 
 
-TRIALS = {"A1": a1, "A2": a2, "C1": c1, "C6": c6, "E1": e1, "P1": p1, "P2": p2, "Q4": q4}
+TRIALS = {"A1": a1, "A2": a2, "C1": c1, "C3": c3, "C6": c6, "E1": e1, "N1": e1, "P1": p1, "P2": p2, "P9": p9, "Q4": q4}
 COMPARABLE = [*TRIALS, "C10"]
 
 
@@ -72,6 +92,8 @@ def against(bench, identity, others):
     if identity == "C10":
         return cloud.c10(bench, others)
     with processes.scope():
+        if identity == "N1":
+            bench = dataclasses.replace(bench, broker=Cluster4(), sizes=["1MiB"], queue_types=["quorum"])
         works, trials = zip(*(TRIALS[identity](dataclasses.replace(bench, bellhop_binary=program))
                               for program in (bench.bellhop_binary, *others)))
         for queue_type in bench.queue_types:

@@ -8,7 +8,7 @@ from .client import Client, fresh_queue
 from .services import Bellhop, Broker, HAProxy
 
 QUEUE_TYPES = ("classic", "quorum")
-SIZES = ("1KiB", "16KiB", "64KiB", "256KiB", "1MiB", "10MiB")
+SIZES = ("1KiB", "16KiB", "64KiB", "256KiB", "1MiB", "10MiB", "40MiB")
 
 
 @dataclasses.dataclass

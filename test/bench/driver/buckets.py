@@ -8,6 +8,7 @@ import os
 import shutil
 import subprocess
 import sys
+import tempfile
 from statistics import median
 
 from . import processes
@@ -39,7 +40,7 @@ class Bucket:
     sdk_name = script = None
 
     def __init__(self, folder, bytes_per_s, delay_s):
-        self.folder = os.path.join(folder, "bucket")
+        self.folder = tempfile.mkdtemp(prefix="bucket-", dir=folder)
         os.makedirs(os.path.join(self.folder, "data"))
         self.server_port, self.port = processes.free_ports(2)
         # Nothing of the user's environment: no credentials, profiles or proxies.
@@ -116,11 +117,15 @@ class Azurite(Bucket):
                 f"key: '{self.key}'")
 
 
-@contextlib.contextmanager
-def bellhop_with_bucket(bench, bytes_per_s=0, delay_s=0, kind=Minio):
+def start_with_bucket(bench, bytes_per_s=0, delay_s=0, kind=Minio):
     bucket = kind(bench.folder, bytes_per_s, delay_s)
     extra = f"stores:\n  claims: {{ {bucket.store_keys()}, probe: false }}\nclaim_check: {{ store: claims }}\n"
-    bellhop = Bellhop(bench.folder, bench.broker, bench.bellhop_binary, "stamp", "bellhop-bucket", extra)
+    return Bellhop(bench.folder, bench.broker, bench.bellhop_binary, "stamp", "bellhop-bucket", extra), bucket
+
+
+@contextlib.contextmanager
+def bellhop_with_bucket(bench, **link):
+    bellhop, bucket = start_with_bucket(bench, **link)
     yield bellhop, bucket
     bellhop.stop()
     bucket.stop()

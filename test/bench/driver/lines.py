@@ -204,9 +204,7 @@ def p9(bench):
     if not bench.bellhop_binary:
         return
     slow = SlowS3(0.05)
-    extra = (f"stores:\n  claims: {{ type: s3, endpoint: '{slow.endpoint}', bucket: bench, access_key: k, secret_key: s, probe: false }}\n"
-             "claim_check: { store: claims }\n")
-    bellhop = Bellhop(bench.folder, bench.broker, bench.bellhop_binary, "stamp", "bellhop-s3", extra)
+    bellhop = Bellhop(bench.folder, bench.broker, bench.bellhop_binary, "stamp", "bellhop-s3", slow.config)
 
     def publish(window):
         return lambda: 100 / bench.client.publish(bellhop.unix, count=100, size=MIB, window=window)["messages_per_s"]

@@ -42,6 +42,8 @@ class SlowS3(socketserver.ThreadingTCPServer):
         super().__init__(("127.0.0.1", 0), _Handler)
         self.answer_after_s = answer_after_s
         self.endpoint = f"http://127.0.0.1:{self.server_address[1]}"
+        self.config = (f"stores:\n  claims: {{ type: s3, endpoint: '{self.endpoint}', bucket: bench, access_key: k, "
+                       "secret_key: s, probe: false }\nclaim_check: { store: claims }\n")
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def stop(self):
