@@ -70,20 +70,20 @@ def store_restart(trial):
     trial.catch_up(services)
 
 
-def broker_restart(trial):
+def broker_restart(trial, down_s=3):
     services = trial.start(Publisher, Worker)
-    restart_broker(trial, services, trial.rabbit.shutdown)
+    restart_broker(trial, services, trial.rabbit.shutdown, down_s)
     trial.give(services)
     trial.catch_up(services)
 
 
-def restart_broker(trial, services, stop):
+def restart_broker(trial, services, stop, down_s=3):
     """The handlers go on, and the publishers publish, while the broker is down."""
     with contextlib.ExitStack() as outage:
         with blocked(trial, only(Worker, services)):
             outage.enter_context(trial.broker_down(stop))
         trial.give(only(Publisher, services))
-        trial.run(3)
+        trial.run(down_s)
     trial.catch_up(services)
 
 

@@ -3,8 +3,10 @@
 All ways meet each event together, with the real waits. README.md describes the events and the exceptions.
 """
 
+import functools
+
 import pytest
-from default_events import EVENTS
+from default_events import EVENTS, broker_restart
 from default_overruns import OVERRUNS
 from default_services import LIBRARIES
 from default_trial import Trial
@@ -15,6 +17,9 @@ from support.s3 import S3rver
 
 RELEASES = {"0.6.0": "86fde854", "0.7.0": "e2a81e71", "0.8.0": "26df3c5e"}
 TABLE = {**EVENTS, **OVERRUNS}
+# Through a sidecar, a Celery process gives up its first publish after 4 s, and a later one after 17 s. If the broker
+# returned in between, the loss would depend on which of the pool's processes had published before.
+TABLE["broker"] = TABLE["broker"]._replace(play=functools.partial(broker_restart, down_s=20))
 
 
 @pytest.fixture(scope="module")
