@@ -124,8 +124,8 @@ def start_with_bucket(bench, bytes_per_s=0, delay_s=0, kind=Minio):
 
 
 @contextlib.contextmanager
-def bellhop_with_bucket(bench, **link):
-    bellhop, bucket = start_with_bucket(bench, **link)
+def bellhop_with_bucket(bench, **options):
+    bellhop, bucket = start_with_bucket(bench, **options)
     yield bellhop, bucket
     bellhop.stop()
     bucket.stop()
