@@ -9,6 +9,7 @@
 #include "daemon/pipeline/park.h"
 #include "daemon/pipeline/sent_time.h"
 #include "daemon/pipeline/undo.h"
+#include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
 #include "proto/text.h"
 
