@@ -81,7 +81,9 @@ def test_a_folder_is_imported_as_the_base_and_goes_again(host, tmp_path, program
 
 
 def test_a_base_goes_also_when_the_build_fails(host, tmp_path):
-    done = host(docker='if [ "$1" = build ]; then exit 7; fi; if [ "$1" = import ]; then cat >/dev/null; fi')("--base", str(tmp_path))
+    base = tmp_path / "debian"
+    base.mkdir()
+    done = host(docker='if [ "$1" = build ]; then exit 7; fi; if [ "$1" = import ]; then cat >/dev/null; fi')("--base", str(base))
     assert done.returncode == 7
     assert re.match(r"docker rmi localhost/bellhop-build-base:\d+$", done.notes[-1])
     assert "Built" not in done.stdout
