@@ -19,7 +19,8 @@ RELEASES = {"0.6.0": "86fde854", "0.7.0": "e2a81e71", "0.8.0": "26df3c5e"}
 TABLE = {**EVENTS, **OVERRUNS}
 # Through a sidecar, a Celery process gives up its first publish after 4 s, and a later one after 17 s. If the broker
 # returned in between, the loss would depend on which of the pool's processes had published before.
-TABLE["broker"] = TABLE["broker"]._replace(play=functools.partial(broker_restart, down_s=20))
+TABLE["broker"] = EVENTS["broker"]._replace(libraries=("python-pika", "python-aio-pika", "node-amqplib"))
+TABLE["broker, 20 s"] = EVENTS["broker"]._replace(play=functools.partial(broker_restart, down_s=20))
 
 
 @pytest.fixture(scope="module")
