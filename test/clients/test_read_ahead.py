@@ -11,6 +11,7 @@ from steady_trial import Bucket
 from support import amqp
 from support.claims import Consumer, Side, body_of
 from support.fallback import assert_bodies
+from support.proxy import Proxy
 from support.publishing import MIB
 from support.rabbitmq import free_port, wait_until
 
@@ -31,6 +32,7 @@ class Flood:
     """Publishes as much as its socket takes, without blocking."""
 
     def __init__(self, daemon, product):
+        self.daemon = daemon
         self.client = amqp.connect(daemon.tcp, client_properties={"product": product})
         self.frames = b"".join(self.client.channel().publish_frames("", "nobody", body_of(100_000)))
         self.client.sock.setblocking(False)
@@ -52,21 +54,40 @@ class Flood:
         return self.sent - int(wait_until(queues, what="bellhop's socket")[0].split(":")[1], 16)
 
 
+@contextlib.contextmanager
+def flooded_until_warning(daemon, *floods):
+    def is_at_the_bound():
+        for flood in floods:
+            flood.send()
+        return WARNING in daemon.log
+
+    wait_until(is_at_the_bound, 120, "the warning")
+    yield
+    for each in {flood.daemon for flood in floods}:
+        each.kill()
+    for flood in floods:
+        flood.client.abort()
+
+
 def test_only_py_amqp_is_read_ahead_and_the_bound_is_logged(start):
     (_, ahead), (_, plain) = start(600, timeout="5m"), start(600, timeout="5m")
     py_amqp, other = Flood(ahead, "py-amqp"), Flood(plain, "rabbitmq-c")
+    with flooded_until_warning(ahead, py_amqp, other):
+        assert 14 * MIB < py_amqp.taken_by_bellhop() - other.taken_by_bellhop() < 28 * MIB
+        assert WARNING not in plain.log
 
-    def is_at_the_bound():
-        py_amqp.send()
-        other.send()
-        return WARNING in ahead.log
 
-    wait_until(is_at_the_bound, 120, "the warning")
-    assert 14 * MIB < py_amqp.taken_by_bellhop() - other.taken_by_bellhop() < 28 * MIB
-    assert WARNING not in plain.log
-    for flood, daemon in ((py_amqp, ahead), (other, plain)):
-        daemon.kill()
-        flood.client.abort()
+def test_the_brokers_back_pressure_reaches_py_amqp(start, bellhop, rabbit):
+    """A client behind a slow store shows how long reading ahead would take to reach its bound."""
+    _, ahead = start(600, timeout="5m")
+    with Proxy(rabbit.upstream) as wire:
+        stalled = bellhop({"listen": [{"unix": "{socket}"}, {"tcp": f"127.0.0.1:{free_port()}"}],
+                           "broker": {"url": f"amqp://{wire.address}"}, "claim_check": {"threshold": "1MiB"}})
+        py_amqp, other = Flood(stalled, "py-amqp"), Flood(stalled, "rabbitmq-c")
+        wire.stall("up")
+        with flooded_until_warning(ahead, py_amqp, other, Flood(ahead, "py-amqp")):
+            assert py_amqp.taken_by_bellhop() - other.taken_by_bellhop() < 8 * MIB
+            assert WARNING not in stalled.log
 
 
 # The real library leaves bellhop a second for each read, which takes a machine that does little else.
