@@ -51,7 +51,7 @@ set(BELLHOP_CORE_TESTS "flow/.*" "broker/(journey|http_hostile|reload.*|publish_
   "broker/slip_(resends|failure_copies|unawaited_hops)" "fault/(broker_lost|client_dies|client_leaves|drain.*)"
   "fault/(no_ack_backlog|late_publishes)" "amqp10/(.*_drains|bad_input)" "s3/(drain|failed_waits|hostile)")
 
-# What the address sanitizer also runs once a week. These have the label extended too.
+# What the address sanitizer also runs in .ci/weekly. These have the label extended too.
 set(BELLHOP_EXTENDED_TESTS
   "broker/(check_broker|explain|peek|looks.*|replay|where|selectors|park_.*|slip_.*|step_queue|fleet_.*)"
   "broker/(publish_(bytes|confirms|order|returns|routes|stamp|tx)|consume_(restore|no_ack|transactions))"

@@ -71,6 +71,13 @@ def test_only_the_full_set_installs_the_linters_of_debian_12():
     assert {"clang-format-14", "clang-tidy-14"} <= full - plain
 
 
+@pytest.mark.parametrize("arguments, package", [
+    ("s3", "python3-yaml"), ("fault", "python3-yaml"), ("broker", "python3-jsonschema"), ("extended", "chromium"),
+    ("-k broker/selectors", "chromium")])
+def test_a_part_of_the_suite_installs_its_packages_itself(arguments, package):
+    assert package in run("--packages", *arguments.split()).stdout.split()
+
+
 @pytest.mark.parametrize("arguments, says", [
     (["--except"], "takes a label"), (["--except", "quik"], "unknown label quik"), (["ful"], "allowed: full all quick"),
     (["-k", "journey", "--except", "quick"], "-k takes no labels"), (["--skipped", "s3"], "takes no labels")])
