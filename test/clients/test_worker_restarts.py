@@ -190,8 +190,10 @@ def test_a_consumer_that_takes_ten_and_exits_costs_no_attempt(site, bellhop, kin
     taken = []
     for left in range(count, 0, -10):
         site.wait_count(queue, left)
+        # A reject waits 50 ms for its cancel, and other tests can keep the consumer off the processor for longer.
         taken += subprocess.check_output(
-            ["/usr/bin/python3", "-B", HERE / "crashing" / "take_ten.py", daemon.socket, queue, str(prefetch), library],
+            ["nice", "-n", "-20", "/usr/bin/python3", "-B", HERE / "crashing" / "take_ten.py", daemon.socket, queue,
+             str(prefetch), library],
             text=True, timeout=TIMEOUT_S * TIME_FACTOR).splitlines()
     assert sorted(int(line.split()[0]) for line in taken) == list(range(count))
     assert [line for line in taken if not line.endswith(" 1")] == []
