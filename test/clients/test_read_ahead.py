@@ -61,12 +61,14 @@ def flooded_until_warning(daemon, *floods):
             flood.send()
         return WARNING in daemon.log
 
-    wait_until(is_at_the_bound, 120, "the warning")
-    yield
-    for each in {flood.daemon for flood in floods}:
-        each.kill()
-    for flood in floods:
-        flood.client.abort()
+    try:
+        wait_until(is_at_the_bound, 120, "the warning")
+        yield
+    finally:
+        for each in {flood.daemon for flood in floods}:
+            each.kill()
+        for flood in floods:
+            flood.client.abort()
 
 
 def test_only_py_amqp_is_read_ahead_and_the_bound_is_logged(start):
