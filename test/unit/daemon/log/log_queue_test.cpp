@@ -83,7 +83,9 @@ TEST_CASE("a log that nobody reads blocks nobody, and says what was dropped when
 
   std::string text;
   const auto deadline = std::chrono::steady_clock::now() + 20s;
-  while (told_in(text) < dropped && std::chrono::steady_clock::now() < deadline) text += pipe.read_some();
+  // If the queue's thread began late, more lines follow the count than the pipe takes.
+  while (!queue->finish(1ms) && std::chrono::steady_clock::now() < deadline) text += pipe.read_some();
+  text += pipe.read_some();
   REQUIRE(told_in(text) == dropped);
   // It stands where they would have been, and is told once.
   logger.warn("the last line");
