@@ -1,5 +1,5 @@
-# What somebody should look at, for Prometheus. `promtool check rules` and rules_test.yaml check it. Every alert names the
-# chapter that says what to do. severity: page wakes somebody, ticket can wait until the morning.
+# What somebody should look at, for Prometheus. `promtool check rules` and rules_test.yaml check it. Every alert names a
+# section of its own that says what to do. severity: page wakes somebody, ticket can wait until the morning.
 #
 # The rules need no labels of your own. Most alerts are for one bellhop: `instance` (and `pod`, if scraping sets it).
 #
@@ -8,6 +8,19 @@
 groups:
   - name: bellhop
     rules:
+      - alert: BellhopUnreachable
+        # A target is a sidecar if it has answered as one in the last day. The job's name also finds one that never has:
+        # it is `bellhop` in the manual, and `NAMESPACE/bellhop` with deploy/kubernetes/podmonitor.yaml.
+        expr: >-
+          up{job=~"(.*/)?bellhop"} == 0
+          or (up == 0 and on (instance, job) last_over_time(bellhop_build_info[1d]))
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: "Prometheus cannot scrape bellhop at {{ $labels.instance }}"
+          description: "If bellhop is down, its service cannot reach the broker. Otherwise check admin.tcp and the network,
+            because this sidecar's other alerts cannot fire meanwhile."
+          runbook: docs/troubleshooting.md#prometheus-cannot-scrape-a-sidecar
       - alert: BellhopBrokerDown
         expr: bellhop_broker_up == 0
         for: 2m
@@ -16,7 +29,7 @@ groups:
           summary: "bellhop at {{ $labels.instance }} reaches no broker"
           description: "For two minutes no broker has been reached. Clients wait in their handshake and are then cut off.
             Look at the broker first, then at the log's lines `session gets no broker` and `broker refuses bellhop's login`."
-          runbook: docs/troubleshooting.md#troubleshooting
+          runbook: docs/failures.md#the-broker-is-down
       - alert: BellhopLockedOut
         expr: bellhop_broker_locked_out == 1 and bellhop_broker_up == 1
         for: 2m
@@ -25,15 +38,15 @@ groups:
           summary: "bellhop at {{ $labels.instance }} gets no new connections to the broker"
           description: "Old connections still work, but new clients are refused. `bellhop status` has the cause, such as an
             expired certificate or a changed password."
-          runbook: docs/troubleshooting.md#troubleshooting
+          runbook: docs/failures.md#the-broker-refuses-new-connections
       - alert: BellhopBrokerBlocks
         expr: bellhop_broker_blocked > 0
         for: 5m
         labels: { severity: page }
         annotations:
           summary: "The broker takes no publishes from {{ $value }} connections of bellhop at {{ $labels.instance }}"
-          description: "The broker has a memory or disk alarm. Free memory or disk there; publishing goes on by itself."
-          runbook: docs/troubleshooting.md#troubleshooting
+          description: "The broker has a memory or disk alarm. Free memory or disk there; publishing then continues."
+          runbook: docs/failures.md#the-broker-has-an-alarm
       - alert: BellhopStoreFails
         expr: increase(bellhop_offloads_total{result="failed"}[10m]) > 0
           or ignoring (result) increase(bellhop_inline_fallbacks_total[10m]) > 0
@@ -42,17 +55,17 @@ groups:
         annotations:
           summary: "Store {{ $labels.store }} takes no payloads from bellhop at {{ $labels.instance }}"
           description: "Publishes with large bodies are nacked, or go through the broker with inline_fallback. The log
-            says why: mount the store, free its disk, mend its network or credentials."
-          runbook: docs/troubleshooting.md#troubleshooting
+            says why: mount the store, free its disk, or repair its network or credentials."
+          runbook: docs/failures.md#the-store-cannot-be-written
       - alert: BellhopStoreUnavailable
         expr: increase(bellhop_restores_total{result="unavailable"}[10m]) > 0
         for: 5m
         labels: { severity: page }
         annotations:
           summary: "bellhop at {{ $labels.instance }} cannot read from store {{ $labels.store }}"
-          description: "Deliveries wait for the store, and are parked after consume.hold_max. Mend the store before that:
-            they then go on by themselves."
-          runbook: docs/troubleshooting.md#troubleshooting
+          description: "Deliveries wait for the store, and are parked after consume.hold_max. Repair the store before that,
+            and they continue by themselves."
+          runbook: docs/failures.md#the-store-cannot-be-read
       - alert: BellhopHolds
         expr: bellhop_held_deliveries > 0
         for: 2m
@@ -61,7 +74,7 @@ groups:
           summary: "{{ $value }} deliveries wait at bellhop at {{ $labels.instance }}"
           description: "Their store cannot be read, no identity opens them, or the configuration lacks their step: the log's
             line `delivery held` says which. They are parked after consume.hold_max."
-          runbook: docs/troubleshooting.md#troubleshooting
+          runbook: docs/troubleshooting.md#deliveries-are-held
       - alert: BellhopWaits
         # BellhopHolds has the deliveries. The range bridges the gap after consume.hold_max has requeued a retry.
         expr: max_over_time(bellhop_held_messages{kind!="delivery"}[1m]) > 0
@@ -86,7 +99,7 @@ groups:
         annotations:
           summary: "bellhop at {{ $labels.instance }} refuses connections at limits.{{ $labels.limit }}"
           description: "Raise that limit and reload, or find the client that leaks connections: `bellhop status` lists them."
-          runbook: docs/install.md#sizing
+          runbook: docs/failures.md#the-sidecar-has-too-many-connections
       - alert: BellhopRunsEndEarly
         # An undo is a pipeline's own answer to a failure, and leaves nothing behind at its step.
         expr: increase(bellhop_runs_ended_early_total{reason=~"kept|rejected|acknowledged"}[10m]) > 0
@@ -95,7 +108,7 @@ groups:
           summary: "Runs left their route before its end at bellhop at {{ $labels.instance }}: {{ $labels.reason }}"
           description: "kept: they are in <queue>.dlq or <queue>.parked. rejected: the queue's dead-letter exchange has them, if
             there is one. acknowledged: a worker sent no hop, so its step may need `advance: ack`. The log names the step."
-          runbook: docs/troubleshooting.md#a-message-is-missing
+          runbook: docs/troubleshooting.md#a-run-ends-early
       - alert: BellhopClaimsAge
         # Subtracting first keeps rounding errors from firing it.
         expr: increase((bellhop_claim_age_ratio_count - ignoring (le) bellhop_claim_age_ratio_bucket{le="0.5"})[10m:1m]) > 0
@@ -124,9 +137,9 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "bellhop at {{ $labels.instance }} parked messages: {{ $labels.reason }}"
-          description: "They are in the queue <queue>.parked, with the reason in a header. `bellhop peek` shows them; mend the
+          description: "They are in the queue <queue>.parked, with the reason in a header. `bellhop peek` shows them; fix the
             cause, then `bellhop replay` sends them back."
-          runbook: docs/troubleshooting.md#troubleshooting
+          runbook: docs/troubleshooting.md#parked-messages
       - alert: BellhopKeepsMessages
         # It needs RabbitMQ's own metrics for each queue. Narrow both patterns if other teams use these suffixes.
         expr: >-
@@ -136,8 +149,8 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "Queue {{ $labels.queue }} in virtual host {{ $labels.vhost }} holds failed messages: {{ $value }}"
-          description: "`bellhop peek` shows why. Mend the cause, then run `bellhop replay` or `bellhop discard`."
-          runbook: docs/commands.md#failed-messages
+          description: "`bellhop peek` shows why. Fix the cause, then run `bellhop replay` or `bellhop discard`."
+          runbook: docs/on-call.md#count-the-reasons
       - alert: BellhopRetriesExhausted
         # After the last attempt a message is dead-lettered, or starts an undo.
         expr: >-
@@ -150,8 +163,8 @@ groups:
         annotations:
           summary: "Messages used up their retries at step {{ $labels.step }} of {{ $labels.pipeline }}"
           description: "They are in <queue>.dlq, or their runs are undone and end in <pipeline>.failed. `bellhop status`
-            names the queue and `bellhop peek` the last reason; mend the cause, then run `bellhop replay`."
-          runbook: docs/commands.md#failed-messages
+            names the queue and `bellhop peek` the last reason; fix the cause, then run `bellhop replay`."
+          runbook: docs/on-call.md#replay-a-group
       - alert: BellhopWorkersFail
         expr: >-
           increase(bellhop_retries_total{reason=~"worker lost|timeout"}[10m]) > 0
@@ -163,7 +176,7 @@ groups:
           summary: "Workers of step {{ $labels.step }} of {{ $labels.pipeline }} crash or hang: {{ $labels.reason }}"
           description: "A message ended its worker twice, or was not settled within its `timeout`, and is retried. bellhop's
             log names the queue, and the worker's log should have the cause."
-          runbook: docs/troubleshooting.md#troubleshooting
+          runbook: docs/failures.md#a-worker-fails-crashes-or-hangs
       - alert: BellhopEventsDropped
         expr: increase(bellhop_run_events_total{result="dropped"}[10m]) > 0
         labels: { severity: ticket }
@@ -171,7 +184,7 @@ groups:
           summary: "bellhop at {{ $labels.instance }} dropped events of tracked runs"
           description: "The runs go on, but their histories have gaps. The log says why the stream bellhop.runs did not take
             them: mostly a missing permission, an alarm, or a broker that was away."
-          runbook: docs/pipelines.md#tracking-runs
+          runbook: docs/troubleshooting.md#a-runs-history-has-gaps
       - alert: BellhopPublishesFail
         expr: >-
           increase(bellhop_publishes_total{outcome=~"nacked|refused"}[10m]) > 0
@@ -184,7 +197,7 @@ groups:
           summary: "Publishes on route {{ $labels.route }} are {{ $labels.outcome }} at bellhop at {{ $labels.instance }}"
           description: "refused: by bellhop, and the log's line `publish refused` says why. nacked: by the broker, for example
             because a queue is full."
-          runbook: docs/troubleshooting.md#what-clients-see-when-something-fails
+          runbook: docs/troubleshooting.md#publishes-are-nacked
       - alert: BellhopHopsFail
         expr: >-
           increase(bellhop_hops_total{outcome=~"returned|refused"}[10m]) > 0
@@ -197,21 +210,21 @@ groups:
           summary: "Results of step {{ $labels.step }} of {{ $labels.pipeline }} do not reach the next step"
           description: "The input goes back to its worker. Mostly the next step's queue does not exist: `bellhop check --broker`
             says what is missing, the log's line `hop failed` which message it was."
-          runbook: docs/troubleshooting.md#what-clients-see-when-something-fails
+          runbook: docs/troubleshooting.md#a-hop-is-nacked
       - alert: BellhopSpoolWaits
         expr: bellhop_spool_oldest_seconds > 600
         labels: { severity: page }
         annotations:
           summary: "Messages wait in the spool of bellhop at {{ $labels.instance }}"
           description: "For ten minutes they have been on one disk only. The log says why the broker does not get them."
-          runbook: docs/spool.md#forwarding
+          runbook: docs/spool.md#monitoring
       - alert: BellhopSpoolFills
         expr: bellhop_spool_bytes > 0.75 * bellhop_spool_max_bytes
         labels: { severity: page }
         annotations:
           summary: "The spool of bellhop at {{ $labels.instance }} is three quarters full"
-          description: "At 90 % publishers are blocked. Mend the broker, or raise spool.max_bytes and reload."
-          runbook: docs/spool.md#monitoring
+          description: "At 90 % publishers are blocked. Repair the broker, or raise spool.max_bytes and reload."
+          runbook: docs/troubleshooting.md#the-spool-fills-up
       - alert: BellhopSpoolFails
         expr: bellhop_spool_failing > 0 or bellhop_spool_damaged_files > 0
         for: 1m
@@ -225,15 +238,15 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $value }} messages are set aside at bellhop at {{ $labels.instance }}"
-          description: "`bellhop spool list --set-aside` says why. Mend the cause, then run `bellhop spool retry`."
-          runbook: docs/spool.md#commands
+          description: "`bellhop spool list --set-aside` says why. Fix the cause, then run `bellhop spool retry`."
+          runbook: docs/spool.md#set-aside-messages
       - alert: BellhopNotReloaded
         expr: bellhop_config_last_reload_successful == 0
         for: 2m
         labels: { severity: ticket }
         annotations:
-          summary: "bellhop at {{ $labels.instance }} did not take its changed configuration"
-          description: "The configuration before is still in use. `bellhop reload` prints what is wrong and where. bellhop
+          summary: "bellhop at {{ $labels.instance }} could not load its changed configuration"
+          description: "The old configuration is still in use. `bellhop reload` prints what is wrong and where. bellhop
             would not start with the file as it is."
           runbook: docs/operations.md#reloading
       - alert: BellhopPipelinesDiffer
@@ -252,9 +265,9 @@ groups:
         labels: { severity: page }
         annotations:
           summary: "bellhop at {{ $labels.instance }} was started {{ $value }} times in half an hour"
-          description: "Every start cuts its clients off. The log's last lines before each start say why it ended; without any
-            the kernel ended it, for want of memory."
-          runbook: docs/install.md#sizing
+          description: "Every start cuts its clients off. The log's last lines before each start say why it ended. If they
+            do not, the kernel probably killed it for lack of memory."
+          runbook: docs/troubleshooting.md#a-sidecar-keeps-restarting
       - alert: BellhopMemory
         # 80 % of the limit in deploy/kubernetes/component/sidecar.yaml (512Mi). Change both together.
         expr: process_resident_memory_bytes > 0.8 * 512 * 1024 * 1024 and on (instance, job) bellhop_build_info
@@ -271,8 +284,8 @@ groups:
         annotations:
           summary: "bellhop at {{ $labels.instance }} has {{ $value | humanize1024 }}B in scratch files"
           description: "Deliveries wait for a store, or an S3 store is slow. At 4 GiB bellhop reads no more from the broker, or
-            nacks uploads. Mend the store; set a prefetch; see that TMPDIR has room."
-          runbook: docs/install.md#sizing
+            nacks uploads. Repair the store; set a prefetch; see that TMPDIR has room."
+          runbook: docs/troubleshooting.md#scratch-files-grow
       - alert: BellhopLogLost
         expr: increase(bellhop_log_lines_dropped_total[10m]) > 0
         labels: { severity: ticket }

@@ -6,6 +6,7 @@ tests:
   - name: a bellhop that is well raises nothing
     interval: 30s
     input_series:
+      - { series: 'up{instance="a", job="bellhop"}', values: "1x10 0x3 1x70" } # down during its restart
       - { series: 'bellhop_build_info{instance="a", job="bellhop"}', values: "1x80" }
       - { series: 'bellhop_broker_up{instance="a", job="bellhop"}', values: "1x80" }
       - { series: 'bellhop_broker_blocked{instance="a", job="bellhop"}', values: "0x80" }
@@ -39,6 +40,26 @@ tests:
     promql_expr_test:
       - { expr: ALERTS, eval_time: 5m, exp_samples: [] }
       - { expr: ALERTS, eval_time: 40m, exp_samples: [] }
+
+  - name: BellhopUnreachable, in five minutes, for sidecars and no other target
+    interval: 30s
+    input_series:
+      - { series: 'up{instance="died", job="pods"}', values: "1x4 0x60" }
+      - { series: 'bellhop_build_info{instance="died", job="pods"}', values: "1x4 stale" }
+      - { series: 'up{instance="never", job="bellhop"}', values: "_x5 0x60" }
+      - { series: 'up{instance="never", job="shop/bellhop"}', values: "_x5 0x60" }
+      - { series: 'up{instance="other", job="pods"}', values: "0x60" }
+      - { series: 'up{instance="removed", job="bellhop"}', values: "1x4 0x2 stale" }
+      - { series: 'bellhop_build_info{instance="removed", job="bellhop"}', values: "1x4 stale" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 7m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 8m
+        exp_samples: &unreachable
+          - { labels: 'ALERTS{alertname="BellhopUnreachable", alertstate="firing", instance="died", job="pods", severity="page"}', value: 1 }
+          - { labels: 'ALERTS{alertname="BellhopUnreachable", alertstate="firing", instance="never", job="bellhop", severity="page"}', value: 1 }
+          - { labels: 'ALERTS{alertname="BellhopUnreachable", alertstate="firing", instance="never", job="shop/bellhop", severity="page"}', value: 1 }
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 30m, exp_samples: *unreachable }
 
   - name: BellhopBrokerDown, in two minutes
     interval: 30s
@@ -230,9 +251,9 @@ tests:
           - exp_labels: { severity: ticket, instance: a, reason: missing }
             exp_annotations:
               summary: "bellhop at a parked messages: missing"
-              description: "They are in the queue <queue>.parked, with the reason in a header. `bellhop peek` shows them; mend the
+              description: "They are in the queue <queue>.parked, with the reason in a header. `bellhop peek` shows them; fix the
                 cause, then `bellhop replay` sends them back."
-              runbook: docs/troubleshooting.md#troubleshooting
+              runbook: docs/troubleshooting.md#parked-messages
 
   - name: BellhopPublishesFail for what is nacked and refused, not for what is returned
     interval: 30s

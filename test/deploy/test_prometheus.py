@@ -65,6 +65,14 @@ def test_the_manual_lists_every_alert_and_whom_it_wakes():
     assert listed == {alert["alert"]: alert["labels"]["severity"] for alert in ALERTS}
 
 
+def test_each_alert_has_a_remedy_of_its_own_and_the_manual_links_it():
+    runbooks = {alert["alert"]: alert["annotations"]["runbook"] for alert in ALERTS}
+    assert len(set(runbooks.values())) == len(ALERTS)
+    manual = ROOT / "docs/operations.md"
+    rows = re.findall(r"^\| `(Bellhop\w+)` \|.*\]\((.*)#(.*)\) \|$", manual.read_text(), flags=re.M)
+    assert {name: f"docs/{page or manual.name}#{section}" for name, page, section in rows} == runbooks
+
+
 # -- what /metrics has
 
 def known_series(metrics):
