@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <functional>
 
+#include "daemon/proxy/channel/publish_state.h"
+
 namespace bellhop {
 
 void ReusedNumber::on_broker_close(const Consumers& consumers) {
@@ -29,7 +31,8 @@ DeliveryAge ReusedNumber::age_of(uint64_t tag, std::string_view consumer_tag, co
     life_.last_booked_tag = tag;
   }
   life_.last_tag = std::max(life_.last_tag, tag);
-  if (!is_shared) life_.last_certain_tag = tag;
+  const bool is_direct_reply = consumer != nullptr && consumer->queue == direct_reply_queue;
+  if (!is_shared && !is_direct_reply) life_.last_certain_tag = tag;
   return DeliveryAge::current;
 }
 

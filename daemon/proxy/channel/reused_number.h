@@ -11,6 +11,9 @@
 // 3. A tag that needs an ack and has been booked before is ambiguous: one of the two deliveries was old.
 // 4. Any other delivery is current.
 //
+// Before RabbitMQ 4.2, a direct reply carries the channel's next tag without using it up. Later versions use
+// it up. So the delivery behind a direct reply may have either the same tag or the next one.
+//
 // Only books: no I/O. One thread (the session's).
 #pragma once
 

@@ -26,12 +26,15 @@ TEST_CASE("each rule tells a delivery's channel on a reused number", "[session]"
       {4, {{"", 1}, {"listener", 2}, {"restored", 3}}, current},
       {4, {{"listener", 1}, {"listener", 1}}, current},
       {4, {{"listener", 1}, {"fresh", 1}}, current},
+      {4, {{"restored", 1}, {"caller", 2}, {"caller", 2}, {"restored", 2}}, current},
+      {4, {{"restored", 1}, {"caller", 2}, {"caller", 3}, {"restored", 4}}, current},
   };
   Consumers before, now;
   for (const char* tag : {"gone", "restored", "unanswered"}) before.ask(tag, {"q"}, false);
   for (const char* tag : {"fresh", "restored"}) now.ask(tag, {"q"}, false);
   for (Consumers* each : {&before, &now}) each->ask("listener", {"q", true}, false);
   now.ask("unanswered", {"q"}, true);
+  now.ask("caller", {"amq.rabbitmq.reply-to", true}, false);
   for (const Row& row : rows) {
     CAPTURE(row.rule, &row - rows.data());
     ReusedNumber number;
