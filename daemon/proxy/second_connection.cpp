@@ -114,6 +114,8 @@ void SecondConnection::on_connection_method(Bytes payload) {
   if (number == method::connection_close) {
     put_empty_method(to_broker_->tail(), method::connection_close_ok, 0);
     const auto close = decode_close(payload);
+    if (step_ == Step::logging_in && close && close.value().reply_code == reply::access_refused)
+      was_login_refused_ = true;
     on_lost(close ? std::string(close.value().reply_text) : second_broke_protocol);
   } else if (step_ == Step::logging_in) {
     const ClientLogin::Status status = login_->on_method(payload, to_broker_->tail());

@@ -70,6 +70,8 @@ class SecondConnection {
   void connect();
   // For late publishes: why it is not open, or confirms nothing. Empty if all is well.
   const std::string& problem() const { return problem_; }
+  // The broker has answered a login with 403, as it does for a wrong password.
+  bool was_login_refused() const { return was_login_refused_; }
 
   // Before on_connected(), if the node that has answered needs another login than Io::connect() gave.
   void log_in_with(ClientLogin::Terms terms) { login_.emplace(std::move(terms)); }
@@ -105,6 +107,7 @@ class SecondConnection {
   uint64_t due_ms_ = 0;                      // the step's deadline
   uint64_t paused_until_ms_ = 0, reopens_from_ms_ = 0;
   bool has_last_copy_ = false, is_blocked_ = false, is_logged_ = false, has_published_ = false;
+  bool was_login_refused_ = false;
 };
 
 }  // namespace bellhop

@@ -378,3 +378,74 @@ def test_beside_a_spool_other_routes_wait_for_the_broker(outage, tmp_path):
     it.send(it.channel(), [b"after"])
     it.ends()
     it.assert_arrived([*BODIES, b"after"])
+
+
+MANY = [b"%d" % number for number in range(100)]
+
+
+def test_32_are_under_way_and_are_repeated_after_a_loss(outage):
+    it, larger = outage(), body_of(100_000)
+    channel = it.send(it.channel(), [LARGE])
+    wait_until(lambda: it.daemon.objects() or it.daemon.debris(), what="the first upload")
+    it.send(channel, [larger, *MANY])
+    it.broker_leaves()
+    it.gate.close(len(larger))
+    it.proxy.accept()
+    wait_until(lambda: it.admin.metrics().get(("bellhop_publishes_total", "outcome=unconfirmed,route=(no route)")),
+               what="the first confirm")
+    it.proxy.stall("down")
+    it.gate.open()
+    it.site.wait_count(it.queue, 33)
+    it.proxy.cut()
+    it.proxy.resume()
+    it.assert_arrived([LARGE, larger, *MANY[:31], larger, *MANY])
+
+
+@pytest.mark.parametrize("exchange, properties", [
+    ("missing", {}), ("", {"reply_to": "amq.rabbitmq.reply-to"}), ("", {"expiration": "soon"}),
+    ("", {"user_id": "somebody else"})])
+def test_a_foreseeable_refusal_repeats_none_of_many(outage, exchange, properties):
+    it = outage()
+    channel = it.send(it.channel(), [LARGE, *MANY[:50]])
+    channel.publish(exchange, it.queue, b"dropped", **properties)
+    it.send(channel, MANY[50:])
+    it.broker_leaves()
+    it.ends()
+    it.assert_arrived([LARGE, *MANY], dropped=1)
+
+
+def rotate_password(rabbit, user):
+    rabbit.eval(f'ok = rabbit_auth_backend_internal:change_password(<<"{user}">>, <<"new">>, <<"test">>).')
+
+
+def test_an_old_password_is_tried_once(outage, rabbit, name):
+    it, user = outage(), name("writer")
+    rabbit.add_user(user, "old", vhost=it.site.vhost)
+    it.send(it.channel(username=user, password="old"))
+    rotate_password(rabbit, user)
+    it.broker_leaves()
+    accepted = it.proxy.accepted
+    it.ends()
+    it.daemon.wait_log("late publishes given up.* count=6.*ACCESS_REFUSED")
+    assert it.proxy.accepted == accepted + 1
+    it.assert_arrived([], dropped=len(BODIES))
+
+
+def test_a_refused_login_keeps_none_from_the_spool(outage, rabbit, name, tmp_path):
+    user = name("writer")
+    rabbit.add_user(user, "old")
+    it = outage({"spool": {"path": str(tmp_path / "spool")},
+                 "routes": [{"name": "all", "match": {"exchange": ""}, "durability": "spool"}]},
+                {"username": user, "password": "old"}, long_wait=1)
+    rabbit.set_permissions(user, vhost=it.site.vhost)
+    channel = it.channel()
+    channel.publish("amq.direct", it.queue, LARGE)
+    it.send(channel.client.channel()).client.channel()
+    rotate_password(rabbit, user)
+    it.broker_leaves()
+    it.proxy.accept()
+    wait_until(lambda: "ACCESS_REFUSED" in str(it.admin.status()["long_waits"]), what="the refused login")
+    it.gate.open()
+    it.wait_for_no_session()
+    status = it.admin.status()
+    assert (status["spool"]["waiting"], status["publishes_dropped"]) == (len(BODIES), 1)

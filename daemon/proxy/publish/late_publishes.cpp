@@ -25,6 +25,8 @@ constexpr Backoff late_backoff{100, 2000};
 constexpr uint64_t late_tick_ms = 100;
 constexpr uint32_t late_attempts_max = 3;
 constexpr size_t late_spool_batch_bytes = size_t{1} << 20;
+constexpr size_t late_window_max = 32;
+constexpr uint64_t late_windowed_bytes_max = uint64_t{64} << 10;
 
 bool is_method(const QueuedEntry& entry) {
   return entry.kind == QueuedEntry::Kind::method;
@@ -68,6 +70,23 @@ std::list<QueuedEntry> take_late_entries(const SessionState& state, const Channe
   while (!kept.empty() && is_method(kept.back())) kept.pop_back();
   kept.sort([](const auto& one, const auto& other) { return goes_to_spool(one) && !goes_to_spool(other); });
   return kept;
+}
+
+// Rule 4: the fields by which the broker accepts or refuses a publish. Empty if the fate of another publish
+// says too little about this entry.
+std::string kind_of(const QueuedEntry& entry) {
+  using namespace proto;
+  if (is_method(entry)) return {};
+  Bytes frames = entry.frames;
+  const Publish publish = decode_publish(take_frame(frames).payload).value();
+  const ContentHeader header = decode_content_header(take_frame(frames).payload).value();
+  if (header.body_bytes > late_windowed_bytes_max || header.text(reply_to) == direct_reply_queue ||
+      (header.has(expiration) && !whole_number<uint64_t>(header.text(expiration))))
+    return {};
+  Buffer kind{static_cast<uint8_t>(publish.immediate)};
+  put_shortstr(kind, publish.exchange);
+  put_shortstr(kind, header.text(user_id));
+  return std::string(as_text(kind));
 }
 
 // The publish in `frames` for another channel, with what is left of its expiration. Empty: it has expired.
@@ -128,7 +147,7 @@ LatePublishes::~LatePublishes() {
   } else if (sent_count_ != 0) {
     log_info("late publishes sent", state_.who({{"count", sent_count_}}));
   }
-  if (next_) drop_next("no broker confirmed it in time");
+  while (!window_.empty()) drop(window_.begin(), "no broker confirmed it in time");
   state_.shared.late_senders.remove(state_.session_id);
   state_.outlives_broker = false;
 }
@@ -154,28 +173,41 @@ void LatePublishes::keep(const std::function<void()>& forget_channels) {
                  state_.who({{"count", count()}}));
 }
 
+size_t LatePublishes::count() const {
+  const auto is_publish = [](const Outgoing& each) { return each.entry.is_publish(); };
+  return channels_.unconfirmed() + static_cast<size_t>(std::ranges::count_if(window_, is_publish));
+}
+
+// Whether the first entry of any channel is for the spool, or else for the broker.
+bool LatePublishes::has_first(bool for_spool) const {
+  return channels_.any([for_spool](const Channel& each) {
+    return !each.publishes.empty() && goes_to_spool(each.publishes.entries().front()) == for_spool;
+  });
+}
+
 void LatePublishes::pump(SecondConnection& connection, bool is_spool_busy) {
   if (!has_kept_) return;
   host_.wake_within(late_tick_ms);
   broker_problem_ = connection.problem();
-  if (next_ && !connection.is_open()) next_->is_in_flight = false;
-  const auto has_first = [this](bool for_spool) {
-    return channels_.any([for_spool](const Channel& each) {
-      return !each.publishes.empty() && goes_to_spool(each.publishes.entries().front()) == for_spool;
-    });
-  };
-  if (connection.is_closed() && (next_ || has_first(false))) connect(connection);
+  if (!connection.is_open()) {
+    for (Outgoing& each : window_) each.flight = Outgoing::Flight::none;
+    accepted_kinds_.clear();
+  }
+  if (connection.was_login_refused()) {
+    if (!has_first(true) && !is_spool_busy) return stop_within(0);
+  } else if (connection.is_closed() && (!window_.empty() || has_first(false))) {
+    connect(connection);
+  }
   for (bool again = true; again;) {
     again = false;
+    send_window(connection);
     for (const auto& channel : channels_.all()) {
       if (channel == nullptr || channel->publishes.empty()) continue;
       const bool has_way = goes_to_spool(channel->publishes.front())
                                ? !is_spool_busy && to_standby_.open_bytes() < late_spool_batch_bytes
-                               : !next_ && connection.is_open();
-      if (has_way && take_next(*channel)) again = true;
-    }
-    if (next_ && !next_->is_in_flight && connection.is_open()) {
-      send(connection);
+                               : connection.is_open() && has_room();
+      if (!has_way || !take_next(*channel)) continue;
+      send_window(connection);
       again = true;
     }
     // A body that falls back is loaded into memory that all sessions share, so it waits for a way out.
@@ -196,6 +228,11 @@ void LatePublishes::connect(SecondConnection& connection) {
   connection.connect();
 }
 
+bool LatePublishes::has_room() const {
+  return window_.empty() ||
+         (window_.size() < late_window_max && window_.back().flight == Outgoing::Flight::with_others);
+}
+
 // Returns whether the channel's first entry has left its queue.
 bool LatePublishes::take_next(Channel& channel) {
   jobs_.give_up_if_due(channel);
@@ -212,14 +249,30 @@ bool LatePublishes::take_next(Channel& channel) {
   } else {
     if (job != nullptr && !job->stored.claim()) entry.job.reset();  // the frames have its body
     entry.memory = MemoryLease(memory_, MemoryUse::publish, entry.frames.size());
-    next_ = Next{channel.id, std::move(entry)};
+    std::string kind = kind_of(entry);
+    window_.push_back({channel.id, std::move(entry), std::move(kind)});
   }
   return true;
 }
 
-void LatePublishes::send(SecondConnection& connection) {
-  if (next_->attempts++ == late_attempts_max) return drop_next("three connections ended before its confirm");
-  const QueuedEntry& entry = next_->entry;
+// Sends what waits in the window, as far as rule 4 allows.
+void LatePublishes::send_window(SecondConnection& connection) {
+  using Flight = Outgoing::Flight;
+  if (!connection.is_open()) return;
+  for (auto next = window_.begin(); next != window_.end();) {
+    const auto each = next++;
+    if (each->flight != Flight::none) continue;
+    const bool goes_alone = each->attempts != 0 || !accepted_kinds_.contains(each->kind);
+    if (each != window_.begin() && (goes_alone || window_.front().flight == Flight::alone)) return;
+    each->flight = goes_alone ? Flight::alone : Flight::with_others;
+    send(connection, each);
+  }
+}
+
+void LatePublishes::send(SecondConnection& connection, Window::iterator outgoing) {
+  if (outgoing->attempts++ == late_attempts_max)
+    return drop(outgoing, "three connections ended before its confirm");
+  const QueuedEntry& entry = outgoing->entry;
   PrivateChannel::Item item;
   item.asks = is_method(entry);
   if (item.asks) {
@@ -228,40 +281,45 @@ void LatePublishes::send(SecondConnection& connection) {
   } else {
     item.frames =
         late_frames(entry.frames, connection.channel_id(), state_.meter.now_ms - entry.record.mark.began_ms);
-    if (item.frames.empty()) return drop_next("it expired while the broker was away");
+    if (item.frames.empty()) return drop(outgoing, "it expired while the broker was away");
   }
   if (entry.job != nullptr) entry.job->stored.sent();
-  item.done = [this](const PrivateChannel::Outcome& outcome) { on_outcome(outcome); };
-  next_->is_in_flight = true;
+  item.done = [this, outgoing](const PrivateChannel::Outcome& outcome) { on_outcome(outgoing, outcome); };
   connection.post(std::move(item), false);
 }
 
-void LatePublishes::on_outcome(const PrivateChannel::Outcome& outcome) {
-  if (outcome.kind != PrivateChannel::Outcome::Kind::acked)
-    return drop_next("it came late, and the broker answered " + outcome.text);
-  if (next_->entry.is_publish()) {
+void LatePublishes::on_outcome(Window::iterator outgoing, const PrivateChannel::Outcome& outcome) {
+  using Kind = PrivateChannel::Outcome::Kind;
+  if (outcome.kind == Kind::refused) {
+    accepted_kinds_.clear();
+  } else if (!outgoing->kind.empty()) {
+    accepted_kinds_.insert(outgoing->kind);
+  }
+  if (outcome.kind != Kind::acked)
+    return drop(outgoing, "it came late, and the broker answered " + outcome.text);
+  if (const QueuedEntry& entry = outgoing->entry; entry.is_publish()) {
     // A size trial may be what has ended the session, and would end the next one too.
-    const auto header = proto::decode_content_header(proto::header_in(next_->entry.frames));
+    const auto header = proto::decode_content_header(proto::header_in(entry.frames));
     if (const uint64_t bytes = header.value().body_bytes + proto::claim_prefix_bytes; !is_size_tried(bytes))
       note_size_passed(bytes);
-    writer_.book_late(*channels_.find(next_->channel), next_->entry.record);
+    writer_.book_late(*channels_.find(outgoing->channel), entry.record);
     sent_count_++;
   }
-  next_.reset();
+  window_.erase(outgoing);
 }
 
-void LatePublishes::drop_next(std::string_view reason) {
-  if (Bytes frames = next_->entry.frames; next_->entry.is_publish()) {
+void LatePublishes::drop(Window::iterator outgoing, std::string_view reason) {
+  if (Bytes frames = outgoing->entry.frames; outgoing->entry.is_publish()) {
     const proto::Publish publish = proto::decode_publish(proto::take_frame(frames).payload).value();
-    MessageFacts facts = read_facts(next_->channel, proto::take_frame(frames).payload);
+    MessageFacts facts = read_facts(outgoing->channel, proto::take_frame(frames).payload);
     facts.address = {std::string(publish.exchange), std::string(publish.routing_key)};
-    state_.events.report(event::PublishDropped{reason, next_->entry.record.mark}, facts);
+    state_.events.report(event::PublishDropped{reason, outgoing->entry.record.mark}, facts);
   }
-  next_.reset();
+  window_.erase(outgoing);
 }
 
 void LatePublishes::add_waits(WaitAccount& account) const {
-  if (next_ || !broker_problem_.empty())
+  if (!window_.empty() || !broker_problem_.empty())
     return account.add({WaitKind::publish}, began_ms_, count(), broker_problem_);
   for (const auto& channel : channels_.all()) {
     if (channel != nullptr) add_store_waits(account, *channel);

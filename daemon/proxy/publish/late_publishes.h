@@ -7,16 +7,24 @@
 //    That includes those that the broker has surely not read (channel/unread_bursts.h).
 // 2. It keeps no hop, reply or verdict, and nothing of a channel on which a settlement waits. That job
 //    runs again, so its results would come twice.
-// 3. Publishes whose routes spool go to the spool first. The others go over a new connection, one at a time
-//    and each confirmed: a refusal among many would repeat its neighbours.
-// 4. It drops a publish that is refused, has expired, or was under way at three losses of that connection.
-// 5. It drops the rest after five minutes, or when the session has to stop.
+// 3. Publishes whose routes spool go to the spool first. The others go over a new connection with confirms,
+//    up to 32 at a time, so that they are in their queues before their client reconnects and writes newer
+//    ones.
+// 4. A refusal closes the channel, and the publishes that were under way beside it are repeated. So a publish
+//    goes alone until the broker has answered another of the same kind (see kind_of()) on that channel.
+//    It always goes alone if it exceeds 64 KiB, asks for a direct reply, has an invalid expiration, or was
+//    under way when a connection was lost.
+// 5. It drops a publish that is refused, has expired, or was under way at three losses of that connection.
+// 6. It drops all that need the broker at the first refused login, because more attempts may lock the
+// account.
+// 7. It drops the rest after five minutes, or when the session has to stop.
 //
 // While it exists, SessionState::outlives_broker is set. One thread (the session's).
 #pragma once
 
 #include <functional>
-#include <optional>
+#include <list>
+#include <set>
 #include <string>
 
 #include "daemon/proxy/context/wait_account.h"
@@ -44,26 +52,31 @@ class LatePublishes : SessionPart {
   // Once a turn. `connection` must be abandoned before this object ends.
   void pump(SecondConnection& connection, bool is_spool_busy);
   void stop_within(uint64_t ms) { due_ms_ = std::min(due_ms_, host_.now_ms() + ms); }
-  bool has_sent_all() const { return has_kept_ && !next_ && !channels_.has_queued_publishes(); }
-  // The time is up, or a stop finds no broker.
+  bool has_sent_all() const { return has_kept_ && window_.empty() && !channels_.has_queued_publishes(); }
+  // The time is up, a stop finds no broker, or the login is refused.
   bool has_given_up() const { return has_kept_ && host_.now_ms() >= due_ms_; }
   void add_waits(WaitAccount& account) const;
 
  private:
-  // The publish or declaration that has left its queue for the broker.
-  struct Next {
+  // A publish or declaration that has left its queue for the broker.
+  struct Outgoing {
     uint16_t channel = 0;
     PublishQueue::Entry entry;
+    std::string kind;  // empty: it always goes alone
     uint32_t attempts = 0;
-    bool is_in_flight = false;
+    enum class Flight : uint8_t { none, alone, with_others } flight = Flight::none;
   };
+  using Window = std::list<Outgoing>;
 
-  size_t count() const { return channels_.unconfirmed() + (next_ && next_->entry.is_publish() ? 1 : 0); }
+  size_t count() const;
+  bool has_first(bool for_spool) const;
   void connect(SecondConnection& connection);
+  bool has_room() const;
   bool take_next(Channel& channel);
-  void send(SecondConnection& connection);
-  void on_outcome(const PrivateChannel::Outcome& outcome);
-  void drop_next(std::string_view reason);
+  void send_window(SecondConnection& connection);
+  void send(SecondConnection& connection, Window::iterator outgoing);
+  void on_outcome(Window::iterator outgoing, const PrivateChannel::Outcome& outcome);
+  void drop(Window::iterator outgoing, std::string_view reason);
 
   BrokerWriter& to_standby_;
   PublishWriter& writer_;
@@ -75,7 +88,8 @@ class LatePublishes : SessionPart {
   size_t sent_count_ = 0;
   bool has_kept_ = false;
   std::string broker_problem_;
-  std::optional<Next> next_;
+  Window window_;                         // in the order of sending; those in flight come first
+  std::set<std::string> accepted_kinds_;  // by the broker's present channel
 };
 
 }  // namespace bellhop
