@@ -147,8 +147,8 @@ void SecondConnection::on_lost(const std::string& reason) {
   const bool was_open = is_open();
   drop();
   // A user's channel limit would end the client's connection too, and no question is worth that.
-  waiting_.remove_if([was_open](const PrivateChannel::Item& item) {
-    if (was_open && item.asks) item.done({PrivateChannel::Outcome::Kind::nacked, 0, "connection lost"});
+  waiting_.remove_if([was_open, &reason](const PrivateChannel::Item& item) {
+    if (was_open && item.asks) item.done({PrivateChannel::Outcome::Kind::nacked, 0, reason});
     return was_open && item.asks;
   });
   if (waiting_.empty()) return;

@@ -7,7 +7,7 @@
 // 1. If it cannot be opened, its messages go to the private channel of the client's connection, and so do
 //    all others for a minute.
 // 2. If it is lost, unconfirmed messages are sent again on a new one. A second loss within a minute counts
-//    as 1.
+//    as 1. A question is not asked again: it is nacked, with the reason for the loss.
 // 3. A session that ends does not wait for a login with a message that only bellhop has.
 //
 // A session that has lost its first connection has another of these for its late publishes. That one forgets

@@ -130,6 +130,21 @@ def test_a_pipelines_exchange_is_tested_at_both_limits(line, site, may_write):
     assert_goes_on_once(line, b"again" if may_write else b"order")
 
 
+@pytest.mark.parametrize("reached, write, is_taken", [
+    ("max-channels", "^amq.(topic|default)$", True), ("max-channels", "^amq.topic$", False),
+    ("max-channels", "^$", False), ("max-connections", "^amq.topic$", True), ("max-connections", "^$", False)])
+def test_a_named_exchange_is_tested_at_a_limit(line, site, reached, write, is_taken):
+    other = other_login(line, write)
+    line.channel.call("queue.bind", queue=line.queue("a"), exchange="amq.topic", routing_key=line.queue("a"))
+    limit(line, site.name("other"), reached)
+    other.publish("amq.topic", line.queue("a"), b"again", headers=TASK)
+    other.expect("basic.ack", delivery_tag=1) if is_taken else other.expect_close(403)
+    line.holder.ack(line.got.delivery_tag)
+    if is_taken:
+        line.holder.ack(line.holder.deliver().delivery_tag)
+    assert_goes_on_once(line, b"again" if is_taken else b"order")
+
+
 def test_a_403_does_not_overtake_an_earlier_upload(line, site):
     other, events = other_login(line, "^amq.direct$"), site.queue()
     line.channel.call("queue.bind", queue=events, exchange="amq.direct", routing_key=events)

@@ -22,7 +22,10 @@ namespace bellhop {
 struct WriteTest {
   std::shared_ptr<ResendHold> hold;
   std::optional<bool> may_write;  // unset until the broker has answered
-  enum class Asked : uint8_t { not_yet, on_own_channel, on_private_channel } asked = Asked::not_yet;
+  // Where the broker is asked (settle/write_tests.h). Unset until that is chosen.
+  enum class Way : uint8_t { own_channel, second_connection, private_channel };
+  std::optional<Way> way;
+  bool is_asked = false;  // in that way
   bool is_asked_again = false;
   std::optional<uint64_t> unread_since_ms;
 

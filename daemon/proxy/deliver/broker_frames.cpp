@@ -156,7 +156,7 @@ bool BrokerFrames::take_flow_ok(Channel& channel) {
   }
   if (flow == Channel::Flow::write_test) {
     WriteTest* const test = channel.in.write_test.get();
-    if (test != nullptr && test->asked == WriteTest::Asked::on_own_channel) test->answer(true);
+    if (test != nullptr && test->is_asked && test->way == WriteTest::Way::own_channel) test->answer(true);
     return true;
   }
   Buffer answer;

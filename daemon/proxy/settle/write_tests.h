@@ -5,8 +5,10 @@
 //    allowed no other. An empty message goes to no queue, and a channel.flow follows. The broker either
 //    answers that, or closes the channel with the 403 that the publish would have got.
 //    Declined: to ask on the second connection first. That locked out a user at its connection limit.
-// 2. Any other exchange might route such a message, so it gets an invalid one on the private channel.
-//    RabbitMQ 4.3 refuses that before it looks at topic permissions.
+// 2. Any other exchange might route such a message, so it gets an invalid one on the second connection, or
+//    without that on the private channel. RabbitMQ 4.3 refuses it before it looks at topic permissions.
+//    If the broker ends the second connection for the user's channel limit, the default exchange is tested
+//    instead, by rule 1. A login that may write there could resend to the step's queue anyway.
 // 3. The answer may stand behind deliveries that the client reads only after it has written this publish.
 //    Then the second connection asks too.
 // 4. If that brings no answer either, the publish passes as a new message.
@@ -35,6 +37,7 @@ class WriteTests : SessionPart {
   bool has_passed(std::string_view exchange) const;
 
  private:
+  SecondConnection* second_connection();
   void ask(Channel& channel);
   PrivateChannel::Item question(const PublishAssembly& in) const;
   void give_up(const Channel& channel, const std::string& why);
