@@ -1,6 +1,7 @@
 #include "daemon/broker/private_channel.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "daemon/broker/size_limit.h"
@@ -26,6 +27,20 @@ bool may_return_as(Bytes frames, std::string_view exchange, std::string_view rou
   return publish && publish.value().mandatory && publish.value().exchange == exchange &&
          publish.value().routing_key == routing_key &&
          proto::decode_content_header(proto::header_in(frames)).value().text(proto::message_id) == message_id;
+}
+
+// Body frames that all refer to one block of zeros. They have the size that every broker takes.
+void put_zero_body(Outbox& out, uint16_t channel, size_t body_bytes) {
+  static const std::array<uint8_t, proto::frame_min_bytes - proto::frame_overhead_bytes> zeros{};
+  while (body_bytes != 0) {
+    const Bytes part = Bytes(zeros).first(std::min(body_bytes, zeros.size()));
+    body_bytes -= part.size();
+    Buffer& head = out.tail();
+    const size_t begin = proto::begin_frame(head, proto::frame_body, channel);
+    store_u32(head.data() + begin + 3, static_cast<uint32_t>(part.size()));
+    out.hold({part, nullptr});
+    out.tail().push_back(proto::frame_end);
+  }
 }
 
 }  // namespace
@@ -97,6 +112,7 @@ void PrivateChannel::pump() {
       put_declaration(out_.tail(), id_, *item.declare_queue);
     }
     out_.append(item.frames);
+    if (item.zero_body_bytes != 0) put_zero_body(out_, id_, item.zero_body_bytes);
     item.tag = item.asks ? 0 : next_tag_++;
   }
 }
@@ -206,6 +222,10 @@ void PrivateChannel::on_return(std::string_view message_id) {
 }
 
 void PrivateChannel::settle(uint64_t tag, bool multiple, bool nack) {
+  // Only a publish that the broker was to refuse is settled as a question. The standby nacks one when it has
+  // no broker.
+  if (!in_flight_.empty() && in_flight_.front().asks && tag == next_tag_)
+    in_flight_.front().tag = next_tag_++;
   std::list<Item> settled;
   for (auto next = in_flight_.begin(); next != in_flight_.end() && (tag == 0 || next->tag <= tag);) {
     const auto each = next++;

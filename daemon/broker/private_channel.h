@@ -48,6 +48,7 @@ class PrivateChannel {
     // sent again. One that somebody else has declared meanwhile is used as it is.
     std::optional<Declaration> declare_queue;
     Buffer frames;                             // basic.publish (mandatory), header and body, on channel id()
+    size_t zero_body_bytes = 0;                // of a body that `frames` leaves out; it takes no memory
     std::function<void(const Outcome&)> done;  // once, from on_frame; never when the session ends first
     std::function<void()> blocked;             // optional, see on_blocked()
 

@@ -5,10 +5,12 @@ import json
 import pytest
 
 from support import rabbitmq
+from support.admin import Admin
 from support.amqp import Typed
 from support.bellhop import Bellhop, run_cli
 from support.claims import Side, body_of
 from support.fallback import FALLBACK, LARGE, lose, store_status
+from support.proxy import Proxy
 from support.publishing import MIB, publisher
 from support.retries import ATTEMPT, Site, nack, publish
 
@@ -122,6 +124,75 @@ def test_the_limit_is_learnt_after_an_alarm(own_rabbit, site, bellhop):
         own_rabbit.unblock()
     channel.expect_close(541, timeout=60)
     site.wait_count(queue, 1)
+
+
+SMALL = [b"%d" % number for number in range(10)]
+
+
+class LosesTwoTrials(Proxy):
+    def _greet(self, below):
+        self.cut_after("up", 100_000 if self.accepted in (1, 2) else None)
+        return below
+
+
+def test_a_lost_trial_is_asked_again(own_rabbit, site, bellhop):
+    with LosesTwoTrials(own_rabbit.upstream) as proxy:
+        daemon, queue = bellhop({"broker": {"url": proxy.url}}), site.queue()
+        channel = publisher(daemon, confirm=False, vhost="small").channel
+        lose(daemon.store_path)
+        channel.client.send_raw(b"".join(frame for body in (TOO_LARGE, *SMALL)
+                                         for frame in channel.publish_frames("", queue, body)))
+        assert "max_message_size" in channel.expect_close(541).reply_text
+        assert [site.direct.get_wait(queue).body for _ in SMALL] == SMALL
+        assert (proxy.accepted, Admin(daemon.admin_socket).status()["publishes_dropped"]) == (4, 1)
+
+
+def test_trials_of_many_clients_take_little_memory(own_rabbit, site, bellhop):
+    clients, body = 24, body_of(4 * MIB + 1)  # each trial has 8 MiB
+    with Proxy(own_rabbit.upstream) as proxy:
+        daemon = bellhop({"broker": {"url": proxy.url}, "limits": {"inflight_bytes": "16MiB"}})
+        queue = site.queue()
+        channels = [publisher(daemon, confirm=False, vhost="small").channel for _ in range(clients)]
+        lose(daemon.store_path)
+        assert publish(publisher(daemon, vhost="small").channel, "", queue, LARGE) == "nack"
+        proxy.stall("up")
+        for channel in channels:
+            channel.publish("", queue, body)
+        rabbitmq.wait_until(lambda: proxy.accepted == 2 * clients + 1, what="a trial by each session")
+        daemon.assert_memory_below(120 * 1024, "VmHWM")
+        proxy.resume()
+        for channel in channels:
+            channel.expect_close(timeout=60)
+
+
+def publish_while_spooling(it, first, queue_of_small):
+    channel = it.publisher(confirm=False).channel
+    it.broker_leaves()
+    lose(it.daemon.store_path)
+    channel.client.send_raw(b"".join([*channel.publish_frames("", it.plain, first),
+                                      *(frame for body in SMALL
+                                        for frame in channel.publish_frames("", queue_of_small, body))]))
+    it.daemon.wait_log("store takes no payloads")
+    return channel
+
+
+@pytest.mark.parametrize("first, dropped", [(TOO_LARGE, 1), (LARGE, 0)], ids=["too large", "fits"])
+def test_beside_a_spool_an_untried_size_waits_for_the_broker(own_rabbit, spooling, first, dropped):
+    it = spooling({"broker": {"connect_timeout": "60s"}, "limits": {"handshake_timeout": "2m"}})
+    publish_while_spooling(it, first, it.plain)
+    it.broker_returns()
+    expected = [first, *SMALL][dropped:]
+    assert [len(each.body) for each in it.take(len(expected), it.plain)] == list(map(len, expected))
+    assert it.admin.status()["publishes_dropped"] == dropped
+
+
+def test_without_a_broker_an_untried_size_is_dropped_alone(own_rabbit, spooling):
+    it = spooling()
+    it.daemon.impatient()
+    assert "no broker came" in publish_while_spooling(it, LARGE, it.queue).expect_close(541).reply_text
+    it.broker_returns()
+    assert [each.body for each in it.take(len(SMALL))] == SMALL
+    assert it.admin.status()["publishes_dropped"] == 1
 
 
 def test_a_spooled_one_is_set_aside(own_rabbit, spooling):

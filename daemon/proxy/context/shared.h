@@ -56,6 +56,7 @@ struct Shared : MessageOutlets {
   Quota spare_bodies{0};
   BodyScratch spare_scratch{"the scratch files of claim_check.inline_fallback are full"};
   Quota loaded_spares{2};
+  Quota size_trials{1};  // see publish/size_trial.h
   BufferPool spare_blocks{size_t{32} << 20};
   CurrentControl control;
   Quota tracked_starts{uint64_t{16} << 20};  // the events of starts that wait for the broker's answer

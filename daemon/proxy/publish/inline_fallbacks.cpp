@@ -58,10 +58,10 @@ StoreMeter& InlineFallbacks::meter_of(const std::string& store) const {
   return state_.shared.meter->store(*state_.snapshot->names->stores.number(store));
 }
 
-bool InlineFallbacks::skips_store(const std::string& store, Fallback kind, uint64_t body_bytes) const {
-  const StoreTotals totals = meter_of(store).totals();
+bool InlineFallbacks::skips_store(const config::Plan& plan, Fallback kind, uint64_t body_bytes) const {
+  const StoreTotals totals = meter_of(plan.claim_check.store).totals();
   if (kind == Fallback::at_once) return totals.bypassed_for_bytes.has_value();
-  return totals.is_given_up && !size_trial_.is_needed(body_bytes);
+  return totals.is_given_up && !size_trial_.is_needed(plan, body_bytes);
 }
 
 // In AMQP 1.0 the sections around the body count too, with what bellhop will add to them.
@@ -116,10 +116,19 @@ void InlineFallbacks::keep_spare(const Channel& channel, const std::shared_ptr<P
   spare.unwritten = MemoryLease(memory_, MemoryUse::publish, 0);
 }
 
+// Rule 3: the broker that would have to try the body's size has not come in time.
+bool InlineFallbacks::has_waited_for_broker(const PublishJob& job) const {
+  const auto& since_ms = job.spare->lacks_broker_since_ms;
+  return since_ms && size_trial_.is_needed(*job.plan, job.spare->size_bytes) &&
+         (state_.phase == EndPhase::giving_up ||
+          host_.now_ms() >= *since_ms + state_.config().broker.connect_timeout_ms);
+}
+
 // Says why the job's spare cannot be sent, or is empty.
 std::string InlineFallbacks::obstacle_of(const PublishJob& job) const {
   if (!fits_broker(job.spare->size_bytes, job.header_frame.size()))
     return "it exceeds the broker's max_message_size";
+  if (has_waited_for_broker(job)) return "no broker came within broker.connect_timeout";
   if (job.spare->loan == SpareBody::Loan::denied) return "the upload no longer has its bytes";
   return job.spare->scratch != nullptr ? job.spare->scratch->problem() : "";
 }
@@ -179,7 +188,7 @@ void InlineFallbacks::watch_upload(PublishJob& job) {
     if ((state_.outlives_broker || spools) && is_failing && !std::exchange(spare.is_wait_over, true))
       bypass(job, "it was failing when the broker was lost");
     if (state_.phase == EndPhase::stopping)
-      size_trial_.holds(spare.size_bytes);  // while there is time to ask
+      size_trial_.holds(*job.plan, spare.size_bytes);  // while there is time to ask
   } else if (totals.bypassed_for_bytes) {
     if (obstacle_of(job).empty()) end_upload(job);
   } else if (!silence.empty()) {
@@ -228,7 +237,7 @@ bool InlineFallbacks::complete(PublishJob& job) {
     if (job.upload != nullptr && spare.failure.empty()) return false;
     job.refuse_for_store((spare.failure.empty() ? "it takes no payloads" : spare.failure) +
                          ", and the body cannot fall back: " + obstacle);
-  } else if (spare.kind == Fallback::last_resort && size_trial_.holds(spare.size_bytes)) {
+  } else if (spare.kind == Fallback::last_resort && size_trial_.holds(*job.plan, spare.size_bytes)) {
     return false;
   } else if (load(job)) {
     job.upload.reset();  // before its store
@@ -264,7 +273,13 @@ bool InlineFallbacks::pump() {
       spares_.erase(each);
     } else {
       if (job->upload != nullptr && is_watch_due) watch_upload(*job);
-      if ((job->upload == nullptr || spare.is_wait_over) && complete(*job)) has_completed = true;
+      if (job->upload != nullptr && !spare.is_wait_over) continue;
+      if (state_.has_broker) {
+        spare.lacks_broker_since_ms.reset();
+      } else if (spare.kind == Fallback::last_resort && !spare.lacks_broker_since_ms) {
+        spare.lacks_broker_since_ms = host_.now_ms();
+      }
+      if (complete(*job)) has_completed = true;
     }
   }
   if (!spares_.empty()) host_.wake_within(upload_watch_ms);

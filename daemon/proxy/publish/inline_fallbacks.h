@@ -12,7 +12,9 @@
 // 1. Its wait ends only where it would be dropped, where another's has ended, or where the session has lost
 //    its broker and the store is failing.
 // 2. Its spare is no copy, but borrows the upload's bytes, unless a directory is known to be down.
-// 3. Nobody has chosen its size to fit the broker, so the broker is asked first.
+// 3. Nobody has chosen its size to fit the broker, so the broker is asked first. While a spool stands in for
+//    the broker, a body that does not spool waits for that. If no broker comes within its connect_timeout and
+//    the upload has failed, that body alone is dropped.
 // 4. Its upload goes on until the body is ready to leave, so a body that cannot leave keeps its chance.
 //
 // One thread (the session's).
@@ -20,6 +22,7 @@
 
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -52,7 +55,8 @@ struct SpareBody {
   // Of a last resort.
   bool borrows = false, is_wait_over = false;
   enum class Loan : uint8_t { unasked, asked, denied } loan = Loan::unasked;
-  std::string failure;  // not empty: its upload has failed or was given up
+  std::string failure;                            // not empty: its upload has failed or was given up
+  std::optional<uint64_t> lacks_broker_since_ms;  // counted from the end of its wait for the store
 
   void add(Bytes piece);
   void free_memory();
@@ -67,7 +71,7 @@ class InlineFallbacks : SessionPart {
   // How the arriving publish, which `rule` offloads, may travel through the broker instead.
   Fallback kind_for(const config::ClaimCheck& rule, const Channel& channel, proto::Framing framing) const;
   // Whether it does so without an upload. Precondition: `kind` is not none.
-  bool skips_store(const std::string& store, Fallback kind, uint64_t body_bytes) const;
+  bool skips_store(const config::Plan& plan, Fallback kind, uint64_t body_bytes) const;
   // Counts a body that goes to the broker in place of this store.
   void count(const std::string& store) const { meter_of(store).fell_back(); }
   // Gives the job of the channel's arriving publish its spare.
@@ -86,6 +90,7 @@ class InlineFallbacks : SessionPart {
   std::string obstacle_of(const PublishJob& job) const;
   void watch_upload(PublishJob& job);
   void bypass(const PublishJob& job, const std::string& reason) const;
+  bool has_waited_for_broker(const PublishJob& job) const;
   bool load(PublishJob& job);
   bool complete(PublishJob& job);
 

@@ -212,7 +212,7 @@ bool PublishFrames::begin(Channel& channel, proto::Framing framing) {
       offloaded ? fallbacks_.kind_for(plan->claim_check, channel, framing) : Fallback::none;
   // What can be relayed needs no spare copy.
   if (fallback != Fallback::none && !in.hop && in.failure_copy == nullptr &&
-      fallbacks_.skips_store(plan->claim_check.store, fallback, in.body_bytes)) {
+      fallbacks_.skips_store(*plan, fallback, in.body_bytes)) {
     fallbacks_.count(plan->claim_check.store);
     offloaded = false;
   }

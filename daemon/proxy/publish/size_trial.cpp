@@ -10,40 +10,63 @@
 
 namespace bellhop {
 
-// AMQP 1.0 announces the limit. Without a broker, a body is later sent with a confirm, and refused alone.
-bool SizeTrial::is_needed(uint64_t body_bytes) const {
-  return !state_.is_translated && state_.has_broker && !state_.outlives_broker &&
+namespace {
+
+constexpr const char* size_unknown = "the broker's max_message_size is unknown: bodies fall back anyway";
+
+}  // namespace
+
+// AMQP 1.0 announces the limit. A late or a spooled body is sent with a confirm, and refused alone.
+bool SizeTrial::is_needed(const config::Plan& plan, uint64_t body_bytes) const {
+  const bool awaits_broker = state_.shared.spool != nullptr && plan.durability != config::Durability::spool;
+  return !state_.is_translated && (state_.has_broker || awaits_broker) && !state_.outlives_broker &&
          private_channel_ != nullptr && !is_unanswered_ &&
          !is_size_tried(body_bytes + proto::claim_prefix_bytes);
 }
 
-bool SizeTrial::holds(uint64_t body_bytes) {
+bool SizeTrial::holds(const config::Plan& plan, uint64_t body_bytes) {
   constexpr uint64_t last_wait_ms = 100, check_again_ms = 20;
-  if (!is_needed(body_bytes)) return false;
-  if (!asked_at_ms_) ask(std::bit_ceil(body_bytes) + proto::claim_prefix_bytes);
+  if (!is_needed(plan, body_bytes)) return false;
   const bool is_last_chance = state_.phase == EndPhase::giving_up;
   if (is_blocked_ && !is_last_chance) return true;  // the body would wait for the alarm's end too
-  is_unanswered_ = host_.now_ms() - *asked_at_ms_ >= (is_last_chance ? last_wait_ms : stalled_after_ms);
-  if (is_unanswered_)
-    tell_trouble("size trial", "", "the broker's max_message_size is unknown: bodies fall back anyway",
-                 state_.who());
   host_.wake_within(check_again_ms);
-  return !is_unanswered_;
+  if (!state_.has_broker) {
+    if (asked_at_ms_) asked_at_ms_ = host_.now_ms();
+    return true;
+  }
+  if (!asked_at_ms_ && yields_to_other_trial()) return true;
+  if (!asked_at_ms_) ask(std::bit_ceil(body_bytes) + proto::claim_prefix_bytes);
+  is_unanswered_ = host_.now_ms() - *asked_at_ms_ >= (is_last_chance ? last_wait_ms : stalled_after_ms);
+  if (!is_unanswered_) return true;
+  turn_ = {};
+  tell_trouble("size trial", "", size_unknown, state_.who());
+  return false;
+}
+
+bool SizeTrial::yields_to_other_trial() {
+  constexpr uint64_t yield_ms_max = 2000;
+  turn_ = QuotaShare(state_.shared.size_trials, 1);
+  if (!yields_since_ms_) yields_since_ms_ = host_.now_ms();
+  return !turn_ && state_.phase < EndPhase::stopping && host_.now_ms() < *yields_since_ms_ + yield_ms_max;
 }
 
 void SizeTrial::ask(uint64_t bytes) {
+  constexpr uint32_t lost_count_max = 3;
   asked_at_ms_ = host_.now_ms();
-  is_blocked_ = false;
   PrivateChannel::Item question;
   question.asks = true;
   proto::put_refused_publish(question.frames, private_channel_->id(), "", "", static_cast<uint32_t>(bytes));
-  proto::put_body_frames(question.frames, private_channel_->id(), Buffer(bytes),
-                         state_.broker_frame_bytes_max);
+  question.zero_body_bytes = bytes;
   question.blocked = [this] { is_blocked_ = true; };
   question.done = [this, bytes](const PrivateChannel::Outcome& outcome) {
+    const bool is_answered = outcome.kind == PrivateChannel::Outcome::Kind::refused;
+    if (is_answered && !is_size_tried(bytes)) note_size_passed(bytes);
     asked_at_ms_.reset();
-    is_unanswered_ = outcome.kind != PrivateChannel::Outcome::Kind::refused;
-    if (!is_unanswered_ && !is_size_tried(bytes)) note_size_passed(bytes);
+    turn_ = {};
+    is_blocked_ = false;
+    lost_count_ = is_answered ? 0 : lost_count_ + 1;
+    is_unanswered_ = lost_count_ >= lost_count_max;
+    if (is_unanswered_) tell_trouble("size trial", "", size_unknown, state_.who({{"reason", outcome.text}}));
   };
   SecondConnection* const second = host_.second_connection(*private_channel_);
   second != nullptr ? second->post(std::move(question), false) : private_channel_->post(std::move(question));

@@ -1,13 +1,20 @@
 // SizeTrial: asks whether the broker takes a body of some size, since its 406 would drop the publishes behind
 // that body too. RabbitMQ checks a publish's size before all else and names its limit, so an invalid publish
-// does it without any permission. The answer goes to broker/size_limit.h.
+// does it without any permission. The answer goes to broker/size_limit.h, and serves all sessions.
 //
-// It asks on the second connection: the client's may be unread, and a user's channel limit would close it.
-// A session that gets no answer sends its bodies as a direct connection would. One thread (the session's).
+// 1. It asks on the second connection: the client's may be unread, and a user's channel limit would close it.
+// 2. A trial takes no memory in bellhop, but the broker has to collect its body. So a session first waits up
+//    to 2 s for the answer to another session's trial.
+// 3. A trial that is lost with its connection is sent again, until three are lost in a row.
+// 4. After that, or after 10 s without an answer or an alarm, the session sends its bodies as a direct
+//    connection would.
+//
+// One thread (the session's).
 #pragma once
 
 #include <optional>
 
+#include "daemon/base/quota.h"
 #include "daemon/broker/private_channel.h"
 #include "daemon/proxy/session_part.h"
 
@@ -19,15 +26,19 @@ class SizeTrial : SessionPart {
   SizeTrial(const SessionPart& session, PrivateChannel* private_channel)
       : SessionPart(session), private_channel_(private_channel) {}
 
-  bool is_needed(uint64_t body_bytes) const;
-  // Asks if that is needed. Returns whether the body has to wait for the answer.
-  bool holds(uint64_t body_bytes);
+  // `plan` is that of the body's route.
+  bool is_needed(const config::Plan& plan, uint64_t body_bytes) const;
+  // Asks if that is needed and a broker is there. Returns whether the body has to wait for the answer.
+  bool holds(const config::Plan& plan, uint64_t body_bytes);
 
  private:
+  bool yields_to_other_trial();
   void ask(uint64_t bytes);
 
   PrivateChannel* const private_channel_;
-  std::optional<uint64_t> asked_at_ms_;
+  QuotaShare turn_;  // of Shared::size_trials
+  std::optional<uint64_t> yields_since_ms_, asked_at_ms_;
+  uint32_t lost_count_ = 0;  // in a row
   bool is_blocked_ = false, is_unanswered_ = false;
 };
 

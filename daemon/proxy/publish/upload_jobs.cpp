@@ -115,7 +115,7 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
     job->store = std::move(store);
     job->slot = slots_.take(in.body_bytes);
     const bool skips_store =
-        fallback != Fallback::none && fallbacks_.skips_store(job->store->name(), fallback, in.body_bytes);
+        fallback != Fallback::none && fallbacks_.skips_store(plan, fallback, in.body_bytes);
     if (fallback != Fallback::none) fallbacks_.keep_spare(channel, job, fallback, skips_store);
     if (!skips_store) {
       job->scratch = std::move(room);
