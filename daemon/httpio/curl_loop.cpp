@@ -18,6 +18,12 @@ constexpr long name_cache_s = 60, short_name_cache_s = 5;
 constexpr size_t free_lookups_max = 160;  // more than a store has requests at once
 constexpr uint64_t lookup_pause_ms = 1000;
 constexpr std::chrono::microseconds backlog_turn_max{500};
+// From libcurl 8.20 on, the end of the loop waits for name lookups unless CURLMOPT_QUICK_EXIT is set. The
+// library is loaded at run time and may be newer than its headers. An older one ignores the number.
+constexpr auto multi_quick_exit = static_cast<CURLMoption>(21);
+#if LIBCURL_VERSION_NUM >= 0x081400
+static_assert(multi_quick_exit == CURLMOPT_QUICK_EXIT);
+#endif
 }  // namespace
 
 Result<std::unique_ptr<CurlLoop>> CurlLoop::open(const char* user) {
@@ -38,6 +44,7 @@ Result<std::unique_ptr<CurlLoop>> CurlLoop::open(const char* user) {
     self->curl_.multi_setopt(self->multi_, CURLMOPT_TIMERFUNCTION, &CurlLoop::on_timer);
     self->curl_.multi_setopt(self->multi_, CURLMOPT_TIMERDATA, self.get());
     self->curl_.multi_setopt(self->multi_, CURLMOPT_MAXCONNECTS, idle_connections_max);
+    self->curl_.multi_setopt(self->multi_, multi_quick_exit, 1L);
     const SignalsBlocked blocked;
     started = pthread_create(&self->thread_, nullptr, &CurlLoop::thread_main, self.get()) == 0;
   }
