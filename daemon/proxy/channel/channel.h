@@ -151,8 +151,13 @@ struct Channel {
     const auto answer = queued_get.lock();
     return answer != nullptr && answer->memory.is_active() && !answer->is_answered;
   }
-  std::list<proto::QueueDeclare> declares_awaited;
-  std::string last_queue;  // what an empty queue name stands for
+  struct Declare {
+    proto::QueueDeclare asked;
+    std::string consumer_tag = {};  // not empty: it stands for a consume that a drain has withheld
+  };
+  std::list<Declare> declares_awaited;
+  std::string last_queue;                // what an empty queue name stands for
+  bool is_last_queue_displaced = false;  // at the broker, by a declaration of bellhop's
   // What a channel.flow stands for. A declaration is a passive one of a virtual exchange.
   enum class Flow : uint8_t { clients, declaration, write_test, burst };
   std::list<Flow> flows_awaited;

@@ -32,6 +32,11 @@ void Consumers::ask(std::string_view tag, Consumer consumer, bool is_answered) {
   if (is_answered) asked_.push_back(std::move(unnamed));
 }
 
+void Consumers::withhold(std::string_view tag, Consumer consumer) {
+  ask(tag, std::move(consumer), false);
+  known_.find(tag)->second.is_stopped = true;
+}
+
 void Consumers::accept(std::string_view tag) {
   if (asked_.empty()) return;
   std::optional<Consumer> unnamed = std::move(asked_.front());
@@ -50,7 +55,9 @@ void Consumers::cancel(std::string_view tag, bool is_wanted) {
 std::vector<std::string> Consumers::stop_if(const std::function<bool(const Consumer&)>& is_it) {
   std::vector<std::string> tags;
   for (auto& [tag, known] : known_) {
-    if (known.is_cancelled || !is_it(known.consumer) || std::exchange(known.is_stopped, true)) continue;
+    if (known.is_cancelled || known.is_stopped || !is_started(known.consumer) || !is_it(known.consumer))
+      continue;
+    known.is_stopped = true;
     cancels_.emplace(tag, Cancel{false});
     tags.push_back(tag);
   }

@@ -33,12 +33,16 @@ class Consumers {
   // basic.consume went up. `tag` is empty where the broker is to make one; it then must be one that is
   // answered. A tag that is in use again is the new consumer's.
   void ask(std::string_view tag, Consumer consumer, bool is_answered);
+  // The client has a consumer of which the broker is not told. Precondition: `tag` is not empty.
+  void withhold(std::string_view tag, Consumer consumer);
   // basic.consume-ok.
   void accept(std::string_view tag);
   // basic.cancel went up. It is asked for an answer in any case; `is_wanted`: by the client as well.
   void cancel(std::string_view tag, bool is_wanted);
   // Returns the tags for which bellhop is to send a basic.cancel of its own, each only once. They go on
-  // counting as consuming, because the client's waiting frames were written before.
+  // counting as consuming, because the client's waiting frames were written before. A consumer without its
+  // consume-ok is left for a later call: a quorum queue would never send that answer, or would crash the
+  // channel.
   std::vector<std::string> stop_if(const std::function<bool(const Consumer&)>& is_it);
   // basic.cancel-ok, or the broker's own basic.cancel (`is_asked` false). True: the client wants to hear it.
   bool end(std::string_view tag, bool is_asked);

@@ -89,8 +89,12 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
       break;
     case method::queue_declare_ok:
       if (auto queue = decode_queue_declare_ok(frame.payload); queue && !channel.declares_awaited.empty()) {
-        QueueDeclare asked = std::move(channel.declares_awaited.front());
+        auto [asked, consumer_tag] = std::move(channel.declares_awaited.front());
         channel.declares_awaited.pop_front();
+        if (!consumer_tag.empty()) {
+          answer_withheld_consume(channel, consumer_tag);
+          return true;
+        }
         if (asked.exclusive) state_.note_exclusive(queue.value());
         if (std::exchange(asked.queue, queue.value()).empty()) state_.note_declared(asked);
         if (asked.nowait) return true;
@@ -142,6 +146,12 @@ bool BrokerFrames::end_ambiguity(Channel& channel, DeliveryKind kind, const Fram
   if (std::ranges::binary_search(*unsettled, tag)) return true;
   channel.parks_late_deliveries = true;
   return contents_.begin_unbooked(channel, kind, frame);
+}
+
+void BrokerFrames::answer_withheld_consume(Channel& channel, const std::string& consumer_tag) {
+  Buffer answer;
+  put_text_method(answer, method::basic_consume_ok, channel.id, consumer_tag);
+  if (!pump_.end_consumer(channel, consumer_tag, answer)) to_client_.answer(channel, answer);
 }
 
 // True: this channel.flow-ok answers a channel.flow of bellhop's.

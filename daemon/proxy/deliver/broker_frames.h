@@ -34,6 +34,7 @@ class BrokerFrames {
   bool on_method(Channel& channel, const proto::Frame& frame);
   bool begin_on_reused_number(Channel& channel, DeliveryKind kind, const proto::Frame& frame);
   bool end_ambiguity(Channel& channel, DeliveryKind kind, const proto::Frame& frame, uint64_t tag);
+  void answer_withheld_consume(Channel& channel, const std::string& consumer_tag);
   bool take_flow_ok(Channel& channel);
   bool end_consumer(Channel& channel, const proto::Frame& frame, bool is_asked);
 

@@ -4,7 +4,9 @@
 //
 // What it serves
 //  1. A drain is *late* from 5 s before its timeout, and is stopping from 2 s before; neither before halfway.
-//  2. Once its end has begun, a session hands over no delivery that needs an ack.
+//  2. Once its end has begun, a session hands over no delivery that needs an ack. So a drain *withholds* a
+//     new consume with acks from the broker, unless it is exclusive, of AMQP 1.0, or for a temporary queue.
+//     Its deliveries would be kept from other workers, and each requeue would count towards a delivery limit.
 //  3. But a drain serves a temporary queue while a handler works on an earlier delivery from another queue,
 //     because it may await a reply. A no_ack consumer that holds the drain (rule 9) counts as such a handler,
 //     or its neighbours would call and hear nothing. Each worker of such a queue may have one job cut short.

@@ -10,6 +10,8 @@ namespace bellhop {
 
 namespace {
 
+constexpr uint8_t declare_nowait_bit = 16;
+
 bool mentions_virtual_exchange(Bytes payload) {
   return as_text(payload).find("bellhop.") != std::string_view::npos;
 }
@@ -35,17 +37,40 @@ std::string problem_with(Bytes payload, uint32_t number) {
   }
 }
 
+std::string new_consumer_tag(proto::UuidGenerator& uuids) {
+  return "amq.ctag-" + std::string(proto::view(uuids.next()));
+}
+
+// Whether the method names its queue by the empty name, which stands for the channel's last declared queue.
+bool means_last_queue(Bytes payload, uint32_t number) {
+  using namespace proto::method;
+  constexpr size_t queue_at = 4 + 2;
+  return (number == basic_consume || number == basic_get || number == queue_bind || number == queue_unbind ||
+          number == queue_purge || number == queue_delete) &&
+         payload.size() > queue_at && payload[queue_at] == 0;
+}
+
+void put_passive_queue_declare(Buffer& out, uint16_t channel, std::string_view queue, bool nowait) {
+  constexpr uint8_t passive_bit = 1;
+  const size_t begin = proto::begin_frame(out, proto::frame_method, channel);
+  put_u32(out, proto::method::queue_declare);
+  out.resize(out.size() + 2);  // the reserved ticket
+  put_shortstr(out, queue);
+  put_u8(out, nowait ? passive_bit | declare_nowait_bit : passive_bit);
+  put_u32(out, 0);  // no arguments
+  proto::end_frame(out, begin);
+}
+
 // A consume with no_wait and without a tag: no answer would tell the tag that the broker makes, so bellhop
 // makes one. Nothing for any other consume.
 Buffer with_tag_of_its_own(const proto::Frame& frame, proto::UuidGenerator& uuids) {
   auto consume = proto::decode_consume(frame.payload);
   if (!consume || !consume.value().nowait || !consume.value().consumer_tag.empty()) return {};
   const size_t tag_at = 4 + 2 + 1 + consume.value().queue.size();
-  auto id = uuids.next();
   Buffer out;
   size_t begin = proto::begin_frame(out, proto::frame_method, frame.channel);
   put(out, frame.payload.first(tag_at));
-  put_shortstr(out, "amq.ctag-" + std::string(proto::view(id)));
+  put_shortstr(out, new_consumer_tag(uuids));
   put(out, frame.payload.subspan(tag_at + 1));
   proto::end_frame(out, begin);
   return out;
@@ -76,6 +101,7 @@ void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_b
     host_.close_connection(proto::reply::frame_error, "FRAME_ERROR - " + problem, number);
     return;
   }
+  if (channel.is_last_queue_displaced && means_last_queue(frame.payload, number)) restore_last_queue(channel);
   switch (number) {
     case method::basic_ack:
     case method::basic_nack:
@@ -229,10 +255,41 @@ bool ClientMethods::consume(Channel& channel, const proto::Frame& frame) {
   consumer.reads_stream = asked.has_stream_offset;
   if (const auto own = state_.exclusive_queues.find(consumer.queue); own != state_.exclusive_queues.end())
     consumer.exclusive_queue = own->second;
+  if (is_withheld(channel, asked, consumer)) {
+    withhold(channel, asked, std::move(consumer));
+    return false;
+  }
   if (asked.nowait) topology_.on_consumer(consumer);
   // A delivery may come before consume-ok is looked at, so a named consumer is known from now on.
   channel.consumers.ask(asked.consumer_tag, std::move(consumer), !asked.nowait);
   return true;
+}
+
+// Rule 2 of end/end_rules.h. The broker still has to judge an exclusive consume and one that it must refuse.
+bool ClientMethods::is_withheld(const Channel& channel, const proto::Consume& asked,
+                                const Consumer& consumer) const {
+  if (!state_.is_draining() || !state_.has_broker || state_.is_translated || state_.local != nullptr)
+    return false;
+  const bool is_refused = consumer.queue.empty() || consumer.queue == direct_reply_queue ||
+                          channel.consumers.at_broker(asked.consumer_tag) == Consumers::AtBroker::active;
+  return !asked.no_ack && !asked.exclusive && consumer.temporary_queue == 0 && !is_refused;
+}
+
+// A passive declaration goes up in place of the consume. It fails in the same way if the queue is missing or
+// locked, and its answer keeps the consume-ok in order with the channel's other answers.
+void ClientMethods::withhold(Channel& channel, const proto::Consume& asked, Consumer consumer) {
+  const std::string tag = asked.consumer_tag.empty() ? new_consumer_tag(state_.uuids) : asked.consumer_tag;
+  put_passive_queue_declare(to_broker_.own(channel), channel.id, consumer.queue, asked.nowait);
+  channel.is_last_queue_displaced = true;
+  if (!asked.nowait) channel.declares_awaited.push_back({{}, tag});
+  channel.consumers.withhold(tag, std::move(consumer));
+}
+
+// Otherwise the client's next method would bind, purge or delete the queue of a withheld consume. Without a
+// last queue, the broker closes the channel with 404, as it would for that method.
+void ClientMethods::restore_last_queue(Channel& channel) {
+  put_passive_queue_declare(to_broker_.own(channel), channel.id, channel.last_queue, true);
+  channel.is_last_queue_displaced = false;
 }
 
 // True: relay the client's frame as it is. A get without ack goes up as one with: bellhop acknowledges after
@@ -263,18 +320,18 @@ bool ClientMethods::get(Channel& channel, const proto::Frame& frame) {
 // True: relay the client's frame as it is. Only an answer proves a queue exclusive, so such a declaration
 // goes up without no-wait.
 bool ClientMethods::declare(Channel& channel, const proto::Frame& frame) {
-  constexpr unsigned nowait_bit = 16;
   proto::QueueDeclare asked = proto::decode_queue_declare(frame.payload).value();
   // AMQP 0-9-1, queue.declare: a passive one ignores its other fields. Java's client sets them.
   if (asked.passive) asked.exclusive = false;
   state_.note_declared(asked);
   if (asked.nowait) channel.last_queue = asked.queue;
-  if (!asked.nowait || asked.exclusive) channel.declares_awaited.push_back(asked);
+  channel.is_last_queue_displaced = false;
+  if (!asked.nowait || asked.exclusive) channel.declares_awaited.push_back({asked});
   if (!asked.nowait || !asked.exclusive) return true;
   Buffer& out = to_broker_.own(channel);
   const size_t bits_at = out.size() + proto::frame_head_bytes + 4 + 2 + 1 + asked.queue.size();
   put(out, frame.raw);
-  out[bits_at] = static_cast<uint8_t>(out[bits_at] & ~nowait_bit);
+  out[bits_at] = static_cast<uint8_t>(out[bits_at] & ~declare_nowait_bit);
   return false;
 }
 

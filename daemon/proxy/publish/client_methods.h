@@ -40,6 +40,9 @@ class ClientMethods : SessionPart {
   bool answer_virtual_exchange(Channel& channel, const proto::Frame& frame, uint32_t number);
   void cancel(Channel& channel, const proto::Frame& frame);
   bool consume(Channel& channel, const proto::Frame& frame);
+  bool is_withheld(const Channel& channel, const proto::Consume& asked, const Consumer& consumer) const;
+  void withhold(Channel& channel, const proto::Consume& asked, Consumer consumer);
+  void restore_last_queue(Channel& channel);
   bool get(Channel& channel, const proto::Frame& frame);
   bool declare(Channel& channel, const proto::Frame& frame);
 

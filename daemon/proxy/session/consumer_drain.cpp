@@ -126,9 +126,9 @@ bool ConsumerDrain::awaits_broker(const Relay& relay) const {
     bool awaits = false;
     channel.consumers.for_each([&](const std::string& tag, const Consumer& each) {
       const Consumers::AtBroker state = channel.consumers.at_broker(tag);
-      awaits |=
-          is_among(StoppedConsumers::without_acks, each, session_) &&
-          (state == Consumers::AtBroker::active || (state == Consumers::AtBroker::ending && is_answered));
+      const bool needs_answer = state == Consumers::AtBroker::ending || !channel.consumers.is_started(each);
+      awaits |= is_among(StoppedConsumers::without_acks, each, session_) &&
+                state != Consumers::AtBroker::ended && (!needs_answer || is_answered);
     });
     return awaits && channel.end.is_open();
   });

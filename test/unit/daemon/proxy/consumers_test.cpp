@@ -101,3 +101,14 @@ TEST_CASE("the last 256 consumers that the broker has cancelled keep their deliv
   consumers.end("1", true);
   CHECK(consumers.source_of("1")->queue == "new");
 }
+
+TEST_CASE("bellhop stops a consumer only after its consume-ok, and never a withheld one", "[session]") {
+  const auto is_any = [](const Consumer&) { return true; };
+  Consumers consumers;
+  consumers.withhold("withheld", {"q"});
+  consumers.ask("asked", {"q"}, true);
+  CHECK(consumers.stop_if(is_any).empty());
+  consumers.accept("asked");
+  CHECK(consumers.stop_if(is_any) == std::vector<std::string>{"asked"});
+  CHECK(consumers.at_broker("withheld") == Consumers::AtBroker::ended);
+}
