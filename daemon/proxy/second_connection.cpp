@@ -114,6 +114,8 @@ void SecondConnection::on_connection_method(Bytes payload) {
   if (number == method::connection_close) {
     put_empty_method(to_broker_->tail(), method::connection_close_ok, 0);
     const auto close = decode_close(payload);
+    if (step_ == Step::logging_in && close && close.value().reply_code == reply::access_refused)
+      was_login_refused_ = true;
     on_lost(close ? std::string(close.value().reply_text) : second_broke_protocol);
   } else if (step_ == Step::logging_in) {
     const ClientLogin::Status status = login_->on_method(payload, to_broker_->tail());
@@ -145,8 +147,8 @@ void SecondConnection::on_lost(const std::string& reason) {
   const bool was_open = is_open();
   drop();
   // A user's channel limit would end the client's connection too, and no question is worth that.
-  waiting_.remove_if([was_open](const PrivateChannel::Item& item) {
-    if (was_open && item.asks) item.done({PrivateChannel::Outcome::Kind::nacked, 0, "connection lost"});
+  waiting_.remove_if([was_open, &reason](const PrivateChannel::Item& item) {
+    if (was_open && item.asks) item.done({PrivateChannel::Outcome::Kind::nacked, 0, reason});
     return was_open && item.asks;
   });
   if (waiting_.empty()) return;

@@ -7,7 +7,7 @@
 // 1. If it cannot be opened, its messages go to the private channel of the client's connection, and so do
 //    all others for a minute.
 // 2. If it is lost, unconfirmed messages are sent again on a new one. A second loss within a minute counts
-//    as 1.
+//    as 1. A question is not asked again: it is nacked, with the reason for the loss.
 // 3. A session that ends does not wait for a login with a message that only bellhop has.
 //
 // A session that has lost its first connection has another of these for its late publishes. That one forgets
@@ -70,6 +70,8 @@ class SecondConnection {
   void connect();
   // For late publishes: why it is not open, or confirms nothing. Empty if all is well.
   const std::string& problem() const { return problem_; }
+  // The broker has answered a login with 403, as it does for a wrong password.
+  bool was_login_refused() const { return was_login_refused_; }
 
   // Before on_connected(), if the node that has answered needs another login than Io::connect() gave.
   void log_in_with(ClientLogin::Terms terms) { login_.emplace(std::move(terms)); }
@@ -105,6 +107,7 @@ class SecondConnection {
   uint64_t due_ms_ = 0;                      // the step's deadline
   uint64_t paused_until_ms_ = 0, reopens_from_ms_ = 0;
   bool has_last_copy_ = false, is_blocked_ = false, is_logged_ = false, has_published_ = false;
+  bool was_login_refused_ = false;
 };
 
 }  // namespace bellhop
