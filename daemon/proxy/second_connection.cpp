@@ -75,6 +75,7 @@ uint64_t SecondConnection::opening_ms() const {
 }
 
 void SecondConnection::connect() {
+  was_login_refused_ = false;
   auto terms = io_.connect();
   if (!terms) return give_up(terms.error());
   log_in_with(std::move(terms.value()));

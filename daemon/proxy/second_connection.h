@@ -70,7 +70,7 @@ class SecondConnection {
   void connect();
   // For late publishes: why it is not open, or confirms nothing. Empty if all is well.
   const std::string& problem() const { return problem_; }
-  // The broker has answered a login with 403, as it does for a wrong password.
+  // The broker has answered the latest login with 403, as it does for a wrong password.
   bool was_login_refused() const { return was_login_refused_; }
 
   // Before on_connected(), if the node that has answered needs another login than Io::connect() gave.

@@ -431,21 +431,32 @@ def test_an_old_password_is_tried_once(outage, rabbit, name):
     it.assert_arrived([], dropped=len(BODIES))
 
 
-def test_a_refused_login_keeps_none_from_the_spool(outage, rabbit, name, tmp_path):
+def test_bellhops_own_password_is_tried_again_after_a_reload(outage, rabbit, name):
     user = name("writer")
     rabbit.add_user(user, "old")
-    it = outage({"spool": {"path": str(tmp_path / "spool")},
-                 "routes": [{"name": "all", "match": {"exchange": ""}, "durability": "spool"}]},
-                {"username": user, "password": "old"}, long_wait=1)
+    it = outage(broker={"username": user, "password": "old"}, long_wait=1)
     rabbit.set_permissions(user, vhost=it.site.vhost)
-    channel = it.channel()
-    channel.publish("amq.direct", it.queue, LARGE)
-    it.send(channel.client.channel()).client.channel()
+    it.send(it.channel())
     rotate_password(rabbit, user)
     it.broker_leaves()
-    it.proxy.accept()
+    it.ends()
     wait_until(lambda: "ACCESS_REFUSED" in str(it.admin.status()["long_waits"]), what="the refused login")
-    it.gate.open()
+    it.daemon.reconfigure(broker={"url": it.proxy.url, "username": user, "password": "new"})
+    it.assert_arrived()
+
+
+def test_a_kind_that_was_refused_repeats_others_only_once(outage, rabbit, name):
+    it, user = outage(), name("writer")
+    rabbit.add_user(user, "secret", vhost=it.site.vhost)
+    rabbit.eval(f'ok = rabbit_auth_backend_internal:set_topic_permissions(<<"{user}">>, <<"{it.site.vhost}">>, '
+                '<<"amq.topic">>, <<"^allowed$">>, <<".*">>, <<"test">>).')
+    it.site.direct.call("queue.bind", queue=it.queue, exchange="amq.topic", routing_key="allowed")
+    channel = it.send(it.channel(username=user, password="secret"), [LARGE])
+    for number in range(250):
+        channel.publish("amq.topic", "forbidden" if number % 50 == 25 else "allowed", b"%d" % number)
+    it.broker_leaves()
+    it.ends()
     it.wait_for_no_session()
-    status = it.admin.status()
-    assert (status["spool"]["waiting"], status["publishes_dropped"]) == (len(BODIES), 1)
+    bodies = [each.body for each in iter(lambda: it.site.direct.get(it.queue, no_ack=True), None)]
+    assert (len(set(bodies)), it.admin.status()["publishes_dropped"]) == (246, 5)
+    assert len(bodies) <= 246 + 31

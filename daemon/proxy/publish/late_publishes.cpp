@@ -89,6 +89,13 @@ std::string kind_of(const QueuedEntry& entry) {
   return std::string(as_text(kind));
 }
 
+std::string credentials_in(const config::Broker& broker) {
+  std::string credentials;
+  for (const config::BrokerUrl& url : broker.urls)
+    credentials += broker.username_for(url) + '\0' + broker.password_for(url) + '\0';
+  return credentials;
+}
+
 // The publish in `frames` for another channel, with what is left of its expiration. Empty: it has expired.
 Buffer late_frames(Bytes frames, uint16_t channel, uint32_t age_ms) {
   using namespace proto;
@@ -193,11 +200,9 @@ void LatePublishes::pump(SecondConnection& connection, bool is_spool_busy) {
     for (Outgoing& each : window_) each.flight = Outgoing::Flight::none;
     accepted_kinds_.clear();
   }
-  if (connection.was_login_refused()) {
-    if (!has_first(true) && !is_spool_busy) return stop_within(0);
-  } else if (connection.is_closed() && (!window_.empty() || has_first(false))) {
-    connect(connection);
-  }
+  // With a spool, all logins are bellhop's own.
+  if (connection.was_login_refused() && !state_.has_own_login) return stop_within(0);
+  if (connection.is_closed() && (!window_.empty() || has_first(false))) connect(connection);
   for (bool again = true; again;) {
     again = false;
     send_window(connection);
@@ -222,6 +227,9 @@ void LatePublishes::connect(SecondConnection& connection) {
     return stop_within(0);
   const bool is_awaited = state_.shared.late_senders.is_awaited(state_.session_id, now_ms);
   if (now_ms < connected_at_ms_ + (is_awaited ? late_tick_ms : pause_ms_)) return;
+  std::string credentials = credentials_in(state_.shared.current.get()->config->broker);
+  if (connection.was_login_refused() && credentials == tried_credentials_) return;
+  tried_credentials_ = std::move(credentials);
   std::minstd_rand random(static_cast<unsigned>(now_ms + state_.session_id));
   connected_at_ms_ = now_ms;
   pause_ms_ = late_backoff.wait_ms(++connects_, random);
@@ -262,7 +270,8 @@ void LatePublishes::send_window(SecondConnection& connection) {
   for (auto next = window_.begin(); next != window_.end();) {
     const auto each = next++;
     if (each->flight != Flight::none) continue;
-    const bool goes_alone = each->attempts != 0 || !accepted_kinds_.contains(each->kind);
+    const bool goes_alone =
+        each->attempts != 0 || !accepted_kinds_.contains(each->kind) || refused_kinds_.contains(each->kind);
     if (each != window_.begin() && (goes_alone || window_.front().flight == Flight::alone)) return;
     each->flight = goes_alone ? Flight::alone : Flight::with_others;
     send(connection, each);
@@ -290,11 +299,8 @@ void LatePublishes::send(SecondConnection& connection, Window::iterator outgoing
 
 void LatePublishes::on_outcome(Window::iterator outgoing, const PrivateChannel::Outcome& outcome) {
   using Kind = PrivateChannel::Outcome::Kind;
-  if (outcome.kind == Kind::refused) {
-    accepted_kinds_.clear();
-  } else if (!outgoing->kind.empty()) {
-    accepted_kinds_.insert(outgoing->kind);
-  }
+  if (!outgoing->kind.empty())
+    (outcome.kind == Kind::refused ? refused_kinds_ : accepted_kinds_).insert(outgoing->kind);
   if (outcome.kind != Kind::acked)
     return drop(outgoing, "it came late, and the broker answered " + outcome.text);
   if (const QueuedEntry& entry = outgoing->entry; entry.is_publish()) {

@@ -8,15 +8,14 @@
 // 2. It keeps no hop, reply or verdict, and nothing of a channel on which a settlement waits. That job
 //    runs again, so its results would come twice.
 // 3. Publishes whose routes spool go to the spool first. The others go over a new connection with confirms,
-//    up to 32 at a time, so that they are in their queues before their client reconnects and writes newer
-//    ones.
+//    up to 32 at a time, so that they are in their queues before their client writes newer ones.
 // 4. A refusal closes the channel, and the publishes that were under way beside it are repeated. So a publish
-//    goes alone until the broker has answered another of the same kind (see kind_of()) on that channel.
-//    It always goes alone if it exceeds 64 KiB, asks for a direct reply, has an invalid expiration, or was
-//    under way when a connection was lost.
+//    goes alone until the broker has answered another of the same kind (see kind_of()) on that connection.
+//    It always goes alone if it exceeds 64 KiB, asks for a direct reply, has an invalid expiration, was under
+//    way when a connection was lost, or is of a kind that the broker has refused before.
 // 5. It drops a publish that is refused, has expired, or was under way at three losses of that connection.
-// 6. It drops all that need the broker at the first refused login, because more attempts may lock the
-// account.
+// 6. It never repeats a refused login, because that may lock the account. If the login is the client's, it
+//    drops all publishes at once. If the login is bellhop's own, it waits for a reload to bring another.
 // 7. It drops the rest after five minutes, or when the session has to stop.
 //
 // While it exists, SessionState::outlives_broker is set. One thread (the session's).
@@ -53,7 +52,7 @@ class LatePublishes : SessionPart {
   void pump(SecondConnection& connection, bool is_spool_busy);
   void stop_within(uint64_t ms) { due_ms_ = std::min(due_ms_, host_.now_ms() + ms); }
   bool has_sent_all() const { return has_kept_ && window_.empty() && !channels_.has_queued_publishes(); }
-  // The time is up, a stop finds no broker, or the login is refused.
+  // The time is up, a stop finds no broker, or the client's login is refused.
   bool has_given_up() const { return has_kept_ && host_.now_ms() >= due_ms_; }
   void add_waits(WaitAccount& account) const;
 
@@ -89,7 +88,9 @@ class LatePublishes : SessionPart {
   bool has_kept_ = false;
   std::string broker_problem_;
   Window window_;                         // in the order of sending; those in flight come first
-  std::set<std::string> accepted_kinds_;  // by the broker's present channel
+  std::set<std::string> accepted_kinds_;  // on the present connection
+  std::set<std::string> refused_kinds_;
+  std::string tried_credentials_;  // of the configuration, at the latest connect
 };
 
 }  // namespace bellhop
