@@ -55,6 +55,10 @@ class SecondConnection {
   void post(PrivateChannel::Item item, bool is_last_copy);
   // As PrivateChannel::close_when_idle().
   void renew_channel();
+  // No further question is expected. A connection that has only asked then closes at the end of the turn.
+  void end_questions() {
+    if (is_open() && !has_published_) due_ms_ = host_.now_ms();
+  }
   // The session's password has changed at the client's connection.
   void renew_secret(std::string_view password);
   // At the end of each turn. `session_ends`: it takes no more work from its client, or has lost its broker.

@@ -31,6 +31,10 @@ bool WriteTests::advance(Channel& channel) {
     host_.wake_within(check_ms);
     return false;
   }
+  // The user may need that connection's place under its max-connections.
+  if (SecondConnection* const second =
+          test.way == WriteTest::Way::second_connection ? second_connection() : nullptr)
+    second->end_questions();
   const std::string_view exchange = channel.in.publish.exchange;
   if (*test.may_write && !has_passed(exchange)) passed_.emplace_back(exchange);
   if (passed_.size() > passed_max) passed_.erase(passed_.begin());
