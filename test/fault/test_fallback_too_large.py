@@ -187,8 +187,7 @@ def test_beside_a_spool_an_untried_size_waits_for_the_broker(own_rabbit, spoolin
 
 
 def test_without_a_broker_an_untried_size_is_dropped_alone(own_rabbit, spooling):
-    it = spooling()
-    it.daemon.impatient()
+    it = spooling({"broker": {"connect_timeout": "2s"}})
     assert "no broker came" in publish_while_spooling(it, LARGE, it.queue).expect_close(541).reply_text
     it.broker_returns()
     assert [each.body for each in it.take(len(SMALL))] == SMALL
