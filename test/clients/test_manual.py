@@ -1,4 +1,4 @@
-"""The programs in the manual do what the manual says: README.md's publisher and worker, and the workers and
+"""The programs in the manual do what the manual says: the pipeline tutorial's publisher and worker, and the workers and
 the caller of docs/pipelines.md, and the Java worker of docs/clients.md.
 They are cut out and run as they are, but for names and addresses."""
 
@@ -20,7 +20,8 @@ from support.rabbitmq import free_port, wait_until
 SCAN_BYTES = 20 << 20
 SOCKET = "/run/bellhop/bellhop.sock"
 PIPELINES = ROOT / "docs/pipelines.md"
-WORKER, PUBLISHER = 0, 1  # README's programs, in its order
+TUTORIAL = ROOT / "docs/tutorials/pipeline.md"
+PUBLISHER, WORKER = 0, 1  # the tutorial's programs, in its order
 CALLER = 3  # the program after the workers of docs/pipelines.md
 
 
@@ -34,35 +35,36 @@ def remove(broker, pipeline, steps):
 
 @pytest.fixture
 def pipeline(broker, name):
-    """The name of a pipeline that README's configuration declares; its queues are deleted with the test, but for the
+    """The name of a pipeline that the tutorial's configuration declares; its queues are deleted with the test, but for the
     wait queues (see HttpShop.remove)."""
     pipeline = name("fulfilment")
     yield pipeline
-    remove(broker, pipeline, ("validate", "reserve", "dispatch"))
+    remove(broker, pipeline, ("validate", "reserve", "reserve.undo", "dispatch", "failed"))
 
 
 @pytest.fixture
 def daemon(bellhop, rabbit, pipeline, tmp_path):
-    """bellhop with README's configuration, its addresses and the pipeline's name replaced."""
-    (text,) = blocks(ROOT / "README.md", "yaml")
+    """bellhop with the tutorial's configuration, its addresses and the pipeline's name replaced."""
+    (text,) = blocks(TUTORIAL, "yaml")
     (tmp_path / "claims").mkdir()
-    for old, new in (("amqp://app:secret@rabbitmq.internal:5672", f"amqp://guest:guest@{rabbit.address}"),
-                     ("/mnt/claims", str(tmp_path / "claims")), ("fulfilment", pipeline)):
+    for old, new in (("@localhost", f"@{rabbit.address}"), ("bellhop.sock", "'{dir}/bellhop.sock'"),
+                     ("path: claims", f"path: {tmp_path / 'claims'}"), ("fulfilment", pipeline),
+                     ("track: true", "track: false")):  # its stream would stay in the shared virtual host
         assert old in text
         text = text.replace(old, new)
-    daemon = bellhop(f"listen: [{{ unix: '{{dir}}/bellhop.sock' }}]\nlimits: {{ drain_timeout: 4s }}\n{text}")
-    daemon.wait_log("pipelines declared", timeout=120)  # twelve quorum queues
+    daemon = bellhop(f"limits: {{ drain_timeout: 4s }}\n{text}")
+    daemon.wait_log("pipelines declared", timeout=120)  # sixteen quorum queues
     return daemon
 
 
 @pytest.fixture
 def program(daemon, pipeline, tmp_path):
-    """program(PUBLISHER) and program(WORKER) are the commands of README's programs."""
+    """program(PUBLISHER) and program(WORKER) are the commands of the tutorial's programs."""
     (tmp_path / "node_modules").symlink_to(NODE_MODULES)
 
     def make(number):
         file = tmp_path / f"{number}.mjs"
-        text = blocks(ROOT / "README.md", "js")[number]
+        text = blocks(TUTORIAL, "js")[number]
         file.write_text(text.replace("fulfilment", pipeline))
         return ["env", f"AMQP_SOCKET={daemon.socket}", "node", file]
 
@@ -113,7 +115,7 @@ def test_the_worker_fails_once_and_then_passes_its_input_on(program, rabbit, bro
     assert m.properties["content_type"] == "image/tiff"
     assert m.properties["headers"]["x-acemq-route-position"] == 1
     assert [path.name for path in payloads(tmp_path)] == [m.body[3:].decode()]
-    assert worker.printed.strip() in (ROOT / "docs/getting-started.md").read_text()
+    assert worker.printed.strip() in TUTORIAL.read_text()
     assert worker.printed.count("\n") == 2
 
 
@@ -129,7 +131,7 @@ def test_the_workers_hop_is_held_while_the_next_queue_refuses_it(program, daemon
 
 def test_unchanged_workers_do_not_name_bellhop():
     consumer, server, *_ = blocks(PIPELINES, "python")
-    assert "bellhop" not in (blocks(ROOT / "README.md", "js")[WORKER] + consumer + server).lower()
+    assert "bellhop" not in (blocks(TUTORIAL, "js")[WORKER] + consumer + server).lower()
 
 
 @pytest.fixture

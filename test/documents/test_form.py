@@ -29,9 +29,11 @@ def test_an_example_of_a_configuration_is_good(page, text, tmp_path):
     for block in blocks(page, "yaml"):  # the files that it may include
         if named := re.match(r"# (\w+\.yaml)\n", block):
             (tmp_path / named[1]).write_text(block)
+    if "${file:age-key" in text:  # the page has its reader make this pair
+        (tmp_path / "age-key.pub").write_bytes(subprocess.check_output([binary(), "keygen", tmp_path / "age-key"]))
     file = tmp_path / "bellhop.yaml"
     file.write_text(text)
-    result = subprocess.run([binary(), "check", file], capture_output=True, text=True,
+    result = subprocess.run([binary(), "check", file], capture_output=True, text=True, cwd=tmp_path,
                             env={**os.environ, "PASSWORD": "secret"})
     assert (result.returncode, result.stderr) == (0, "")
 

@@ -68,7 +68,8 @@ def test_every_source_file_that_a_document_names_is_there():
         for name in re.findall(r"`([a-z][\w/]*\.(?:h|cpp|py|\*))[`:]", text_of(path)):
             seen += 1
             pattern = re.compile(r"(^|/)" + re.escape(name).replace(r"\*", r"(h|cpp)") + "$")
-            if not any(pattern.search(source) for source in sources):
+            is_the_readers = re.search(rf"Save \w+\sas\s`{re.escape(name)}`", text_of(path))
+            if not is_the_readers and not any(pattern.search(source) for source in sources):
                 missing.append(f"{shown(path)}: there is no {name}")
     assert seen > 40
     assert not missing
