@@ -73,15 +73,21 @@ class Key:
         self.choices = choices_of(schema)
         self.is_literal = self.default in self.choices or bool(re.fullmatch(r'"\d+"|/\S+|\d\w*|true|false', self.default))
 
+    def anchor(self) -> str:
+        """The HTML that a link such as #broker.url or #stores.s3.bucket leads to. A top key has its heading instead."""
+        name = self.path.replace(".NAME", f".{self.form}" if self.form else "").replace("[]", "")
+        return f'<a id="{name}"></a>' if "." in name else ""
+
     def line(self):
         note = "required" if self.required else ""
         if self.default:
             note = f"default `{self.default}`" if self.is_literal else f"default: {self.default}"
         if self.effect == "restart":
             note += ("; " if note else "") + "changes at a restart"
-        text = f"- `{self.path}`" + (f" ({note})" if note else "") + f": {self.meaning}"
+        text = f"`{self.path}`" + (f" ({note})" if note else "") + f": {self.meaning}"
         # An angle bracket would begin HTML, and an asterisk emphasis.
         text = re.sub(r"[<*]", lambda found: "\\" + found.group(), text)
+        text = f"- {self.anchor()}{text}"
         return textwrap.fill(text, 120, subsequent_indent="  ", break_long_words=False, break_on_hyphens=False)
 
 
@@ -141,8 +147,8 @@ def reference(schema):
         if key.form != form:
             form = key.form
             lines.append(f"\n#### Stores with `type: {form}`\n")
-            if names := [f"`{each.path.rpartition('.')[2]}`" for each in shared if each.form == form]:
-                lines.append(f"As for s3: {', '.join(names)}.\n")
+            if names := [f"{each.anchor()}`{each.path.rpartition('.')[2]}`" for each in shared if each.form == form]:
+                lines.append("As for s3:\n" + ",\n".join(names) + ".\n")
         if key.meaning and key not in shared:
             lines.append(key.line())
     return re.sub(r"\n{3,}", "\n\n", "\n".join(lines) + "\n\n")

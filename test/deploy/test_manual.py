@@ -53,6 +53,6 @@ def test_the_page_has_the_options_of_a_command_and_no_others(command):
 def test_every_key_of_the_configuration_is_in_its_page():
     text = re.sub(r".\x08", "", rendered(PAGES[1]).stdout)
     sample = (ROOT / "docs/configuration.md").read_text()
-    keys = set(re.findall(r"^- `([\w.\[\]]+)`", sample, flags=re.M))
+    keys = set(re.findall(r"^- (?:<a [^>]*></a>)?`([\w.\[\]]+)`", sample, flags=re.M))
     assert len(keys) > 80
     assert not {key for key in keys if not re.search(rf"^ {{7}}{re.escape(key)}(  |$| )", text, flags=re.M)}

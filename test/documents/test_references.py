@@ -35,8 +35,8 @@ def wrong_links(path, text):
         document = (path.parent / name).resolve() if name else path
         if not document.exists():
             yield f"{shown(path)}: link to {target}: there is no such file"
-        elif fragment and fragment not in map(anchor, headings(document)):
-            yield f"{shown(path)}: link to {target}: no heading has this anchor"
+        elif fragment and fragment not in map(anchor, headings(document)) and f'<a id="{fragment}">' not in text_of(document):
+            yield f"{shown(path)}: link to {target}: there is no such anchor"
 
 
 def others():
