@@ -2,6 +2,8 @@
 
 from xml.etree import ElementTree
 
+import pytest
+
 from bench.driver import page
 
 PAGE, CHART, README = (page.ROOT / name for name in ("docs/performance.md", "docs/performance.svg", "README.md"))
@@ -19,7 +21,16 @@ def test_the_documents_show_the_saved_results():
 def test_a_ratio_agrees_with_the_rates_beside_it():
     files, _ = page.render(SOME)
     assert "| 1 MiB | 200 | 400 | 2.0 | 1.50 to 4.0 |" in files[PAGE] and "RabbitMQ 4.3.0" in files[PAGE]
-    assert "2.0 times at 1 MiB" in " ".join(files[README].split())
+    assert "1 MiB go at 2.0 times the rate of a direct" in " ".join(files[README].split())
+
+
+@pytest.mark.parametrize("ours, words", [([70, 91, 106], "about the same rate as on"),
+                                         ([90, 104, 196], "about the same rate as on"),
+                                         ([70, 91, 99], "0.91 times the rate of"),
+                                         ([101, 104, 196], "1.04 times the rate of")])
+def test_the_headline_has_a_ratio_only_if_all_pairs_lie_on_one_side(ours, words):
+    files, _ = page.render({"setting": {}, "parts": {"E1": {"1 KiB, bellhop / direct": [ours, [100] * 3]}}})
+    assert f"1 KiB go from publisher to consumer at {words} a direct" in " ".join(files[README].split())
 
 
 def test_a_missing_figure_is_marked_and_its_part_named():

@@ -3,7 +3,8 @@
 In a document, a block lies between <!--NAME--> and <!--end-->. In its text below, {PART: WHAT} is the median ratio of
 the bench's line WHAT. {PART ours: WHAT} and {PART theirs: WHAT} are the medians of its two sides, and
 {PART range: WHAT} is the least and the greatest ratio. For the parts of WITH_SIDES, whose sides the page shows,
-{PART: WHAT} is the ratio of those medians, so that a row agrees with itself.
+{PART: WHAT} is the ratio of those medians, so that a row agrees with itself. {PART compared: WHAT} puts that ratio of
+rates into words, and says "about the same" if single pairs lie on both sides of 1.
 """
 
 import json
@@ -33,16 +34,17 @@ def each(row, *values):
 
 BLOCKS = {
     "headline": (
-        "With {cpus} processors, a quorum queue and a local directory as the store, messages go from publisher to "
-        "consumer at {E1: 1 KiB, bellhop / direct} times the direct rate at 1 KiB, {E1: 64 KiB, bellhop / direct} "
-        "times at 64 KiB, and {E1: 1 MiB, bellhop / direct} times at 1 MiB. On three nodes, 1 MiB goes "
-        "{N1: whole way 1 MiB, bellhop / direct} times as fast. While 8 MiB bodies flow there, a neighbour's small "
-        "publishes take {N1 ours: 99th percentile, bellhop / direct} ms at the 99th percentile, against "
-        "{N1 theirs: 99th percentile, bellhop / direct} ms without bellhop. Forwarding a 1 KiB publish takes "
-        "{P4 ours: bellhop forwarding / HAProxy} µs of CPU time, and an idle bellhop {memory ours: 1 idle} MiB. "
-        "A cloud's bucket adds tens of milliseconds to each claim: on a model of S3, a publisher that awaits each "
-        "confirm sends {cloud ours: single publish, bellhop / direct} bodies of 100 kB a second instead of "
-        "{cloud theirs: single publish, bellhop / direct}."),
+        "These figures are from {cpus} processors, with a local directory as the store unless a bucket is named.\n\n"
+        "- Messages of 1 KiB go from publisher to consumer at {E1 compared: 1 KiB, bellhop / direct} a direct "
+        "connection. An idle bellhop takes {memory ours: 1 idle} MiB of memory.\n"
+        "- Messages of 1 MiB go at {E1 compared: 1 MiB, bellhop / direct} a direct connection. On a cluster of three "
+        "nodes, they go at {N1 compared: whole way 1 MiB, bellhop / direct} a direct connection.\n"
+        "- While 8 MiB bodies flow through that cluster, another service's small publishes take "
+        "{N1 ours: 99th percentile, bellhop / direct} ms at the 99th percentile, against "
+        "{N1 theirs: 99th percentile, bellhop / direct} ms without bellhop.\n"
+        "- A cloud's bucket adds tens of milliseconds to each body that it stores. On a model of S3, a publisher that "
+        "awaits each confirm sends {cloud ours: single publish, bellhop / direct} bodies of 100 kB a second, instead "
+        "of {cloud theirs: single publish, bellhop / direct} directly."),
     "machine": (
         "Clients, bellhop {bellhop} and RabbitMQ {rabbitmq} share {cpus} processors ({processor}) and one disk "
         "({file_system}). Figures are medians of {pairs} alternating pairs. The first two tables divide these "
@@ -138,6 +140,19 @@ def rounded(value):
     return f"{value:.1f}" if value >= 2 else f"{value:.2f}"
 
 
+def compared(ours, theirs):
+    """Words that the name of the other side follows."""
+    if min(ratios(ours, theirs)) <= 1 <= max(ratios(ours, theirs)):
+        return "about the same rate as on"
+    return f"{rounded(median(ours) / median(theirs))} times the rate of"
+
+
+def wrapped(text):
+    """Fills each paragraph and each item of a list."""
+    return "\n".join(textwrap.fill(line, 120, subsequent_indent="  " if line.startswith("- ") else "")
+                     for line in text.split("\n"))
+
+
 def render(results):
     """The new text of each file, and the parts that lack a figure. A question mark stands for such a figure."""
     missing = set()
@@ -151,6 +166,8 @@ def render(results):
             return "?"
         if kind == "range":
             return f"{rounded(min(ratios(*sides)))} to {rounded(max(ratios(*sides)))}"
+        if kind == "compared":
+            return compared(*sides)
         if not kind and part in WITH_SIDES:
             return rounded(median(sides[0]) / median(sides[1]))
         return rounded(median(sides[("ours", "theirs").index(kind)] if kind else ratios(*sides)))
@@ -159,7 +176,7 @@ def render(results):
         if found[1] == "soaks":  # test/fault/soaks writes this one
             return found[0]
         text = re.sub(r"\{(\w+)(?: (\w+))?(?:: ([^}]+))?\}", figure, BLOCKS[found[1]])
-        return f"<!--{found[1]}-->\n\n{text if text.startswith('|') else textwrap.fill(text, 120)}\n\n<!--end-->"
+        return f"<!--{found[1]}-->\n\n{text if text.startswith('|') else wrapped(text)}\n\n<!--end-->"
 
     files = {path: re.sub(r"<!--([\w-]+)-->.*?<!--end-->", block, path.read_text("utf-8"), flags=re.DOTALL)
              for path in (ROOT / "docs/performance.md", ROOT / "README.md")}
