@@ -35,8 +35,8 @@ def wrong_links(path, text):
         document = (path.parent / name).resolve() if name else path
         if not document.exists():
             yield f"{shown(path)}: link to {target}: there is no such file"
-        elif fragment and fragment not in map(anchor, headings(document)):
-            yield f"{shown(path)}: link to {target}: no heading has this anchor"
+        elif fragment and fragment not in map(anchor, headings(document)) and f'<a id="{fragment}">' not in text_of(document):
+            yield f"{shown(path)}: link to {target}: there is no such anchor"
 
 
 def others():
@@ -68,7 +68,8 @@ def test_every_source_file_that_a_document_names_is_there():
         for name in re.findall(r"`([a-z][\w/]*\.(?:h|cpp|py|\*))[`:]", text_of(path)):
             seen += 1
             pattern = re.compile(r"(^|/)" + re.escape(name).replace(r"\*", r"(h|cpp)") + "$")
-            if not any(pattern.search(source) for source in sources):
+            is_the_readers = re.search(rf"Save \w+\sas\s`{re.escape(name)}`", text_of(path))
+            if not is_the_readers and not any(pattern.search(source) for source in sources):
                 missing.append(f"{shown(path)}: there is no {name}")
     assert seen > 40
     assert not missing
