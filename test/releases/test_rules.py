@@ -135,8 +135,8 @@ def test_commands_tell_the_same_of_its_runs_and_print_the_same_keys(site, record
     for name in ("dead", "undone"):
         site.put_back(recorded["messages"][name])
     assert {name: site.history(then["run"]) for name, then in recorded["runs"].items()} == recorded["runs"]
-    # Like the recorded daemon, this one has seen a publish and counted the dead letter: `status` has keys for both.
-    assert publish(site.channel(), "", "nowhere", b"small") == "ack"
+    # Like the recorded daemon, this one has seen a large publish and counted the dead letter: `status` has their keys.
+    assert publish(site.channel(), "", "nowhere", PAYLOAD) == "ack"
     wait_until(lambda: "problems.kind" in site.outcome("status --json --config CONFIG")["keys"], TIMEOUT_S, "a problem")
     for command, then in recorded["commands"].items():
         now = site.outcome(command)
