@@ -5,8 +5,9 @@ import json
 import signal
 import uuid
 
-from generator import CLIENT_QUEUES, THRESHOLD, WORKER_QUEUES
+from generator import CLIENT_QUEUES, JOB_QUEUES, THRESHOLD, WORKER_QUEUES
 from pausing_relay import PausingRelay
+from responder import Responder
 from support import amqp
 from support.admin import Admin
 from support.bellhop import Bellhop, short_waits
@@ -15,6 +16,7 @@ from support.gate import Gate
 STEPS = {"ack": {"advance": "ack", "undo": True}, "reply": {"advance": "reply"},
          "publish": {"advance": "publish", "undo": True}, "timed": {"advance": "ack", "timeout": "300ms"},
          "blind": {"advance": "ack", "payload": "none"}, "done": {"advance": "ack"}}
+WAITS_MS = {"late_hop": 300, "batch": 500}  # a channel's replies and jobs wait behind the retries of a batch
 CLAIM, INLINE = b"\xac\x01\x01", b"\xac\x01\x00"
 
 
@@ -24,11 +26,13 @@ class Arena:
         self.plays = self.reloads = 0
         self.direct = amqp.connect(address, timeout=60).channel()
         self._declare()
+        self.responder = Responder(address, self.queue("calls"))
         self.relay, self.gate = PausingRelay(address), Gate(folder)
-        self.daemon = Bellhop(self._config(), env={**self.gate.env, **short_waits(late_hop=300)})
+        self.daemon = Bellhop(self._config(), env={**self.gate.env, **short_waits(**WAITS_MS)})
 
     def close(self):
         self.direct.client.abort()
+        self.responder.close()
         self.daemon.stop()
         self.relay.close()
 
@@ -39,7 +43,7 @@ class Arena:
         self.direct.call("exchange.declare", exchange=self.name, type="direct", durable=True)
         read = CLIENT_QUEUES + WORKER_QUEUES
         ends = ["done", "failed", *(f"{word}.{end}" for word in read for end in ("dlq", "parked"))]
-        for word in (*read, *ends):
+        for word in (*read, *ends, *JOB_QUEUES, "calls"):
             arguments = {"x-expires": 3_600_000}
             if word in read:
                 arguments |= {"x-queue-type": "quorum" if self.quorum else "classic", "x-dead-letter-exchange": "",

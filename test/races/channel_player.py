@@ -4,12 +4,14 @@ import collections
 import contextlib
 import select
 
-from generator import CHANNELS, FRAME_MAX
+from generator import CHANNELS, FRAME_MAX, JOB_QUEUES
 from player import Player, require
 from support import amqp, rabbitmq
 
 IS_RABBITMQ_3 = rabbitmq.version() < (4, 0)
 ERROR_CODES = {"exchange": 404, "queue": 404, "crossing": 404, "tag": 406, "refused": 403}
+DIRECT_REPLIES = "amq.rabbitmq.reply-to"
+JOBS_TAG = "jobs"
 
 
 class Life:
@@ -25,6 +27,7 @@ class Life:
         self.published, self.confirmed = [], set()  # the message ids since its mode was selected, and their tags
         self.unproven, self.acked = [], []  # publishes and acks that the broker may not have yet
         self.is_restored = False
+        self.replies_tag = None
 
     def send(self, name, **arguments):
         if not self.close:
@@ -45,6 +48,7 @@ class ChannelPlayer(Player):
         self.clients, self.lives, self.former = {}, {}, {}
         self.errors = collections.Counter()  # by slot
         self.leaving = None
+        self.calls, self.arrived = set(), set()  # the ids of calls; those of the replies and jobs that have come
 
     def life(self, slot):
         """Opens the slot's connection and channel if need be."""
@@ -102,6 +106,8 @@ class ChannelPlayer(Player):
         if event.name == "channel.close-ok" and (life is None or (life.awaited or "?")[0] != "channel.close"):
             return require(self.errors[slot], "out of order", f"no close has crossed: {event}")
         require(life, "out of order", f"no such channel: {event}")
+        if event.name == "basic.deliver" and event.consumer_tag in (life.replies_tag, JOBS_TAG):
+            return self.take_reply_or_job(life, event)
         handlers = {"basic.deliver": self.take, "basic.return": self.on_return, "basic.ack": self.take_confirm,
                     "basic.nack": self.take_confirm, "channel.close": self.take_close}
         handlers.get(event.name, self.take_reply)(life, event)
@@ -117,12 +123,20 @@ class ChannelPlayer(Player):
         if event.id.startswith(self.prefix):
             self.on_message(life, event)
 
+    def take_reply_or_job(self, life, event):
+        is_job = event.consumer_tag == JOBS_TAG
+        require(event.body == (b"job" if is_job else b"reply"), "changed", event)
+        self.arrived.add(event.properties["message_id"])
+        if is_job:
+            life.send("basic.ack", delivery_tag=event.delivery_tag)
+
     def take_confirm(self, life, event):
         tag = event.delivery_tag
         require(tag not in life.confirmed and 0 < tag <= len(life.published), "out of order", event)
         for each in set(range(1 if event.multiple else tag, tag + 1)) - life.confirmed:
             life.confirmed.add(each)
-            self.on_confirm(life.published[each - 1], event.name == "basic.ack")
+            if life.published[each - 1] not in self.calls:
+                self.on_confirm(life.published[each - 1], event.name == "basic.ack")
 
     def take_close(self, life, event):
         is_caused = event.reply_code == life.expected_code and (event.reply_code != 406 or "99999" in event.reply_text)
@@ -189,6 +203,28 @@ class ChannelPlayer(Player):
         if self.may_read(life := self.life(slot), word):
             life.queues.add(word)
             self.call(life, "basic.get", queue=self.arena.queue(word), no_ack=no_ack)
+
+    def do_call(self, slot, waits):
+        life = self.life(slot)
+        if life.mode == "tx":
+            return
+        if not life.replies_tag:
+            life.replies_tag = f"replies.{self.errors[slot]}"
+            self.call(life, "basic.consume", queue=DIRECT_REPLIES, consumer_tag=life.replies_tag, no_ack=True)
+        self.calls.add(call := self.new_id(4))
+        life.publish(self.arena.name, "calls", b"call", message_id=call, reply_to=DIRECT_REPLIES)
+        if waits:
+            self.wait(lambda: call in self.arrived or life.close, f"the reply in slot {slot}")
+
+    def do_job(self, slot):
+        """Nothing else can take this job, so it must arrive. Every channel uses the same consumer tag for it."""
+        life = self.life(slot)
+        if life.mode == "tx":
+            return
+        if JOBS_TAG not in life.sources:
+            self.call(life, "basic.consume", queue=self.arena.queue(JOB_QUEUES[slot]), consumer_tag=JOBS_TAG)
+        self.arena.direct.publish(self.arena.name, JOB_QUEUES[slot], b"job", message_id=(job := self.new_id(3)))
+        self.wait(lambda: job in self.arrived or life.close, f"the job in slot {slot}")
 
     def do_settle(self, slot, outcome, which, style):
         life = self.life(slot)

@@ -15,6 +15,7 @@ HUGE = 300_000
 # The queues that each kind of program reads. `auto` is read with no_ack, and `plain` has `retry` but is no step.
 CLIENT_QUEUES = ("one", "two", "auto")
 WORKER_QUEUES = ("ack", "reply", "publish", "timed", "blind", "ack.undo", "publish.undo", "plain")
+JOB_QUEUES = tuple(f"jobs{slot}" for slot in range(CONNECTIONS * CHANNELS))  # each has only its slot as a reader
 OUTCOMES = ("ack",) * 8 + ("requeue", "hand back", "reject", "retry", "fail")
 
 
@@ -23,6 +24,8 @@ def generate(kind, seed):
     setup = {"quorum": writer.chance(0.4), "spool": kind != "worker10" and writer.chance(0.2)}
     while len(writer.steps) < 70:
         writer.write_some()
+    if kind != "worker10" and seed % 5 in (0, 3):
+        writer.add_calls()
     return {"kind": kind, "seed": seed, **setup, "steps": writer.steps}
 
 
@@ -70,6 +73,19 @@ class Writer:
                  ("commit",), ("commit",), ("rollback",), ("close",), ("leave", self.chance(0.6)), ("reload",),
                  ("store", dice.choice(("fsync", "pread")), dice.randint(0, 40)), ("pause", dice.randint(1, 20))]
         self.add(*dice.choice(steps + [("pause", 400)] * 3 * (self.queue == "timed")))
+
+    def add_calls(self):
+        """Adds calls with direct reply-to, and jobs that must get through, most of them around a channel's error."""
+        steps, self.steps = self.steps, []
+        for before, step in zip([[None], *steps], steps):
+            self.slot = step[1]
+            if step[0] == "error" and self.chance(0.7):
+                self.add("job")
+            self.steps.append(step)
+            if self.chance(0.8 if before[0] == "error" else 0.05):
+                self.add("call", self.chance(0.7))
+                if self.chance(0.7):
+                    self.add("job")
 
     # Random steps seldom cross a delivery, so these three aim at one.
 
