@@ -1,5 +1,6 @@
 """Where programs run, one after another: a sidecar, its relay, and queues of their own at the broker."""
 
+import collections
 import contextlib
 import json
 import signal
@@ -24,10 +25,15 @@ class Arena:
     def __init__(self, address, folder, quorum, spool):
         self.name, self.quorum, self.spool, self.folder = f"race{uuid.uuid4().hex[:8]}", quorum, spool, folder
         self.plays = self.reloads = 0
+        self.known_faults = collections.Counter()  # by name; README.md lists them
         self.direct = amqp.connect(address, timeout=60).channel()
         self._declare()
         self.responder = Responder(address, self.queue("calls"))
-        self.relay, self.gate = PausingRelay(address), Gate(folder)
+        self.gate = Gate(folder)
+        self._set_up(address)
+
+    def _set_up(self, address):
+        self.relay = PausingRelay(address)
         self.daemon = Bellhop(self._config(), env={**self.gate.env, **short_waits(**WAITS_MS)})
 
     def close(self):
@@ -75,16 +81,24 @@ class Arena:
         path.with_suffix(".new").replace(path)
         self.daemon.process.send_signal(signal.SIGHUP)
 
-    def begin(self, seed):
+    def begin(self, program):
         """Returns the prefix of this play's message ids, since an earlier play's duplicates may still come."""
         self.plays += 1
-        self.relay.dice.seed(seed)
+        self.relay.dice.seed(program["seed"])
         self.gate.open()
         self.daemon.check_log()
         self.daemon.log = ""
         if self.reloads % 2:
             self.reload()
         return f"{self.plays}-"
+
+    def history(self):
+        return self.daemon.log
+
+    def reset(self):
+        """After a failure, so that the next program does not inherit the sidecar's state."""
+        self.daemon.kill()
+        self.daemon.start()
 
     def has_sessions(self):
         return bool(Admin(self.daemon.admin_socket).status()["sessions"])
@@ -107,5 +121,8 @@ class Arena:
         with contextlib.suppress(amqp.Timeout):
             while message := self.direct.deliver(timeout=0.02):
                 is_claim = "bellhop-claim-key" in (message.headers or {})
-                payload = self.daemon.object(message.body[3:].decode()) if is_claim else message.body
+                payload = self._payload(message.body[3:].decode()) if is_claim else message.body
                 yield message.consumer_tag, message, payload if is_claim else payload.removeprefix(INLINE)
+
+    def _payload(self, key):
+        return self.daemon.object(key)

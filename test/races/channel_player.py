@@ -52,12 +52,15 @@ class ChannelPlayer(Player):
 
     def life(self, slot):
         """Opens the slot's connection and channel if need be."""
-        if slot not in self.lives:
+        if not (life := self.lives.get(slot)):
             if slot // CHANNELS not in self.clients:
-                self.clients[slot // CHANNELS] = amqp.connect(self.address, 60, frame_max=FRAME_MAX)
-            self.lives[slot] = Life(slot, self.clients[slot // CHANNELS])
-            self.call(self.lives[slot], "channel.open")
-        return self.lives[slot]
+                self.clients[slot // CHANNELS] = self.connect()
+            life = self.lives[slot] = Life(slot, self.clients[slot // CHANNELS])
+            self.call(life, "channel.open")
+        return life
+
+    def connect(self):
+        return amqp.connect(self.address, 60, frame_max=FRAME_MAX)
 
     def holds(self, slot):
         return slot not in self.lives or self.lives[slot].held
@@ -135,7 +138,7 @@ class ChannelPlayer(Player):
         require(tag not in life.confirmed and 0 < tag <= len(life.published), "out of order", event)
         for each in set(range(1 if event.multiple else tag, tag + 1)) - life.confirmed:
             life.confirmed.add(each)
-            if life.published[each - 1] not in self.calls:
+            if life.published[each - 1] not in self.calls or event.name == "basic.nack":
                 self.on_confirm(life.published[each - 1], event.name == "basic.ack")
 
     def take_close(self, life, event):
@@ -252,7 +255,9 @@ class ChannelPlayer(Player):
             self.call(self.life(slot), "basic.recover", requeue=True)
 
     def do_select(self, slot, mode):
-        life = self.life(slot)
+        self.select(self.life(slot), mode)
+
+    def select(self, life, mode):
         if life.mode is None:
             life.mode, life.unproven, life.acked = mode, [], []
             self.call(life, f"{mode}.select")

@@ -32,7 +32,7 @@ class Player:
 
     def __init__(self, arena, address, program, patience_s):
         self.arena, self.address, self.program, self.patience_s = arena, address, program, patience_s * TIME_FACTOR
-        self.prefix, self.numbers = arena.begin(program["seed"]), itertools.count(1)
+        self.prefix, self.numbers = arena.begin(program), itertools.count(1)
         self.trace = []
 
     def play(self):
@@ -54,7 +54,8 @@ class Player:
         return value
 
     def wait(self, condition, what):
-        require(self.wait_at_most(self.patience_s, condition), "unanswered", what)
+        require(value := self.wait_at_most(self.patience_s, condition), "unanswered", what)
+        return value
 
     def look_for(self, missing, queues, note):
         """Empties the queues into note(queue, message, payload), until missing() has no more ids."""

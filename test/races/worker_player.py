@@ -24,13 +24,14 @@ class WorkerPlayer(ChannelPlayer):
                                             life.is_restored and "delivery tag" in close.reply_text)
 
     def side(self):
-        self.do_select(SIDE_SLOT, "confirm")
-        return self.life(SIDE_SLOT)
+        life = self.life(SIDE_SLOT)
+        self.select(life, "confirm")
+        return life
 
     def do_select(self, slot, mode):
         life = self.life(slot)
         if mode != "tx" or life.queues <= TRANSACTIONAL_QUEUES:
-            super().do_select(slot, mode)
+            self.select(life, mode)
 
     def do_get(self, slot, word, no_ack):
         super().do_get(slot, word, no_ack and word == "plain")
@@ -48,6 +49,9 @@ class WorkerPlayer(ChannelPlayer):
     def work(self, life, deliveries, outcome, style, settle):
         """Styles: 0, a result and then the ack; 1, the reverse; 2, with bellhop-ack; 3, hops on another connection."""
         hopping = self.side() if style == 3 or life.mode == "tx" else life
+        self.work_with(hopping, life, deliveries, outcome, style, settle)
+
+    def work_with(self, hopping, life, deliveries, outcome, style, settle):
         unsettled, results = [], []
         for each in deliveries:
             headers = amqp.decode_table(each.headers_raw, typed=True) if each.headers_raw else {}
