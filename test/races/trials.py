@@ -9,15 +9,22 @@ import tempfile
 import threading
 import time
 
+import fault_generator
 from arena import Arena
 from client_player import ClientPlayer
+from fault_arena import FaultArena
 from generator import generate
+from http_player import HttpPlayer
 from link_player import LinkPlayer
 from player import Fault, require
+from publisher_player import PublisherPlayer
 from support import amqp, amqp10, rabbitmq
+from support.s3 import S3rver
+from surviving_worker import SurvivingWorker
 from worker_player import WorkerPlayer
 
-PLAYERS = {"client": ClientPlayer, "worker": WorkerPlayer, "worker10": LinkPlayer}
+PLAYERS = {"client": ClientPlayer, "worker": WorkerPlayer, "worker10": LinkPlayer,
+           "publisher+faults": PublisherPlayer, "worker+faults": SurvivingWorker, "http+faults": HttpPlayer}
 Failure = collections.namedtuple("Failure", "program kind text history")
 
 
@@ -25,6 +32,11 @@ def programs(first_seed, count):
     """Half are workers, and with RabbitMQ 4 a third of those speak AMQP 1.0."""
     kinds = ("client", "worker") * 2 + ("client", "worker10" if rabbitmq.version() >= (4, 0) else "worker")
     return [generate(kinds[seed % len(kinds)], seed) for seed in range(first_seed, first_seed + count)]
+
+
+def fault_programs(first_seed, count):
+    kinds = fault_generator.KINDS
+    return [fault_generator.generate(kinds[seed % len(kinds)], seed) for seed in range(first_seed, first_seed + count)]
 
 
 def show(program):
@@ -40,22 +52,37 @@ class Trials(contextlib.ExitStack):
         super().__init__()
         self.address, self.lanes, self.patience_s = address, lanes, patience_s
         self.arenas, self.idle, self.lock = [], collections.defaultdict(list), threading.Lock()
+        self.s3 = None
 
     def behind_close(self):
         return sum((arena.relay.behind_close for arena in self.arenas), collections.Counter())
+
+    def known_faults(self):
+        return sum((arena.known_faults for arena in self.arenas), collections.Counter())
+
+    def _folder(self):
+        return pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="bellhop-race-")))
+
+    def _setup_of(self, program):
+        """The class of its arena, and that arena's last arguments."""
+        if not program["kind"].endswith("+faults"):
+            return Arena, program["quorum"], program["spool"]
+        with self.lock:
+            if program["bucket"] and not self.s3:
+                self.s3 = self.enter_context(S3rver(self._folder()))
+        return FaultArena, program["quorum"], self.s3 if program["bucket"] else None
 
     def _arena(self, setup):
         with self.lock:
             if self.idle[setup]:
                 return self.idle[setup].pop()
-            folder = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(prefix="bellhop-race-")))
-            self.arenas.append(Arena(self.address, folder, *setup))
+            self.arenas.append(setup[0](self.address, self._folder(), *setup[1:]))
             self.callback(self.arenas[-1].close)
             return self.arenas[-1]
 
     def play(self, program):
         """Returns a Failure, or None."""
-        setup = program["quorum"], program["spool"]
+        setup = self._setup_of(program)
         arena, outcomes = self._arena(setup), []
         try:
             for address in [arena.relay.address] * (program["kind"] == "client") + [arena.daemon.socket]:
@@ -64,9 +91,8 @@ class Trials(contextlib.ExitStack):
             require(outcomes[0] == outcomes[-1], "differs from direct", outcomes)
         except (Fault, amqp.AmqpError, amqp10.Ended, amqp10.Violation, OSError) as error:
             where = "directly" if address == arena.relay.address else "through bellhop"
-            history = "".join(" ".join(map(str, line)) + "\n" for line in player.trace) + arena.daemon.log
-            arena.daemon.kill()  # the next program must not inherit its state
-            arena.daemon.start()
+            history = "".join(" ".join(map(str, line)) + "\n" for line in player.trace) + arena.history()
+            arena.reset()
             return Failure(program, getattr(error, "kind", type(error).__name__), f"{where}: {error!r}", history)
         finally:
             self.idle[setup].append(arena)
