@@ -51,6 +51,11 @@ class FaultSteps:
         """After three lost size trials in a row, bellhop sends a body as a direct connection would."""
         return self.arena.relay.broken_count >= 3
 
+    def may_park(self, message):
+        """A redelivery may not be held for its store: "Why was my message parked sooner?" in the store rules."""
+        return (self.has_met("store") and message.headers["x-acemq-error"].startswith("store unavailable") and
+                self.arena.quorum)
+
     def do_seek(self, slot, word):
         """Takes messages until it has the latest run, or the queue stays empty. A worker's player has get_ids()."""
         held, misses = [], 0

@@ -69,6 +69,9 @@ class Player:
         with self.arena.emptying(queues):
             require(self.wait_at_most(self.patience_s, is_complete), "lost", sorted(missing()))
 
+    def may_park(self, message):
+        return False
+
     def do_pause(self, _, milliseconds):
         self.wait_at_most(milliseconds / 1000, lambda: False)
 

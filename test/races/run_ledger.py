@@ -45,7 +45,7 @@ class RunLedger:
     def look_for_all(self, player):
         def note(word, message, payload):
             is_ambiguous = self.has_restored_tags and "its consumer ended" in str(message.headers)
-            require(not word.endswith(".parked") or is_ambiguous, "parked", message)
+            require(not word.endswith(".parked") or is_ambiguous or player.may_park(message), "parked", message)
             self.check(message.properties["message_id"], word, message.headers, payload)
             self.found.add(message.properties["message_id"])
         player.look_for(lambda: self.due - self.found, WORKER_QUEUES, note)
