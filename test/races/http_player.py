@@ -64,7 +64,9 @@ class HttpPlayer(FaultSteps, Player):
                 body = response.read()
             except (ConnectionError, http.client.HTTPException) as error:
                 self.trace.append(("  broke", slot, repr(error)))
-                require(connection.process.ended_by, "closed", repr(error))
+                # A response that has begun cannot be finished if the broker goes inside its message.
+                is_cut_short = isinstance(error, http.client.IncompleteRead) and self.has_met("broker")
+                require(connection.process.ended_by or is_cut_short, "closed", repr(error))
                 self.disconnect(slot)
                 continue
             self.trace.append(("  got", slot, response.status, response.headers["Amqp-Message-Id"] or body[:200]))
