@@ -1,8 +1,5 @@
 #include "daemon/wire/link.h"
 
-#include <sys/ioctl.h>
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
@@ -10,8 +7,7 @@
 
 #include "daemon/log/assert.h"
 #include "daemon/os/process_limits.h"
-#include "daemon/os/socket_address.h"
-#include "daemon/wire/socket_state.h"
+#include "daemon/wire/kernel_socket.h"
 
 namespace bellhop {
 namespace {
@@ -21,16 +17,11 @@ constexpr uint64_t busy_bytes_min = 8 * 1024;  // less touches too few pages to 
 
 }  // namespace
 
-// Lasts until libuv's close callback. `link` becomes null when the link closes or dies, which is how a
-// callback under way learns of it.
-struct Link::Handle {
-  Link* link;
-  uv_loop_t* loop;
-  FileDescriptor closing{};
-};
-
 Link::Link(FileDescriptor fd, LinkOwner& owner, std::unique_ptr<TlsStream> tls, Bytes received)
-    : fd_(std::move(fd)), owner_(owner), tls_(std::move(tls)) {
+    : Link(std::make_unique<KernelSocket>(std::move(fd), std::move(tls)), owner, received) {}
+
+Link::Link(std::unique_ptr<Socket> socket, LinkOwner& owner, Bytes received)
+    : socket_(std::move(socket)), owner_(owner) {
   if (received.empty()) return;
   capacity_ = std::max(read_bytes, received.size());
   buffer_.reset(new uint8_t[capacity_]);  // not zeroed
@@ -43,29 +34,20 @@ Link::~Link() {
 }
 
 Result<void> Link::start(uv_loop_t* loop, Poll watch) {
-  BELLHOP_ASSERT(!idle_.is_open() && !is_closed(), "a link starts once, and before it is closed");
-  watch_ = std::move(watch);
-  if (!watch_.is_open()) {
-    if (const int error = watch_.open(loop, fd_.get(), {}); error != 0)
-      return Error{std::string("cannot watch a socket: ") + uv_strerror(error)};
-  }
-  watch_.set_callback([this](int events) { on_poll(events); });
-  idle_.open(uv_idle_init, loop, {this, loop});
-  last_read_ms_ = last_written_ms_ = uv_now(loop);
+  BELLHOP_ASSERT(!watched_ && !is_closed(), "a link starts once, and before it is closed");
+  if (auto started = socket_->start(loop, std::move(watch), *this); !started) return started;
+  watched_ = true;
+  last_read_ms_ = last_written_ms_ = socket_->now_ms();
   update_poll();
   return {};
 }
 
 void Link::close() {
   if (is_closed()) return;
-  FileDescriptor fd = std::move(fd_);
+  closed_ = true;
+  watched_ = false;
   outbox_.clear();
-  if (tls_ != nullptr && write_error_.empty()) tls_->end(fd.get());
-  if (!idle_.is_open()) return;  // never started: there is no loop to wait for
-  idle_.data().link = nullptr;
-  idle_.data().closing = std::move(fd);
-  idle_.close();
-  watch_.close();
+  socket_->close(!write_error_.empty());
 }
 
 // --- in ---
@@ -90,7 +72,7 @@ void Link::release_idle() {
   if (!was_busy_ || begin_ != end_ || has_unsent()) return;
   was_busy_ = false;
   note_freed_buffers();
-  if (tls_ != nullptr) tls_->release_idle();
+  socket_->release_idle();
   give_back_pages(outbox_.tail().data(), outbox_.tail().capacity());
   outbox_ = Outbox();
   give_back_pages(buffer_.get(), capacity_);
@@ -151,62 +133,39 @@ void Link::make_room(size_t capacity) {
   end_ = left;
 }
 
-// Into the buffer's free end, as recv does.
-ssize_t Link::receive(size_t bytes_max) {
-  if (tls_ != nullptr) return tls_->receive(fd_.get(), buffer_.get() + end_, bytes_max);
-  ssize_t received;
-  do {
-    received = ::recv(fd_.get(), buffer_.get() + end_, bytes_max, 0);
-  } while (received < 0 && errno == EINTR);
-  return received;
-}
-
-// What a call that failed says by errno.
-std::string Link::reason_of(const char* what) const {
-  if (errno == EPROTO && tls_ != nullptr && !tls_->error().empty()) return tls_->error();
-  return std::string(what) + ": " + std::strerror(errno);
-}
-
 // One recv. False: nothing more to do for this event, because the link ended, closed or has nothing to read.
 // An end that follows a failed write is told by whoever called.
-bool Link::read_once(Handle* handle) {
+bool Link::read_once(const bool& is_gone) {
   make_room(next_capacity());
   if (end_ == capacity_) {  // only in drain_then_end: otherwise a full buffer is not polled for
     return false;
   }
-  const ssize_t received = receive(capacity_ - end_);
+  const ssize_t received = socket_->receive(buffer_.get() + end_, capacity_ - end_);
   if (received > 0) {
     end_ += static_cast<size_t>(received);
     moved_bytes_ += static_cast<size_t>(received);
     received_bytes_ += static_cast<size_t>(received);
     need_bytes_ = 0;
-    last_read_ms_ = uv_now(handle->loop);
+    last_read_ms_ = socket_->now_ms();
     owner_.on_bytes(*this);
-    if (handle->link == nullptr) return false;
+    if (is_gone) return false;
     update_poll();
     return true;
   }
   if (received < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) return false;
   if (!write_error_.empty()) {
     // A TLS alert that stands before the end says more than that a write failed.
-    if (received < 0 && errno == EPROTO) write_error_ = reason_of("reading failed");
+    if (received < 0 && errno == EPROTO) write_error_ = socket_->reason_of("reading failed");
     return false;
   }
-  end(received == 0 ? "the peer closed the connection" : reason_of("reading failed"));
+  end(received == 0 ? "the peer closed the connection" : socket_->reason_of("reading failed"));
   return false;
 }
 
 Buffer Link::peek_rest() const {
-  int queued_bytes = 0;
-  if (is_closed() || ioctl(fd(), FIONREAD, &queued_bytes) != 0) return {};
-  Buffer rest;
-  rest.reserve(unread().size() + static_cast<size_t>(queued_bytes));
-  put(rest, unread());
-  const size_t read_size = rest.size();
-  rest.resize(read_size + static_cast<size_t>(queued_bytes));
-  const ssize_t peeked =
-      recv(fd(), rest.data() + read_size, rest.size() - read_size, MSG_PEEK | MSG_DONTWAIT);
-  rest.resize(read_size + static_cast<size_t>(std::max<ssize_t>(peeked, 0)));
+  if (is_closed()) return {};
+  Buffer rest(unread().begin(), unread().end());
+  socket_->peek(rest);
   return rest;
 }
 
@@ -217,9 +176,9 @@ bool Link::read_now() {
 }
 
 bool Link::read_ahead(Quota* quota) {
-  if (is_closed() || !has_bytes_to_read(fd())) return true;
+  if (is_closed() || !socket_->has_bytes_to_read()) return true;
   // Linux reopens a closed window only when a sixteenth of the receive buffer is free, in whole packets.
-  const auto kernel_bytes = static_cast<size_t>(socket_option_of(fd(), SO_RCVBUF).value_or(0));
+  const size_t kernel_bytes = socket_->receive_buffer_bytes();
   const size_t step_bytes = std::max(kernel_bytes / 16, wide_read_bytes) / 2 + read_bytes;
   const size_t left = end_ - begin_, larger = left + 2 * step_bytes;
   const bool needs_room = quota != nullptr && capacity_ - left < step_bytes;
@@ -237,7 +196,7 @@ bool Link::read_ahead(Quota* quota) {
 
 bool Link::read_up_to(size_t bytes_max) {
   if (end_ == capacity_) return false;
-  const ssize_t received = receive(std::min(bytes_max, capacity_ - end_));
+  const ssize_t received = socket_->receive(buffer_.get() + end_, std::min(bytes_max, capacity_ - end_));
   if (received <= 0) return false;
   received_bytes_ += static_cast<size_t>(received);
   end_ += static_cast<size_t>(received);
@@ -248,10 +207,10 @@ bool Link::read_up_to(size_t bytes_max) {
 
 // The socket is broken. What the peer said before (often why) is still in the kernel: it is handed up first,
 // unless reading is paused.
-void Link::drain_then_end(Handle* handle) {
-  while (!paused_ && read_once(handle)) {
+void Link::drain_then_end(const bool& is_gone) {
+  while (!paused_ && read_once(is_gone)) {
   }
-  if (handle->link == nullptr || ended_) return;
+  if (is_gone || ended_) return;
   end(write_error_.empty() ? "the connection broke" : write_error_);
 }
 
@@ -265,14 +224,14 @@ void Link::end(std::string reason) {
 // --- out ---
 
 ssize_t Link::send() {
-  const ssize_t sent = tls_ != nullptr ? tls_->flush(fd_.get(), outbox_) : outbox_.flush(fd_.get());
+  const ssize_t sent = socket_->send(outbox_);
   if (sent > 0) moved_bytes_ += static_cast<size_t>(sent);
   if (sent < 0 && errno == EFAULT) met_unreadable_bytes_ = true;
   return sent;
 }
 
 bool Link::has_unsent() const {
-  return !outbox_.empty() || (tls_ != nullptr && tls_->has_unsent());
+  return !outbox_.empty() || socket_->has_unsent();
 }
 
 void Link::flush() {
@@ -281,7 +240,7 @@ void Link::flush() {
     return;
   }
   if (!has_unsent()) return;
-  if (blocked_ || !idle_.is_open()) {
+  if (blocked_ || !watched_) {
     outbox_.own();
     blocked_ = true;
     update_poll();
@@ -291,11 +250,11 @@ void Link::flush() {
   if (sent < 0) {
     // Told from the loop, so that nobody is called back from inside flush(). A broken socket is always
     // writable to poll.
-    write_error_ = reason_of("writing failed");
+    write_error_ = socket_->reason_of("writing failed");
     update_poll();
     return;
   }
-  if (sent > 0) last_written_ms_ = uv_now(idle_.data().loop);
+  if (sent > 0) last_written_ms_ = socket_->now_ms();
   if (has_unsent()) {
     blocked_ = true;
     update_poll();
@@ -304,30 +263,29 @@ void Link::flush() {
 
 bool Link::flush_last() {
   if (is_closed() || !has_unsent()) return true;
-  constexpr int buffer_bytes = 16 << 20;  // Linux cuts it to net.core.wmem_max
   // A TCP socket may have grown beyond that by itself, so the first try comes before.
   send();
-  ::setsockopt(fd(), SOL_SOCKET, SO_SNDBUF, &buffer_bytes, sizeof buffer_bytes);
+  socket_->maximize_send_buffer();
   while (has_unsent() && send() > 0) {
   }
   return !has_unsent();
 }
 
 // False: the link is closed or the socket broke.
-bool Link::write_pending(Handle* handle) {
+bool Link::write_pending(const bool& is_gone) {
   const ssize_t sent = send();
   if (sent < 0) {
-    write_error_ = reason_of("writing failed");
+    write_error_ = socket_->reason_of("writing failed");
     blocked_ = false;
     return false;
   }
-  if (sent > 0) last_written_ms_ = uv_now(handle->loop);
+  if (sent > 0) last_written_ms_ = socket_->now_ms();
   if (has_unsent()) return true;
   blocked_ = false;
   finish_shutdown();
   update_poll();
   owner_.on_writable_again(*this);
-  return handle->link != nullptr;
+  return !is_gone;
 }
 
 void Link::shut_down_writes() {
@@ -339,57 +297,44 @@ void Link::shut_down_writes() {
 
 void Link::finish_shutdown() {
   if (!shut_wanted_ || has_unsent() || blocked_ || is_closed()) return;
-  if (tls_ != nullptr) tls_->end(fd_.get());
-  ::shutdown(fd_.get(), SHUT_WR);
+  socket_->shut_down_writes();
 }
 
 // --- the loop ---
 
 void Link::update_poll() {
-  if (!idle_.is_open()) return;
+  if (!watched_) return;
   full_ = !has_room();
   int wanted = 0;
   if (!ended_) {
     if (!paused_ && !full_) wanted |= UV_READABLE;
     if (blocked_ || !write_error_.empty()) wanted |= UV_WRITABLE;
   }
-  if (tls_ != nullptr && idling_ != (may_read() && tls_->has_unread())) {
-    idling_ = !idling_;
-    if (idling_) {
-      uv_idle_start(idle_.get(), on_idle);
-    } else {
-      uv_idle_stop(idle_.get());
-    }
-  }
-  watch_.want(wanted);
+  socket_->want(wanted);
 }
 
-void Link::on_poll(int events) {
-  Handle* const handle = &idle_.data();
+void Link::on_ready(int events, const bool& is_gone) {
   if (events < 0) {
-    const int error = socket_option_of(fd_.get(), SO_ERROR).value_or(0);
+    const int error = socket_->take_error();
     errno = error != 0 ? error : EPIPE;
-    if (write_error_.empty()) write_error_ = reason_of("the connection broke");
+    if (write_error_.empty()) write_error_ = socket_->reason_of("the connection broke");
   }
   if (!write_error_.empty()) {
-    drain_then_end(handle);
+    drain_then_end(is_gone);
     return;
   }
   if ((events & UV_WRITABLE) != 0 && blocked_) {
-    if (!write_pending(handle)) {
-      if (handle->link != nullptr) drain_then_end(handle);
+    if (!write_pending(is_gone)) {
+      if (!is_gone) drain_then_end(is_gone);
       return;
     }
   }
-  if ((events & UV_READABLE) != 0 && may_read()) read_once(handle);
+  if ((events & UV_READABLE) != 0 && may_read()) read_once(is_gone);
 }
 
-void Link::on_idle(uv_idle_t* idle) {
-  auto* const handle = &decltype(idle_)::data_of(idle);
-  Link* const link = handle->link;
-  if (link == nullptr) return;
-  if (link->may_read()) link->read_once(handle);
-  if (handle->link != nullptr) link->update_poll();
+void Link::on_buffered(const bool& is_gone) {
+  if (may_read()) read_once(is_gone);
+  if (!is_gone) update_poll();
 }
 
 }  // namespace bellhop

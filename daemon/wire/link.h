@@ -1,11 +1,8 @@
-// One leg's socket on a session's loop: bytes in and bytes out; it knows no frames. It owns the descriptor,
-// its watch, the inbound buffer and an Outbox. The session borrows what one link read into the other link's
-// outbox.
+// One leg's socket on a session's loop: bytes in and bytes out; it knows no frames. It owns a Socket,
+// the inbound buffer and an Outbox. The session borrows what one link read into the other link's outbox.
 //
 //     kernel ── recv ──► inbound buffer ── on_bytes ──► owner ── consume()
 //     owner ── outbox().append/borrow ── flush() ──► one sendmsg ──► kernel
-//
-// A link may have a TlsStream, which stands between it and the kernel in both directions.
 //
 // Callbacks come only from the loop, never from inside flush() or another call, so an owner need not expect
 // re-entry. An owner may close or destroy a link inside the link's own callbacks. One thread: the loop's.
@@ -20,8 +17,8 @@
 #include "daemon/base/quota.h"
 #include "daemon/log/assert.h"
 #include "daemon/os/file_descriptor.h"
-#include "daemon/os/uv_handle.h"
 #include "daemon/wire/outbox.h"
+#include "daemon/wire/socket.h"
 #include "daemon/wire/tls_stream.h"
 #include "proto/bytes.h"
 #include "proto/result.h"
@@ -42,14 +39,15 @@ struct LinkOwner {
   ~LinkOwner() = default;
 };
 
-class Link {
+class Link final : private SocketWatcher {
  public:
   static constexpr size_t read_bytes = 64 * 1024;
   static constexpr size_t wide_read_bytes = 256 * 1024;  // more than a Unix socket usually holds
 
-  // Takes the descriptor, which must be non-blocking. The owner must outlive the link, or close() it first.
-  // `tls`: null, or a stream whose handshake is done. `received`: bytes that were read from there before;
-  // they are in unread() from the start, without an on_bytes.
+  // The owner must outlive the link, or close() it first. `received`: bytes that were read from the socket
+  // before; they are in unread() from the start, without an on_bytes.
+  Link(std::unique_ptr<Socket> socket, LinkOwner& owner, Bytes received);
+  // With a KernelSocket.
   Link(FileDescriptor fd, LinkOwner& owner, std::unique_ptr<TlsStream> tls = nullptr, Bytes received = {});
   // Closes if close() was not called.
   ~Link();
@@ -114,21 +112,22 @@ class Link {
   // nothing afterwards.
   void shut_down_writes();
 
-  // Stops everything and drops pending bytes. No callback comes afterwards. Closing a TCP socket takes long,
-  // so the loop does that at the end of its round, behind the owner's last writes.
+  // Stops everything and drops pending bytes. No callback comes afterwards.
   void close();
-  bool is_closed() const { return !fd_.is_open(); }
+  bool is_closed() const { return closed_; }
   bool has_ended() const { return ended_; }  // on_end has come
-  int fd() const { return fd_.get(); }
+  // For its options and its state, also after close(). Bytes go through the link.
+  Socket& socket() const { return *socket_; }
+  int fd() const { return socket_->fd(); }
 
   // In the loop's time (uv_now): when bytes last came, and when the socket last took some.
   uint64_t last_read_ms() const { return last_read_ms_; }
   uint64_t last_written_ms() const { return last_written_ms_; }
 
  private:
-  struct Handle;  // outlives the link until libuv lets go
-  void on_poll(int events);
-  static void on_idle(uv_idle_t* idle);
+  // Here and below, `is_gone` becomes true when the owner closes or destroys the link.
+  void on_ready(int events, const bool& is_gone) override;
+  void on_buffered(const bool& is_gone) override;
 
   void update_poll();
   void wake_if_full() {
@@ -140,22 +139,18 @@ class Link {
   size_t next_capacity();
   void make_room(size_t capacity);
   bool read_up_to(size_t bytes_max);
-  ssize_t receive(size_t bytes_max);
   ssize_t send();
   bool has_unsent() const;
-  std::string reason_of(const char* what) const;
-  bool read_once(Handle* handle);
-  void drain_then_end(Handle* handle);
-  bool write_pending(Handle* handle);
+  bool read_once(const bool& is_gone);
+  void drain_then_end(const bool& is_gone);
+  bool write_pending(const bool& is_gone);
   void finish_shutdown();
   void end(std::string reason);
 
-  FileDescriptor fd_;
+  const std::unique_ptr<Socket> socket_;
   LinkOwner& owner_;
-  std::unique_ptr<TlsStream> tls_;    // null: plain
-  UvHandle<uv_idle_t, Handle> idle_;  // only TLS starts it
-  Poll watch_;
-  bool idling_ = false;  // reads what TLS holds, which uv_poll knows nothing of
+  bool watched_ = false;  // from start() until close()
+  bool closed_ = false;
   bool paused_ = false;
   bool full_ = false;     // not reading because the buffer has no room
   bool blocked_ = false;  // waiting for UV_WRITABLE

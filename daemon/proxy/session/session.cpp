@@ -1,14 +1,11 @@
 #include "daemon/proxy/session/session.h"
 
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/channel/dropped_publishes.h"
 #include "daemon/proxy/session/http_refusal.h"
-#include "daemon/wire/unix_socket.h"
 
 namespace bellhop {
 
@@ -41,7 +38,7 @@ void Session::on_new_secret(std::string_view password) {
 }
 
 std::optional<size_t> Session::widen_client_socket() {
-  return widen_unix_socket(client_->fd());
+  return client_->socket().widen();
 }
 
 void Session::on_bytes(Link& link) {
@@ -72,8 +69,7 @@ void Session::close_socket(Side side) {
 }
 
 void Session::reset_client_at_close() {
-  const ::linger at_once{1, 0};
-  ::setsockopt(client_->fd(), SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
+  client_->socket().reset_at_close();
 }
 
 void Session::release() {

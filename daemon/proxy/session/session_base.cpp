@@ -5,7 +5,6 @@
 
 #include "daemon/base/fixed_wait.h"
 #include "daemon/log/trouble.h"
-#include "daemon/wire/socket_state.h"
 
 namespace bellhop {
 
@@ -101,7 +100,7 @@ void SessionBase::let_broker_speak() {
 // socket would make the kernel discard the publishes that are still in there.
 void SessionBase::check_unread_client() {
   if (lifecycle().state() != Lifecycle::State::running || !client_->is_paused() ||
-      !has_peer_ended(client_->fd()))
+      !client_->socket().has_peer_ended())
     return;
   has_client_ended_unread_ = true;
   lifecycle().on_client_socket_end("the peer closed the connection");
@@ -109,16 +108,16 @@ void SessionBase::check_unread_client() {
 
 bool SessionBase::has_unread_input() const {
   return !client_->is_closed() &&
-         ((client_->is_paused() && !client_->unread().empty()) || has_bytes_to_read(client_->fd()));
+         ((client_->is_paused() && !client_->unread().empty()) || client_->socket().has_bytes_to_read());
 }
 
 void SessionBase::check_no_ack_read() {
-  if (state_.unread_no_ack != 0 && client_->outbox().empty() && has_peer_read_all(client_->fd()))
+  if (state_.unread_no_ack != 0 && client_->outbox().empty() && client_->socket().has_peer_read_all())
     state_.unread_no_ack = 0;
 }
 
 bool SessionBase::sees_client_socket() const {
-  return is_tcp_peer_visible(client_->fd());
+  return client_->socket().is_tcp_peer_visible();
 }
 
 void SessionBase::flush_no_ack() {
@@ -129,7 +128,7 @@ void SessionBase::flush_no_ack() {
 }
 
 uint64_t SessionBase::client_write_position() const {
-  return client_->received_bytes() + incoming_bytes_max(client_->fd());
+  return client_->received_bytes() + client_->socket().incoming_bytes_max();
 }
 
 // The position may lie too far ahead, so an empty socket counts too.
