@@ -1,7 +1,5 @@
 #include "daemon/proxy/session/second_leg.h"
 
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -22,16 +20,6 @@ Buffer second_properties(const SessionState& session, const std::string& purpose
                        (client.empty() ? "" : " (" + client + ")"));
   return client_properties(
       fields, {"publisher_confirms", "basic.nack", "connection.blocked", "authentication_failure_close"});
-}
-
-// Nothing for a Unix socket, whose URL says it all.
-std::optional<Address> peer_address_of(int fd) {
-  Address address;
-  address.size = sizeof address.storage;
-  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&address.storage), &address.size) != 0 ||
-      address.family() == AF_UNIX)
-    return {};
-  return address;
 }
 
 }  // namespace
@@ -56,13 +44,16 @@ Result<ClientLogin::Terms> SecondLeg::connect() {
   if (!url) return Error{url.error()};
   auto terms = terms_at(*url.value());
   if (!terms) return terms;
-  connector_ = std::make_unique<Connector>(parts_.loop, config_->broker, snapshot->tls,
-                                           parts_.session.shared.nodes, [this](Result<Connected> result) {
-                                             on_connected(std::move(result));
-                                             parts_.turn();
-                                           });
-  takes_any_node ? connector_->stop_after_one_round()
-                 : connector_->try_only(*url.value(), peer_address_of(parts_.first_link->fd()));
+  SessionLoop::Search search{
+      .snapshot = *snapshot, .nodes = parts_.session.shared.nodes, .has_one_round = true};
+  if (!takes_any_node) {
+    search.only_url = url.value();
+    search.same_node_as = parts_.first_link.get();
+  }
+  connector_ = parts_.loop.connect(search, [this](Result<Connected> result) {
+    on_connected(std::move(result));
+    parts_.turn();
+  });
   heartbeat_.start(terms.value().tune_ok->heartbeat_s, parts_.host.now_ms());
   return terms;
 }
@@ -73,9 +64,9 @@ void SecondLeg::on_connected(Result<Connected> result) {
   Connected& connected = result.value();
   if (auto terms = terms_at(*connected.url); terms && connection_.is_late())
     connection_.log_in_with(std::move(terms.value()));
-  link_ = std::make_unique<Link>(std::move(connected.fd), static_cast<LinkOwner&>(*this),
-                                 std::move(connected.tls), connected.answer);
-  if (auto started = link_->start(parts_.loop, std::move(connected.watch)); !started)
+  link_ = std::make_unique<Link>(parts_.loop.make_socket(std::move(connected.fd), std::move(connected.tls)),
+                                 static_cast<LinkOwner&>(*this), connected.answer);
+  if (auto started = parts_.loop.start(*link_, std::move(connected.watch)); !started)
     return connection_.on_lost(started.error());
   connection_.on_connected(link_->outbox());
   handle_frames();

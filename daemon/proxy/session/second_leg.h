@@ -8,6 +8,7 @@
 
 #include "daemon/proxy/second_connection.h"
 #include "daemon/proxy/session/heartbeat.h"
+#include "daemon/proxy/session/session_loop.h"
 #include "daemon/proxy/session/upstream.h"
 
 namespace bellhop {
@@ -16,7 +17,7 @@ class SecondLeg final : private LinkOwner, private SecondConnection::Io {
  public:
   // The references outlive the last call. `turn` runs a turn of the session, which may close() this leg.
   struct Parts {
-    uv_loop_t* loop;
+    SessionLoop& loop;
     const SessionState& session;
     SessionHost& host;
     const Upstream& upstream;
@@ -49,7 +50,7 @@ class SecondLeg final : private LinkOwner, private SecondConnection::Io {
 
   const Parts parts_;
   std::shared_ptr<const config::Config> config_;  // the connector points into it
-  std::unique_ptr<Connector> connector_;
+  SessionLoop::Connecting connector_;
   std::unique_ptr<Link> link_;
   Heartbeat heartbeat_;
   SecondConnection connection_;

@@ -23,7 +23,7 @@ Session::Session(Start start)
 
 std::unique_ptr<SecondLeg> Session::make_leg(PrivateChannel* first) {
   return std::make_unique<SecondLeg>(
-      SecondLeg::Parts{loop_->loop(), state_, *this, *upstream_, broker_, first, [this] { turn(); }});
+      SecondLeg::Parts{*loop_, state_, *this, *upstream_, broker_, first, [this] { turn(); }});
 }
 
 // An HTTP lease has a session to itself, so its copy holds up nobody else.

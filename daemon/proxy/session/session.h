@@ -21,10 +21,16 @@ class Session final : public SessionBase {
  public:
   explicit Session(Start start);
 
+  // For tests, on the session's thread. The relay and the upstream end before Start::ended is called.
+  Lifecycle& lifecycle() override { return lifecycle_; }
+  Upstream& upstream() { return *upstream_; }
+  SessionState& state() { return state_; }
+  SessionMemory& memory() { return memory_; }
+  SessionHost& host() { return *this; }
+
  private:
   using State = Lifecycle::State;
 
-  Lifecycle& lifecycle() override { return lifecycle_; }
   void on_bytes(Link& link) override;
   void on_end(Link& link, std::string reason) override;
 

@@ -3,17 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "daemon/base/fixed_wait.h"
 #include "daemon/log/trouble.h"
 
 namespace bellhop {
-
-namespace {
-
-constexpr uint64_t tick_grid_ms = 250;  // idle sessions of a loop share their wake-ups
-const uint64_t tick_ms_max = std::max(fixed_wait_ms("session_tick", 5000), tick_grid_ms);
-
-}  // namespace
 
 SessionBase::SessionBase(Start start)
     : opened_with_(start.shared.current.get()->config),
@@ -22,7 +14,7 @@ SessionBase::SessionBase(Start start)
       refusal_(std::move(start.refusal)),
       peer_(std::move(start.accepted.peer)),
       loop_(std::move(start.loop)),
-      mailbox_(Mailbox::behind(loop_->mailbox(), [this] { turn(); })),
+      mailbox_(loop_->open_mailbox([this] { turn(); })),
       state_(start.shared, start.id,
              start.accepted.local != nullptr ? Door::http
              : is_tcp()                      ? Door::tcp
@@ -55,33 +47,31 @@ void SessionBase::stop(std::string why, uint64_t within_ms) {
 // --- sockets ---
 
 void SessionBase::begin() {
-  client_ =
-      std::make_unique<Link>(std::move(fd_), static_cast<LinkOwner&>(*this), nullptr, as_bytes(received_));
+  client_ = std::make_unique<Link>(loop_->make_socket(std::move(fd_), nullptr),
+                                   static_cast<LinkOwner&>(*this), as_bytes(received_));
   client_->allow_wide_reads(state_.shared.wide_reads);
   // The loop frees a closed timer's callback when no part of the session is at work.
   const std::shared_ptr<SessionBase> last_act(this, [](SessionBase* session) { session->destroy(); });
-  timer_ = Timer(loop_->loop(), [last_act] { last_act->on_timer(); });
+  loop_->open_timer([last_act] { last_act->on_timer(); });
   lifecycle().deadlines().set(Deadline::client, state_.config().limits.handshake_timeout_ms);
-  if (auto started = client_->start(loop_->loop()); !started)
+  if (auto started = loop_->start(*client_, {}); !started)
     return lifecycle().abort(SessionEnd::closed, started.error());
   client_->read_now();  // for the turn that follows: the protocol header is usually there already
 }
 
 void SessionBase::connect(const Snapshot& snapshot, bool one_round) {
-  connector_ = std::make_unique<Connector>(loop_->loop(), snapshot.config->broker, snapshot.tls,
-                                           state_.shared.nodes, [this](Result<Connected> result) {
-                                             connector_.reset();
-                                             on_connected(std::move(result));
-                                             turn();
-                                           });
-  if (one_round) connector_->stop_after_one_round();
-  if (state_.is_translated) connector_->speak_amqp10();
+  const SessionLoop::Search search{snapshot, state_.shared.nodes, one_round, state_.is_translated};
+  connector_ = loop_->connect(search, [this](Result<Connected> result) {
+    connector_.reset();
+    on_connected(std::move(result));
+    turn();
+  });
 }
 
 Result<void> SessionBase::attach_broker(Connected& connected) {
-  broker_ = std::make_unique<Link>(std::move(connected.fd), static_cast<LinkOwner&>(*this),
-                                   std::move(connected.tls), connected.answer);
-  return broker_->start(loop_->loop(), std::move(connected.watch));
+  broker_ = std::make_unique<Link>(loop_->make_socket(std::move(connected.fd), std::move(connected.tls)),
+                                   static_cast<LinkOwner&>(*this), connected.answer);
+  return loop_->start(*broker_, std::move(connected.watch));
 }
 
 // Lets the loop look at the broker's socket once, whether it has anything to say or not: what is posted from
@@ -147,8 +137,7 @@ void SessionBase::release() {
   connector_.reset();
   client_->close();
   if (broker_ != nullptr) broker_->close();
-  mailbox_->close();
-  timer_.close();  // destroy() follows
+  loop_->close();  // destroy() follows
 }
 
 void SessionBase::destroy() {
@@ -165,7 +154,7 @@ void SessionBase::wake_within(uint64_t ms) {
   // A tick that is due already stays: busy turns must not put it off again and again.
   if (next_tick_ms_ != 0 && next_tick_ms_ <= now_ms() + ms) return;
   next_tick_ms_ = now_ms() + ms;
-  timer_.start(ms);
+  loop_->start_timer(ms);
 }
 
 void SessionBase::start_heartbeat(Side side, uint16_t interval_s) {
@@ -173,7 +162,7 @@ void SessionBase::start_heartbeat(Side side, uint16_t interval_s) {
 }
 
 void SessionBase::on_timer() {
-  uint64_t next_ms = tick_ms_max - now_ms() % tick_grid_ms;
+  uint64_t next_ms = loop_->idle_tick_ms();
   next_tick_ms_ = 0;
   check_unread_client();
   check_no_ack_read();

@@ -8,11 +8,9 @@
 #include <string>
 
 #include "daemon/listen/accepted.h"
-#include "daemon/os/loop_thread.h"
-#include "daemon/os/uv_handle.h"
 #include "daemon/proxy/session/heartbeat.h"
 #include "daemon/proxy/session/lifecycle.h"
-#include "daemon/wire/link.h"
+#include "daemon/proxy/session/session_loop.h"
 
 namespace bellhop {
 
@@ -21,7 +19,7 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   // A session is made on the main thread. It takes the descriptor, and begins.
   struct Start {
     Shared& shared;  // outlives the session
-    std::shared_ptr<LoopThread> loop;
+    std::unique_ptr<SessionLoop> loop;
     Accepted accepted;
     uint64_t id;
     std::string refusal;  // when not empty, what the client is told instead of being served
@@ -42,7 +40,6 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   bool has_working_handler() { return lifecycle().has_working_handler(); }
   bool is_orphaned() { return lifecycle().is_orphaned(); }
 
-  const std::shared_ptr<LoopThread>& loop() const { return loop_; }
   bool is_tcp() const { return tcp_ != nullptr; }
   // It counts towards limits.sessions: it is neither refused nor the HTTP front end's.
   bool is_counted() const { return is_counted_; }
@@ -69,7 +66,7 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   virtual void destroy_parts() = 0;
 
   void on_writable_again(Link&) final { turn(); }
-  uint64_t now_ms() const final { return uv_now(loop_->loop()); }
+  uint64_t now_ms() const final { return loop_->now_ms(); }
   void wake_within(uint64_t ms) final;
   bool reads_client() const override { return !client_->is_paused(); }
   void close_connection(uint16_t code, const std::string& text, uint32_t method) final {
@@ -109,12 +106,12 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   const config::TcpListen* const tcp_;  // null: the client came by a Unix socket
   const bool is_counted_;
   const std::string refusal_, peer_;
-  const std::shared_ptr<LoopThread> loop_;
-  const std::shared_ptr<Mailbox> mailbox_;  // other threads' way in; outlives the relay
+  const std::unique_ptr<SessionLoop> loop_;
+  const std::shared_ptr<Executor> mailbox_;  // other threads' way in; outlives the relay
   SessionState state_;
   SessionMemory memory_;
   std::unique_ptr<Link> client_, broker_;
-  std::unique_ptr<Connector> connector_;
+  SessionLoop::Connecting connector_;
   Heartbeat client_heartbeat_{Heartbeat::client_silent_intervals}, broker_heartbeat_;
 
  private:
@@ -126,7 +123,6 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   std::function<void(uint64_t)> ended_;
   FileDescriptor fd_;  // until the client's link has it
   const std::string received_;
-  Timer timer_;
   uint64_t next_tick_ms_ = 0;
   bool yield_posted_ = false;
   bool has_client_ended_unread_ = false;  // its last bytes may still be in its own socket

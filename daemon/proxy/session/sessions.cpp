@@ -4,6 +4,7 @@
 #include <thread>
 
 #include "daemon/log/trouble.h"
+#include "daemon/proxy/session/threaded_loop.h"
 
 namespace bellhop {
 
@@ -52,8 +53,9 @@ void Sessions::accept(Accepted accepted, Make make_session) {
                  {{"session", id}, {"peer", accepted.peer}, {"reason", loop.error()}}, spdlog::level::err);
     return;
   }
-  auto session =
-      make_session({shared_, loop.value(), std::move(accepted), id, std::move(refusal), ends_.teller()});
+  latest_loop_ = loop.value();
+  auto session = make_session({shared_, std::make_unique<ThreadedLoop>(loop.value()), std::move(accepted), id,
+                               std::move(refusal), ends_.teller()});
   if (session->is_counted()) served_++;
   if (session->is_counted() && session->is_tcp()) served_tcp_++;
   if (shared_.drain.phase == EndPhase::awaiting_handlers) session->drain();
@@ -65,7 +67,7 @@ void Sessions::accept(Accepted accepted, Make make_session) {
 Result<std::shared_ptr<LoopThread>> Sessions::find_loop(uint64_t previous_id) {
   // But if the previous session is leaving, its client probably reconnects. That loop is awake and warm.
   if (const auto last = sessions_.find(previous_id); last != sessions_.end() && last->second->is_leaving())
-    return last->second->loop();
+    return latest_loop_.lock();
   const auto fewest = std::min_element(loops_.begin(), loops_.end(), [](const auto& one, const auto& other) {
     return one.use_count() < other.use_count();
   });

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "daemon/log/log_line.h"
+#include "daemon/os/loop_thread.h"
 #include "daemon/proxy/session/ended_sessions.h"
 #include "daemon/proxy/session/session.h"
 
@@ -59,6 +60,7 @@ class Sessions {
   Shared& shared_;
   EndedSessions ends_;
   std::vector<std::shared_ptr<LoopThread>> loops_;  // each session has its own of them too
+  std::weak_ptr<LoopThread> latest_loop_;           // that of the latest session
   std::unordered_map<uint64_t, std::unique_ptr<SessionBase>> sessions_;
   size_t served_ = 0, served_tcp_ = 0;
   uint64_t ids_ = 0;
