@@ -8,7 +8,11 @@
 
 namespace bellhop {
 
+// Null but in tests that simulate time. Such a test sets it while no other thread runs.
+inline const uint64_t* simulated_epoch_ms = nullptr;
+
 inline int64_t epoch_ms() {
+  if (simulated_epoch_ms != nullptr) return static_cast<int64_t>(*simulated_epoch_ms);
   using namespace std::chrono;
   return duration_cast<milliseconds>(system_clock::now().time_since_epoch()).count();
 }

@@ -32,4 +32,9 @@ void note_size_passed(uint64_t bytes) {
   if (bytes > passed_size_bytes) passed_size_bytes = bytes;  // a lost race costs one more try
 }
 
+void forget_broker_size_limit() {
+  known_size_limit_bytes = UINT64_MAX;
+  passed_size_bytes = 0;
+}
+
 }  // namespace bellhop

@@ -16,5 +16,7 @@ void note_size_refusal(std::string_view reply_text);
 // Whether the limit is known, or a body of at least this size has passed it.
 bool is_size_tried(uint64_t bytes);
 void note_size_passed(uint64_t bytes);
+// For a test that simulates the start of a process.
+void forget_broker_size_limit();
 
 }  // namespace bellhop

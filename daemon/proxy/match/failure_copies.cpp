@@ -47,11 +47,13 @@ void FailureWatch::set_open(bool is_open) {
   const IndexLock lock(index_.mutex_);
   if (std::exchange(is_open_, is_open) == is_open) return;
   if (const auto body = std::move(reader_)) body_ = body->finish();
-  auto& of_plan = index_.watched_[plan_.get()];
+  auto& watched = index_.watched_;
+  auto of_plan = std::ranges::find(watched, plan_.get(), &InputIndex::Watches::first);
+  if (of_plan == watched.end()) of_plan = watched.insert(of_plan, {plan_.get(), {}});
   if (is_open) {
-    of_plan.insert(shared_from_this());
-  } else if (of_plan.erase(shared_from_this()); of_plan.empty()) {
-    index_.watched_.erase(plan_.get());
+    of_plan->second.emplace(entry_.serial(), shared_from_this());
+  } else if (of_plan->second.erase(entry_.serial()); of_plan->second.empty()) {
+    watched.erase(of_plan);
   }
   index_.is_watching_ = !index_.watched_.empty();
 }
@@ -92,7 +94,7 @@ std::unique_ptr<FailureCopy> FailureCopy::begin(InputIndex& index, const Sender&
         config::find_fails_to(plan->habits, publish.exchange, publish.routing_key);
     if (rule == nullptr) continue;
     copy->body_.want_member(rule->id_member);
-    for (const auto& input : inputs) {
+    for (const auto& [serial, input] : inputs) {
       if (input->is_closing_ || input->vhost_ != sender.account.vhost ||
           input->user_ != sender.account.user || (!run.empty() && run != input->run_))
         continue;

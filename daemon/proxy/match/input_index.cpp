@@ -29,7 +29,7 @@ const std::shared_ptr<HopLog>& InputIndex::make_shared_hops(uint64_t key) {
 
 void InputIndex::wake(const HopLog* log, uint64_t number) const {
   const std::pair hop(log, number);
-  for (auto each = waiters_.lower_bound({hop, nullptr}); each != waiters_.end() && each->first == hop; ++each)
+  for (auto each = waiters_.lower_bound({hop, 0}); each != waiters_.end() && each->first.first == hop; ++each)
     each->second->post(InputNews::hop);
 }
 
@@ -137,7 +137,7 @@ void InputIndex::Entry::leave() {
   await(nullptr, 0);
   if (index_.ended_keys_.size() == ended_count_max) index_.ended_keys_.pop_front();
   index_.ended_keys_.push_back(key_);
-  if (is_celery_task()) index_.entries_.erase({source_.task_hash, message_hash_, std::get<2>(node_->first)});
+  if (is_celery_task()) index_.entries_.erase({source_.task_hash, message_hash_, serial()});
   index_.entries_.erase(node_);
   if (source_.plan != nullptr) index_.resendable_count_--;
   if (index_.shared_hops(key_) == nullptr) return;
@@ -201,9 +201,9 @@ void InputIndex::Entry::give_up_turn() {
 }
 
 void InputIndex::Entry::await(const HopLog* log, uint64_t number) {
-  if (awaited_.first != nullptr) index_.waiters_.erase({awaited_, this});
+  if (awaited_.first != nullptr) index_.waiters_.erase({awaited_, serial()});
   awaited_ = {log, number};
-  if (log != nullptr && is_settled_) index_.waiters_.emplace(awaited_, this);
+  if (log != nullptr && is_settled_) index_.waiters_.emplace(std::pair(awaited_, serial()), this);
 }
 
 void InputIndex::Entry::expect_resend(Source source) {
@@ -212,8 +212,7 @@ void InputIndex::Entry::expect_resend(Source source) {
   source_ = std::move(source);
   resend_state_ = ResendState::possible;
   index_.resendable_count_++;
-  if (is_celery_task())
-    index_.entries_.emplace(std::tuple(source_.task_hash, message_hash_, std::get<2>(node_->first)), this);
+  if (is_celery_task()) index_.entries_.emplace(std::tuple(source_.task_hash, message_hash_, serial()), this);
 }
 
 std::shared_ptr<ResendHold> InputIndex::Entry::share_hold() {

@@ -13,10 +13,10 @@
 #include <map>
 #include <memory_resource>
 #include <mutex>
-#include <set>
 #include <string_view>
 #include <tuple>
 #include <unordered_map>
+#include <vector>
 #include "config/queue_plan.h"
 #include "daemon/pipeline/copied_slip.h"
 #include "daemon/pipeline/resend.h"
@@ -177,6 +177,7 @@ class InputIndex final : public HeldRuns {
     friend class FailureWatch;
     friend class FailureCopy;
     void post(InputNews news) const { (*inbox_)(input_, news, nullptr); }
+    uint64_t serial() const BELLHOP_INDEX_LOCKED { return std::get<2>(node_->first); }
     void enter();
     void leave();
     bool is_settled() const BELLHOP_WRITERS_READ { return is_settled_; }
@@ -248,14 +249,17 @@ class InputIndex final : public HeldRuns {
   std::pmr::unsynchronized_pool_resource nodes_;  // of entries_
   // By place or Celery task, then by message id, then by age.
   Entries entries_ BELLHOP_INDEX_GUARDED = Entries(&nodes_);
-  // A failure's copy may name no run, so the inputs that can have one are also listed by step.
-  std::map<const config::QueuePlan*, std::set<std::shared_ptr<FailureWatch>>> watched_ BELLHOP_INDEX_GUARDED;
+  // A failure's copy may name no run, so the inputs that can have one are also listed by step, and
+  // then by age. No order here may depend on an address, or a seeded story would not repeat.
+  using Watches = std::pair<const config::QueuePlan*, std::map<uint64_t, std::shared_ptr<FailureWatch>>>;
+  std::vector<Watches> watched_ BELLHOP_INDEX_GUARDED;
   std::atomic<bool> is_watching_{false};
   uint64_t last_serial_ BELLHOP_INDEX_GUARDED = 0;
   uint64_t watched_settlements_ BELLHOP_INDEX_GUARDED = 0;
   // Each stays while its place has a delivery.
   std::unordered_map<uint64_t, std::shared_ptr<HopLog>> shared_hops_ BELLHOP_INDEX_GUARDED;
-  std::set<std::pair<std::pair<const HopLog*, uint64_t>, Entry*>> waiters_ BELLHOP_INDEX_GUARDED;
+  // By the awaited hop, and then by age.
+  std::map<std::pair<std::pair<const HopLog*, uint64_t>, uint64_t>, Entry*> waiters_ BELLHOP_INDEX_GUARDED;
   std::atomic<size_t> resendable_count_{0};
 };
 
