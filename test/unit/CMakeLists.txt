@@ -23,7 +23,7 @@ foreach(part IN ITEMS proto config daemon)
       # Some tests fork a process without rights, which then starts threads.
       set_tests_properties(unit_${name} PROPERTIES LABELS "unit;quick;core" TIMEOUT 3600
         ENVIRONMENT "AWS_EC2_METADATA_DISABLED=true;UBSAN_OPTIONS=print_stacktrace=1:halt_on_error=1;TSAN_OPTIONS=die_after_fork=0:suppressions=${PROJECT_SOURCE_DIR}/test/support/tsan.supp")
-      if(name MATCHES "^(config|daemon/(broker|proxy|proxy/se.*|runs))$")
+      if(name MATCHES "^(config|daemon/(broker|proxy|proxy/se.*|proxy/stories|runs))$")
         set_tests_properties(unit_${name} PROPERTIES COST 900)
       endif()
     endforeach()

@@ -107,6 +107,7 @@ TEST_CASE("a claim that waits for a transfer behind a client that does not read 
   Rig rig("consume: { hold_max: 20s }\nlimits: { transfers_per_session: 1 }\n");
   rig.open_with_consumer("q");
   rig.broker(joined({claim(1, key_a), claim(2, key_b)}));
+  rig.set_client_socket_full(true);
   rig.first->give_in_pieces("payload");
   for (int i = 0; i < 60; ++i) rig.wait_ms(1000);
   CHECK(rig.first->asked.empty());

@@ -59,15 +59,16 @@ TEST_CASE("what the client has whole is its own, also when another channel's con
   rig.broker(deliver(2, "d", 1, as_text(body)));
   // Of what stands behind it on channel 2 only the beginning has come.
   rig.broker(half_of(deliver(2, "d", 2, "0123456789")));
+  rig.set_client_socket_full(true);
   rig.first->give_in_pieces("payload");
-  rig.relay->pump();
+  rig.turn();
   CHECK(rig.relay->is_half_out());
-  CHECK(rig.to_client() == "1 deliver 1, 1 header 7");
-  rig.relay->pump();  // the socket is empty again: the last piece is read
   // Channel 2's claim fails while channel 1's body is on its way.
   rig.first->say(FailureKind::corrupt, "another checksum");
   rig.turn();
-  CHECK(rig.to_client() == "1 body payload, 2 deliver 2, 2 header 10, 2 body 01234");
+  CHECK(rig.relay->is_half_out());
+  rig.set_client_socket_full(false);
+  CHECK(rig.to_client() == "1 deliver 1, 1 header 7, 1 body payload, 2 deliver 2, 2 header 10, 2 body 01234");
   rig.client(ack(1, 1));
   CHECK(rig.to_broker().find("1 ack 1") != std::string::npos);
   CHECK(rig.channel().end.is_open());

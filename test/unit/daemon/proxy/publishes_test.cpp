@@ -100,11 +100,12 @@ TEST_CASE("a refused publish is nacked, and later confirms have the client's tag
 }
 
 TEST_CASE("a publish that is refused without confirms closes its channel", "[session]") {
-  Rig rig(claims);
+  Rig rig("claim_check: { store: first, threshold: 10B, inline_fallback: 0 }\n");
   rig.open();
   rig.client(publish(1, "e", "large", "0123456789"));
   rig.first->puts[0]->done(Error{"the disk is full"});
   rig.turn();
+  rig.wait_ms(rig.host().client_burst_ms());
   CHECK(rig.to_broker() == "1 close 200");
   CHECK(rig.to_client().empty());
   rig.broker(method_frame(1, method::channel_close_ok));

@@ -1,5 +1,6 @@
-// A session's parts without socket, broker or store: frames go in, frames come out, time passes when a test
-// says so, and a test gives the stores' answers.
+// An open session without a real socket, broker or store: frames go in, frames come out, time passes when a
+// test says so, and a test gives the stores' answers. It gets no second connection, so its parks and copies
+// use the private channel.
 #pragma once
 
 #include <deque>
@@ -12,34 +13,10 @@
 
 #include "config/load.h"
 #include "daemon/claims/memory_object.h"
-#include "daemon/proxy/session/relay.h"
 #include "test/support/catch.h"
-#include "test/unit/daemon/proxy/frames.h"
+#include "test/unit/daemon/proxy/model_session.h"
 
 namespace bellhop::test {
-
-// Runs tasks when a test says so, in the order posted.
-class TaskQueue : public Executor {
- public:
-  void post(std::function<void()> task) override {
-    const std::lock_guard lock(mutex_);
-    tasks_.push_back(std::move(task));
-  }
-  // False: there was none.
-  bool run() {
-    std::deque<std::function<void()>> tasks;
-    {
-      const std::lock_guard lock(mutex_);
-      tasks.swap(tasks_);
-    }
-    for (const auto& task : tasks) task();
-    return !tasks.empty();
-  }
-
- private:
-  std::mutex mutex_;
-  std::deque<std::function<void()>> tasks_;
-};
 
 // A store whose answers a test gives.
 class ScriptedStore : public ClaimStore {
@@ -124,14 +101,14 @@ class ScriptedStore : public ClaimStore {
   }
 };
 
-class Rig : private SessionHost {
+class Rig {
  public:
   static constexpr uint16_t private_id = 9;
 
   // `yaml` beside the broker's url. Has the stores "first" (the claim check's own) and "second".
   explicit Rig(const std::string& yaml = {}) {
     config::Loaded loaded = config::load_text(
-        "broker: { url: 'amqp://user:secret@localhost' }\n"
+        "broker: { url: 'amqp://user:secret@localhost', heartbeat: 0 }\n"
         "stores: { first: { type: memory }, second: { type: memory } }\n" +
             yaml + (yaml.find("claim_check:") == std::string::npos ? "claim_check: { store: first }\n" : ""),
         "test");
@@ -143,29 +120,56 @@ class Rig : private SessionHost {
     shared.current.set(snapshot_of(config, {first, second}));
     shared.budget = std::make_unique<Quota>(config->limits.inflight_bytes);
     shared.hop_bodies = std::make_unique<Quota>(config->limits.inflight_bytes);
-    state.emplace(shared, 1, Door::unix_socket, "unix uid=1");
-    state->frame_bytes_max = state->broker_frame_bytes_max = 4096;
-    state->client_channel_max = 100;
-    state->private_channel_id = private_id;
-    state->meter.now_ms = static_cast<uint32_t>(now);
-    memory.emplace(*shared.budget, shared.held_for_clients, shared.copies);
     new_session();
   }
-  ~Rig() {
-    relay.reset();
-    CHECK(memory->held_bytes() == 0);
-  }
 
-  SessionHost& host() { return *this; }
+  SessionHost& host() { return hosted_->session.host(); }
   // In place of the one before, with the same handshake.
   void new_session() {
-    relay.reset();
+    const std::pair<int, int> version = hosted_ ? state->broker_version : std::pair(0, 0);
+    hosted_.reset();
+    client_wire_ = wire_into(client_outbox);
+    broker_wire_ = wire_into(broker_outbox);
+    relay = nullptr;
+    hosted_.emplace(clock_, shared, 1, client_wire_, [this](const std::weak_ptr<model::BrokerSearch>& weak) {
+      clock_.after(0, [this, weak] {
+        if (const auto search = weak.lock())
+          relay == nullptr ? search->succeed(broker_wire_) : search->fail();
+      });
+    });
+    state = &hosted_->session.state();
+    memory = &hosted_->session.memory();
+    tasks = hosted_->loop.tasks;
+    client(joined({greeting_header(), connection_start_ok(),
+                   connection_tune(proto::method::connection_tune_ok, {private_id - 1, 4096, 0}),
+                   connection_open()}));
+    broker(connection_start("PLAIN", version));
+    broker(connection_tune(proto::method::connection_tune, {100, 4096, 0}));
+    broker(connection_open_ok());
+    relay = hosted_->session.lifecycle().relay();
+    REQUIRE(relay != nullptr);
+    state->client_channel_max = 100;
     client_outbox.clear();
     broker_outbox.clear();
-    state->client_gone = false;
-    state->phase = EndPhase::serving;
-    relay.emplace(*state, host(), *memory, client_outbox, broker_outbox, tasks);
+    connection_closed.clear();
   }
+  // The client's socket ends.
+  void lose_client() {
+    client_wire_->end();
+    turn();
+  }
+  // While it is full, what the session writes for its client waits in the session's outbox.
+  void set_client_socket_full(bool is_full) {
+    client_wire_->capacity_bytes = is_full ? 0 : socket_bytes;
+    client_wire_->resume_reading();
+    settle();
+  }
+  // Tells the session of shared.drain.phase.
+  void drain() {
+    hosted_->session.drain();
+    settle();
+  }
+  bool has_ended() const { return hosted_->has_ended; }
 
   // What a configuration is while it is in use.
   std::shared_ptr<const Snapshot> snapshot_of(const std::shared_ptr<const config::Config>& config,
@@ -184,44 +188,23 @@ class Rig : private SessionHost {
   // The configuration is another from the next turn on.
   void use(const std::shared_ptr<const Snapshot>& next) {
     shared.current.set(next);
-    relay->use(next);
+    turn();
   }
 
-  // The client, or the broker, says this; one turn follows. What the client says is read as a session reads
-  // it: publishes that are whole at once, all else frame by frame.
-  void client(const Buffer& frames) {
-    for (Bytes rest = frames; !rest.empty();) {
-      rest = rest.subspan(relay->on_whole_publishes(rest));
-      if (!rest.empty()) rest = rest.subspan(client_frame(rest));
-    }
-    turn();
-  }
+  // The client, or the broker, says this in one write, and the session does all that it can.
+  void client(const Buffer& frames) { say(*client_wire_, frames); }
+  void broker(const Buffer& frames) { say(*broker_wire_, frames); }
+  // No read has a whole publish, so none takes the fast path.
   void client_by_frames(const Buffer& frames) {
-    for (Bytes rest = frames; !rest.empty();) rest = rest.subspan(client_frame(rest));
-    turn();
-  }
-  void broker(const Buffer& frames) {
-    const std::vector<Buffer> each = split(frames);
-    for (const Buffer& raw : each) {
-      const proto::Frame frame = proto::whole_frame(raw);
-      REQUIRE((frame.channel == private_id ? relay->on_private_frame(frame) : relay->on_broker_frame(frame)));
-    }
-    turn();
+    for (const Buffer& frame : split(frames)) client(frame);
   }
   void turn() {
-    state->meter.now_ms = static_cast<uint32_t>(now);
-    while (tasks->run()) {
-    }
-    relay->pump();
-    relay->detach_client_frames();
-    relay->detach_broker_frames();
-    client_outbox.own();
-    broker_outbox.own();
+    hosted_->session.look_at_configuration();
+    settle();
   }
   // Time passes; what is due then happens.
   void wait_ms(uint64_t ms) {
     now += ms;
-    relay->tick();
     turn();
   }
   std::string to_client() { return taken(client_outbox); }
@@ -258,28 +241,43 @@ class Rig : private SessionHost {
   Shared shared;
   std::shared_ptr<const config::Config> config;
   std::shared_ptr<ScriptedStore> first, second;
-  const std::shared_ptr<TaskQueue> tasks = std::make_shared<TaskQueue>();
-  Outbox client_outbox, broker_outbox;
-  std::optional<SessionState> state;
-  std::optional<SessionMemory> memory;
-  std::optional<Relay> relay;
-  uint64_t now = 1'000'000;
+  Outbox client_outbox, broker_outbox;  // what each side has got
+  // These are the session's own.
+  std::shared_ptr<TaskQueue> tasks;
+  SessionState* state = nullptr;
+  SessionMemory* memory = nullptr;
+  Relay* relay = nullptr;
   std::string connection_closed;  // "504 CHANNEL_ERROR - …"
 
  private:
-  size_t client_frame(Bytes from) {
-    const auto split = proto::split_frame(from, 1 << 20);
-    REQUIRE(split.status == proto::Split::frame);
-    REQUIRE(relay->on_client_frame(split.frame));
-    return split.frame.raw.size();
+  model::Clock clock_;
+
+ public:
+  uint64_t& now = clock_.now_ms;
+
+ private:
+  static constexpr size_t socket_bytes = SIZE_MAX / 2;
+
+  std::shared_ptr<model::Wire> wire_into(Outbox& outbox) {
+    auto wire = std::make_shared<model::Wire>(clock_, "");
+    wire->capacity_bytes = socket_bytes;
+    wire->on_frame = [this, &outbox](const proto::Frame& frame) {
+      if (frame.type == proto::frame_heartbeat) return;
+      outbox.append(frame.raw);
+      if (&outbox != &client_outbox || method_of(frame) != proto::method::connection_close) return;
+      const proto::Close close = proto::decode_close(frame.payload).value();
+      connection_closed = std::to_string(close.reply_code) + " " + std::string(close.reply_text);
+    };
+    return wire;
   }
-  uint64_t now_ms() const override { return now; }
-  std::optional<size_t> widen_client_socket() override { return {}; }
-  void wake_within(uint64_t) override {}
-  void close_connection(uint16_t code, const std::string& text, uint32_t) override {
-    connection_closed = std::to_string(code) + " " + text;
+  void say(model::Wire& wire, const Buffer& frames) {
+    wire.write(frames);
+    settle();
   }
-  void cut_client_off(const std::string& reason) override { connection_closed = reason; }
+  void settle() { hosted_->loop.settle(); }
+
+  std::shared_ptr<model::Wire> client_wire_, broker_wire_;
+  std::optional<model::HostedSession> hosted_;
 };
 
 }  // namespace bellhop::test

@@ -156,6 +156,7 @@ TEST_CASE("the fast path takes plain and stamped publishes", "[session]") {
   rig.open();
   const Buffer frames = joined({publish(1, "e", "k", "one"), publish(1, "moved", "k", "two")});
   CHECK(rig.relay->on_whole_publishes(frames) == frames.size());
+  rig.turn();
   CHECK(rig.to_broker() ==
         "1 publish e/k, 1 header 3, 1 body one, 1 publish other/k, 1 header 3, 1 body two");
 }

@@ -1,5 +1,5 @@
 // Lifecycle, Upstream and Handshake abort the process at a transition that they do not allow. These tests
-// give them events in random orders, each event only where a Session could bring it.
+// give them events in random orders.
 #include <spdlog/spdlog.h>
 
 #include <functional>
@@ -32,33 +32,32 @@ class RandomSession {
   // Returns the name of the event that happened.
   const char* take_step(std::mt19937& random) {
     Lifecycle& lifecycle = rig.lifecycle;
-    Upstream& upstream = *rig.upstream;
-    const bool has_client = rig.has_client_socket && !client_ended_;
+    const Upstream& upstream = rig.upstream();
+    const bool has_client = rig.has_socket(Side::client) && !client_ended_;
     const Event events[] = {
         {"greeting", rig.state() == State::greeting, [&] { rig.greet(); }},
-        {"refusal", rig.state() == State::greeting, [&] { lifecycle.refuse("refused"); }},
+        {"refusal", rig.state() == State::greeting, [&] { rig.client(Buffer(8, 'x')); }},
         {"client's login", rig.state() == State::handshake && reads_client(), [&] { log_client_in(); }},
         {"client's close", reads_client(), [&] { rig.client(connection_close(200, "bye")); }},
         {"client's close-ok", reads_client(), [&] { rig.client(connection_close_ok()); }},
-        {"client's wrong method", reads_client(), [&] { lifecycle.close(504, "CHANNEL_ERROR"); }},
-        {"client's broken frame", reads_client(), [&] { break_frame(); }},
+        {"client's wrong method", reads_client(), [&] { rig.client(ack(0, 1)); }},
+        {"client's broken frame", reads_client(), [&] { rig.client(Buffer(8, 0xFF)); }},
         {"client's end", has_client, [&] { end_client(); }},
         {"client's silence", lifecycle.is_open() && lifecycle.is_client_open() && !rig.session.client_gone,
          [&] { lifecycle.on_client_silent("silent"); }},
-        {"end of input", rig.state() == State::lingering, [&] { lifecycle.on_input_end(); }},
         {"cut", lifecycle.relay() != nullptr, [&] { lifecycle.cut_client_off("broke off"); }},
-        {"broker reached", rig.is_connecting, [&] { rig.reach_broker(); }},
-        {"broker missed", rig.is_connecting, [&] { rig.miss_broker(); }},
+        {"broker reached", rig.is_connecting(), [&] { rig.reach_broker(); }},
+        {"broker missed", rig.is_connecting(), [&] { rig.miss_broker(); }},
         {"broker's login", reads_broker(), [&] { log_broker_in(); }},
         {"broker's close", reads_broker(), [&] { rig.broker(connection_close(541, "INTERNAL_ERROR")); }},
         {"broker's shutdown", reads_broker(),
          [&] { rig.broker(connection_close(320, "with reason 'shutdown'")); }},
         {"broker's close-ok", upstream.state() == Upstream::State::close_sent,
          [&] { rig.broker(connection_close_ok()); }},
-        {"broker's broken frame", reads_broker(), [&] { upstream.on_protocol_error("no frame", {}); }},
-        {"broker's end", rig.has_broker_socket, [&] { upstream.on_lost("reset"); }},
+        {"broker's broken frame", reads_broker(), [&] { rig.broker(Buffer(8, 0xFF)); }},
+        {"broker's end", rig.has_socket(Side::broker), [&] { rig.lose(Side::broker); }},
         {"drain", true, [&] { rig.drain(); }},
-        {"stop", true, [&] { lifecycle.stop("now", 900); }},
+        {"stop", true, [&] { rig.stop(900); }},
         {"100 ms", true, [&] { rig.wait_ms(100); }},
         {"2 s", true, [&] { rig.wait_ms(2000); }},
     };
@@ -72,8 +71,7 @@ class RandomSession {
   }
 
   void end_client() {
-    if (rig.has_client_socket && !std::exchange(client_ended_, true))
-      rig.lifecycle.on_client_socket_end("reset");
+    if (rig.has_socket(Side::client) && !std::exchange(client_ended_, true)) rig.lose(Side::client);
   }
 
   SessionRig rig;
@@ -87,16 +85,13 @@ class RandomSession {
   };
 
   bool reads_client() {
-    if (rig.state() == State::handshake) return rig.upstream->handshake().awaits_client();
+    if (client_ended_ || rig.is_released()) return false;
+    if (rig.state() == State::handshake) return rig.upstream().handshake().awaits_client();
     return rig.lifecycle.is_relaying() || rig.state() == State::close_pending ||
            rig.state() == State::close_sent;
   }
-  bool reads_broker() const { return !rig.is_released && rig.has_broker_socket; }
+  bool reads_broker() const { return !rig.is_released() && rig.has_socket(Side::broker); }
 
-  void break_frame() {
-    rig.lifecycle.close(501, "FRAME_ERROR");
-    rig.lifecycle.half_close();
-  }
   void log_client_in() {
     for (const Buffer& frame :
          {connection_start_ok(), connection_tune(connection_tune_ok, {10, 4096, 0}), connection_open()}) {
@@ -128,16 +123,15 @@ TEST_CASE_METHOD(SilentLog, "after any order of events, a session whose client i
     std::mt19937 random(seed);
     RandomSession session(spool, seed % (RandomSession::steps_max + 1));
     std::string events;
-    for (int step = 0; step < 10 && !session.rig.is_released; ++step)
+    for (int step = 0; step < 10 && !session.rig.is_released(); ++step)
       events.append(session.take_step(random)).append(", ");
-    if (!session.rig.is_released) session.end_client();
-    if (session.rig.state() == Lifecycle::State::lingering) session.rig.lifecycle.on_input_end();
+    if (!session.rig.is_released()) session.end_client();
     for (int wait = 0; wait < 6; ++wait) session.rig.wait_ms(5000);
     // An upload that never ends keeps its session until a stop.
-    if (!session.rig.is_released && !session.rig.store().puts.empty()) session.rig.lifecycle.stop("now", 900);
+    if (!session.rig.is_released() && !session.rig.store().puts.empty()) session.rig.stop(900);
     for (int wait = 0; wait < 3; ++wait) session.rig.wait_ms(500);
     CAPTURE(events);
-    REQUIRE(session.rig.is_released);
+    REQUIRE(session.rig.is_released());
   }
 }
 

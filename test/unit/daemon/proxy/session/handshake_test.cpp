@@ -30,7 +30,7 @@ TEST_CASE("a handshake passes the client's login on, unless bellhop has its own"
   CHECK(rig.frames_to(Side::broker) == std::vector<Buffer>{has_own ? connection_start_ok("own", "secret")
                                                                    : connection_start_ok("app", "word")});
   CHECK(rig.session.broker_user == (has_own ? "own" : "app"));
-  CHECK(rig.upstream->handshake().client_user() == "app");
+  CHECK(rig.upstream().handshake().client_user() == "app");
 }
 
 TEST_CASE("bellhop's own login needs PLAIN", "[handshake]") {
@@ -65,9 +65,9 @@ TEST_CASE("a handshake keeps a channel for bellhop, and the broker's frame_max f
         std::vector<Buffer>{connection_tune(proto::method::connection_tune_ok, {21, 65536, 10}),
                             connection_open("prod")});
   CHECK((rig.session.private_channel_id == 21 && rig.session.frame_bytes_max == 4096));
-  CHECK(rig.upstream->handshake().client_heartbeat_s() == 5);
+  CHECK(rig.upstream().handshake().client_heartbeat_s() == 5);
   rig.broker(connection_open_ok());
-  CHECK((rig.to_client() == "0 open-ok" && rig.upstream->handshake().is_done()));
+  CHECK((rig.to_client() == "0 open-ok" && rig.upstream().handshake().is_done()));
 }
 
 TEST_CASE("a tune-ok outside the offer is refused", "[handshake]") {
@@ -101,13 +101,22 @@ TEST_CASE("a handshake method out of its turn closes the connection", "[handshak
       SessionRig rig;
       rig.greet();
       rig.reach_broker();
+      const auto is_brokers = [](size_t step) { return step == 0 || step == 2 || step == 5; };
       const auto say = [&](size_t step) {
-        step == 0 || step == 2 || step == 5 ? rig.broker(steps[step]) : rig.client(steps[step]);
+        is_brokers(step) ? rig.broker(steps[step]) : rig.client(steps[step]);
       };
       for (size_t step = 0; step < done; ++step) say(step);
       rig.to_client();
       say(wrong);
-      CHECK(rig.to_client() == "0 close 503");
+      if (!is_brokers(done) || is_brokers(wrong)) {
+        CHECK(rig.to_client() == "0 close 503");
+        continue;
+      }
+      // A client's method waits until the broker has had its turn.
+      CHECK(rig.to_client().empty());
+      say(done);
+      const std::string close = wrong == done + 1 ? "" : done == 5 ? ", 0 close 504" : ", 0 close 503";
+      CHECK(rig.to_client() == shown(steps[done]) + close);
     }
   }
 }

@@ -57,23 +57,22 @@ TEST_CASE("a client's close waits for its uploads, and is answered after the bro
   }
   SECTION("the broker stays silent") {
     rig.wait_ms(5000);
-    CHECK((rig.sent_fin && rig.has_broker_socket));  // it may not have read the publish yet
+    CHECK((rig.sent_fin() && rig.has_socket(Side::broker)));  // it may not have read the publish yet
     rig.broker(connection_close_ok());
   }
   CHECK(rig.to_client() == "0 close-ok");
-  CHECK((rig.sent_fin && rig.lifecycle.is_leaving() && !rig.has_broker_socket));
+  CHECK((rig.sent_fin() && rig.lifecycle.is_leaving() && !rig.has_socket(Side::broker)));
   rig.wait_ms(1999);
   CHECK(rig.state() == State::close_answered);
   rig.wait_ms(1);
-  CHECK(rig.is_released);
+  CHECK(rig.is_released());
 }
 
 TEST_CASE("a lost client's upload is waited for until a stop", "[lifecycle]") {
   SessionRig rig;
   rig.open();
   begin_upload(rig);
-  rig.lifecycle.on_client_socket_end("reset");
-  rig.lifecycle.on_input_end();
+  rig.lose(Side::client);
   rig.wait_ms(600'000);
   CHECK(rig.state() == State::lingering);
   CHECK((rig.session.deliveries_stopped() && !rig.session.ending));
@@ -81,12 +80,12 @@ TEST_CASE("a lost client's upload is waited for until a stop", "[lifecycle]") {
   SECTION("it ends in time") {
     rig.store().store(0, "key");
     rig.turn();
-    CHECK(rig.frames_to(Side::broker).size() == 3);
-    rig.turn();  // the socket has taken them
-    CHECK(rig.to_broker() == "0 close 200");
+    const std::vector<Buffer> sent = rig.frames_to(Side::broker);
+    REQUIRE(sent.size() == 4);
+    CHECK(shown(sent.back()) == "0 close 200");
   }
   SECTION("it does not") {
-    rig.lifecycle.stop("now", 900);
+    rig.stop(900);
     rig.wait_ms(449);
     CHECK(rig.to_broker().empty());
     rig.wait_ms(1);
@@ -94,7 +93,7 @@ TEST_CASE("a lost client's upload is waited for until a stop", "[lifecycle]") {
   }
   CHECK(rig.state() == State::client_closed);
   rig.broker(connection_close_ok());
-  CHECK(rig.is_released);
+  CHECK(rig.is_released());
 }
 
 TEST_CASE("bellhop's close goes to both sides once, and the session ends when both are done", "[lifecycle]") {
@@ -114,7 +113,7 @@ TEST_CASE("bellhop's close goes to both sides once, and the session ends when bo
   SECTION("the client's close crosses it") {
     rig.client(connection_close(200, "bye"));
     CHECK(rig.to_client() == "0 close-ok");
-    rig.lifecycle.on_client_socket_end("closed");
+    rig.lose(Side::client);
     rig.turn();
   }
   SECTION("the client stays silent") {
@@ -125,10 +124,10 @@ TEST_CASE("bellhop's close goes to both sides once, and the session ends when bo
     rig.wait_ms(1000);
   }
   SECTION("a stop shortens it to a third of its time") {
-    rig.lifecycle.stop("now", 300);
+    rig.stop(300);
     rig.wait_ms(100);
   }
-  CHECK(rig.is_released);
+  CHECK(rig.is_released());
 }
 
 TEST_CASE("a close never stands inside a content", "[lifecycle]") {
@@ -149,12 +148,12 @@ TEST_CASE("a close never stands inside a content", "[lifecycle]") {
   }
   SECTION("the socket closes if the rest does not come") {
     rig.wait_ms(5000);
-    CHECK((rig.to_client().empty() && !rig.has_client_socket));
+    CHECK((rig.to_client().empty() && !rig.has_socket(Side::client)));
   }
   SECTION("or cannot come") {
-    rig.upstream->on_lost("reset");
+    rig.lose(Side::broker);
     rig.turn();
-    CHECK((rig.to_client().empty() && rig.is_released));
+    CHECK((rig.to_client().empty() && rig.is_released()));
   }
 }
 
@@ -181,13 +180,13 @@ TEST_CASE("a stop closes a session that has unacknowledged deliveries", "[lifecy
   SessionRig rig;
   rig.open();
   begin_delivery(rig);
-  rig.lifecycle.stop("now", 900);
+  rig.stop(900);
   rig.wait_ms(0);
   CHECK(rig.to_client() == "0 close 320");
   rig.wait_ms(299);
-  CHECK_FALSE(rig.is_released);
+  CHECK_FALSE(rig.is_released());
   rig.wait_ms(1);
-  CHECK(rig.is_released);
+  CHECK(rig.is_released());
 }
 
 TEST_CASE("a session that is still opening ends without a close", "[lifecycle]") {
@@ -200,16 +199,16 @@ TEST_CASE("a session that is still opening ends without a close", "[lifecycle]")
     rig.drain();
   }
   SECTION("at a stop") {
-    rig.lifecycle.stop("now", 900);
+    rig.stop(900);
   }
   SECTION("when its client goes") {
-    rig.lifecycle.on_client_socket_end("closed");
+    rig.lose(Side::client);
   }
   SECTION("at the handshake's timeout") {
     rig.wait_ms(rig.session.config().limits.handshake_timeout_ms);
   }
   rig.turn();
-  CHECK((rig.is_released && rig.to_client().empty() && rig.to_broker().empty()));
+  CHECK((rig.is_released() && rig.to_client().empty() && rig.to_broker().empty()));
 }
 
 TEST_CASE("a client's close in the handshake is answered without asking the broker", "[lifecycle]") {
@@ -219,7 +218,7 @@ TEST_CASE("a client's close in the handshake is answered without asking the brok
   rig.broker(connection_start());
   rig.client(connection_close(200, "bye"));
   CHECK(rig.to_client() == "0 start, 0 close-ok");
-  CHECK((rig.to_broker().empty() && !rig.has_broker_socket && rig.state() == State::half_closed));
+  CHECK((rig.to_broker().empty() && !rig.has_socket(Side::broker) && rig.state() == State::half_closed));
 }
 
 }  // namespace bellhop::test

@@ -103,6 +103,7 @@ TEST_CASE("no header lifts the bound on copies", "[retry]") {
   Buffer fields;
   proto::put_field(fields, looks_like_stream ? "x-stream-offset" : "note", "x-stream-offset");
   for (uint64_t tag = 1; tag < 2000; ++tag) rig.broker(deliver(1, "c", tag, "job", fields));
+  rig.wait_ms(5000);  // the session has stopped reading the broker for so long
   rig.to_client();
   const uint64_t copy_bytes = rig.memory->copy_bytes();
   rig.broker(deliver(1, "c", 2000, "job", fields));

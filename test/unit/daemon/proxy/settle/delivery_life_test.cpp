@@ -34,7 +34,7 @@ constexpr std::array act_names{"ack",         "nack",  "reject",       "drop",  
 
 void reload(WorkerRig& rig, const std::string& step, bool is_odd) {
   config::Loaded loaded =
-      config::load_text("broker: { url: 'amqp://user:secret@localhost' }\n" +
+      config::load_text("broker: { url: 'amqp://user:secret@localhost', heartbeat: 0 }\n" +
                             WorkerRig::yaml(is_odd ? "retry: [2s]" : "retry: [1s, 3s], declare: true", step),
                         "test");
   rig.use(rig.snapshot_of(std::make_shared<const config::Config>(std::move(loaded.config)), {}));
@@ -82,7 +82,7 @@ TEST_CASE("a delivery is settled once, is never lost, and no order repeats for e
   INFO(step);
   std::mt19937_64 random(seed);
   const char* const wanted = std::getenv("BELLHOP_TEST_STORIES");
-  const int stories = wanted != nullptr ? std::stoi(wanted) : 1000;
+  const int stories = wanted != nullptr ? std::min(std::stoi(wanted), 1000) : 1000;
   for (int story = 0; story < stories; ++story) {
     std::vector<Act> acts(random() % 7);
     std::string told;

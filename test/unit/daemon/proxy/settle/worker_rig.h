@@ -96,7 +96,11 @@ class WorkerRig : public Rig {
   void hop(uint64_t tag, std::string_view body) {
     Buffer fields;
     proto::put_field(fields, ack_header, static_cast<int64_t>(tag));
-    say(publish(1, "bellhop.next", "", body, false, "result", fields));
+    Buffer frames;
+    proto::put_publish(frames, 1, {"bellhop.next", ""});
+    put(frames, header_frame(1, body.size(), "result", fields));
+    proto::put_body_frames(frames, 1, as_bytes(body), state->frame_bytes_max);
+    say(frames);
   }
   // To the latest delivery. Without a body, the worker stops after the content header.
   void reply(std::optional<std::string_view> body) {
@@ -107,12 +111,11 @@ class WorkerRig : public Rig {
   }
   void cancel_consumer() { say(cancel(1, "c")); }
   void close_channel() { say(close(1, 200, "bye")); }
-  // Its socket ends. The session lingers until it is settled, and a new one takes its place.
+  // Its socket ends. The session lingers until it is settled and has closed, and a new one takes its place.
   void vanish() {
-    state->client_gone = true;
-    state->phase = std::max(shared.drain.phase.load(), EndPhase::leaving);
-    relay->end_of_client_frames();
-    for (int waits = 0; serve(), !relay->is_settled(); ++waits) {
+    if (shared.drain.phase != EndPhase::serving) drain();
+    lose_client();
+    for (int waits = 0; serve(), !has_ended(); ++waits) {
       REQUIRE(waits < 100);
       pass_ms(100);
     }
@@ -178,6 +181,7 @@ class WorkerRig : public Rig {
   }
 
   void on_frame(const proto::Frame& frame) {
+    if (method_of(frame) == proto::method::connection_close) return broker(connection_close_ok());
     if (frame.channel != private_id) return on_channel_method(frame.payload);
     if (frame.type == proto::frame_method) return on_private_method(frame.payload);
     if (frame.type == proto::frame_header) put(published_.header, frame.payload);

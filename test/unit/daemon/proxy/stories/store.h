@@ -2,7 +2,7 @@
 #pragma once
 
 #include "daemon/claims/memory_object.h"
-#include "test/unit/daemon/proxy/settle/model_clock.h"
+#include "test/unit/daemon/proxy/model_clock.h"
 
 namespace bellhop::test::model {
 

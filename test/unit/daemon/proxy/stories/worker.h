@@ -1,11 +1,11 @@
 // A worker in a story. It works on one delivery at a time, in the way that the job's script says, and starts
 // again whenever it loses its channel. It consumes on channel 1, which has confirms. Its other channels, some
-// on a second connection, have none.
+// on further connections, have none. It opens all connections that its habits need before it consumes.
 #pragma once
 
 #include "daemon/pipeline/header_names.h"
 #include "proto/routing_slip.h"
-#include "test/unit/daemon/proxy/settle/model_sidecar.h"
+#include "test/unit/daemon/proxy/stories/client.h"
 
 namespace bellhop::test::model {
 
@@ -31,6 +31,10 @@ struct Job {
   int64_t successes = 0, failures = 0, attempt = 1;
   size_t spare_copies = 0;  // that at-least-once allows
   bool is_given_up = false, is_ended = false, hops_elsewhere = false;
+  int64_t left_unsettled = 0;  // by a worker that closed its channel
+  // The channel has ended while bellhop still had the copy of this job, whose ack had overtaken its hop.
+  bool has_lost_its_copy = false;
+  bool was_hop_refused = false, resends_with_another_login = false;
 };
 
 // What the workers of a story share.
@@ -38,15 +42,19 @@ struct Work {
   std::map<std::string, Job> jobs;
   std::string queue;
   bool changes_payload = false, is_transactional = false, is_split = false;
-  bool is_prompt = true;  // nothing gives bellhop a reason to hold a delivery
+  bool needs_second_connection = false, needs_second_login = false, calls_service = false;
+  bool has_no_spare_connection = false;
+  bool has_own_login = false;  // bellhop has, so the broker knows only one user
+  uint64_t long_job_ms = 0;    // what the story's first job takes
+  bool is_prompt = true;       // nothing gives bellhop a reason to hold a delivery
   size_t stops_left = 0, ends = 0;
   void (Worker::*stop)() = nullptr;
 };
 
 class Worker {
  public:
-  Worker(Clock& clock, Sidecar& sidecar, Work& work, std::string name)
-      : sidecar(sidecar), clock_(clock), work_(work), name_(std::move(name)) {
+  Worker(Clock& clock, Sidecar& sidecar, Work& work, std::string name, bool polls = false)
+      : sidecar(sidecar), clock_(clock), work_(work), name_(std::move(name)), polls_(polls) {
     start_later();
   }
 
@@ -62,6 +70,7 @@ class Worker {
     publish_confirmed(copy(1, "", work_.queue, page));
     acks();
   }
+  void calls_and_acks() { call_service(&Worker::acks); }
 
   // --- steps with advance: reply ---
   void replies_and_acks() {
@@ -93,6 +102,7 @@ class Worker {
 
   // --- steps with advance: publish ---
   void hops() { hop_or_requeue(hop(1, tag_), {}); }
+  void calls_and_hops() { call_service(&Worker::hops); }
   void hops_with_offset() {
     // A small one would name another delivery with the same run and message id, which nobody could notice.
     const bool has_twins = input_.properties().text(proto::message_id) == "book";
@@ -172,6 +182,21 @@ class Worker {
     publish_confirmed(copy(1, Broker::delay_exchange, work_.queue, input_.body));
     rejects();
   }
+  void resends_with_another_login() {
+    work_.jobs.at(job_).resends_with_another_login = true;
+    say(copy(1, Broker::delay_exchange, work_.queue, input_.body), *other_login_);
+    rejects();
+  }
+  // The broker closes the channel, and the library opens it again with the same consumer tag, as aio-pika
+  // does.
+  void provokes_an_error() {
+    say(method_frame(1, proto::method::queue_declare, [](Buffer& out) {
+      put_u16(out, 0);
+      put_shortstr(out, "missing");
+      out.push_back(1);  // passive
+      put_u32(out, 0);
+    }));
+  }
 
   // --- failures ---
   void nacks() { finish(requeue(tag_, false)); }
@@ -212,10 +237,11 @@ class Worker {
   void leave(bool is_orderly) {
     work_.ends++;
     flush();
-    for (Connection* connection : {std::exchange(first_, nullptr), std::exchange(second_, nullptr)}) {
-      if (connection != nullptr) connection->leave(is_orderly);
+    const bool was_open = first_ != nullptr && first_->is_open();
+    for (Client** const each : {&first_, &second_, &other_login_}) {
+      if (Client* const client = std::exchange(*each, nullptr)) client->leave(is_orderly);
     }
-    start_later();
+    start_later(was_open ? 0 : 500);
   }
   std::string what_waits() const {
     if (!confirms_.empty()) return name_ + " waits for a confirm";
@@ -228,55 +254,94 @@ class Worker {
   // Less than the second after which a session with deliveries looks at them anyway.
   static constexpr uint64_t settled_within_ms = 700;
 
-  void start_later() {
-    life_++;
+  void forget_channel() {
+    constexpr uint64_t copy_kept_ms = 3000;
+    for (const auto& [job, acked_ms] : std::exchange(early_acks_, {}))
+      job->has_lost_its_copy |= clock_.now_ms <= acked_ms + copy_kept_ms;
+    channel_life_++;
     inbox_.clear();
     confirms_.clear();
     last_publish_ = 0;
-    last_channel_ = 0;
-    is_working_ = false;
+    is_working_ = is_consuming_ = false;
+    on_answer_ = nullptr;
     stop_rejects_.reset();
-    later(1 + clock_.below(100), [this] {
+  }
+  void start_later(uint64_t pause_ms = 0) {
+    forget_channel();
+    last_channel_ = 1;
+    later(pause_ms + 1 + clock_.below(100), [this] {
       if (!sidecar.is_listening()) return start_later();
-      first_ = &connect(true);
-      Buffer frames;
-      if (work_.is_transactional) {
-        frames = method_frame(open_channel(*first_), proto::method::tx_select);
-      } else {
-        proto::put_empty_method(frames, proto::method::confirm_select, open_channel(*first_), 1);
-      }
-      proto::put_qos(frames, 1, prefetch_);
-      say(joined({frames, consume(1, work_.queue, "c")}));
+      // Each process is a user of its own, so that its limits do not depend on how soon the last one has
+      // gone.
+      const std::string user = name_ + "-" + std::to_string(channel_life_);
+      if (work_.has_no_spare_connection)
+        sidecar.broker.limits[user].connections = work_.needs_second_connection ? 2 : 1;
+      first_ = &connect(user, user);
+      if (work_.needs_second_connection) second_ = &connect(user + "b", user);
+      if (!work_.needs_second_login) return;
+      if (!work_.has_own_login && clock_.one_in(2)) sidecar.broker.limits[user + "c"].channels = 1;
+      other_login_ = &connect(user + "c", user + "c");
+    });
+  }
+  void on_open() {
+    for (const Client* const each : {first_, second_, other_login_}) {
+      if (each != nullptr && !each->is_open()) return;
+    }
+    if (other_login_ != nullptr) say(channel_open(1), *other_login_);
+    open_first_channel();
+  }
+  void open_first_channel() {
+    Buffer frames = channel_open(1);
+    if (work_.is_transactional) {
+      put(frames, method_frame(1, proto::method::tx_select));
+    } else {
+      proto::put_empty_method(frames, proto::method::confirm_select, 1, 1);
+    }
+    proto::put_qos(frames, 1, prefetch_);
+    if (work_.calls_service)
+      put(frames, consume(1, Broker::reply_queue, "r" + std::to_string(channel_life_), true));
+    say(joined({frames, consume(1, work_.queue, "c")}));
+  }
+  // It cancels its consumer when it has had no work for a moment, and then consumes again.
+  void poll_later() {
+    if (polls_left_ == 0) return;
+    clock_.set_timer(150, [this, life = channel_life_] {
+      if (life != channel_life_ || stop_rejects_) return;
+      if (is_working_) return poll_later();
+      polls_left_--;
+      is_consuming_ = false;
+      say(cancel(1, "c"));
+      flush();
     });
   }
   void later(uint64_t ms, const Clock::Event& event) {
-    clock_.after(ms, [this, life = life_, event] {
-      if (life == life_) event();
+    clock_.after(ms, [this, life = channel_life_, event] {
+      if (life == channel_life_) event();
       flush();
     });
   }
-  Connection& connect(bool is_first) {
-    return sidecar.connect([this, life = life_, is_first](const Buffer& frames) {
-      for (Bytes rest = frames; life == life_ && !rest.empty();) {
-        const proto::Frame frame = proto::split_frame(rest, 4096).frame;
-        rest = rest.subspan(frame.raw.size());
-        on_frame(is_first ? *first_ : *second_, frame);
-      }
-      flush();
-    });
+  Client& connect(const std::string& name, const std::string& user) {
+    const auto on_frame_of = [this, index = clients_.size()](const proto::Frame& frame) {
+      on_frame(clients_[index], frame);
+    };
+    Client& added = clients_.emplace_back(
+        clock_, sidecar, name, user,
+        Client::Calls{[this] { on_open(); }, on_frame_of, [this] { flush(); }, [this] { leave(false); }});
+    // Only a habit that says so lets one connection overtake another.
+    if (work_.needs_second_connection || work_.needs_second_login) added.wire->read_bytes_max = SIZE_MAX;
+    return added;
   }
-  Connection& second() { return *(second_ != nullptr ? second_ : second_ = &connect(false)); }
+  Client& second() const { return *second_; }
+  static Buffer channel_open(uint16_t id) { return named(id, proto::method::channel_open, ""); }
   // Each publish gets a new one, because a channel that is closing would discard it.
-  uint16_t open_channel(Connection& connection) {
-    Buffer frame;
-    proto::put_empty_method(frame, proto::method::channel_open, ++last_channel_, 1);
-    say(frame, connection);
+  uint16_t open_channel(Client& connection) {
+    say(channel_open(++last_channel_), connection);
     return last_channel_;
   }
 
   // Some workers' frames arrive in one read.
   void say(const Buffer& frames) { say(frames, *first_); }
-  void say(const Buffer& frames, Connection& connection) {
+  void say(const Buffer& frames, Client& connection) {
     if (!batches_ || &connection != unsent_to_) flush();
     unsent_to_ = &connection;
     put(unsent_, frames);
@@ -285,29 +350,36 @@ class Worker {
     if (!unsent_.empty()) unsent_to_->send(std::exchange(unsent_, {}));
   }
 
-  void on_frame(Connection& connection, const proto::Frame& frame) {
+  void on_frame(Client& connection, const proto::Frame& frame) {
     namespace method = proto::method;
-    const uint32_t number = frame.type == proto::frame_method ? proto::method_number(frame.payload) : 0;
+    const uint32_t number = method_of(frame);
     if (number == 0) {
       if (arriving_.second.add(frame)) on_delivery();
     } else if (number == method::basic_deliver) {
       const proto::Deliver deliver = proto::decode_deliver(frame.payload).value();
+      is_answer_arriving_ = deliver.consumer_tag != "c";
       arriving_ = {deliver.delivery_tag, {std::string(deliver.exchange), std::string(deliver.routing_key)}};
     } else if (number == method::basic_ack || number == method::basic_nack) {
       on_confirm(proto::decode_settle(frame.payload).value(), number == method::basic_ack);
+    } else if (number == method::basic_consume_ok && proto::decode_consume_ok(frame.payload).value() == "c") {
+      is_consuming_ = true;
+      poll_later();
     } else if (number == method::basic_cancel_ok) {
-      closes_channel();
+      stop_rejects_ ? closes_channel() : say(consume(1, work_.queue, "c"));
     } else if (number == method::channel_close) {
       const std::string text(proto::decode_close(frame.payload).value().reply_text);
       clock_.note(name_ + " loses channel " + std::to_string(frame.channel) + ": " + text);
       clock_.expect(frame.channel != 1 || may_lose_channel_,
                     "a worker that did no wrong loses its channel: " + text);
       say(method_frame(frame.channel, method::channel_close_ok), connection);
-      if (frame.channel == 1) leave(true);
+      if (frame.channel != 1) return;
+      if (!text.starts_with("NOT_FOUND")) return leave(true);
+      work_.ends++;
+      forget_channel();
+      open_first_channel();
     } else if (number == method::channel_close_ok) {
       leave(true);
     } else if (number == method::connection_close) {
-      clock_.note(name_ + " loses a connection");
       leave(false);
     }
   }
@@ -320,6 +392,7 @@ class Worker {
     }
   }
   void on_delivery() {
+    if (is_answer_arriving_) return (this->*std::exchange(on_answer_, nullptr))();
     if (stop_rejects_) return say(requeue(arriving_.first, *stop_rejects_));
     inbox_.push_back(arriving_);
     take_next();
@@ -332,7 +405,7 @@ class Worker {
     inbox_.pop_front();
     job_ = input_.body.empty() ? std::string(input_.properties().text(proto::correlation_id)) : input_.body;
     if (!work_.jobs.contains(job_)) return clock_.expect(false, "a worker gets '" + job_ + "'");
-    later(clock_.below(30), [this] { act(work_.jobs.at(job_)); });
+    later(std::exchange(work_.long_job_ms, 0) + clock_.below(30), [this] { act(work_.jobs.at(job_)); });
   }
   void act(Job& job) {
     const Habit habit = job.script.front();
@@ -344,7 +417,8 @@ class Worker {
     if (habit.effect == Habit::fails) job.failures++;
     if (habit.effect == Habit::gives_up) job.is_given_up = true;
     if (habit.effect == Habit::ends_run) job.is_ended = true;
-    may_lose_channel_ = habit.act == &Worker::hangs || habit.act == &Worker::hops_with_changed_payload;
+    may_lose_channel_ = habit.act == &Worker::hangs || habit.act == &Worker::hops_with_changed_payload ||
+                        habit.act == &Worker::provokes_an_error;
     clock_.note(name_ + " has " + job_ + " (tag " + std::to_string(tag_) + ", attempt " +
                 std::to_string(attempt) + ") and " + std::string(habit.name));
     (this->*habit.act)();
@@ -353,13 +427,15 @@ class Worker {
   void finish(const Buffer& frames = {}, bool is_due_at_once = true) {
     say(frames);
     if (is_due_at_once && work_.is_prompt) {
-      clock_.after(settled_within_ms, [this, &channels = first_->peer.channels, tag = tag_, job = job_] {
-        clock_.expect(!channels.contains(1) || !channels.at(1).unsettled.contains(tag),
-                      job + " is still unsettled long after its worker's last word");
-      });
+      clock_.after(
+          settled_within_ms, [this, life = channel_life_, name = first_->name, tag = tag_, job = job_] {
+            const bool is_reopened = life != channel_life_ && first_ != nullptr && first_->name == name;
+            clock_.expect(is_reopened || !sidecar.broker.awaits(name, tag),
+                          job + " is still unsettled long after its worker's last word");
+          });
     }
     is_working_ = false;
-    if (work_.stops_left == 0 || !clock_.one_in(2)) return take_next();
+    if (work_.stops_left == 0 || (polls_ && !is_consuming_) || !clock_.one_in(2)) return take_next();
     work_.stops_left--;
     (this->*work_.stop)();
   }
@@ -398,6 +474,17 @@ class Worker {
     confirms_[++last_publish_] = std::move(then);
     say(frames);
   }
+  // By direct reply-to. It waits for the answer without a limit.
+  void call_service(void (Worker::*then)()) {
+    const Buffer frame = header_frame(1, 1);
+    HeaderRewrite header(proto::decode_content_header(proto::whole_frame(frame).payload).value());
+    header.set(proto::reply_to, Broker::reply_queue);
+    Buffer frames;
+    proto::put_publish(frames, 1, {"", "service"});
+    proto::put_frame(frames, proto::frame_header, 1, header.payload().value());
+    on_answer_ = then;
+    publish_confirmed(joined({frames, body_frame(1, "?")}));
+  }
   // As the manual says, it pauses before the requeue.
   void hop_or_requeue(const Buffer& frames, const Buffer& when_confirmed) {
     publish_confirmed(frames, [this, when_confirmed](bool is_acked) {
@@ -405,14 +492,15 @@ class Worker {
       later(1000, [this] { requeues(); });
     });
   }
-  void hop_elsewhere(Connection& connection, std::optional<uint64_t> tag) {
+  void hop_elsewhere(Client& connection, std::optional<uint64_t> tag) {
     work_.jobs.at(job_).hops_elsewhere = true;
     say(hop(open_channel(connection), tag), connection);
     acks();
   }
-  void ack_before_hop(Connection& connection) {
+  void ack_before_hop(Client& connection) {
     work_.jobs.at(job_).hops_elsewhere = true;
     const uint16_t channel = open_channel(connection);
+    early_acks_.emplace_back(&work_.jobs.at(job_), clock_.now_ms);
     say(ack(1, tag_));
     later(std::array{0U, 100U, 1000U}.at(clock_.below(3)), [this, &connection, channel] {
       say(hop(channel, {}), connection);
@@ -429,17 +517,23 @@ class Worker {
   Clock& clock_;
   Work& work_;
   const std::string name_;
+  const bool polls_;
+  size_t polls_left_ = polls_ ? 100 : 0;
   const uint16_t prefetch_ = work_.is_split ? 32 : clock_.one_in(3) ? 1 : 4;
   const bool batches_ = clock_.one_in(2);
-  uint64_t life_ = 0;  // counts its processes
-  Connection *first_ = nullptr, *second_ = nullptr, *unsent_to_ = nullptr;
+  uint64_t channel_life_ = 0;  // counts the openings of channel 1
+  std::deque<Client> clients_;
+  Client *first_ = nullptr, *second_ = nullptr, *other_login_ = nullptr, *unsent_to_ = nullptr;
   Buffer unsent_;
+  std::vector<std::pair<Job*, uint64_t>> early_acks_;  // with their times
   uint16_t last_channel_ = 0;
   uint64_t last_publish_ = 0;
   std::map<uint64_t, std::function<void(bool)>> confirms_;
   std::pair<uint64_t, Message> arriving_;  // with its tag
   std::deque<std::pair<uint64_t, Message>> inbox_;
   std::optional<bool> stop_rejects_;  // set while it stops: how it requeues
+  void (Worker::*on_answer_)() = nullptr;
+  bool is_answer_arriving_ = false, is_consuming_ = false;
   bool is_working_ = false, may_lose_channel_ = false;
   // The delivery that it works on.
   uint64_t tag_ = 0;

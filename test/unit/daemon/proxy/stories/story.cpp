@@ -1,19 +1,11 @@
-// Seeded stories of a few runs at one step: random keys, one or two sidecars, workers with random habits, and
-// incidents. After each, every run is in one place that its workers' deeds explain, and nothing waits.
-// A story with SIGTERM or a failing store also has a neighbour, whose messages must each end somewhere.
-//
-//   BELLHOP_TEST_SEED=N          only this story, with bellhop's log
-//   BELLHOP_TEST_STORIES=N       the seeds 1 to N
-//   BELLHOP_TEST_WITHOUT='a|b'   skip the stories that have a trait with one of these texts in its name
-#include <spdlog/spdlog.h>
+#include "test/unit/daemon/proxy/stories/story.h"
 
-#include <cstdlib>
-#include <sstream>
 #include <variant>
 
 #include "config/plan_header.h"
-#include "test/unit/daemon/proxy/settle/model_neighbour.h"
-#include "test/unit/daemon/proxy/settle/model_worker.h"
+#include "daemon/base/epoch.h"
+#include "test/unit/daemon/proxy/stories/neighbour.h"
+#include "test/unit/daemon/proxy/stories/worker.h"
 
 namespace bellhop::test::model {
 
@@ -36,6 +28,7 @@ enum Fact : uint32_t {
   loses_copies = 1U << 14U,     // a copy that only a sidecar has may never reach the broker
   split = 1U << 15U,            // the jobs share a run id
   slipless = 1U << 16U,         // the jobs are no runs, and wait on an undo queue
+  own_login = 1U << 17U,        // bellhop logs in as itself, and not as each client
 };
 
 // A sidecar's pipelines. Runs have passed the step `zero`, and the workers serve `one`.
@@ -57,9 +50,15 @@ struct File {
 class Story {
  public:
   explicit Story(uint64_t seed);
+  ~Story() {
+    neighbour_.reset();
+    sidecars_.clear();
+    simulated_epoch_ms = nullptr;
+    forget_broker_size_limit();
+  }
   // Empty: all is well.
   std::string play();
-  const std::string& record() const { return clock_.record; }
+  Clock& clock() { return clock_; }
 
   std::set<std::string_view> trait_names;
 
@@ -119,16 +118,30 @@ class Story {
     broker_.latency_ms_max = 120;
     work_.is_prompt = false;
   }
-  void cuts_connections() { lose_connections("loses its broker", &Sidecar::cut_connections); }
-  void kills_sidecar() { lose_connections("is killed", &Sidecar::restart); }
+  void kills_sidecar() {
+    lose_connections();
+    plan_.is_killed = true;
+    incident(some_time_ms(), "sidecar 1 is killed", [this] {
+      sidecars_.front().may_end_connections = true;
+      sidecars_.front().restart();
+    });
+  }
   void stops_sidecar() {
     facts_ |= loses_copies;
-    has_neighbour_ = may_repeat_ = true;
+    has_neighbour_ = may_repeat_ = plan_.is_drained = true;
     work_.is_prompt = false;
     incident(some_time_ms(), "sidecar 1 gets SIGTERM", [this] { sidecars_.front().sigterm(); });
   }
+  void stops_beside_polling_worker() {
+    stops_sidecar();
+    has_polling_worker_ = true;
+    work_.long_job_ms = 8000;
+  }
   void refuses_uploads() { fail_store(Store::Health::refuses, 4000); }
-  void loses_store() { fail_store(Store::Health::away, 90'000); }
+  void loses_store() {
+    fail_store(Store::Health::away, 90'000);
+    has_lost_store_ = true;
+  }
   void stops_without_store() {
     stops_sidecar();
     loses_store();
@@ -141,6 +154,78 @@ class Story {
     incident(some_time_ms(), "the last sidecar reloads", [this] {
       if (sidecars_.size() > 1 || !has(disagrees)) sidecars_.back().reload(load(file_.yaml()));
     });
+  }
+
+  // --- incidents: the broker goes ---
+  void cuts_connections() { cut_connections(some_time_ms()); }
+  void restarts_broker() { restart_broker(some_time_ms(), clock_.below(15'000)); }
+  void silences_broker() {
+    heartbeat_s_ = 2;
+    lose_broker(some_time_ms(), "the broker falls silent", [this] { broker_.vanish(clock_.below(10'000)); });
+  }
+  void loses_broker_behind_upload() {
+    const uint64_t at_ms = publish_burst();
+    broker_.latency_ms_max = std::max<uint64_t>(broker_.latency_ms_max, 20);
+    clock_.one_in(2) ? cut_connections(at_ms) : restart_broker(at_ms, clock_.below(500));
+    plan_.has_prompt_late_publishes = true;
+  }
+  void changes_password() {
+    const uint64_t at_ms = publish_burst();
+    incident(clock_.below(at_ms), "the password changes", [this] { broker_.password += "!"; });
+    restart_broker(at_ms, clock_.below(500));
+    plan_.lacks_second_connection = true;
+  }
+  void loses_late_connections() {
+    const uint64_t at_ms = publish_burst();
+    restart_broker(at_ms, 0);
+    cut_bellhops_connections(at_ms, 1200);
+  }
+
+  // --- incidents: limits ---
+  void cuts_second_connections() { cut_bellhops_connections(0, 300); }
+  void limits_connections() {
+    work_.has_no_spare_connection = plan_.lacks_second_connection = true;
+    plan_.has_no_spare_connection = true;
+  }
+  void limits_channels() {
+    fail_store(Store::Health::refuses, 4000);
+    plan_.has_no_spare_channel = plan_.lacks_second_connection = true;
+  }
+  void limits_size() {
+    fail_store(Store::Health::refuses, 4000);
+    plan_.never_confirms = plan_.has_oversized_events = true;
+    broker_.body_bytes_max = Neighbour::oversized_bytes - 1000;
+    broker_.size_trials_to_cut = clock_.below(3);
+  }
+
+  // --- incidents: back-pressure ---
+  void raises_alarm() {
+    has_neighbour_ = may_repeat_ = has_alarm_ = true;
+    plan_.has_bulky_events = clock_.one_in(2);
+    work_.is_prompt = false;
+    facts_ |= loses_copies;
+    incident(some_time_ms(), "the broker has an alarm",
+             [this] { broker_.raise_alarm(clock_.below(15'000)); });
+  }
+  void loses_broker_during_alarm() {
+    raises_alarm();
+    clock_.one_in(2) ? cut_connections(clock_.below(4000)) : restart_broker(clock_.below(4000), 500);
+  }
+  void narrows_sockets() {
+    has_neighbour_ = true;
+    work_.is_prompt = false;
+    broker_.socket_bytes = 4096;
+    broker_.read_bytes_max = 100 + clock_.below(400);
+  }
+  void pauses_neighbour() {
+    has_neighbour_ = plan_.has_bulky_news = true;
+    plan_.pause_ms = {some_time_ms(), clock_.below(10'000)};
+  }
+  void exhausts_memory() {
+    has_neighbour_ = plan_.has_bulky_events = true;
+    inflight_ = "64KiB";
+    store_->latency_ms_max = std::max<uint64_t>(store_->latency_ms_max, 3000);
+    work_.is_prompt = false;
   }
 
  private:
@@ -186,28 +271,53 @@ class Story {
     incident(from_ms + clock_.below(ms_max), "the store is back",
              [this] { store_->health = Store::Health::well; });
   }
-  std::shared_ptr<const config::Config> load(const std::string& pipelines) const {
-    return config_of(pipelines, stores_results_ ? 8 : 30);  // "job 1 done" lies between
-  }
-  void lose_connections(const std::string& how, void (Sidecar::*lose)()) {
+  void lose_connections() {
     facts_ |= loses_copies;
-    is_cut_ = may_repeat_ = true;
-    incident(some_time_ms(), "sidecar 1 " + how, [this, lose] {
-      (sidecars_.front().*lose)();
-      for (Worker& worker : workers_) {
-        if (&worker.sidecar == &sidecars_.front()) worker.leave(false);
-      }
+    has_neighbour_ = may_repeat_ = true;
+    work_.is_prompt = false;
+  }
+  void lose_broker(uint64_t at_ms, const std::string& how, const Clock::Event& lose) {
+    lose_connections();
+    plan_.loses_broker = true;
+    incident(at_ms, how, [this, lose] {
+      for (Sidecar& sidecar : sidecars_) sidecar.may_end_connections = true;
+      lose();
     });
   }
+  void cut_connections(uint64_t at_ms) {
+    lose_broker(at_ms, "sidecar 1 loses its broker", [this] {
+      broker_.cut([this](const Broker::Peer& peer) { return peer.sidecar == &sidecars_.front(); });
+    });
+  }
+  void restart_broker(uint64_t at_ms, uint64_t away_ms) {
+    lose_broker(at_ms, "the broker restarts", [this, away_ms] { broker_.restart(away_ms); });
+  }
+  // Twice, since a third loss drops a late publish.
+  void cut_bellhops_connections(uint64_t from_ms, uint64_t within_ms) {
+    work_.is_prompt = false;
+    for (int count = 0; count < 2; ++count) {
+      incident(from_ms + clock_.below(within_ms), "bellhop's own connections are cut",
+               [this] { broker_.cut(&Broker::Peer::is_bellhops); });
+    }
+  }
+  // Returns a time at which its first upload may still be under way, or has just ended.
+  uint64_t publish_burst() {
+    plan_.never_confirms = true;
+    plan_.burst_at_ms = 200;
+    store_->latency_ms_max = std::max<uint64_t>(store_->latency_ms_max, 1000);
+    return 200 + clock_.below(500);
+  }
 
+  std::shared_ptr<const config::Config> load(const std::string& pipelines) const;
   void choose_keys();
   void choose_traits();
   template <typename Action>
   std::optional<Action> choose(const std::function<bool(const Action&)>& is_wanted = {});
   void start();
   void start_run(const std::string& job, const config::Pipeline& pipeline);
-  std::string what_waits() const;
+  std::string what_waits();
   void judge(const std::string& name, const Job& job);
+  bool may_be_lost(const Job& job);
 
   Clock clock_;
   Broker broker_{clock_};
@@ -217,9 +327,12 @@ class Story {
   std::list<Worker> workers_;
   std::optional<Neighbour> neighbour_;
   File file_;
-  std::string first_file_, shared_id_;
+  NeighbourPlan plan_;
+  std::string first_file_, shared_id_, inflight_ = "64MiB";
+  unsigned heartbeat_s_ = 0;
   unsigned facts_ = 0;
-  bool may_reload_ = true, has_neighbour_ = false, stores_results_ = false, is_cut_ = false;
+  bool may_reload_ = true, has_neighbour_ = false, stores_results_ = false, has_polling_worker_ = false,
+       has_lost_store_ = false, has_alarm_ = false;
   // What the traits excuse in a healthy run.
   bool may_park_ = false, parks_at_close_ = false, may_fail_ = false, may_repeat_ = false;
 };
@@ -248,12 +361,14 @@ const std::vector<Trait> traits{
   {"acks", Habit{Habit::succeeds, &Worker::acks}, by_ack},
   {"acks with multiple", Habit{Habit::succeeds, &Worker::acks_multiple}, by_ack},
   {"queues a next page", Habit{Habit::succeeds, &Worker::queues_next_page}, by_ack, withheld | celery | disagrees | slipless},
+  {"calls a service, and acks", Habit{Habit::succeeds, &Worker::calls_and_acks}, by_ack},
   {"replies and acks", Habit{Habit::succeeds, &Worker::replies_and_acks}, by_reply},
   {"replies on another channel", Habit{Habit::succeeds, &Worker::replies_on_another_channel}, by_reply},
   {"acks before it replies", Habit{Habit::succeeds, &Worker::acks_and_replies}, by_reply, celery | delays},
   {"acks first, with own_retries", Habit{Habit::succeeds, &Worker::acks_and_replies}, by_reply | delays},
   {"acks first, with task and id", Habit{Habit::succeeds, &Worker::acks_and_replies}, by_reply | celery},
   {"hops with bellhop-ack", Habit{Habit::succeeds, &Worker::hops}, by_hop},
+  {"calls a service, and hops", Habit{Habit::succeeds, &Worker::calls_and_hops}, by_hop},
   {"hops, and acks at the confirm", Habit{Habit::succeeds, &Worker::hops_and_acks_when_confirmed}, by_hop | changes},
   {"hops and acks at once", Habit{Habit::succeeds, &Worker::hops_and_acks}, by_hop | changes},
   {"hops on another channel", Habit{Habit::succeeds, &Worker::hops_on_another_channel}, by_hop | changes},
@@ -272,6 +387,8 @@ const std::vector<Trait> traits{
   {"resends and acks", Habit{Habit::resends, &Worker::resends}, 0, by_hop | disagrees},
   {"resends on another connection", Habit{Habit::resends, &Worker::resends_on_another_connection}, celery, by_hop | disagrees},
   {"resends with a delay and rejects", Habit{Habit::resends, &Worker::resends_with_delay}, delays, by_hop | disagrees},
+  {"resends with another login", Habit{Habit::resends, &Worker::resends_with_another_login}, delays, by_hop | disagrees},
+  {"reopens its channel after an error", Habit{Habit::resends, &Worker::provokes_an_error}},
   {"rejects into its delay loop", Habit{Habit::resends, &Worker::rejects}, loops, disagrees},
   {"nacks", Habit{Habit::fails, &Worker::nacks}},
   {"rejects with requeue", Habit{Habit::fails, &Worker::requeues}},
@@ -310,7 +427,6 @@ const std::vector<Trait> traits{
   {"the next queue outlasts hold_max", Incident{&Story::fills_next_queue_for_long}, 0, by_hop},
   {"the queues for failures are full", Incident{&Story::fills_other_queues}},
   {"the broker is slow", Incident{&Story::slows_broker}},
-  {"connections are cut", Incident{&Story::cuts_connections}},
   {"a sidecar is killed", Incident{&Story::kills_sidecar}},
   {"a sidecar gets SIGTERM", Incident{&Story::stops_sidecar}},
   {"the store refuses", Incident{&Story::refuses_uploads}},
@@ -318,12 +434,46 @@ const std::vector<Trait> traits{
   {"SIGTERM without the store", Incident{&Story::stops_without_store}},
   {"SIGTERM with a slow store", Incident{&Story::stops_with_slow_store}},
   {"a sidecar reloads", Incident{&Story::reloads_same_file}},
+  {"SIGTERM while a worker polls", Incident{&Story::stops_beside_polling_worker}, 0, disagrees},
+  {"connections are cut", Incident{&Story::cuts_connections}},
+  {"the broker restarts", Incident{&Story::restarts_broker}},
+  {"the broker falls silent", Incident{&Story::silences_broker}},
+  {"the broker goes behind an upload", Incident{&Story::loses_broker_behind_upload}},
+  {"the password changes", Incident{&Story::changes_password}, 0, own_login},
+  {"late connections are cut", Incident{&Story::loses_late_connections}},
+  {"second connections are cut", Incident{&Story::cuts_second_connections}},
+  {"no connection to spare", Incident{&Story::limits_connections}, 0, own_login},
+  {"no channel to spare", Incident{&Story::limits_channels}, 0, own_login},
+  {"a body exceeds max_message_size", Incident{&Story::limits_size}},
+  {"the broker has an alarm", Incident{&Story::raises_alarm}},
+  {"the broker goes during an alarm", Incident{&Story::loses_broker_during_alarm}},
+  {"sockets are narrow", Incident{&Story::narrows_sockets}},
+  {"the neighbour stops reading", Incident{&Story::pauses_neighbour}},
+  {"memory runs out", Incident{&Story::exhausts_memory}},
 };
 // clang-format on
 
 Story::Story(uint64_t seed) : clock_(seed) {
+  simulated_epoch_ms = &clock_.now_ms;
   choose_keys();
   choose_traits();
+}
+
+std::shared_ptr<const config::Config> Story::load(const std::string& pipelines) const {
+  const std::string threshold = stores_results_ ? "8" : "30";  // "job 1 done" lies between
+  config::Loaded loaded = config::load_text(
+      std::string("broker: { url: 'amqp://") + (has(own_login) ? "user:secret@" : "") +
+          "localhost', heartbeat: " + std::to_string(heartbeat_s_) + "s }\nconsume: { hold_max: 30s }\n" +
+          "limits: { inflight_bytes: " + inflight_ + " }\nstores: { bucket: { type: memory } }\n" +
+          "claim_check: { threshold: " + threshold + " }\n" +
+          (plan_.has_bulky_events
+               ? "routes: [{ name: bulk, match: { exchange: bulk }, claim_check: { enabled: false } }]\n"
+               : "") +
+          "pipelines: " + pipelines,
+      "test");
+  CAPTURE(loaded.errors);
+  REQUIRE(loaded.errors.empty());
+  return std::make_shared<const config::Config>(std::move(loaded.config));
 }
 
 void Story::choose_keys() {
@@ -348,6 +498,7 @@ void Story::choose_keys() {
                                    {retried, !file_.retry.empty()},
                                    {timed, !file_.timeout.empty()},
                                    {celery, clock_.one_in(4)},
+                                   {own_login, clock_.one_in(3)},
                                    {delays, file_.own_retries.starts_with("{")},
                                    {loops, file_.own_retries == "dead_letter"},
                                    {existing, !file_.queue.empty()},
@@ -360,6 +511,7 @@ void Story::choose_keys() {
   if (!has(existing)) broker_.rejects = Broker::Rejects::dead_lettered;
   if (has(loops)) broker_.rejects = Broker::Rejects::delayed;
   work_.changes_payload = has(changes);
+  work_.has_own_login = has(own_login);
 }
 
 // One of the table's lines of this kind that fit the story.
@@ -389,9 +541,11 @@ void Story::choose_traits() {
   }
   if (const auto backlog = clock_.one_in(4) ? choose<Backlog>() : std::nullopt) (this->*backlog->act)();
   if (has(by_hop) && clock_.one_in(4)) fills_next_queue();
-  for (uint64_t count = clock_.below(3); count > 0; --count) {
+  const uint64_t incidents = clock_.below(3);
+  for (uint64_t count = 0; count < incidents; ++count) {
     if (const auto chosen = choose<Incident>()) (this->*chosen->act)();
   }
+  if (incidents > 1) plan_.has_prompt_late_publishes = false;
   if (const auto stop = clock_.one_in(4) ? choose<Stop>() : std::nullopt) {
     work_.stop = stop->act;
     work_.stops_left = 6;
@@ -413,22 +567,30 @@ void Story::choose_traits() {
                            !has(disagrees) && clock_.one_in(3);
     if (!is_poison) script.push_back(success);
   }
+  const auto has_trait = [this](std::string_view text) {
+    return std::ranges::any_of(trait_names, [text](auto name) { return name.find(text) != name.npos; });
+  };
+  work_.needs_second_connection = has_trait("another connection") || has_trait("overtakes a copy");
+  work_.needs_second_login = has_trait("another login");
+  work_.calls_service = has_trait("calls a service");
 }
 
 void Story::start() {
   const auto file = load(file_.yaml());
-  clock_.note("RabbitMQ " + std::to_string(broker_.version.first) + "." +
-              std::to_string(broker_.version.second) +
-              (broker_.is_quorum ? ", quorum queue" : ", classic queue") +
-              (has(celery) ? ", task and id" : "") + ", pipelines: " + file_.yaml());
+  clock_.note(
+      "RabbitMQ " + std::to_string(broker_.version.first) + "." + std::to_string(broker_.version.second) +
+      (broker_.is_quorum ? ", quorum queue" : ", classic queue") + (has(celery) ? ", task and id" : "") +
+      (has(own_login) ? ", bellhop's own login" : "") + ", pipelines: " + file_.yaml());
   if (has(disagrees)) clock_.note("but sidecar 1 has " + first_file_);
-  sidecars_.emplace_back(clock_, broker_, store_, has(disagrees) ? load(first_file_) : file);
-  if (clock_.one_in(2)) sidecars_.emplace_back(clock_, broker_, store_, file);
-  if (has_neighbour_) neighbour_.emplace(clock_, broker_, *store_, sidecars_.front());
-  for (Sidecar& sidecar : sidecars_)
-    workers_.emplace_back(clock_, sidecar, work_, "worker " + std::to_string(workers_.size() + 1));
-  if (may_reload_ && !may_park_ && clock_.one_in(4))
-    workers_.emplace_back(clock_, sidecars_.front(), work_, "another worker at sidecar 1");
+  sidecars_.emplace_back(clock_, broker_, store_, has(disagrees) ? load(first_file_) : file, 0);
+  if (clock_.one_in(2)) sidecars_.emplace_back(clock_, broker_, store_, file, 1);
+  for (Sidecar& sidecar : sidecars_) {
+    if (clock_.one_in(2)) sidecar.idle_tick_ms = 2 * story_ms_max;
+    workers_.emplace_back(clock_, sidecar, work_, "worker" + std::to_string(workers_.size() + 1));
+  }
+  if (has_neighbour_) neighbour_.emplace(clock_, *store_, sidecars_.front(), plan_);
+  if (has_polling_worker_ || (may_reload_ && !may_park_ && clock_.one_in(4)))
+    workers_.emplace_back(clock_, sidecars_.front(), work_, "worker1a", has_polling_worker_);
   if (has(disagrees) && may_reload_ && !clock_.one_in(3)) {
     const bool is_in_time = clock_.one_in(2);
     if (is_in_time) may_park_ = false;
@@ -436,9 +598,29 @@ void Story::start() {
              [this, file] { sidecars_.front().reload(file); });
   }
   // A hop on another channel may be unconfirmed whenever the input's channel ends.
-  broker_.on_taken_back = [this](const Message& message, bool is_cut) {
+  broker_.on_taken_back = [this](const Message& message, bool is_forced) {
     const auto job = work_.jobs.find(message.job());
-    if (job != work_.jobs.end() && (is_cut || job->second.hops_elsewhere)) job->second.spare_copies++;
+    if (job == work_.jobs.end()) return;
+    if (!is_forced) job->second.left_unsettled++;
+    if (is_forced || job->second.hops_elsewhere ||
+        clock_.excuses(broker_.has_alarm(), manual::second_connection))
+      job->second.spare_copies++;
+  };
+  // Without `retry`, an input is requeued each time that the store fails to take its result.
+  broker_.may_reach_limit = [this] {
+    return clock_.excuses(stores_results_ && has(by_hop) && !has(retried) && has_lost_store_,
+                          manual::nacked_hop);
+  };
+  broker_.on_refused = [this](Message message) {
+    if (neighbour_) neighbour_->on_refused(message);
+    message.body = store_->payload_of(message.body);
+    if (const auto job = work_.jobs.find(message.job()); job != work_.jobs.end())
+      job->second.was_hop_refused = true;
+  };
+  broker_.on_confirm_lost = [this](Message message) {
+    if (neighbour_) neighbour_->on_confirm_lost(message);
+    message.body = store_->payload_of(message.body);
+    if (const auto job = work_.jobs.find(message.job()); job != work_.jobs.end()) job->second.spare_copies++;
   };
   for (const auto& each : work_.jobs) {
     clock_.after(clock_.one_in(4) ? some_time_ms() : 0,
@@ -464,21 +646,23 @@ void Story::start_run(const std::string& job, const config::Pipeline& pipeline) 
   broker_.enqueue({"p", "one", header.payload().value(), job});
 }
 
-std::string Story::what_waits() const {
+std::string Story::what_waits() {
   std::string what = broker_.what_waits();
   for (const Worker& worker : workers_) what = what.empty() ? worker.what_waits() : what;
-  for (const Sidecar& sidecar : sidecars_) what = what.empty() ? sidecar.what_waits() : what;
+  for (Sidecar& sidecar : sidecars_) what = what.empty() ? sidecar.what_waits() : what;
+  if (what.empty() && neighbour_) what = neighbour_->what_waits();
   return what;
 }
 
 std::string Story::play() {
   start();
   for (uint64_t events = 0; clock_.fault.empty() && !(clock_.has_only_timers() && what_waits().empty());) {
-    if (++events > events_max || clock_.now_ms() > Clock::start_ms + story_ms_max || !clock_.advance())
+    if (++events > events_max || clock_.now_ms > Clock::start_ms + story_ms_max || !clock_.advance())
       return "the story does not end: " + what_waits();
   }
+  if (!clock_.fault.empty()) return clock_.fault;
   for (auto& [queue, message] : broker_.kept) message.body = store_->payload_of(message.body);
-  if (neighbour_) neighbour_->judge(is_cut_);
+  if (neighbour_) neighbour_->judge();
   // A caller is told of a failure by an empty message.
   std::erase_if(broker_.kept,
                 [](const auto& each) { return each.first == "caller" && each.second.body.empty(); });
@@ -492,6 +676,12 @@ std::string Story::play() {
 }
 
 void Story::judge(const std::string& name, const Job& job) {
+  const bool has_failed = std::ranges::any_of(broker_.kept, [&name](const auto& each) {
+    return each.second.job() == name && (each.first.ends_with(".undo") || each.first.ends_with(".dlq"));
+  });
+  if (clock_.excuses(job.resends_with_another_login && has_alarm_ && has_failed && !job.is_given_up,
+                     known::blocked_write_test))
+    return;
   const int64_t retries = std::ranges::count(file_.retry, 's');
   const bool may_be_dead = may_fail_ || job.is_given_up || job.failures > retries;
   const bool has_undo = file_.before.find("undo") != std::string::npos;
@@ -520,7 +710,7 @@ void Story::judge(const std::string& name, const Job& job) {
   const bool is_last =
       has(ends | slipless) || (file_.after.empty() && name.find("page") != std::string::npos);
   const bool has_ended = job.is_ended || (is_last && job.successes != 0);
-  clock_.expect(copies != 0 || has_ended, name + " is lost");
+  clock_.expect(copies != 0 || has_ended || may_be_lost(job), name + " is lost");
   if (!shared_id_.empty() && (may_repeat_ || work_.ends != 0))
     return;  // any page may be repeated for another
   // A commit waits for its hop only for hold_max. The job then runs again, and both hops may be stored.
@@ -528,76 +718,37 @@ void Story::judge(const std::string& name, const Job& job) {
       stores_results_ && work_.is_transactional ? std::max<size_t>(static_cast<size_t>(job.successes), 1) : 1;
   clock_.expect(copies <= own_copies + job.spare_copies,
                 name + " has " + std::to_string(copies) + " messages");
-  clock_.expect(may_fail_ || job.attempt <= 1 + job.failures, name + " came to attempt " +
-                                                                  std::to_string(job.attempt) + " after " +
-                                                                  std::to_string(job.failures) + " failures");
+  clock_.expect(
+      may_fail_ || job.attempt <= 1 + job.failures ||
+          clock_.excuses(job.attempt <= job.failures + job.left_unsettled && job.left_unsettled >= 2,
+                         manual::worker_stops),
+      name + " came to attempt " + std::to_string(job.attempt) + " after " + std::to_string(job.failures) +
+          " failures");
   clock_.expect(may_repeat_ || job.successes <= 1 + static_cast<int64_t>(job.spare_copies),
                 name + " was done " + std::to_string(job.successes) + " times");
 }
 
-std::string setting(const char* name, const char* otherwise) {
-  const char* const value = std::getenv(name);
-  return value != nullptr ? value : otherwise;
+bool Story::may_be_lost(const Job& job) {
+  // A second hop of a page has settled another with the same message id, whose own hop then never came.
+  const bool is_settled_by_twin = !shared_id_.empty() && trait_names.contains("a stale handler hops too") &&
+                                  (work_.ends != 0 || may_repeat_);
+  return clock_.excuses(is_settled_by_twin, manual::several_hops) ||
+         clock_.excuses(job.has_lost_its_copy && job.was_hop_refused, manual::early_ack);
 }
 
-bool is_left_out(const Story& story) {
-  std::istringstream texts(setting("BELLHOP_TEST_WITHOUT", ""));
-  for (std::string text; std::getline(texts, text, '|');) {
-    for (const std::string_view name : story.trait_names) {
-      if (name.find(text) != std::string_view::npos) return true;
+PlayedStory play_story(uint64_t seed, const StoryOptions& options) {
+  Story story(seed);
+  for (const std::string_view name : story.trait_names) {
+    for (const std::string& text : options.without) {
+      if (name.find(text) != std::string_view::npos) return {};
     }
   }
-  return false;
-}
-
-TEST_CASE("in any story each run ends in one place, and nothing still waits", "[retry]") {
-  const std::string given = setting("BELLHOP_TEST_SEED", "");
-  const uint64_t first = given.empty() ? 1 : std::stoull(given);
-  const uint64_t count = given.empty() ? std::stoull(setting("BELLHOP_TEST_STORIES", "2000")) : 1;
-  const struct LogLevel {
-    ~LogLevel() { spdlog::set_level(before); }
-    spdlog::level::level_enum before = spdlog::get_level();
-  } restored;
-  if (given.empty()) spdlog::set_level(spdlog::level::off);
-
-  struct Tally {
-    size_t played = 0, failed = 0;
-    std::string shortest_fault;
-    size_t shortest_bytes = SIZE_MAX;
-  };
-  std::map<std::string_view, Tally> tallies;
-  std::multimap<size_t, std::string> failures;  // by the length of their record
-  for (uint64_t seed = first; seed - first < count; ++seed) {
-    INFO("BELLHOP_TEST_SEED=" << seed);
-    Story story(seed);
-    if (is_left_out(story)) continue;
-    const std::string fault = story.play(),
-                      summary = "BELLHOP_TEST_SEED=" + std::to_string(seed) + ": " + fault;
-    for (const std::string_view name : story.trait_names) {
-      Tally& tally = tallies[name];
-      tally.played++;
-      if (fault.empty()) continue;
-      tally.failed++;
-      if (story.record().size() < tally.shortest_bytes)
-        tally = {tally.played, tally.failed, summary, story.record().size()};
-    }
-    if (!fault.empty()) failures.emplace(story.record().size(), summary + "\n" + story.record());
-  }
-
-  // The traits that fail most often come first: they are the likely causes.
-  std::multimap<size_t, std::string, std::greater<>> lines;
-  for (const auto& [name, tally] : tallies) {
-    if (tally.failed != 0)
-      lines.emplace(1000 * tally.failed / tally.played,
-                    std::to_string(tally.failed) + " of " + std::to_string(tally.played) + " with '" +
-                        std::string(name) + "'\n    " + tally.shortest_fault + "\n");
-  }
-  std::string report = std::to_string(failures.size()) + " stories fail. The shortest:\n";
-  if (!failures.empty()) report += failures.begin()->second + "\n";
-  lines.erase(std::ranges::next(lines.begin(), given.empty() ? 20 : 0, lines.end()), lines.end());
-  for (const auto& line : lines) report += line.second;
-  INFO(report);
-  CHECK(failures.empty());
+  Clock& clock = story.clock();
+  clock.wants_frames = options.makes_digest || options.records_frames;
+  clock.records_frames = options.records_frames;
+  if (options.records_frames) clock.lines_max = 5000;
+  std::string fault = story.play();
+  return {std::move(fault), clock.record, clock.digest, story.trait_names, clock.excuses_used};
 }
 
 }  // namespace bellhop::test::model

@@ -1,0 +1,578 @@
+// A model of RabbitMQ for stories: connections with latency, logins and limits, channels with confirms and a
+// prefetch, one step's queue with delivery counts and a limit, and the waits that lead back to it. A service
+// answers direct requests at once. Every other queue only keeps what it gets.
+#pragma once
+
+#include <list>
+#include <set>
+
+#include "config/queue_names.h"
+#include "proto/reply_codes.h"
+#include "test/unit/daemon/proxy/model_session.h"
+#include "test/unit/daemon/proxy/stories/message.h"
+
+namespace bellhop::test::model {
+
+class Broker {
+ public:
+  static constexpr int64_t delivery_limit = 20;
+  static constexpr uint32_t frame_bytes_max = 131072;
+  static constexpr std::string_view delay_exchange = "delays";  // a framework's own
+  static constexpr std::string_view reply_queue = "amq.rabbitmq.reply-to";
+
+  struct Channel {
+    std::map<uint64_t, std::pair<uint64_t, Message>> unsettled;  // by tag, with its place in the queue
+    uint64_t last_tag = 0, last_publish = 0;
+    size_t prefetch = 0;
+    std::string job_tag, starting_tag, news_tag, reply_tag;  // of its consumers
+    bool confirms = false, is_closing = false, lacks_exchange = false;
+    Message arriving;
+    std::vector<std::pair<Buffer, Message>> unsent_confirms;  // of late publishes
+  };
+  struct Peer {  // a connection
+    enum class State { opening, open, closing, closed };
+    // bellhop has opened it beside a client's, or for late publishes.
+    bool is_bellhops() const { return name.starts_with("bellhop "); }
+    bool is_late() const { return name.starts_with("bellhop late"); }
+
+    std::shared_ptr<Wire> wire;
+    const void* sidecar;
+    State state = State::opening;
+    std::string name{}, user{};
+    std::map<uint16_t, Channel> channels{};
+    std::multimap<uint64_t, Message>
+        confirmed{};  // of bellhop's own, by the time at which the confirm arrives
+    bool is_blocked = false, was_blocked = false;
+    uint64_t ended_ms = UINT64_MAX;
+  };
+  struct Limits {
+    size_t connections = SIZE_MAX, channels = SIZE_MAX;
+  };
+
+  explicit Broker(Clock& clock) : clock_(clock) {}
+
+  // Plays the Connector's part too.
+  void answer_search(const std::weak_ptr<BrokerSearch>& weak, const void* sidecar, uint64_t after_ms = 0) {
+    clock_.after(after_ms + latency_ms() + latency_ms(), [this, weak, sidecar] {
+      const auto search = weak.lock();
+      if (search == nullptr) return;
+      if (absences_ == 0) return search->succeed(accept(sidecar).wire, connection_start("PLAIN", version));
+      if (search->has_one_round || clock_.now_ms >= search->due_ms) return search->fail();
+      answer_search(weak, sidecar, 250);
+    });
+  }
+
+  // --- incidents ---
+  // Breaks these connections at once, with all that is on its way.
+  void cut(const std::function<bool(const Peer&)>& is_chosen) {
+    for (Peer& peer : peers_) {
+      if (peer.state == Peer::State::closed || !is_chosen(peer)) continue;
+      peer.wire->reset();
+      end_connection(peer, true);
+    }
+  }
+  void restart(uint64_t away_ms) {
+    stay_away(away_ms);
+    for (Peer& peer : peers_)
+      close_connection(peer, 320,
+                       "CONNECTION_FORCED - broker forced connection closure with reason 'shutdown'");
+  }
+  // Only heartbeats tell bellhop.
+  void vanish(uint64_t away_ms) {
+    stay_away(away_ms);
+    for (Peer& peer : peers_) {
+      if (peer.state == Peer::State::closed) continue;
+      peer.wire->fall_silent();
+      end_connection(peer, true);
+      clock_.after(away_ms, [wire = peer.wire] { wire->reset(); });
+    }
+  }
+  // It stops reading each connection that publishes meanwhile.
+  void raise_alarm(uint64_t for_ms) {
+    alarms_++;
+    clock_.after(for_ms, [this] {
+      if (--alarms_ != 0) return;
+      clock_.note("the alarm is over");
+      alarm_ended_ms_ = clock_.now_ms;
+      for (Peer& peer : peers_) {
+        if (!std::exchange(peer.is_blocked, false) || peer.state != Peer::State::open) continue;
+        peer.wire->write(method_frame(0, proto::method::connection_unblocked));
+        peer.wire->resume_reading();
+      }
+    });
+  }
+
+  void enqueue(Message message) {
+    ready_.emplace(++last_place_, std::move(message));
+    deliver();
+  }
+  // To the no_ack consumer. False: there is none.
+  bool broadcast(const std::string& body) {
+    for (Peer& peer : peers_) {
+      for (auto& [id, channel] : peer.channels) {
+        if (channel.news_tag.empty()) continue;
+        peer.wire->write(test::deliver(id, channel.news_tag, ++channel.last_tag, body));
+        return true;
+      }
+    }
+    return false;
+  }
+  // Whether that tag is unsettled on channel 1 of the client's connection.
+  bool awaits(const std::string& connection_name, uint64_t tag) const {
+    return std::ranges::any_of(peers_, [&](const Peer& peer) {
+      return peer.name == connection_name && peer.channels.contains(1) &&
+             peer.channels.at(1).unsettled.contains(tag);
+    });
+  }
+  // Null if that client never reached the broker.
+  const Peer* peer_of(const std::string& connection_name) const {
+    const auto found = std::ranges::find(peers_, connection_name, &Peer::name);
+    return found != peers_.end() ? &*found : nullptr;
+  }
+  // At the story's end: adds to `lost_in_transit` what the sockets have taken and the broker has never read.
+  void note_unread() {
+    for (const Peer& peer : peers_) {
+      for (Bytes rest = peer.wire->unread();;) {
+        const proto::SplitResult split = proto::split_frame(rest, frame_bytes_max);
+        if (split.status != proto::Split::frame) break;
+        note_lost(peer, split.frame);
+        rest = rest.subspan(split.frame.raw.size());
+      }
+    }
+  }
+  // It may not have read bellhop's latest publishes yet.
+  bool has_alarm() const { return alarms_ != 0 || clock_.now_ms <= alarm_ended_ms_ + 2 * latency_ms_max; }
+  // What has not come to rest, or nothing.
+  std::string what_waits() const {
+    if (!ready_.empty()) return ready_.begin()->second.job() + " is in its queue";
+    for (const Peer& peer : peers_) {
+      for (const auto& [id, channel] : peer.channels) {
+        if (!channel.unsettled.empty())
+          return channel.unsettled.begin()->second.second.job() + " is unsettled";
+      }
+    }
+    return {};
+  }
+
+  std::pair<int, int> version;
+  bool is_quorum = true;
+  std::string queue;  // the step's
+  enum class Rejects { dropped, dead_lettered, delayed } rejects = Rejects::dropped;
+  uint64_t latency_ms_max = 3;
+  size_t socket_bytes = size_t{200} << 10, read_bytes_max = SIZE_MAX;  // for the clients' wires too
+  size_t body_bytes_max = size_t{16} << 20;
+  std::string password = "secret";       // of all users
+  std::map<std::string, Limits> limits;  // by user
+  std::set<std::string> full;            // the ends of queue names, or "wait"
+  size_t size_trials_to_cut = 0;
+  // An unsettled message goes back because its channel has ended. `is_forced`: not by its client's close.
+  std::function<void(const Message&, bool is_forced)> on_taken_back;
+  // It has this message of one of bellhop's own connections, and the confirm will not come. The
+  // connection has broken, or its channel was closed for a reason that bellhop could not foresee.
+  std::function<void(const Message&)> on_confirm_lost;
+  std::function<void(const Message&)> on_refused;  // by a full queue
+  std::function<bool()> may_reach_limit;  // if so, the message goes on as if there were no delivery limit
+
+  std::vector<std::pair<std::string, Message>> kept;  // by the other queues
+  // The ids of publishes that a direct connection loses too: they were in a client's socket when its
+  // connection ended, or went to a missing exchange, or followed such a one on the client's channel.
+  std::set<std::string> lost_in_transit;
+  std::set<std::string> refused_users;  // whose late publishes had the wrong password
+  size_t size_refusals = 0;             // on a client's channel
+
+ private:
+  uint64_t latency_ms() { return 1 + clock_.below(latency_ms_max); }
+  void stay_away(uint64_t ms) {
+    absences_++;
+    clock_.after(ms, [this] {
+      if (--absences_ == 0) clock_.note("the broker is back");
+    });
+  }
+
+  // --- connections ---
+
+  Peer& accept(const void* sidecar) {
+    Peer& peer = peers_.emplace_back(
+        Peer{std::make_shared<Wire>(clock_, "broker-" + std::to_string(peers_.size() + 1)), sidecar});
+    Wire& wire = *peer.wire;
+    wire.capacity_bytes = socket_bytes;
+    wire.read_bytes_max = read_bytes_max;
+    wire.ends_unread = true;
+    wire.delay_to_peer_ms = wire.delay_from_peer_ms = [this] { return latency_ms(); };
+    wire.on_frame = [this, &peer](const proto::Frame& frame) {
+      if (frame.channel == 0) return on_connection_frame(peer, frame);
+      peer.state == Peer::State::open ? on_frame(peer, frame) : note_lost(peer, frame);
+    };
+    wire.after_read = [this, &peer] {
+      for (auto& [id, channel] : peer.channels) {
+        for (auto& [confirm, message] : std::exchange(channel.unsent_confirms, {}))
+          peer.confirmed.emplace(peer.wire->write(std::move(confirm)), std::move(message));
+      }
+      deliver();
+    };
+    wire.on_end = [this, &peer] { end_connection(peer, true); };
+    return peer;
+  }
+
+  void on_connection_frame(Peer& peer, const proto::Frame& frame) {
+    namespace method = proto::method;
+    const uint32_t number = method_of(frame);
+    if (number == method::connection_close || number == method::connection_close_ok) {
+      if (number == method::connection_close) peer.wire->write(connection_close_ok());
+      end_connection(peer, false);
+      return peer.wire->end();
+    }
+    if (peer.state != Peer::State::opening) return;
+    if (number == method::connection_start_ok)
+      return log_in(peer, proto::decode_start_ok(frame.payload).value());
+    if (number == method::connection_tune_ok)
+      return beat(peer, uint64_t{proto::decode_tune(frame.payload).value().heartbeat_s} * 500);
+    if (number != method::connection_open) return;
+    if (const size_t limit = limits[peer.user].connections; usage_of(peer.user).connections >= limit) {
+      return close_connection(peer, 530,
+                              "NOT_ALLOWED - connection refused for user '" + peer.user +
+                                  "': user connection limit (" + std::to_string(limit) + ") is reached");
+    }
+    peer.state = Peer::State::open;
+    peer.wire->write(connection_open_ok());
+  }
+  void log_in(Peer& peer, const proto::StartOk& start_ok) {
+    const auto name = proto::find_field(Bytes(start_ok.client_properties).subspan(4), "connection_name");
+    peer.name = proto::field_string(name.value()).value();
+    const size_t password_at = start_ok.response.rfind('\0') + 1;
+    peer.user = start_ok.response.substr(1, password_at - 2);
+    if (start_ok.response.substr(password_at) == password) {
+      peer.wire->write(connection_tune(proto::method::connection_tune, {200, frame_bytes_max, 60}));
+      return;
+    }
+    if (peer.is_late()) {
+      clock_.expect(refused_names_.insert(peer.name).second, "late publishes repeat a refused password");
+      refused_users.insert(peer.user);
+    }
+    close_connection(peer, 403, "ACCESS_REFUSED - Login was refused using authentication mechanism PLAIN");
+  }
+  void beat(Peer& peer, uint64_t interval_ms) {
+    if (interval_ms == 0) return;
+    clock_.set_timer(interval_ms, [this, &peer, interval_ms] {
+      if (peer.state > Peer::State::open) return;
+      peer.wire->write({std::begin(proto::heartbeat_frame), std::end(proto::heartbeat_frame)});
+      beat(peer, interval_ms);
+    });
+  }
+  Limits usage_of(const std::string& user) const {
+    Limits used{0, 0};
+    for (const Peer& peer : peers_) {
+      if (peer.user != user || peer.state != Peer::State::open) continue;
+      used.connections++;
+      used.channels += peer.channels.size();
+    }
+    return used;
+  }
+  // It has answered all that it has read, and discards what follows.
+  void close_connection(Peer& peer, uint16_t code, const std::string& text) {
+    if (peer.state > Peer::State::open) return;
+    clock_.note("  broker: closes '" + peer.name + "': " + text);
+    peer.state = Peer::State::closing;
+    peer.wire->write(connection_close(code, text));
+    peer.wire->resume_reading();
+    peer.confirmed.clear();
+    end_channels(peer, true);
+  }
+  void end_connection(Peer& peer, bool is_forced) {
+    if (std::exchange(peer.state, Peer::State::closed) == Peer::State::closed) return;
+    for (auto each = peer.confirmed.lower_bound(clock_.now_ms); is_forced && each != peer.confirmed.end();
+         ++each)
+      on_confirm_lost(each->second);
+    end_channels(peer, is_forced);
+  }
+  void end_channels(Peer& peer, bool is_forced) {
+    peer.ended_ms = std::min(peer.ended_ms, clock_.now_ms);
+    for (auto& [id, channel] : std::exchange(peer.channels, {})) {
+      if (!channel.arriving.header.empty() && !peer.is_bellhops())
+        lost_in_transit.insert(channel.arriving.id());
+      take_back(channel, is_forced);
+    }
+    clock_.after(1, [this] { deliver(); });
+  }
+  void note_lost(const Peer& peer, const proto::Frame& frame) {
+    if (frame.type == proto::frame_header && !peer.is_bellhops())
+      lost_in_transit.emplace(proto::decode_content_header(frame.payload).value().text(proto::message_id));
+  }
+
+  // --- channels ---
+
+  void on_frame(Peer& peer, const proto::Frame& frame) {
+    namespace method = proto::method;
+    const uint16_t id = frame.channel;
+    const uint32_t number = method_of(frame);
+    if (peer.channels.contains(id) == (number == method::channel_open))
+      return clock_.expect(false, "the broker got '" + shown(frame.raw) + "' out of turn");
+    if (number == method::channel_open && usage_of(peer.user).channels >= limits[peer.user].channels) {
+      return close_connection(peer, 530,
+                              "NOT_ALLOWED - number of channels opened for user '" + peer.user +
+                                  "' has reached the maximum allowed user limit");
+    }
+    Channel& channel = peer.channels[id];
+    const auto answer_ok = [&](size_t argument_bytes) {
+      Buffer ok;
+      proto::put_empty_method(ok, number + (number == method::basic_get ? 2 : 1), id, argument_bytes);
+      peer.wire->write(std::move(ok));
+    };
+    if (channel.lacks_exchange) note_lost(peer, frame);
+    if (channel.is_closing && number == method::channel_close) return answer_ok(0);
+    if (channel.is_closing && number != method::channel_close_ok) return;
+    switch (number) {
+      case 0:
+        if (channel.arriving.add(frame)) on_published(peer, id, std::exchange(channel.arriving, {}));
+        return;
+      case method::basic_publish: {
+        const proto::Publish publish = proto::decode_publish(frame.payload).value();
+        channel.arriving = {std::string(publish.exchange), std::string(publish.routing_key)};
+        if (alarms_ == 0) return;
+        peer.is_blocked = peer.was_blocked = true;
+        peer.wire->write(named(0, method::connection_blocked, "low on memory"));
+        return peer.wire->pause_reading();
+      }
+      case method::basic_ack:
+      case method::basic_nack:
+      case method::basic_reject:
+        return on_settle(channel, proto::decode_settle(frame.payload).value(), number);
+      case method::basic_consume:
+        return on_consume(peer, id, proto::decode_consume(frame.payload).value());
+      case method::basic_cancel:
+        return on_cancel(peer, id, proto::decode_consume_ok(frame.payload).value());
+      case method::basic_qos:
+        channel.prefetch = load_u16(frame.payload.data() + 8);
+        return answer_ok(0);
+      case method::confirm_select:
+        channel.confirms = true;
+        return answer_ok(0);
+      case method::channel_close:
+        take_back(channel, false);
+        peer.channels.erase(id);
+        return answer_ok(0);
+      case method::channel_flow:
+        return answer_ok(1);
+      case method::channel_open:
+        return answer_ok(4);
+      case method::channel_close_ok:
+        peer.channels.erase(id);
+        return;
+      case method::queue_declare:
+        return on_declare(peer, id, frame.payload);
+      default:
+        return answer_ok(number == method::basic_get ? 1 : 0);
+    }
+  }
+  void close_channel(Peer& peer, uint16_t id, uint16_t code, const std::string& text) {
+    Channel& channel = peer.channels.at(id);
+    peer.wire->write(close(id, code, text));
+    take_back(channel, true);
+    channel = {};
+    channel.is_closing = true;
+  }
+
+  void on_declare(Peer& peer, uint16_t id, Bytes payload) {
+    const std::string name = proto::decode_queue_declare(payload).value().queue;
+    if (name == "missing") return close_channel(peer, id, 404, "NOT_FOUND - no queue 'missing' in vhost '/'");
+    if (rejects == Rejects::dead_lettered && as_text(payload).find("bellhop-asks") != std::string::npos &&
+        as_text(payload).find("x-dead-letter-exchange") == std::string::npos) {
+      return close_channel(
+          peer, id, 406,
+          "PRECONDITION_FAILED - inequivalent arg 'x-dead-letter-exchange' for queue '" + queue +
+              "' in vhost '/': received none but current is the value 'acemq.dlx' of type 'longstr'");
+    }
+    peer.wire->write(method_frame(id, proto::method::queue_declare_ok, [&name](Buffer& out) {
+      put_shortstr(out, name);
+      put_u64(out, 0);
+    }));
+  }
+
+  // A quorum queue needs a moment to start a consumer, and the channel goes on meanwhile.
+  void on_consume(Peer& peer, uint16_t id, const proto::Consume& asked) {
+    Channel& channel = peer.channels.at(id);
+    const std::string& tag = asked.consumer_tag;
+    if (asked.queue == reply_queue) channel.reply_tag = tag;
+    if (asked.nowait) return;  // bellhop's touch of a queue, which takes no message
+    if (asked.queue == reply_queue)
+      return void(peer.wire->write(named(id, proto::method::basic_consume_ok, tag)));
+    channel.starting_tag = tag;
+    const auto start = [this, &peer, id, tag, is_for_jobs = asked.queue == queue] {
+      const auto found = peer.channels.find(id);
+      if (found == peer.channels.end() || found->second.starting_tag != tag) return;
+      Channel& started = found->second;
+      (is_for_jobs ? started.job_tag : started.news_tag) = std::exchange(started.starting_tag, {});
+      peer.wire->write(named(id, proto::method::basic_consume_ok, tag));
+      deliver();
+    };
+    is_quorum ? clock_.after(1 + clock_.below(clock_.one_in(4) ? 200 : 3), start) : start();
+  }
+  void on_cancel(Peer& peer, uint16_t id, const std::string& tag) {
+    Channel& channel = peer.channels.at(id);
+    // RabbitMQ 4.3 would never answer, and 3.10 would close the connection with 541.
+    clock_.expect(tag != channel.starting_tag,
+                  "a quorum queue's consumer is cancelled before its consume-ok");
+    for (std::string* const each : {&channel.job_tag, &channel.news_tag, &channel.reply_tag}) {
+      if (*each == tag) each->clear();
+    }
+    peer.wire->write(named(id, proto::method::basic_cancel_ok, tag));
+  }
+
+  void on_published(Peer& peer, uint16_t id, const Message& message) {
+    Channel& channel = peer.channels.at(id);
+    const bool is_question = message.properties().text(proto::expiration).starts_with("bellhop");
+    if (is_question && !message.body.empty() && peer.is_bellhops() && size_trials_to_cut != 0) {
+      size_trials_to_cut--;
+      clock_.note("a size trial's connection is cut");
+      return cut([&peer](const Peer& each) { return &each == &peer; });
+    }
+    if (message.body.size() > body_bytes_max) {
+      if (!is_question && !peer.is_bellhops()) size_refusals++;
+      for (const auto& [confirm, other] : channel.unsent_confirms) on_confirm_lost(other);
+      return close_channel(peer, id, 406,
+                           "PRECONDITION_FAILED - message size " + std::to_string(message.body.size()) +
+                               " is larger than configured max size " + std::to_string(body_bytes_max));
+    }
+    if (is_question) return close_channel(peer, id, 406, "PRECONDITION_FAILED - invalid expiration");
+    if (message.exchange == "missing") {
+      close_channel(peer, id, 404, "NOT_FOUND - no exchange 'missing' in vhost '/'");
+      channel.lacks_exchange = true;
+      lost_in_transit.insert(message.id());
+      return;
+    }
+    const bool is_request = message.routing_key == "service";
+    // Before 4.2, a direct reply has the next delivery tag without using it up.
+    if (is_request && !channel.reply_tag.empty()) {
+      const uint64_t tag = version < std::pair(4, 2) ? channel.last_tag + 1 : ++channel.last_tag;
+      peer.wire->write(test::deliver(id, channel.reply_tag, tag, "answer"));
+    }
+    const bool is_taken = is_request || route(message);
+    if (!channel.confirms) return;
+    Buffer confirm;
+    if (is_taken) proto::put_ack(confirm, id, ++channel.last_publish, false);
+    if (!is_taken) proto::put_nack(confirm, id, ++channel.last_publish, false, false);
+    // A queue confirms a little later, so a channel's error also takes the confirms of earlier publishes.
+    if (peer.is_late()) return void(channel.unsent_confirms.emplace_back(std::move(confirm), message));
+    const uint64_t arrives_at_ms = peer.wire->write(std::move(confirm));
+    if (is_taken && peer.is_bellhops()) peer.confirmed.emplace(arrives_at_ms, message);
+  }
+
+  // --- queues ---
+
+  // False: its queue is full.
+  bool route(Message message) {
+    const std::string &exchange = message.exchange, &key = message.routing_key;
+    const bool is_wait = exchange.starts_with(config::wait_prefix);
+    const bool is_direct =
+        config::is_return_exchange_of(exchange, queue) || (exchange == "p" && key == "one");
+    const std::string to = is_wait || exchange == delay_exchange ? "wait"
+                           : is_direct                           ? queue
+                           : exchange == "p"                     ? "p." + key
+                                                                 : key;
+    if (key.empty() && message.body.empty() && message.id().empty()) return true;  // a write test
+    const bool is_full = exchange != delay_exchange &&
+                         std::ranges::any_of(full, [&to](const auto& end) { return to.ends_with(end); });
+    clock_.note("  broker: '" + message.body.substr(0, 40) + "' for " + (to == "wait" ? exchange : to) +
+                (is_full ? ", which is full" : ""));
+    if (is_full) {
+      on_refused(message);
+      return false;
+    }
+    if (to == "wait") {
+      const uint64_t delay_s = is_wait ? std::stoul(exchange.substr(config::wait_prefix.size())) : 1;
+      message.exchange = is_wait ? config::return_exchange_of(queue) : "";
+      clock_.after(delay_s * 1000, [this, message] { enqueue(message); });
+    } else if (to == queue) {
+      enqueue(std::move(message));
+    } else {
+      kept.emplace_back(to, std::move(message));
+    }
+    return true;
+  }
+
+  void on_settle(Channel& channel, const proto::Settle& settle, uint32_t number) {
+    auto& unsettled = channel.unsettled;
+    const bool is_all = settle.multiple && settle.delivery_tag == 0;
+    if (is_all && unsettled.empty()) return;
+    const auto last = is_all ? std::prev(unsettled.end()) : unsettled.find(settle.delivery_tag);
+    if (last == unsettled.end())
+      return clock_.expect(false, "the broker got the unknown tag " + std::to_string(settle.delivery_tag));
+    for (auto each = settle.multiple ? unsettled.begin() : last, end = std::next(last); each != end;) {
+      auto [place, message] = std::move(unsettled.extract(each++).mapped());
+      const bool is_ack = number == proto::method::basic_ack;
+      clock_.note("  broker: " + message.job() +
+                  (is_ack           ? " acked"
+                   : settle.requeue ? " requeued"
+                                    : " rejected"));
+      if (settle.requeue) {
+        // RabbitMQ 3 puts it at the back of a quorum queue, and 4.3 does not count a nack.
+        requeue(version.first == 3 && is_quorum ? ++last_place_ : place, std::move(message),
+                number == proto::method::basic_reject || version < std::pair(4, 3));
+      } else if (!is_ack && rejects == Rejects::dead_lettered) {
+        kept.emplace_back(config::dead_letter_queue_of(queue), std::move(message));
+      } else if (!is_ack && rejects == Rejects::delayed) {
+        route({std::string(delay_exchange), queue, message.header, message.body});
+      }
+    }
+  }
+
+  void requeue(uint64_t place, Message message, bool counts) {
+    message.acquisitions++;
+    if (counts) message.deliveries++;
+    clock_.expect(
+        !is_quorum || version.first == 3 || message.deliveries <= delivery_limit || may_reach_limit(),
+        message.job() + " has reached the delivery limit");
+    ready_.emplace(place, std::move(message));
+  }
+  void take_back(Channel& channel, bool is_forced) {
+    for (auto& [tag, held] : std::exchange(channel.unsettled, {})) {
+      clock_.note("  broker: " + held.second.job() + " goes back, as its channel has ended");
+      on_taken_back(held.second, is_forced);
+      requeue(held.first, std::move(held.second), true);
+    }
+  }
+
+  // Each message goes to any consumer that has room.
+  void deliver() {
+    while (!ready_.empty()) {
+      std::vector<std::pair<Peer*, uint16_t>> consumers;
+      for (Peer& peer : peers_) {
+        for (const auto& [id, channel] : peer.channels) {
+          if (!channel.job_tag.empty() && channel.unsettled.size() < channel.prefetch)
+            consumers.emplace_back(&peer, id);
+        }
+      }
+      if (consumers.empty()) return;
+      const auto [peer, id] = consumers[clock_.below(consumers.size())];
+      deliver_first(*peer, id);
+    }
+  }
+  void deliver_first(Peer& peer, uint16_t id) {
+    Channel& channel = peer.channels.at(id);
+    const auto first = ready_.extract(ready_.begin());
+    const Message& message = first.mapped();
+    channel.unsettled[++channel.last_tag] = {first.key(), message};
+    const Buffer method = method_frame(id, proto::method::basic_deliver, [&](Buffer& out) {
+      put_shortstr(out, channel.job_tag);
+      put_u64(out, channel.last_tag);
+      out.push_back(message.acquisitions != 0 ? 1 : 0);
+      put_shortstr(out, message.exchange);
+      put_shortstr(out, message.routing_key);
+    });
+    Buffer counts;
+    if (is_quorum && message.deliveries != 0)
+      proto::put_field(counts, "x-delivery-count", message.deliveries);
+    if (is_quorum && message.acquisitions != 0 && version >= std::pair(4, 3))
+      proto::put_field(counts, "x-acquired-count", message.acquisitions);
+    peer.wire->write(joined({method, message.content(id, message.body, counts)}));
+  }
+
+  Clock& clock_;
+  std::list<Peer> peers_;
+  std::map<uint64_t, Message> ready_;  // by place
+  uint64_t last_place_ = 0, alarm_ended_ms_ = 0;
+  size_t absences_ = 0, alarms_ = 0;
+  std::set<std::string> refused_names_;
+};
+
+}  // namespace bellhop::test::model

@@ -1,0 +1,94 @@
+// One connection of a client library in a story. Its writes take no time, so a sidecar sees its connections'
+// frames in the order sent.
+#pragma once
+
+#include "test/unit/daemon/proxy/stories/manual.h"
+#include "test/unit/daemon/proxy/stories/sidecar.h"
+
+namespace bellhop::test::model {
+
+class Client {
+ public:
+  // None is called after leave(). on_end() is for the socket's end, also before on_open().
+  struct Calls {
+    std::function<void()> on_open;
+    std::function<void(const proto::Frame&)> on_frame;
+    std::function<void()> after_read, on_end;
+  };
+
+  // The client lasts as long as the story. It sends its whole handshake at once.
+  Client(Clock& clock, Sidecar& sidecar, std::string connection_name, const std::string& user, Calls calls)
+      : name(std::move(connection_name)),
+        wire(std::make_shared<Wire>(clock, name)),
+        clock_(clock),
+        sidecar_(sidecar),
+        calls_(std::move(calls)) {
+    wire->capacity_bytes = sidecar.broker.socket_bytes;
+    wire->read_bytes_max = sidecar.broker.read_bytes_max;
+    wire->delay_to_peer_ms = [] { return 1; };
+    wire->on_frame = [this](const proto::Frame& frame) { on_frame(frame); };
+    wire->after_read = [this] {
+      if (!has_left_) calls_.after_read();
+    };
+    wire->on_end = [this] {
+      if (std::exchange(has_left_, true)) return;
+      clock_.expect(!is_open_ || is_closing_ || sidecar_.may_end_connections,
+                    "bellhop closes the socket of " + name);
+      calls_.on_end();
+    };
+    sidecar.accept(wire);
+    Buffer properties;
+    proto::put_field(properties, "connection_name", name);
+    send(joined({greeting_header(), connection_start_ok(user, sidecar.broker.password, properties),
+                 connection_tune(proto::method::connection_tune_ok, {199, Broker::frame_bytes_max, 0}),
+                 connection_open()}));
+  }
+
+  void send(Buffer frames) const { wire->write(std::move(frames)); }
+  // It hears all that comes before the close-ok.
+  void close() {
+    if (!std::exchange(is_closing_, true)) send(connection_close(200, "bye"));
+  }
+  // By connection.close, or by the end of its socket.
+  void leave(bool is_orderly) {
+    if (std::exchange(has_left_, true)) return;
+    is_orderly&& is_open_ ? close() : wire->end();
+  }
+  bool is_open() const { return is_open_; }
+
+  const std::string name;
+  const std::shared_ptr<Wire> wire;
+  bool may_meet_channel_limit = false;
+  bool has_paused = false;  // its reading, so it may have missed a channel.close
+
+ private:
+  void on_frame(const proto::Frame& frame) {
+    const uint32_t number = method_of(frame);
+    if (has_left_) {
+      if (number == proto::method::connection_close) wire->end();
+    } else if (number == proto::method::connection_open_ok) {
+      is_open_ = true;
+      calls_.on_open();
+    } else if (number == proto::method::connection_close) {
+      const proto::Close close = proto::decode_close(frame.payload).value();
+      const std::string text = name + " loses its connection: " + std::string(close.reply_text);
+      clock_.note(text);
+      clock_.expect(!is_open_ || (close.reply_code == 320 && sidecar_.may_end_connections) ||
+                        (close.reply_code == 530 && may_meet_channel_limit) ||
+                        clock_.excuses(has_paused && text.ends_with("which bellhop has closed"),
+                                       manual::closed_channel),
+                    text);
+      is_closing_ = true;
+      calls_.on_frame(frame);
+    } else if (frame.channel != 0) {
+      calls_.on_frame(frame);
+    }
+  }
+
+  Clock& clock_;
+  Sidecar& sidecar_;
+  const Calls calls_;
+  bool is_open_ = false, is_closing_ = false, has_left_ = false;
+};
+
+}  // namespace bellhop::test::model

@@ -1,0 +1,147 @@
+// Plays the seeded stories (story.h).
+//
+//   BELLHOP_TEST_SEED=N          only this story, with its frames and bellhop's log
+//   BELLHOP_TEST_STORIES=N       the seeds 1 to N
+//   BELLHOP_TEST_STORIES=M-N     the seeds M to N
+//   BELLHOP_TEST_WITHOUT='a|b'   skip the stories that have a trait with one of these texts in its name
+//   BELLHOP_TEST_DIGEST=FILE     write a line for each frame there
+#include <spdlog/spdlog.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <fstream>
+#include <map>
+#include <sstream>
+
+#include "test/support/catch.h"
+#include "test/unit/daemon/proxy/stories/manual.h"
+#include "test/unit/daemon/proxy/stories/story.h"
+
+namespace bellhop::test::model {
+
+namespace {
+
+std::string setting(const char* name, const char* otherwise = "") {
+  const char* const value = std::getenv(name);
+  return value != nullptr ? value : otherwise;
+}
+
+// The first seed and the last.
+std::pair<uint64_t, uint64_t> wanted_seeds() {
+  if (const std::string seed = setting("BELLHOP_TEST_SEED"); !seed.empty())
+    return {std::stoull(seed), std::stoull(seed)};
+  const std::string range = setting("BELLHOP_TEST_STORIES", "2000");
+  const size_t dash = range.find('-');
+  return {dash == std::string::npos ? 1 : std::stoull(range), std::stoull(range.substr(dash + 1))};
+}
+
+bool is_in_manual(std::string_view entry) {
+  const size_t colon = entry.find(": ");
+  std::ifstream page{std::string(entry.substr(0, colon))};
+  for (std::string line; std::getline(page, line);) {
+    if (line.starts_with('#') && line.substr(line.find(' ') + 1) == entry.substr(colon + 2)) return true;
+  }
+  return false;
+}
+
+struct QuietLog {
+  QuietLog() {
+    if (setting("BELLHOP_TEST_SEED").empty()) spdlog::set_level(spdlog::level::off);
+  }
+  ~QuietLog() { spdlog::set_level(before); }
+  const spdlog::level::level_enum before = spdlog::get_level();
+};
+
+class FailedStories {
+ public:
+  void add(uint64_t seed, const PlayedStory& story) {
+    const std::string summary = "BELLHOP_TEST_SEED=" + std::to_string(seed) + ": " + story.fault + "\n";
+    for (const std::string_view name : story.trait_names) {
+      tallies_[name].played++;
+      if (!story.fault.empty()) tallies_[name].failed++;
+    }
+    if (story.fault.empty()) return;
+    summaries_.push_back(summary);
+    if (shortest_.empty() || summary.size() + story.record.size() < shortest_.size())
+      shortest_ = summary + story.record;
+  }
+  size_t count() const { return summaries_.size(); }
+
+  std::string report() const {
+    constexpr size_t traits_max = 10, summaries_max = 200;
+    std::string text = std::to_string(count()) + " stories fail. The shortest:\n" + shortest_ + "\n";
+    // The traits that fail most often come first: they are the likely causes.
+    std::multimap<size_t, std::string, std::greater<>> lines;
+    for (const auto& [name, tally] : tallies_) {
+      if (tally.failed == 0) continue;
+      lines.emplace(1'000'000 * tally.failed / tally.played, std::to_string(tally.failed) + " of " +
+                                                                 std::to_string(tally.played) + " with '" +
+                                                                 std::string(name) + "'\n");
+    }
+    lines.erase(std::ranges::next(lines.begin(), traits_max, lines.end()), lines.end());
+    for (const auto& line : lines) text += line.second;
+    for (size_t at = 0; at < std::min(count(), summaries_max); ++at) text += summaries_[at];
+    return text;
+  }
+
+ private:
+  struct Tally {
+    size_t played = 0, failed = 0;
+  };
+
+  std::map<std::string_view, Tally> tallies_;  // by trait
+  std::vector<std::string> summaries_;
+  std::string shortest_;
+};
+
+}  // namespace
+
+TEST_CASE_METHOD(QuietLog, "in any story each run ends in one place, and nothing still waits", "[stories]") {
+  const std::string digest_path = setting("BELLHOP_TEST_DIGEST");
+  StoryOptions options{.makes_digest = !digest_path.empty(),
+                       .records_frames = !setting("BELLHOP_TEST_SEED").empty()};
+  std::istringstream texts(setting("BELLHOP_TEST_WITHOUT"));
+  for (std::string text; std::getline(texts, text, '|');) options.without.push_back(text);
+  std::ofstream digest;
+  if (options.makes_digest) digest.open(digest_path);
+
+  FailedStories failed;
+  std::map<std::string_view, std::vector<uint64_t>> excused;  // the seeds
+  const auto [first, last] = wanted_seeds();
+  for (uint64_t seed = first; seed <= last; ++seed) {
+    INFO("BELLHOP_TEST_SEED=" << seed);
+    const PlayedStory story = play_story(seed, options);
+    if (options.makes_digest) digest << "story " << seed << "\n" << story.digest;
+    for (const std::string_view excuse : story.excuses) excused[excuse].push_back(seed);
+    failed.add(seed, story);
+  }
+  if (options.makes_digest) REQUIRE(digest.flush().good());
+  for (const std::string_view fault : known::faults) {
+    const auto seeds = excused.extract(fault);
+    if (seeds)
+      WARN("known fault in " << seeds.mapped().size() << " stories, first in seed " << seeds.mapped().front()
+                             << ": " << fault);
+    INFO("this fault is no longer seen, so remove its excuse: " << fault);
+    if (last - first + 1 >= 20'000 && options.without.empty()) CHECK(!seeds.empty());
+  }
+  for (const auto& [entry, seeds] : excused) {
+    INFO("an excuse names the manual's entry " << entry);
+    CHECK(is_in_manual(entry));
+  }
+  INFO(failed.report());
+  CHECK(failed.count() == 0);
+}
+
+TEST_CASE_METHOD(QuietLog, "a seed gives the same frames, whatever was played before", "[stories]") {
+  constexpr uint64_t count = 100;
+  std::map<uint64_t, std::string> digests;
+  for (uint64_t seed = 1; seed <= count; ++seed)
+    digests[seed] = play_story(seed, {.makes_digest = true}).digest;
+  for (uint64_t seed = count; seed >= 1; --seed) {
+    INFO("BELLHOP_TEST_SEED=" << seed);
+    const bool is_same = play_story(seed, {.makes_digest = true}).digest == digests[seed];
+    CHECK((is_same && !digests[seed].empty()));
+  }
+}
+
+}  // namespace bellhop::test::model

@@ -1,0 +1,33 @@
+// A seeded story of a few runs at one step: random keys, one or two sidecars, workers with random habits, and
+// incidents. Afterwards every run is in one place that its workers' deeds explain, and nothing waits. Most
+// incidents also bring a neighbour, whose messages must each end somewhere.
+//
+// A seed gives the same frames at the same times, whatever the process has played before.
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace bellhop::test::model {
+
+struct StoryOptions {
+  std::vector<std::string> without{};  // a story is skipped if a trait has one of these texts in its name
+  bool makes_digest = false;
+  bool records_frames = false;
+};
+
+struct PlayedStory {
+  std::string fault;   // empty: all is well
+  std::string record;  // what happened, for a reader
+  std::string digest;  // a line for each frame
+  std::set<std::string_view> trait_names;
+  std::set<std::string_view> excuses;  // see manual.h
+};
+
+// No other thread may run meanwhile, because it sets the process's clock.
+PlayedStory play_story(uint64_t seed, const StoryOptions& options);
+
+}  // namespace bellhop::test::model
