@@ -58,8 +58,8 @@ class Client {
 
   const std::string name;
   const std::shared_ptr<Wire> wire;
-  bool may_meet_channel_limit = false;
-  bool has_paused = false;  // its reading, so it may have missed a channel.close
+  std::string_view channel_limit_excuse;  // not empty: bellhop may have to use a channel that the user lacks
+  bool has_paused = false;                // its reading, so it may have missed a channel.close
 
  private:
   void on_frame(const proto::Frame& frame) {
@@ -74,7 +74,8 @@ class Client {
       const std::string text = name + " loses its connection: " + std::string(close.reply_text);
       clock_.note(text);
       clock_.expect(!is_open_ || (close.reply_code == 320 && sidecar_.may_end_connections) ||
-                        (close.reply_code == 530 && may_meet_channel_limit) ||
+                        clock_.excuses(close.reply_code == 530 && !channel_limit_excuse.empty(),
+                                       channel_limit_excuse) ||
                         clock_.excuses(has_paused && text.ends_with("which bellhop has closed"),
                                        manual::closed_channel),
                     text);

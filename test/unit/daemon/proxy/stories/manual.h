@@ -25,6 +25,8 @@ inline constexpr std::string_view worker_stops =
     "docs/reference/workers.md: How do I stop a worker without losing an attempt?";
 inline constexpr std::string_view nacked_hop =
     "docs/reference/workers.md: What should my worker do when its hop is nacked?";
+inline constexpr std::string_view another_login =
+    "docs/reference/workers.md: May a resend use another login?";
 inline constexpr std::string_view several_hops =
     "docs/reference/workers.md: Can one input have several hops?";
 

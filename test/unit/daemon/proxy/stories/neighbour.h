@@ -114,7 +114,7 @@ class Neighbour {
                         Client::Calls{[this] { open_channels(); },
                                       [this, &life](const proto::Frame& frame) { on_frame(life, frame); },
                                       [] {}, [this, &life] { end(life); }});
-    life.client->may_meet_channel_limit = plan_.has_no_spare_channel;
+    if (plan_.has_no_spare_channel) life.client->channel_limit_excuse = manual::second_connection;
   }
   void open_channels() {
     Buffer frames;
@@ -234,7 +234,8 @@ class Neighbour {
     broker_.note_unread();
     std::vector<std::string> dropped;
     size_t behind_full_socket = 0;
-    const Life* refused_life = nullptr;  // the latest that has lost an event to the store
+    const uint64_t upload_and_close_ms = store_.latency_ms_max + 2 * broker_.latency_ms_max + 1;
+    const Event* refused = nullptr;  // the first of its connection that the store has not taken
     for (size_t index = 0; index < events_.size(); ++index) {
       const Event& event = events_[index];
       const std::string id = id_of(index);
@@ -251,9 +252,14 @@ class Neighbour {
         continue;
       }
       dropped.push_back(id);
-      if (event.needs_store) refused_life = event.life;
-      // An alarm holds up the channel's close, of which the client hears only afterwards.
-      if (clock_.excuses(event.life == refused_life && peer.was_blocked, manual::dropped_publishes)) continue;
+      if (event.needs_store && (refused == nullptr || refused->life != event.life)) refused = &event;
+      // An alarm or an upload holds up the channel's close, and the client publishes on meanwhile.
+      const bool follows_refusal =
+          refused != nullptr && refused->life == event.life && event.sent_ms > refused->sent_ms;
+      if (clock_.excuses(follows_refusal && (peer.was_blocked ||
+                                             event.sent_ms + upload_and_close_ms >= event.life->ended_ms),
+                         manual::dropped_publishes))
+        continue;
       clock_.expect(
           confirms_ || (event.life->met_missing_exchange && index > misdirected_) || may_drop(event, peer),
           id + " needs no store, and is lost");

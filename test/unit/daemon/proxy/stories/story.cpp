@@ -295,6 +295,7 @@ class Story {
   // Twice, since a third loss drops a late publish.
   void cut_bellhops_connections(uint64_t from_ms, uint64_t within_ms) {
     work_.is_prompt = false;
+    work_.loses_second_connections = true;
     for (int count = 0; count < 2; ++count) {
       incident(from_ms + clock_.below(within_ms), "bellhop's own connections are cut",
                [this] { broker_.cut(&Broker::Peer::is_bellhops); });

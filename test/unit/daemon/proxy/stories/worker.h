@@ -43,7 +43,7 @@ struct Work {
   std::string queue;
   bool changes_payload = false, is_transactional = false, is_split = false;
   bool needs_second_connection = false, needs_second_login = false, calls_service = false;
-  bool has_no_spare_connection = false;
+  bool has_no_spare_connection = false, loses_second_connections = false;
   bool has_own_login = false;  // bellhop has, so the broker knows only one user
   uint64_t long_job_ms = 0;    // what the story's first job takes
   bool is_prompt = true;       // nothing gives bellhop a reason to hold a delivery
@@ -281,6 +281,7 @@ class Worker {
       if (!work_.needs_second_login) return;
       if (!work_.has_own_login && clock_.one_in(2)) sidecar.broker.limits[user + "c"].channels = 1;
       other_login_ = &connect(user + "c", user + "c");
+      if (work_.loses_second_connections) other_login_->channel_limit_excuse = manual::another_login;
     });
   }
   void on_open() {
