@@ -12,7 +12,9 @@ from support.admin import Admin
 from support.bellhop import Bellhop, short_waits
 from support.rabbitmq import TIME_FACTOR, wait_until
 
-WAITS = short_waits(**WAITS_MS, store_outage=300, unclaimed=300, session_tick=200, housekeeping=200)
+# After a refused login, late publishes wait for a new password until `broker_outage` is over.
+WAITS = short_waits(**WAITS_MS, store_outage=300, unclaimed=300, session_tick=200, housekeeping=200,
+                    broker_outage=10_000)
 
 
 @dataclasses.dataclass
