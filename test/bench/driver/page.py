@@ -47,29 +47,32 @@ BLOCKS = {
         "of {cloud theirs: single publish, bellhop / direct} directly."),
     "machine": (
         "Clients, bellhop {bellhop} and RabbitMQ {rabbitmq} share {cpus} processors ({processor}) and one disk "
-        "({file_system}). Each comparison is measured in {pairs} pairs of trials, which alternate between its two "
-        "sides, and the figures are medians. In the first two tables, a ratio divides the medians of the two sides. In "
-        "the other tables, it is the median of the pairs' ratios."),
+        "({file_system}). Each comparison has two sides, such as with and without bellhop. The sides take turns for "
+        "{pairs} pairs of trials, and the figures are the medians of those trials. In the first two tables, a ratio is "
+        "one side's median divided by the other side's median. In the other tables, a ratio is calculated for each "
+        "pair of trials, and the table shows the median of those ratios."),
     "whole-way": table(
-        "body | direct, messages/s | through bellhop | ratio | single pairs",
+        "body | direct, messages/s | through bellhop | ratio | range of the ratio",
         *each("@ | {E1 theirs: @, bellhop / direct} | {E1 ours: @, bellhop / direct} | {E1: @, bellhop / direct} | "
               "{E1 range: @, bellhop / direct}", *SIZES)),
     "floor": (
-        "Small bodies are a little slower because they pass through two more processes. For comparison, two HAProxies "
-        "in the place of the two bellhops reach a ratio of {E1: 1 KiB, HAProxy / direct} at 1 KiB, "
-        "and {E1: 16 KiB, HAProxy / direct} at 16 KiB."),
+        "Small bodies are a little slower through bellhop, because they pass through two more processes. For "
+        "comparison, when the plain TCP proxy HAProxy replaces each bellhop, the ratio is "
+        "{E1: 1 KiB, HAProxy / direct} at 1 KiB, and {E1: 16 KiB, HAProxy / direct} at 16 KiB."),
     "cluster": table(
         "three nodes | direct | through bellhop | ratio",
         *each("the neighbour's wait for a confirm, 99th percentile, ms "
-              "({N1 ours: 99th percentile, alone / direct} when alone) | {N1 theirs: @} | "
+              "({N1 ours: 99th percentile, alone / direct} without large bodies) | {N1 theirs: @} | "
               "{N1 ours: @} | {N1: @}", "99th percentile, bellhop / direct"),
-        *each("1 MiB, messages/s | {N1 theirs: @} | {N1 ours: @} | {N1: @}", "whole way 1 MiB, bellhop / direct")),
+        *each("1 MiB from publisher to consumer, messages/s | "
+              "{N1 theirs: @} | {N1 ours: @} | {N1: @}", "whole way 1 MiB, bellhop / direct")),
     "neighbour": (
         "Large bodies also slow down the broker's other users. In this test, another service, the *neighbour*, "
         "publishes messages of 1 KiB straight to the broker, and waits for each confirm. Meanwhile, "
         "{N1 ours: bodies a second} bodies of 8 MiB a second flow through another queue, either directly or through "
-        "bellhop. Without bellhop, all three nodes must write each of those bodies. The second row is a separate "
-        "measurement of the rate from publisher to consumer."),
+        "bellhop. Without bellhop, each of the cluster's three nodes must write each of those bodies to disk.\n\n"
+        "The table's first row shows how long the neighbour waits, so a lower ratio is better. The second row is a "
+        "separate measurement of throughput on the same cluster, so a higher ratio is better."),
     "each-way": table(
         "rate, relative to direct | publish | consume",
         "1 KiB | {P1: bellhop forwarding / direct} | {P2: bellhop / direct}",
@@ -83,36 +86,38 @@ BLOCKS = {
     "cpu": table(
         "µs per 1 KiB message | bellhop | HAProxy",
         *each("forward a publish | {P4 ours: @} | {P4 theirs: @}", "bellhop forwarding / HAProxy"),
-        "forward a publish, and add a slip | {P4 ours: bellhop stamping slip, id, mode / HAProxy} |",
+        "forward a publish, and add a routing slip | {P4 ours: bellhop stamping slip, id, mode / HAProxy} |",
         "consume | {Q1 theirs: CPU time, with a retry rule / without} |",
         *each("@ by AMQP 1.0 | {A1 ours: @ 1 KiB, CPU, bellhop / HAProxy} | "
               "{A1 theirs: @ 1 KiB, CPU, bellhop / HAProxy}", "publish", "consume"),
         "publish by HTTP† | {P11 ours: CPU time, HTTP / AMQP} |"),
     "features": table(
-        "work | rate | relative to",
-        "consume with `retry`, no failures | {Q1: consume, with a retry rule / without} | no rule",
-        "hop with `track: true` | {Q3: hops of 1 KiB, with track / without} | no tracking",
-        "hop with `traces`, all sampled | {Q5: tracked hops of 1 KiB, with traces / without} | "
-        "tracking alone",
+        "work | relative rate | compared with",
+        "consume with `retry`, no failures | {Q1: consume, with a retry rule / without} | consuming without `retry`",
+        "hop with `track: true` | {Q3: hops of 1 KiB, with track / without} | a hop without `track`",
+        "hop with `traces`, every run sampled | {Q5: tracked hops of 1 KiB, with traces / without} | "
+        "a hop with only `track: true`",
         "hop by `advance: ack` | {Q4: hops of 1 KiB, read / direct} | a direct worker that republishes",
-        "hop by `advance: ack` | {Q4: hops of 1 KiB, read / floor} | a direct worker that also sends a slip's headers",
+        "hop by `advance: ack` | {Q4: hops of 1 KiB, read / floor} | "
+        "a direct worker that also sends a routing slip's headers",
         *each("hop by `advance: ack`, 1 MiB, `payload: @` | {Q4: hops of 1 MiB, @ / direct} | a direct worker",
               "read", "none"),
-        "100 MiB through three steps with `payload` `read`, `none`, `none` | "
+        "100 MiB through three steps, whose `payload` is `read`, `none` and `none` | "
         "{Q2: runs of 100 MiB, read, none, none / change} | three steps with `payload: change`",
         *each("@ 10 MiB with `encrypt`† | {C5: @ 10 MiB, encrypted / plain} | no encryption", "publish", "consume"),
         "publish by HTTP† | {P11: HTTP / AMQP through bellhop} | AMQP through bellhop",
-        "publish to the spool, 256 in flight† | {P10: confirmed from disk, window 256 / direct} | direct publishing",
+        "publish to the spool, 256 publishes in flight† | {P10: confirmed from disk, window 256 / direct} | "
+        "direct publishing",
         "publish to the spool, one at a time | {P10: confirmed one at a time / the disk's flushes} | "
         "the rate at which the disk can flush",
-        "forward from the spool† | {P10: forwarded / direct} | direct publishing"),
+        "forward from the spool to the broker† | {P10: forwarded / direct} | direct publishing"),
     "buckets": table(
-        "work† | store | fetch",
+        "work† | upload | download",
         "40 MiB: time, relative to boto3 | " + " | ".join(
             each("{C3: time to @ 40 MiB, bellhop / boto3}", "store", "fetch")),
-        "40 MiB of JSON with `compress`: time, relative to without | " + " | ".join(
+        "40 MiB of JSON with `compress`: time, relative to uncompressed | " + " | ".join(
             each("{C5: time to @ it, compressed / plain}", "store", "fetch")),
-        "40 MiB of JSON with `compress`: bytes, relative to without | "
+        "40 MiB of JSON with `compress`: bytes stored, relative to uncompressed | "
         "{C5: bytes of 40 MiB of JSON, compressed / plain} |",
         "100 kB each: rate, relative to boto3 with 16 threads | " + " | ".join(
             each("{C4: @ 100 kB, bellhop / boto3, 16 threads}", "store", "fetch"))),
@@ -120,10 +125,11 @@ BLOCKS = {
         "Measured with bellhop {bellhop cloud}, pika over TCP and RabbitMQ {rabbitmq cloud}, on {cpus cloud} "
         "processors ({processor cloud})."),
     "cloud": table(
-        "100 kB, messages/s† | direct | boto3 by hand | bellhop | with `threshold: 1MiB`",
+        "100 kB, messages/s† | direct | boto3 by hand | bellhop | bellhop with `threshold: 1MiB`",
         *(each(title + " | {cloud theirs: @, bellhop / direct} | {cloud ours: @, boto3 / direct} | "
                "{cloud ours: @, bellhop / direct} | {cloud ours: @, below the threshold / direct}", work)[0]
-          for title, work in (("publish, awaiting each confirm", "single publish"), ("`basic.get`", "single fetch"),
+          for title, work in (("publish, awaiting each confirm", "single publish"),
+                              ("receive with `basic.get`", "single fetch"),
                               ("publish without confirms", "burst publish"),
                               ("consume, prefetch 250", "burst fetch")))),
     "memory": table(
