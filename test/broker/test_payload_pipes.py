@@ -107,9 +107,9 @@ def test_peek_fails_without_a_byte_unless_it_has_the_whole_payload(pod):
     assert "no message matches --id other" in error_of("--id other")
     assert "no message matches --match tenant=a" in error_of("--match tenant=a")
     for message_id in ("gone", "damaged"):
-        assert f"{message_id}: its payload cannot be written" in error_of(f"--id {message_id}")
+        assert f"{message_id}: its payload cannot be read" in error_of(f"--id {message_id}")
     pod.put(b"whole", "whole")
-    assert "standard output: No space left" in error_of("--id whole >/dev/full")
+    assert "not written completely: standard output: No space left" in error_of("--id whole >/dev/full")
 
 
 @pytest.mark.parametrize("words", ["-n 2", "--json", "--body", "--summary", "--save kept"])

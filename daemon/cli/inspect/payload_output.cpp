@@ -156,8 +156,10 @@ Result<void> save_payload(const MessageView& message, const FoundObject* object,
 
 Result<void> print_payload(const MessageView& message, const FoundObject* object, ObjectSearch& search) {
   const auto local = fetched(message, object, search);
-  if (!local) return Error{local.error()};
-  return write_payload(message, local.value(), search, STDOUT_FILENO, "standard output");
+  if (!local) return Error{"its payload cannot be read: " + local.error()};
+  const auto written = write_payload(message, local.value(), search, STDOUT_FILENO, "standard output");
+  if (!written) return Error{"its payload was not written completely: " + written.error()};
+  return {};
 }
 
 Result<void> make_save_folder(const std::string& path) {

@@ -136,7 +136,7 @@ int peek_payload(const config::Config& config, VisitOptions visit, ObjectSearch&
   const MessageView view(*found);
   const auto report = claim_report_of(view, search);
   if (const auto printed = print_payload(view, report ? &report->object : nullptr, search); !printed)
-    return fail_with(1, err, view.name(number) + ": its payload cannot be written: " + printed.error());
+    return fail_with(1, err, view.name(number) + ": " + printed.error());
   return 0;
 }
 
