@@ -50,10 +50,10 @@ void add_run(Commands& commands) {
   command.add_flag("--expect-config", *expects_config,
                    "If there is no configuration, exit with 1 instead of 2, as if a file were missing");
   command.footer(
-      "With --broker or --store, bellhop needs no file. It creates the folders, and prints how to\n"
-      "connect. If the broker's URL has a user and a password, every client acts as that user, over AMQP\n"
-      "or HTTP. To set other keys of the store, add them to its URL, as in s3://bucket?region=eu-west-1\n"
-      "or file:///claims?retention=7d.");
+      "With --broker or --store, bellhop needs no configuration file. It then creates the folders that it\n"
+      "needs, and prints how clients can connect. If the broker's URL has a user and a password, every\n"
+      "client acts as that user, over AMQP or HTTP. To set other keys of the store, add them to its URL,\n"
+      "as in s3://bucket?region=eu-west-1 or file:///claims?retention=7d.");
 }
 
 void add_init(Commands& commands) {
@@ -73,9 +73,10 @@ void add_init(Commands& commands) {
   commands.add_settings(command, true);
   commands.add_json_lines(command);
   command.footer(
-      "The store and the socket are placed next to the file. For a file in /etc, they are placed in\n"
-      "/var/lib/bellhop and /run/bellhop. If root runs that and the user bellhop exists, the new folders\n"
-      "belong to that user, and its group may read the file. init never overwrites a file.");
+      "The new configuration puts the store and the socket next to FILE. If FILE is in /etc, the store\n"
+      "goes into /var/lib/bellhop and the socket into /run/bellhop instead. If root writes a file in /etc\n"
+      "and the user `bellhop` exists, the new folders belong to that user, and that user's group may read\n"
+      "FILE. init never overwrites a file.");
 }
 
 void add_doctor(Commands& commands) {
@@ -87,9 +88,9 @@ void add_doctor(Commands& commands) {
   commands.add_settings(command, false);
   add_json(command, *json, "Print one JSON object per line");
   command.footer(
-      "Run doctor as the user that bellhop runs as. It writes test objects to each store, reads them and\n"
-      "removes them. It changes nothing at the broker, but RabbitMQ logs its tests of permissions as\n"
-      "channel errors.\n"
+      "Run doctor as the user that bellhop runs as. doctor writes test objects to each store, reads them\n"
+      "and removes them. It changes nothing at the broker, but its permission tests appear as channel\n"
+      "errors in RabbitMQ's log.\n"
       "\n"
       "Exit codes: 0 no test failed, 1 a test failed, 2 wrong usage or configuration.");
 }
@@ -112,12 +113,13 @@ void add_pipelines(Commands& commands) {
   command.add_flag("--watch", to->watch, "Refresh the output every five seconds");
   add_json(command, to->json);
   command.footer(
-      "The counts come from the broker, so they cover all services, and need no `track: true`. The column\n"
-      "`waiting` does not include the messages that workers hold. The column `retrying` counts the\n"
-      "messages in the step's wait queues. The broker does not count HTTP workers as consumers, so a step\n"
-      "is reported to have no worker only if its queue does not shrink within 2 s. If the bellhop of this\n"
-      "configuration is running, the output also shows the age of the oldest delivery that its workers\n"
-      "have not settled.");
+      "The counts come from the broker, so they cover all services, even without `track: true`. The\n"
+      "column `waiting` does not include the messages that workers have received but not yet\n"
+      "acknowledged. The column `retrying` counts the messages that are waiting for a retry. The broker\n"
+      "does not count HTTP workers as consumers, so a step is reported to have no worker only if its\n"
+      "queue does not shrink within 2 s. If the bellhop of this configuration is running, the output also\n"
+      "shows the age of the oldest delivery that its workers have not yet acknowledged, nacked or\n"
+      "rejected.");
 }
 
 void add_fleet(Commands& commands) {
@@ -161,12 +163,14 @@ void add_fleet(Commands& commands) {
                  "Like --trust, for each queue whose name matches, as with grep -E");
   add_json(command, to->json);
   command.footer(
-      "Run fleet with the publisher's configuration. It changes nothing. It logs in as the user in the\n"
-      "--management URL, or else as the configuration's user, who needs the tag `monitoring`. You can\n"
-      "repeat --exchange, --queue, --trust and --trust-matching.\n"
+      "A claim is the short body that stands for a stored payload. To learn who can read a publisher's\n"
+      "claims, run fleet with that publisher's configuration. fleet changes nothing. It logs in as the\n"
+      "user in the --management URL, or else as the configuration's broker user. The user needs the tag\n"
+      "`monitoring`. You can repeat --exchange, --queue, --trust and --trust-matching.\n"
       "\n"
-      "Exit codes: 0 the consumers of every checked queue can read claims, 1 that is not certain for some\n"
-      "queue, a binding is missing, or the broker cannot be asked, 2 wrong usage or configuration.");
+      "Exit codes: 0 the consumers of every checked queue can read claims, 1 some queue may have a\n"
+      "consumer that cannot read claims, or a binding is missing, or the management API cannot be\n"
+      "queried, 2 wrong usage or configuration.");
 }
 
 void add_stores(Commands& commands) {
@@ -206,9 +210,9 @@ void add_keygen(Commands& commands) {
       ->type_name("");
   commands.add_json_lines(command);
   command.footer(
-      "Use the secret key in encrypt.identities; `age -d -i` can read it too. Use the public key in\n"
-      "encrypt.recipients. keygen prints the public key to standard output, or to standard error if you\n"
-      "give no FILE.");
+      "Put the secret key into the store's encrypt.identities, and the public key into its\n"
+      "encrypt.recipients. The tool age can also use the secret key, with `age -d -i`. keygen prints the\n"
+      "public key to standard output, or to standard error if you give no FILE.");
 }
 
 void add_spool(Commands& commands) {
@@ -236,7 +240,8 @@ void add_spool(Commands& commands) {
       "drop removes messages permanently.\n"
       "export writes each message and its whole payload into files, and removes nothing.\n"
       "\n"
-      "If bellhop is running, the command works through it. Otherwise the command opens the spool itself.\n"
+      "If bellhop is running, the command asks it to do the work. Otherwise the command opens the spool\n"
+      "itself.\n"
       "\n"
       "Exit codes: 0 done, 1 not done, or done only in part, 2 wrong usage or configuration.");
 }
@@ -287,7 +292,7 @@ void add_admin_commands(Commands& commands) {
       [](const AdminClient& client) { return begin_drain(client, std::cout, std::cerr); }));
 
   CLI::App& log_level = commands.add_admin(
-      "log-level", "Change the running bellhop's log level until it exits",
+      "log-level", "Change the running bellhop's log level, until that bellhop exits",
       [to](const AdminClient& client) { return change_log_level(client, to->level, std::cout, std::cerr); });
   log_level.add_option("LEVEL", to->level, "trace, debug, info, warn or error")->required()->type_name("");
   commands.add_json_lines(log_level);

@@ -212,7 +212,9 @@ void print_routes(const config::Config& config, Report& report) {
   for (const config::Route& route : config.routes) {
     report.section("route");
     report.line(quoted(route.name) + " " + describe_match(route) +
-                (all_matched ? " (an earlier route takes them all, so this one is used only by name)" : ""));
+                (all_matched ? " (an earlier route matches every publish, so this route is used only by "
+                               "publishes that name it)"
+                             : ""));
     report.line("  " + describe_target(config, route));
     print_claim_check(config, route.claim_check, report);
     report.line("  " + describe(route.stamp));
@@ -266,13 +268,13 @@ std::string describe_worker_rules(const std::vector<uint32_t>& delays_ms, config
 const char* describe(config::PayloadMode mode) {
   switch (mode) {
     case config::PayloadMode::read:
-      return "the worker reads the payload, and a hop sends it on";
+      return "the worker reads the payload, and the next step gets it unchanged";
     case config::PayloadMode::none:
-      return "the worker gets an empty body, and a hop sends the payload on";
+      return "the worker gets an empty body, and the next step gets the original payload";
     case config::PayloadMode::change:
       break;
   }
-  return "the worker gets the payload, and a hop stores its result";
+  return "the worker gets the payload, and the next step gets the worker's result";
 }
 
 std::string describe(const config::ErrorReply& form) {
@@ -290,7 +292,7 @@ std::string describe(const config::Habits& habits) {
   }
   for (const std::string& exchange : habits.retry_exchanges)
     out += "; its worker retries through " + show_exchange(exchange);
-  if (habits.retries_by_dead_letter) out += "; a reject is its worker's own retry";
+  if (habits.retries_by_dead_letter) out += "; a reject counts as the worker's own retry, not as a failure";
   if (habits.routing_key) out += "; its worker sees the routing key " + quoted(*habits.routing_key);
   if (habits.error_reply.kind != config::ErrorReply::Kind::none)
     out += "; a reply with " + describe(habits.error_reply) + " is an error";
@@ -341,7 +343,7 @@ void print_queues(const config::Config& config, Report& report) {
   report.section("queues");
   for (const auto& [match, words, options] : config.queues) {
     if (!options.has_any()) {
-      report.line(quoted(match) + ": gets no rule, even if a later entry matches it");
+      report.line(quoted(match) + ": gets no retries or other settings, even if a later entry matches it");
       continue;
     }
     const std::vector<uint32_t> delays_ms = options.retry_ms.value_or(std::vector<uint32_t>{});
@@ -370,7 +372,7 @@ void print_pipelines(const config::Config& config, Report& report) {
       report.line("  its runs are tracked in stream 'bellhop.runs', which keeps them for " +
                   config::show_time(config.runs_keep_ms));
     if (pipeline.track && config.traces)
-      report.line(fmt::format("  their spans go to {}; of runs without a traceparent {:g} % are traced",
+      report.line(fmt::format("  their spans go to {}; {:g} % of the runs without a traceparent are traced",
                               config.traces->url, config.traces->sample * 100));
     print_steps(pipeline, config, routing, report);
   }

@@ -165,7 +165,7 @@ class Comparison {
         unseen_bindings_.push_back(
             "queue " + quoted(queue) + " needs a binding to exchange " + quoted(pipeline.name) +
             " with key " + quoted(step) +
-            ", which AMQP cannot see: look with `rabbitmqctl list_bindings`, or set pipelines." +
+            ", but AMQP cannot see bindings: look with `rabbitmqctl list_bindings`, or set pipelines." +
             pipeline.name + ".declare to true");
     }
     return true;
@@ -210,12 +210,13 @@ class Comparison {
       if (is_4 && limit < 0) continue;
       if (kind.value().type != QueueType::quorum || kind.value().has_message_ttl || limit >= INT32_MAX)
         continue;
-      warnings_.push_back(
-          queue_named(name).text() + ": a quorum queue drops a message at its delivery limit, here " +
-          std::to_string(limit) +
-          " unless a policy sets another, and on RabbitMQ 4.3 a dead letter brings its count along. "
-          "A requeue by any tool may then lose it: declare the queue with x-delivery-limit " +
-          std::to_string(INT32_MAX));
+      warnings_.push_back(queue_named(name).text() +
+                          ": a quorum queue drops a message at its delivery limit, here " +
+                          std::to_string(limit) +
+                          " unless a policy sets another limit. On RabbitMQ 4.3, a dead letter also keeps "
+                          "the delivery count from its old queue. So any tool that requeues a message here "
+                          "may lose it: declare the queue with x-delivery-limit " +
+                          std::to_string(INT32_MAX));
       report_.line(warnings_.back());
     }
     return true;
@@ -268,7 +269,7 @@ void advise(const config::Config& config, const Comparison& comparison, const st
   for (const config::QueueRule& rule : config.queues) {
     if (config::has_wildcard(rule.match_words) && rule.options.retry_ms && !rule.options.retry_ms->empty())
       report.line("queues " + quoted(rule.match) +
-                  ": AMQP cannot list them, so their retries were not looked at");
+                  ": AMQP cannot list them, so their wait queues were not checked");
   }
   for (const std::string& binding : comparison.unseen_bindings()) report.line(binding);
   for (const Policy& policy : comparison.policies())
@@ -297,15 +298,15 @@ bool check_broker(const config::Config& config, Report& report) {
   report.line(std::to_string(comparison.same()) + " exchanges and queues as they should be, " +
               std::to_string(comparison.absent()) + " that bellhop will declare, " +
               std::to_string(comparison.faults().size()) + " different or missing" +
-              (is_whole ? "" : "; the rest was not looked at"));
+              (is_whole ? "" : "; the rest was not checked"));
   if (config.broker.is_topology_external) {
     report.line(std::string("bindings cannot be seen over AMQP; ") + import_advice);
   } else if (config.pipelines.empty() && config.queues.empty()) {
     report.line("the file has no pipelines, so there is nothing to compare");
   } else if (!config.pipelines.empty()) {
     report.line(
-        "bindings cannot be seen over AMQP: bellhop makes those of the pipelines that it declares when it "
-        "starts, `rabbitmqctl list_bindings` shows them");
+        "bindings cannot be seen over AMQP, so check them with `rabbitmqctl list_bindings`; when bellhop "
+        "starts, it creates the bindings of the pipelines that it declares");
   }
   advise(config, comparison, connection.vhost(), report);
   if (!connection.url().vhost && config.broker.vhosts.size() != 1) report.line(vhost_policy_advice);

@@ -19,7 +19,7 @@ int check_stores(const config::Source& source, std::ostream& out) {
       report.line(store.name + ": UNAVAILABLE: " + mount.error());
       exit_code = 1;
     } else if (!found) {
-      report.line(store.name + ": is not a remote store, so there is nothing to ask");
+      report.line(store.name + ": is not a remote store, so it is not tested");
     } else if (!*found) {
       report.line(store.name + ": UNAVAILABLE: " + found->error());
       exit_code = 1;

@@ -78,7 +78,8 @@ std::string tracking(const Json& status) {
     out += "queues        not known: " + status.at("depths").at("problem").get<std::string>() + "\n";
   if (const Json depths = status.value("depths", Json::object()); depths.contains("vhosts_in_use"))
     out += fmt::format(
-        "queues        of only {} of {} virtual hosts; `bellhop pipelines --vhost NAME` shows another\n",
+        "queues        shown for only {} of {} virtual hosts; `bellhop pipelines --vhost NAME` shows "
+        "another\n",
         depths.at("vhosts").size(), count(depths.at("vhosts_in_use")));
   if (const Json events = status.value("run_events", Json::object()); events.value("tracked", false))
     out += fmt::format("run events    {} written, {} dropped\n", count(events.at("written")),

@@ -52,7 +52,8 @@ constexpr std::array loss_words{
               "bellhop tap"},
     LossWords{"surplus hop", "hop dropped", "hops", "publish to bellhop.next was",
               "publishes to bellhop.next were", "discarded, because the run had no step left",
-              "a worker must copy the headers of its input, and leave the routing slip unchanged",
+              "a worker must copy the headers of the message that it received, and leave the routing slip "
+              "unchanged",
               "bellhop tap"},
     LossWords{"no_ack delivery", "not delivered", "deliveries", "message", "messages",
               "could be neither delivered to a no_ack consumer nor parked, and got lost",
@@ -60,7 +61,7 @@ constexpr std::array loss_words{
               "bellhop doctor"},
     LossWords{
         "skipped delivery", "not delivered", "deliveries", "message", "messages",
-        "could not be restored, so bellhop skipped that part of the stream",
+        "had no usable payload, so bellhop skipped that part of the stream",
         "restore the payloads, and read the stream again; keep payloads as long as the stream keeps messages",
         "bellhop stores"},
     LossWords{"no_ack session", "not delivered", "deliveries", "connection", "connections",
@@ -104,8 +105,8 @@ class ProblemList {
       if (refused.at("recent") != true) continue;
       const std::string limit = "limits." + text_of(refused, "limit");
       add({"refusing", critical, limit,
-           fmt::format("connections are refused at {}, {} since the start; raise it and reload", limit,
-                       number_of(refused, "count")),
+           fmt::format("connections are refused at {}, {} since the start; raise that limit and reload",
+                       limit, number_of(refused, "count")),
            "bellhop reload"});
     }
     if (const std::string failure = text_of(status, "scratch_problem"); !failure.empty())
@@ -197,8 +198,8 @@ class ProblemList {
                queue, vhost == "/" ? "" : " in vhost " + vhost, text_of(each, "seen")),
            "bellhop check --broker",
            {"add such a policy, and then ignore this warning: " + text_of(each, "policy"),
-            "or let no worker declare the queue, delete it when it is empty, and restart bellhop, which "
-            "declares it again"}});
+            "or stop your workers from declaring the queue, delete the queue when it is empty, and restart "
+            "bellhop, which declares it again"}});
     }
   }
 
@@ -257,7 +258,8 @@ class ProblemList {
       if (each.value("listed", false)) {
         add_step("acked copy", each,
                  "acknowledged after a publish to " + text_of(each, "entry") + " that fits no input",
-                 "if that reported a failure, make the worker nack instead");
+                 "bellhop cannot tell which job that publish belongs to; if it reported a failure, make the "
+                 "worker nack instead");
       } else {
         add_unlisted(each, text_of(each, "entry") + " to fails_to");
       }
@@ -361,8 +363,8 @@ class ProblemList {
               fmt::format("{} rejected at {} without going to a queue that bellhop knows",
                           amount(number_of(loss, "count"), "run was", "runs were"), step),
               loss.value("tracked", false) ? runs_command(loss, "--failed") : "bellhop check --broker",
-              {"the broker drops such a run unless the step's queue has a dead-letter exchange; look behind "
-               "that exchange, or add one by a policy"}});
+              {"the broker drops such a run unless the step's queue has a dead-letter exchange; look in the "
+               "queues that are bound to that exchange, or set a dead-letter exchange with a policy"}});
   }
 
   void add_long_wait(const Json& wait) {
@@ -405,7 +407,7 @@ class ProblemList {
       add({"no worker", critical, queue, has + " and no worker, and its depth does not fall", watch, losses});
     } else if (kind == "no consumer") {
       add({"no worker?", error, queue,
-           has + " and no consumer; HTTP workers may still be taking them, so look again in 5 s", watch,
+           has + " and no consumer; HTTP workers may still be taking messages, so look again in 5 s", watch,
            losses});
     } else if (kind == "removed" && queue.starts_with(config::wait_prefix)) {
       add({"removed", error, queue,

@@ -52,7 +52,7 @@ def test_the_page_has_the_options_of_a_command_and_no_others(command):
 
 def test_an_option_that_excludes_another_keeps_its_value_and_its_explanation():
     found = sections()
-    assert re.search(r"--summary\s+Count all", found["peek"]) and re.search(r"--save DIR\s+Save each", found["peek"])
+    assert re.search(r"--summary\s+Group the", found["peek"]) and re.search(r"--save DIR\s+Save each", found["peek"])
     assert re.search(r"--to \S+\s+Send the messages to", found["replay"])
 
 

@@ -18,7 +18,8 @@ namespace {
 std::string login_fix(const BrokerClient& connection, const config::BrokerUrl& url) {
   const std::string user = connection.user().empty() ? "USER" : shell_word(connection.user());
   if (connection.lacks_mechanism())
-    return "give a user and password, or enable the plugin rabbitmq_auth_mechanism_ssl and EXTERNAL";
+    return "give a user and password, or enable the plugin rabbitmq_auth_mechanism_ssl and the mechanism "
+           "EXTERNAL at the broker";
   if (connection.was_refused_for_now())
     return "raise the connection limit or close connections; if the virtual host is down, `rabbitmqctl "
            "restart_vhost -p " +
@@ -32,7 +33,8 @@ std::string login_fix(const BrokerClient& connection, const config::BrokerUrl& u
     return "correct the user and password, or `rabbitmqctl add_user " + user + "`" +
            (user == "guest" ? "; RabbitMQ accepts the user guest only from localhost" : "");
   return url.transport == config::Transport::tls
-             ? "check that this port speaks AMQP over TLS, and whether it wants broker.tls.cert"
+             ? "check that this port speaks AMQP over TLS, and whether the broker requires a client "
+               "certificate (broker.tls.cert)"
              : "check that this port speaks AMQP (usually 5672); TLS (usually 5671) needs amqps://";
 }
 

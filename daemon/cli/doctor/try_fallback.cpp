@@ -56,8 +56,8 @@ void try_fallback(const config::Config& config, BrokerClient& connection, Findin
     if (const auto limit = parse_size_limit(why.substr(why.find(' ') + 1)))
       return findings.fail(
           check,
-          fmt::format("{} takes bodies up to {}, but inline_fallback sends up to {}: in a store's outage the "
-                      "broker would close the publisher's channel",
+          fmt::format("{} takes bodies up to {}, but inline_fallback sends up to {}: while a store is down, "
+                      "the broker would close the publisher's channel",
                       node, config::show_bytes(*limit), config::show_bytes(largest)),
           "lower claim_check.inline_fallback, also in routes, or raise max_message_size at the broker");
     // RabbitMQ checks the size before the permission.

@@ -197,8 +197,10 @@ bool try_named(const config::Config& config, BrokerClient& connection, const std
   if (!unwritable.empty())
     findings.fail(check, place + "the user may not publish to " + config::listed(unwritable), widen("WRITE"));
   if (!unreadable.empty())
-    findings.fail(check, place + "the user may not consume from " + config::listed(unreadable),
-                  widen("READ") + " if this service consumes them; else say in `role` what it does");
+    findings.fail(
+        check, place + "the user may not consume from " + config::listed(unreadable),
+        widen("READ") +
+            " if this service consumes from those queues; otherwise say in `role` what the service does");
   if (!untried.empty())
     findings.skip(check, place + "the permission to consume from " + config::listed(untried) +
                              " cannot be tested without taking a message");
@@ -216,8 +218,10 @@ bool try_named(const config::Config& config, BrokerClient& connection, const std
                       ", so a run that its worker rejects may be lost",
                   widen("CONFIGURE and WRITE"));
   if (!may_read_runs)
-    findings.warn(check, place + "the user may not read bellhop.runs, so `runs` and the page show no runs",
-                  widen("READ"));
+    findings.warn(
+        check,
+        place + "the user may not read bellhop.runs, so `bellhop runs` and the status page show no runs",
+        widen("READ"));
   if (!refused.empty())
     findings.fail(check, place + "the user may not declare " + config::listed(refused),
                   widen("all three patterns"));
@@ -275,7 +279,8 @@ void try_permissions(const config::Config& config, BrokerClient& connection, Fin
     policies.push_back("AMQP cannot see policies, and " + policy.purpose + ": " +
                        policy_command(is_vhost_open ? "VHOST" : connection.vhost(), policy));
   findings.skip_all(
-      "policy", "AMQP cannot see policies; `bellhop check --broker` prints those to apply before production",
+      "policy",
+      "AMQP cannot see policies; `bellhop check --broker` prints the policies to apply before production",
       policies);
 }
 

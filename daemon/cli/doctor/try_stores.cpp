@@ -237,8 +237,9 @@ void report_store(const config::Store& store, const StoreFaults& faults, bool is
   // A running bellhop has marked its directory, so then an empty one has lost its mount.
   if (faults.is_empty_directory && !is_running)
     return findings.ok(
-        "store", name + "was written, read and cleaned up; " + directory +
-                     " is empty, and the next start marks it as the store. If it is a mount, mount it first");
+        "store",
+        name + "was written, read and cleaned up; " + directory +
+            " is empty, and the next start marks it as the store. If a volume belongs there, mount it first");
   if (!faults.look.empty()) {
     findings.warn(
         "store", name + "was written and read, but the check that followed has failed: " + faults.look,

@@ -22,7 +22,8 @@ void try_traces(const config::Traces& traces, Findings& findings) {
   loop.stop([&request] { request.reset(); });
   if (receipt.kind == SpanReceipt::Kind::taken) return findings.ok("traces", traces.url + " takes spans");
   findings.fail("traces", traces.url + ": " + receipt.problem,
-                "give `traces` a receiver of OTLP over HTTP, not gRPC, and the headers that it asks for");
+                "point `traces` at a collector that accepts OTLP over HTTP, not gRPC, and set the headers "
+                "that the collector requires");
 }
 
 }  // namespace bellhop

@@ -18,26 +18,28 @@ namespace bellhop {
 namespace {
 
 constexpr const char* peek_footer =
-    "peek shows the first messages of a queue. For each, it shows why the message was parked or\n"
-    "dead-lettered, its routing slip with the current step in [brackets], its claim, its properties and\n"
-    "its headers. The messages stay in the queue, in their order, but are marked as redelivered. A\n"
-    "stream is read from --offset, and is not changed.\n"
+    "peek shows the first messages of a queue. For each message, it shows why the message was parked or\n"
+    "dead-lettered, and its properties and headers. It also shows the routing slip, with the current\n"
+    "step in [brackets], and the claim, which names the stored payload. The messages stay in the queue,\n"
+    "in their order, but are marked as redelivered. A stream is read from --offset, and is not changed.\n"
     "\n"
-    "--payload writes the payload of the first selected message, byte for byte, and fails if there is\n"
-    "none.\n"
+    "--payload writes the payload of the first selected message, byte for byte. It fails if no message\n"
+    "is selected.\n"
     "\n"
-    "A quorum queue drops a message that is returned more often than its delivery limit allows. Before\n"
-    "RabbitMQ 4.3, each peek counts as a return. So if a message may be at its limit, peek replaces it\n"
-    "with a copy at the end of the queue. peek stops if a message is near its limit, or if it has no\n"
-    "permission to write such a copy. --force makes it continue.\n"
+    "To show a message, peek fetches it and then requeues it. A quorum queue drops a message that is\n"
+    "requeued more often than its delivery limit allows, and before RabbitMQ 4.3 each peek counts\n"
+    "towards that limit. So if a requeue might drop a message, peek replaces the message with a copy at\n"
+    "the end of the queue. peek stops if it can see that a message is near the limit, or if the user\n"
+    "may not publish such a copy. --force makes peek continue.\n"
     "\n"
-    "A quorum queue with delayed retry (RabbitMQ 4.3) hides a returned message until its delay is over.\n"
+    "A quorum queue with delayed retry (RabbitMQ 4.3) hides a requeued message until its delay is over.\n"
     "So peek reads such a queue only with --force. If a policy sets the delay, peek cannot know that\n"
     "beforehand, and reports afterwards that messages did not come back. A message that is waiting for\n"
     "such a retry is never shown.\n"
     "\n"
-    "If the queue has consumers, a search or a summary may miss the messages that they hold. peek then\n"
-    "says so, and --json has `incomplete`.\n"
+    "If the queue has consumers, a search or a summary may miss the messages that those consumers have\n"
+    "received but not yet acknowledged. peek then warns you, and `incomplete` is true in the output of\n"
+    "--json.\n"
     "\n"
     "Exit codes: 0 done (also for an empty queue), 1 the queue cannot be read, or something cannot be\n"
     "shown or saved, 2 wrong usage or configuration.";
@@ -46,7 +48,7 @@ constexpr const char* where_footer =
     "For each payload, `where` shows its store, location, size and age, whether its checksum is right,\n"
     "and how long it will still be kept. It looks for a KEY in every store of the configuration. With\n"
     "--queue, it reads the first messages of that queue as `bellhop peek` does, and looks for each\n"
-    "claim until a store has it. It changes nothing in the stores.\n"
+    "payload in one store after another, until it finds the payload. It changes nothing in the stores.\n"
     "\n"
     "Exit codes: 0 every payload exists and is intact, 1 a payload is missing or damaged, or a store or\n"
     "the queue cannot be read, 2 wrong usage or configuration.";
@@ -55,64 +57,73 @@ constexpr const char* replay_footer =
     "Fix the cause first: mount the store, restore the payload under its key, or repair the worker.\n"
     "Then try the command with --dry-run.\n"
     "\n"
-    "Each message goes back only to the queue in which it failed, with its original routing key. For\n"
-    "that, replay declares the fanout exchange bellhop.return.QUEUE. If it has no permission to do so,\n"
-    "it warns, and publishes with the queue's name as the routing key. replay finds the queue from the\n"
-    "name before .parked or .dlq, from x-death, or from the routing slip. If the queue is not certain,\n"
-    "the message stays where it is, and you must name the queue with --to.\n"
+    "Each message goes back only to the queue in which it failed, with its original routing key. To\n"
+    "keep that key, replay publishes through the fanout exchange bellhop.return.QUEUE, which it\n"
+    "declares. If the user has no permission for that exchange, replay warns, and publishes with the\n"
+    "queue's name as the routing key. replay learns the original queue from the name before .parked or\n"
+    ".dlq, from the header x-death, or from the routing slip. If that queue is not certain, the message\n"
+    "stays where it is, and you must name the queue with --to.\n"
     "\n"
-    "The body is not changed, so a claim stays a claim. replay restores the properties that parking\n"
-    "changed: expiration, CC, BCC and user-id. It removes x-death and x-acemq-error, and sets\n"
-    "x-acemq-attempt to 1. It adds acemq-replayed-from, acemq-replayed-at and acemq-replay-count. If\n"
-    "--to names another destination, CC and BCC send their copies again, unless you give --without-cc.\n"
+    "Without --body, the body is not changed, so a message whose payload is in a store still refers to\n"
+    "that payload. replay restores the properties that parking changed: expiration, CC, BCC and\n"
+    "user-id. It removes the headers x-death and x-acemq-error, and sets x-acemq-attempt to 1. It adds\n"
+    "acemq-replayed-from, acemq-replayed-at and acemq-replay-count. If --to names another destination,\n"
+    "the broker also routes the message by its CC and BCC headers again, unless you give --without-cc.\n"
     "\n"
-    "Retries start again with the first delay. A run in PIPELINE.failed has been undone, and its\n"
-    "payload may differ from the original one. So you must choose its step with --step. The run then\n"
-    "starts again at that step, with a new run id.\n"
+    "A replayed message gets all its retries again, beginning with the first delay.\n"
+    "\n"
+    "A run in PIPELINE.failed has been undone. Its message has the payload that the failed step\n"
+    "received, which may not suit the first step. So you must say with --step where the run starts\n"
+    "again. The restarted run gets a new run id.\n"
     "\n"
     "With --from, replay reads the messages from a folder that `discard --save` wrote, and treats them\n"
-    "as if they were still in their queue. You then need QUEUE only if the files name no queue, or\n"
-    "several. A payload that is no longer in its store is stored again. Once a message is sent, its\n"
-    "file NNNN.json is renamed to NNNN.json.replayed.\n"
+    "as if they were still in their queue. You then have to give QUEUE only if the files name no queue,\n"
+    "or more than one. A payload that is no longer in its store is stored again. Once a message is\n"
+    "sent, its file NNNN.json is renamed to NNNN.json.replayed.\n"
     "\n"
     "No message is lost, because replay removes a message only after the broker has confirmed it at its\n"
-    "destination. A message stays, and is listed, if no queue accepts it or no store has its payload.\n"
-    "replay takes at most as many messages as the queue had at the start. If replay is killed or loses\n"
-    "the broker, run it again. Up to 256 messages that had just been sent then arrive twice, with the\n"
-    "same message-id.\n"
+    "destination. If no queue accepts a message, or no store has its payload, replay lists the message\n"
+    "and leaves it where it is. replay takes at most as many messages as the queue had at the start. If\n"
+    "replay is killed or loses the broker, run it again. Up to 256 messages that had just been sent\n"
+    "then arrive twice, with the same message-id.\n"
     "\n"
-    "Exit codes: 0 every selected message was sent back, 1 a message stays or something went wrong, 2\n"
-    "wrong usage or configuration.";
+    "Exit codes: 0 every selected message was sent back, 1 a selected message was not sent or something\n"
+    "else went wrong, 2 wrong usage or configuration.";
 
 constexpr const char* discard_footer =
     "Select messages with --reason, --group, --id, --older-than or --match, or give --all. On a\n"
-    "terminal, discard shows the selection and asks before it removes anything. Elsewhere it needs\n"
-    "--yes.\n"
+    "terminal, discard shows the selection and asks before it removes anything. Without a terminal, you\n"
+    "must give --yes.\n"
     "\n"
-    "The other messages stay, and discard reads them as `bellhop peek` does. The payloads of discarded\n"
-    "messages stay in their store until its retention removes them. With --save, a message is removed\n"
-    "only after it and its payload have been written to disk. With --all --yes, no message has to be\n"
-    "put back, so the command works without write permission, and during a broker's alarm.\n"
+    "The messages that are not selected stay in the queue, but discard has to fetch and requeue them,\n"
+    "as `bellhop peek` does. The payloads of discarded messages stay in their store until its retention\n"
+    "removes them. With --save, a message is removed only after it and its payload have been written to\n"
+    "disk. With --all --yes, no message has to be requeued, so the command also works for a user\n"
+    "without write permission, and during a broker alarm.\n"
     "\n"
-    "Exit codes: 0 every selected message was removed, 1 a selected message stays, no message has that\n"
-    "reason, group or id, or something went wrong, 2 wrong usage or configuration.";
+    "Exit codes: 0 every selected message was removed, 1 a selected message was not removed, or no\n"
+    "message has the given reason, group or id, or something else went wrong, 2 wrong usage or\n"
+    "configuration.";
 
 constexpr const char* runs_footer =
     "Pipelines with `track: true` record their runs in the stream bellhop.runs, which this command\n"
-    "reads. Without an ID, it lists the runs, with the latest last. With an ID, it draws that run's\n"
-    "timeline: each step's waiting time (dots), working time (hashes) and attempts. It then says where\n"
-    "the run is now, and which command to use next.\n"
+    "reads. A run is one message's way through a pipeline. Without an ID, the command lists the runs,\n"
+    "with the latest at the bottom. With an ID, it draws that run's timeline, which shows each step's\n"
+    "waiting time (as dots), working time (as hashes) and attempts. It then says where the run is now,\n"
+    "and which command to use next.\n"
     "\n"
     "A run that has passed its last step is shown as `incomplete` instead of `finished` if its history\n"
     "has a gap. A run is shown as `ended` if a worker acknowledged it without sending it to the next\n"
-    "step. The stream has no index, so use --since to read a long one faster.\n"
+    "step. The stream has no index, so use --since to speed up the command if the stream is long.\n"
     "\n"
-    "If the run of an ID seems to be waiting, the command first searches the step's .dlq and .parked.\n"
-    "That marks their messages as redelivered. It changes nothing else.\n"
+    "If you give an ID and that run seems to be waiting at a step, the broker may have dead-lettered it\n"
+    "unnoticed. So the command first searches the step's .dlq and .parked queues. The search marks\n"
+    "their messages as redelivered. In a quorum queue, it may replace a message with a copy, as\n"
+    "`bellhop peek` does.\n"
     "\n"
     "Exit codes: 0 done, 1 the stream cannot be read or has no such run, 2 wrong usage or\n"
-    "configuration. With --expect-failure, the code is also 1 if the run passes the step, stops\n"
-    "elsewhere, never starts or takes too long.";
+    "configuration. With --expect-failure, the code is also 1 if the run succeeds at that step, stops\n"
+    "somewhere else, never starts or takes longer than --timeout.";
 
 std::ostream* terminal_for_progress() {
   return ::isatty(2) == 1 ? &std::cerr : nullptr;
@@ -146,9 +157,9 @@ void add_visit(CLI::App& command, VisitOptions& visit) {
   add_limit(command, visit.count, "Stop after N messages", 1000000);
   command.add_option("--vhost", visit.vhost, "Use this virtual host instead of the configured one")
       ->type_name("NAME");
-  command.add_flag(
-      "--force", visit.force,
-      "Continue even if a message is near its queue's delivery limit, cannot be copied, or would be delayed");
+  command.add_flag("--force", visit.force,
+                   "Read a quorum queue even if a message is near the delivery limit, cannot be replaced "
+                   "with a copy, or would be delayed by a requeue");
 }
 
 void add_offset(CLI::App& command, VisitOptions& visit) {
@@ -176,11 +187,14 @@ void add_peek(Commands& commands) {
       ->type_name("DIR");
   command
       .add_flag("--summary", to->summary,
-                "Count all messages by reason, and print the flag that selects each group")
+                "Group the messages by their reason for failing, and print each group's size and the option "
+                "that selects it")
       ->excludes("--limit")
       ->excludes("--body")
       ->excludes("--save");
-  command.add_flag("--payload", to->payload, "Write only one message's whole payload to standard output")
+  command
+      .add_flag("--payload", to->payload,
+                "Write the first selected message's whole payload to standard output, and print nothing else")
       ->excludes("--limit")
       ->excludes("--body")
       ->excludes("--save")
@@ -248,13 +262,15 @@ void add_runs(Commands& commands) {
   command.add_flag("--failed", to->failed,
                    "Only runs that are dead-lettered, parked, rejected, undone or being undone");
   command.add_flag("--ended", to->ended,
-                   "Only runs that a worker has ended early, by acknowledging without a hop");
+                   "Only runs that a worker has ended early, by acknowledging without publishing a result");
   command
       .add_option("--stuck", to->stuck,
-                  "Only runs that have been due at a step for at least this time, such as 10m")
+                  "Only runs that have been stuck at a step for at least this time, such as 10m; a retry's "
+                  "delay does not count")
       ->type_name("TIME");
-  command.add_flag("--follow", to->follow,
-                   "Keep printing runs as they change; with an ID, until that run stops");
+  command.add_flag(
+      "--follow", to->follow,
+      "Keep printing runs as they change; with an ID, exit when that run is no longer in progress");
   add_optional(command, "--expect-failure", to->expected_failure, "STEP",
                "Exit with 0 only if the run fails permanently at this step")
       ->needs("--follow");
@@ -285,7 +301,8 @@ void add_replay(Commands& commands) {
       .add_option("--to", to->to,
                   "Send the messages to this exchange and routing key instead; write /QUEUE for a queue")
       ->type_name("EXCHANGE/KEY");
-  command.add_option("--step", to->step, "For PIPELINE.failed: start each run again at this step")
+  command
+      .add_option("--step", to->step, "If QUEUE is PIPELINE.failed, start each undone run again at this step")
       ->excludes("--to")
       ->type_name("NAME");
   add_limit(command, to->limit, "Stop after N messages");
@@ -296,11 +313,12 @@ void add_replay(Commands& commands) {
       ->type_name("NAME=VALUE");
   command.add_option("--rate", to->rate, "Send at most N messages per second")->type_name("N/s");
   command.add_flag("--dry-run", to->dry_run, "Show where each message would go, and send nothing");
+  command.add_flag("--force", to->force,
+                   "Read a quorum queue even if replay cannot protect its messages from the delivery limit "
+                   "by copying them");
   command.add_flag(
-      "--force", to->force,
-      "Continue even if the source is a quorum queue to which no copy of a message can be written");
-  command.add_flag("--without-cc", to->without_cc,
-                   "Do not send CC and BCC copies; keep those headers as bellhop-cc and bellhop-bcc");
+      "--without-cc", to->without_cc,
+      "Do not let the broker route by the headers CC and BCC; keep them as bellhop-cc and bellhop-bcc");
   command.add_option("--vhost", to->vhost, "Use this virtual host instead of the configured one")
       ->type_name("NAME");
   add_json(command, to->json);

@@ -23,9 +23,11 @@ struct FileArguments {
     command.add_option("FILE", file, "The YAML configuration: a file, a pipe, or - for standard input")
         ->type_name("");
     command.add_flag("--no-secrets", leniency.no_secrets,
-                     "Allow missing variables and secret files, and do not check this host's folders");
-    command.add_flag("--shared", leniency.is_shared,
-                     "Check a shared file, which other files include, by itself");
+                     "Accept a file whose environment variables or secret files are missing here, and do not "
+                     "check this host's folders");
+    command.add_flag(
+        "--shared", leniency.is_shared,
+        "Treat FILE as a shared file, which other configurations include, and not as a whole configuration");
   }
 
   // Nothing: it cannot be read, and that was said.
@@ -156,8 +158,8 @@ void add_check(Commands& commands) {
       });
   to->add_to(command);
   command.add_flag("--strict", to->options.is_strict,
-                   "Exit with 1 if there is a warning, or if --against finds that runs could be stranded or "
-                   "that the topology must be imported again");
+                   "Exit with 1 if there is a warning, or if --against finds that the change endangers runs "
+                   "in flight or needs a new import of the topology");
   command.add_option("--tests", to->tests, "Run the route tests in this file, and exit with 1 if one fails")
       ->type_name("FILE")
       ->allow_extra_args(false);
@@ -166,7 +168,7 @@ void add_check(Commands& commands) {
   command.add_flag("--graph", to->options.as_graph, "Print routes and pipelines as a Mermaid diagram");
   command.add_flag("--broker", to->options.at_broker,
                    "Also compare the pipelines with the broker's queues and exchanges, without changing "
-                   "them. Exit with 1 if they differ, or the broker cannot be asked");
+                   "them. Exit with 1 if they differ, or if bellhop cannot reach the broker or log in");
   command.add_flag("--stores", to->at_stores,
                    "Also test each bucket with a small object, and compare its lifecycle rules with the "
                    "store's retention. Exit with 1 if a store cannot be used");
@@ -196,7 +198,8 @@ void add_topology(Commands& commands) {
   add_optional(command, "--cluster", to->options.cluster, "NAME",
                "The RabbitmqCluster that the operator's resources refer to, as NAME or NAMESPACE/NAME");
   command.add_flag("--permissions", to->options.permissions,
-                   "Instead, print the permission patterns that bellhop needs for the file's role");
+                   "Do not print the topology, but the permission patterns that the broker user needs for "
+                   "the file's `role`");
   add_json(command, to->options.json);
   command.footer("topology needs no broker, and prints no secrets.");
 }
@@ -216,7 +219,7 @@ void add_explain(Commands& commands) {
       });
   to->add_to(command);
   add_optional(command, "--queue", to->publish.queue, "QUEUE",
-               "Explain a publish to this queue, and show the queue's rule");
+               "Explain a publish to this queue, and show the queue's settings, such as its retries");
   add_optional(command, "--exchange", to->publish.exchange, "EXCHANGE", "Explain a publish to this exchange");
   add_optional(command, "--key,--routing-key", to->key, "KEY", "The routing key for the exchange");
   add_optional(command, "--route", to->publish.route, "ROUTE",

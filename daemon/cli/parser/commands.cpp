@@ -19,9 +19,9 @@ namespace {
 
 constexpr const char* general_footer =
     "The configuration is the first of these that exists: --config FILE, the file that BELLHOP_CONFIG\n"
-    "names, /etc/bellhop/bellhop.yaml, and the YAML text in BELLHOP_CONFIG_YAML. Without any of them,\n"
-    "bellhop uses BELLHOP_BROKER, BELLHOP_STORE and BELLHOP_LISTEN. docs/configuration.md describes the\n"
-    "file.\n"
+    "names, /etc/bellhop/bellhop.yaml, and the YAML text in BELLHOP_CONFIG_YAML. If none of these\n"
+    "exists, bellhop takes its settings from the variables BELLHOP_BROKER, BELLHOP_STORE and\n"
+    "BELLHOP_LISTEN. docs/configuration.md describes the configuration file.\n"
     "\n"
     "Exit codes: 0 success, 1 failure, 2 wrong usage or configuration.";
 

@@ -118,7 +118,7 @@ route         'audit' matches every publish
                 goes to the client's exchange, key 'all'
                 no body is offloaded, each is sent unchanged; a body that already looks like a claim is passed on as it is
                 delivery mode persistent when unset, message id filled in when unset
-route         'late' matches every publish (an earlier route takes them all, so this one is used only by name)
+route         'late' matches every publish (an earlier route matches every publish, so this route is used only by publishes that name it)
                 goes to exchange 'late', the client's key
                 bodies of 64.0 KiB and more go to store 'claims', smaller ones get bellhop's frame prefix; a body that only looks like a claim is escaped
                 delivery mode persistent when unset, message id filled in when unset
@@ -209,13 +209,13 @@ broker: { url: amqp://localhost }
 pipelines: { p: { retry: [1s, 1m], steps: [{ name: a, payload: none, undo: true }, b] } }
 queues: [{ match: "m.*", payload: read }, { match: quiet }]
 )");
-  for (const char* line :
-       {"  step    queue     advance  payload  retries  then\n",
-        "  a       p.a       publish  none     1s, 1m   p.a.dlq\n",
-        "  b       p.b       publish  change   1s, 1m   undo a, then p.failed\n",
-        "  a.undo  p.a.undo  publish  none     1s, 1m   p.a.undo.dlq\n",
-        "queues        'm.*': the worker reads the payload, and a hop sends it on; no retries\n",
-        "'quiet': gets no rule, even if a later entry matches it\n"})
+  for (const char* line : {"  step    queue     advance  payload  retries  then\n",
+                           "  a       p.a       publish  none     1s, 1m   p.a.dlq\n",
+                           "  b       p.b       publish  change   1s, 1m   undo a, then p.failed\n",
+                           "  a.undo  p.a.undo  publish  none     1s, 1m   p.a.undo.dlq\n",
+                           "queues        'm.*': the worker reads the payload, and the next step gets it "
+                           "unchanged; no retries\n",
+                           "'quiet': gets no retries or other settings, even if a later entry matches it\n"})
     CHECK(result.out.find(line) != std::string::npos);
 }
 
