@@ -33,7 +33,7 @@ KERNEL_ARGUMENTS = ("root=/dev/vda rw console=ttyS0 quiet panic=-1 net.ifnames=0
 
 
 class Guest:
-    def __init__(self, outside=None, cpus=1, memory="2G", ports=64):
+    def __init__(self, outside=None, memory="2G", ports=64):
         files = boot_files()
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="bellhop-guest-"))
         for name in ("boot", "agent.py"):
@@ -42,7 +42,7 @@ class Guest:
         with open(self.folder / "console", "w") as console:
             self.process = subprocess.Popen([
                 "setpriv", "--pdeathsig=KILL", "qemu-system-x86_64", "-nodefaults", "-no-reboot", "-display", "none",
-                "-serial", "stdio", "-machine", "q35,accel=tcg", "-cpu", "Nehalem", "-smp", str(cpus), "-m", memory,
+                "-serial", "stdio", "-machine", "q35,accel=tcg", "-cpu", "Nehalem", "-smp", "1", "-m", memory,
                 "-kernel", files / "kernel", "-initrd", files / "initrd", "-append", KERNEL_ARGUMENTS,
                 "-drive", f"file={files}/disk,format=raw,if=virtio,snapshot=on", "-nic", self._network(outside or {}),
                 "-virtfs", f"local,path={self.folder},mount_tag=share,security_model=none,readonly=on",

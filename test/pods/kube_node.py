@@ -118,7 +118,7 @@ def node(server, own_rabbit, further_ports, image_names):
     if missing := [name for name in ("kubelet", "kube-scheduler", "kube-controller-manager") if not shutil.which(name)]:
         pytest.skip(f"not on the PATH beside kube-apiserver: {', '.join(missing)}")
     image = built_image.archive()
-    with Guest(outside={6443: server.port, 5672: own_rabbit.port, **further_ports}, cpus=2, memory="4G") as guest:
+    with Guest(outside={6443: server.port, 5672: own_rabbit.port, **further_ports}, memory="4G") as guest:
         made = KubeNode(server, guest, image_names)
         made.load(image)
         made.ctr(f"images tag docker.io/library/{built_image.NAME} docker.io/library/bellhop:{built_image.VERSION}")
