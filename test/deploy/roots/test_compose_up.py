@@ -85,6 +85,9 @@ class Stack:
 @pytest.fixture(scope="module")
 def stack(archive):
     with Engine(own_network=True) as engine:
+        # With Debian 12's netavark, a new container can change the bridge's MAC address. Unless the kernel announces
+        # the change, the other containers cannot reach the name server on that bridge for most of a minute.
+        engine.run(["sh", "-c", "echo 1 >/proc/sys/net/ipv4/conf/all/arp_notify"])
         tar = engine.folder / "debian.tar"
         stand_in(tar)
         engine.podman("import", "-q", tar, "docker.io/library/python:3.11-slim")
