@@ -15,6 +15,15 @@ namespace {
 constexpr uint32_t small_reads_before_shrink = 64;
 constexpr uint64_t busy_bytes_min = 8 * 1024;  // less touches too few pages to be worth freeing
 
+// The close of a TLS socket offers the kernel once more what is encrypted already. This does so before the
+// outbox is discarded, so that those frames do not count as unsent.
+void send_encrypted(Socket& socket, UnsentFrames* unsent) {
+  if (unsent == nullptr || !socket.has_unsent()) return;
+  Outbox nothing;
+  nothing.report_to(unsent);
+  socket.send(nothing);
+}
+
 }  // namespace
 
 Link::Link(FileDescriptor fd, LinkOwner& owner, std::unique_ptr<TlsStream> tls, Bytes received)
@@ -46,8 +55,20 @@ void Link::close() {
   if (is_closed()) return;
   closed_ = true;
   watched_ = false;
-  outbox_.clear();
+  if (!ended_ && write_error_.empty()) send_encrypted(*socket_, unsent_.get());
+  outbox_.discard();
   socket_->close(!write_error_.empty());
+}
+
+void Link::keep_unsent(UnsentFrames::FrameBytes frame_bytes) {
+  unsent_ = std::make_unique<UnsentFrames>(frame_bytes);
+  outbox_.report_to(unsent_.get());
+}
+
+std::vector<Buffer> Link::take_unsent() {
+  BELLHOP_ASSERT(is_closed() && unsent_ != nullptr, "only a closed link knows what it has not sent");
+  outbox_.discard();
+  return unsent_->take();
 }
 
 // --- in ---
@@ -75,6 +96,7 @@ void Link::release_idle() {
   socket_->release_idle();
   give_back_pages(outbox_.tail().data(), outbox_.tail().capacity());
   outbox_ = Outbox();
+  outbox_.report_to(unsent_.get());
   give_back_pages(buffer_.get(), capacity_);
   buffer_.reset();
   wide_ = {};
@@ -216,7 +238,8 @@ void Link::drain_then_end(const bool& is_gone) {
 
 void Link::end(std::string reason) {
   ended_ = true;
-  outbox_.clear();
+  if (write_error_.empty()) send_encrypted(*socket_, unsent_.get());
+  outbox_.discard();
   update_poll();
   owner_.on_end(*this, std::move(reason));  // may destroy us
 }
@@ -236,7 +259,7 @@ bool Link::has_unsent() const {
 
 void Link::flush() {
   if (is_closed() || ended_ || !write_error_.empty()) {
-    outbox_.clear();
+    outbox_.discard();
     return;
   }
   if (!has_unsent()) return;

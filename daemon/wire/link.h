@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "daemon/base/quota.h"
 #include "daemon/log/assert.h"
@@ -20,6 +21,7 @@
 #include "daemon/wire/outbox.h"
 #include "daemon/wire/socket.h"
 #include "daemon/wire/tls_stream.h"
+#include "daemon/wire/unsent_frames.h"
 #include "proto/bytes.h"
 #include "proto/result.h"
 
@@ -114,6 +116,11 @@ class Link final : private SocketWatcher {
 
   // Stops everything and drops pending bytes. No callback comes afterwards.
   void close();
+  // From here on the link remembers the frames that it drops. Precondition: each flush finds whole frames.
+  void keep_unsent(UnsentFrames::FrameBytes frame_bytes);
+  // The starts of the frames that the kernel has not taken whole, each only once. Preconditions: is_closed(),
+  // and keep_unsent() was called.
+  std::vector<Buffer> take_unsent();
   bool is_closed() const { return closed_; }
   bool has_ended() const { return ended_; }  // on_end has come
   // For its options and its state, also after close(). Bytes go through the link.
@@ -167,7 +174,8 @@ class Link final : private SocketWatcher {
   uint64_t moved_bytes_ = 0;  // in and out, since release_idle()
   bool was_busy_ = false;     // since its buffers were last freed
   Quota* wide_quota_ = nullptr;
-  QuotaShare wide_, ahead_;  // for the buffer; at most one is held
+  QuotaShare wide_, ahead_;               // for the buffer; at most one is held
+  std::unique_ptr<UnsentFrames> unsent_;  // null without keep_unsent()
   Outbox outbox_;
   uint64_t last_read_ms_ = 0, last_written_ms_ = 0;
 };

@@ -7,6 +7,8 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "daemon/wire/unsent_frames.h"
+
 namespace bellhop {
 namespace {
 
@@ -16,6 +18,23 @@ constexpr size_t kept_bytes_max = 512 * 1024;    // more capacity than this is g
 constexpr size_t compact_bytes_min = 64 * 1024;  // a smaller sent prefix is not worth moving the rest for
 
 }  // namespace
+
+Outbox::Reader::Reader(Outbox& outbox)
+    : outbox_(outbox), segment_(outbox.first_), left_bytes_(outbox.pending()) {
+  outbox.record_open();
+}
+
+Bytes Outbox::Reader::front() const {
+  return outbox_.bytes_of(outbox_.segments_[segment_]).subspan(offset_);
+}
+
+void Outbox::Reader::skip(size_t count) {
+  left_bytes_ -= count;
+  offset_ += count;
+  if (offset_ != outbox_.segments_[segment_].size) return;
+  ++segment_;
+  offset_ = 0;
+}
 
 void Outbox::record_open() {
   if (owned_.size() == recorded_) return;
@@ -90,12 +109,13 @@ ssize_t Outbox::flush(int fd) {
       if (errno == EINTR) continue;
       if (errno == EAGAIN || errno == EWOULDBLOCK) break;
       const int reason = errno;
-      clear();
+      discard();
       errno = reason;
       return -1;
     }
     total += static_cast<size_t>(sent);
-    drop_sent(static_cast<size_t>(sent));
+    drop_taken(static_cast<size_t>(sent));
+    if (segments_bytes_ == 0) return static_cast<ssize_t>(total);
     if (static_cast<size_t>(sent) < wanted) break;
   }
   own();
@@ -104,8 +124,36 @@ ssize_t Outbox::flush(int fd) {
 
 Bytes Outbox::front() {
   record_open();
-  const Segment& segment = segments_[first_];
-  return {segment.elsewhere != nullptr ? segment.elsewhere : owned_.data() + segment.offset, segment.size};
+  return bytes_of(segments_[first_]);
+}
+
+void Outbox::drop_taken(size_t count, size_t unsent_bytes) {
+  if (count != 0 && count == pending() && unsent_bytes == 0) {
+    if (unsent_ != nullptr) unsent_->clear();
+    return clear();
+  }
+  record_open();
+  if (unsent_ != nullptr) {
+    report_front(count, count - std::min(count, unsent_bytes));
+    unsent_->forget_sent(unsent_bytes);
+  }
+  drop_front(count);
+}
+
+// Of the first `count` bytes, the kernel has `sent_bytes`.
+void Outbox::report_front(size_t count, size_t sent_bytes) const {
+  for (size_t i = first_; count > 0; ++i) {
+    const Bytes piece = bytes_of(segments_[i]).first(std::min(count, segments_[i].size));
+    const size_t sent_part = std::min(sent_bytes, piece.size());
+    if (segments_[i].is_held) {
+      unsent_->add_unreadable(piece.size());
+    } else {
+      unsent_->add_sent(piece.first(sent_part));
+      unsent_->add(piece.subspan(sent_part));
+    }
+    count -= piece.size();
+    sent_bytes -= sent_part;
+  }
 }
 
 void Outbox::drop_front(size_t count) {
@@ -194,6 +242,12 @@ void Outbox::own_between_held() {
   owned_.swap(moved_);
   recorded_ = owned_.size();
   if (moved_.capacity() > kept_bytes_max) Buffer().swap(moved_);
+}
+
+void Outbox::discard() {
+  record_open();
+  if (unsent_ != nullptr) report_front(segments_bytes_, 0);
+  clear();
 }
 
 void Outbox::clear() {

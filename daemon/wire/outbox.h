@@ -20,8 +20,25 @@
 
 namespace bellhop {
 
+class UnsentFrames;
+
 class Outbox {
  public:
+  // Reads what waits, and leaves it there. It is good until any call of its outbox.
+  class Reader {
+   public:
+    explicit Reader(Outbox& outbox);
+    size_t left_bytes() const { return left_bytes_; }
+    // The rest of the next piece. Precondition: left_bytes() != 0.
+    Bytes front() const;
+    // Precondition: count <= front().size().
+    void skip(size_t count);
+
+   private:
+    const Outbox& outbox_;
+    size_t segment_, offset_ = 0, left_bytes_;
+  };
+
   static constexpr size_t lent_bytes_min = 32 * 1024;  // less is cheaper to copy than to send by its own call
 
   // Copies.
@@ -42,9 +59,12 @@ class Outbox {
 
   // Sends what waits, up to 256 pieces with one system call; each lent piece takes a call of its own. Returns
   // the bytes that the socket took. Fewer than pending() was: the socket is full, and what was borrowed and
-  // not sent has been copied. -1 with errno: the socket is broken, and everything is dropped.
+  // not sent has been copied. -1 with errno: the socket is broken, and everything is discarded.
   ssize_t flush(int fd);
-  // For a caller that sends otherwise: the piece that waits first, and that the socket took `count` bytes of
+  // For a caller that sends otherwise: it has taken the first `count` bytes. The kernel does not have the
+  // last `unsent_bytes` of all that the caller has ever taken.
+  void drop_taken(size_t count, size_t unsent_bytes = 0);
+  // For an outbox without a socket: the piece that waits first, and that its reader took `count` bytes of
   // it. Preconditions: not empty(); count <= front().size(). front()'s bytes are good until any other call.
   Bytes front();
   void drop_front(size_t count);
@@ -55,6 +75,11 @@ class Outbox {
   // Copies what is borrowed (not what is held) without sending, when the socket is known to be full.
   void own();
   void clear();
+  // The same, for bytes that were meant to be sent.
+  void discard();
+  // From here on, `unsent` follows flush(), drop_taken() and discard(). It may be null, and outlives these
+  // calls. Precondition: each flush finds whole frames.
+  void report_to(UnsentFrames* unsent) { unsent_ = unsent; }
 
   size_t pending() const { return segments_bytes_ + open_bytes(); }
   bool empty() const { return pending() == 0; }
@@ -68,6 +93,10 @@ class Outbox {
     int file = -1;  // of a held one: it is sent from there, at `offset`
   };
   void record_open();
+  Bytes bytes_of(const Segment& segment) const {
+    return {segment.elsewhere != nullptr ? segment.elsewhere : owned_.data() + segment.offset, segment.size};
+  }
+  void report_front(size_t count, size_t sent_bytes) const;
   ssize_t send_front(int fd, size_t& wanted);
   void drop_sent(size_t sent);
   void own_between_held();
@@ -79,6 +108,7 @@ class Outbox {
   size_t first_ = 0;
   size_t recorded_ = 0;  // how much of owned_ the segments cover (or has been sent)
   size_t segments_bytes_ = 0;
+  UnsentFrames* unsent_ = nullptr;
 };
 
 }  // namespace bellhop

@@ -202,50 +202,68 @@ ssize_t TlsStream::send(int fd) {
   }
   if (!has_unsent()) {
     out_.clear();
+    records_.clear();
     sent_ = 0;
   }
   return took;
 }
 
+// The plaintext leaves the outbox only after the last send, when it is known how much of it the kernel has.
 ssize_t TlsStream::flush(int fd, Outbox& outbox) {
-  size_t total = 0;
+  Outbox::Reader rest(outbox);
+  size_t total = 0, encrypted_bytes = 0;
+  int error = 0;
   while (true) {
     const ssize_t took = send(fd);
     if (took < 0) {
-      const int reason = errno;
-      outbox.clear();
-      errno = reason;
-      return -1;
+      error = errno;
+      break;
     }
     total += static_cast<size_t>(took);
-    if (has_unsent() || outbox.empty()) break;
-    if (!encrypt(outbox)) {
-      outbox.clear();
-      errno = EPROTO;
-      return -1;
+    if (has_unsent() || rest.left_bytes() == 0) break;
+    if (!encrypt(rest)) {
+      records_.clear();  // their plaintext stays in the outbox
+      error = EPROTO;
+      break;
     }
+    encrypted_bytes = outbox.pending() - rest.left_bytes();
   }
-  outbox.own();
+  outbox.drop_taken(encrypted_bytes, unsent_plain_bytes());
+  if (error != 0) {
+    outbox.discard();
+    errno = error;
+    return -1;
+  }
+  if (!outbox.empty()) outbox.own();
   return static_cast<ssize_t>(total);
 }
 
+// The peer can decrypt only a whole record.
+size_t TlsStream::unsent_plain_bytes() const {
+  size_t sum = 0;
+  for (const Record& record : records_) {
+    if (record.end > sent_) sum += record.plain_bytes;
+  }
+  return sum;
+}
+
 // A batch into out_. Small pieces share a record, since each costs a header, a checksum and a call.
-bool TlsStream::encrypt(Outbox& outbox) {
+bool TlsStream::encrypt(Outbox::Reader& rest) {
   uint8_t gathered[record_bytes];
-  while (out_.size() < tls_batch_bytes_max && !outbox.empty()) {
-    const Bytes front = outbox.front();
-    if (front.size() >= record_bytes || front.size() == outbox.pending()) {
+  while (out_.size() < tls_batch_bytes_max && rest.left_bytes() != 0) {
+    const Bytes front = rest.front();
+    if (front.size() >= record_bytes || front.size() == rest.left_bytes()) {
       const Bytes record = front.first(std::min(front.size(), record_bytes));
       if (!write_record(record)) return false;
-      outbox.drop_front(record.size());
+      rest.skip(record.size());
       continue;
     }
     size_t size = 0;
-    while (size < record_bytes && !outbox.empty()) {
-      const Bytes piece = outbox.front();
+    while (size < record_bytes && rest.left_bytes() != 0) {
+      const Bytes piece = rest.front();
       const size_t part = std::min(piece.size(), record_bytes - size);
       std::memcpy(gathered + size, piece.data(), part);
-      outbox.drop_front(part);
+      rest.skip(part);
       size += part;
     }
     if (!write_record({gathered, size})) return false;
@@ -257,7 +275,10 @@ bool TlsStream::write_record(Bytes plain) {
   if (!error_.empty()) return false;
   ERR_clear_error();
   size_t written = 0;
-  if (SSL_write_ex(ssl_, plain.data(), plain.size(), &written) == 1 && written == plain.size()) return true;
+  if (SSL_write_ex(ssl_, plain.data(), plain.size(), &written) == 1 && written == plain.size()) {
+    records_.push_back({out_.size(), plain.size()});
+    return true;
+  }
   fail();
   return false;
 }

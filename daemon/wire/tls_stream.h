@@ -12,6 +12,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "daemon/wire/outbox.h"
 #include "daemon/wire/tls_context.h"
@@ -60,10 +61,15 @@ class TlsStream {
 
  private:
   struct Callbacks;
+  struct Record {
+    size_t end;  // in out_
+    size_t plain_bytes;
+  };
   void fail();
   ssize_t fill(int fd, size_t bytes_max);
   ssize_t send(int fd);
-  bool encrypt(Outbox& outbox);
+  size_t unsent_plain_bytes() const;
+  bool encrypt(Outbox::Reader& rest);
   bool write_record(Bytes plain);
 
   const std::shared_ptr<const TlsContext> context_;
@@ -73,7 +79,8 @@ class TlsStream {
   size_t in_begin_ = 0, in_end_ = 0;
   Buffer out_;  // ciphertext to be sent, from sent_ on
   size_t sent_ = 0;
-  uint8_t answer_[4] = {};  // what the peer sent first
+  std::vector<Record> records_;  // of out_
+  uint8_t answer_[4] = {};       // what the peer sent first
   size_t answer_bytes_ = 0;
   bool peer_ended_ = false;
   std::string error_, refused_certificate_;

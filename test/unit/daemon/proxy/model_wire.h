@@ -159,7 +159,7 @@ class Wire : public std::enable_shared_from_this<Wire> {
   ssize_t send(Outbox& outbox) {
     if (has_peer_ended_ || is_closed_) {
       if (!is_full_) take(outbox, SIZE_MAX);  // as if the end had come a moment later
-      outbox.clear();
+      outbox.discard();
       errno = EPIPE;
       return -1;
     }
@@ -180,7 +180,7 @@ class Wire : public std::enable_shared_from_this<Wire> {
       const Bytes front = outbox.front().first(std::min(outbox.front().size(), bytes_max - count));
       put(out_, front);
       count += front.size();
-      outbox.drop_front(front.size());
+      outbox.drop_taken(front.size());
     }
     return count;
   }
