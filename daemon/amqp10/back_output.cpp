@@ -53,7 +53,7 @@ bool BackOutput::take(AmqpLink& link, const Part& part) {
   }
   if (!link.publisher) return true;
   if (link.end.broker_said || bridge_.broker.is_muted()) {
-    if (part.type == proto::frame_header && !link.is_management)
+    if ((part.type == proto::frame_header || link.outgoing.is_active()) && !link.is_management)
       report_dropped(bridge_.state, DropCause::closed, {.channel = link.channel});
     link.outgoing.end();
     return true;

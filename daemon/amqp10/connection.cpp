@@ -9,6 +9,7 @@
 #include "daemon/amqp10/front.h"
 #include "daemon/amqp10/front_output.h"
 #include "daemon/amqp10/opening.h"
+#include "daemon/amqp10/unsent_transfers.h"
 #include "daemon/log/trouble.h"
 #include "daemon/wire/unix_socket.h"
 
@@ -220,6 +221,8 @@ void Connection::drop() {
   if (parts_ != nullptr) parts_->bridge.broker.mute();
   broker_->flush();
   broker_->close();
+  if (parts_ != nullptr)
+    report_unsent_transfers(parts_->bridge, take_unsent_frames(), parts_->terms.private_channel);
 }
 
 void Connection::on_broker_close(const Composite& close, Bytes frame) {

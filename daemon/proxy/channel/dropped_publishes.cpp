@@ -6,12 +6,6 @@ namespace bellhop {
 
 namespace {
 
-MessageFacts facts_of_address(uint16_t channel, const proto::Publish& publish) {
-  MessageFacts facts{.channel = channel};
-  facts.address = {std::string(publish.exchange), std::string(publish.routing_key)};
-  return facts;
-}
-
 // Its header is not read, so its address alone selects the route.
 void report_dropped_method(const SessionState& state, uint16_t channel, Bytes method) {
   const auto decoded = proto::decode_publish(method);
@@ -27,11 +21,18 @@ void report_dropped_method(const SessionState& state, uint16_t channel, Bytes me
 
 }  // namespace
 
+MessageFacts facts_of_address(uint16_t channel, const proto::Publish& publish) {
+  MessageFacts facts{.channel = channel};
+  facts.address = {std::string(publish.exchange), std::string(publish.routing_key)};
+  return facts;
+}
+
 void report_dropped(const SessionState& state, DropCause cause, const MessageFacts& facts, PublishMark mark) {
   if (state.client.gets_every_outcome) return;
-  const char* const reason = cause == DropCause::refused ? "it was refused without a nack"
-                             : state.ending              ? "its connection ended first"
-                                                         : "its channel ended first";
+  const char* const reason = cause == DropCause::refused  ? "it was refused without a nack"
+                             : cause == DropCause::unsent ? "the broker connection ended before it was sent"
+                             : state.ending               ? "its connection ended first"
+                                                          : "its channel ended first";
   state.events.report(event::PublishDropped{reason, mark}, facts);
 }
 

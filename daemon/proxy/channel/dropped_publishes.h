@@ -7,8 +7,10 @@
 
 namespace bellhop {
 
-// closed: its channel, link or connection ended first.
-enum class DropCause : uint8_t { refused, closed };
+// closed: its channel, link or connection ended first. unsent: it waited for the broker's socket.
+enum class DropCause : uint8_t { refused, closed, unsent };
+
+MessageFacts facts_of_address(uint16_t channel, const proto::Publish& publish);
 
 // `mark` is empty if its route has counted it already, or is not known.
 void report_dropped(const SessionState& state, DropCause cause, const MessageFacts& facts,

@@ -23,16 +23,21 @@ class UnreadBursts {
   bool empty() const { return bursts_.empty(); }
   void begin() { bursts_.emplace_back(); }
   // To the latest burst, if the process has room. Back-pressure could stop a client that writes before it
-  // reads, since the answer may stand behind its deliveries.
-  void add(Bytes frames, uint32_t began_ms) {
+  // reads, since the answer may stand behind its deliveries. `number` counts the channel's publishes from 1.
+  void add(Bytes frames, uint32_t began_ms, uint64_t number) {
     static Quota memory{uint64_t{4} << 20};
     if (QuotaShare room{memory, frames.size() + sizeof(Kept)})
-      bursts_.back().push_back({Buffer(frames.begin(), frames.end()), began_ms, std::move(room)});
+      bursts_.back().push_back({Buffer(frames.begin(), frames.end()), began_ms, number, std::move(room)});
   }
   void on_answer() {
     if (!empty()) bursts_.pop_front();
   }
   void clear() { bursts_.clear(); }
+  void for_each_number(const auto& visit) const {
+    for (const std::vector<Kept>& burst : bursts_) {
+      for (const Kept& each : burst) visit(each.number);
+    }
+  }
   // They were counted when they left, so they come back without a route.
   void put_back(PublishQueue& queue) {
     for (; !empty(); bursts_.pop_back()) {
@@ -50,6 +55,7 @@ class UnreadBursts {
   struct Kept {
     Buffer frames;
     uint32_t began_ms = 0;
+    uint64_t number = 0;
     QuotaShare room;
   };
 

@@ -28,6 +28,10 @@ class CommandReader {
   std::vector<Command> read(Outbox& outbox, bool may_wait);
   // It has stopped at a body. Nothing tells when there is room: read() has to be called again.
   bool waits_for_room() const { return !unread_.empty(); }
+  // Visits the publishes that it is still collecting.
+  void for_each_incomplete(const auto& visit) const {
+    for (const auto& [channel, each] : collected_) visit(each.command);
+  }
 
  private:
   struct ChannelFacts {

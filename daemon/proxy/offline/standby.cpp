@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/proxy/channel/dropped_publishes.h"
+#include "daemon/proxy/channel/unsent_publishes.h"
 #include "proto/method.h"
 #include "proto/questions.h"
 #include "proto/reply_codes.h"
@@ -388,6 +389,21 @@ void Standby::lose_broker(bool stays) {
     publishes_.on_broker_lost(channel);
   }
   pump();
+}
+
+void Standby::end(const std::vector<Buffer>& starts, bool has_input_ended) {
+  if (state_.is_ending) return lose_broker(false);
+  UnsentPublishes unsent;
+  for (const auto& [id, channel] : channels_.all()) {
+    const StandbyChannel::AtBroker& broker = channel.broker;
+    for (const auto& [tag, publish] : broker.unconfirmed) {
+      if (publish.kept != nullptr) unsent.note_copy(id, broker.last_tag - tag);
+    }
+    if (channel.body_bytes_left != 0) unsent.note_incomplete(broker.side_id != 0 ? broker.side_id : id);
+  }
+  unsent.report(state_.session, starts, has_input_ended);
+  lose_broker(false);
+  if (!has_input_ended) reader_.for_each_incomplete([this](const Command& command) { drop(command); });
 }
 
 void Standby::stop_keeping() {

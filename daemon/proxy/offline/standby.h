@@ -46,6 +46,9 @@ class Standby {
   // Kept publishes go to the spool. If the session `stays`, other unconfirmed ones are refused. If not, the
   // standby only tells what the spool still confirms.
   void lose_broker(bool stays);
+  // lose_broker(false), which also counts the publishes that go neither to the broker nor to the spool. The
+  // arguments are those of UnsentPublishes::report().
+  void end(const std::vector<Buffer>& starts, bool has_input_ended);
   // Not empty, once: the session is to end with 320 and this text, after lose_broker(false).
   std::string take_reason_to_leave() { return std::exchange(reason_to_leave_, {}); }
   // Lets the copies of unconfirmed publishes go: they are then like those of any other route.

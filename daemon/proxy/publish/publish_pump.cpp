@@ -118,7 +118,7 @@ bool PublishPump::pump(Channel& channel) {
       case Kind::publish:
         to_broker_.append(entry.frames);
         if (is_in_burst && !channel.is_half_sent())
-          channel.unread.add(entry.frames, entry.record.mark.began_ms);
+          channel.unread.add(entry.frames, entry.record.mark.began_ms, channel.published + 1);
         writer_.book(channel, std::move(entry.record));
         break;
       case Kind::method:
@@ -175,7 +175,7 @@ void PublishPump::send_message(Channel& channel, PublishJob& job, bool is_in_bur
   Buffer& out = to_broker_.tail();
   const size_t begin = out.size();
   if (!writer_.write_job(channel, job, out, record)) return refusals_.refuse(channel, job);
-  if (is_in_burst) channel.unread.add(Bytes(out).subspan(begin), job.mark.began_ms);
+  if (is_in_burst) channel.unread.add(Bytes(out).subspan(begin), job.mark.began_ms, channel.published + 1);
   if (!channel.tx) job.stored.sent();
   if (record.sent != nullptr) record.sent->stored = std::move(job.stored);
   writer_.book(channel, std::move(record));

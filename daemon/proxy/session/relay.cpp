@@ -281,8 +281,30 @@ bool Relay::has_no_ack_to_hand_over() const {
 }
 
 void Relay::abandon() {
+  note_incomplete_publishes();
   body_stream_.cancel();
   late_ != nullptr ? late_->keep([this] { closing_.forget_all(); }) : closing_.forget_all();
+}
+
+void Relay::note_incomplete_publishes() {
+  for (const auto& channel : channels_.all()) {
+    if (channel != nullptr && channel->is_half_sent()) unsent_.note_incomplete(channel->id);
+  }
+}
+
+void Relay::report_unsent(const std::vector<Buffer>& starts, bool has_input_ended) {
+  note_incomplete_publishes();
+  unsent_.report(state_, starts, has_input_ended);
+}
+
+void Relay::begin_late() {
+  note_incomplete_publishes();
+  for (const auto& channel : channels_.all()) {
+    if (channel == nullptr || !channel->end.is_open()) continue;
+    channel->unread.for_each_number(
+        [&](uint64_t number) { unsent_.note_copy(channel->id, channel->published - number); });
+  }
+  late_ = std::make_unique<LatePublishes>(session_, to_broker_, publish_writer_, jobs_, fallbacks_);
 }
 
 void Relay::end_late() {

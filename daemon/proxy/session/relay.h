@@ -15,6 +15,7 @@
 #include <memory>
 
 #include "daemon/broker/private_channel.h"
+#include "daemon/proxy/channel/unsent_publishes.h"
 #include "daemon/proxy/closing.h"
 #include "daemon/proxy/deliver/broker_frames.h"
 #include "daemon/proxy/publish/client_frames.h"
@@ -141,10 +142,10 @@ class Relay final : private UpperHalf, private LowerHalf {
   void abandon();
   // From the broker's loss until the last late publish is sent or dropped; null before and after.
   LatePublishes* late() const { return late_.get(); }
-  void begin_late() {
-    late_ = std::make_unique<LatePublishes>(session_, to_broker_, publish_writer_, jobs_, fallbacks_);
-  }
+  void begin_late();
   void end_late();
+  // As UnsentPublishes::report(), for a relay that writes to the broker's link itself.
+  void report_unsent(const std::vector<Buffer>& starts, bool has_input_ended);
 
  private:
   static constexpr uint64_t backlog_bytes_high = 16 << 20;  // more is held for the client: too much
@@ -154,6 +155,7 @@ class Relay final : private UpperHalf, private LowerHalf {
     return to_client_.is_busy() ? WaitReason::content : WaitReason::none;
   }
   void end_stream_to_gone_client();
+  void note_incomplete_publishes();
   void abandon_publishes(Channel& channel) override { publish_frames_.abandon(channel); }
   void end_consumers(Channel& channel, bool is_clients_doing) override {
     settler_.on_channel_end(channel, is_clients_doing);
@@ -172,6 +174,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   SessionMemory& memory_;
   TransferSlots slots_;
   WaitAccount long_waits_{state_};
+  UnsentPublishes unsent_;
   Channels channels_;
   const SessionPart session_;
   ClientWriter to_client_;

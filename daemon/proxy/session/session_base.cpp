@@ -15,6 +15,14 @@ Door door_of(const Accepted& accepted) {
   return accepted.tcp != nullptr ? Door::tcp : Door::unix_socket;
 }
 
+size_t amqp091_frame_bytes(const uint8_t* head) {
+  return load_u32(head + 3) + proto::frame_overhead_bytes;
+}
+
+size_t amqp10_frame_bytes(const uint8_t* head) {
+  return load_u32(head);
+}
+
 }  // namespace
 
 SessionBase::SessionBase(Start start)
@@ -76,6 +84,7 @@ void SessionBase::connect(const Snapshot& snapshot, bool one_round) {
 Result<void> SessionBase::attach_broker(Connected& connected) {
   broker_ = std::make_unique<Link>(loop_->make_socket(std::move(connected.fd), std::move(connected.tls)),
                                    static_cast<LinkOwner&>(*this), connected.answer);
+  broker_->keep_unsent(state_.client.has_amqp10_broker ? amqp10_frame_bytes : amqp091_frame_bytes);
   return loop_->start(*broker_, std::move(connected.watch));
 }
 

@@ -92,6 +92,9 @@ class SessionBase : protected LinkOwner, protected SessionIo {
   void connect(const Snapshot& snapshot, bool one_round) final;
   void cancel_connect() final { connector_.reset(); }
   Result<void> attach_broker(Connected& connected) final;
+  std::vector<Buffer> take_unsent_frames() final {
+    return broker_ != nullptr ? broker_->take_unsent() : std::vector<Buffer>{};
+  }
   void release() override;
 
   Link* link_of(Side side) const { return (side == Side::client ? client_ : broker_).get(); }

@@ -19,6 +19,8 @@ class SessionIo : public SessionHost {
   virtual void start_heartbeat(Side side, uint16_t interval_s) = 0;
   // Drops unsent bytes. Does nothing if there is no such socket.
   virtual void close_socket(Side side) = 0;
+  // Link::take_unsent() of the broker's socket, once that is closed. Empty if there has been none.
+  virtual std::vector<Buffer> take_unsent_frames() = 0;
   // The client has written frames that the session has not handled yet.
   virtual bool has_unread_input() const { return false; }
   // Brings SessionState::unread_no_ack up to date.

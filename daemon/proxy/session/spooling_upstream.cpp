@@ -205,6 +205,7 @@ bool SpoolingUpstream::survive_loss(const std::string& text) {
     leave(text);
     return true;
   }
+  io_.take_unsent_frames();  // each publish among them is spooled or nacked
   standby_->lose_broker(true);
   tell_trouble(trouble_away, "", "broker lost, session stays", lifecycle_.about({{"reason", text}}));
   failures_ = 0;
@@ -220,7 +221,7 @@ void SpoolingUpstream::go_away() {
 
 // The client gets the confirms of what goes to the spool now, and then 320.
 void SpoolingUpstream::leave(const std::string& text) {
-  standby_->lose_broker(false);
+  report_unsent();
   io_.keep_unsent_publishes(false);
   leave_text_ = text;
   deadlines().clear(Deadline::reconnect);
@@ -232,10 +233,8 @@ void SpoolingUpstream::close(uint64_t wait_ms) {
   Upstream::close(wait_ms);
 }
 
-void SpoolingUpstream::drop() {
-  if (is_over()) return;
-  Upstream::drop();
-  if (standby_) standby_->lose_broker(false);
+void SpoolingUpstream::report_unsent() {
+  if (standby_) standby_->end(io_.take_unsent_frames(), lifecycle_.has_input_ended());
 }
 
 // --- reconnecting ---

@@ -51,7 +51,6 @@ class SpoolingUpstream final : public Upstream {
   // A session that cannot stay has dropped what waited: a close-ok would hide that.
   bool is_settled() const override { return standby_->is_idle() && leave_text_.empty(); }
   void close(uint64_t wait_ms) override;
-  void drop() override;
 
  private:
   void on_opening_frame(const proto::Frame& frame) override;
@@ -60,6 +59,7 @@ class SpoolingUpstream final : public Upstream {
   void on_blocked(Bytes frame) override;
   bool survive_loss(const std::string& text) override;
   void on_rejected() override;
+  void report_unsent() override;
 
   bool is_offline() const { return state() == State::away || state() == State::rejoining; }
   void prepare_refusal(const std::string& reason);

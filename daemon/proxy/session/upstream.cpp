@@ -273,6 +273,7 @@ void Upstream::on_lost(const std::string& reason) {
     return lifecycle_.log_end();
   }
   io_.keep_unsent_publishes(false);
+  report_unsent();  // a channel that those frames open writes to the closed link
   lifecycle_.close(reply::connection_forced, text);
   session_.meter.ends(SessionEnd::broker_lost);
   session_.shared.meter->saw_broker(false);
@@ -297,6 +298,12 @@ void Upstream::drop() {
   if (is_over()) return;
   move_to(State::closed);
   detach();
+  report_unsent();
+}
+
+void Upstream::report_unsent() {
+  if (Relay* const relay = lifecycle_.relay())
+    relay->report_unsent(io_.take_unsent_frames(), lifecycle_.has_input_ended());
 }
 
 void Upstream::detach() {

@@ -99,6 +99,8 @@ class Upstream : public BrokerLeg {
   virtual bool survive_loss(const std::string& /*text*/) { return false; }
   // The broker closes the connection, and not because it shuts down.
   virtual void on_rejected() {}
+  // The connection has ended, and no other follows: counts the publishes that it has not sent.
+  virtual void report_unsent();
 
   SessionState& session_;
   SessionMemory& memory_;

@@ -66,9 +66,6 @@ namespace bellhop::test::model::known {
 // When the broker goes, the client's connection.close waits up to 5 s behind a no_ack delivery whose payload
 // is being fetched. The client's publishes of that time are counted as dropped, and are not sent late.
 inline constexpr std::string_view delayed_close = "a publish is dropped while a close waits for a delivery";
-// The broker's socket is full when its connection ends. The publishes that wait for that socket, a little
-// over 256 KiB at most, are neither sent late nor counted as dropped.
-inline constexpr std::string_view full_socket = "publishes behind a full socket are lost uncounted";
 // An alarm blocks the write test of another login's resend. The worker's reject of a redelivery takes effect
 // after 4 s anyway, so the run fails. The resend arrives after the alarm, and the run goes on too.
 inline constexpr std::string_view blocked_write_test = "a run fails and is also resent, during an alarm";
@@ -106,7 +103,6 @@ struct Fault {
   std::string_view entry;  // that tells users of it
 };
 inline constexpr std::array faults{Fault{delayed_close, 96, manual::unconfirmed_losses},
-                                   Fault{full_socket, 418, manual::unconfirmed_losses},
                                    Fault{blocked_write_test, 1900, manual::another_login},
                                    Fault{untested_resend, 2009699, manual::another_login},
                                    Fault{offset_hop, 2021427, manual::input_of_hop},

@@ -242,7 +242,6 @@ class Neighbour {
     const std::set<std::string> failed_writes = unwritten();
     broker_.note_unread();
     std::vector<std::string> dropped;
-    size_t behind_full_socket = 0;
     const uint64_t upload_and_close_ms = store_.latency_ms_max + 2 * broker_.latency_ms_max + 1;
     const Event* refused = nullptr;  // the first of its connection that the store has not taken
     for (size_t index = 0; index < events_.size(); ++index) {
@@ -256,11 +255,10 @@ class Neighbour {
       // A direct connection loses these too, and a killed process counts nothing.
       if (failed_writes.contains(id) || broker_.lost_in_transit.contains(id) || plan_.is_killed) continue;
       const Broker::Peer& peer = *broker_.peer_of(event.life->client->name);
-      if (peer.wire->is_full() && event.sent_ms <= peer.wire->closed_ms()) {
-        behind_full_socket++;
-        continue;
-      }
       dropped.push_back(id);
+      if (clock_.excuses(peer.wire->is_full() && event.sent_ms <= peer.wire->closed_ms(),
+                         manual::unconfirmed_losses))
+        continue;
       if (event.needs_store && (refused == nullptr || refused->life != event.life)) refused = &event;
       // An alarm, an upload or a silent broker holds up the channel's close, and the client publishes on
       // meanwhile.
@@ -274,9 +272,6 @@ class Neighbour {
           confirms_ || (event.life->met_missing_exchange && index > misdirected_) || may_drop(event, peer),
           id + " needs no store, and is lost");
     }
-    clock_.excuses(
-        dropped.size() + behind_full_socket > sidecar_.dropped_publishes() && behind_full_socket != 0,
-        known::full_socket);
     if (dropped.size() <= sidecar_.dropped_publishes() || is_refused_untried()) return;
     clock_.expect(false, std::to_string(dropped.size()) + " events from " + dropped.front() +
                              " on are lost, and " + std::to_string(sidecar_.dropped_publishes()) +
