@@ -18,6 +18,7 @@
 #include "daemon/proxy/channel/unsent_publishes.h"
 #include "daemon/proxy/closing.h"
 #include "daemon/proxy/deliver/broker_frames.h"
+#include "daemon/proxy/deliver/discarded_deliveries.h"
 #include "daemon/proxy/publish/client_frames.h"
 #include "daemon/proxy/publish/late_publishes.h"
 #include "daemon/proxy/publish/whole_publishes.h"
@@ -51,6 +52,8 @@ class Relay final : private UpperHalf, private LowerHalf {
     return channel == nullptr || broker_frames_.on_frame(*channel, frame);
   }
   bool on_private_frame(const proto::Frame& frame) { return private_channel_->on_frame(frame); }
+  // In place of on_broker_frame(), once the client has been told the connection's end.
+  void on_discarded_frame(const proto::Frame& frame) { discarded_.on_frame(frame); }
   // What AMQP 1.0 says and no frame of 0-9-1 does. Precondition of requeue(): the tag is the client's.
   void requeue(Channel& channel, uint64_t tag) { settler_.requeue(channel, tag); }
   void on_broker_timeout(const Channel& channel) const { lost_workers_.on_broker_timeout(channel, {}); }
@@ -214,6 +217,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   DeliveryPump delivery_pump_;
   DeliveryFrames delivery_frames_;
   BrokerFrames broker_frames_;
+  DiscardedDeliveries discarded_{session_};
 
   InlineFallbacks fallbacks_;
   UploadJobs jobs_;

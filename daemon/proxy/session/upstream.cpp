@@ -185,6 +185,7 @@ bool Upstream::on_channel_frame(const Frame& frame) {
     return (state_ == State::close_sent && lifecycle_.has_told_end()) || relay->on_private_frame(frame);
   if (lifecycle_.has_told_end()) {
     note_late_return(session_, frame);
+    relay->on_discarded_frame(frame);
     return true;
   }
   // An answer. The client library must not read it together with the close.

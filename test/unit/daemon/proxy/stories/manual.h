@@ -80,7 +80,7 @@ inline constexpr std::string_view untested_resend =
 inline constexpr std::string_view offset_hop =
     "a hop with a tag offset leaves a repeated run's input unsettled";
 // An alarm blocks a no_ack consumer's connection, so the broker reads neither a drain's cancel nor its close.
-// bellhop closes the client's connection, and discards what the broker still delivers.
+// bellhop closes the client's connection, and can only count what the broker still delivers.
 inline constexpr std::string_view blocked_no_ack = "no_ack deliveries are lost in a drain during an alarm";
 // A worker holds two deliveries of one run, and its ack of the first comes before its copy to `fails_to`
 // begins. bellhop blames the second delivery, so the failed one advances.

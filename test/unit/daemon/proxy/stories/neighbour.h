@@ -66,19 +66,23 @@ class Neighbour {
     });
     judge_order(order);
     judge_events();
+    uint64_t discarded = 0;
     for (const auto& [name, sent_ms] : news_) {
       const size_t count = arrived_.count(name);
+      if (count == 0 && !plan_.is_killed && !plan_.loses_broker && has_followed_blocked_close(sent_ms, true))
+        discarded++;
       clock_.expect(
           count != 0 ||
               clock_.excuses(plan_.is_killed || plan_.loses_broker || has_crossed_own_close(sent_ms),
                              manual::no_ack_losses) ||
               clock_.excuses(unparked_.contains(name), manual::lost_park) ||
-              clock_.excuses(has_followed_blocked_close(sent_ms), known::blocked_no_ack),
+              clock_.excuses(has_followed_blocked_close(sent_ms, false), known::blocked_no_ack),
           name + " is neither handed over nor parked");
       clock_.expect(
           count <= 1 || clock_.excuses(count <= 1 + repeatable_.count(name), manual::second_connection),
           name + " is repeated");
     }
+    clock_.expect(discarded <= sidecar_.lost_no_ack(), "bellhop has discarded news without counting it");
   }
 
  private:
@@ -205,11 +209,13 @@ class Neighbour {
     });
   }
   // Whether the broker sent news at that time because an alarm kept it from reading a drain's close.
-  bool has_followed_blocked_close(uint64_t sent_ms) const {
+  // `must_have_arrived`: and surely before bellhop closed its socket.
+  bool has_followed_blocked_close(uint64_t sent_ms, bool must_have_arrived) const {
     return plan_.is_drained && std::ranges::any_of(lives_, [&](const Life& life) {
              const Broker::Peer* const peer = broker_.peer_of(life.client->name);
              return peer != nullptr && peer->was_blocked &&
-                    sent_ms + broker_.latency_ms_max >= life.ended_ms && sent_ms <= peer->ended_ms;
+                    sent_ms + broker_.latency_ms_max >= life.ended_ms && sent_ms <= peer->ended_ms &&
+                    (!must_have_arrived || sent_ms + broker_.latency_ms_max < peer->wire->closed_ms());
            });
   }
   void judge_order(const std::vector<size_t>& order) {

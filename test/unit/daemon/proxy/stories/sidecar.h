@@ -64,9 +64,16 @@ class Sidecar {
     watch_drain(clock_.now_ms);
   }
   uint64_t dropped_publishes() const { return dropped_before_ + shared_->meter->dropped_publishes(); }
+  uint64_t lost_no_ack() const {
+    uint64_t count = lost_no_ack_before_;
+    for (const RecentLosses::Loss& loss : shared_->meter->losses().current())
+      count += loss.kind == LossKind::no_ack_delivery ? loss.count : 0;
+    return count;
+  }
   // The new process remembers nothing.
   void restart() {
     dropped_before_ = dropped_publishes();
+    lost_no_ack_before_ = lost_no_ack();
     sessions_.clear();
     start();
   }
@@ -129,7 +136,7 @@ class Sidecar {
   Clock& clock_;
   const std::shared_ptr<Store> store_;
   std::shared_ptr<const config::Config> file_;
-  uint64_t last_id_, processes_ = 0, dropped_before_ = 0;
+  uint64_t last_id_, processes_ = 0, dropped_before_ = 0, lost_no_ack_before_ = 0;
   std::unique_ptr<Shared> shared_;
   std::map<uint64_t, HostedSession> sessions_;  // by id
 };
