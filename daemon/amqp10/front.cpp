@@ -316,7 +316,7 @@ void Front::publish(AmqpLink& link, const Arrival& arrival, Bytes payload) {
     if (arrival.is_settled) {
       Channel* const channel = bridge_.channel_of(link);
       if (channel == nullptr) return endings_.fail(link, condition::internal_error, text);
-      report_dropped(bridge_.state, DropCause::refused, {.channel = link.channel});
+      report_dropped_refusal(bridge_.state, text, {.channel = link.channel});
       bridge_.relay.close_after_flush(*channel, text);
     }
     bridge_.state.events.report(event::PublishRefused{{}, 0, text}, MessageFacts{.channel = link.channel});

@@ -118,12 +118,11 @@ void FrontOutput::on_confirm(AmqpLink& link, const proto::Settle& confirm, bool 
                                                                 : condition::precondition_failed,
                     reason.text);
     }
-    if (is_nack && publish.is_settled)
-      report_dropped(bridge_.state, DropCause::refused, {.channel = link.channel});
-    if (is_nack && publish.is_settled && !unsaid) {
+    if (is_nack && publish.is_settled) {
       const Value error = v1::composite_of(v1::encoded_value(publish.outcome))[v1::Rejected::error];
-      unsaid = {Published::refused, reply_code_of(error),
-                std::string(v1::composite_of(error).text(v1::ErrorField::description))};
+      const std::string text(v1::composite_of(error).text(v1::ErrorField::description));
+      report_dropped_refusal(bridge_.state, text, {.channel = link.channel});
+      if (!unsaid) unsaid = {Published::refused, reply_code_of(error), text};
     }
     const Bytes outcome = is_nack ? Bytes(publish.outcome) : Bytes(accepted_state);
     if (!publish.is_passed) {

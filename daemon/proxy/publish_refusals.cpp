@@ -33,7 +33,7 @@ void PublishRefusals::refuse(Channel& channel, const PublishJob& job, uint16_t c
     tracker_.settle_local(channel, tag, true);
     return;
   }
-  report_dropped(state_, DropCause::refused, facts());
+  report_dropped_refusal(state_, text, facts());
   if (!flushes) closing_.close(channel, code, text, proto::method::basic_publish);
 }
 

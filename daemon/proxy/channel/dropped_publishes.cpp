@@ -29,11 +29,16 @@ MessageFacts facts_of_address(uint16_t channel, const proto::Publish& publish) {
 
 void report_dropped(const SessionState& state, DropCause cause, const MessageFacts& facts, PublishMark mark) {
   if (state.client.gets_every_outcome) return;
-  const char* const reason = cause == DropCause::refused  ? "it was refused without a nack"
-                             : cause == DropCause::unsent ? "the broker connection ended before it was sent"
-                             : state.ending               ? "its connection ended first"
-                                                          : "its channel ended first";
+  const char* const reason = cause == DropCause::unsent ? "the broker connection ended before it was sent"
+                             : state.ending             ? "its connection ended first"
+                                                        : "its channel ended first";
   state.events.report(event::PublishDropped{reason, mark}, facts);
+}
+
+void report_dropped_refusal(const SessionState& state, std::string_view why, const MessageFacts& facts) {
+  if (state.client.gets_every_outcome) return;
+  const std::string reason = "it was refused: " + std::string(why);
+  state.events.report(event::PublishDropped{reason}, facts);
 }
 
 void report_dropped_frame(const SessionState& state, const proto::Frame& frame) {

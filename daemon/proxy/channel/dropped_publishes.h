@@ -8,13 +8,15 @@
 namespace bellhop {
 
 // closed: its channel, link or connection ended first. unsent: it waited for the broker's socket.
-enum class DropCause : uint8_t { refused, closed, unsent };
+enum class DropCause : uint8_t { closed, unsent };
 
 MessageFacts facts_of_address(uint16_t channel, const proto::Publish& publish);
 
 // `mark` is empty if its route has counted it already, or is not known.
 void report_dropped(const SessionState& state, DropCause cause, const MessageFacts& facts,
                     PublishMark mark = {});
+// bellhop or the broker has refused it, for the reason `why`, and its client gets no nack.
+void report_dropped_refusal(const SessionState& state, std::string_view why, const MessageFacts& facts);
 // A frame of the client that is ignored. Only a basic.publish counts.
 void report_dropped_frame(const SessionState& state, const proto::Frame& frame);
 // The same for each whole frame of `bytes`.

@@ -88,7 +88,7 @@ void write_log(const MessageEvent& event, const event::PublishRefused& refused) 
 }
 
 void write_log(const MessageEvent& event, const event::PublishDropped& dropped) {
-  tell_trouble("publish dropped", std::string(dropped.reason), "publish dropped",
+  tell_trouble("publish dropped", subject_of_reason(std::string(dropped.reason)), "publish dropped",
                about_publish(event).add({"reason", dropped.reason}));
 }
 

@@ -228,7 +228,7 @@ void StandbyPublishes::on_spooled(const std::vector<SpoolWriter::Receipt>& recei
 
 void StandbyPublishes::refuse(StandbyChannel& channel, uint64_t tag, Published why, const std::string& text) {
   if ((tag == 0 || channel.is_closed()) && !state_.is_private(channel))
-    report_dropped(state_.session, DropCause::refused, {.channel = channel.id});
+    report_dropped_refusal(state_.session, text, {.channel = channel.id});
   if (channel.is_closed()) return;
   state_.session.events.report(event::PublishRefused{{}, 0, text}, MessageFacts{.channel = channel.id});
   if (state_.session.client.gets_reports && !state_.is_private(channel)) {

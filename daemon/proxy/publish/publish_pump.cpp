@@ -160,7 +160,7 @@ void PublishPump::release_job(Channel& channel, PublishJob& job, bool is_in_burs
                               true);
     case PublishJob::Kind::reply:
       if (job.refusal && !channel.confirm)
-        report_dropped(state_, DropCause::refused, facts_of(channel.id, job));
+        report_dropped_refusal(state_, job.refusal->text, facts_of(channel.id, job));
       return replies_.release(channel, job);
     case PublishJob::Kind::verdict:
       return verdicts_.release(channel, job);

@@ -48,3 +48,12 @@ TEST_CASE("neither bellhop's own publishes nor those with a copy count as unsent
   unsent.report(*rig.state, starts, false);
   CHECK(rig.shared.meter->dropped_publishes() == 2);
 }
+
+TEST_CASE("a refused publish is dropped with the reason of its refusal", "[unsent]") {
+  Rig rig;
+  rig.open();
+  rig.client(publish(1, "bellhop.route", "unknown", "body"));
+  const auto losses = rig.shared.meter->losses().current();
+  REQUIRE(losses.size() == 1);
+  CHECK(losses.front().reason.find("NOT_FOUND") != std::string::npos);
+}
