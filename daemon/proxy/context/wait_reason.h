@@ -163,7 +163,7 @@ static_assert(
     }(),
     "each reason has one row, in the order of the enum");
 
-// What a channel or a session waits for now.
+// What a channel waits for now. The start tells which of a session's waits is the oldest.
 struct CurrentWait {
   WaitReason reason = WaitReason::none;
   uint32_t since_ms = 0;  // by SessionMeter::now_ms

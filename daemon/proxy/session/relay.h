@@ -77,7 +77,8 @@ class Relay final : private UpperHalf, private LowerHalf {
   void account_for_waits(const Link* broker, bool awaits_close_ok);
   // After each turn.
   void update_waits(const LegWaits& legs) { waits_.update(legs, half_out_wait()); }
-  const SessionWaits& waits() const { return waits_; }
+  // For tests. The meter has only the reason's cause, which several reasons share.
+  WaitReason wait_reason(WaitDirection direction) const { return waits_.reason(direction); }
 
   // Where bellhop writes whole frames of its own for the client, of channel 0.
   Buffer& own_frames() { return to_client_.own(); }

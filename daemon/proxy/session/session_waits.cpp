@@ -28,11 +28,11 @@ bool SessionWaits::has_only_confirms(const LegWaits& legs, WaitReason half_out) 
          legs.broker == WaitReason::none && !legs.is_client_full && !legs.is_broker_full;
 }
 
-void SessionWaits::change(CurrentWait& wait, WaitDirection direction, WaitReason reason) {
-  if (reason == wait.reason) return;
-  wait = {reason, state_.meter.now_ms};
-  state_.meter.waits(direction).set(wait.is_waiting() ? std::optional(rule_of(reason).cause) : std::nullopt,
-                                    host_.now_ms());
+void SessionWaits::change(WaitReason& current, WaitDirection direction, WaitReason reason) {
+  if (reason == current) return;
+  current = reason;
+  state_.meter.waits(direction).set(
+      reason != WaitReason::none ? std::optional(rule_of(reason).cause) : std::nullopt, host_.now_ms());
 }
 
 SessionWaits::Oldest SessionWaits::find_oldest(WaitReason half_out) {

@@ -34,8 +34,9 @@ class SessionWaits : SessionPart {
   // `half_out` is what the message that the client has half of waits for, if there is one.
   void update(const LegWaits& legs, WaitReason half_out);
 
-  const CurrentWait& publish() const { return publish_; }
-  const CurrentWait& delivery() const { return delivery_; }
+  WaitReason reason(WaitDirection direction) const {
+    return direction == WaitDirection::publish ? publish_ : delivery_;
+  }
 
  private:
   // Of all channels.
@@ -46,7 +47,7 @@ class SessionWaits : SessionPart {
     bool has_failures = false;                 // Channel::failures, which includes replies that still arrive
   };
 
-  void change(CurrentWait& wait, WaitDirection direction, WaitReason reason);
+  void change(WaitReason& current, WaitDirection direction, WaitReason reason);
   bool has_only_confirms(const LegWaits& legs, WaitReason half_out) const;
   Oldest find_oldest(WaitReason half_out);
   CurrentWait publish_wait_of(Channel& channel, WaitReason half_out);
@@ -55,7 +56,7 @@ class SessionWaits : SessionPart {
   WaitReason delivery_reason(const LegWaits& legs, const Oldest& oldest, WaitReason half_out) const;
 
   const Renewals& renewals_;
-  CurrentWait publish_, delivery_;
+  WaitReason publish_ = WaitReason::none, delivery_ = WaitReason::none;
 };
 
 }  // namespace bellhop

@@ -25,10 +25,10 @@ const char* const no_fallback = "claim_check: { store: first, threshold: 10B, in
 const char* const with_fallback = "claim_check: { store: first, threshold: 10B, inline_fallback: 1MiB }\n";
 
 WaitReason publish_wait(const Rig& rig) {
-  return rig.relay->waits().publish().reason;
+  return rig.relay->wait_reason(WaitDirection::publish);
 }
 WaitReason delivery_wait(const Rig& rig) {
-  return rig.relay->waits().delivery().reason;
+  return rig.relay->wait_reason(WaitDirection::delivery);
 }
 
 Buffer large(uint16_t channel = 1) {
