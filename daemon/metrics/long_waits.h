@@ -7,7 +7,9 @@
 #include <compare>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
+#include <tuple>
 
 namespace bellhop {
 
@@ -43,22 +45,35 @@ struct LongWait {
 
 using LongWaits = std::map<WaitSubject, LongWait>;
 
-// Counts the messages for which a session has stopped waiting without success. If the count has grown when a
-// wait ends, then that wait was given up.
+// The messages for which a session has stopped waiting without success since its last tick. A wait that has
+// ended meanwhile was given up if one of them was among its messages.
 class GivenUpWaits {
  public:
-  // Whatever the message has waited for.
-  void add(WaitKind kind) {
-    ++for_broker_.at(static_cast<size_t>(kind));
-    add_for_store(kind);
+  // Which message it was. What is 0 or empty is not known, and fits any wait.
+  struct Message {
+    WaitKind kind = WaitKind::publish;
+    uint16_t channel = 0;
+    std::string queue = {};
+    bool awaited_store = false;  // otherwise it may have waited for anything
+  };
+
+  void add(const Message& message) {
+    messages_.emplace(message.kind, message.channel, message.queue, message.awaited_store);
   }
-  void add_for_store(WaitKind kind) { ++for_store_.at(static_cast<size_t>(kind)); }
-  uint32_t count(const WaitSubject& subject) const {
-    return (subject.awaits_broker() ? for_broker_ : for_store_).at(static_cast<size_t>(subject.kind));
+  void clear() { messages_.clear(); }
+  // `channels` are those on which the wait was seen, if that is known.
+  bool includes(const WaitSubject& subject, const std::set<uint16_t>& channels) const {
+    for (const auto& [kind, channel, queue, awaited_store] : messages_) {
+      const bool fits_channel = channel == 0 || channels.empty() || channels.contains(channel);
+      const bool fits_queue = queue.empty() || subject.queue.empty() || queue == subject.queue;
+      if (kind == subject.kind && fits_channel && fits_queue && !(awaited_store && subject.awaits_broker()))
+        return true;
+    }
+    return false;
   }
 
  private:
-  std::array<uint32_t, wait_kind_names.size()> for_broker_{}, for_store_{};
+  std::set<std::tuple<WaitKind, uint16_t, std::string, bool>> messages_;
 };
 
 }  // namespace bellhop

@@ -15,10 +15,12 @@ void add_upload_wait(WaitAccount& account, const Channel& channel) {
   if (job == nullptr) return;
   const WaitReason reason = wait_of(channel, *job);
   if (reason != WaitReason::upload && reason != WaitReason::renewal) return;
-  account.add({job->is_result() ? WaitKind::hop : WaitKind::publish,
-               {},
-               awaited_store(reason == WaitReason::upload ? job->store.get() : job->input->renewal->store())},
-              job->last_piece_ms, channel.publishes.publishes());
+  const WaitSubject subject{
+      job->is_result() ? WaitKind::hop : WaitKind::publish,
+      {},
+      awaited_store(reason == WaitReason::upload ? job->store.get() : job->input->renewal->store())};
+  account.add(subject, job->last_piece_ms, channel.publishes.publishes());
+  account.note_channel(subject, channel.id);
 }
 
 void add_delivery_wait(WaitAccount& account, const DeliveryQueue& queue) {
@@ -33,8 +35,9 @@ void add_delivery_wait(WaitAccount& account, const DeliveryQueue& queue) {
   const uint64_t behind = account.is_long(held.waits_since_ms)
                               ? count - static_cast<uint64_t>(std::ranges::count_if(queue, is_held))
                               : 0;
-  account.add({WaitKind::delivery, held.queue, awaited}, held.waits_since_ms, count, held.unavailable,
-              behind);
+  const WaitSubject subject{WaitKind::delivery, held.queue, awaited};
+  account.add(subject, held.waits_since_ms, count, held.unavailable, behind);
+  account.note_channel(subject, held.channel);
 }
 
 }  // namespace
@@ -59,9 +62,11 @@ void add_store_waits(WaitAccount& account, const Channel& channel) {
 void add_broker_waits(WaitAccount& account, const Channel& channel) {
   if (!channel.end.is_served()) return;
   const ConfirmWindow& confirms = channel.confirms;
-  if (awaits_confirm(channel))
+  if (awaits_confirm(channel)) {
     account.add_stuck({WaitKind::publish}, {"confirm", channel.generation}, confirms.answered_below(),
                       confirms.unsettled(), confirms.oldest_mark().began_ms);
+    account.note_channel({WaitKind::publish}, channel.id);
+  }
   if (!channel.gets_awaited.empty()) account.add({WaitKind::request}, channel.get_asked_at_ms);
   if (!channel.tx_ends_awaited.empty())
     account.add_stuck({WaitKind::request}, {"commit", channel.generation},

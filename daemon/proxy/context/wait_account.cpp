@@ -56,21 +56,23 @@ void WaitAccount::end(SessionHost& host) {
     state_.meter.set_long_waits(waits_);
     log_changes();
     waits_.clear();
+    waiting_channels_.clear();
   }
+  state_.meter.given_up.clear();
   if (has_any()) host.wake_within(next_ms_);
 }
 
 void WaitAccount::log_changes() {
   std::erase_if(logged_, [this](const auto& each) {
     if (waits_.contains(each.first)) return false;
-    const bool is_given_up = state_.meter.given_up.count(each.first) != each.second.given_up;
+    const bool is_given_up = state_.meter.given_up.includes(each.first, each.second.channels);
     trouble_over(trouble_long_wait, trouble_subject(each.first),
                  is_given_up ? "gave up waiting" : "no longer waiting", about_wait(state_, each.first));
     return true;
   });
   for (const auto& [subject, wait] : waits_) {
     const auto [logged, is_new] = logged_.try_emplace(subject);
-    logged->second.given_up = state_.meter.given_up.count(subject);
+    logged->second.channels = std::move(waiting_channels_[subject]);
     if (!is_new && now_ms_ < logged->second.at_ms + wait_reminder_ms) continue;
     logged->second.at_ms = now_ms_;
     tell_trouble(trouble_long_wait, trouble_subject(subject), "still waiting",

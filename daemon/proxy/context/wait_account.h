@@ -8,6 +8,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string_view>
 #include <utility>
 
@@ -39,6 +40,11 @@ class WaitAccount {
   // the tick that first saw it, or at `began_ms`, but not before the tick before that.
   void add_stuck(const WaitSubject& subject, Place place, uint64_t progress, uint64_t count = 1,
                  std::optional<uint32_t> began_ms = {});
+  // After one of those two: that wait is this channel's. So a message that another channel gives up is not
+  // taken for its end.
+  void note_channel(const WaitSubject& subject, uint16_t channel) {
+    if (waits_.contains(subject)) waiting_channels_[subject].insert(channel);
+  }
   // Whether anything was added since begin().
   bool has_any() const { return next_ms_ != UINT64_MAX; }
   // If anything waits, this asks `host` for the tick at which the account is due again.
@@ -51,7 +57,7 @@ class WaitAccount {
 
   struct Logged {
     uint64_t at_ms = 0;
-    uint32_t given_up = 0;  // GivenUpWaits::count() at the latest tick that saw the wait
+    std::set<uint16_t> channels;  // at the latest tick that saw the wait
   };
 
   uint32_t age_ms(uint64_t since_ms) const { return static_cast<uint32_t>(now_ms_ - since_ms); }
@@ -60,6 +66,7 @@ class WaitAccount {
   const SessionState& state_;
   uint64_t now_ms_ = 0, previous_ms_ = 0, next_ms_ = UINT64_MAX;
   LongWaits waits_;
+  std::map<WaitSubject, std::set<uint16_t>> waiting_channels_;
   std::map<Place, Stuck> stuck_, stuck_before_;
   std::map<WaitSubject, Logged> logged_;
 };

@@ -296,7 +296,7 @@ void Fetcher::review_hold(const DeliveryQueue& queue) {
 }
 
 void Fetcher::give_up(const std::shared_ptr<Delivery>& delivery) {
-  state_.meter.given_up.add(WaitKind::delivery);
+  state_.meter.given_up.add({WaitKind::delivery, delivery->channel, delivery->queue});
   fail(delivery, delivery->end_hold());
 }
 

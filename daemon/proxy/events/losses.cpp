@@ -48,17 +48,19 @@ void add_to_losses(const MessageEvent& event) {
 }
 
 void add_to_given_up_waits(const MessageEvent& event) {
-  GivenUpWaits& given_up = event.session.meter.given_up;
+  const auto add = [&event](WaitKind kind, bool awaited_store) {
+    event.session.meter.given_up.add({kind, event.message().channel, event.message().queue, awaited_store});
+  };
   match(
-      event.what, [&](const event::PublishDropped&) { given_up.add(WaitKind::publish); },
+      event.what, [&](const event::PublishDropped&) { add(WaitKind::publish, false); },
       [&](const event::PublishRefused& e) {
-        if (e.is_by_store) given_up.add_for_store(WaitKind::publish);
+        if (e.is_by_store) add(WaitKind::publish, true);
       },
-      [&](const event::HopRefused&) { given_up.add_for_store(WaitKind::hop); },
-      [&](const event::FailureRequeued& e) { given_up.add(e.is_hop ? WaitKind::hop : WaitKind::retry); },
+      [&](const event::HopRefused&) { add(WaitKind::hop, true); },
+      [&](const event::FailureRequeued& e) { add(e.is_hop ? WaitKind::hop : WaitKind::retry, false); },
       [&](const event::NotParked& e) {
         if (e.kind == event::NotParked::given_back || e.kind == event::NotParked::lost)
-          given_up.add(WaitKind::park);
+          add(WaitKind::park, false);
       });
 }
 

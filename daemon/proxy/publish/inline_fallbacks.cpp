@@ -19,7 +19,7 @@ constexpr size_t spare_read_bytes = size_t{512} << 10, spare_block_bytes = size_
 constexpr size_t drained_outbox_bytes = size_t{256} << 10;
 
 void note_given_up(const PublishJob& job, SessionMeter& meter) {
-  meter.given_up.add_for_store(job.is_result() ? WaitKind::hop : WaitKind::publish);
+  meter.given_up.add({.kind = job.is_result() ? WaitKind::hop : WaitKind::publish, .awaited_store = true});
 }
 
 void end_upload(PublishJob& job, SessionMeter& meter) {
