@@ -7,18 +7,13 @@ import re
 
 from breaking_relay import Trap
 from player import Fault, require
+from support.drops import dropped_in
 from support.rabbitmq import TIME_FACTOR
 
 GAUGES = ("sessions", "inflight_bytes", "scratch_bytes", "held_deliveries", "http_leases", "spool_messages")
 LASTING_CONNECTIONS = ("bellhop http", "bellhop")  # the latter is the spool's; both stay open while they are idle
 GROWTH_KIB_MAX = 32 << 10
 CONNECTED = "03"  # a state in /proc/net/unix
-
-
-def dropped_in(log):
-    """The first line about a reason stands for one publish, and a later line has their number."""
-    lines = re.findall(r"^\S+ warn publish dropped .*", log, re.MULTILINE)
-    return sum(int(times[1]) if (times := re.search(r" times=(\d+)", line)) else 1 for line in lines)
 
 
 def open_files(daemon):
