@@ -151,7 +151,9 @@ int abort_old_uploads(const std::shared_ptr<RemoteCore>& store, const SweepJob& 
   job.out << sweep_heading(*store) << ": " << aborted
           << (job.dry_run ? " unfinished uploads would be aborted, " : " unfinished uploads aborted, ")
           << younger << " younger ones left";
-  if (undated != 0) job.out << ", and " << undated << " of unknown age (--older-than 0 aborts all)";
+  // With --payloads, that age would remove every payload.
+  if (undated != 0)
+    job.out << ", and " << undated << " of unknown age (to abort all, use --older-than 0 without --payloads)";
   job.out << '\n';
   return exit_code;
 }
