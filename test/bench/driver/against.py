@@ -8,7 +8,7 @@ import dataclasses
 import os
 from functools import partial
 
-from . import advance, amqp10, buckets, cloud, directories, lines, processes, whole_way
+from . import advance, amqp10, amqp10_cost, buckets, cloud, directories, lines, processes, whole_way
 from .client import CPU, RATE, fresh_queue
 from .report import ratio_line
 from .services import Bellhop, Cluster4, bellhop_with_store
@@ -85,10 +85,12 @@ def q4(bench):
 
 
 TRIALS = {"A1": a1, "A2": a2, "C1": c1, "C3": c3, "C6": c6, "E1": e1, "N1": e1, "P1": p1, "P2": p2, "P9": p9, "Q4": q4}
-COMPARABLE = [*TRIALS, "C10"]
+COMPARABLE = [*TRIALS, "A3", "C10"]
 
 
 def against(bench, identity, others):
+    if identity == "A3":
+        return amqp10_cost.a3(bench, others)
     if identity == "C10":
         return cloud.c10(bench, others)
     with processes.scope():

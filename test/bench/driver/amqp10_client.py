@@ -7,6 +7,7 @@ import os
 import struct
 import sys
 import time
+import uuid
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", ".."))
 
@@ -47,8 +48,14 @@ def performative_of(body):
     return performative
 
 
-def publish(endpoint, queue, size, count, window):
-    """Messages a second, until the last is accepted."""
+def varied_message(body, number):
+    """As a service sends it: its id and some of its headers differ from those of the message before."""
+    return amqp10.message(body, header={"durable": True}, message_id=str(uuid.uuid4()), content_type="text/plain",
+                          application={"tenant": "north", "order": number, "customer": str(number ** 3)})
+
+
+def publish(endpoint, queue, size, count, window, is_varied=False):
+    """Messages a second, until the last is accepted. `is_varied` is slow, and only for messages of one frame."""
     session = open_session(endpoint)
     sender = session.sender(f"/queues/{queue}")
     sender.wait(lambda: sender.credit_left, "credit")
@@ -63,6 +70,8 @@ def publish(endpoint, queue, size, count, window):
         end, out = min(window_end, each * min(count, credit_end, accepted + window)), []
         for number in range(sent_frames, end):
             delivery_id, at = divmod(number, each)
+            if is_varied:
+                pieces = [varied_message(encoded[-size:], number)]
             out += (TRANSFER_HEAD.pack(TRANSFER_HEAD.size + len(pieces[at]), BEFORE_ID, delivery_id, BEFORE_TAG,
                                        delivery_id, BEFORE_MORE, 0x42 - (at + 1 < each)), pieces[at])
             if each > 1 or number + 1 == end:

@@ -12,16 +12,30 @@ from .services import Bellhop
 FEW, MANY = 1000, 11000
 SHOWN = 12  # functions
 SETTING = "unix, batching, classic"
+# The flags and the table of a content header, with two strings and a number.
+FIELDS = b"\6tenantS\0\0\0\5north" + b"\5orderl" + (7).to_bytes(8, "big") + b"\4shopS\0\0\0\3one"
+THREE_HEADERS = b"\x20\0" + len(FIELDS).to_bytes(4, "big") + FIELDS
 
 
-def count(bench, stamps, messages, options):
-    """Instructions by function of a whole run that publishes so many messages."""
+def count(bench, stamps, messages, work):
+    """Instructions by function of a whole run, in which `work(bellhop, messages)` moves so many messages."""
     profile = os.path.join(bench.folder, f"callgrind-{stamps}-{messages}")
     bellhop = Bellhop(bench.folder, bench.broker, bench.bellhop_binary, stamps, f"bellhop-counted-{stamps}-{messages}",
                       wrapper=["valgrind", "--tool=callgrind", f"--callgrind-out-file={profile}"])
-    bench.client.publish(bellhop.unix, count=messages, window=256, **options)
+    work(bellhop, messages)
     bellhop.stop()
     return by_function(profile)
+
+
+def count_each(bench, stamps, work):
+    """Instructions by function of one message."""
+    few, many = (count(bench, stamps, messages, work) for messages in (FEW, MANY))
+    return Counter({name: (many[name] - few[name]) / (MANY - FEW) for name in many})
+
+
+def show_functions(identity, setting, each):
+    for name, instructions_each in each.most_common(SHOWN):
+        line(identity, setting, f"  {name[:60]}", f"{instructions_each:.0f}")
 
 
 def by_function(profile):
@@ -40,10 +54,12 @@ def instructions(bench, slip):
     # No stamp is kept for a publish with a headers table, so an empty one shows what publishes cost that all differ.
     for stamps, what, at_most, options in (("forward", "forwarded as it is", 1000, {}), ("slip", "with slip, id, mode stamped", 2200, slip),
                                            ("slip", "the same with a headers table", 2200, {**slip, "properties": "200000000000"})):
-        few, many = (count(bench, stamps, messages, options) for messages in (FEW, MANY))
-        each = Counter({name: (many[name] - few[name]) / (MANY - FEW) for name in many})
+        each = count_each(bench, stamps, lambda bellhop, messages: bench.client.publish(
+            bellhop.unix, count=messages, window=256, **options))
         total = sum(each.values())
         bench.failed = bench.failed or total > at_most
         line("I", SETTING, f"instructions a publish and confirm, {what}", f"{total:,.0f}", verdict(total <= at_most, f"<= {at_most:,}"))
-        for name, instructions_each in each.most_common(SHOWN):
-            line("I", SETTING, f"  {name[:60]}", f"{instructions_each:.0f}")
+        show_functions("I", SETTING, each)
+    each = count_each(bench, "slip", lambda bellhop, messages: bench.client.publish(
+        bellhop.unix, count=messages, window=256, properties=THREE_HEADERS.hex(), **slip))
+    line("I", SETTING, "instructions a publish and confirm, the same with three headers", f"{sum(each.values()):,.0f}")
