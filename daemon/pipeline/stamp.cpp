@@ -67,6 +67,13 @@ bool put_header_that_fits(Buffer& out, uint16_t channel, const proto::ContentHea
   return fits();
 }
 
+// A slip, a message id and a delivery mode of bellhop's own survive any conversion. So if a start gets no
+// more than these, the client's header decides, and the stamped one need not be decoded again.
+bool may_have_fields_to_carry(const StampInput& input) {
+  return input.claim != nullptr || !input.plan.headers.empty() || input.plan.stamp.envelope ||
+         proto::amqp10::has_fields_to_carry(input.header);
+}
+
 Stamped header_too_large(size_t frame_bytes_max) {
   Stamped stamped;
   stamped.refused_code = proto::reply::content_too_large;
@@ -253,7 +260,7 @@ Stamped Stamper::write(Buffer& out, uint16_t channel, const StampInput& input, s
     stamped = header_too_large(frame_bytes_max);
     return stamped;
   }
-  if (is_start && input.carries_headers)
+  if (is_start && input.carries_headers && may_have_fields_to_carry(input))
     add_carried_fields(out, stamped.header_at - proto::frame_head_bytes, frame_bytes_max);
   if (!header.has(proto::message_id)) stamped.message_id = edits.message_id;
   if (is_start && !input.publish.mandatory) {

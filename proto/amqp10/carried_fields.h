@@ -22,6 +22,8 @@ inline constexpr size_t carried_bytes_max = size_t{48} * 1024;  // of each part,
 // Of a text that only changes its type, this much is carried to recognise it.
 inline constexpr size_t carried_text_bytes = 64;
 
+// False: put_carrying_header() would find nothing to do.
+bool has_fields_to_carry(const ContentHeader& header);
 // These append a header frame. False, with nothing appended: the header stays as it is, because there is
 // nothing to do, or it is damaged, or the result would be too large.
 bool put_carrying_header(Buffer& out, uint16_t channel, const ContentHeader& header, size_t frame_bytes_max);

@@ -18,6 +18,11 @@ namespace {
 
 constexpr size_t before_flags_bytes = header_fixed_bytes - 2, printable_part_bytes_max = 1024;
 constexpr Property fragile_properties[] = {correlation_id, reply_to, message_id, cluster_id};
+constexpr unsigned fragile_flags = [] {
+  unsigned flags = 0;
+  for (const Property which : fragile_properties) flags |= 0x8000u >> which;
+  return flags;
+}();
 
 Damage damage_of_field(const Field& field) {
   if (field.type == 'D') return Damage::fatal;
@@ -51,6 +56,10 @@ bool has_hidden_reply_to(const ContentHeader& header) {
     return field.type == 'V' || name.starts_with("x-basic-") || name == "x-exchange" ||
            name == "x-routing-key" || is_hidden_header(field);
   return (field.type == 'A' || field.type == 'F') && name != "CC" && name != "BCC" && name != "bellhop-retry";
+}
+
+bool is_fragile_header(const Field& field) {
+  return is_lost_header(field) || damage_of_field(field) != Damage::none;
 }
 
 bool is_fragile_property(const ContentHeader& header, Property which) {
@@ -114,6 +123,15 @@ std::string bounded_part(const ContentHeader& properties, Bytes fields) {
 
 }  // namespace
 
+bool has_fields_to_carry(const ContentHeader& header) {
+  for (TableCursor cursor(header.header_fields()); const auto field = cursor.next();) {
+    if (is_fragile_header(*field)) return true;
+  }
+  return (header.flags & fragile_flags) != 0 &&
+         std::ranges::any_of(fragile_properties,
+                             [&header](Property which) { return is_fragile_property(header, which); });
+}
+
 bool put_carrying_header(Buffer& out, uint16_t channel, const ContentHeader& header, size_t frame_bytes_max) {
   Buffer carried;
   std::string_view others_part;
@@ -125,7 +143,7 @@ bool put_carrying_header(Buffer& out, uint16_t channel, const ContentHeader& hea
       if (!others_part.starts_with(',')) return false;  // no sidecar has restored it, so it still holds
     } else if (field->type == 'x' && !is_lost_header(*field)) {
       put_bytes_field(carried, field->name, field_string(*field)->substr(0, carried_text_bytes));
-    } else if (is_lost_header(*field) || damage_of_field(*field) != Damage::none) {
+    } else if (is_fragile_header(*field)) {
       put(carried, field->raw);
     }
   }

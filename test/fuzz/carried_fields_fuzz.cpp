@@ -31,8 +31,10 @@ void try_headers(Bytes fields) {
   if (!table_is_well_formed(fields) ||
       !put_content_header(frame, 1, {}, edits, broker_header_frame_bytes_max))
     return;
-  if (put_carrying_header(carrying, 1, checked_header(frame), broker_header_frame_bytes_max))
+  if (put_carrying_header(carrying, 1, checked_header(frame), broker_header_frame_bytes_max)) {
+    check(has_fields_to_carry(checked_header(frame)));
     frame = carrying;
+  }
   if (put_restored_header(restored, 1, checked_header(frame))) checked_header(restored);
 }
 
