@@ -130,6 +130,19 @@ Result<Tune> decode_tune(Bytes payload) {
   to.u8(bit(publish.mandatory, 0) | bit(publish.immediate, 1));
 }
 
+// Flattened: every delivery in AMQP 1.0 comes here.
+[[gnu::flatten]] void put_deliver(Buffer& out, uint16_t channel, const Deliver& deliver) {
+  const auto consumer = shortstr_cut(deliver.consumer_tag), exchange = shortstr_cut(deliver.exchange),
+             key = shortstr_cut(deliver.routing_key);
+  Writer to = open_method(out, method::basic_deliver, channel,
+                          1 + consumer.size() + 8 + 1 + 1 + exchange.size() + 1 + key.size());
+  to.shortstr(consumer);
+  to.u64(deliver.delivery_tag);
+  to.u8(bit(deliver.redelivered, 0));
+  to.shortstr(exchange);
+  to.shortstr(key);
+}
+
 void put_return(Buffer& out, uint16_t channel, const Return& returned) {
   const auto text = shortstr_cut(returned.reply_text), exchange = shortstr_cut(returned.exchange),
              key = shortstr_cut(returned.routing_key);

@@ -93,6 +93,7 @@ Result<Tune> decode_tune(Bytes payload);      // connection.tune, connection.tun
 
 // Each writes a whole method frame.
 void put_publish(Buffer& out, uint16_t channel, const Publish& publish);
+void put_deliver(Buffer& out, uint16_t channel, const Deliver& deliver);
 void put_return(Buffer& out, uint16_t channel, const Return& returned);
 void put_ack(Buffer& out, uint16_t channel, uint64_t delivery_tag, bool multiple);
 void put_nack(Buffer& out, uint16_t channel, uint64_t delivery_tag, bool multiple, bool requeue);

@@ -28,7 +28,8 @@ struct WholePublish {
 // Nothing when `in` does not begin with one, or when any frame has more than frame_bytes_max +
 // frame_grace_bytes bytes. Says nothing of the method's arguments and of the properties. Inline: most small
 // messages are looked at by this alone.
-[[gnu::always_inline]] inline std::optional<WholePublish> whole_publish(Bytes in, size_t frame_bytes_max) {
+[[gnu::always_inline, gnu::flatten]] inline std::optional<WholePublish> whole_publish(
+    Bytes in, size_t frame_bytes_max) {
   constexpr size_t method_bytes_min = frame_overhead_bytes + 4;
   if (in.size() < method_bytes_min || load_u32(in.data() + frame_head_bytes) != method::basic_publish)
     return {};

@@ -24,6 +24,9 @@ class Writer {
     end_ = at_ + count;
   }
 
+  // Writes over bytes that are there already.
+  explicit Writer(std::span<uint8_t> bytes) : at_(bytes.data()), end_(bytes.data() + bytes.size()) {}
+
   void u8(uint8_t value) { *take(1) = value; }
   void u16(uint16_t value) { store_u16(take(2), value); }
   void u32(uint32_t value) { store_u32(take(4), value); }

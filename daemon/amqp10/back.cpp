@@ -208,18 +208,18 @@ void Back::deliver(AmqpLink& link, const Arrival& arrival, Bytes payload) {
   Result<v1::ViewFacts> facts = Error{};
   if (!link.is_management) {
     const auto sections = feed_.split(payload, collected.get());
-    facts = sections ? v1::to_view(frames_, link.channel, *sections.value(), tag) : Error{sections.error()};
+    facts = sections ? views_.write(frames_, link.channel, *sections.value(), tag) : Error{sections.error()};
   }
   Buffer& head = feed_.head();
   if (facts) {
-    put_deliver(
+    proto::put_deliver(
         head, link.channel,
         {viewed_consumer, tag, facts.value().redelivered, facts.value().exchange, facts.value().routing_key});
     put(head, frames_);
   } else {
     if (!link.is_management)
       bridge_.state.events.report(event::Unreadable{facts.error()}, MessageFacts{.channel = link.channel});
-    put_deliver(head, link.channel, {raw_consumer, tag, false, {}, {}});
+    proto::put_deliver(head, link.channel, {raw_consumer, tag, false, {}, {}});
     feed_.put_raw_header(link.channel, collected != nullptr ? collected->size_bytes() : payload.size());
   }
   if (!receiver.is_presettled) {

@@ -5,6 +5,7 @@
 
 #include "daemon/amqp10/endings.h"
 #include "daemon/amqp10/feed.h"
+#include "proto/amqp10/repeated_view.h"
 
 namespace bellhop::amqp10 {
 
@@ -36,6 +37,7 @@ class Back {
   Bridge& bridge_;
   Endings& endings_;
   Feed feed_;
+  v1::RepeatedView views_;
   Buffer frames_;  // scratch
 };
 

@@ -30,7 +30,7 @@ void answer_token(Bridge& bridge, Endings& endings, AmqpLink& requests, const Va
   Buffer response;
   v1::put_no_content(response, id);
   Feed feed;
-  put_deliver(feed.head(), link->channel, {raw_consumer, credit->on_own_delivery(), false, {}, {}});
+  proto::put_deliver(feed.head(), link->channel, {raw_consumer, credit->on_own_delivery(), false, {}, {}});
   feed.put_raw_header(link->channel, response.size());
   feed.begin(link->channel, response, nullptr, true);
   bridge.say_as_broker(feed.front().value());

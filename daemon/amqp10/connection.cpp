@@ -12,6 +12,7 @@
 #include "daemon/amqp10/unsent_transfers.h"
 #include "daemon/log/trouble.h"
 #include "daemon/wire/unix_socket.h"
+#include "proto/amqp10/performative_reader.h"
 
 namespace bellhop::amqp10 {
 
@@ -58,6 +59,7 @@ struct Connection::Parts {
   FrontOutput front_output{bridge, endings};
   Back back{bridge, endings};
   BackOutput back_output{bridge, endings, private_session};
+  v1::PerformativeReader client_reader, broker_reader;
 };
 
 Connection::Connection(Start start)
@@ -427,9 +429,9 @@ bool Connection::run_client() {
 
 // False: it has to wait.
 bool Connection::on_client_frame(const v1::Frame& frame) {
-  Composite performative;
   const auto payload = frame.is_sasl ? Result<Bytes>(Error{"a SASL frame after the login"})
-                                     : v1::decode_performative(frame, performative);
+                                     : parts_->client_reader.decode(frame);
+  Composite& performative = parts_->client_reader.performative();
   const Descriptor kind = performative.descriptor;
   if (!payload) {
     lifecycle_.close(proto::reply::frame_error, "FRAME_ERROR - " + payload.error());
@@ -528,8 +530,8 @@ bool Connection::run_broker() {
 }
 
 Result<bool> Connection::on_broker_frame(const v1::Frame& frame) {
-  Composite performative;
-  const auto payload = v1::decode_performative(frame, performative);
+  const auto payload = parts_->broker_reader.decode(frame);
+  Composite& performative = parts_->broker_reader.performative();
   if (!payload) return Error{payload.error()};
   const Descriptor kind = performative.descriptor;
   if (frame.is_sasl || kind == Descriptor::open) return Error{"a frame of the opening after it"};

@@ -14,19 +14,6 @@ constexpr size_t kept_frames_bytes_max = 256 * 1024;
 
 }  // namespace
 
-void put_deliver(Buffer& out, uint16_t channel, const proto::Deliver& deliver) {
-  const size_t begin = proto::begin_frame(out, proto::frame_method, channel);
-  put_u32(out, proto::method::basic_deliver);
-  put_shortstr(out, deliver.consumer_tag);
-  uint8_t tag[8];
-  store_u64(tag, deliver.delivery_tag);
-  put(out, tag);
-  put_u8(out, deliver.redelivered ? 1 : 0);
-  put_shortstr(out, deliver.exchange);
-  put_shortstr(out, deliver.routing_key);
-  proto::end_frame(out, begin);
-}
-
 // One run, however many sections it has: each body frame costs the relay memory. Good until the next call.
 Bytes Feed::body_in(Bytes bytes) {
   Bytes body;
@@ -74,7 +61,7 @@ void Feed::begin(uint16_t channel, Bytes payload, std::unique_ptr<Collected> col
   put_body(is_raw ? payload : body_);
 }
 
-void Feed::put_body(Bytes bytes) {
+[[gnu::flatten]] void Feed::put_body(Bytes bytes) {
   proto::put_body_frames(frames_, channel_, bytes, body_frame_bytes_max);
 }
 

@@ -10,8 +10,6 @@
 
 namespace bellhop::amqp10 {
 
-void put_deliver(Buffer& out, uint16_t channel, const proto::Deliver& deliver);
-
 class Feed {
  public:
   // The message is `payload` if it came in one transfer, else `collected`. Returns its sections, or what is

@@ -330,7 +330,7 @@ void Front::publish(AmqpLink& link, const Arrival& arrival, Bytes payload) {
   Publisher& publisher = *link.publisher;
   const auto sections = feed_.split(payload, link.partial.get());
   header_.clear();
-  const auto facts = sections ? v1::to_view(header_, link.channel, *sections.value(), publisher.last_tag + 1)
+  const auto facts = sections ? views_.write(header_, link.channel, *sections.value(), publisher.last_tag + 1)
                               : Error{sections.error()};
   if (!facts)
     return endings_.fail(link, condition::decode_error, "the message cannot be read: " + facts.error());
@@ -392,6 +392,7 @@ bool Front::feed() {
     if (frames.value().empty() || room_wait() != WaitReason::none) return has_moved;
     Bytes left = frames.value();
     if (feed_.is_raw()) bridge_.up.outbox().append(std::exchange(left, {}));
+    left = left.subspan(bridge_.relay.on_whole_publishes(left));
     for (Bytes next = left; !next.empty(); left = next) {
       const WaitReason wait = bridge_.relay.on_client_frame(proto::take_frame(next));
       if (wait == WaitReason::none) continue;

@@ -4,6 +4,7 @@
 
 #include "daemon/amqp10/feed.h"
 #include "daemon/amqp10/outcomes.h"
+#include "proto/amqp10/repeated_view.h"
 
 namespace bellhop::amqp10 {
 
@@ -58,6 +59,7 @@ class Front {
   const uint16_t channel_max_;
   const bool has_own_login_;
   Feed feed_;
+  v1::RepeatedView views_;
   WaitReason feed_wait_ = WaitReason::scratch_file;  // while it is active; never `none`
   Buffer header_;                                    // scratch
 };

@@ -86,7 +86,7 @@ void Leg::mute() {
 }
 
 // Fills parts_, and returns their size.
-size_t Leg::gather(Outgoing& message, Bytes& body, size_t room_bytes) {
+[[gnu::flatten]] size_t Leg::gather(Outgoing& message, Bytes& body, size_t room_bytes) {
   parts_.clear();
   size_t size_bytes = 0;
   while (size_bytes < room_bytes) {
@@ -112,26 +112,18 @@ bool Leg::transfer(uint16_t channel, Window& window, Outgoing& message, Bytes& b
   end_range();
   while (!message.is_written()) {
     if (window.room() == 0) return false;
-    Composite transfer{Descriptor::transfer, {uint_value(message.handle_)}};
-    transfer[Transfer::more] = boolean_value(false);
-    uint8_t tag[4];
     const bool is_first = !message.id_;
-    if (is_first) {
-      message.id_ = window.take_delivery_id();
-      store_u32(tag, static_cast<uint32_t>(*message.id_));
-      transfer[Transfer::delivery_id] = uint_value(static_cast<uint32_t>(*message.id_));
-      transfer[Transfer::delivery_tag] = v1::binary_value(tag);
-      transfer[Transfer::message_format] = uint_value(0);
-    }
-    transfer[Transfer::settled] = boolean_value(message.is_settled_);
-    const size_t room_bytes = frame_bytes_max_ - v1::frame_bytes(transfer);
+    if (is_first) message.id_ = window.take_delivery_id();
+    v1::TransferHead head(channel, message.handle_,
+                          is_first ? std::optional(static_cast<uint32_t>(*message.id_)) : std::nullopt,
+                          message.is_settled_);
+    const size_t room_bytes = frame_bytes_max_ - head.size_bytes();
     const size_t size_bytes = gather(message, body, room_bytes);
     if (size_bytes == 0 && !is_first) break;
     message.left_bytes_ -= size_bytes;
-    transfer[Transfer::more] = boolean_value(message.left_bytes_ != 0);
     window.count_frame();
     if (!is_muted_) {
-      v1::put_frame(outbox_.tail(), channel, transfer, size_bytes);
+      outbox_.append(head.finish(size_bytes, message.left_bytes_ != 0));
       for (const Part& part : parts_) {
         if (part.is_body && owner != nullptr && part.bytes.size() >= held_bytes_min) {
           outbox_.hold({part.bytes, owner});

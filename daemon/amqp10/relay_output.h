@@ -28,7 +28,7 @@ class RelayOutput {
   uint64_t written_bytes() const { return read_bytes_ + pending(); }
 
   // The same part again until pop(). Nothing: more has to be written first.
-  std::optional<Part> peek() {
+  [[gnu::flatten]] std::optional<Part> peek() {
     if (outbox_.empty()) return std::nullopt;
     if (!body_channel_) {
       const Bytes front = outbox_.front();
@@ -67,7 +67,7 @@ class RelayOutput {
   }
 
  private:
-  void drop(size_t count) {
+  [[gnu::flatten]] void drop(size_t count) {
     outbox_.front();  // it takes in what was appended meanwhile
     outbox_.drop_front(count);
     read_bytes_ += count;

@@ -103,19 +103,23 @@ const char* unmet_need(char kind, const Value& value) {
   }
 }
 
-Error field_error(const Shape& shape, size_t field, const char* need) {
+[[gnu::cold, gnu::noinline]] Error field_error(const Shape& shape, size_t field, const char* need) {
   std::string_view names = shape.field_names;
   for (; field != 0; --field) names.remove_prefix(names.find(' ') + 1);
   return {std::string(shape.name) + ": " + std::string(names.substr(0, names.find(' '))) + " must be " +
           need};
 }
 
-Result<void> read_composite(const Value& value, Composite& composite) {
-  const Described described = described_of(value);
+[[gnu::cold, gnu::noinline]] Error shape_error(const Shape& shape, const std::string& problem) {
+  return {std::string(shape.name) + ": " + problem};
+}
+
+// Flattened: every frame and every message comes here.
+[[gnu::flatten]] Result<void> read_composite(const Described& described, Composite& composite) {
   composite.descriptor = descriptor_named(described.descriptor);
   const Shape& shape = shape_of(composite.descriptor);
   if (composite.descriptor == Descriptor::unknown) return Error{"a value without a known descriptor"};
-  if (described.value.type() != Type::list) return Error{std::string(shape.name) + ": it is not a list"};
+  if (described.value.type() != Type::list) return shape_error(shape, "it is not a list");
   Items items(described.value);
   size_t count = 0;
   for (; count < shape.kinds.size() && items.take(composite[count]); ++count) {
@@ -128,10 +132,9 @@ Result<void> read_composite(const Value& value, Composite& composite) {
   std::ranges::fill(std::span(composite.fields).subspan(count), Value{});
   while (const auto extra = items.next()) {
     if (!extra->is_null())
-      return Error{std::string(shape.name) + ": it has more than " + std::to_string(shape.kinds.size()) +
-                   " fields"};
+      return shape_error(shape, "it has more than " + std::to_string(shape.kinds.size()) + " fields");
   }
-  if (!items.ok()) return Error{std::string(shape.name) + ": its fields do not match its count and size"};
+  if (!items.ok()) return shape_error(shape, "its fields do not match its count and size");
   return {};
 }
 
@@ -192,14 +195,14 @@ void put_descriptor(Buffer& out, Descriptor descriptor) {
 }
 
 Result<void> take_composite(Bytes& in, Composite& composite) {
-  Value value;
-  if (!take_value(in, value)) return Error{"a value that is cut off or has an unknown format code"};
-  return read_composite(value, composite);
+  Described described;
+  if (!take_described(in, described)) return Error{"a value that is cut off or has an unknown format code"};
+  return read_composite(described, composite);
 }
 
 Composite composite_of(const Value& value) {
   Composite composite;
-  if (!value.is_null() && !read_composite(value, composite)) composite = {};
+  if (!value.is_null() && !read_composite(described_of(value), composite)) composite = {};
   return composite;
 }
 

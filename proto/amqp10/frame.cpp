@@ -36,18 +36,44 @@ Result<Bytes> decode_performative(const Frame& frame, Composite& performative) {
   return payload;
 }
 
-void put_frame(Buffer& out, uint16_t channel, const Composite& performative, size_t payload_bytes) {
+void put_frame(Buffer& out, uint16_t channel, const Composite& performative) {
   const size_t begin = out.size();
   put(out, empty_frame);
   put_composite(out, performative);
   uint8_t* const head = out.data() + begin;
-  store_u32(head, static_cast<uint32_t>(out.size() - begin + payload_bytes));
+  store_u32(head, static_cast<uint32_t>(out.size() - begin));
   head[5] = is_sasl_performative(performative.descriptor) ? 1 : 0;
   store_u16(head + 6, channel);
 }
 
-size_t frame_bytes(const Composite& performative) {
-  return frame_head_bytes + encoded_bytes(performative);
+[[gnu::flatten]] TransferHead::TransferHead(uint16_t channel, uint32_t handle,
+                                            std::optional<uint32_t> delivery_id, bool is_settled) {
+  // The descriptor, and a short list. Its size is filled in below.
+  constexpr uint8_t list[] = {0x00, 0x53, static_cast<uint8_t>(Descriptor::transfer),
+                              0xC0, 0,    Transfer::more + 1};
+  uint8_t* const count_at = bytes_.data() + frame_head_bytes + sizeof list - 1;
+  std::memcpy(bytes_.data(), empty_frame, frame_head_bytes);
+  store_u16(bytes_.data() + 6, channel);
+  std::memcpy(bytes_.data() + frame_head_bytes, list, sizeof list);
+  uint8_t* at = store_value(count_at + 1, uint_value(handle));
+  if (delivery_id) {
+    uint8_t tag[4];
+    store_u32(tag, *delivery_id);
+    at = store_value(at, uint_value(*delivery_id));
+    at = store_value(at, binary_value(tag));
+    at = store_value(at, uint_value(0));  // message-format
+  } else {
+    for (size_t field = Transfer::delivery_id; field < Transfer::settled; ++field) at = store_value(at, {});
+  }
+  at = store_value(at, boolean_value(is_settled)) + 1;  // finish() writes `more`
+  count_at[-1] = static_cast<uint8_t>(at - count_at);
+  size_bytes_ = static_cast<size_t>(at - bytes_.data());
+}
+
+Bytes TransferHead::finish(size_t payload_bytes, bool has_more) {
+  store_u32(bytes_.data(), static_cast<uint32_t>(size_bytes_ + payload_bytes));
+  bytes_[size_bytes_ - 1] = boolean_value(has_more).code;
+  return Bytes(bytes_).first(size_bytes_);
 }
 
 }  // namespace bellhop::proto::amqp10

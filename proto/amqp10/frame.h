@@ -41,11 +41,24 @@ SplitResult split_frame(Bytes in, size_t frame_bytes_max);
 // not belong in this type of frame, and a payload behind anything but a transfer.
 Result<Bytes> decode_performative(const Frame& frame, Composite& performative);
 
-// Appends a frame, of the SASL type if the performative is. Its size includes `payload_bytes`, which the
-// caller sends next.
-void put_frame(Buffer& out, uint16_t channel, const Composite& performative, size_t payload_bytes = 0);
-// What put_frame appends. It does not depend on whether a boolean is true or false, so a sender can find the
-// room for a payload before it knows a transfer's `more`.
-size_t frame_bytes(const Composite& performative);
+// Appends a frame without a payload, of the SASL type if the performative is.
+void put_frame(Buffer& out, uint16_t channel, const Composite& performative);
+
+// A transfer's frame up to its payload, encoded as put_frame encodes a performative. Every message has one,
+// so it is made without a Composite.
+class TransferHead {
+ public:
+  // Only a message's first transfer has a `delivery_id`, which is also its tag.
+  TransferHead(uint16_t channel, uint32_t handle, std::optional<uint32_t> delivery_id, bool is_settled);
+
+  // Known before finish(), so that a sender can find the room for the payload.
+  size_t size_bytes() const { return size_bytes_; }
+  // The result borrows from this object.
+  Bytes finish(size_t payload_bytes, bool has_more);
+
+ private:
+  std::array<uint8_t, 40> bytes_{};
+  size_t size_bytes_;
+};
 
 }  // namespace bellhop::proto::amqp10

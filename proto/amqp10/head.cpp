@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "proto/writer.h"
-
 namespace bellhop::proto::amqp10 {
 
 namespace {
@@ -11,17 +9,17 @@ namespace {
 Result<void> read_sections(Bytes rest, Head& head) {
   while (!rest.empty()) {
     Bytes raw = rest;
-    Value section;
-    if (!take_value(rest, section)) return Error{"a section is cut off"};
+    Described section;
+    if (!take_described(rest, section)) return Error{"a section is cut off"};
     raw = raw.first(raw.size() - rest.size());
-    const Descriptor descriptor = descriptor_of(section);
+    const Descriptor descriptor = descriptor_named(section.descriptor);
     if (descriptor >= Descriptor::header && descriptor < Descriptor::data) head.raw(descriptor) = raw;
     if (descriptor == Descriptor::header || descriptor == Descriptor::properties) {
       auto taken = take_composite(raw, descriptor == Descriptor::header ? head.header : head.properties);
       if (!taken) return taken;
       continue;
     }
-    const Value map = described_of(section).value;
+    const Value& map = section.value;
     if (!is_well_formed(map)) {
       return Error{std::string(name_of(descriptor)) + ": it must be well-formed, and nested at most " +
                    std::to_string(depth_max) + " deep"};
@@ -39,8 +37,11 @@ Result<void> read_head(const Sections& sections, Head& head) {
   return read ? read_sections(Bytes(sections.bytes).last(sections.footer_bytes), head) : read;
 }
 
-void put_original(Buffer& out, const Sections& sections, uint64_t mark) {
-  Writer to(out, 8 + 4 + 4 + 1 + 4 + (4 + 8) * sections.gaps.size() + sections.bytes.size());
+size_t original_bytes(const Sections& sections) {
+  return 8 + 4 + 4 + 1 + 4 + (4 + 8) * sections.gaps.size() + sections.bytes.size();
+}
+
+void put_original(Writer& to, const Sections& sections, uint64_t mark) {
   to.u64(mark);
   to.u32(sections.head_bytes);
   to.u32(sections.footer_bytes);

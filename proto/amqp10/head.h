@@ -5,6 +5,7 @@
 #include <map>
 #include <string>
 #include "proto/amqp10/sections.h"
+#include "proto/writer.h"
 
 namespace bellhop::proto::amqp10 {
 
@@ -49,7 +50,8 @@ Result<void> read_head(const Sections& sections, Head& head);
 // The content of original_header, in front of its seal. Numbers are big-endian.
 //
 //   | mark: 8 | head_bytes: 4 | footer_bytes: 4 | is_body_encoded: 1 | gaps: 4 | each gap: 4 + 8 | bytes |
-void put_original(Buffer& out, const Sections& sections, uint64_t mark);
+void put_original(Writer& to, const Sections& sections, uint64_t mark);
+size_t original_bytes(const Sections& sections);
 // Replaces `sections`, and returns the mark. Nothing: put_original did not write this.
 std::optional<uint64_t> read_original(Bytes original, Sections& sections);
 

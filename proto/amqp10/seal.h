@@ -3,6 +3,7 @@
 #pragma once
 
 #include "proto/amqp10/view.h"
+#include "proto/table.h"
 
 namespace bellhop::proto::amqp10 {
 
@@ -12,7 +13,7 @@ class Seal {
   // Precondition: to_view has just made `view` and `facts` of `sections`.
   Seal(const ContentHeader& view, const Sections& sections, const ViewFacts& facts);
 
-  // Whether the view is as it was, but for a message id that was filled in.
+  // Whether the view's properties are as they were, but for a message id that was filled in.
   bool fits(const ContentHeader& view) const;
   bool had_message_id() const { return had_message_id_ != 0; }
   // Those that say where the message goes. They borrow from the sections.
@@ -29,5 +30,10 @@ class Seal {
   uint16_t had_message_id_ = 0, redelivered_ = 0;
   Place to_, exchange_, routing_key_;
 };
+
+// The view's original_header. Nothing: it has none.
+std::optional<Field> find_original(const ContentHeader& view);
+// Seals the whole header frame of a view, with the precondition of Seal's constructor.
+void write_seal(std::span<uint8_t> frame, const Sections& sections, const ViewFacts& facts);
 
 }  // namespace bellhop::proto::amqp10

@@ -56,7 +56,8 @@ void put_data_gaps(Sections& sections, uint64_t body_bytes) {
   } while (body_bytes != 0);
 }
 
-Bytes MessageSplitter::take_body(Bytes& in) {
+// Flattened: every message comes here.
+[[gnu::flatten]] Bytes MessageSplitter::take_body(Bytes& in) {
   while (!in.empty() && !has_failed()) {
     if (left_bytes_ == 0) {
       if (const Bytes start = take_section_start(in); !start.empty()) return start;
@@ -92,10 +93,11 @@ Bytes MessageSplitter::take_section_start(Bytes& in) {
   const Bytes start = known.first(extent.head_bytes);
   if (!start_section(extent, start)) return {};
   const bool is_start_of_body = is_in_body_ && sections_.is_body_encoded;
-  if (is_start_of_body && earlier_bytes == 0) {
+  if ((is_start_of_body || !is_in_body_) && earlier_bytes == 0) {
     left_bytes_ += start.size();
     return {};
   }
+  if (!is_in_body_) put(sections_.bytes, start);
   in = in.subspan(start.size() - earlier_bytes);
   if (earlier_bytes != 0) lent_.swap(start_);  // keeps `start` valid
   start_.clear();
@@ -128,7 +130,6 @@ bool MessageSplitter::start_section(const Extent& extent, Bytes start) {
     (section == Descriptor::footer ? sections_.footer_bytes : sections_.head_bytes) +=
         static_cast<uint32_t>(bytes);
   }
-  put(sections_.bytes, start);
   return true;
 }
 

@@ -8,7 +8,8 @@ namespace bellhop::proto::amqp10 {
 
 namespace {
 
-constexpr uint8_t described_code = 0x00, empty_list_code = 0x45;
+constexpr uint8_t described_code = 0x00, empty_list_code = 0x45, small_ulong_code = 0x53;
+constexpr size_t small_descriptor_bytes = 3;
 constexpr uint8_t list8_code = 0xC0, map8_code = 0xC1, array8_code = 0xE0;
 constexpr uint8_t wide_bit = 0x10;  // turns the code for a size of 1 byte into that for 4
 constexpr size_t wide_head_bytes = 9;
@@ -81,6 +82,12 @@ inline bool take_encoded(Bytes& in, uint8_t code, Value& value) {
   value = {code, 0, in.subspan(at, size)};
   in = in.subspan(at + size);
   return true;
+}
+
+// As nearly all described values have: one descriptor, which is a ulong of one byte.
+bool has_small_descriptor(Bytes in) {
+  return in.size() > small_descriptor_bytes && in[0] == described_code && in[1] == small_ulong_code &&
+         in[small_descriptor_bytes] != described_code;
 }
 
 // Takes any descriptors, and the code behind them.
@@ -184,13 +191,13 @@ Value encoded_value(Bytes encoded) {
   return true;
 }
 
-bool is_well_formed(const Value& value) {
+[[gnu::noinline]] bool is_well_formed(const Value& value) {
   return is_well_formed_at(value, 1);
 }
 
 [[gnu::flatten]] Extent extent_of(Bytes in) {
   Extent extent;
-  Bytes rest = in;
+  Bytes rest = has_small_descriptor(in) ? in.subspan(small_descriptor_bytes) : in;
   extent.status = take_constructor(rest, extent.code);
   if (extent.status != Extent::known) return extent;
   extent.head_bytes = in.size() - rest.size();
@@ -209,6 +216,20 @@ Described described_of(const Value& value) {
   if (value.code == described_code && take_value(rest, described.descriptor))
     take_value(rest, described.value);
   return described;
+}
+
+[[gnu::flatten]] bool take_described(Bytes& in, Described& described) {
+  if (has_small_descriptor(in)) {
+    Bytes rest = in.subspan(small_descriptor_bytes);
+    if (!take_value(rest, described.value)) return false;
+    described.descriptor = {small_ulong_code, in[2], {}};
+    in = rest;
+    return true;
+  }
+  Value value;
+  if (!take_value(in, value)) return false;
+  described = described_of(value);
+  return true;
 }
 
 Items::Items(const Value& compound) {

@@ -108,6 +108,8 @@ struct Described {
 };
 // Both are null if the value is not described.
 Described described_of(const Value& value);
+// take_value() and then described_of(), but a value with the usual descriptor of one byte is read only once.
+bool take_described(Bytes& in, Described& described);
 
 struct Pair {
   Value key;

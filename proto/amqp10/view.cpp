@@ -1,7 +1,6 @@
 #include "proto/amqp10/view.h"
 
 #include <algorithm>
-#include <cstring>
 
 #include "proto/amqp10/address.h"
 #include "proto/amqp10/field_values.h"
@@ -83,14 +82,13 @@ void put_id_header(Buffer& out, std::string_view name, const Value& id) {
 Value put_view_table(Buffer& out, const Sections& sections, uint64_t mark, const Head& head,
                      ViewFacts& facts) {
   const size_t table_at = out.size();
-  Writer to(out, 4 + 1 + original_header.size() + 1 + 4);
+  const size_t value_bytes = original_bytes(sections) + sizeof(Seal);
+  Writer to(out, 4 + 1 + original_header.size() + 1 + 4 + value_bytes);
   to.u32(0);
   to.shortstr(original_header);
   to.u8('x');
-  const size_t original_at = out.size();
-  put_original(out, sections, mark);
-  out.resize(out.size() + sizeof(Seal));
-  store_u32(out.data() + original_at - 4, static_cast<uint32_t>(out.size() - original_at));
+  to.u32(static_cast<uint32_t>(value_bytes));
+  put_original(to, sections, mark);  // write_seal() fills the rest
 
   const Value basic_type = put_annotations(out, head.annotations, facts);
   put_id_header(out, message_id_header, head.properties[Properties::message_id]);
@@ -138,14 +136,6 @@ uint16_t put_view_properties(Buffer& out, const Sections& sections, uint64_t mar
   return to.flags();
 }
 
-// The seal is the end of the first header.
-void write_seal(std::span<uint8_t> frame, const Sections& sections, const ViewFacts& facts) {
-  const auto view = decode_content_header(whole_frame(frame).payload);
-  const Seal seal(view.value(), sections, facts);
-  const Bytes place = TableCursor(view.value().header_fields()).next().value().raw.last(sizeof seal);
-  std::memcpy(frame.data() + (place.data() - frame.data()), &seal, sizeof seal);
-}
-
 }  // namespace
 
 Result<ViewFacts> to_view(Buffer& out, uint16_t channel, const Sections& sections, uint64_t mark) {
@@ -172,7 +162,7 @@ Result<ViewFacts> to_view(Buffer& out, uint16_t channel, const Sections& section
 }
 
 std::optional<uint64_t> mark_of(const ContentHeader& view) {
-  const auto field = find_field(view.header_fields(), original_header);
+  const auto field = find_original(view);
   if (!field || field->type != 'x' || field->value.size() < 4 + 8) return std::nullopt;
   return load_u64(field->value.data() + 4);
 }

@@ -265,7 +265,7 @@ void put_new_body(Sections& out, uint64_t body_bytes, bool is_encoded) {
 
 template <typename Way>
 Result<void> ViewReader::splice(Sections& out, const ContentHeader& view, const Way& way) {
-  const auto field = find_field(view.header_fields(), original_header);
+  const auto field = find_original(view);
   original_.clear();
   Seal seal;
   const auto mark = field ? read_sealed(as_bytes(field_string(*field).value_or("")), original_, seal) : 0;

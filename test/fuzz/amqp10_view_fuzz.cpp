@@ -1,8 +1,9 @@
 // AMQP 1.0 messages and their views. The input's first octet chooses the size of the pieces, and the second
 // the relay's edits. Promised: an unchanged view gives the same bytes; a changed one gives a message that is
-// read again, with the same body.
+// read again, with the same body; a repeated view is what the conversion gives.
 #include "proto/amqp10/view.h"
 
+#include "proto/amqp10/repeated_view.h"
 #include "proto/frame.h"
 #include "proto/table.h"
 #include "test/fuzz/fuzz.h"
@@ -36,6 +37,23 @@ Buffer message_from(const Buffer& view_frame, Bytes body, const Way& way) {
   return out;
 }
 
+// With one byte changed, the message is converted anew or copied from the first. Either gives to_view's
+// bytes.
+void check_repeated(const Sections& first, Bytes message, size_t changed_at, uint8_t flipped_bits) {
+  RepeatedView repeated;
+  Buffer short_way, long_way, changed(message.begin(), message.end());
+  check(repeated.write(short_way, 2, first, 1).ok());
+  if (changed.empty()) return;
+  changed[changed_at % changed.size()] ^= flipped_bits;
+  MessageSplitter splitter;
+  body_of(splitter, changed, changed.size());
+  if (!splitter.finish()) return;
+  short_way.clear();
+  check(repeated.write(short_way, 3, splitter.sections(), 9).ok() ==
+        to_view(long_way, 3, splitter.sections(), 9).ok());
+  check(short_way == long_way);
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
@@ -50,6 +68,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   check(body == same_body && splitter.sections().body_bytes == body.size());
   const auto facts = to_view(frame, 1, splitter.sections(), 5);
   if (!facts) return 0;
+  check_repeated(splitter.sections(), message, data[0], choice);
   const ContentHeader view = decode_content_header(whole_frame(frame).payload).value();
   check(table_is_well_formed(view.header_fields()) && mark_of(view) == 5U);
   // Only more than 1,024 data sections are not kept as they came.

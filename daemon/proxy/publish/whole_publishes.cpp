@@ -11,6 +11,10 @@ namespace {
 // Bounds what one batch adds to the outbox. A stamp may be much larger than its publish.
 constexpr size_t stamped_bytes_max = size_t{256} * 1024;
 
+[[gnu::flatten]] inline bool repeats_method(const proto::WholePublish& whole, const LastPublish& last) {
+  return as_text(whole.method()) == as_text(last.method);
+}
+
 // For the shortcuts, which decode nothing. `sent` begins with the method and header frames for the broker.
 [[gnu::cold, gnu::noinline]] void add_facts(PublishRecord& record, const Channel& channel, Bytes sent) {
   const proto::Publish publish = proto::decode_publish(proto::take_frame(sent).payload).value();
@@ -35,8 +39,7 @@ size_t WholePublishes::take(Bytes unread) {
 bool WholePublishes::send(Channel& channel, const proto::WholePublish& whole) {
   if (channel.in.stage != PublishAssembly::Stage::idle || !channel.publishes.empty()) return false;
   LastPublish& last = channel.last_publish;
-  const bool is_known =
-      last.generation == state_.snapshot->generation && as_text(whole.method()) == as_text(last.method);
+  const bool is_known = last.generation == state_.snapshot->generation && repeats_method(whole, last);
   if (!is_known && !look_up(last, whole.method())) return false;
   if (state_.shared.input_index.may_be_failure_copy(last.publish)) return false;
   const Bytes body = proto::whole_frame(whole.body()).payload;

@@ -131,10 +131,10 @@ TEST_CASE("a relay rewrites one field, and the others keep their encoding", "[am
 
   transfer[Transfer::delivery_id] = uint_value(256);
   Buffer out;
-  put_frame(out, 2, transfer, 3);
+  put_frame(out, 2, transfer);
   CHECK(test::to_hex(out) ==
-        as_hex("00000020 02 00 0002 005314 C0 10 04 7000000001 7000000100 A001 't' 5200"));
-  CHECK(frame_bytes(transfer) == out.size());
+        as_hex("0000001D 02 00 0002 005314 C0 10 04 7000000001 7000000100 A001 't' 5200"));
+  CHECK(frame_head_bytes + encoded_bytes(transfer) == out.size());
   for (size_t length = 0; length < whole.size(); ++length) {
     const auto part = split_frame(Bytes(whole).first(length), 512);
     CHECK(part.status == Split::need_more);
@@ -188,8 +188,9 @@ TEST_CASE("an error fits the smallest frame, whatever its description", "[amqp10
   CHECK(error.text(ErrorField::description).starts_with("?\xC3\xA9"));
   CHECK(find_invalid_utf8(error.text(ErrorField::description)) == std::string_view::npos);
   const Value last = uint_value(UINT32_MAX);
-  CHECK(frame_bytes({Descriptor::disposition,
-                     {boolean_value(true), last, last, boolean_value(true), state}}) <= frame_min_bytes);
+  const Composite disposition{Descriptor::disposition,
+                              {boolean_value(true), last, last, boolean_value(true), state}};
+  CHECK(frame_head_bytes + encoded_bytes(disposition) <= frame_min_bytes);
 }
 
 TEST_CASE("an address is an exchange and a routing key", "[amqp10]") {
