@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/amqp10/front.h"
+#include "daemon/amqp10/joined_acks.h"
 #include "daemon/broker/size_limit.h"
 #include "proto/amqp10/view.h"
 
@@ -124,10 +125,15 @@ void Back::on_outcomes(AmqpSession& session, const Composite& disposition) {
   const bool has_no_exchange = state.descriptor == Descriptor::rejected &&
                                reply_code_of(state[v1::Rejected::error]) == proto::reply::not_found;
   frames_.clear();
+  JoinedAcks acks;
   session.sent.sweep(ids->first, ids->second, [&](uint64_t, const AmqpSession::Sent& sent) {
     const uint16_t channel = sent.place.channel;
     if (is_accepted) {
-      proto::put_ack(frames_, channel, sent.broker_tag, false);
+      acks.put(frames_, channel, sent.broker_tag, [&] {
+        const Channel* const relayed = bridge_.relay.channels().find(channel);
+        return relayed != nullptr && relayed->confirms.is_plain() &&
+               relayed->confirms.answered_below() == sent.broker_tag;
+      });
       return true;
     }
     proto::put_nack(frames_, channel, sent.broker_tag, false, false);

@@ -29,6 +29,12 @@ void put_settle(Buffer& out, uint16_t channel, uint64_t tag, Wish wish) {
   proto::put_nack(out, channel, tag, false, wish != Wish::discard);
 }
 
+// The relay applies its rules to an input's own ack, so only the acks of plain deliveries are joined.
+bool may_join_acks(const Channel& channel, uint64_t tag) {
+  return channel.tags.is_oldest(tag) && channel.tags.is_plain() && channel.inputs.empty() &&
+         channel.replied.empty();
+}
+
 // Whether a dropped publish, of which the client does not know yet, may have been this delivery's result. If
 // that is a hop, the relay judges the ack by the hop's outcome.
 bool follows_dropped_publish(Bridge& bridge, const AmqpSession& session, const Input* input) {
@@ -135,6 +141,7 @@ void Outcomes::decide_due() {
 void Outcomes::give_frames() {
   bridge_.say_as_client(frames_);
   frames_.clear();
+  acks_.end_run();
 }
 
 void Outcomes::apply(AmqpLink& link, uint64_t tag) {
@@ -154,7 +161,9 @@ void Outcomes::apply(AmqpLink& link, uint64_t tag) {
               follows_dropped_publish(bridge_, link.session, channel->inputs.find(tag)))) {
     give_frames();  // they may close the channel, which takes some tags
     if (channel->tags.owner(tag) == TagWindow::Owner::client) bridge_.relay.requeue(*channel, tag);
-  } else if (delivery->wish == Wish::accept || !put_verdict(*channel, tag, *delivery)) {
+  } else if (delivery->wish == Wish::accept) {
+    acks_.put(frames_, link.channel, tag, [&] { return may_join_acks(*channel, tag); });
+  } else if (!put_verdict(*channel, tag, *delivery)) {
     put_settle(frames_, link.channel, tag, delivery->wish);
   }
 }

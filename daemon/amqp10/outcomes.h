@@ -18,6 +18,7 @@
 #pragma once
 
 #include "daemon/amqp10/endings.h"
+#include "daemon/amqp10/joined_acks.h"
 
 namespace bellhop::amqp10 {
 
@@ -43,7 +44,8 @@ class Outcomes {
 
   Bridge& bridge_;
   Endings& endings_;
-  Buffer frames_;  // for the relay
+  Buffer frames_;    // for the relay
+  JoinedAcks acks_;  // in frames_
   std::vector<AmqpSession::Place> places_;
 };
 
