@@ -8,6 +8,20 @@
 
 namespace bellhop {
 
+namespace {
+
+constexpr size_t ack_frame_bytes = proto::frame_overhead_bytes + 4 + 8 + 1;
+
+// An AMQP 1.0 connection empties the outbox within a turn. The outbox can then reach its former size again,
+// with another channel's settlement at its end.
+bool is_ack_of(const uint8_t* frame, uint16_t channel, uint64_t tag) {
+  const uint8_t* const payload = frame + proto::frame_head_bytes;
+  return load_u16(frame + 1) == channel && load_u32(payload) == proto::method::basic_ack &&
+         load_u64(payload + 4) == tag;
+}
+
+}  // namespace
+
 void ProxyAcks::settle(Channel& channel, Channel::ProxyAck said, RunLocation where) {
   if (!channel.end.is_open_at_broker()) return;
   const Input* const input = channel.inputs.find(said.tag);
@@ -47,14 +61,13 @@ void ProxyAcks::say(Channel& channel, const Channel::ProxyAck& said, bool may_me
 // One confirm ends many of bellhop's own hops, and one read brings many of a busy consumer's acks. One frame
 // with `multiple` costs the broker much less than a frame for each.
 void ProxyAcks::put_ack(Channel& channel, uint64_t tag, bool may_merge) {
-  constexpr size_t frame_bytes = proto::frame_overhead_bytes + 4 + 8 + 1;
   Buffer& out = to_broker_.own(channel);
   const bool may_cover_older =
       may_merge && !channel.tx && !channel.is_half_sent() && channel.tags.is_oldest(tag);
   const bool merges = may_cover_older && mergeable_.generation == channel.generation &&
-                      mergeable_.tail_bytes == out.size() && to_broker_.open_bytes() >= frame_bytes &&
-                      load_u64(out.data() + out.size() - 10) == mergeable_.tag;
-  if (merges) out.resize(out.size() - frame_bytes);
+                      mergeable_.tail_bytes == out.size() && to_broker_.open_bytes() >= ack_frame_bytes &&
+                      is_ack_of(out.data() + out.size() - ack_frame_bytes, channel.id, mergeable_.tag);
+  if (merges) out.resize(out.size() - ack_frame_bytes);
   proto::put_ack(out, channel.id, tag, merges);
   mergeable_ = {may_cover_older ? channel.generation : 0, tag, out.size()};
 }

@@ -162,3 +162,27 @@ def test_a_range_of_outcomes_settles_no_other_delivery(site, begin, bellhop):
     site.wait_count(queue, len(left))
     receiver = begin().receiver(at(queue), credit=len(left))
     assert sorted(receiver.receive().body for _ in left) == sorted(left)
+
+
+@pytest.mark.parametrize("accepted", [(b"b1", b"b2"), (b"b2",)])
+def test_an_ack_never_replaces_that_of_another_link(site, begin, bellhop, accepted):
+    """The relay merges an ack into the one before. The flow takes that one away, and B's ack then lies in its place."""
+    queues, session = {name: site.queue(word=name) for name in "abc"}, begin(bellhop())
+    for name, bodies in {"a": (b"a1", b"a2", b"a3"), "b": (b"b1", b"b2"), "c": (b"c1",)}.items():
+        site.put(queues[name], *bodies)
+    receivers, got = {name: session.receiver(at(queue)) for name, queue in queues.items()}, {}
+    for name in "aacbba":
+        receivers[name].credit(1)
+        delivery = receivers[name].receive()
+        got[delivery.body] = delivery
+    with session.connection.corked():
+        got[b"a1"].accept()
+        got[b"a2"].accept()
+        session.flow()
+        session.send("disposition", role=True, first=got[b"c1"].id, settled=True)
+        session.settle(got[accepted[0]], got[b"a3"], "accepted")
+    session.connection.close()
+    site.put(queues["b"], b"last")
+    site.wait_count(queues["b"], 3 - len(accepted))
+    receiver = begin().receiver(at(queues["b"]), credit=3)
+    assert set(iter(lambda: receiver.receive().body, b"last")) == {b"b1", b"b2"} - {*accepted}
