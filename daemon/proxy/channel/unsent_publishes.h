@@ -3,8 +3,8 @@
 // (wire/unsent_frames.h).
 //
 // 1. Nothing on the private channel counts. The broker delivers the inputs of those publishes again.
-// 2. A publish of which bellhop has a copy does not count. The copy is sent, or is counted when it is
-// dropped.
+// 2. A publish of which bellhop has a copy does not count. The copy is either sent, or counted when it
+//    is dropped.
 // 3. A publish whose last frames were still to come counts once, unless its client never wrote them.
 //
 // The notes for rules 2 and 3 are made while the channels still exist. One thread (the session's).

@@ -5,6 +5,7 @@
 namespace bellhop {
 
 void DiscardedDeliveries::remember_consumers() {
+  has_remembered_ = true;
   for (const auto& channel : channels_.all()) {
     if (channel == nullptr) continue;
     channel->consumers.for_each_source([&](const std::string& tag, const Consumer& consumer) {
@@ -20,7 +21,7 @@ void DiscardedDeliveries::on_frame(const proto::Frame& frame) {
     return;
   const auto deliver = proto::decode_deliver(frame.payload);
   if (!deliver) return;
-  if (channels_.count() != 0) remember_consumers();
+  if (!has_remembered_) remember_consumers();
   const auto found = queues_.find({frame.channel, std::string(deliver.value().consumer_tag)});
   if (found == queues_.end()) return;
   const std::string& queue = found->second;

@@ -22,6 +22,7 @@ class DiscardedDeliveries : SessionPart {
 
  private:
   std::map<std::pair<uint16_t, std::string>, std::string> queues_;  // of no_ack consumers, by channel and tag
+  bool has_remembered_ = false;
 };
 
 }  // namespace bellhop
