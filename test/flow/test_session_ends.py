@@ -87,6 +87,12 @@ def test_a_lost_broker_is_told_as_320(here):
     assert_ended(here.daemon, "CONNECTION_FORCED - the broker connection was lost", "broker lost")
 
 
+def test_a_close_ok_that_answers_nothing_is_a_lost_broker(here):
+    here.leg.send(0, "connection.close-ok")
+    here.client.expect_close(320)
+    assert_ended(here.daemon, "CONNECTION_FORCED - the broker connection was lost", "broker lost")
+
+
 def test_a_broker_that_sends_no_frame_is_told_as_541(here):
     here.leg.send_raw(b"\x09 this is no frame")
     here.client.expect_close(541)

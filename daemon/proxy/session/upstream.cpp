@@ -198,7 +198,8 @@ bool Upstream::on_channel_frame(const Frame& frame) {
 void Upstream::on_connection_frame(const Frame& frame) {
   if (frame.type == frame_heartbeat) return;
   const uint32_t number = method_of(frame);
-  if (number == method::connection_close_ok) return drop();
+  if (number == method::connection_close_ok)
+    return state_ == State::close_sent ? drop() : on_lost("it answered a close that was never sent");
   if (number == method::connection_close) return on_close(frame);
   if (state_ == State::close_sent) {
     session_.is_blocked = number == method::connection_blocked;
