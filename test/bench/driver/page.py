@@ -51,6 +51,9 @@ BLOCKS = {
         "{pairs} pairs of trials, and the figures are the medians of those trials. In the first two tables, a ratio is "
         "one side's median divided by the other side's median. In the other tables, a ratio is calculated for each "
         "pair of trials, and the table shows the median of those ratios."),
+    "amqp10-machine": (
+        "The rates and CPU times of AMQP 1.0 with 1 KiB are from a separate run of {pairs A1} pairs, with bellhop "
+        "{bellhop A1} and RabbitMQ {rabbitmq A1} on {cpus A1} processors ({processor A1})."),
     "whole-way": table(
         "body | direct, messages/s | through bellhop | ratio | range of the ratio",
         *each("@ | {E1 theirs: @, bellhop / direct} | {E1 ours: @, bellhop / direct} | {E1: @, bellhop / direct} | "
