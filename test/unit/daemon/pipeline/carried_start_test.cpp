@@ -62,7 +62,7 @@ Buffer seeded_start_header(std::mt19937& random) {
 
 TEST_CASE("a start carries the fields that its stamped header needs", "[stamp]") {
   config::Loaded loaded = config::load_text(starting_routes, "test");
-  REQUIRE(loaded.errors == std::vector<std::string>{});
+  REQUIRE(loaded.errors.empty());
   const config::RoutingTable routing(std::make_shared<const config::Config>(std::move(loaded.config)));
   const std::string origin = "shop@host";
   constexpr size_t frame_bytes_max = 4096, starts = 3000;
