@@ -13,6 +13,8 @@ from typing import Any
 LOG = logging.getLogger("mkdocs.hooks")
 INDEX = "README.md"
 KEYS = "docs/configuration.md"
+# How the paths begin that the navigation and the search leave out: the contributors' pages, and mere pointers.
+UNLISTED = ("internals/", "faq.", "failure-copies.")
 LIST_MARKER = re.compile(r" *(?:[-*]|\d+\.) +")
 LINK_DEFINITION = re.compile(r"^(\[`[^]]+`\]): (\S+)$", re.M)
 LINK_UPWARDS = re.compile(r"\]\((\.\./[^)\s#]*)(#[^)\s]*)?\)")
@@ -91,7 +93,7 @@ def on_config(config: Any) -> None:
 def on_nav(nav: Any, files: Any, **_: Any) -> None:
     listed = {page.file.src_uri for page in nav.pages}
     for file in files.documentation_pages():
-        if file.src_uri not in listed:
+        if file.src_uri not in listed and not file.src_uri.startswith(UNLISTED):
             LOG.warning("%s has no row in the manual's index, docs/%s", file.src_uri, INDEX)
 
 
@@ -106,5 +108,6 @@ def on_page_markdown(markdown: str, page: Any, config: Any, **_: Any) -> str:
 def on_post_build(config: Any) -> None:
     file = pathlib.Path(config["site_dir"]) / "search/search_index.json"
     index = json.loads(file.read_text(encoding="utf-8"))
+    index["docs"] = [entry for entry in index["docs"] if not entry["location"].startswith(UNLISTED)]
     index["docs"] += key_entries((pathlib.Path(config["docs_dir"]).parent / KEYS).read_text(encoding="utf-8"))
     file.write_text(json.dumps(index), encoding="utf-8")

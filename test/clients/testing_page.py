@@ -1,4 +1,4 @@
-"""Writes a measured table into docs/testing.md."""
+"""Writes a measured table into test/clients/README.md."""
 
 import os
 import pathlib
@@ -6,7 +6,7 @@ import re
 
 from support import bellhop, rabbitmq
 
-PAGE = bellhop.ROOT / "docs/testing.md"
+PAGE = bellhop.ROOT / "test/clients/README.md"
 
 
 def ticks():

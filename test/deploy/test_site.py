@@ -3,6 +3,7 @@
 import functools
 import html.parser
 import http.server
+import json
 import os
 import re
 import shutil
@@ -93,6 +94,12 @@ def test_every_link_leads_to_an_anchor_of_the_site_or_a_file_of_the_repository(s
                 found = re.match(r"\w+:", link) or (fragment in anchors[target] if fragment else target.exists())
             broken += [] if found else [f"{source.name}: {link}"]
     assert not broken and to_repository > 20
+
+
+def test_the_internals_are_in_neither_the_navigation_nor_the_search(site, pages):
+    assert not [link for link in pages[ROOT / "docs/concepts.md"].links if "internals/" in link]
+    locations = [entry["location"] for entry in json.loads(text_of(site / "search/search_index.json"))["docs"]]
+    assert "concepts.html" in locations and not [each for each in locations if each.startswith("internals/")]
 
 
 def test_no_page_loads_anything_from_another_host(pages):
