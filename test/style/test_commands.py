@@ -1,6 +1,7 @@
 """The commands that run the tests: together they cover every label, and a failed build shows its cause."""
 
 import json
+import re
 import shutil
 import subprocess
 
@@ -35,7 +36,7 @@ def entries_of(call, entries):
     excepted = {word for before, word in zip(call, call[1:]) if before == "--except"}
     labels = set(call or ["quick"])
     if "full" in labels:
-        labels.update((ROOT / "test" / "run").read_text().partition("\nfull=(")[2].partition(")")[0].split())
+        labels.update(re.findall(r"^(\w+) +full ", (ROOT / "test" / "labels").read_text(), re.M))
     return {name for name, own in entries.items() if own & labels and not own & excepted}
 
 
