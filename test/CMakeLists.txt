@@ -90,4 +90,5 @@ else()
   endforeach()
   # Each of these runs JOBS compilers, and so does syntax13.
   set_tests_properties(corpus tidy lint PROPERTIES COST 1000 RESOURCE_LOCK compilers)
+  set_tests_properties(lint PROPERTIES COST 1100)  # it has the quickest answers
 endif()

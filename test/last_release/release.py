@@ -92,10 +92,11 @@ class Release:
         with open(folder / "CTestTestfile.cmake", "w") as file:
             for entry, own in work:
                 environment = [*entry.properties["ENVIRONMENT"], f"BELLHOP_BIN={program}"]
-                file.write(cmake_call("add_test", entry.name, *entry.command, f"--junitxml={folder / entry.name}.xml",
+                name = f"{self.commit}/{entry.name}"  # so that no log takes it for today's entry
+                file.write(cmake_call("add_test", name, *entry.command, f"--junitxml={folder / entry.name}.xml",
                                       "-o", "junit_logging=system-out", *own))
                 for item in {**entry.properties, "ENVIRONMENT": environment}.items():
-                    file.write(cmake_call("set_tests_properties", entry.name, "PROPERTIES", *item))
+                    file.write(cmake_call("set_tests_properties", name, "PROPERTIES", *item))
         with self.broker(rabbitmq_root) as env:
             subprocess.run(["ctest", "-j", os.environ.get("TEST_JOBS", str(3 * int(jobs)))], cwd=folder, env=env)
         results = []

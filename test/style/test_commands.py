@@ -1,6 +1,7 @@
 """The commands that run the tests: together they cover every label, and a failed build shows its cause."""
 
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -16,17 +17,32 @@ def run(*arguments):
     return subprocess.run([ROOT / "test" / "run", *arguments], capture_output=True, text=True)
 
 
+# It notes its arguments, and how many earlier runs its folder of reports has.
+RUN = """#!/bin/bash
+echo call "$@"
+if [[ $* =~ --reports\\ ([^ ]+) ]]; then
+  mkdir -p "${BASH_REMATCH[1]}" && echo earlier "$(ls "${BASH_REMATCH[1]}" | grep -c run)"
+  touch "${BASH_REMATCH[1]}/run$$"
+fi
+if [[ " $* " == *" $INTERRUPTED "* ]]; then kill -KILL $PPID; fi
+[[ " $* " != *" $FAILING "* ]]
+"""
+
+
 @pytest.fixture
 def ci(tmp_path):
-    """Runs a script of .ci/ with a test/run that only notes its arguments. Returns the process, with `calls`."""
+    """Runs a script of .ci/ with RUN as its test/run. Returns the process, with `calls`, `stages` and `earlier`."""
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
     (tmp_path / "test").mkdir()
+    (tmp_path / "test" / "run").write_text(RUN)
+    (tmp_path / "test" / "run").chmod(0o755)
 
-    def script(name, *arguments, failing="nothing"):
-        (tmp_path / "test" / "run").write_text(f'#!/bin/sh\necho call "$@"\n[ "$*" != {failing} ]\n')
-        (tmp_path / "test" / "run").chmod(0o755)
-        done = subprocess.run([tmp_path / ".ci" / name, *arguments], capture_output=True, text=True)
-        done.calls = [line.split()[1:] for line in done.stdout.splitlines() if line.startswith("call")]
+    def script(name, *arguments, failing="nothing", interrupted="nothing"):
+        done = subprocess.run([tmp_path / ".ci" / name, *arguments], capture_output=True, text=True,
+                              env={**os.environ, "FAILING": failing, "INTERRUPTED": interrupted})
+        calls = re.findall(r"^call(.*?)(?: --reports \S+/(\w+))?$", done.stdout, re.M)
+        done.calls, done.stages = [call.split() for call, _ in calls], [stage for _, stage in calls]
+        done.earlier = [int(count) for count in re.findall(r"^earlier (\d+)$", done.stdout, re.M)]
         return done
     return script
 
@@ -40,9 +56,90 @@ def entries_of(call, entries):
     return {name for name, own in entries.items() if own & labels and not own & excepted}
 
 
-def test_ci_begins_with_the_command_of_the_readme_and_ends_with_what_was_skipped(ci):
-    calls = ci("run").calls
-    assert (calls[0], calls[-1]) == ([], ["--skipped"])
+STAGES = ["static", "quick", "full", "asan", "skipped"]
+
+
+def test_ci_has_the_static_checks_then_the_command_of_the_readme_and_at_last_what_was_skipped(ci):
+    done = ci("run")
+    assert (done.returncode, done.stages) == (0, STAGES) and "CI passed" in done.stdout
+    assert (done.calls[0], done.calls[1], done.calls[-1][0]) == (["lint", "tidy", "syntax13"], [], "--skipped")
+
+
+def test_a_failed_stage_does_not_hide_the_later_ones(ci, tmp_path):
+    done = ci("run", failing="syntax13")
+    assert (done.returncode, done.stages) == (1, STAGES) and "CI passed" not in done.stdout
+    for stage in STAGES:
+        result = (tmp_path / "build/ci" / stage / "result").read_text()
+        assert re.fullmatch(r"failed \d+\n" if stage == "static" else r"passed \d+\n", result)
+
+
+@pytest.mark.parametrize("accident, stages, earlier", [
+    ({"failing": "syntax13"}, ["static", "skipped"], [1, 1]),
+    ({"interrupted": "full"}, ["full", "asan", "skipped"], [1, 0, 0])])
+def test_a_resumed_run_repeats_what_failed_or_did_not_run(ci, accident, stages, earlier):
+    ci("run", **accident)
+    done = ci("run", "--resume")
+    assert (done.returncode, done.stages, done.earlier) == (0, stages, earlier)
+    assert "CI passed" not in done.stdout and "changed" not in done.stdout
+
+
+def test_a_resumed_run_fails_while_its_stage_does(ci):
+    ci("run", failing="core")
+    assert ci("run", "--resume", failing="core").returncode == 1
+
+
+def test_a_resumed_run_names_the_sources_that_have_changed(ci, tmp_path):
+    for name in ("edited", "deleted", "same"):
+        (tmp_path / f"{name}.cpp").write_text("1")
+    ci("run", failing="syntax13")
+    (tmp_path / "deleted.cpp").unlink()
+    for name in ("edited", "new"):
+        (tmp_path / f"{name}.cpp").write_text("2")
+    for _ in range(2):
+        said = ci("run", "--resume").stdout
+        assert "sources have changed" in said
+        assert set(re.findall(r"\w+\.cpp", said)) == {"deleted.cpp", "edited.cpp", "new.cpp"}
+
+
+def test_a_plain_run_starts_afresh(ci):
+    ci("run", failing="syntax13")
+    done = ci("run")
+    assert (done.stages, done.earlier) == (STAGES, [0] * len(STAGES))
+
+
+def test_each_stage_runs_alone_and_that_is_no_pass_of_ci(ci):
+    for stage, call in zip(STAGES, ci("run").calls):
+        done = ci("run", stage)
+        assert (done.returncode, done.calls, done.earlier) == (0, [call], [0]) and "CI passed" not in done.stdout
+
+
+@pytest.mark.parametrize("arguments, says", [("statik", "unknown stage statik, allowed: static quick"),
+                                             ("--resume", "no run to resume")])
+def test_ci_refuses_what_it_cannot_do(ci, arguments, says):
+    done = ci("run", arguments)
+    assert (done.returncode, done.calls) == (2, []) and says in done.stderr
+
+
+def test_the_check_before_a_commit_takes_the_test_files_that_changed(ci, tmp_path):
+    def git(*words):
+        subprocess.run(["git", "-c", "user.name=a", "-c", "user.email=a@localhost", *words], cwd=tmp_path, check=True)
+
+    (tmp_path / "test/s3").mkdir()
+    for name in ("test_edited", "test_deleted", "test_same", "helper"):
+        (tmp_path / f"test/s3/{name}.py").write_text(name)
+    git("init")
+    git("add", ".")
+    git("commit", "-m", "first")
+    git("rm", "test/s3/test_deleted.py")
+    for name in ("test_edited", "test_new", "helper"):
+        (tmp_path / f"test/s3/{name}.py").write_text("other")
+    done = ci("check", failing="tidy")
+    assert done.calls[0][:2] == ["lint", "tidy"] and done.returncode == 1
+    assert done.calls[1:] == [[], ["-k", "test/s3/test_edited.py"], ["-k", "test/s3/test_new.py"]]
+    git("add", "test")
+    git("commit", "-m", "second")
+    assert (ci("check").calls, ci("check", "HEAD~").calls) == (done.calls[:2], done.calls)
+    assert ci("check", "nowhere").returncode == 2
 
 
 def test_every_entry_runs_in_some_stage_and_the_suite_meets_both_brokers(ci, tmp_path):
@@ -89,7 +186,8 @@ def test_a_part_of_the_suite_installs_its_packages_itself(arguments, package):
 
 @pytest.mark.parametrize("arguments, says", [
     (["--except"], "takes a label"), (["--except", "quik"], "unknown label quik"), (["ful"], "allowed: full all quick"),
-    (["-k", "journey", "--except", "quick"], "-k takes no labels"), (["--skipped", "s3"], "takes no labels")])
+    (["-k", "journey", "--except", "quick"], "-k takes no labels"), (["--skipped", ".", "s3"], "takes no labels"),
+    (["--skipped"], "takes a folder"), (["--reports"], "takes a folder")])
 def test_wrong_arguments_are_refused(arguments, says):
     done = run(*arguments)
     assert done.returncode == 2 and says in done.stderr

@@ -15,6 +15,7 @@ HAS = os.environ["HAS"].split()
 def test_broker(needed):
     if needed not in HAS:
         pytest.skip(f"needs {needed}")
+    assert "bug" not in HAS
 
 @pytest.mark.parametrize("server", ["minio" if "minio" in HAS else "none"])
 def test_store(server):
@@ -28,14 +29,24 @@ def test_a_case_is_owed_until_some_stage_runs_it(tmp_path, capsys):
 
     def owed_after(stage, entry, has):
         subprocess.run([sys.executable, "-B", "-m", "pytest", f"--junitxml={stage}/pytest/{entry}.xml"], cwd=tmp_path,
-                       env={"HAS": has}, capture_output=True, check=True)
+                       env={"HAS": has}, capture_output=True, check="bug" not in has)
         outcomes.main("skipped", tmp_path)
         return capsys.readouterr().out
 
     assert owed_after(1, "s3/x", "new") == "s3\ts3/x\ttest_broker[old],test_broker[a, b],test_store\n"
-    assert owed_after(2, "newer/x", "old minio") == "s3\ts3/x\ttest_broker[a, b]\n"
+    assert owed_after(2, "s3/x", "old bug") == "s3\ts3/x\ttest_broker[old],test_broker[a, b],test_store\n"
+    assert owed_after(3, "newer/x", "old minio") == "s3\ts3/x\ttest_broker[a, b]\n"
     with pytest.raises(SystemExit, match=r"^Skipped in every run: s3/x test_broker\[a, b\]: needs a, b$"):
         outcomes.main("check", tmp_path)
+
+
+def test_the_passed_entries_are_read_from_what_ctest_prints(tmp_path):
+    long_name = "broker/" + "x" * 60
+    (tmp_path / "CTestTestfile.cmake").write_text(f"add_test(a true)\nadd_test(b false)\nadd_test({long_name} true)\n")
+    (tmp_path / "1").mkdir()
+    with open(tmp_path / "1/ctest.log", "w") as log:
+        subprocess.run(["ctest", "-j", "2"], cwd=tmp_path, stdout=log)
+    assert outcomes.passed_entries(tmp_path) == ["a", long_name]
 
 
 def test_the_ten_slowest_entries_are_named_in_order(tmp_path):
