@@ -6,7 +6,9 @@ A test has changed if the code that it reaches has, apart from comments, docstri
 2. in each module or class so reached, and in its conftest.py files and their plugins, the members whose names occur in
    that code as an attribute, a string or a fixture. Types are not known, so this takes too much rather than too little;
 3. what runs unasked: a module's loose statements, hooks and autouse fixtures, and a class's special methods;
-4. the files that its strings name, and all programs in the folders that it takes code from.
+4. the files that its strings name;
+5. the programs in each subfolder that it imports from, or that its strings name. If the build or another program names
+   that subfolder, or no test does, its users are unknown. Then every test reaches it that takes code from its parent.
 """
 
 import ast
@@ -33,7 +35,7 @@ class Definition:
                 if isinstance(each, ast.FunctionDef) and not each.name.startswith("__"):
                     node.body.remove(each)
                     self.members[each.name].append(Definition(each))
-        self.names, self.words, self.imports = set(), set(), []
+        self.names, self.words, self.path_parts, self.imports = set(), set(), set(), []
         for each in ast.walk(node):
             if isinstance(each, ast.Name):
                 self.names.add(each.id)
@@ -41,6 +43,7 @@ class Definition:
                 self.words.add(each.attr)
             elif isinstance(each, ast.Constant) and isinstance(each.value, str):
                 self.words.add(each.value.rpartition("/")[2])
+                self.path_parts.update(each.value.split("/"))
             elif isinstance(each, (ast.Import, ast.ImportFrom)):
                 self.imports += imported(each).values()
         if isinstance(node, ast.FunctionDef) and (node.decorator_list or node.name.startswith("test_")):
@@ -154,10 +157,28 @@ class Tree:
 
 
 def is_program(path):
-    """Programs include each other and are built under other names, so no string tells which test runs one."""
+    """Programs include each other and are built under other names, so a file's name does not tell who runs it."""
     if path.parts[0] == "support" or path.match("test_*.py"):
         return False
     return len(path.parts) > 2 or path.suffix in (".js", ".php")
+
+
+def names_subfolder(reached, subfolder):
+    return any(subfolder in module.parents or subfolder.name in each.path_parts for each, module in reached.items())
+
+
+def subfolder_with_known_users(tree, program, reaches):
+    """The subfolder of `program`, if the tests that name it are all that use it. `reaches` has each test's reach."""
+    subfolder = pathlib.Path(*program.parts[:2])
+    top, name = map(re.escape, subfolder.parts)
+    # As in ../NAME, ${DIR}/NAME or NAME/file, but not in the middle of a library's path.
+    mention = re.compile(rf"""(\.\.|\}}|{top})/{name}\b|(?<![\w/]){name}/|["']{name}["']|(from|import) {name}\b"""
+                         .encode())
+    others = (content for path, content in tree.files.items() if path.parts[0] == program.parts[0] and
+              subfolder not in path.parents and (is_program(path) or path.name == "CMakeLists.txt"))
+    if subfolder == program or any(map(mention.search, others)):
+        return None
+    return subfolder if any(names_subfolder(reached, subfolder) for reached in reaches) else None
 
 
 def own_code(reached):
@@ -169,19 +190,22 @@ def changed_tests(old, new, paths):
     """Yields (path, test, what has changed) for the tests in these files of the Tree `old`."""
     files = [path for path, content in old.files.items()
              if new.files.get(path) != content and not NO_HELPER.fullmatch(path.name)]
+    reaches = {(path, test): old.reach(path, test) for path in paths for test in old.tests_in(path)}
+    subfolders = {each: subfolder_with_known_users(old, each, reaches.values()) for each in files if is_program(each)}
     for path in paths:
         for test in old.tests_in(path):
             if test not in new.module(path):
                 yield path, test, "deleted"
                 continue
-            before, after = old.reach(path, test), new.reach(path, test)
+            before, after = reaches[path, test], new.reach(path, test)
             different = own_code(before) ^ own_code(after)
             causes = {module for each, module in (before | after).items() if each.code in different}
             words = set().union(*(each.words for each in before))
             folders = {module.parts[0] for module in set(before.values())}
             if "BELLHOP_TEST_CLIENTS_DIR" in words and "amqp10" not in folders:
                 folders.add("clients")  # fault/ runs one of its programs
-            causes.update(each for each in files
-                          if (each.parts[0] in folders if is_program(each) else each.name in words))
+            causes.update(each for each in files if not is_program(each) and each.name in words)
+            causes.update(program for program, subfolder in subfolders.items() if program.parts[0] in folders and
+                          (subfolder is None or names_subfolder(before, subfolder)))
             if causes:
                 yield path, test, ", ".join(sorted(map(str, causes)))

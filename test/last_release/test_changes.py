@@ -123,3 +123,28 @@ def test_a_test_in_a_subfolder_is_no_program_of_its_parent(tmp_path):
 
 def test_new_files_select_nothing(tmp_path):
     assert not selected(tmp_path, {**FILES, "clients/go/worker.go": "", "support/more.py": "print()"})
+
+
+USERS = """
+from generated.service import Service
+def test_imports(): Service()
+def test_names(): run(HERE / "ruby/worker.rb")
+def test_other(): pass
+"""
+
+
+@pytest.mark.parametrize("changed, more, tests", [
+    ("generated/service.py", {}, "imports"),
+    ("generated/data.json", {"node/a.js": "require('library/generated/root')"}, "imports"),
+    ("ruby/socket.rb", {}, "names"),
+    ("ruby/socket.rb", {"crashing/a.rb": "require_relative '../ruby/socket'"}, "imports names other"),
+    ("ruby/socket.rb", {"crashing/a.py": "HERE.parent / 'ruby'"}, "imports names other"),
+    ("ruby/socket.rb", {"CMakeLists.txt": "add_executable(other ruby/socket.rb)"}, "imports names other"),
+    ("unnamed/worker.go", {}, "imports names other"),
+    ("common.js", {}, "imports names other")])
+def test_a_program_selects_the_users_of_its_folder_or_else_all(tmp_path, changed, more, tests):
+    files = {"test_c.py": USERS, "generated/service.py": "class Service: pass", changed: "class Service: pass", **more}
+    old, new = (tree(tmp_path / age, {f"clients/{name}": text for name, text in each.items()})
+                for age, each in (("old", files), ("new", {**files, changed: "# edited\nclass Service: pass"})))
+    found = changed_tests(old, new, [pathlib.Path("clients/test_c.py")])
+    assert [test.removeprefix("test_") for _, test, _ in found] == tests.split()
