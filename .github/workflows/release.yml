@@ -1,4 +1,4 @@
-# A manual run is a rehearsal: it builds and tries all files of a release, and publishes nothing.
+# A manual run is a rehearsal: it runs CI, builds and tries all files of a release, and publishes nothing.
 # A tag such as v0.10.0 or v0.10.0-rc.1 also makes the draft of a release. publish.yml continues when you publish it.
 # The logic is in deploy/release/, and CONTRIBUTING.md has the procedure.
 name: Release
@@ -30,7 +30,6 @@ jobs:
 
   ci:
     needs: plan
-    if: needs.plan.outputs.kind == 'final'
     uses: ./.github/workflows/ci.yml
 
   package:
@@ -125,10 +124,7 @@ jobs:
 
   draft:
     needs: [plan, ci, smoke]
-    # Without a status function, GitHub would skip this job whenever it has skipped the job ci.
-    if: >-
-      !cancelled() && needs.smoke.result == 'success' &&
-      (needs.plan.outputs.kind == 'pre-release' || needs.plan.outputs.kind == 'final' && needs.ci.result == 'success')
+    if: needs.plan.outputs.kind != 'rehearsal'
     runs-on: ubuntu-24.04
     timeout-minutes: 20
     permissions:

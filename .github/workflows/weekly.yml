@@ -31,8 +31,11 @@ jobs:
     timeout-minutes: 360
     container:
       image: debian:12
-      # The tests enter Debian roots, boot systemd and run containers.
-      options: --privileged --init
+      # test/README.md, "On GitHub", has the reason for each option.
+      options: >-
+        --privileged --init --cgroupns=host
+        --sysctl net.ipv4.ip_unprivileged_port_start=1024 --sysctl net.ipv6.conf.all.disable_ipv6=0
+      volumes: [/tmp]
     env:
       JOBS: 4
       XDG_CACHE_HOME: /var/cache

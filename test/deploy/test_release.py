@@ -184,6 +184,28 @@ def test_only_the_draft_may_write_and_it_waits_for_the_checks():
     assert {"ci", "smoke"} <= set(release["jobs"]["draft"]["needs"])
 
 
+def test_every_kind_of_release_runs_ci():
+    assert "if" not in WORKFLOWS["release"]["jobs"]["ci"]
+
+
+def test_ci_saves_its_caches_after_a_failure_or_a_timeout():
+    job = WORKFLOWS["ci"]["jobs"]["test"]
+    restore, run, save = (step for step in steps(job)
+                          if "cache/" in step.get("uses", "") or step.get("run") == ".ci/run")
+    assert "!cancelled()" in save["if"] and save["with"]["path"] == restore["with"]["path"]
+    assert run["timeout-minutes"] < job["timeout-minutes"]
+
+
+def test_ci_and_the_weekly_jobs_have_one_container_and_may_skip_the_same():
+    job = WORKFLOWS["ci"]["jobs"]["test"]
+    assert job["container"] == WORKFLOWS["weekly"]["jobs"]["test"]["container"]
+    section = (ROOT / "test/expected_skips").read_text().partition("# What the host may lack")[2].partition("\n\n")[0]
+    listed = [re.split(r"\s{2,}", line)[1:] for line in section.splitlines()[1:]]
+    assert {reason for _, reason in listed} == set(job["env"]["BELLHOP_TEST_MAY_SKIP"].split("|"))
+    fixture = (ROOT / "test/support/small_memory.py").read_text()
+    assert all(reason in (ROOT / "test" / file).read_text() + fixture for file, reason in listed)
+
+
 def test_the_examples_and_the_smoke_test_name_a_tested_rabbitmq():
     [newest] = re.findall(r"supports RabbitMQ \S+ to (\d+\.\d+)", (ROOT / "README.md").read_text())
     files = [path for folder in ("deploy", ".github", "docs") for path in (ROOT / folder).rglob("*")

@@ -24,7 +24,7 @@ def test_store(server):
 """
 
 
-def test_a_case_is_owed_until_some_stage_runs_it(tmp_path, capsys):
+def test_a_case_is_owed_until_some_stage_runs_it(tmp_path, capsys, monkeypatch):
     (tmp_path / "test_x.py").write_text(CASES)
 
     def owed_after(stage, entry, has):
@@ -36,8 +36,14 @@ def test_a_case_is_owed_until_some_stage_runs_it(tmp_path, capsys):
     assert owed_after(1, "s3/x", "new") == "s3\ts3/x\ttest_broker[old],test_broker[a, b],test_store\n"
     assert owed_after(2, "s3/x", "old bug") == "s3\ts3/x\ttest_broker[old],test_broker[a, b],test_store\n"
     assert owed_after(3, "newer/x", "old minio") == "s3\ts3/x\ttest_broker[a, b]\n"
-    with pytest.raises(SystemExit, match=r"^Skipped in every run: s3/x test_broker\[a, b\]: needs a, b$"):
+    for may_skip in ("", "IPv6"):
+        monkeypatch.setenv("BELLHOP_TEST_MAY_SKIP", may_skip)
+        with pytest.raises(SystemExit, match=r"^Skipped in every run: s3/x test_broker\[a, b\]: needs a, b$"):
+            outcomes.main("check", tmp_path)
+    monkeypatch.setenv("BELLHOP_TEST_MAY_SKIP", "IPv6|needs a")
+    with pytest.raises(SystemExit, match="^0$"):
         outcomes.main("check", tmp_path)
+    assert "test_broker[a, b]" in capsys.readouterr().out
 
 
 def test_the_passed_entries_are_read_from_what_ctest_prints(tmp_path):

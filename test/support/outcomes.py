@@ -4,10 +4,11 @@
     outcomes.py failed RUN         its failed cases, each with the beginning of its message
     outcomes.py passed FOLDER      the CTest entries that have passed in a run below that folder
     outcomes.py skipped FOLDER     the cases that those runs have skipped and never passed, in the form of find_tests.py
-    outcomes.py check FOLDER...    fails if there are any
+    outcomes.py check FOLDER...    fails if there are any, unless the pattern BELLHOP_TEST_MAY_SKIP matches the reason
 """
 
 import collections
+import os
 import pathlib
 import re
 import shutil
@@ -81,10 +82,12 @@ def main(command, folder, *more_folders):
         for entry in names:
             print(entry.partition("/")[0], entry, ",".join(names[entry]), sep="\t")
     else:
-        errors = []
+        errors, may_skip = [], os.environ.get("BELLHOP_TEST_MAY_SKIP")
         for skip in never_run(folder, *more_folders):
             if FROM_CONDA_FORGE.match(skip.reason) and not shutil.which("micromamba"):
                 print(f"Not run, because micromamba is missing: {skip.entry} {skip.name}")
+            elif may_skip and re.search(may_skip, skip.reason):
+                print(f"Not run on this host: {skip.entry} {skip.name}: {skip.reason}")
             else:
                 errors.append(f"Skipped in every run: {skip.entry} {skip.name}: {skip.reason}")
         sys.exit("\n".join(errors) or 0)
