@@ -1,5 +1,8 @@
 // Names the waits that show in a channel's own state, and adds those for the broker or a store to the
 // WaitAccount. One thread (the session's).
+//
+// A wait for a commit, for a declaration, or for the broker to read a socket is noticed up to 5 s late. An
+// unread socket is listed as one waiting publish.
 #pragma once
 
 #include "daemon/proxy/channel/channel.h"

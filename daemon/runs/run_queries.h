@@ -1,6 +1,9 @@
 // The questions that `bellhop runs` and the page ask of the stream bellhop.runs. There is no index: each
 // reads the stream, from a time if it has one, in bounded memory. They block, and make a connection of their
 // own.
+//
+// A listing normally reads the stream at most twice. It reads more often beyond two million runs, or about
+// 50,000 runs in progress at once.
 #pragma once
 
 #include <array>

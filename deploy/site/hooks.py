@@ -13,8 +13,8 @@ from typing import Any
 LOG = logging.getLogger("mkdocs.hooks")
 INDEX = "README.md"
 KEYS = "docs/configuration.md"
-# How the paths begin that the navigation and the search leave out: the contributors' pages, and mere pointers.
-UNLISTED = ("internals/", "faq.", "failure-copies.")
+# How the paths begin that the navigation and the search leave out: those of the contributors' pages.
+UNLISTED = "internals/"
 LIST_MARKER = re.compile(r" *(?:[-*]|\d+\.) +")
 LINK_DEFINITION = re.compile(r"^(\[`[^]]+`\]): (\S+)$", re.M)
 LINK_UPWARDS = re.compile(r"\]\((\.\./[^)\s#]*)(#[^)\s]*)?\)")

@@ -1,5 +1,5 @@
 // The index's rules for a *failure's copy*: a worker's publish of its input to the step's `fails_to`
-// (docs/failure-copies.md). The index's mutex guards what the two sessions share.
+// (docs/frameworks.md). The index's mutex guards what the two sessions share.
 //
 //   the copy's session:   begin ─► add ... ─► end_body ─► its end ──┐ fails one input, or the next of several
 //   the input's:          open ─► settle ─► close ◄─────────────────┘

@@ -1,4 +1,4 @@
-// Decides which input a worker's hop or verdict is about (docs/wire-format.md, "Hop"). A tag alone can
+// Decides which input a worker's hop or verdict is about (docs/reference/workers.md). A tag alone can
 // mislead: Java's client adds an offset after a recovery, a handler may outlive its channel, and Spring
 // publishes on another one. So where the publish names a run, the run decides.
 //

@@ -13,8 +13,7 @@ inline constexpr std::string_view broker_goes = "docs/operations.md: When the br
 inline constexpr std::string_view lost_park = "docs/metrics.md: Log messages";
 inline constexpr std::string_view dropped_publishes = "docs/troubleshooting.md: Publishes are dropped";
 inline constexpr std::string_view closed_channel = "docs/internals/components.md: How a session ends";
-inline constexpr std::string_view late_publishes =
-    "docs/reference/protocols.md: How are late publishes sent?";
+inline constexpr std::string_view late_publishes = "docs/reference/stopping.md: How are late publishes sent?";
 inline constexpr std::string_view no_ack_losses =
     "docs/reference/protocols.md: Can a `no_ack` consumer lose messages?";
 inline constexpr std::string_view size_trial =
@@ -38,7 +37,7 @@ inline constexpr std::string_view ambiguous_copy =
 inline constexpr std::string_view rare_losses = "docs/losing-messages.md: Rare cases";
 inline constexpr std::string_view resends =
     "docs/reference/workers.md: Which publishes count as my framework's retry?";
-inline constexpr std::string_view at_least_once = "docs/faq.md: Can a message arrive twice?";
+inline constexpr std::string_view at_least_once = "docs/losing-messages.md: Can a message arrive twice?";
 inline constexpr std::string_view drain_steps = "docs/reference/stopping.md: The steps of a drain";
 inline constexpr std::string_view held_hops = "docs/troubleshooting.md: Hops are held";
 inline constexpr std::string_view slow_close =
