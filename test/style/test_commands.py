@@ -133,7 +133,10 @@ def test_the_check_before_a_commit_takes_the_test_files_that_changed(ci, tmp_pat
     git("rm", "test/s3/test_deleted.py")
     for name in ("test_edited", "test_new", "helper"):
         (tmp_path / f"test/s3/{name}.py").write_text("other")
+    (tmp_path / "test/pods").mkdir()
+    (tmp_path / "test/pods/test_slow.py").touch()
     done = ci("check", failing="tidy")
+    assert "Not run: sudo test/run -k test/pods/test_slow.py" in done.stdout
     assert done.calls[0][:2] == ["lint", "tidy"] and done.returncode == 1
     assert done.calls[1:] == [[], ["-k", "test/s3/test_edited.py"], ["-k", "test/s3/test_new.py"]]
     git("add", "test")
@@ -187,7 +190,8 @@ def test_a_part_of_the_suite_installs_its_packages_itself(arguments, package):
 @pytest.mark.parametrize("arguments, says", [
     (["--except"], "takes a label"), (["--except", "quik"], "unknown label quik"), (["ful"], "allowed: full all quick"),
     (["-k", "journey", "--except", "quick"], "-k takes no labels"), (["--skipped", ".", "s3"], "takes no labels"),
-    (["--skipped"], "takes a folder"), (["--reports"], "takes a folder")])
+    (["--skipped"], "takes a folder"), (["--skipped", ROOT / "docs"], "has no reports"),
+    (["--reports"], "takes a folder")])
 def test_wrong_arguments_are_refused(arguments, says):
     done = run(*arguments)
     assert done.returncode == 2 and says in done.stderr
