@@ -62,7 +62,7 @@ set(BELLHOP_EXTENDED_TESTS
 # The slowest files start first, so that a run does not end with one of them alone.
 set(BELLHOP_SLOW_TESTS "clients/.*" "s3/(store_.*|scratch|faults|credentials)" "fault/(small_memory|log_stuck|broker_.*)"
   "broker/(demo|slip_by_.*|replay|reload|tap|consume_backlog|spool_forwarding|http_polling|upstream_(tls|external)|same_limits)"
-  "deploy/(kubernetes.*|notify|prometheus)" "amqp10/(faults|random_traffic|same_libraries|steps)" "newer/.*" "releases/.*"
+  "deploy/(incidents|kubernetes.*|notify|prometheus)" "amqp10/(faults|random_traffic|same_libraries|steps)" "newer/.*" "releases/.*"
   "amqp10_basics/.*" "s3/(answers|azure|ranges|requests)" "broker/(same_logins|spool_sessions|traces_collector)"
   "broker/(check_broker|looks|slip_pipeline|http_(answers|hostile|work))" "fault/(drain.*|fleet|moving|soak|tracked_runs)"
   "broker/(topology_.*|selectors|slip_(result|way_out))" "amqp10/(random_journeys|results)" "fault/own_connections"
