@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/log/dev_assert.h"
+
 namespace bellhop {
 
 namespace {
@@ -189,9 +191,11 @@ bool ConfirmWindow::on_spool(uint64_t broker_tag, bool multiple, std::vector<Ans
 }
 
 void ConfirmWindow::settle_local(uint64_t client_tag, bool nack, std::vector<Answer>& answers) {
-  if (client_tag < open_from_ || client_tag >= next_client_) return;
+  const bool lacks_outcome =
+      client_tag >= open_from_ && client_tag < next_client_ && at(client_tag).open && !at(client_tag).decided;
+  BELLHOP_DEV_ASSERT(lacks_outcome || client_tag == 0, "a publish gets only one outcome");
+  if (!lacks_outcome) return;
   Entry& entry = at(client_tag);
-  if (!entry.open || entry.decided) return;
   if (entry.waits) {
     ++special_;
   } else if (entry.token != 0) {

@@ -58,7 +58,8 @@ class ConfirmWindow {
   // The same for an ack that the spool gave in the broker's place. It is counted apart.
   bool on_spool(uint64_t broker_tag, bool multiple, std::vector<Answer>& answers,
                 std::vector<uint32_t>& tokens);
-  // bellhop's own outcome for a client tag. Appends nothing when the tag was settled before.
+  // bellhop's own outcome for a client tag. Precondition: the tag has no outcome yet. Tag 0 stands for a
+  // publish from before confirm.select, and gets no answer.
   void settle_local(uint64_t client_tag, bool nack, std::vector<Answer>& answers);
   // A publish whose return is still being handed to the client: its ack waits for return_handed(), because a
   // return precedes its ack.

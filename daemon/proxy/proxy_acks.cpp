@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/log/dev_assert.h"
 #include "daemon/proxy/channel/finish_input.h"
 #include "proto/method.h"
 
@@ -24,6 +25,8 @@ bool is_ack_of(const uint8_t* frame, uint16_t channel, uint64_t tag) {
 
 void ProxyAcks::settle(Channel& channel, Channel::ProxyAck said, RunLocation where) {
   if (!channel.end.is_open_at_broker()) return;
+  BELLHOP_DEV_ASSERT(channel.tags.owner(said.tag) == TagWindow::Owner::bellhop,
+                     "bellhop settles only a tag that it owns");
   const Input* const input = channel.inputs.find(said.tag);
   const bool may_merge = input != nullptr && (input->plan->advance != config::Advance::publish ||
                                               input->state != InputState::in_hop);

@@ -31,6 +31,7 @@ class PublishTracker {
   // the broker sends it, its payload restored.
   void published(Channel& channel, PublishRecord& record) {
     ++channel.published;
+    channel.publishes.ledger.add_sent();
     channel.tx_dirty = channel.tx;
     if (record.terms && state_.client.uses_spool)
       state_.standby.terms.put(channel.id, channel.published, std::move(*record.terms));

@@ -10,6 +10,7 @@
 #include <memory>
 #include <utility>
 
+#include "daemon/proxy/channel/publish_ledger.h"
 #include "daemon/proxy/channel/publish_state.h"
 #include "daemon/proxy/context/session_memory.h"
 #include "proto/method.h"
@@ -111,6 +112,8 @@ class PublishQueue {
     for (Entry& entry : entries_) end(entry);
     entries_.clear();
   }
+
+  PublishLedger ledger;  // of the whole channel, with the publishes that need not wait here
 
  private:
   static bool is_answer(const Entry& entry) {

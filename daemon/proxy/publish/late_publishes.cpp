@@ -61,6 +61,7 @@ std::list<QueuedEntry> take_late_entries(const SessionState& state, const Channe
     QueuedEntry entry = queue.pop_front();
     if ((is_method(entry) && entry.changes_mode()) || (left == 1 && !is_last_whole)) keeps = false;
     if (keeps && may_come_late(entry)) {
+      if (entry.is_publish()) channel.publishes.ledger.add_taken();
       kept.push_back(std::move(entry));
     } else {
       queue.push(std::move(entry));
@@ -139,6 +140,7 @@ LatePublishes::LatePublishes(const SessionPart& session, BrokerWriter& to_standb
   for (const auto& channel : channels_.all()) {
     if (channel == nullptr || !channel->end.is_open()) continue;
     if (channel->is_half_sent()) channel->in.stage = PublishAssembly::Stage::dropping;
+    channel->unread.for_each_number([&channel](uint64_t) { channel->publishes.ledger.add_read(); });
     channel->unread.put_back(channel->publishes);
     channel->publishes.push_front_get();
   }
@@ -170,7 +172,10 @@ void LatePublishes::keep(const std::function<void()>& forget_channels) {
     if (each.second.empty()) continue;
     Channel& channel = channels_.open(id);
     channel.published = each.first;
-    for (QueuedEntry& entry : each.second) channel.publishes.push(std::move(entry));
+    for (QueuedEntry& entry : each.second) {
+      if (entry.is_publish()) channel.publishes.ledger.add_read();
+      channel.publishes.push(std::move(entry));
+    }
   }
   has_kept_ = true;
   host_.wake_within(0);
@@ -247,6 +252,7 @@ bool LatePublishes::take_next(Channel& channel) {
   if (job != nullptr && !job->is_done) return false;
   QueuedEntry entry = channel.publishes.pop_front();
   if (job != nullptr && !writer_.write_job(channel, *job, entry.frames, entry.record)) {
+    channel.publishes.ledger.add_dropped();
     state_.events.report(event::PublishDropped{job->refusal->text, job->mark}, facts_of(channel.id, *job));
   } else if (goes_to_spool(entry)) {
     if (job != nullptr) job->stored.sent();
@@ -254,6 +260,7 @@ bool LatePublishes::take_next(Channel& channel) {
     writer_.book(channel, std::move(entry.record));
     sent_count_++;
   } else {
+    if (entry.is_publish()) channel.publishes.ledger.add_taken();
     if (job != nullptr && !job->stored.claim()) entry.job.reset();  // the frames have its body
     entry.memory = MemoryLease(memory_, MemoryUse::publish, entry.frames.size());
     std::string kind = kind_of(entry);

@@ -5,6 +5,7 @@
 
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/proxy/channel/dropped_publishes.h"
+#include "daemon/proxy/channel/invariants.h"
 #include "daemon/proxy/channel/named_input.h"
 #include "proto/reply_codes.h"
 
@@ -41,6 +42,7 @@ bool is_offloaded(const config::ClaimCheck& rule, const PublishAssembly& in, pro
 void PublishFrames::on_publish(Channel& channel, const proto::Frame& frame) {
   PublishAssembly& in = channel.in;
   in.stage = PublishAssembly::Stage::header;
+  channel.publishes.ledger.add_read();
   in.method.borrow(frame.raw);
   in.received_bytes = 0;
   in.start.clear();
@@ -125,6 +127,7 @@ WaitReason PublishFrames::on_header(Channel& channel, const proto::Frame& frame)
              "PRECONDITION_FAILED - bellhop is shutting down, and requeues the delivery");
     } else {
       in.stage = PublishAssembly::Stage::dropping;  // a close would take later publishes along
+      channel.publishes.ledger.add_dropped();
     }
   } else if (in.body_bytes > limits.message_bytes) {
     refuse(channel, plan_of(in), proto::reply::precondition_failed,
@@ -320,6 +323,7 @@ void PublishFrames::drop_incomplete(Channel& channel) {
     channel.publishes.drop_back();
     in.job.reset();
   }
+  if (in.stage != PublishAssembly::Stage::dropping) channel.publishes.ledger.add_dropped();
   in.reply.reset();
   in.write_test.reset();
   in.failure_copy.reset();
@@ -334,6 +338,10 @@ void PublishFrames::abandon(Channel& channel) {
     channel.in.hop = is_hop_method(channel.in.method.payload());
   if (channel.in.stage == PublishAssembly::Stage::start && is_hop_method(channel.in.method.payload()))
     note_dropped_hop(state_, channel.in.header.payload());
+  if constexpr (is_development_build) {
+    assert_ledger(channel);
+    channel.publishes.ledger.add_dropped(count_waiting_publishes(channel));
+  }
   report_abandoned_publishes(state_, channel);
   channel.publishes.clear();
   channel.in.job.reset();

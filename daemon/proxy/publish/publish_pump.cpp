@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/proxy/channel/dropped_publishes.h"
+#include "daemon/proxy/channel/invariants.h"
 #include "daemon/proxy/channel/named_input.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel_waits.h"
@@ -145,11 +146,17 @@ bool settles_input(const SessionState& state, const Channels& channels, Channel&
 }
 
 void PublishPump::release_job(Channel& channel, PublishJob& job, bool is_in_burst) {
+  if constexpr (is_development_build) assert_job(job);
   job.end_transfer();
-  if (channel.end.flush() != nullptr && !channel.confirm && settles_input(state_, channels_, channel, job))
+  if (channel.end.flush() != nullptr && !channel.confirm && settles_input(state_, channels_, channel, job)) {
+    channel.publishes.ledger.add_dropped();
     return report_dropped(state_, DropCause::closed, facts_of(channel.id, job), job.mark);
-  if (job.refusal && job.kind != PublishJob::Kind::reply && !job.is_failure_copy())
+  }
+  if (job.refusal && job.kind != PublishJob::Kind::reply && !job.is_failure_copy()) {
+    channel.publishes.ledger.add_refused();
     return refusals_.refuse(channel, job);
+  }
+  if (job.kind != PublishJob::Kind::message) channel.publishes.ledger.add_taken();
   switch (job.kind) {
     case PublishJob::Kind::message:
       return send_message(channel, job, is_in_burst);
@@ -174,7 +181,10 @@ void PublishPump::send_message(Channel& channel, PublishJob& job, bool is_in_bur
   PublishRecord record;
   Buffer& out = to_broker_.tail();
   const size_t begin = out.size();
-  if (!writer_.write_job(channel, job, out, record)) return refusals_.refuse(channel, job);
+  if (!writer_.write_job(channel, job, out, record)) {
+    channel.publishes.ledger.add_refused();
+    return refusals_.refuse(channel, job);
+  }
   if (is_in_burst) channel.unread.add(Bytes(out).subspan(begin), job.mark.began_ms, channel.published + 1);
   if (!channel.tx) job.stored.sent();
   if (record.sent != nullptr) record.sent->stored = std::move(job.stored);

@@ -60,6 +60,7 @@ bool WholePublishes::send(Channel& channel, const proto::WholePublish& whole) {
   }
   record.mark = state_.meter.begin_publish(last.plan->counter, body.size());
   state_.meter.note_target(state_.vhost, last.publish, body.size());
+  channel.publishes.ledger.add_read();
   writer_.book(channel, std::move(record));
   return true;
 }

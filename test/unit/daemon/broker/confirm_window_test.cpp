@@ -86,7 +86,6 @@ TEST_CASE("a nack that arrives while held stays a nack", "[confirm_window]") {
   w.window.push_relayed();
   w.window.await_return(1);
   CHECK(w.broker(1, false, true).empty());
-  CHECK(w.local(1, false).empty());
   CHECK(w.return_handed(1) == Answers{{1, false, true}});
 }
 
@@ -269,7 +268,7 @@ TEST_CASE("random publishes and answers match a naive model", "[confirm_window]"
           if (!only_relayed) CHECK(window.push_local() == model.push(false, 0));
           break;
         case 4:
-          if (known && below(3) == 0) {
+          if (known && model.all[some_tag].open && !model.all[some_tag].kept && below(3) == 0) {
             model.settle(some_tag, nack);
             window.settle_local(some_tag, nack, answers);
           }

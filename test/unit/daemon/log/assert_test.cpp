@@ -8,6 +8,8 @@
 #include <functional>
 #include <string>
 
+#include "daemon/broker/confirm_window.h"
+#include "daemon/log/dev_assert.h"
 #include "daemon/log/log.h"
 #include "daemon/os/file_descriptor.h"
 #include "test/support/catch.h"
@@ -74,4 +76,17 @@ TEST_CASE("an assertion that holds evaluates its condition once, and nothing hap
   REQUIRE(WIFEXITED(death.status));
   REQUIRE(WEXITSTATUS(death.status) == 0);
   REQUIRE(death.log == "");
+}
+
+TEST_CASE("a second outcome of a publish aborts a development build, and no other", "[assert]") {
+  const Death death = death_by([] {
+    ConfirmWindow window;
+    std::vector<ConfirmWindow::Answer> answers;
+    const uint64_t tag = window.push_local();
+    window.settle_local(tag, false, answers);
+    window.settle_local(tag, true, answers);
+  });
+  CAPTURE(death.log);
+  CHECK(aborted(death) == is_development_build);
+  CHECK(death.log.ends_with("a publish gets only one outcome\n") == is_development_build);
 }
