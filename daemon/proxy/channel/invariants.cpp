@@ -8,8 +8,7 @@ namespace {
 
 bool has_fitting_owner(const Input& input, TagWindow::Owner owner) {
   using Owner = TagWindow::Owner;
-  if (input.state == InputState::with_worker) return owner == Owner::client || owner == Owner::in_tx;
-  return owner == Owner::bellhop;
+  return (input.state == InputState::with_worker) == (owner == Owner::client || owner == Owner::in_tx);
 }
 
 }  // namespace

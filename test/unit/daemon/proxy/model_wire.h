@@ -61,6 +61,8 @@ class Wire : public std::enable_shared_from_this<Wire> {
   }
   // What bellhop has written and the peer has not had. It begins with a frame.
   Bytes unread() const { return Bytes(out_).subspan(out_begin_); }
+  // What the peer has written and bellhop has not read, without what still travels.
+  size_t waiting_bytes() const { return incoming().size(); }
   bool is_closed() const { return is_closed_; }
   uint64_t closed_ms() const { return closed_ms_; }
   // It did not take all of bellhop's last write.

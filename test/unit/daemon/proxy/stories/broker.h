@@ -1,6 +1,8 @@
 // A model of RabbitMQ for stories: connections with latency, logins and limits, channels with confirms and a
-// prefetch, one step's queue with delivery counts and a limit, and the waits that lead back to it. A service
-// answers direct requests at once. Every other queue only keeps what it gets.
+// prefetch, one step's queue with delivery counts and a limit, and the waits that lead back to it. The
+// queue `mail` has consumers too. A service answers direct requests at once. Every other queue only keeps
+// what it gets. test/broker/test_model_broker.py compares its gets, recovers, transactions, returns and
+// refusals with those of RabbitMQ.
 #pragma once
 
 #include <list>
@@ -16,18 +18,30 @@ namespace bellhop::test::model {
 class Broker {
  public:
   static constexpr int64_t delivery_limit = 20;
-  static constexpr uint32_t frame_bytes_max = 131072;
+  static constexpr uint32_t frame_bytes_max = Message::frame_bytes_max;
   static constexpr std::string_view delay_exchange = "delays";  // a framework's own
   static constexpr std::string_view reply_queue = "amq.rabbitmq.reply-to";
+  static constexpr std::string_view mail_queue = "mail";
+  static constexpr std::string_view crowded_queue = "crowded";         // it is always full
+  static constexpr std::string_view forbidden_exchange = "forbidden";  // for every user
 
+  enum class Settled : uint8_t { acked, requeued, rejected };
+  struct Settlement {
+    Settled how;
+    bool counts;  // towards the delivery limit
+  };
   struct Channel {
     std::map<uint64_t, std::pair<uint64_t, Message>> unsettled;  // by tag, with its place in the queue
     uint64_t last_tag = 0, last_publish = 0;
     size_t prefetch = 0;
-    std::string job_tag, starting_tag, news_tag, reply_tag;  // of its consumers
-    bool confirms = false, is_closing = false, lacks_exchange = false;
+    std::string job_tag, starting_tag, news_tag, reply_tag, mail_tag;  // of its consumers
+    bool confirms = false, is_transactional = false, is_closing = false, lacks_exchange = false;
+    bool has_met_size_limit = false;
     Message arriving;
     std::vector<std::pair<Buffer, Message>> unsent_confirms;  // of late publishes
+    std::vector<std::pair<uint64_t, Message>> unsent_acks;    // of others, by their tags, if it joins acks
+    std::vector<Message> uncommitted;
+    std::map<uint64_t, Settlement> uncommitted_settlements;  // by tag
   };
   struct Peer {  // a connection
     enum class State { opening, open, closing, closed };
@@ -44,6 +58,8 @@ class Broker {
         confirmed{};  // of bellhop's own, by the time at which the confirm arrives
     bool is_blocked = false, was_blocked = false, was_open = false;
     uint64_t ended_ms = UINT64_MAX;
+    uint64_t lost_ms = UINT64_MAX;  // when an incident ended it
+    bool was_severed = false;       // with all that was on its way
     uint64_t close_arrives_ms = 0;  // the broker's own
   };
   struct Limits {
@@ -70,23 +86,25 @@ class Broker {
       if (peer.state == Peer::State::closed || !is_chosen(peer)) continue;
       if (peer.is_bellhops()) users_without_second_connection.insert(peer.user);
       if (peer.is_bellhops()) cuts_of_bellhops++;
-      forget_unheard_refusal(peer);
+      sever(peer);
       peer.wire->reset();
       end_connection(peer, true);
     }
   }
   void restart(uint64_t away_ms) {
     stay_away(away_ms);
-    for (Peer& peer : peers_)
+    for (Peer& peer : peers_) {
+      if (peer.state <= Peer::State::open) peer.lost_ms = clock_.now_ms;
       close_connection(peer, 320,
                        "CONNECTION_FORCED - broker forced connection closure with reason 'shutdown'");
+    }
   }
   // Only heartbeats tell bellhop.
   void vanish(uint64_t away_ms) {
     stay_away(away_ms);
     for (Peer& peer : peers_) {
       if (peer.state == Peer::State::closed) continue;
-      forget_unheard_refusal(peer);
+      sever(peer);
       peer.wire->fall_silent();
       end_connection(peer, true);
       clock_.after(away_ms, [wire = peer.wire] { wire->reset(); });
@@ -108,26 +126,42 @@ class Broker {
   }
 
   void enqueue(Message message) {
-    ready_.emplace(++last_place_, std::move(message));
+    Queue& ready = message.is_mail ? mail_ : ready_;
+    ready.emplace(++last_place_, std::move(message));
     deliver();
   }
-  // To the no_ack consumer. False: there is none.
-  bool broadcast(const std::string& body) {
+  bool has_ready(std::string_view name) const { return !(name == mail_queue ? mail_ : ready_).empty(); }
+  // The connection of the no_ack consumer. Null: there is none.
+  const Peer* listener() const {
+    for (const Peer& peer : peers_) {
+      if (std::ranges::any_of(peer.channels, [](const auto& each) { return !each.second.news_tag.empty(); }))
+        return &peer;
+    }
+    return nullptr;
+  }
+  // To that consumer. Returns the time at which the delivery arrives.
+  uint64_t broadcast(const std::string& body) {
     for (Peer& peer : peers_) {
       for (auto& [id, channel] : peer.channels) {
-        if (channel.news_tag.empty()) continue;
-        peer.wire->write(test::deliver(id, channel.news_tag, ++channel.last_tag, body));
-        return true;
+        if (!channel.news_tag.empty())
+          return peer.wire->write(test::deliver(id, channel.news_tag, ++channel.last_tag, body));
       }
     }
-    return false;
+    return UINT64_MAX;
   }
-  // Whether that tag is unsettled on channel 1 of the client's connection.
-  bool awaits(const std::string& connection_name, uint64_t tag) const {
-    return std::ranges::any_of(peers_, [&](const Peer& peer) {
-      return peer.name == connection_name && peer.channels.contains(1) &&
-             peer.channels.at(1).unsettled.contains(tag);
-    });
+  // Null unless that tag is unsettled on channel 1 of the client's connection.
+  const Message* unsettled(const std::string& connection_name, uint64_t tag) const {
+    const Peer* const peer = peer_of(connection_name);
+    if (peer == nullptr || !peer->channels.contains(1)) return nullptr;
+    const auto found = peer->channels.at(1).unsettled.find(tag);
+    return found != peer->channels.at(1).unsettled.end() ? &found->second.second : nullptr;
+  }
+  void for_each_unsettled(const std::function<void(const Message&)>& visit) const {
+    for (const Peer& peer : peers_) {
+      for (const auto& [id, channel] : peer.channels) {
+        for (const auto& [tag, held] : channel.unsettled) visit(held.second);
+      }
+    }
   }
   // Null if that client never reached the broker.
   const Peer* peer_of(const std::string& connection_name) const {
@@ -149,11 +183,12 @@ class Broker {
   bool has_alarm() const { return alarms_ != 0 || clock_.now_ms <= alarm_ended_ms_ + 2 * latency_ms_max; }
   // What has not come to rest, or nothing.
   std::string what_waits() const {
-    if (!ready_.empty()) return ready_.begin()->second.job() + " is in its queue";
+    if (!ready_.empty()) return ready_.begin()->second.name() + " is in its queue";
+    if (!mail_.empty()) return mail_.begin()->second.id() + " is in its queue";
     for (const Peer& peer : peers_) {
       for (const auto& [id, channel] : peer.channels) {
         if (!channel.unsettled.empty())
-          return channel.unsettled.begin()->second.second.job() + " is unsettled";
+          return channel.unsettled.begin()->second.second.name() + " is unsettled";
       }
     }
     return {};
@@ -166,18 +201,25 @@ class Broker {
   uint64_t latency_ms_max = 3;
   size_t socket_bytes = size_t{200} << 10, read_bytes_max = SIZE_MAX;  // for the clients' wires too
   size_t body_bytes_max = size_t{16} << 20;
-  std::string password = "secret";       // of all users
-  std::map<std::string, Limits> limits;  // by user
-  std::set<std::string> full;            // the ends of queue names, or "wait"
+  std::string password = "secret";           // of all users
+  std::map<std::string, Limits> limits;      // by user
+  std::set<std::string> full;                // the ends of queue names, or "wait"
+  std::set<std::string> unbound{"nowhere"};  // the routing keys that lead to no queue
+  std::set<std::string> read_only_users;
   size_t size_trials_to_cut = 0;
-  // An unsettled message goes back because its channel has ended. `is_forced`: not by its client's close.
+  // The first range of seeds has neither: there a transaction takes effect at once, and each ack goes alone.
+  bool defers_transactions = false, joins_acks = false;
+  // An unsettled message goes back because its channel has ended, or by a recover. `is_forced`: its client
+  // has not asked for that.
   std::function<void(const Message&, const Peer&, bool is_forced)> on_taken_back;
-  std::function<void(const Message&, const Peer&, bool is_requeued)> on_settled;
+  std::function<void(const Message&, const Peer&, Settled)> on_settled;
   // It has this message of one of bellhop's own connections, and the confirm will not come. The
   // connection has broken, or its channel was closed for a reason that bellhop could not foresee.
   std::function<void(const Message&)> on_confirm_lost;
-  std::function<void(const Message&)> on_refused;  // by a full queue
-  std::function<bool()> may_reach_limit;  // if so, the message goes on as if there were no delivery limit
+  std::function<void(const Message&)> on_refused;  // by a full queue, or for want of a queue or a permission
+  std::function<void(const Message&, const std::string& to)> on_routed;
+  // If so, the message goes on as if there were no delivery limit.
+  std::function<bool(const Message&)> may_reach_limit;
 
   std::vector<std::pair<std::string, Message>> kept;  // by the other queues
   // The ids of publishes that a direct connection loses too: they were in a client's socket when its
@@ -185,11 +227,13 @@ class Broker {
   std::set<std::string> lost_in_transit;
   std::set<std::string> refused_users;                    // whose late publishes had the wrong password
   std::set<std::string> users_without_second_connection;  // its login was refused, or it was cut
-  std::map<std::string, uint64_t> copied_ms;  // by job: its latest publish straight to the step's queue
   size_t lost_late_connections = 0, cuts_of_bellhops = 0;
-  size_t size_refusals = 0;  // on a client's channel
+  // The ids of bodies above its limit on a client's channel, and of the publishes that followed them there.
+  std::set<std::string> refused_for_size;
 
  private:
+  using Queue = std::map<uint64_t, Message>;  // by place
+
   uint64_t latency_ms() { return 1 + clock_.below(latency_ms_max); }
   void stay_away(uint64_t ms) {
     absences_++;
@@ -217,6 +261,12 @@ class Broker {
         for (auto& [confirm, message] : std::exchange(channel.unsent_confirms, {}))
           peer.confirmed.emplace(peer.wire->write(std::move(confirm)), std::move(message));
       }
+      // A queue takes a moment. The other clients' stories would only become slower by that.
+      if (peer.name.starts_with("publisher")) {
+        clock_.after(clock_.below(6), [this, &peer] { send_acks(peer); });
+      } else {
+        send_acks(peer);
+      }
       deliver();
     };
     wire.on_end = [this, &peer] { end_connection(peer, true); };
@@ -227,6 +277,7 @@ class Broker {
     namespace method = proto::method;
     const uint32_t number = method_of(frame);
     if (number == method::connection_close || number == method::connection_close_ok) {
+      send_acks(peer);
       if (number == method::connection_close) peer.wire->write(connection_close_ok());
       end_connection(peer, false);
       return peer.wire->end();
@@ -263,7 +314,9 @@ class Broker {
     close_connection(peer, 403, "ACCESS_REFUSED - Login was refused using authentication mechanism PLAIN");
   }
   // The connection breaks now. bellhop may repeat a password if the 403 was still on its way.
-  void forget_unheard_refusal(const Peer& peer) {
+  void sever(Peer& peer) {
+    peer.lost_ms = std::min(peer.lost_ms, clock_.now_ms);
+    peer.was_severed = true;
     if (clock_.now_ms <= peer.close_arrives_ms) refused_names_.erase(peer.name);
   }
   void beat(Peer& peer, uint64_t interval_ms) {
@@ -287,6 +340,7 @@ class Broker {
   void close_connection(Peer& peer, uint16_t code, const std::string& text) {
     if (peer.state > Peer::State::open) return;
     clock_.note("  broker: closes '" + peer.name + "': " + text);
+    send_acks(peer);
     peer.state = Peer::State::closing;
     peer.close_arrives_ms = peer.wire->write(connection_close(code, text));
     peer.wire->resume_reading();
@@ -312,8 +366,10 @@ class Broker {
     clock_.after(1, [this] { deliver(); });
   }
   void note_lost(const Peer& peer, const proto::Frame& frame) {
-    if (frame.type == proto::frame_header && !peer.is_bellhops())
-      lost_in_transit.emplace(proto::decode_content_header(frame.payload).value().text(proto::message_id));
+    if (frame.type == proto::frame_header && !peer.is_bellhops()) lost_in_transit.insert(id_in(frame));
+  }
+  static std::string id_in(const proto::Frame& header) {
+    return std::string(proto::decode_content_header(header.payload).value().text(proto::message_id));
   }
 
   // --- channels ---
@@ -332,10 +388,12 @@ class Broker {
     Channel& channel = peer.channels[id];
     const auto answer_ok = [&](size_t argument_bytes) {
       Buffer ok;
-      proto::put_empty_method(ok, number + (number == method::basic_get ? 2 : 1), id, argument_bytes);
+      proto::put_empty_method(ok, number + 1, id, argument_bytes);
       peer.wire->write(std::move(ok));
     };
     if (channel.lacks_exchange) note_lost(peer, frame);
+    if (channel.has_met_size_limit && frame.type == proto::frame_header)
+      refused_for_size.insert(id_in(frame));
     if (channel.is_closing && number == method::channel_close) return answer_ok(0);
     if (channel.is_closing && number != method::channel_close_ok) return;
     switch (number) {
@@ -345,6 +403,8 @@ class Broker {
       case method::basic_publish: {
         const proto::Publish publish = proto::decode_publish(frame.payload).value();
         channel.arriving = {std::string(publish.exchange), std::string(publish.routing_key)};
+        channel.arriving.is_mandatory = publish.mandatory;
+        channel.arriving.came_late = peer.is_late();
         if (alarms_ == 0) return;
         peer.is_blocked = peer.was_blocked = true;
         peer.wire->write(named(0, method::connection_blocked, "low on memory"));
@@ -364,7 +424,26 @@ class Broker {
       case method::confirm_select:
         channel.confirms = true;
         return answer_ok(0);
+      case method::basic_get:
+        return on_get(peer, id, proto::decode_get(frame.payload).value());
+      case method::basic_recover:
+        take_back(peer, channel, false, version < std::pair(4, 3));
+        return answer_ok(0);
+      case method::tx_select:
+        channel.is_transactional = defers_transactions;
+        return answer_ok(0);
+      case method::tx_commit:
+      case method::tx_rollback:
+        end_transaction(peer, id, number == method::tx_commit);
+        return answer_ok(0);
+      case method::exchange_declare:
+        if (as_text(frame.payload).find("alternate-exchange") == std::string::npos) return answer_ok(0);
+        return close_channel(
+            peer, id, 406,
+            "PRECONDITION_FAILED - inequivalent arg 'alternate-exchange' for exchange 'p' in vhost "
+            "'/': received the value '0' of type 'signedint' but current is none");
       case method::channel_close:
+        send_acks(peer);
         take_back(peer, channel, false);
         peer.channels.erase(id);
         return answer_ok(0);
@@ -378,11 +457,12 @@ class Broker {
       case method::queue_declare:
         return on_declare(peer, id, frame.payload);
       default:
-        return answer_ok(number == method::basic_get ? 1 : 0);
+        return answer_ok(0);
     }
   }
   void close_channel(Peer& peer, uint16_t id, uint16_t code, const std::string& text) {
     Channel& channel = peer.channels.at(id);
+    send_acks(peer);
     peer.wire->write(close(id, code, text));
     take_back(peer, channel, true);
     channel = {};
@@ -414,11 +494,14 @@ class Broker {
     if (asked.queue == reply_queue)
       return void(peer.wire->write(named(id, proto::method::basic_consume_ok, tag)));
     channel.starting_tag = tag;
-    const auto start = [this, &peer, id, tag, is_for_jobs = asked.queue == queue] {
+    const auto start = [this, &peer, id, tag, name = asked.queue] {
       const auto found = peer.channels.find(id);
       if (found == peer.channels.end() || found->second.starting_tag != tag) return;
       Channel& started = found->second;
-      (is_for_jobs ? started.job_tag : started.news_tag) = std::exchange(started.starting_tag, {});
+      std::string& kind = name == queue        ? started.job_tag
+                          : name == mail_queue ? started.mail_tag
+                                               : started.news_tag;
+      kind = std::exchange(started.starting_tag, {});
       peer.wire->write(named(id, proto::method::basic_consume_ok, tag));
       deliver();
     };
@@ -429,10 +512,27 @@ class Broker {
     // RabbitMQ 4.3 would never answer, and 3.10 would close the connection with 541.
     clock_.expect(tag != channel.starting_tag,
                   "a quorum queue's consumer is cancelled before its consume-ok");
-    for (std::string* const each : {&channel.job_tag, &channel.news_tag, &channel.reply_tag}) {
+    for (std::string* const each :
+         {&channel.job_tag, &channel.news_tag, &channel.reply_tag, &channel.mail_tag}) {
       if (*each == tag) each->clear();
     }
     peer.wire->write(named(id, proto::method::basic_cancel_ok, tag));
+  }
+
+  // A prefetch does not limit gets. bellhop's touch of a wait queue finds nothing.
+  void on_get(Peer& peer, uint16_t id, const proto::Get& asked) {
+    if ((asked.queue == queue || asked.queue == mail_queue) && has_ready(asked.queue))
+      return deliver_first(peer, id, asked.queue == queue ? ready_ : mail_, &asked);
+    peer.wire->write(named(id, proto::method::basic_get_empty, ""));
+  }
+  // A rollback requeues nothing: the deliveries stay unsettled.
+  void end_transaction(Peer& peer, uint16_t id, bool is_committed) {
+    Channel& channel = peer.channels.at(id);
+    const auto messages = std::exchange(channel.uncommitted, {});
+    const auto settlements = std::exchange(channel.uncommitted_settlements, {});
+    if (!is_committed) return;
+    for (const Message& message : messages) route_or_return(peer, id, message);
+    for (const auto& [tag, settlement] : settlements) settle(peer, channel, tag, settlement);
   }
 
   void on_published(Peer& peer, uint16_t id, const Message& message) {
@@ -444,11 +544,21 @@ class Broker {
       return cut([&peer](const Peer& each) { return &each == &peer; });
     }
     if (message.body.size() > body_bytes_max) {
-      if (!is_question && !peer.is_bellhops()) size_refusals++;
       for (const auto& [confirm, other] : channel.unsent_confirms) on_confirm_lost(other);
-      return close_channel(peer, id, 406,
-                           "PRECONDITION_FAILED - message size " + std::to_string(message.body.size()) +
-                               " is larger than configured max size " + std::to_string(body_bytes_max));
+      close_channel(peer, id, 406,
+                    "PRECONDITION_FAILED - message size " + std::to_string(message.body.size()) +
+                        " is larger than configured max size " + std::to_string(body_bytes_max));
+      channel.has_met_size_limit = !is_question && !peer.is_bellhops();
+      if (channel.has_met_size_limit) refused_for_size.insert(message.id());
+      return;
+    }
+    if (read_only_users.contains(peer.user) || message.exchange == forbidden_exchange) {
+      for (const auto& [confirm, other] : channel.unsent_confirms) on_confirm_lost(other);
+      return close_channel(peer, id, 403,
+                           std::string("ACCESS_REFUSED - ") + (version.first == 3 ? "" : "write ") +
+                               "access to exchange '" +
+                               (message.exchange.empty() ? "amq.default" : message.exchange) +
+                               "' in vhost '/' refused for user '" + peer.user + "'");
     }
     if (is_question) return close_channel(peer, id, 406, "PRECONDITION_FAILED - invalid expiration");
     if (message.exchange == "missing") {
@@ -463,8 +573,11 @@ class Broker {
       const uint64_t tag = version < std::pair(4, 2) ? channel.last_tag + 1 : ++channel.last_tag;
       peer.wire->write(test::deliver(id, channel.reply_tag, tag, "answer"));
     }
-    const bool is_taken = is_request || route(message);
+    if (channel.is_transactional) return channel.uncommitted.push_back(message);
+    const bool is_taken = is_request || route_or_return(peer, id, message);
     if (!channel.confirms) return;
+    if (is_taken && joins_acks && !peer.is_late())
+      return void(channel.unsent_acks.emplace_back(++channel.last_publish, message));
     Buffer confirm;
     if (is_taken) proto::put_ack(confirm, id, ++channel.last_publish, false);
     if (!is_taken) proto::put_nack(confirm, id, ++channel.last_publish, false, false);
@@ -474,9 +587,32 @@ class Broker {
     if (is_taken && peer.is_bellhops()) peer.confirmed.emplace(arrives_at_ms, message);
   }
 
+  // One frame with `multiple` for each channel. The nacks have overtaken it.
+  void send_acks(Peer& peer) {
+    for (auto& [id, channel] : peer.channels) {
+      const auto acks = std::exchange(channel.unsent_acks, {});
+      if (acks.empty()) continue;
+      const uint64_t arrives_at_ms = peer.wire->write(ack(id, acks.back().first, acks.size() > 1));
+      for (const auto& [tag, message] : acks) {
+        if (peer.is_bellhops()) peer.confirmed.emplace(arrives_at_ms, message);
+      }
+    }
+  }
+
   // --- queues ---
 
-  // False: its queue is full.
+  // False: its queue is full. A message that finds no queue is confirmed, after its return.
+  bool route_or_return(Peer& peer, uint16_t id, const Message& message) {
+    if (!unbound.contains(message.routing_key)) return route(message);
+    clock_.note("  broker: no queue takes " + message.name());
+    on_refused(message);
+    if (!message.is_mandatory) return true;
+    Buffer method;
+    proto::put_return(method, id, {312, "NO_ROUTE", message.exchange, message.routing_key});
+    peer.wire->write(joined({method, message.content(id, message.body, {})}));
+    return true;
+  }
+  // Likewise.
   bool route(Message message) {
     const std::string &exchange = message.exchange, &key = message.routing_key;
     const bool is_wait = exchange.starts_with(config::wait_prefix);
@@ -487,20 +623,22 @@ class Broker {
                            : exchange == "p"                     ? "p." + key
                                                                  : key;
     if (key.empty() && message.body.empty() && message.id().empty()) return true;  // a write test
-    const bool is_full = exchange != delay_exchange &&
-                         std::ranges::any_of(full, [&to](const auto& end) { return to.ends_with(end); });
+    const bool is_full = to == crowded_queue ||
+                         (exchange != delay_exchange &&
+                          std::ranges::any_of(full, [&to](const auto& end) { return to.ends_with(end); }));
     clock_.note("  broker: '" + message.body.substr(0, 40) + "' for " + (to == "wait" ? exchange : to) +
                 (is_full ? ", which is full" : ""));
     if (is_full) {
       on_refused(message);
       return false;
     }
+    on_routed(message, to);
     if (to == "wait") {
       const uint64_t delay_s = is_wait ? std::stoul(exchange.substr(config::wait_prefix.size())) : 1;
+      message.waited_s = is_wait ? delay_s : 0;
       message.exchange = is_wait ? config::return_exchange_of(queue) : "";
       clock_.after(delay_s * 1000, [this, message] { enqueue(message); });
     } else if (to == queue) {
-      copied_ms[message.job()] = clock_.now_ms;
       enqueue(std::move(message));
     } else {
       kept.emplace_back(to, std::move(message));
@@ -508,30 +646,41 @@ class Broker {
     return true;
   }
 
-  void on_settle(const Peer& peer, Channel& channel, const proto::Settle& settle, uint32_t number) {
-    auto& unsettled = channel.unsettled;
-    const bool is_all = settle.multiple && settle.delivery_tag == 0;
-    if (is_all && unsettled.empty()) return;
-    const auto last = is_all ? std::prev(unsettled.end()) : unsettled.find(settle.delivery_tag);
-    if (last == unsettled.end())
-      return clock_.expect(false, "the broker got the unknown tag " + std::to_string(settle.delivery_tag));
-    for (auto each = settle.multiple ? unsettled.begin() : last, end = std::next(last); each != end;) {
-      auto [place, message] = std::move(unsettled.extract(each++).mapped());
-      const bool is_ack = number == proto::method::basic_ack;
-      clock_.note("  broker: " + message.job() +
-                  (is_ack           ? " acked"
-                   : settle.requeue ? " requeued"
-                                    : " rejected"));
-      on_settled(message, peer, settle.requeue);
-      if (settle.requeue) {
-        // RabbitMQ 3 puts it at the back of a quorum queue, and 4.3 does not count a nack.
-        requeue(version.first == 3 && is_quorum ? ++last_place_ : place, std::move(message),
-                number == proto::method::basic_reject || version < std::pair(4, 3));
-      } else if (!is_ack && rejects == Rejects::dead_lettered) {
-        kept.emplace_back(config::dead_letter_queue_of(queue), std::move(message));
-      } else if (!is_ack && rejects == Rejects::delayed) {
-        route({std::string(delay_exchange), queue, message.header, message.body});
+  void on_settle(const Peer& peer, Channel& channel, const proto::Settle& asked, uint32_t number) {
+    const uint64_t last = asked.delivery_tag;
+    std::vector<uint64_t> tags;
+    for (const auto& [tag, held] : channel.unsettled) {
+      const bool is_covered = tag == last || (asked.multiple && (last == 0 || tag < last));
+      if (is_covered && !channel.uncommitted_settlements.contains(tag)) tags.push_back(tag);
+    }
+    if ((last != 0 || !asked.multiple) && (tags.empty() || tags.back() != last))
+      return clock_.expect(false, "the broker got the unknown tag " + std::to_string(last));
+    // RabbitMQ 4.3 does not count a nack.
+    const Settlement settlement{number == proto::method::basic_ack ? Settled::acked
+                                : asked.requeue                    ? Settled::requeued
+                                                                   : Settled::rejected,
+                                number == proto::method::basic_reject || version < std::pair(4, 3)};
+    for (const uint64_t tag : tags) {
+      if (channel.is_transactional) {
+        channel.uncommitted_settlements.emplace(tag, settlement);
+      } else {
+        settle(peer, channel, tag, settlement);
       }
+    }
+  }
+  void settle(const Peer& peer, Channel& channel, uint64_t tag, Settlement settlement) {
+    auto [place, message] = std::move(channel.unsettled.extract(tag).mapped());
+    constexpr std::array words{" acked", " requeued", " rejected"};
+    clock_.note("  broker: " + message.name() + words.at(static_cast<size_t>(settlement.how)));
+    on_settled(message, peer, settlement.how);
+    const bool is_rejected = settlement.how == Settled::rejected && !message.is_mail;
+    if (settlement.how == Settled::requeued) {
+      // RabbitMQ 3 puts it at the back of a quorum queue.
+      requeue(version.first == 3 && is_quorum ? ++last_place_ : place, std::move(message), settlement.counts);
+    } else if (is_rejected && rejects == Rejects::dead_lettered) {
+      kept.emplace_back(config::dead_letter_queue_of(queue), std::move(message));
+    } else if (is_rejected && rejects == Rejects::delayed) {
+      route({std::string(delay_exchange), queue, message.header, message.body});
     }
   }
 
@@ -539,45 +688,55 @@ class Broker {
     message.acquisitions++;
     if (counts) message.deliveries++;
     clock_.expect(
-        !is_quorum || version.first == 3 || message.deliveries <= delivery_limit || may_reach_limit(),
-        message.job() + " has reached the delivery limit");
-    ready_.emplace(place, std::move(message));
+        !is_quorum || version.first == 3 || message.deliveries <= delivery_limit || may_reach_limit(message),
+        message.name() + " has reached the delivery limit");
+    Queue& ready = message.is_mail ? mail_ : ready_;
+    ready.emplace(place, std::move(message));
   }
-  void take_back(const Peer& peer, Channel& channel, bool is_forced) {
+  void take_back(const Peer& peer, Channel& channel, bool is_forced, bool counts = true) {
     for (auto& [tag, held] : std::exchange(channel.unsettled, {})) {
-      clock_.note("  broker: " + held.second.job() + " goes back, as its channel has ended");
+      clock_.note("  broker: takes " + held.second.name() + " back");
       on_taken_back(held.second, peer, is_forced);
-      requeue(held.first, std::move(held.second), true);
+      requeue(held.first, std::move(held.second), counts);
     }
   }
 
-  // Each message goes to any consumer that has room.
   void deliver() {
-    while (!ready_.empty()) {
+    deliver(ready_, &Channel::job_tag);
+    deliver(mail_, &Channel::mail_tag);
+  }
+  // Each message goes to any consumer that has room.
+  void deliver(Queue& ready, std::string Channel::*consumer_tag) {
+    while (!ready.empty()) {
       std::vector<std::pair<Peer*, uint16_t>> consumers;
       for (Peer& peer : peers_) {
         for (const auto& [id, channel] : peer.channels) {
-          if (!channel.job_tag.empty() && channel.unsettled.size() < channel.prefetch)
+          if (!(channel.*consumer_tag).empty() && channel.unsettled.size() < channel.prefetch)
             consumers.emplace_back(&peer, id);
         }
       }
       if (consumers.empty()) return;
       const auto [peer, id] = consumers[clock_.below(consumers.size())];
-      deliver_first(*peer, id);
+      deliver_first(*peer, id, ready, nullptr);
     }
   }
-  void deliver_first(Peer& peer, uint16_t id) {
+  // `get` is null for a consumer.
+  void deliver_first(Peer& peer, uint16_t id, Queue& ready, const proto::Get* get) {
     Channel& channel = peer.channels.at(id);
-    const auto first = ready_.extract(ready_.begin());
+    const auto first = ready.extract(ready.begin());
     Message& message = first.mapped();
     message.delivered_ms = clock_.now_ms;
-    channel.unsettled[++channel.last_tag] = {first.key(), message};
-    const Buffer method = method_frame(id, proto::method::basic_deliver, [&](Buffer& out) {
-      put_shortstr(out, channel.job_tag);
-      put_u64(out, channel.last_tag);
+    message.tag = ++channel.last_tag;
+    channel.unsettled[message.tag] = {first.key(), message};
+    if (get != nullptr && get->no_ack) settle(peer, channel, message.tag, {Settled::acked, false});
+    const uint32_t number = get != nullptr ? proto::method::basic_get_ok : proto::method::basic_deliver;
+    const Buffer method = method_frame(id, number, [&](Buffer& out) {
+      if (get == nullptr) put_shortstr(out, message.is_mail ? channel.mail_tag : channel.job_tag);
+      put_u64(out, message.tag);
       out.push_back(message.acquisitions != 0 ? 1 : 0);
       put_shortstr(out, message.exchange);
       put_shortstr(out, message.routing_key);
+      if (get != nullptr) put_u32(out, static_cast<uint32_t>(ready.size()));
     });
     Buffer counts;
     if (is_quorum && message.deliveries != 0)
@@ -589,7 +748,7 @@ class Broker {
 
   Clock& clock_;
   std::list<Peer> peers_;
-  std::map<uint64_t, Message> ready_;  // by place
+  Queue ready_, mail_;  // the step's, and the reader's
   uint64_t last_place_ = 0, alarm_ended_ms_ = 0;
   size_t absences_ = 0, alarms_ = 0;
   std::set<std::string> refused_names_;

@@ -17,7 +17,8 @@ class Client {
   };
 
   // The client lasts as long as the story. It sends its whole handshake at once.
-  Client(Clock& clock, Sidecar& sidecar, std::string connection_name, const std::string& user, Calls calls)
+  Client(Clock& clock, Sidecar& sidecar, std::string connection_name, const std::string& user, Calls calls,
+         uint32_t frame_bytes_max = Message::frame_bytes_max)
       : name(std::move(connection_name)),
         wire(std::make_shared<Wire>(clock, name)),
         clock_(clock),
@@ -27,21 +28,23 @@ class Client {
     wire->capacity_bytes = sidecar.broker.socket_bytes;
     wire->read_bytes_max = sidecar.broker.read_bytes_max;
     wire->delay_to_peer_ms = [] { return 1; };
-    wire->on_frame = [this](const proto::Frame& frame) { on_frame(frame); };
+    wire->on_frame = [this, frame_bytes_max](const proto::Frame& frame) {
+      clock_.expect(frame.raw.size() <= frame_bytes_max, "a client gets a frame above its frame_max");
+      on_frame(frame);
+    };
     wire->after_read = [this] {
       if (!has_left_) calls_.after_read();
     };
     wire->on_end = [this] {
       if (std::exchange(has_left_, true)) return;
-      clock_.expect(!is_open_ || is_closing_ || sidecar_.may_end_connections,
-                    "bellhop closes the socket of " + name);
+      clock_.expect(!is_open_ || is_closing_ || was_hit(), "bellhop closes the socket of " + name);
       calls_.on_end();
     };
     sidecar.accept(wire);
     Buffer properties;
     proto::put_field(properties, "connection_name", name);
     send(joined({greeting_header(), connection_start_ok(user, sidecar.broker.password, properties),
-                 connection_tune(proto::method::connection_tune_ok, {199, Broker::frame_bytes_max, 0}),
+                 connection_tune(proto::method::connection_tune_ok, {199, frame_bytes_max, 0}),
                  connection_open()}));
   }
 
@@ -56,13 +59,35 @@ class Client {
     is_orderly&& is_open_ ? close() : wire->end();
   }
   bool is_open() const { return is_open_; }
+  // Opens the channels from `first` to `last`, which stay idle.
+  void open_idle_channels(uint16_t first, uint16_t last) const {
+    Buffer frames;
+    for (uint16_t id = first; id <= last; ++id)
+      proto::put_empty_method(frames, proto::method::channel_open, id, 1);
+    if (!frames.empty()) send(frames);
+  }
+
+  // --- the incidents that have hit this very connection ---
+  const Broker::Peer* peer() const {
+    return sidecar_.broker.peer_of(name);
+  }  // null: it has reached no broker
+  bool has_lost_broker() const { return peer() != nullptr && peer()->lost_ms != UINT64_MAX; }
+  uint64_t killed_ms() const { return sidecar_.killed_ms(connected_ms_, left_broker_ms()); }
+  bool was_killed() const { return killed_ms() != UINT64_MAX; }
+  // A session that has lost its broker may stay for its late publishes.
+  bool was_drained() const {
+    return sidecar_.was_draining(connected_ms_, has_lost_broker() ? UINT64_MAX : left_broker_ms());
+  }
+  bool was_hit() const { return has_lost_broker() || was_killed() || was_drained(); }
 
   const std::string name;
   const std::shared_ptr<Wire> wire;
   std::string_view channel_limit_excuse;  // not empty: bellhop may have to use a channel that the user lacks
+  uint16_t provoked_code = 0;             // of the connection.close that its protocol error deserves
   bool has_paused = false;                // its reading, so it may have missed a channel.close
 
  private:
+  uint64_t left_broker_ms() const { return peer() != nullptr ? peer()->ended_ms : UINT64_MAX; }
   void on_frame(const proto::Frame& frame) {
     const uint32_t number = method_of(frame);
     if (has_left_) {
@@ -74,7 +99,8 @@ class Client {
       const proto::Close close = proto::decode_close(frame.payload).value();
       const std::string text = name + " loses its connection: " + std::string(close.reply_text);
       clock_.note(text);
-      clock_.expect(!is_open_ || (close.reply_code == 320 && sidecar_.may_end_connections) ||
+      clock_.expect(!is_open_ || close.reply_code == provoked_code ||
+                        (close.reply_code == 320 && was_hit()) ||
                         clock_.excuses(close.reply_code == 530 && !channel_limit_excuse.empty(),
                                        channel_limit_excuse) ||
                         clock_.excuses(close.reply_code == 530 &&
@@ -94,6 +120,7 @@ class Client {
   Sidecar& sidecar_;
   const std::string user_;
   const Calls calls_;
+  const uint64_t connected_ms_ = clock_.now_ms;
   bool is_open_ = false, is_closing_ = false, has_left_ = false;
 };
 

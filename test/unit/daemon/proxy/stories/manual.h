@@ -5,6 +5,18 @@
 #include <cstdint>
 #include <string_view>
 
+#include "test/unit/daemon/proxy/model_clock.h"
+
+namespace bellhop::test::model {
+
+// Clock::excuses() for a lost message. Any other excuse may cite a page for maintainers.
+inline bool excuses_loss(Clock& clock, bool applies, std::string_view entry) {
+  clock.expect(!entry.starts_with("docs/internals/"), "a way to lose a message is not listed for users");
+  return clock.excuses(applies, entry);
+}
+
+}  // namespace bellhop::test::model
+
 // Each is "PAGE: HEADING". The stories' test checks that those in use exist.
 namespace bellhop::test::model::manual {
 
@@ -56,6 +68,11 @@ inline constexpr std::string_view unknown_last_step =
     "docs/reference/workers.md: What if it is the last step?";
 inline constexpr std::string_view parked_sooner =
     "docs/reference/stores.md: Why was my message parked sooner?";
+inline constexpr std::string_view first_loss =
+    "docs/reference/workers.md: When does a crash cost an attempt?";
+inline constexpr std::string_view store_away = "docs/stores.md: Errors";
+inline constexpr std::string_view failed_store = "docs/stores.md: Payloads of failed messages";
+inline constexpr std::string_view shared_sidecar = "docs/security.md: Broker permissions";
 
 }  // namespace bellhop::test::model::manual
 
@@ -95,6 +112,24 @@ inline constexpr std::string_view stale_input = "a resend is matched to the inpu
 // job's redelivery, which a worker has. That worker's verdict names no input, and closes its channel.
 inline constexpr std::string_view taken_redelivery =
     "a verdict closes its channel after an earlier delivery's resend";
+// A login that may not publish sends a hop for a run that another login's worker holds. The broker refuses
+// it, and bellhop repeats the step although the worker's own hop has succeeded.
+inline constexpr std::string_view foreign_hop = "another login's refused hop repeats a finished step";
+// A client makes a protocol error while earlier publishes of its connection wait for the store. bellhop drops
+// and counts them. On a direct connection they would be at the broker.
+inline constexpr std::string_view dropped_at_protocol_error =
+    "a protocol error drops the publishes that came before it";
+// A slow no_ack consumer closes its connection, and bellhop relays the close before it has read all
+// deliveries. A claim among those is still being fetched at the broker's close-ok. It is dropped with all
+// behind it, and none is counted.
+inline constexpr std::string_view unread_at_close =
+    "no_ack deliveries that are read after the client's close are lost";
+// A worker has sent a hop with bellhop-ack, and then recovers. Unlike a close, the recover does not wait for
+// the hop's confirm, so the run goes on and its input is delivered again too.
+inline constexpr std::string_view recover_beside_hop = "a recover requeues an input whose hop is under way";
+// A client recovers while a payload is being copied to failed_store for a park. bellhop takes that for a
+// lasting refusal of the parked queue, and leaves the redelivery unacknowledged until the channel closes.
+inline constexpr std::string_view park_after_recover = "a recover during a copy to failed_store stops a park";
 
 struct Fault {
   std::string_view name;
@@ -109,6 +144,11 @@ inline constexpr std::array faults{Fault{delayed_close, 96, manual::unconfirmed_
                                    Fault{blamed_twin, 5002980, manual::ambiguous_copy},
                                    Fault{withheld_answer, 5087715, manual::counted_deliveries},
                                    Fault{stale_input, 5146569, manual::resends},
-                                   Fault{taken_redelivery, 5160305, manual::another_login}};
+                                   Fault{taken_redelivery, 5160305, manual::another_login},
+                                   Fault{foreign_hop, 10000077, manual::shared_sidecar},
+                                   Fault{recover_beside_hop, 10001161, manual::at_least_once},
+                                   Fault{park_after_recover, 10001669, manual::failed_store},
+                                   Fault{unread_at_close, 10000127, manual::no_ack_losses},
+                                   Fault{dropped_at_protocol_error, 10000027, manual::unconfirmed_losses}};
 
 }  // namespace bellhop::test::model::known

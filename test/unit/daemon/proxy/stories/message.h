@@ -9,11 +9,18 @@
 namespace bellhop::test::model {
 
 struct Message {
+  static constexpr uint32_t frame_bytes_max = 131072;
+
   std::string exchange, routing_key;
   Buffer header{};  // the frame's payload
   std::string body{};
   int64_t deliveries = 0, acquisitions = 0;  // that were given back: as the limit counts them, and all
   uint64_t delivered_ms = 0;                 // while it is unsettled
+  uint64_t tag = 0;                          // likewise
+  uint64_t waited_s = 0;                     // in one of bellhop's wait queues
+  bool is_mandatory = false;
+  bool is_mail = false;    // it is in the reader's queue, and not in the step's
+  bool came_late = false;  // over a connection for late publishes
 
   proto::ContentHeader properties() const { return proto::decode_content_header(header).value(); }
   std::string id() const { return std::string(properties().text(proto::message_id)); }
@@ -28,6 +35,11 @@ struct Message {
     const std::string text = body.substr(std::min(body.find("job"), body.size()));
     return text.substr(0, text.find(" done"));
   }
+  // For the story's record.
+  std::string name() const {
+    const std::string correlation_id(properties().text(proto::correlation_id));
+    return !job().empty() ? job() : !correlation_id.empty() ? correlation_id : id();
+  }
   // Its content frames, with another body and with `fields` in place of those of the same names.
   Buffer content(uint16_t channel, const std::string& with_body, const Buffer& fields) const {
     proto::HeaderEdits edits;
@@ -39,7 +51,7 @@ struct Message {
     };
     Buffer frames;
     REQUIRE(proto::put_content_header(frames, channel, properties(), edits, 4096));
-    if (!with_body.empty()) put(frames, body_frame(channel, with_body));
+    proto::put_body_frames(frames, channel, as_bytes(with_body), frame_bytes_max);
     return frames;
   }
 };

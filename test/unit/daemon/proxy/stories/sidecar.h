@@ -4,6 +4,7 @@
 
 #include "config/load.h"
 #include "daemon/broker/size_limit.h"
+#include "daemon/proxy/channel/invariants.h"
 #include "daemon/proxy/end/end_rules.h"
 #include "test/unit/daemon/proxy/stories/broker.h"
 #include "test/unit/daemon/proxy/stories/store.h"
@@ -12,12 +13,13 @@ namespace bellhop::test::model {
 
 class Sidecar {
  public:
-  // `number` counts the story's sidecars from 0.
-  Sidecar(Clock& clock, Broker& story_broker, std::shared_ptr<Store> store,
-          std::shared_ptr<const config::Config> file, uint64_t number)
+  // `number` counts the story's sidecars from 0. `listener` may be empty.
+  Sidecar(Clock& clock, Broker& story_broker, std::vector<std::shared_ptr<ClaimStore>> stores,
+          std::shared_ptr<const config::Config> file, uint64_t number, MessageListener listener)
       : broker(story_broker),
         clock_(clock),
-        store_(std::move(store)),
+        stores_(std::move(stores)),
+        listener_(std::move(listener)),
         file_(std::move(file)),
         last_id_(number * 10'000) {
     start();
@@ -50,15 +52,14 @@ class Sidecar {
     made->names = shared_->meter->names();
     made->routing = std::make_unique<config::RoutingTable>(
         file_, [&names = *made->names](const std::string& route) { return names.route(route); });
-    made->stores =
-        std::make_unique<Stores>(std::vector<std::shared_ptr<ClaimStore>>{store_}, file_->claim_check.store);
+    made->stores = std::make_unique<Stores>(stores_, file_->claim_check.store);
     shared_->current.set(made);
     for (auto& [id, each] : sessions_) each.session.look_at_configuration();
   }
   // A new process follows its exit.
   void sigterm() {
     if (phase() != EndPhase::serving) return;
-    may_end_connections = true;
+    drains_.emplace_back(clock_.now_ms, UINT64_MAX);
     for (const auto& [id, each] : sessions_) shared_->drain.handlers.set(id, {WorkingHandlers::other_queue});
     enter(EndPhase::awaiting_handlers);
     watch_drain(clock_.now_ms);
@@ -70,12 +71,25 @@ class Sidecar {
       count += loss.kind == LossKind::no_ack_delivery ? loss.count : 0;
     return count;
   }
-  // The new process remembers nothing.
-  void restart() {
-    dropped_before_ = dropped_publishes();
-    lost_no_ack_before_ = lost_no_ack();
-    sessions_.clear();
-    start();
+  void kill() {
+    kills_.push_back(clock_.now_ms);
+    restart();
+  }
+  // When it was first killed in that time. UINT64_MAX: it was not.
+  uint64_t killed_ms(uint64_t from_ms, uint64_t to_ms) const {
+    const auto kill = std::ranges::lower_bound(kills_, from_ms);
+    return kill != kills_.end() && *kill <= to_ms ? *kill : UINT64_MAX;
+  }
+  bool was_draining(uint64_t from_ms, uint64_t to_ms) const {
+    return std::ranges::any_of(
+        drains_, [&](const auto& each) { return each.first <= to_ms && from_ms <= each.second; });
+  }
+  // After each event, and so between any two turns.
+  void check_sessions() {
+    for (auto& [id, each] : sessions_) {
+      const Relay* const relay = each.has_ended ? nullptr : each.session.lifecycle().relay();
+      if (relay != nullptr) assert_channels(relay->channels());
+    }
   }
   std::string what_waits() {
     for (auto& [id, each] : sessions_) {
@@ -83,6 +97,8 @@ class Sidecar {
       if (lifecycle.state() != Lifecycle::State::running) return "a connection does not open or close";
       if (!lifecycle.relay()->is_drained()) return "a session is not drained";
       if (each.session.memory().held_bytes() != 0) return "a session holds memory";
+      if (lifecycle.relay()->wait_reason(WaitDirection::publish) != WaitReason::none)
+        return "a session reports a wait of its publishes";
     }
     return {};
   }
@@ -90,9 +106,16 @@ class Sidecar {
   Broker& broker;
   // A real session ticks every few seconds, which hides a wake-up that nobody has asked for.
   uint64_t idle_tick_ms = 5000;
-  bool may_end_connections = false;
 
  private:
+  // The new process remembers nothing.
+  void restart() {
+    if (is_draining()) drains_.back().second = clock_.now_ms;
+    dropped_before_ = dropped_publishes();
+    lost_no_ack_before_ = lost_no_ack();
+    sessions_.clear();
+    start();
+  }
   void start() {
     processes_++;
     shared_ = std::make_unique<Shared>();
@@ -101,6 +124,7 @@ class Sidecar {
     shared_->hop_bodies = std::make_unique<Quota>(file_->limits.inflight_bytes);
     shared_->spare_bodies.set_bytes_max(UINT32_MAX);  // a scratch file would need a thread
     forget_broker_size_limit();                       // which a story's sidecars share
+    if (listener_) shared_->add_listener(listener_);
     reload(file_);
   }
   void remove(uint64_t id) {
@@ -134,9 +158,12 @@ class Sidecar {
   }
 
   Clock& clock_;
-  const std::shared_ptr<Store> store_;
+  const std::vector<std::shared_ptr<ClaimStore>> stores_;
+  const MessageListener listener_;
   std::shared_ptr<const config::Config> file_;
   uint64_t last_id_, processes_ = 0, dropped_before_ = 0, lost_no_ack_before_ = 0;
+  std::vector<uint64_t> kills_;                        // their times
+  std::vector<std::pair<uint64_t, uint64_t>> drains_;  // from when until when
   std::unique_ptr<Shared> shared_;
   std::map<uint64_t, HostedSession> sessions_;  // by id
 };

@@ -1,7 +1,7 @@
 // Plays the seeded stories (story.h).
 //
 //   BELLHOP_TEST_SEED=N          only this story, with its frames and bellhop's log
-//   BELLHOP_TEST_STORIES=N       the seeds 1 to N
+//   BELLHOP_TEST_STORIES=N       the seeds 1 to N, and the first N / 5 of the second range
 //   BELLHOP_TEST_STORIES=M-N     the seeds M to N
 //   BELLHOP_TEST_WITHOUT='a|b'   skip the stories that have a trait with one of these texts in its name
 //   BELLHOP_TEST_DIGEST=FILE     write a line for each frame there
@@ -26,13 +26,17 @@ std::string setting(const char* name, const char* otherwise = "") {
   return value != nullptr ? value : otherwise;
 }
 
-// The first seed and the last.
-std::pair<uint64_t, uint64_t> wanted_seeds() {
-  if (const std::string seed = setting("BELLHOP_TEST_SEED"); !seed.empty())
-    return {std::stoull(seed), std::stoull(seed)};
+std::vector<uint64_t> wanted_seeds() {
+  if (const std::string seed = setting("BELLHOP_TEST_SEED"); !seed.empty()) return {std::stoull(seed)};
   const std::string range = setting("BELLHOP_TEST_STORIES", "2000");
   const size_t dash = range.find('-');
-  return {dash == std::string::npos ? 1 : std::stoull(range), std::stoull(range.substr(dash + 1))};
+  const uint64_t last = std::stoull(range.substr(dash + 1));
+  std::vector<uint64_t> seeds;
+  for (uint64_t seed = dash == std::string::npos ? 1 : std::stoull(range); seed <= last; ++seed)
+    seeds.push_back(seed);
+  for (uint64_t count = 0; dash == std::string::npos && count < last / 5; ++count)
+    seeds.push_back(second_range_first_seed + count);
+  return seeds;
 }
 
 bool is_in_manual(std::string_view entry) {
@@ -107,8 +111,7 @@ TEST_CASE_METHOD(QuietLog, "in any story each run ends in one place, and nothing
 
   FailedStories failed;
   std::map<std::string_view, std::vector<uint64_t>> excused;  // the seeds
-  const auto [first, last] = wanted_seeds();
-  for (uint64_t seed = first; seed <= last; ++seed) {
+  for (const uint64_t seed : wanted_seeds()) {
     INFO("BELLHOP_TEST_SEED=" << seed);
     const PlayedStory story = play_story(seed, options);
     if (options.makes_digest) digest << "story " << seed << "\n" << story.digest;
@@ -141,11 +144,14 @@ TEST_CASE_METHOD(QuietLog, "each known fault shows in its story, and is in the m
 }
 
 TEST_CASE_METHOD(QuietLog, "a seed gives the same frames, whatever was played before", "[stories]") {
-  constexpr uint64_t count = 100;
+  constexpr uint64_t count = 50;
   std::map<uint64_t, std::string> digests;
-  for (uint64_t seed = 1; seed <= count; ++seed)
-    digests[seed] = play_story(seed, {.makes_digest = true}).digest;
-  for (uint64_t seed = count; seed >= 1; --seed) {
+  for (uint64_t index = 0; index < count; ++index) {
+    for (const uint64_t seed : {1 + index, second_range_first_seed + index})
+      digests[seed] = play_story(seed, {.makes_digest = true}).digest;
+  }
+  for (auto each = digests.rbegin(); each != digests.rend(); ++each) {
+    const uint64_t seed = each->first;
     INFO("BELLHOP_TEST_SEED=" << seed);
     const bool is_same = play_story(seed, {.makes_digest = true}).digest == digests[seed];
     CHECK((is_same && !digests[seed].empty()));

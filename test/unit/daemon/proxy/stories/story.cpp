@@ -4,49 +4,11 @@
 
 #include "config/plan_header.h"
 #include "daemon/base/epoch.h"
-#include "daemon/proxy/closing.h"
+#include "test/unit/daemon/proxy/stories/job_checks.h"
 #include "test/unit/daemon/proxy/stories/neighbour.h"
-#include "test/unit/daemon/proxy/stories/worker.h"
+#include "test/unit/daemon/proxy/stories/second_range.h"
 
 namespace bellhop::test::model {
-
-// What a story is like, as far as a trait may depend on it.
-enum Fact : uint32_t {
-  by_ack = 1U << 0U,
-  by_reply = 1U << 1U,
-  by_hop = 1U << 2U,
-  changes = 1U << 3U,   // payload: change
-  withheld = 1U << 4U,  // payload: none
-  retried = 1U << 5U,
-  timed = 1U << 6U,
-  celery = 1U << 7U,            // messages have the headers task and id
-  delays = 1U << 8U,            // own_retries.exchanges
-  loops = 1U << 9U,             // own_retries: dead_letter
-  existing = 1U << 10U,         // the step has a queue of its own
-  ends = 1U << 11U,             // neither a step nor a caller follows
-  disagrees = 1U << 12U,        // the first sidecar has another file
-  copies_failures = 1U << 13U,  // fails_to
-  loses_copies = 1U << 14U,     // a copy that only a sidecar has may never reach the broker
-  split = 1U << 15U,            // the jobs share a run id
-  slipless = 1U << 16U,         // the jobs are no runs, and wait on an undo queue
-  own_login = 1U << 17U,        // bellhop logs in as itself, and not as each client
-};
-
-// A sidecar's pipelines. Runs have passed the step `zero`, and the workers serve `one`.
-struct File {
-  std::string advance, payload, retry, timeout, own_retries, queue, result, fails_to, undo;
-  std::string before, after, other_pipeline;
-
-  std::string yaml() const {
-    const auto key = [](const std::string& name, const std::string& value) {
-      return value.empty() ? "" : ", " + name + ": " + value;
-    };
-    return "{ p: { declare: true" + key("result", result) + ", steps: [" + before + "{ name: one" +
-           key("advance", advance) + key("payload", payload) + key("retry", retry) + key("timeout", timeout) +
-           key("own_retries", own_retries) + key("queue", queue) + key("fails_to", fails_to) +
-           key("undo", undo) + " }" + after + "] }" + other_pipeline + " }";
-  }
-};
 
 class Story {
  public:
@@ -68,52 +30,62 @@ class Story {
   void lacks_pipeline_for_many_connections() {
     lacks_pipeline();
     may_reload_ = false;
-    reconnects_while_held_ = true;
+    setting_.reconnects_while_held = true;
     for (uint64_t round = 1; round <= 25; ++round)
       incident(round * 300, "worker 1 connects again", [this] { workers_.front().leave(true); });
   }
   void has_other_queue() { hold_with(edited(&File::queue, has(existing) ? "" : "elsewhere")); }
   void has_advance_publish() {
     hold_with(edited(&File::advance, "publish"));
-    holds_acked_runs_ = true;
+    setting_.holds_acked_runs = true;
     if (has(by_reply))
       work_.awaits_reply_in_vain = Work::AwaitsReplyInVain::without_ticket;  // after a reload
   }
   void has_ack_or_reply_swapped() {
-    File other = file_;
+    File other = setting_.file;
     other.advance = has(by_ack) ? "reply" : "ack";
     other.payload.clear();
     first_file_ = other.yaml();
     if (has(by_ack)) work_.awaits_reply_in_vain = Work::AwaitsReplyInVain::with_ticket;
   }
   void has_fitting_pipeline() {
-    File other = file_;
+    File other = setting_.file;
     other.before.clear();
     other.other_pipeline = ", q: { steps: [zero, one, two] }";
     first_file_ = other.yaml();
   }
-  void has_longer_retry() { first_file_ = edited(&File::retry, "[2s, 2s, 2s]"); }
+  void has_longer_retry() {
+    setting_.other_retry = "[2s, 2s, 2s]";
+    first_file_ = edited(&File::retry, setting_.other_retry);
+  }
 
   // --- backlogs ---
   void has_pages_with_own_ids() {
-    facts_ |= split;
+    setting_.facts |= split;
     work_.is_split = true;
   }
   void has_pages_with_one_id() {
     has_pages_with_own_ids();
-    shared_id_ = "book";
+    setting_.shared_id = "book";
   }
   void has_no_slips() {
-    facts_ |= slipless;
-    file_.undo = "true";
+    setting_.facts |= slipless;
+    setting_.file.undo = "true";
     broker_.queue = work_.queue = "p.one.undo";
   }
 
   // --- incidents ---
   void fills_next_queue() { fill({"p.two"}, 4000); }
   void fills_next_queue_for_long() { fill({"p.two"}, 45'000); }
+  void unbinds_next_queue() {
+    work_.is_prompt = false;
+    broker_.unbound.insert("two");
+    incident(200 + clock_.below(4000), "the next queue is bound again",
+             [this] { broker_.unbound.erase("two"); });
+  }
+  void fills_callers_queue() { fill({"caller"}, 4000); }
   void fills_other_queues() {
-    facts_ |= loses_copies;
+    setting_.facts |= loses_copies;
     fill({"wait", ".dlq", ".parked", ".undo"}, 4000);
   }
   void slows_broker() {
@@ -122,15 +94,11 @@ class Story {
   }
   void kills_sidecar() {
     lose_connections();
-    plan_.is_killed = true;
-    incident(some_time_ms(), "sidecar 1 is killed", [this] {
-      sidecars_.front().may_end_connections = true;
-      sidecars_.front().restart();
-    });
+    incident(some_time_ms(), "sidecar 1 is killed", [this] { sidecars_.front().kill(); });
   }
   void stops_sidecar() {
-    facts_ |= loses_copies;
-    has_neighbour_ = plan_.is_drained = true;
+    setting_.facts |= loses_copies;
+    has_neighbour_ = true;
     work_.is_prompt = false;
     incident(some_time_ms(), "sidecar 1 gets SIGTERM", [this] { sidecars_.front().sigterm(); });
   }
@@ -142,7 +110,7 @@ class Story {
   void refuses_uploads() { fail_store(Store::Health::refuses, 4000); }
   void loses_store() {
     fail_store(Store::Health::away, 90'000);
-    has_lost_store_ = true;
+    setting_.has_lost_store = true;
   }
   void stops_without_store() {
     stops_sidecar();
@@ -154,7 +122,7 @@ class Story {
   }
   void reloads_same_file() {
     incident(some_time_ms(), "the last sidecar reloads", [this] {
-      if (sidecars_.size() > 1 || !has(disagrees)) sidecars_.back().reload(load(file_.yaml()));
+      if (sidecars_.size() > 1 || !has(disagrees)) sidecars_.back().reload(load(setting_.file.yaml()));
     });
   }
 
@@ -196,16 +164,16 @@ class Story {
   void limits_size() {
     fail_store(Store::Health::refuses, 4000);
     plan_.never_confirms = plan_.has_oversized_events = true;
-    broker_.body_bytes_max = Neighbour::oversized_bytes - 1000;
+    broker_.body_bytes_max = NeighbourRecord::oversized_bytes - 1000;
     broker_.size_trials_to_cut = clock_.below(3);
   }
 
   // --- incidents: back-pressure ---
   void raises_alarm() {
-    has_neighbour_ = has_alarm_ = true;
+    has_neighbour_ = setting_.has_alarm = true;
     plan_.has_bulky_events = clock_.one_in(2);
     work_.is_prompt = false;
-    facts_ |= loses_copies;
+    setting_.facts |= loses_copies;
     incident(some_time_ms(), "the broker has an alarm",
              [this] { broker_.raise_alarm(clock_.below(15'000)); });
   }
@@ -231,20 +199,20 @@ class Story {
   }
 
  private:
-  static constexpr uint64_t story_ms_max = 600'000, events_max = 100'000, hold_ms_max = 30'000;
+  static constexpr uint64_t story_ms_max = 600'000, events_max = 100'000;
 
-  bool has(unsigned facts) const { return (facts_ & facts) != 0; }
+  bool has(unsigned facts) const { return setting_.has(facts); }
   std::string any_of(std::initializer_list<const char*> values) {
     return std::data(values)[clock_.below(values.size())];
   }
   std::string edited(std::string File::*key, const std::string& value) const {
-    File other = file_;
+    File other = setting_.file;
     other.*key = value;
     return other.yaml();
   }
   void hold_with(std::string yaml) {
     first_file_ = std::move(yaml);
-    holds_runs_ = true;
+    setting_.holds_runs = true;
   }
   uint64_t some_time_ms() { return clock_.below(clock_.one_in(4) ? 4000 : 250); }
   void incident(uint64_t after_ms, const std::string& what, const Clock::Event& event) {
@@ -262,8 +230,10 @@ class Story {
   void fail_store(Store::Health health, uint64_t ms_max) {
     has_neighbour_ = true;
     if (has(changes) && clock_.one_in(2)) {
-      stores_results_ = true;
-      facts_ |= loses_copies;
+      setting_.stores_results = true;
+    }
+    if (setting_.stores_results || has(stored_jobs)) {
+      setting_.facts |= loses_copies;
       work_.is_prompt = false;
     }
     const uint64_t from_ms = some_time_ms();
@@ -272,17 +242,13 @@ class Story {
              [this] { store_->health = Store::Health::well; });
   }
   void lose_connections() {
-    facts_ |= loses_copies;
+    setting_.facts |= loses_copies;
     has_neighbour_ = true;
     work_.is_prompt = false;
   }
   void lose_broker(uint64_t at_ms, const std::string& how, const Clock::Event& lose) {
     lose_connections();
-    plan_.loses_broker = true;
-    incident(at_ms, how, [this, lose] {
-      for (Sidecar& sidecar : sidecars_) sidecar.may_end_connections = true;
-      lose();
-    });
+    incident(at_ms, how, lose);
   }
   void cut_connections(uint64_t at_ms) {
     lose_broker(at_ms, "sidecar 1 loses its broker", [this] {
@@ -308,7 +274,7 @@ class Story {
     return 200 + clock_.below(500);
   }
 
-  std::shared_ptr<const config::Config> load(const std::string& pipelines) const;
+  std::shared_ptr<const config::Config> load(std::string pipelines) const;
   void choose_keys();
   void choose_traits();
   template <typename Action>
@@ -316,17 +282,7 @@ class Story {
   void start();
   void start_run(const std::string& job, const config::Pipeline& pipeline);
   std::string what_waits();
-  Job* job_of(const std::string& body);
-  void watch_jobs();
-  void on_delivery_over(Job& job, const Message& message);
-  void on_taken_back(Job& job, const Message& message, const Broker::Peer& peer, bool is_forced);
-  void on_given_back(Job& job, const Broker::Peer& peer);
-  bool may_be_dead(const Job& job);
-  bool may_be_parked(const Job& job);
-  bool may_be_lost(const Job& job);
-  bool lacks_withheld_payload(const Message& message);
-  int64_t judge_places(const std::string& name, const Job& job);
-  void judge(const std::string& name, Job& job);
+  void connect_checks();
 
   Clock clock_;
   Broker broker_{clock_};
@@ -335,18 +291,13 @@ class Story {
   std::list<Sidecar> sidecars_;
   std::list<Worker> workers_;
   std::optional<Neighbour> neighbour_;
-  File file_;
+  std::optional<SecondRange> second_;
+  Setting setting_;
+  JobChecks checks_{clock_, broker_, *store_, work_, setting_};
   NeighbourPlan plan_;
-  std::string first_file_, shared_id_, inflight_ = "64MiB";
+  std::string first_file_, inflight_ = "64MiB";
   unsigned heartbeat_s_ = 0;
-  unsigned facts_ = 0;
-  bool may_reload_ = true, has_neighbour_ = false, stores_results_ = false, has_polling_worker_ = false,
-       has_lost_store_ = false, has_alarm_ = false;
-  // The first sidecar's file makes it hold runs: before their delivery, or after their worker's ack.
-  bool holds_runs_ = false, holds_acked_runs_ = false;
-  bool reloads_in_time_ = false, reconnects_while_held_ = false;
-  bool was_any_job_put_back_ = false;  // by the end of its channel, or by the refusal of its result
-  uint64_t hop_refused_ms_ = 0;        // the latest time
+  bool may_reload_ = true, has_neighbour_ = false, has_polling_worker_ = false;
 };
 
 struct Stop {
@@ -395,11 +346,17 @@ const std::vector<Trait> traits{
   {"sends a notice on a closing channel", Habit{Habit::succeeds, &Worker::hops_and_loses_a_notice}, by_hop | changes},
   {"gives its hop a new run id", Habit{Habit::succeeds, &Worker::hops_with_new_run_id}, by_hop, split},
   {"a stale handler hops too", Habit{Habit::succeeds, &Worker::hops_twice}, split},
+  {"hops with another login", Habit{Habit::succeeds, &Worker::hops_with_another_login}, second_range | by_hop | changes, stranger},
+  {"hops as mandatory", Habit{Habit::succeeds, &Worker::hops_as_mandatory}, second_range | by_hop},
+  {"rolls back, hops, and acks in a transaction", Habit{Habit::succeeds, &Worker::hops_and_rolls_back}, second_range | by_hop | changes},
+  {"acks, and another login forges a resend", Habit{Habit::succeeds, &Worker::acks_beside_forged_resend}, second_range | stranger | by_ack | delays},
+  {"hops, and another login forges a hop", Habit{Habit::succeeds, &Worker::hops_beside_forged_hop}, second_range | stranger | by_hop | changes, split},
 
   {"resends and acks", Habit{Habit::resends, &Worker::resends}, 0, by_hop | disagrees},
   {"resends on another connection", Habit{Habit::resends, &Worker::resends_on_another_connection}, celery, by_hop | disagrees},
   {"resends with a delay and rejects", Habit{Habit::resends, &Worker::resends_with_delay}, delays, by_hop | disagrees},
-  {"resends with another login", Habit{Habit::resends, &Worker::resends_with_another_login}, delays, by_hop | disagrees},
+  {"resends with another login", Habit{Habit::resends, &Worker::resends_with_another_login}, delays, by_hop | disagrees | stranger},
+  {"recovers", Habit{Habit::resends, &Worker::recovers}, second_range, disagrees},
   {"reopens its channel after an error", Habit{Habit::resends, &Worker::provokes_an_error}},
   {"rejects into its delay loop", Habit{Habit::resends, &Worker::rejects}, loops, disagrees},
   {"nacks", Habit{Habit::fails, &Worker::nacks}},
@@ -419,9 +376,9 @@ const std::vector<Trait> traits{
   {"publishes to bellhop.fail", Habit{Habit::gives_up, &Worker::asks_to_fail}, retried, disagrees},
   {"acks without a hop", Habit{Habit::ends_run, &Worker::acks}, by_hop},
 
-  {"stop: rejects, cancel, close", Stop{&Worker::stops_with_rejects_first}},
-  {"stop: cancel, nacks, close", Stop{&Worker::stops_with_nacks_last}},
-  {"stop: cancel, rejects, close", Stop{&Worker::stops_with_rejects_last}},
+  {"stop: rejects, cancel, close", Stop{&Worker::stops_with_rejects_first}, 0, by_get},
+  {"stop: cancel, nacks, close", Stop{&Worker::stops_with_nacks_last}, 0, by_get},
+  {"stop: cancel, rejects, close", Stop{&Worker::stops_with_rejects_last}, 0, by_get},
 
   {"file lacks the pipeline", Disagreement{&Story::lacks_pipeline}, 0, by_hop},
   {"file lacks it for 25 connections", Disagreement{&Story::lacks_pipeline_for_many_connections}, 0, by_hop | ends},
@@ -437,6 +394,8 @@ const std::vector<Trait> traits{
 
   {"the next queue is full", Incident{&Story::fills_next_queue}},
   {"the next queue outlasts hold_max", Incident{&Story::fills_next_queue_for_long}, 0, by_hop},
+  {"the next queue is not bound", Incident{&Story::unbinds_next_queue}, second_range},
+  {"the caller's queue is full", Incident{&Story::fills_callers_queue}, second_range | answers},
   {"the queues for failures are full", Incident{&Story::fills_other_queues}},
   {"the broker is slow", Incident{&Story::slows_broker}},
   {"a sidecar is killed", Incident{&Story::kills_sidecar}},
@@ -446,7 +405,7 @@ const std::vector<Trait> traits{
   {"SIGTERM without the store", Incident{&Story::stops_without_store}},
   {"SIGTERM with a slow store", Incident{&Story::stops_with_slow_store}},
   {"a sidecar reloads", Incident{&Story::reloads_same_file}},
-  {"SIGTERM while a worker polls", Incident{&Story::stops_beside_polling_worker}, 0, disagrees},
+  {"SIGTERM while a worker polls", Incident{&Story::stops_beside_polling_worker}, 0, disagrees | by_get},
   {"connections are cut", Incident{&Story::cuts_connections}},
   {"the broker restarts", Incident{&Story::restarts_broker}},
   {"the broker falls silent", Incident{&Story::silences_broker}},
@@ -468,19 +427,36 @@ const std::vector<Trait> traits{
 Story::Story(uint64_t seed) : clock_(seed) {
   simulated_epoch_ms = &clock_.now_ms;
   choose_keys();
+  if (seed >= second_range_first_seed) {
+    setting_.facts |= second_range;
+    second_.emplace(clock_, broker_, *store_, setting_, trait_names);
+  }
   choose_traits();
 }
 
-std::shared_ptr<const config::Config> Story::load(const std::string& pipelines) const {
-  const std::string threshold = stores_results_ ? "8" : "30";  // "job 1 done" lies between
+std::shared_ptr<const config::Config> Story::load(std::string pipelines) const {
+  const std::string threshold = setting_.stores_results ? "8" : "30";  // "job 1 done" lies between
+  std::string routes = plan_.has_bulky_events
+                           ? "{ name: bulk, match: { exchange: bulk }, claim_check: { enabled: false } }, "
+                           : "";
+  std::string stores = "bucket: { type: memory }";
+  if (second_) {
+    routes += Publisher::routes;
+    pipelines.insert(pipelines.size() - 1, ", " + Publisher::pipelines(!setting_.file.track.empty()));
+    // Nothing opens these directories: the story's stores stand in for them.
+    stores =
+        "bucket: { type: filesystem, path: /bucket, retention: 1h }, vault: { type: filesystem, path: /vault "
+        "}";
+  }
   config::Loaded loaded = config::load_text(
       std::string("broker: { url: 'amqp://") + (has(own_login) ? "user:secret@" : "") +
           "localhost', heartbeat: " + std::to_string(heartbeat_s_) + "s }\nconsume: { hold_max: 30s }\n" +
-          "limits: { inflight_bytes: " + inflight_ + " }\nstores: { bucket: { type: memory } }\n" +
-          "claim_check: { threshold: " + threshold + " }\n" +
-          (plan_.has_bulky_events
-               ? "routes: [{ name: bulk, match: { exchange: bulk }, claim_check: { enabled: false } }]\n"
-               : "") +
+          "limits: { inflight_bytes: " + inflight_ + " }\nstores: { " + stores + " }\n" +
+          "claim_check: { store: bucket, threshold: " + threshold +
+          (setting_.has_failed_store ? ", failed_store: vault" : "") +
+          (setting_.falls_back ? ", inline_fallback: 16KiB" : "") + " }\n" +
+          (routes.empty() ? "" : "routes: [" + routes + "]\n") +
+          (setting_.file.track.empty() ? "" : "traces: { endpoint: 'http://127.0.0.1:1' }\n") +
           "pipelines: " + pipelines,
       "test");
   CAPTURE(loaded.errors);
@@ -489,37 +465,39 @@ std::shared_ptr<const config::Config> Story::load(const std::string& pipelines) 
 }
 
 void Story::choose_keys() {
-  file_.advance = any_of({"ack", "reply", "publish"});
-  if (file_.advance == "ack") file_.payload = any_of({"", "", "none"});
-  if (file_.advance == "publish") file_.payload = any_of({"", "", "read", "none"});
-  file_.retry = any_of({"", "[1s]", "[1s, 3s]"});
-  file_.timeout = any_of({"", "", "20s"});
-  file_.queue = any_of({"", "legacy"});
-  file_.own_retries = any_of({"", "", "{ exchanges: [delays] }", file_.queue.empty() ? "" : "dead_letter"});
-  file_.result = any_of({"", "", "reply"});
-  file_.before = any_of({"zero, ", "{ name: zero, undo: true }, "});
-  file_.after = any_of({", two", ", two", ", two", ""});
-  if (file_.advance == "ack" && file_.payload.empty())
-    file_.fails_to = any_of({"", "[{ exchange: errors }]"});
-  const std::map<Fact, bool> facts{{copies_failures, !file_.fails_to.empty()},
-                                   {by_ack, file_.advance == "ack"},
-                                   {by_reply, file_.advance == "reply"},
-                                   {by_hop, file_.advance == "publish"},
-                                   {changes, file_.advance != "ack" && file_.payload.empty()},
-                                   {withheld, file_.payload == "none"},
-                                   {retried, !file_.retry.empty()},
-                                   {timed, !file_.timeout.empty()},
+  setting_.file.advance = any_of({"ack", "reply", "publish"});
+  if (setting_.file.advance == "ack") setting_.file.payload = any_of({"", "", "none"});
+  if (setting_.file.advance == "publish") setting_.file.payload = any_of({"", "", "read", "none"});
+  setting_.file.retry = any_of({"", "[1s]", "[1s, 3s]"});
+  setting_.file.timeout = any_of({"", "", "20s"});
+  setting_.file.queue = any_of({"", "legacy"});
+  setting_.file.own_retries =
+      any_of({"", "", "{ exchanges: [delays] }", setting_.file.queue.empty() ? "" : "dead_letter"});
+  setting_.file.result = any_of({"", "", "reply"});
+  setting_.file.before = any_of({"zero, ", "{ name: zero, undo: true }, "});
+  setting_.file.after = any_of({", two", ", two", ", two", ""});
+  if (setting_.file.advance == "ack" && setting_.file.payload.empty())
+    setting_.file.fails_to = any_of({"", "[{ exchange: errors }]"});
+  const std::map<Fact, bool> facts{{copies_failures, !setting_.file.fails_to.empty()},
+                                   {by_ack, setting_.file.advance == "ack"},
+                                   {by_reply, setting_.file.advance == "reply"},
+                                   {by_hop, setting_.file.advance == "publish"},
+                                   {changes, setting_.file.advance != "ack" && setting_.file.payload.empty()},
+                                   {withheld, setting_.file.payload == "none"},
+                                   {retried, !setting_.file.retry.empty()},
+                                   {timed, !setting_.file.timeout.empty()},
                                    {celery, clock_.one_in(4)},
                                    {own_login, clock_.one_in(3)},
-                                   {delays, file_.own_retries.starts_with("{")},
-                                   {loops, file_.own_retries == "dead_letter"},
-                                   {existing, !file_.queue.empty()},
-                                   {ends, file_.after.empty() && file_.result.empty()}};
-  for (const auto& [fact, holds] : facts) facts_ |= holds ? unsigned{fact} : 0U;
+                                   {delays, setting_.file.own_retries.starts_with("{")},
+                                   {loops, setting_.file.own_retries == "dead_letter"},
+                                   {existing, !setting_.file.queue.empty()},
+                                   {answers, setting_.file.after.empty() && !setting_.file.result.empty()},
+                                   {ends, setting_.file.after.empty() && setting_.file.result.empty()}};
+  for (const auto& [fact, holds] : facts) setting_.facts |= holds ? unsigned{fact} : 0U;
 
   broker_.version = std::array<std::pair<int, int>, 3>{{{3, 10}, {4, 0}, {4, 3}}}.at(clock_.below(3));
   broker_.is_quorum = !has(existing) || clock_.one_in(2);
-  broker_.queue = work_.queue = has(existing) ? file_.queue : "p.one";
+  broker_.queue = work_.queue = has(existing) ? setting_.file.queue : "p.one";
   if (!has(existing)) broker_.rejects = Broker::Rejects::dead_lettered;
   if (has(loops)) broker_.rejects = Broker::Rejects::delayed;
   work_.changes_payload = has(changes);
@@ -532,11 +510,16 @@ std::optional<Action> Story::choose(const std::function<bool(const Action&)>& is
   std::vector<const Trait*> fitting;
   for (const Trait& trait : traits) {
     const Action* const action = std::get_if<Action>(&trait.action);
-    if (action != nullptr && (facts_ & trait.needs) == trait.needs && !has(trait.shuns) &&
+    if (action != nullptr && (setting_.facts & trait.needs) == trait.needs && !has(trait.shuns) &&
         (!is_wanted || is_wanted(*action)))
       fitting.push_back(&trait);
   }
   if (fitting.empty()) return {};
+  // Its own traits are few, and would hardly occur otherwise.
+  const auto is_of_first_range = [](const Trait* each) { return (each->needs & second_range) == 0; };
+  if (second_ && clock_.one_in(std::is_same_v<Action, Habit> ? 4 : 10) &&
+      !std::ranges::all_of(fitting, is_of_first_range))
+    std::erase_if(fitting, is_of_first_range);
   const Trait& chosen = *fitting[clock_.below(fitting.size())];
   trait_names.insert(chosen.name);
   Action action = std::get<Action>(chosen.action);
@@ -547,11 +530,12 @@ std::optional<Action> Story::choose(const std::function<bool(const Action&)>& is
 void Story::choose_traits() {
   if (const auto disagreement = clock_.one_in(3) ? choose<Disagreement>() : std::nullopt) {
     (this->*disagreement->act)();
-    facts_ |= disagrees;
+    setting_.facts |= disagrees;
     work_.is_prompt = false;
   }
   if (const auto backlog = clock_.one_in(4) ? choose<Backlog>() : std::nullopt) (this->*backlog->act)();
-  if (has(by_hop) && clock_.one_in(4)) fills_next_queue();
+  if (second_) second_->choose_jobs(work_);
+  if (has(by_hop) && clock_.one_in(4)) second_&& clock_.one_in(2) ? unbinds_next_queue() : fills_next_queue();
   const uint64_t incidents = clock_.below(3);
   for (uint64_t count = 0; count < incidents; ++count) {
     if (const auto chosen = choose<Incident>()) (this->*chosen->act)();
@@ -563,19 +547,20 @@ void Story::choose_traits() {
   }
   const Habit success =
       choose<Habit>([](const Habit& each) { return each.effect == Habit::succeeds; }).value();
-  work_.is_transactional = success.act == &Worker::hops_and_commits;
+  work_.is_transactional =
+      success.act == &Worker::hops_and_commits || success.act == &Worker::hops_and_rolls_back;
   if (work_.is_transactional) work_.stops_left = 0;
   uint64_t mishaps_left =
-      work_.is_transactional || has(slipless) || !shared_id_.empty() ? 0 : clock_.below(5);
+      work_.is_transactional || has(slipless) || !setting_.shared_id.empty() ? 0 : clock_.below(5);
   for (uint64_t number = has(split) ? 20 : 1 + clock_.below(5); number > 0; --number) {
     std::deque<Habit>& script = work_.jobs["job " + std::to_string(number)].script;
     for (; mishaps_left > 0 && clock_.one_in(2); --mishaps_left) {
       if (const auto mishap = choose<Habit>([](const Habit& each) { return each.effect != Habit::succeeds; }))
         script.push_back(*mishap);
     }
-    // Only `retry` ends a run that fails every time.
+    // Only `retry` ends a run that fails every time. It does not count the end of a channel against a get.
     const bool is_poison = !script.empty() && script.back().effect == Habit::fails && has(retried) &&
-                           !has(disagrees) && clock_.one_in(3);
+                           !has(disagrees | by_get) && clock_.one_in(3);
     if (!is_poison) script.push_back(success);
   }
   const auto has_trait = [this](std::string_view text) {
@@ -583,31 +568,39 @@ void Story::choose_traits() {
   };
   work_.needs_second_connection = has_trait("another connection") || has_trait("overtakes a copy");
   work_.needs_second_login = has_trait("another login");
+  work_.may_limit_second_login = has_trait("resends with another login");
+  if (has_trait("forges a hop")) work_.is_prompt = false;  // see known::foreign_hop
   work_.calls_service = has_trait("calls a service");
+  setting_.has_stale_handlers = has_trait("a stale handler");
+  if (second_) second_->choose_clients(work_, plan_, has_neighbour_);
 }
 
 void Story::start() {
-  const auto file = load(file_.yaml());
+  const auto file = load(setting_.file.yaml());
   clock_.note(
       "RabbitMQ " + std::to_string(broker_.version.first) + "." + std::to_string(broker_.version.second) +
       (broker_.is_quorum ? ", quorum queue" : ", classic queue") + (has(celery) ? ", task and id" : "") +
-      (has(own_login) ? ", bellhop's own login" : "") + ", pipelines: " + file_.yaml());
+      (has(own_login) ? ", bellhop's own login" : "") + ", pipelines: " + setting_.file.yaml());
   if (has(disagrees)) clock_.note("but sidecar 1 has " + first_file_);
-  sidecars_.emplace_back(clock_, broker_, store_, has(disagrees) ? load(first_file_) : file, 0);
-  if (clock_.one_in(2)) sidecars_.emplace_back(clock_, broker_, store_, file, 1);
+  std::vector<std::shared_ptr<ClaimStore>> stores{store_};
+  if (second_) stores.push_back(second_->failed_store);
+  const MessageListener listener = second_ ? second_->listener() : nullptr;
+  sidecars_.emplace_back(clock_, broker_, stores, has(disagrees) ? load(first_file_) : file, 0, listener);
+  if (clock_.one_in(2)) sidecars_.emplace_back(clock_, broker_, stores, file, 1, listener);
   for (Sidecar& sidecar : sidecars_) {
     if (clock_.one_in(2)) sidecar.idle_tick_ms = 2 * story_ms_max;
     workers_.emplace_back(clock_, sidecar, work_, "worker" + std::to_string(workers_.size() + 1));
   }
   if (has_neighbour_) neighbour_.emplace(clock_, *store_, sidecars_.front(), plan_);
-  if (has_polling_worker_ || (may_reload_ && !holds_runs_ && clock_.one_in(4)))
+  if (has_polling_worker_ || (may_reload_ && !setting_.holds_runs && clock_.one_in(4)))
     workers_.emplace_back(clock_, sidecars_.front(), work_, "worker1a", has_polling_worker_);
   if (has(disagrees) && may_reload_ && !clock_.one_in(3)) {
-    reloads_in_time_ = clock_.one_in(2);
-    incident(clock_.below(10'000) + (reloads_in_time_ ? 0 : 25'000), "sidecar 1 gets the right file",
+    setting_.reloads_in_time = clock_.one_in(2);
+    incident(clock_.below(10'000) + (setting_.reloads_in_time ? 0 : 25'000), "sidecar 1 gets the right file",
              [this, file] { sidecars_.front().reload(file); });
   }
-  watch_jobs();
+  if (second_) second_->start(sidecars_.front());
+  connect_checks();
   for (const auto& each : work_.jobs) {
     clock_.after(clock_.one_in(4) ? some_time_ms() : 0,
                  [this, job = each.first, file] { start_run(job, file->pipelines.front()); });
@@ -624,12 +617,15 @@ void Story::start_run(const std::string& job, const config::Pipeline& pipeline) 
   if (has(celery)) proto::put_field(fields, "task", "work");
   if (has(celery)) proto::put_field(fields, "id", job);
   if (has(slipless)) fields.clear();
-  const std::string id = !shared_id_.empty() ? shared_id_ : !has(split) && clock_.one_in(3) ? "" : job;
-  const Buffer frame = header_frame(1, job.size(), id, fields);
+  const std::string id = !setting_.shared_id.empty()       ? setting_.shared_id
+                         : !has(split) && clock_.one_in(3) ? ""
+                                                           : job;
+  const std::string body = has(stored_jobs) ? second_->store_job(job, fields) : job;
+  const Buffer frame = header_frame(1, body.size(), id, fields);
   HeaderRewrite header(proto::decode_content_header(proto::whole_frame(frame).payload).value());
-  header.set(proto::correlation_id, shared_id_.empty() ? job : "job");
+  header.set(proto::correlation_id, setting_.shared_id.empty() ? job : "job");
   if (pipeline.answers) header.set(proto::reply_to, "caller");
-  broker_.enqueue({"p", "one", header.payload().value(), job});
+  broker_.enqueue({"p", "one", header.payload().value(), body});
 }
 
 std::string Story::what_waits() {
@@ -637,6 +633,7 @@ std::string Story::what_waits() {
   for (const Worker& worker : workers_) what = what.empty() ? worker.what_waits() : what;
   for (Sidecar& sidecar : sidecars_) what = what.empty() ? sidecar.what_waits() : what;
   if (what.empty() && neighbour_) what = neighbour_->what_waits();
+  if (what.empty() && second_) what = second_->what_waits();
   return what;
 }
 
@@ -645,224 +642,44 @@ std::string Story::play() {
   for (uint64_t events = 0; clock_.fault.empty() && !(clock_.has_only_timers() && what_waits().empty());) {
     if (++events > events_max || clock_.now_ms > Clock::start_ms + story_ms_max || !clock_.advance())
       return "the story does not end: " + what_waits();
+    for (Sidecar& sidecar : sidecars_) sidecar.check_sessions();
   }
   if (!clock_.fault.empty()) return clock_.fault;
   for (auto& [queue, message] : broker_.kept) message.body = store_->payload_of(message.body);
   if (neighbour_) neighbour_->judge();
-  if (work_.withheld_answers != 0)
-    std::erase_if(broker_.kept, [](const auto& each) { return each.second.body == "answer"; });
-  // A caller is told of a failure by an empty message.
-  std::erase_if(broker_.kept,
-                [](const auto& each) { return each.first == "caller" && each.second.body.empty(); });
-  for (auto& [queue, message] : broker_.kept) {
-    if (lacks_withheld_payload(message)) message.body = message.properties().text(proto::correlation_id);
-    clock_.expect(work_.jobs.contains(message.job()) &&
-                      message.job().starts_with(message.properties().text(proto::correlation_id)),
-                  queue + " has '" + message.body + "' with the properties of another run");
-  }
-  for (auto& [name, job] : work_.jobs) judge(name, job);
+  if (second_ && second_->publisher) second_->publisher->judge();
+  if (second_ && second_->reader) second_->reader->judge();
+  checks_.judge();
   return clock_.fault;
 }
 
-// --- what explains a job's fate ---
-
-Job* Story::job_of(const std::string& body) {
-  const auto found = work_.jobs.find(Message{"", "", {}, store_->payload_of(body)}.job());
-  return found != work_.jobs.end() ? &found->second : nullptr;
-}
-
-void Story::watch_jobs() {
-  broker_.on_taken_back = [this](const Message& message, const Broker::Peer& peer, bool is_forced) {
-    if (Job* const job = job_of(message.body)) on_taken_back(*job, message, peer, is_forced);
+// The checks hear what the broker and the store do.
+void Story::connect_checks() {
+  const auto reader = [this] { return second_ && second_->reader ? &*second_->reader : nullptr; };
+  checks_.first_sidecar = &sidecars_.front();
+  broker_.on_taken_back = [this, reader](const Message& message, const Broker::Peer& peer, bool is_forced) {
+    message.is_mail ? reader()->on_taken_back(message, peer)
+                    : checks_.on_taken_back(message, peer, is_forced);
   };
-  broker_.on_settled = [this](const Message& message, const Broker::Peer& peer, bool is_requeued) {
-    Job* const job = job_of(message.body);
-    if (job == nullptr) return;
-    on_delivery_over(*job, message);
-    // bellhop gives back a delivery with a high count as a fresh copy.
-    if (is_requeued || broker_.copied_ms[message.job()] > message.delivered_ms) on_given_back(*job, peer);
+  broker_.on_settled = [this, reader](const Message& message, const Broker::Peer& peer, Broker::Settled how) {
+    message.is_mail ? reader()->on_settled(message, peer, how) : checks_.on_settled(message, peer, how);
   };
-  // Without `retry`, an input is requeued each time that the store fails to take its result.
-  broker_.may_reach_limit = [this] {
-    return clock_.excuses(stores_results_ && has(by_hop) && !has(retried) && has_lost_store_,
-                          manual::nacked_hop);
+  broker_.on_routed = [this, reader](const Message& message, const std::string& to) {
+    if (reader() != nullptr) reader()->on_routed(message, to);
+    checks_.on_routed(message, to);
   };
+  broker_.may_reach_limit = [this](const Message& message) { return checks_.may_reach_limit(message); };
   broker_.on_refused = [this](const Message& message) {
     if (neighbour_) neighbour_->on_refused(message);
-    Job* const job = job_of(message.body);
-    if (job == nullptr) return;
-    if (message.routing_key.ends_with(".parked")) job->was_park_refused = true;
-    if (message.routing_key != "two") return;
-    hop_refused_ms_ = clock_.now_ms;
-    job->was_hop_refused = was_any_job_put_back_ = true;
-    if (has(by_hop)) job->allow_repeat(manual::nacked_hop);
+    checks_.on_refused(message);
   };
-  broker_.on_confirm_lost = [this](const Message& message) {
+  broker_.on_confirm_lost = [this, reader](const Message& message) {
     if (neighbour_) neighbour_->on_confirm_lost(message);
-    if (Job* const job = job_of(message.body)) job->spare_copies.add(manual::second_connection);
+    if (second_ && second_->publisher) second_->publisher->on_confirm_lost(message);
+    if (reader() != nullptr) reader()->on_confirm_lost(message);
+    checks_.on_confirm_lost(message);
   };
-  store_->on_failed_attempt = [this](const std::string& payload) {
-    Job* const job = job_of(payload);
-    if (job == nullptr) return;
-    was_any_job_put_back_ = true;
-    job->allow_repeat(has(by_hop) ? manual::nacked_hop : manual::unstored_reply);
-  };
-}
-
-void Story::on_delivery_over(Job& job, const Message& message) {
-  constexpr int64_t deliveries_of_lost_worker = 7;
-  job.unsettled_ms_max = std::max(job.unsettled_ms_max, clock_.now_ms - message.delivered_ms);
-  job.had_two_deliveries |= message.delivered_ms < std::exchange(job.delivery_over_ms, clock_.now_ms);
-  if (!broker_.is_quorum) return;
-  work_.deliveries_max = std::max(work_.deliveries_max, message.deliveries);
-  // The other sidecar cannot tell these deliveries from crashes.
-  if (reconnects_while_held_ && message.deliveries == deliveries_of_lost_worker)
-    job.spare_failures.add(manual::counted_deliveries);
-}
-
-void Story::on_taken_back(Job& job, const Message& message, const Broker::Peer& peer, bool is_forced) {
-  on_delivery_over(job, message);
-  was_any_job_put_back_ = true;
-  if (!is_forced) job.left_unsettled++;
-  job.was_taken_back_after_resend |= job.resends_with_another_login != 0;
-  const auto closed = work_.closed_ms.find(peer.name);
-  // A hop on another channel may be unconfirmed whenever the input's channel ends.
-  if (is_forced || job.hops_elsewhere) {
-    job.spare_copies.add(manual::at_least_once);
-  } else if (broker_.has_alarm()) {
-    job.spare_copies.add(manual::second_connection);
-  } else if (static_cast<const Sidecar*>(peer.sidecar)->is_out_of_time()) {
-    job.spare_copies.add(manual::drain_steps);
-  } else if (closed != work_.closed_ms.end() &&
-             clock_.now_ms >= closed->second + Closing::republish_wait_ms) {
-    job.spare_copies.add(manual::slow_close);
-  } else if (job.had_two_deliveries && job.had_offset_hop) {
-    job.spare_copies.add(known::offset_hop);
-  } else {
-    on_given_back(job, peer);
-  }
-}
-
-// By a requeue, a fresh copy or an orderly close.
-void Story::on_given_back(Job& job, const Broker::Peer& peer) {
-  const auto* const sidecar = static_cast<const Sidecar*>(peer.sidecar);
-  // A hop also waits while bellhop backs off for another one, and that one's hold_max counts for both.
-  const bool may_hold_hop = !has(by_hop) && clock_.now_ms <= hop_refused_ms_ + hold_ms_max;
-  const auto close_due = work_.close_due_ms.find(peer.name);
-  const bool is_wait_over = work_.closed_ms.contains(peer.name) || sidecar->is_draining() ||
-                            (close_due != work_.close_due_ms.end() && clock_.now_ms >= close_due->second) ||
-                            clock_.now_ms >= Clock::start_ms + hold_ms_max;
-  if (may_hold_hop && is_wait_over) {
-    job.allow_repeat(manual::held_hops);
-  } else if (holds_acked_runs_ && sidecar == &sidecars_.front() &&
-             (sidecar->is_draining() || job.was_park_refused)) {
-    job.allow_repeat(manual::changed_advance);
-  }
-}
-
-bool Story::may_be_dead(const Job& job) {
-  const int64_t attempts = 1 + std::ranges::count(file_.retry, 's');
-  return job.is_given_up || job.spare_failures.covers(clock_, attempts - job.failures) ||
-         clock_.excuses(has_alarm_ && job.resends_with_another_login != 0, known::blocked_write_test) ||
-         clock_.excuses(job.untested_resends != 0, known::untested_resend);
-}
-
-bool Story::may_be_parked(const Job& job) {
-  constexpr int64_t deliveries_of_held_max = 10;
-  if (!holds_runs_) return false;
-  const bool was_held_for_long = !reloads_in_time_ && job.unsettled_ms_max >= hold_ms_max;
-  if (holds_acked_runs_) {
-    return clock_.excuses(job.successes != 0 && (was_held_for_long || work_.ends != 0),
-                          manual::changed_advance);
-  }
-  // The count may be that of a message behind it.
-  return clock_.excuses(was_held_for_long, manual::unknown_step) ||
-         clock_.excuses(work_.deliveries_max >= deliveries_of_held_max, manual::parked_sooner) ||
-         clock_.excuses(has(ends) && job.is_given_up, manual::unknown_last_step);
-}
-
-bool Story::may_be_lost(const Job& job) {
-  // A second hop of a page has settled another with the same message id, whose own hop then never
-  // came, because the broker or bellhop refused it, or its worker ended.
-  const bool is_settled_by_twin = !shared_id_.empty() && trait_names.contains("a stale handler hops too") &&
-                                  (was_any_job_put_back_ || work_.ends != 0 || job.was_nacked_when_settled);
-  return clock_.excuses(is_settled_by_twin, manual::rare_losses) ||
-         clock_.excuses(job.has_lost_its_copy && job.was_hop_refused, manual::early_ack);
-}
-
-bool Story::lacks_withheld_payload(const Message& message) {
-  const Job* const job = job_of(std::string(message.properties().text(proto::correlation_id)));
-  if (!has(withheld) || !message.body.empty() || job == nullptr) return false;
-  return clock_.excuses(job->untested_resends != 0 || (has_alarm_ && job->was_taken_back_after_resend),
-                        known::untested_resend);
-}
-
-// --- the checks of a job ---
-
-// Returns the number of its messages.
-int64_t Story::judge_places(const std::string& name, const Job& job) {
-  const bool has_undo = file_.before.find("undo") != std::string::npos;
-  int64_t copies = 0;
-  for (const auto& [queue, message] : broker_.kept) {
-    if (message.job() != name) continue;
-    // Such a resend keeps its old ticket, so the answer to it reaches no queue.
-    if (clock_.excuses(queue.starts_with("bellhop.reply.") && job.untested_resends != 0,
-                       known::untested_resend))
-      continue;
-    copies++;
-    const std::string is_there = name + " is in " + queue;
-    const bool is_next = queue == (file_.after.empty() ? "caller" : "p.two");
-    if (is_next) {
-      clock_.expect(
-          job.successes != 0 || (has(disagrees) && job.is_ended) ||
-              clock_.excuses(job.had_two_deliveries && job.had_overtaken_copy, known::blamed_twin) ||
-              clock_.excuses(job.had_resend_beside_close, known::stale_input),
-          is_there + ", but no worker did it");
-    } else if (queue == work_.queue + ".parked") {
-      clock_.expect(may_be_parked(job), is_there + " without a reason");
-    } else {
-      clock_.expect(may_be_dead(job), is_there + ", but had attempts left");
-      clock_.expect(queue == (has_undo ? "p.zero.undo" : work_.queue + ".dlq") ||
-                        (has(disagrees) && queue == work_.queue + ".dlq"),
-                    is_there + ", which is not where a failed run goes");
-    }
-    clock_.expect(has(disagrees) || message.body.ends_with(" done") == (is_next && has(changes)),
-                  is_there + " with the body '" + message.body + "'");
-  }
-  // A worker does not see its run's reply_to, so its next page has no caller.
-  const bool is_last =
-      has(ends | slipless) || (file_.after.empty() && name.find("page") != std::string::npos);
-  const bool has_ended = job.is_ended || (is_last && job.successes != 0);
-  clock_.expect(copies != 0 || has_ended || may_be_lost(job), name + " is lost");
-  return copies;
-}
-
-void Story::judge(const std::string& name, Job& job) {
-  if (has_alarm_) job.spare_copies.add(known::blocked_write_test, job.resends_with_another_login);
-  job.spare_copies.add(known::untested_resend, job.untested_resends);
-  const int64_t copies = judge_places(name, job);
-  // Any page may be repeated for another with its message id.
-  const auto is_for_twin = [this] {
-    return clock_.excuses(!shared_id_.empty() && was_any_job_put_back_, manual::several_hops);
-  };
-  // A commit waits for its hop only for hold_max. The job then runs again, and both hops may be stored.
-  const bool has_outlasted_commit =
-      stores_results_ && work_.is_transactional && job.unsettled_ms_max >= hold_ms_max && job.successes > 1;
-  if (has_outlasted_commit) job.spare_copies.add(manual::early_ack, job.successes - 1);
-  clock_.expect(job.spare_copies.covers(clock_, copies - 1) || is_for_twin(),
-                name + " has " + std::to_string(copies) + " messages");
-  clock_.expect(
-      job.spare_failures.covers(clock_, job.attempt - 1 - job.failures) ||
-          clock_.excuses(job.attempt <= job.failures + job.spare_failures.size() + job.left_unsettled &&
-                             job.left_unsettled >= 2,
-                         manual::worker_stops),
-      name + " came to attempt " + std::to_string(job.attempt) + " after " + std::to_string(job.failures) +
-          " failures");
-  const int64_t repeats = std::min(job.successes - 1, job.repeats.size());
-  clock_.expect(
-      (job.spare_copies.covers(clock_, job.successes - 1 - repeats) && job.repeats.covers(clock_, repeats)) ||
-          is_for_twin(),
-      name + " was done " + std::to_string(job.successes) + " times");
+  store_->on_failed_attempt = [this](const std::string& payload) { checks_.on_failed_attempt(payload); };
 }
 
 PlayedStory play_story(uint64_t seed, const StoryOptions& options) {

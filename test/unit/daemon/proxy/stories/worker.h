@@ -26,6 +26,15 @@ struct Habit {
   std::string_view name{};
 };
 
+// What a worker has done with one delivery.
+struct Deed {
+  std::string connection;
+  uint64_t tag, at_ms;
+  Habit habit;
+  int64_t attempt;
+  uint64_t waited_s;  // the delay of the wait queue from which the delivery came; 0: there was none
+};
+
 // One run: what its workers are to do, and what they have done.
 struct Job {
   // The latest success has come to nothing, so the step may run once more.
@@ -35,15 +44,17 @@ struct Job {
 
   std::deque<Habit> script;  // one for each delivery; the last one is repeated
   int64_t successes = 0, failures = 0, attempt = 1;
+  std::vector<Deed> deeds{};
   // Further messages, which may be worked on too; further successes; and failures that no worker caused.
   Allowance spare_copies{}, repeats{}, spare_failures{};
   uint64_t unsettled_ms_max = 0, delivery_over_ms = 0;  // of its deliveries: the longest, and the latest end
-  bool had_two_deliveries = false, had_offset_hop = false, had_overtaken_copy = false;
-  bool is_given_up = false, is_ended = false, hops_elsewhere = false;
+  bool had_two_deliveries = false, had_offset_hop = false, had_overtaken_copy = false,
+       had_foreign_hop = false;
+  bool is_given_up = false, is_ended = false;
   int64_t left_unsettled = 0;  // by a worker that closed its channel
   // The channel has ended while bellhop still had the copy of this job, whose ack had overtaken its hop.
   bool has_lost_its_copy = false;
-  bool was_hop_refused = false, was_park_refused = false;
+  bool was_hop_refused = false, was_park_refused = false, was_unstored = false;
   // A resend was nacked while the close-ok of an earlier delivery's channel could still be on its way.
   bool had_resend_beside_close = false;
   bool was_nacked_when_settled = false;      // its hop, after the broker had an ack for its delivery
@@ -60,16 +71,19 @@ struct Work {
   bool changes_payload = false, is_transactional = false, is_split = false;
   bool needs_second_connection = false, needs_second_login = false, calls_service = false;
   bool has_no_spare_connection = false;
+  bool gets_jobs = false, is_second_login_read_only = false, may_limit_second_login = true;
+  uint16_t last_idle_channel = 1;
   bool has_own_login = false;  // bellhop has, so the broker knows only one user
   uint64_t long_job_ms = 0;    // what the story's first job takes
   bool is_prompt = true;       // nothing gives bellhop a reason to hold a delivery
   // A sidecar with another file may await a reply after a success: if the delivery had a ticket, or had none.
   enum class AwaitsReplyInVain { never, with_ticket, without_ticket } awaits_reply_in_vain{};
-  size_t stops_left = 0, ends = 0, withheld_answers = 0;
+  size_t stops_left = 0, withheld_answers = 0;
   int64_t deliveries_max = 0;                 // that a quorum queue has counted for one message
   std::map<std::string, uint64_t> closed_ms;  // by connection: when its worker first closed it or its channel
   // By connection: from when its worker has given bellhop a reason to close its channel.
   std::map<std::string, uint64_t> close_due_ms;
+  std::set<std::string> recovering;  // the connections whose recover has no answer yet
   void (Worker::*stop)() = nullptr;
 };
 
@@ -145,7 +159,6 @@ class Worker {
   void acks_ahead_of_another_channel() { ack_before_hop(*first_); }
   void acks_ahead_of_another_connection() { ack_before_hop(second()); }
   void hops_and_commits() {
-    work_.jobs.at(job_).hops_elsewhere = true;
     say(hop(open_channel(*first_), {}));
     finish(joined({ack(1, tag_), method_frame(1, proto::method::tx_commit)}));
   }
@@ -167,7 +180,8 @@ class Worker {
   // The second hop is that of a handler from before a reconnect.
   void hops_twice() {
     publish_confirmed(hop(1, tag_), [this](bool is_acked) {
-      work_.jobs.at(job_).was_nacked_when_settled |= !is_acked && !sidecar.broker.awaits(first_->name, tag_);
+      work_.jobs.at(job_).was_nacked_when_settled |=
+          !is_acked && sidecar.broker.unsettled(first_->name, tag_) == nullptr;
       if (!is_acked) return later(1000, [this] { requeues(); });
       work_.jobs.at(job_).spare_copies.add(manual::several_hops);
       publish_confirmed(hop(1, tag_), [this](bool) { finish(); });
@@ -262,6 +276,14 @@ class Worker {
     say(close(1, 200, "bye"));
   }
 
+  // --- the second range of seeds (second_range_habits.cpp) ---
+  void recovers();
+  void hops_with_another_login();
+  void hops_as_mandatory();
+  void hops_and_rolls_back();
+  void acks_beside_forged_resend();
+  void hops_beside_forged_hop();
+
   // --- orderly stops, between two jobs ---
   void stops_with_rejects_first() { stop(true, true); }
   void stops_with_nacks_last() { stop(false, false); }
@@ -269,7 +291,6 @@ class Worker {
 
   // Its process ends, and another one starts.
   void leave(bool is_orderly) {
-    work_.ends++;
     flush();
     const bool was_open = first_ != nullptr && first_->is_open();
     if (was_open) work_.closed_ms.emplace(first_->name, clock_.now_ms);
@@ -289,6 +310,10 @@ class Worker {
   // Less than the second after which a session with deliveries looks at them anyway.
   static constexpr uint64_t settled_within_ms = 700;
 
+  void get_later();
+  // True: the frame answers a get or a recover, or belongs to a return.
+  bool on_second_range_frame(const proto::Frame& frame);
+
   void forget_channel() {
     constexpr uint64_t copy_kept_ms = 3000;
     for (const auto& [job, acked_ms] : std::exchange(early_acks_, {}))
@@ -299,7 +324,8 @@ class Worker {
     inbox_.clear();
     confirms_.clear();
     last_publish_ = 0;
-    is_working_ = is_consuming_ = false;
+    is_working_ = is_consuming_ = awaits_get_ = is_recovering_ = false;
+    returned_.reset();
     on_answer_ = nullptr;
     stop_rejects_.reset();
   }
@@ -317,7 +343,9 @@ class Worker {
       first_ = &connect(user, user);
       if (work_.needs_second_connection) second_ = &connect(user + "b", user);
       if (!work_.needs_second_login) return;
-      if (!work_.has_own_login && clock_.one_in(2)) sidecar.broker.limits[user + "c"].channels = 1;
+      if (work_.is_second_login_read_only) sidecar.broker.read_only_users.insert(user + "c");
+      if (!work_.has_own_login && work_.may_limit_second_login && clock_.one_in(2))
+        sidecar.broker.limits[user + "c"].channels = 1;
       other_login_ = &connect(user + "c", user + "c");
     });
   }
@@ -326,6 +354,8 @@ class Worker {
       if (each != nullptr && !each->is_open()) return;
     }
     if (other_login_ != nullptr) say(channel_open(1), *other_login_);
+    first_->open_idle_channels(2, work_.last_idle_channel);
+    last_channel_ = work_.last_idle_channel;
     open_first_channel();
   }
   void open_first_channel() {
@@ -338,7 +368,9 @@ class Worker {
     proto::put_qos(frames, 1, prefetch_);
     if (work_.calls_service)
       put(frames, consume(1, Broker::reply_queue, "r" + std::to_string(channel_life_), true));
-    say(joined({frames, consume(1, work_.queue, "c")}));
+    if (!work_.gets_jobs) put(frames, consume(1, work_.queue, "c"));
+    say(frames);
+    if (work_.gets_jobs) get_later();
   }
   // It cancels its consumer when it has had no work for a moment, and then consumes again.
   void poll_later() {
@@ -391,6 +423,7 @@ class Worker {
   void on_frame(Client& connection, const proto::Frame& frame) {
     namespace method = proto::method;
     const uint32_t number = method_of(frame);
+    if (on_second_range_frame(frame)) return;
     if (number == 0) {
       if (arriving_.second.add(frame)) on_delivery();
     } else if (number == method::basic_deliver) {
@@ -413,7 +446,6 @@ class Worker {
       say(method_frame(frame.channel, method::channel_close_ok), connection);
       if (frame.channel != 1) return;
       if (!text.starts_with("NOT_FOUND")) return leave(true);
-      work_.ends++;
       forget_channel();
       open_first_channel();
     } else if (number == method::channel_close_ok) {
@@ -463,6 +495,8 @@ class Worker {
   }
   void on_delivery() {
     if (is_answer_arriving_) return (this->*std::exchange(on_answer_, nullptr))();
+    awaits_get_ = false;
+    if (is_recovering_) return;  // the broker takes it back
     if (stop_rejects_) return say(requeue(arriving_.first, *stop_rejects_));
     inbox_.push_back(arriving_);
     take_next();
@@ -483,6 +517,9 @@ class Worker {
     const auto field = proto::find_field(input_.properties().header_fields(), attempt_header);
     const int64_t attempt = field ? proto::field_integer(*field).value() : 1;
     job.attempt = std::max(job.attempt, attempt);
+    const Message* const at_broker = sidecar.broker.unsettled(first_->name, tag_);
+    job.deeds.push_back(
+        {first_->name, tag_, clock_.now_ms, habit, attempt, at_broker != nullptr ? at_broker->waited_s : 0});
     if (habit.effect == Habit::succeeds) note_success(job);
     if (habit.effect == Habit::fails) job.failures++;
     if (habit.effect == Habit::gives_up) job.is_given_up = true;
@@ -507,7 +544,7 @@ class Worker {
       clock_.after(
           settled_within_ms, [this, life = channel_life_, name = first_->name, tag = tag_, job = job_] {
             const bool is_reopened = life != channel_life_ && first_ != nullptr && first_->name == name;
-            clock_.expect(is_reopened || !sidecar.broker.awaits(name, tag),
+            clock_.expect(is_reopened || sidecar.broker.unsettled(name, tag) == nullptr,
                           job + " is still unsettled long after its worker's last word");
           });
     }
@@ -570,12 +607,10 @@ class Worker {
     });
   }
   void hop_elsewhere(Client& connection, std::optional<uint64_t> tag) {
-    work_.jobs.at(job_).hops_elsewhere = true;
     say(hop(open_channel(connection), tag), connection);
     acks();
   }
   void ack_before_hop(Client& connection) {
-    work_.jobs.at(job_).hops_elsewhere = true;
     const uint16_t channel = open_channel(connection);
     early_acks_.emplace_back(&work_.jobs.at(job_), clock_.now_ms);
     say(ack(1, tag_));
@@ -616,7 +651,8 @@ class Worker {
   std::deque<std::pair<uint64_t, Message>> inbox_;
   std::optional<bool> stop_rejects_;  // set while it stops: how it requeues
   void (Worker::*on_answer_)() = nullptr;
-  bool is_answer_arriving_ = false, is_consuming_ = false;
+  std::optional<Message> returned_;  // while it arrives
+  bool is_answer_arriving_ = false, is_consuming_ = false, awaits_get_ = false, is_recovering_ = false;
   bool is_working_ = false, may_lose_channel_ = false, has_verdict_after_resend_ = false;
   // The delivery that it works on.
   uint64_t tag_ = 0;
