@@ -381,6 +381,7 @@ class Broker {
     if (peer.channels.contains(id) == (number == method::channel_open))
       return clock_.expect(false, "the broker got '" + shown(frame.raw) + "' out of turn");
     if (number == method::channel_open && usage_of(peer.user).channels >= limits[peer.user].channels) {
+      peer.lost_ms = clock_.now_ms;
       return close_connection(peer, 530,
                               "NOT_ALLOWED - number of channels opened for user '" + peer.user +
                                   "' has reached the maximum allowed user limit");

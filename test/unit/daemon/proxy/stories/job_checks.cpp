@@ -104,10 +104,13 @@ void JobChecks::on_settled(const Message& message, const Broker::Peer& peer, Bro
   if (is_requeued || traces_[job].copied_ms > message.delivered_ms) on_given_back(*job, peer);
   if (!is_requeued) return;
   const bool is_draining = static_cast<const Sidecar*>(peer.sidecar)->is_draining();
-  if (is_draining) traces_[job].returned.push_back({peer.name, message.tag, message.delivered_ms, true, {}});
+  const bool has_outlived_worker = traces_[job].was_copy_refused && work_.closed_ms.contains(peer.name);
+  if (is_draining || has_outlived_worker)
+    traces_[job].returned.push_back({peer.name, message.tag, message.delivered_ms, true, {}});
   const Deed* const deed = deed_of(*job, peer.name, message.tag, message.delivered_ms);
   clock_.expect(deed == nullptr || !is_plain_failure(deed->habit) || !has(retried) || has(disagrees) ||
-                    clock_.excuses(is_draining, manual::drain_steps),
+                    clock_.excuses(is_draining, manual::drain_steps) ||
+                    clock_.excuses(has_outlived_worker, manual::refused_copy),
                 message.name() + " has failed, and is requeued without its delay");
 }
 
@@ -145,6 +148,7 @@ void JobChecks::on_routed(const Message& message, const std::string& to) {
 void JobChecks::on_refused(const Message& message) {
   Job* const job = job_of(message.body);
   if (job == nullptr) return;
+  if (message.routing_key != "two") traces_[job].was_copy_refused = true;
   if (message.routing_key.ends_with(".parked")) job->was_park_refused = true;
   if (message.routing_key == "caller") traces_[job].was_result_refused = true;
   if (message.routing_key != "two" && message.routing_key != "caller.parked") return;

@@ -41,6 +41,7 @@ class JobChecks {
     std::set<const Broker::Peer*> peers;  // that had a delivery of it
     uint64_t copied_ms = 0;               // its latest publish straight to the step's queue
     bool was_beside_put_back = false;  // it was with a worker when a job's result was refused or taken back
+    bool was_copy_refused = false;
     bool was_on_closing_connection = false, was_result_refused = false;
   };
 
