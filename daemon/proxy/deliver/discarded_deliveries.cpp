@@ -9,26 +9,31 @@ void DiscardedDeliveries::remember_consumers() {
   for (const auto& channel : channels_.all()) {
     if (channel == nullptr) continue;
     channel->consumers.for_each_source([&](const std::string& tag, const Consumer& consumer) {
-      if (consumer.no_ack) queues_[{channel->id, tag}] = consumer.queue;
+      const bool is_lasting = consumer.temporary_queue == 0 && consumer.queue != direct_reply_queue;
+      if (consumer.no_ack) sources_[{channel->id, tag}] = {consumer.queue, is_lasting};
     });
   }
 }
 
 // At an ordinary close, a direct connection loses the deliveries that are in transit too.
-void DiscardedDeliveries::on_frame(const proto::Frame& frame) {
+bool DiscardedDeliveries::on_frame(const proto::Frame& frame) {
   if ((!state_.is_blocked && !state_.is_draining()) || frame.type != proto::frame_method ||
       proto::method_number(frame.payload) != proto::method::basic_deliver)
-    return;
+    return false;
   const auto deliver = proto::decode_deliver(frame.payload);
-  if (!deliver) return;
+  if (!deliver) return false;
   if (!has_remembered_) remember_consumers();
-  const auto found = queues_.find({frame.channel, std::string(deliver.value().consumer_tag)});
-  if (found == queues_.end()) return;
-  const std::string& queue = found->second;
+  const auto found = sources_.find({frame.channel, std::string(deliver.value().consumer_tag)});
+  if (found == sources_.end()) return false;
+  const Channel* const channel = state_.ending ? nullptr : channels_.find(frame.channel);
+  if (channel != nullptr && channel->has_queued_deliveries()) return false;  // the relay parks it
+  const std::string& queue = found->second.queue;
   const char* const reason = "the broker sent it after its consumer's connection was closed";
   state_.shared.meter->losses().add(LossKind::no_ack_delivery, queue, reason);
   tell_trouble("no_ack discarded", queue, "no_ack delivery is lost",
                state_.who({{"channel", frame.channel}, {"queue", queue}, {"reason", reason}}));
+  constexpr size_t lasting_count_max = 100;  // end_rules.h, rule 14
+  return state_.is_blocked && found->second.is_lasting && ++lasting_count_ >= lasting_count_max;
 }
 
 }  // namespace bellhop

@@ -17,11 +17,18 @@ class DiscardedDeliveries : SessionPart {
 
   // Before the channels are dropped.
   void remember_consumers();
-  // A frame of the broker for a channel of the client's, which is not handled any more.
-  void on_frame(const proto::Frame& frame);
+  // A frame of the broker for a channel of the client's, which that client will never read. Returns whether a
+  // blocked broker is emptying a queue that outlasts the connection.
+  bool on_frame(const proto::Frame& frame);
 
  private:
-  std::map<std::pair<uint16_t, std::string>, std::string> queues_;  // of no_ack consumers, by channel and tag
+  struct Source {
+    std::string queue;
+    bool is_lasting = false;  // it is neither temporary nor direct reply-to
+  };
+
+  std::map<std::pair<uint16_t, std::string>, Source> sources_;  // of no_ack consumers, by channel and tag
+  size_t lasting_count_ = 0;                                    // during an alarm
   bool has_remembered_ = false;
 };
 

@@ -38,6 +38,11 @@
 // 14. A session outlives its client while it has publishes, unless that prolongs an alarm: a blocked broker
 //     reads no nack, and may wait for someone else to get those deliveries. Copies and parks get 5 s more.
 //     It also outlives its broker, by the rules of publish/late_publishes.h.
+//     A blocked broker reads no close either, and goes on delivering. So the session drops that connection
+//     once it has discarded 100 no_ack deliveries, not counting temporary queues and direct replies. That
+//     costs its unread publishes, which is why a few deliveries are not reason enough.
+//     Declined: to keep the client until the cancel is answered. A publisher with an idle consumer then lost
+//     488 publishes instead of 30.
 //
 // How it closes
 // 15. A peer's answer may take 1 s in a drain, and a third of the time that is left in a stop.

@@ -330,6 +330,17 @@ void Lifecycle::close_broker() {
   broker_.close(wait_ms(close_wait_ms));
 }
 
+void Lifecycle::give_up_broker() {
+  if (had_unproven_publishes_ || (relay_ != nullptr && relay_->channels().has_unproven_publishes()))
+    tell_trouble("unanswered close", "",
+                 "the broker has not answered the close, and may lose the last publishes", about());
+  if (outlives_client()) {
+    io_.keep_unsent_publishes(false);
+    close_client();
+  }
+  broker_.drop();
+}
+
 bool Lifecycle::prolongs_alarm() const {
   return session_.is_blocked && had_deliveries_;
 }
@@ -368,10 +379,7 @@ void Lifecycle::advance() {
   if (is_broker_late && may_await_broker()) {
     orphaned_.store(true, std::memory_order_relaxed);
   } else if (is_broker_late) {
-    if (had_unproven_publishes_)
-      tell_trouble("unanswered close", "",
-                   "the broker has not answered the close, and may lose the last publishes", about());
-    broker_.drop();
+    give_up_broker();
   }
   // The client's close-ok follows its returns.
   if (state_ == State::close_relayed && (broker_.is_over() || is_broker_late) && !owes_content())

@@ -136,6 +136,9 @@ class Lifecycle {
   // Ends with connection.close 320. Whole publishes get half of `within_ms` first, and each later wait a
   // third of the rest.
   void stop(const std::string& why, uint64_t within_ms);
+  // Drops the broker's connection without awaiting the answer to a close. Precondition: the session is
+  // ending, has relayed its client's close, or outlives a client that is gone.
+  void give_up_broker();
   // Ends without a word to either side.
   void abort(SessionEnd kind, std::string reason);
   // Logs the reason of the end as trouble.

@@ -52,8 +52,9 @@ class Relay final : private UpperHalf, private LowerHalf {
     return channel == nullptr || broker_frames_.on_frame(*channel, frame);
   }
   bool on_private_frame(const proto::Frame& frame) { return private_channel_->on_frame(frame); }
-  // In place of on_broker_frame(), once the client has been told the connection's end.
-  void on_discarded_frame(const proto::Frame& frame) { discarded_.on_frame(frame); }
+  // In place of on_broker_frame(), once the client has been told the connection's end; or before it, if the
+  // client is gone. Returns what DiscardedDeliveries::on_frame() does.
+  bool on_discarded_frame(const proto::Frame& frame) { return discarded_.on_frame(frame); }
   // What AMQP 1.0 says and no frame of 0-9-1 does. Precondition of requeue(): the tag is the client's.
   void requeue(Channel& channel, uint64_t tag) { settler_.requeue(channel, tag); }
   void on_broker_timeout(const Channel& channel) const { lost_workers_.on_broker_timeout(channel, {}); }

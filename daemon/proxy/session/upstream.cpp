@@ -185,7 +185,12 @@ bool Upstream::on_channel_frame(const Frame& frame) {
     return (state_ == State::close_sent && lifecycle_.has_told_end()) || relay->on_private_frame(frame);
   if (lifecycle_.has_told_end()) {
     note_late_return(session_, frame);
-    relay->on_discarded_frame(frame);
+    if (relay->on_discarded_frame(frame)) lifecycle_.give_up_broker();
+    return true;
+  }
+  if (session_.client_gone && session_.is_blocked && lifecycle_.outlives_client() &&
+      relay->on_discarded_frame(frame)) {
+    lifecycle_.give_up_broker();
     return true;
   }
   // An answer. The client library must not read it together with the close.

@@ -96,6 +96,36 @@ TEST_CASE("a lost client's upload is waited for until a stop", "[lifecycle]") {
   CHECK(rig.is_released());
 }
 
+TEST_CASE("a blocked broker is dropped when it empties a lasting queue for nobody", "[lifecycle]") {
+  const bool is_blocked = GENERATE(true, false);
+  const std::string queue = GENERATE("jobs", "temporary", "amq.rabbitmq.reply-to");
+  CAPTURE(is_blocked, queue);
+  SessionRig rig;
+  rig.open();
+  rig.session.shared.temporary_queues.add(rig.session.queue_hash("temporary"));
+  rig.client(joined({consume(1, queue, "c", true), publish(1, "", "results", "body")}));
+  rig.broker(named(1, proto::method::basic_consume_ok, "c"));
+  if (is_blocked) rig.broker(named(0, proto::method::connection_blocked, "low on memory"));
+  SECTION("the client has left") {
+    rig.lose(Side::client);
+  }
+  SECTION("the sidecar stops") {
+    rig.stop(900);
+    if (rig.lifecycle.is_open()) rig.wait_ms(450);
+  }
+  SECTION("the client has left, and its publish still waits") {
+    if (is_blocked) rig.broker(method_frame(0, proto::method::connection_unblocked));
+    begin_upload(rig);
+    if (is_blocked) rig.broker(named(0, proto::method::connection_blocked, "low on memory"));
+    rig.lose(Side::client);
+  }
+  for (uint64_t tag = 1; tag <= 100; ++tag) {
+    REQUIRE(rig.has_socket(Side::broker));
+    rig.broker(deliver(1, "c", tag, "lost"));
+  }
+  CHECK(rig.has_socket(Side::broker) == !(is_blocked && queue == "jobs"));
+}
+
 TEST_CASE("bellhop's close goes to both sides once, and the session ends when both are done", "[lifecycle]") {
   SessionRig rig;
   rig.open();
