@@ -11,6 +11,14 @@
 
 namespace bellhop {
 
+namespace {
+
+bool is_retry_exchange(const config::QueuePlan& plan, std::string_view exchange) {
+  return std::ranges::count(plan.habits.retry_exchanges, exchange) != 0;
+}
+
+}  // namespace
+
 InputIndex::Range InputIndex::find(uint64_t key, std::optional<uint64_t> message_hash) const {
   return {entries_.lower_bound({key, message_hash.value_or(0), 0}),
           entries_.upper_bound({key, message_hash.value_or(UINT64_MAX), UINT64_MAX})};
@@ -245,53 +253,61 @@ bool InputIndex::names_run_or_task(Bytes content_header) {
          as_text(content_header).find("\4task") != std::string_view::npos;
 }
 
-InputIndex::BegunResend InputIndex::begin_resend(std::string_view exchange, std::string_view routing_key,
-                                                 const ParsedHeader& header, std::string_view vhost,
-                                                 std::optional<uint64_t> untested_login) {
+InputIndex::Entry::ResendWay InputIndex::Entry::way_of(const Destination& to, const ParsedHeader& header,
+                                                       uint64_t task_hash) {
+  // Frameworks copy headers onto new messages too.
+  if (task_hash != 0 && task_hash != source_.task_hash) return ResendWay::none;
+  const config::QueuePlan& plan = *source_.plan;
+  // With quorum queues, Celery delays a task in a chain of exchanges of its own.
+  if ((!to.exchange.empty() && is_retry_exchange(plan, to.exchange)) ||
+      (task_hash != 0 && to.exchange.starts_with("celery_delayed_")))
+    return ResendWay::delayed;
+  const std::string_view id = header.text(proto::message_id);
+  const bool has_id = task_hash != 0 || (!id.empty() && message_hash_ == std::hash<std::string_view>{}(id));
+  // A publisher may write one run id into all its slips, so the slip alone proves no copy.
+  if ((to.exchange.empty() && to.routing_key == plan.queue) ||
+      destination_hash(to.exchange, to.routing_key) == source_.address_hash)
+    return has_id || header.plan ? ResendWay::direct : ResendWay::none;
+  was_copied_ = true;
+  if (has_id || (header.body_bytes != 0 && header.body_bytes == source_.size_bytes))
+    copied_to_ = std::make_unique<Destination>(to);
+  return ResendWay::none;
+}
+
+InputIndex::BegunResend InputIndex::begin_resend(const Destination& to, const ParsedHeader& header,
+                                                 const ResendSender& sender) {
   const uint64_t task_hash = celery_task_of(header).hash;
   const std::string_view id = header.text(proto::message_id);
   const std::hash<std::string_view> hash;
+  const uint64_t vhost_hash = hash(sender.vhost);
   const IndexLock lock(mutex_);
   const uint64_t key =
       header.has_route() ? RunPosition{header.slip.run_id, header.slip.position}.key() : task_hash;
   auto [begin, end] = task_hash != 0 || id.empty() ? find(key) : find(key, hash(id));
   if (begin == end) std::tie(begin, end) = find(key, hash({}));
-  for (auto each = begin; each != end; ++each) {
-    Entry& entry = *each->second;
-    const Source& source = entry.source_;
-    // Frameworks copy headers onto new messages too.
-    const bool is_another = task_hash != 0 && task_hash != source.task_hash;
-    if (source.plan == nullptr || source.vhost_hash != hash(vhost) || is_another) continue;
-    const config::QueuePlan& plan = *source.plan;
-    const bool is_direct = (exchange.empty() && routing_key == plan.queue) ||
-                           destination_hash(exchange, routing_key) == source.address_hash;
-    const auto is_listed = [&plan](std::string_view name) {
-      return std::ranges::count(plan.habits.retry_exchanges, name) != 0;
-    };
-    // With quorum queues, Celery delays a task in a chain of exchanges of its own.
-    const bool is_delayed = (!exchange.empty() && is_listed(exchange)) ||
-                            (task_hash != 0 && exchange.starts_with("celery_delayed_"));
-    const bool has_id = task_hash != 0 || (!id.empty() && entry.message_hash_ == hash(id));
-    if (!is_direct && !is_delayed) {
-      entry.was_copied_ = true;
-      if (has_id || (header.body_bytes != 0 && header.body_bytes == source.size_bytes))
-        entry.copied_to_ =
-            std::make_unique<Destination>(Destination{std::string(exchange), std::string(routing_key)});
+  const auto rank = [&sender](const Entry& entry) {
+    return (entry.is_left_ ? 2 : 0) + (entry.inbox_.get() != sender.session ? 1 : 0);
+  };
+  constexpr int rank_max = 3;
+  for (int pass = 0; pass <= rank_max; ++pass) {
+    for (auto each = begin; each != end; ++each) {
+      Entry& entry = *each->second;
+      const Source& source = entry.source_;
+      if (rank(entry) != pass || source.plan == nullptr || source.vhost_hash != vhost_hash) continue;
+      const Entry::ResendWay way = entry.way_of(to, header, task_hash);
+      if (way == Entry::ResendWay::none) continue;
+      if (sender.untested_login && *sender.untested_login != source.login_id) {
+        if (auto hold = entry.share_hold()) return {.hold = std::move(hold)};
+        continue;
+      }
+      ResendState state = ResendState::possible;
+      if (!entry.resend_state_.compare_exchange_strong(state, ResendState::arriving)) continue;
+      const bool is_delayed = way == Entry::ResendWay::delayed;
+      auto arriving = std::make_unique<ArrivingResend>(entry.inbox_, entry.input_, source.plan->pipeline);
+      arriving->needs_inputs_body = !is_delayed && task_hash == 0 && !is_retry_exchange(*source.plan, "");
+      arriving->resend->to = is_delayed ? to : Destination{"", source.plan->queue};
+      return {.arriving = std::move(arriving)};
     }
-    // A publisher may write one run id into all its slips, so the slip alone proves no copy.
-    const bool is_copy = has_id || header.plan;
-    if (!is_delayed && !(is_direct && is_copy)) continue;
-    if (untested_login && *untested_login != source.login_id) {
-      if (auto hold = entry.share_hold()) return {.hold = std::move(hold)};
-      continue;
-    }
-    ResendState state = ResendState::possible;
-    if (!entry.resend_state_.compare_exchange_strong(state, ResendState::arriving)) continue;
-    auto arriving = std::make_unique<ArrivingResend>(entry.inbox_, entry.input_, plan.pipeline);
-    arriving->needs_inputs_body = !is_delayed && task_hash == 0 && !is_listed("");
-    arriving->resend->to = is_delayed ? Destination{std::string(exchange), std::string(routing_key)}
-                                      : Destination{"", plan.queue};
-    return {.arriving = std::move(arriving)};
   }
   return {};
 }

@@ -162,6 +162,8 @@ class InputIndex final : public HeldRuns {
     // Once. From now on a publish may be its resend.
     void expect_resend(Source source);
     ResendState resend_state() const { return resend_state_; }
+    // Its channel has begun to close, so the broker may have delivered the message again.
+    void mark_left() { is_left_ = true; }
     // No later publish is its resend. False: one is arriving, or has a hold.
     bool close();
     // What was arriving is no resend, or one of an earlier delivery.
@@ -181,6 +183,10 @@ class InputIndex final : public HeldRuns {
     void enter();
     void leave();
     bool is_settled() const BELLHOP_WRITERS_READ { return is_settled_; }
+    enum class ResendWay : uint8_t { none, direct, delayed };
+    // Also notes a publish that has gone elsewhere, for was_copied().
+    ResendWay way_of(const Destination& to, const ParsedHeader& header,
+                     uint64_t task_hash) BELLHOP_INDEX_LOCKED;
     std::shared_ptr<ResendHold> share_hold() BELLHOP_INDEX_LOCKED;
     void give_up_turn() BELLHOP_INDEX_LOCKED;
     void await(const HopLog* log, uint64_t number) BELLHOP_INDEX_LOCKED;
@@ -203,7 +209,7 @@ class InputIndex final : public HeldRuns {
     std::atomic<ResendState> resend_state_{ResendState::closed};
     std::weak_ptr<ResendHold> hold_ BELLHOP_INDEX_GUARDED;
     std::atomic<bool> was_held_{false};  // spares close() the lock
-    std::atomic<bool> was_copied_{false};
+    std::atomic<bool> was_copied_{false}, is_left_{false};
     std::unique_ptr<Destination> copied_to_ BELLHOP_INDEX_GUARDED;
   };
 
@@ -222,10 +228,15 @@ class InputIndex final : public HeldRuns {
     std::unique_ptr<ArrivingResend> arriving = {};
     std::shared_ptr<ResendHold> hold = {};  // it is one only if its login may write there
   };
-  // `untested_login` is the sender's login id, unless the broker is known to let it write there.
-  BegunResend begin_resend(std::string_view exchange, std::string_view routing_key,
-                           const ParsedHeader& header, std::string_view vhost,
-                           std::optional<uint64_t> untested_login);
+  struct ResendSender {
+    std::string_view vhost;
+    const InputInbox* session = nullptr;
+    // Its login id, unless the broker is known to let it write to the resend's exchange.
+    std::optional<uint64_t> untested_login = {};
+  };
+  // Of several deliveries that the publish fits, it takes one that is not left, then one of the sender's own
+  // session, and then the oldest.
+  BegunResend begin_resend(const Destination& to, const ParsedHeader& header, const ResendSender& sender);
   // Cheap while no input is watched. False: no publish to there is a failure's copy.
   bool may_be_failure_copy(const proto::Publish& publish) const {
     return is_watching_.load(std::memory_order_relaxed) && is_in_fails_to(publish);

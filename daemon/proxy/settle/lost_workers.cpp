@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "daemon/proxy/channel/run_tracking.h"
+
 namespace bellhop {
 
 namespace {
@@ -68,6 +70,11 @@ void LostWorkers::read_doors_refusal(Channel& channel) const {
 
 void LostWorkers::on_channel_end(Channel& channel, bool is_clients_doing) {
   const bool is_first_call = !std::exchange(channel.have_consumers_ended, true);
+  if (is_first_call) {
+    channel.inputs.for_each([](const Input& input) {
+      if (input.run != nullptr) input.run->entry.mark_left();
+    });
+  }
   if (channel.tx || (!is_first_call && !channel.inputs.has_refusals())) return;
   read_doors_refusal(channel);
   // A get has no consumer. Only the HTTP door knows when the client of one is lost.

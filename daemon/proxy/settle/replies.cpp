@@ -52,8 +52,9 @@ bool Replies::begin_resend(Channel& channel) {
   if (is_tested && !write_tests_.advance(channel)) return false;
   if (is_tested && !*in.write_test->may_write) return true;  // the broker gets it, and decides
   auto begun = state_.shared.input_index.begin_resend(
-      publish.exchange, publish.routing_key, in.content, state_.vhost,
-      write_tests_.has_passed(publish.exchange) ? std::nullopt : std::optional(state_.login_id));
+      {std::string(publish.exchange), std::string(publish.routing_key)}, in.content,
+      {state_.vhost, state_.inbox.get(),
+       write_tests_.has_passed(publish.exchange) ? std::nullopt : std::optional(state_.login_id)});
   if (is_tested) in.write_test->hold.reset();
   if (begun.hold != nullptr) {
     in.write_test = std::make_shared<WriteTest>();
