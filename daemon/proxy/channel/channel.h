@@ -165,6 +165,7 @@ struct Channel {
   // What a channel.flow stands for. A declaration is a passive one of a virtual exchange.
   enum class Flow : uint8_t { clients, declaration, write_test, burst };
   std::list<Flow> flows_awaited;
+  std::list<std::weak_ptr<WriteTest>> write_tests_awaited;  // one for each Flow::write_test
   UnreadBursts unread;
 };
 

@@ -180,7 +180,6 @@ struct PublishAssembly {
   bool is_presettled = false;    // AMQP 1.0: its sender gets no outcome, although the channel has confirms
   std::shared_ptr<Reply> reply;  // until its job has it
   std::unique_ptr<FailureCopy> failure_copy;  // which it may be
-  std::shared_ptr<WriteTest> write_test;
   uint64_t body_bytes = 0, received_bytes = 0;
   Buffer start;  // raw body frames that came before the third body byte
   std::shared_ptr<PublishJob> job;

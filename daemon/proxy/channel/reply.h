@@ -20,19 +20,18 @@ namespace bellhop {
 
 // Of a publish that would be the resend of another login's input.
 struct WriteTest {
-  std::shared_ptr<ResendHold> hold;
-  std::optional<bool> may_write;  // unset until the broker has answered
+  ChannelTag channel;  // of that publish
+  Destination to;
+  std::optional<bool> may_write = {};  // unset until the broker has answered
   // Where the broker is asked (settle/write_tests.h). Unset until that is chosen.
   enum class Way : uint8_t { own_channel, second_connection, private_channel };
-  std::optional<Way> way;
+  std::optional<Way> way = {};
   bool is_asked = false;  // in that way
   bool is_asked_again = false;
-  std::optional<uint64_t> unread_since_ms;
+  std::optional<uint64_t> unread_since_ms = {};
 
   void answer(bool is_allowed) {
-    if (may_write) return;
-    may_write = is_allowed;
-    if (!is_allowed) hold.reset();
+    if (!may_write) may_write = is_allowed;
   }
 };
 
@@ -62,6 +61,7 @@ struct Reply : ReplyEnd {
   Pending pending;         // the end of its input's channel waits for it
   // Not null: it is no reply, but is collected and confirmed like one.
   std::unique_ptr<ArrivingResend> resend;
+  std::shared_ptr<WriteTest> write_test;  // while `resend` awaits it
   // For `error_reply`: the body once more, since it may be dropped or stored.
   std::optional<Buffer> inspected;
   std::optional<PayloadHash> hash;  // of a resend that needs its input's body, until they are compared

@@ -165,8 +165,8 @@ bool BrokerFrames::take_flow_ok(Channel& channel) {
     return true;
   }
   if (flow == Channel::Flow::write_test) {
-    WriteTest* const test = channel.in.write_test.get();
-    if (test != nullptr && test->is_asked && test->way == WriteTest::Way::own_channel) test->answer(true);
+    if (const auto test = channel.write_tests_awaited.front().lock()) test->answer(true);
+    channel.write_tests_awaited.pop_front();
     return true;
   }
   Buffer answer;

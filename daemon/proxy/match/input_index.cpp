@@ -274,8 +274,8 @@ InputIndex::Entry::ResendWay InputIndex::Entry::way_of(const Destination& to, co
   return ResendWay::none;
 }
 
-InputIndex::BegunResend InputIndex::begin_resend(const Destination& to, const ParsedHeader& header,
-                                                 const ResendSender& sender) {
+std::unique_ptr<ArrivingResend> InputIndex::begin_resend(const Destination& to, const ParsedHeader& header,
+                                                         const ResendSender& sender) {
   const uint64_t task_hash = celery_task_of(header).hash;
   const std::string_view id = header.text(proto::message_id);
   const std::hash<std::string_view> hash;
@@ -285,31 +285,43 @@ InputIndex::BegunResend InputIndex::begin_resend(const Destination& to, const Pa
       header.has_route() ? RunPosition{header.slip.run_id, header.slip.position}.key() : task_hash;
   auto [begin, end] = task_hash != 0 || id.empty() ? find(key) : find(key, hash(id));
   if (begin == end) std::tie(begin, end) = find(key, hash({}));
-  const auto rank = [&sender](const Entry& entry) {
-    return (entry.is_left_ ? 2 : 0) + (entry.inbox_.get() != sender.session ? 1 : 0);
+  const auto rank = [&sender](const Entry& entry) BELLHOP_INDEX_LOCKED {
+    return (entry.is_left_ ? 4 : 0) + (entry.inbox_.get() != sender.session ? 2 : 0) +
+           (entry.hold_.expired() ? 0 : 1);
   };
-  constexpr int rank_max = 3;
-  for (int pass = 0; pass <= rank_max; ++pass) {
+  // A hold may end on another thread between two passes, so each pass includes the lower ranks.
+  bool has_skipped = true;
+  for (int pass = 0; std::exchange(has_skipped, false); ++pass) {
     for (auto each = begin; each != end; ++each) {
       Entry& entry = *each->second;
       const Source& source = entry.source_;
-      if (rank(entry) != pass || source.plan == nullptr || source.vhost_hash != vhost_hash) continue;
+      const bool is_skipped = rank(entry) > pass;
+      has_skipped |= is_skipped;
+      if (is_skipped || source.plan == nullptr || source.vhost_hash != vhost_hash) continue;
       const Entry::ResendWay way = entry.way_of(to, header, task_hash);
       if (way == Entry::ResendWay::none) continue;
-      if (sender.untested_login && *sender.untested_login != source.login_id) {
-        if (auto hold = entry.share_hold()) return {.hold = std::move(hold)};
-        continue;
-      }
-      ResendState state = ResendState::possible;
-      if (!entry.resend_state_.compare_exchange_strong(state, ResendState::arriving)) continue;
+      const bool is_untested = sender.untested_login && *sender.untested_login != source.login_id;
+      auto hold = is_untested ? entry.share_hold() : nullptr;
+      if (is_untested ? hold == nullptr : !entry.take_for_resend()) continue;
       const bool is_delayed = way == Entry::ResendWay::delayed;
       auto arriving = std::make_unique<ArrivingResend>(entry.inbox_, entry.input_, source.plan->pipeline);
       arriving->needs_inputs_body = !is_delayed && task_hash == 0 && !is_retry_exchange(*source.plan, "");
       arriving->resend->to = is_delayed ? to : Destination{"", source.plan->queue};
-      return {.arriving = std::move(arriving)};
+      arriving->is_untested_ = is_untested;
+      arriving->hold_ = std::move(hold);
+      arriving->entry_key_ = entry.node_->first;
+      return arriving;
     }
   }
-  return {};
+  return nullptr;
+}
+
+// The resend of an input that is gone is admitted too: that input's session then drops it.
+void InputIndex::admit(ArrivingResend& arriving) {
+  const IndexLock lock(mutex_);
+  const auto held = entries_.find(arriving.entry_key_);
+  arriving.is_untested_ = held != entries_.end() && !held->second->take_for_resend();
+  arriving.hold_.reset();
 }
 
 bool InputIndex::is_in_fails_to(const proto::Publish& publish) const {

@@ -45,38 +45,12 @@ struct Resend : ResentMessage {
 };
 
 // Posts news of an input to its session. It is called on any thread, perhaps under the index's mutex.
-enum class InputNews : uint8_t { hop, failure_copy, resend, hold_ended };
+enum class InputNews : uint8_t { hop, failure_copy, resend, hold_ended, test_cut_short };
 using InputInbox =
     std::function<void(const ChannelTag& input, InputNews news, std::shared_ptr<Resend> resend)>;
 
-// A resend that is arriving. It goes to its input when this ends, whole or not.
-class ArrivingResend {
- public:
-  ArrivingResend(std::shared_ptr<const InputInbox> inbox, const ChannelTag& input, std::string of_pipeline)
-      : pipeline(std::move(of_pipeline)), inbox_(std::move(inbox)), input_(input) {}
-  ~ArrivingResend() { (*inbox_)(input_, InputNews::resend, std::move(resend)); }
-  ArrivingResend(const ArrivingResend&) = delete;
-  ArrivingResend& operator=(const ArrivingResend&) = delete;
-
-  // Asks the input's session whether that is the input's body. `answer` is called once, on any thread.
-  void compare(Expected body, std::function<void(bool is_same)> answer) const {
-    auto question = std::make_shared<Resend>();
-    question->compared = std::move(body);
-    question->answer = std::move(answer);
-    (*inbox_)(input_, InputNews::resend, std::move(question));
-  }
-
-  std::shared_ptr<Resend> resend = std::make_shared<Resend>();
-  const std::string pipeline;
-  bool needs_inputs_body = false;  // with another one it is a new message; false once that is known
-
- private:
-  const std::shared_ptr<const InputInbox> inbox_;
-  const ChannelTag input_;
-};
-
 // Keeps an input's settlement waiting while the broker is asked whether another login may send its resend.
-// Unlike an ArrivingResend, it can neither fail the input nor keep the worker's own resend out.
+// It can neither fail the input nor keep the worker's own resend out.
 class ResendHold {
  public:
   ResendHold(std::shared_ptr<const InputInbox> inbox, const ChannelTag& input)
@@ -92,6 +66,49 @@ class ResendHold {
  private:
   const std::shared_ptr<const InputInbox> inbox_;
   const ChannelTag input_;
+};
+
+// A resend that is arriving. It goes to its input when this ends, whole or not. But another login's begins
+// *untested*, and only holds its input until InputIndex::admit() or refuse().
+class ArrivingResend {
+ public:
+  ArrivingResend(std::shared_ptr<const InputInbox> inbox, const ChannelTag& input, std::string of_pipeline)
+      : pipeline(std::move(of_pipeline)), inbox_(std::move(inbox)), input_(input) {}
+  ~ArrivingResend() {
+    if (!is_untested_) (*inbox_)(input_, InputNews::resend, std::move(resend));
+  }
+  ArrivingResend(const ArrivingResend&) = delete;
+  ArrivingResend& operator=(const ArrivingResend&) = delete;
+
+  // Asks the input's session whether that is the input's body. `answer` is called once, on any thread.
+  void compare(Expected body, std::function<void(bool is_same)> answer) const {
+    auto question = std::make_shared<Resend>();
+    question->compared = std::move(body);
+    question->answer = std::move(answer);
+    (*inbox_)(input_, InputNews::resend, std::move(question));
+  }
+
+  bool awaits_test() const { return hold_ != nullptr; }
+  bool is_refused() const { return is_untested_ && !awaits_test(); }  // so the publish is no resend
+  void refuse() { hold_.reset(); }
+  // The test will get no answer, through no fault of the sender. Precondition: awaits_test().
+  void cut_test_short() {
+    (*inbox_)(input_, InputNews::test_cut_short, nullptr);
+    refuse();
+  }
+
+  std::shared_ptr<Resend> resend = std::make_shared<Resend>();
+  const std::string pipeline;
+  bool needs_inputs_body = false;  // with another one it is a new message; false once that is known
+
+ private:
+  friend class InputIndex;
+
+  const std::shared_ptr<const InputInbox> inbox_;
+  const ChannelTag input_;
+  bool is_untested_ = false;
+  std::shared_ptr<ResendHold> hold_;
+  std::tuple<uint64_t, uint64_t, uint64_t> entry_key_;  // of the held input
 };
 
 class FailureWatch;
@@ -183,6 +200,10 @@ class InputIndex final : public HeldRuns {
     void enter();
     void leave();
     bool is_settled() const BELLHOP_WRITERS_READ { return is_settled_; }
+    bool take_for_resend() {
+      ResendState state = ResendState::possible;
+      return resend_state_.compare_exchange_strong(state, ResendState::arriving);
+    }
     enum class ResendWay : uint8_t { none, direct, delayed };
     // Also notes a publish that has gone elsewhere, for was_copied().
     ResendWay way_of(const Destination& to, const ParsedHeader& header,
@@ -223,20 +244,19 @@ class InputIndex final : public HeldRuns {
   bool may_be_resend(Bytes content_header) const {
     return resendable_count_.load(std::memory_order_relaxed) != 0 && names_run_or_task(content_header);
   }
-  // Both are null if the publish is no resend.
-  struct BegunResend {
-    std::unique_ptr<ArrivingResend> arriving = {};
-    std::shared_ptr<ResendHold> hold = {};  // it is one only if its login may write there
-  };
   struct ResendSender {
     std::string_view vhost;
     const InputInbox* session = nullptr;
     // Its login id, unless the broker is known to let it write to the resend's exchange.
     std::optional<uint64_t> untested_login = {};
   };
-  // Of several deliveries that the publish fits, it takes one that is not left, then one of the sender's own
-  // session, and then the oldest.
-  BegunResend begin_resend(const Destination& to, const ParsedHeader& header, const ResendSender& sender);
+  // Null if the publish is no resend. Of several deliveries that it fits, it takes one that is not left, then
+  // one of the sender's own session, then one without a hold, and then the oldest.
+  std::unique_ptr<ArrivingResend> begin_resend(const Destination& to, const ParsedHeader& header,
+                                               const ResendSender& sender);
+  // Its login may write there. It is refused all the same if another resend has taken its input meanwhile.
+  // Precondition: it awaits its test.
+  void admit(ArrivingResend& arriving);
   // Cheap while no input is watched. False: no publish to there is a failure's copy.
   bool may_be_failure_copy(const proto::Publish& publish) const {
     return is_watching_.load(std::memory_order_relaxed) && is_in_fails_to(publish);

@@ -45,12 +45,18 @@ bool goes_to_spool(const QueuedEntry& entry) {
                               : entry.record.terms && entry.record.terms->spools;
 }
 
+// Its write test has failed or was cut short, so it takes no input.
+bool is_refused_resend(const PublishJob& job) {
+  return job.reply != nullptr && job.reply->resend != nullptr && job.reply->resend->is_refused();
+}
+
 // Rules 1 and 2. The other entries stay in the channel's queue.
 std::list<QueuedEntry> take_late_entries(const SessionState& state, const Channels& channels,
                                          Channel& channel) {
   using Stage = PublishAssembly::Stage;
   PublishQueue& queue = channel.publishes;
   const auto settles = [&](const QueuedEntry& each) {
+    if (each.job != nullptr && is_refused_resend(*each.job)) return false;
     return each.job != nullptr ? settles_input(state, channels, channel, *each.job)
                                : is_method(each) && is_settlement(each.method_number());
   };

@@ -46,7 +46,6 @@ void PublishFrames::on_publish(Channel& channel, const proto::Frame& frame) {
   in.method.borrow(frame.raw);
   in.received_bytes = 0;
   in.start.clear();
-  in.write_test.reset();
   borrowing_.push_back(channel.id);
 }
 
@@ -113,9 +112,8 @@ WaitReason PublishFrames::on_header(Channel& channel, const proto::Frame& frame)
                                          {{state_.vhost, state_.broker_user}, state_.inbox.get(), channel.id},
                                          in.publish, in.content);
   }
-  if (in.reply == nullptr && state_.shared.input_index.may_be_resend(frame.payload) &&
-      !replies_.begin_resend(channel))
-    return WaitReason::write_test;
+  if (in.reply == nullptr && state_.shared.input_index.may_be_resend(frame.payload))
+    in.reply = replies_.begin_resend(channel);
   in.hop = in.publish.exchange == next_exchange || in.reply != nullptr;
   const config::Limits& limits = state_.config().limits;
   if (is_verdict_exchange(in.publish.exchange)) {
@@ -325,7 +323,6 @@ void PublishFrames::drop_incomplete(Channel& channel) {
   }
   if (in.stage != PublishAssembly::Stage::dropping) channel.publishes.ledger.add_dropped();
   in.reply.reset();
-  in.write_test.reset();
   in.failure_copy.reset();
   in.stage = PublishAssembly::Stage::idle;
   std::erase(borrowing_, channel.id);
@@ -346,7 +343,6 @@ void PublishFrames::abandon(Channel& channel) {
   channel.publishes.clear();
   channel.in.job.reset();
   channel.in.reply.reset();
-  channel.in.write_test.reset();
   channel.in.failure_copy.reset();
   if (!half_sent) channel.in.stage = PublishAssembly::Stage::idle;
   channel.after_publish.clear();

@@ -45,7 +45,7 @@ WaitReason PublishPump::wait_of_method(Channel& channel, Bytes method) {
 WaitReason PublishPump::wait_of_front(Channel& channel, const PublishQueue::Entry& front) {
   if (front.kind == Kind::job) {
     if (const WaitReason wait = wait_of(channel, *front.job); wait != WaitReason::none) return wait;
-    return resends_.is_comparing(front.job) ? WaitReason::scratch_file : WaitReason::none;
+    return resends_.wait_of(front.job);
   }
   if (front.kind == Kind::get) return gets_.holds_all(channel) ? WaitReason::get : WaitReason::none;
   if (front.kind != Kind::method) return WaitReason::none;

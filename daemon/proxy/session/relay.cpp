@@ -282,6 +282,7 @@ bool Relay::has_no_ack_to_hand_over() const {
 
 void Relay::abandon() {
   discarded_.remember_consumers();
+  if (late_ != nullptr || state_.is_draining()) replies_.cut_write_tests_short();
   note_incomplete_publishes();
   body_stream_.cancel();
   late_ != nullptr ? late_->keep([this] { closing_.forget_all(); }) : closing_.forget_all();

@@ -44,29 +44,21 @@ std::shared_ptr<Reply> Replies::new_reply() {
   return std::make_shared<Reply>(ends_);
 }
 
-bool Replies::begin_resend(Channel& channel) {
-  PublishAssembly& in = channel.in;
-  const proto::Publish& publish = in.publish;
-  if (channel.tx || is_virtual_exchange(publish.exchange)) return true;
-  const bool is_tested = in.write_test != nullptr;
-  if (is_tested && !write_tests_.advance(channel)) return false;
-  if (is_tested && !*in.write_test->may_write) return true;  // the broker gets it, and decides
-  auto begun = state_.shared.input_index.begin_resend(
-      {std::string(publish.exchange), std::string(publish.routing_key)}, in.content,
+std::shared_ptr<Reply> Replies::begin_resend(const Channel& channel) {
+  const proto::Publish& publish = channel.in.publish;
+  if (channel.tx || is_virtual_exchange(publish.exchange)) return nullptr;
+  Destination to{std::string(publish.exchange), std::string(publish.routing_key)};
+  auto arriving = state_.shared.input_index.begin_resend(
+      to, channel.in.content,
       {state_.vhost, state_.inbox.get(),
-       write_tests_.has_passed(publish.exchange) ? std::nullopt : std::optional(state_.login_id)});
-  if (is_tested) in.write_test->hold.reset();
-  if (begun.hold != nullptr) {
-    in.write_test = std::make_shared<WriteTest>();
-    in.write_test->hold = std::move(begun.hold);
-    return write_tests_.advance(channel);  // only a no comes at once
-  }
-  if (begun.arriving == nullptr) return true;
-  in.reply = new_reply();
-  in.reply->pipeline = begun.arriving->pipeline;
-  if (begun.arriving->needs_inputs_body) in.reply->hash.emplace();
-  in.reply->resend = std::move(begun.arriving);
-  return true;
+       write_tests_.has_passed(to.exchange) ? std::nullopt : std::optional(state_.login_id)});
+  if (arriving == nullptr) return nullptr;
+  auto reply = new_reply();
+  reply->pipeline = arriving->pipeline;
+  if (arriving->needs_inputs_body) reply->hash.emplace();
+  reply->resend = std::move(arriving);
+  if (reply->resend->awaits_test()) write_tests_.begin(channel, std::move(to), reply);
+  return reply;
 }
 
 std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& ticket) {
@@ -204,6 +196,7 @@ void Replies::on_client_end() {
 
 void Replies::pump() {
   if (ends_ == nullptr) return;
+  write_tests_.pump();
   for (const ReplyEnd& end : std::exchange(*ends_, {})) on_end(end);
 }
 

@@ -32,9 +32,9 @@ class Replies : SessionPart {
 
   // The content header of a publish to `ticket` has come on the channel.
   std::shared_ptr<Reply> begin(const Channel& channel, const Ticket& ticket);
-  // The same for any other publish. Sets its `reply` if it is the worker's own retry (resends.h).
-  // False: the header has to wait for a WriteTest.
-  bool begin_resend(Channel& channel);
+  // The same for any other publish. Null unless it may be the worker's own retry (resends.h).
+  std::shared_ptr<Reply> begin_resend(const Channel& channel);
+  void cut_write_tests_short() { write_tests_.cut_short(); }
   // The reply's turn in its channel's order. Takes what it needs out of the job.
   void release(Channel& channel, PublishJob& job);
   // The worker has acknowledged the input before it replied.

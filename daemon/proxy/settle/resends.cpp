@@ -16,29 +16,45 @@ bool close_run(const RunInput& run) {
   return (run.watch == nullptr || run.watch->close()) && run.entry.close();
 }
 
+// The worker has settled it, and a resend may still overrule that.
+bool is_overrulable(const Input& input) {
+  return input.state == InputState::awaits_resend || has_open_hop(input.state);
+}
+
 }  // namespace
 
-bool Resends::is_comparing(const std::shared_ptr<PublishJob>& job) {
+WaitReason Resends::wait_of(const std::shared_ptr<PublishJob>& job) {
   Reply* const reply = job->reply.get();
-  if (reply == nullptr || reply->resend == nullptr || !reply->resend->needs_inputs_body) return false;
-  if (!reply->hash) return true;
+  if (reply == nullptr || reply->resend == nullptr) return WaitReason::none;
+  if (reply->resend->awaits_test()) return WaitReason::write_test;
+  if (reply->resend->is_refused()) {
+    make_message(*job);  // the broker gets it, and decides
+    return WaitReason::none;
+  }
+  if (!reply->resend->needs_inputs_body) return WaitReason::none;
+  if (!reply->hash) return WaitReason::scratch_file;
   const uint64_t body_bytes = proto::decode_content_header(job->header()).value().body_bytes;
-  const auto on_answer = [this, weak = std::weak_ptr(job), body_bytes](bool is_same) {
+  const auto on_answer = [this, weak = std::weak_ptr(job)](bool is_same) {
     const auto alive = weak.lock();
     if (alive == nullptr) return;
     alive->reply->resend->needs_inputs_body = false;
-    if (is_same) return;
-    alive->reply->resend->resend->is_new_message = true;
-    alive->reply.reset();
-    alive->kind = PublishJob::Kind::message;
-    alive->mark = state_.meter.begin_publish(alive->plan != nullptr ? alive->plan->counter : 0, body_bytes);
-    state_.meter.note_target(state_.vhost, proto::decode_publish(alive->method()).value(), body_bytes);
+    if (!is_same) make_message(*alive);
   };
   reply->resend->compare({body_bytes, reply->hash->hex()}, [own = executor_, on_answer](bool is_same) {
     own->post([on_answer, is_same] { on_answer(is_same); });
   });
   reply->hash.reset();
-  return true;
+  return WaitReason::scratch_file;
+}
+
+// It keeps the plan under which it was collected, which is that of its pipeline's hops.
+void Resends::make_message(PublishJob& job) const {
+  const uint64_t body_bytes = proto::decode_content_header(job.header()).value().body_bytes;
+  job.reply->resend->resend->is_new_message = true;
+  job.reply.reset();
+  job.kind = PublishJob::Kind::message;
+  job.mark = state_.meter.begin_publish(job.plan != nullptr ? job.plan->counter : 0, body_bytes);
+  state_.meter.note_target(state_.vhost, proto::decode_publish(job.method()).value(), body_bytes);
 }
 
 void Resends::compare(const Input* input, const std::shared_ptr<Resend>& question) {
@@ -101,6 +117,15 @@ void Resends::wake(Channel& channel, const Input& input) {
   channel.move(input, input.state, host_.now_ms());
 }
 
+void Resends::on_test_cut_short(Channel& channel, const Input& input) {
+  const bool is_with_worker = channel.tags.owner(input.tag) == TagWindow::Owner::client;
+  if (!input.copy || (!is_with_worker && !is_overrulable(input)) ||
+      input.run->entry.resend_state() == InputIndex::ResendState::arriving)
+    return;
+  if (is_with_worker) channel.replied.add(input.tag);
+  replacements_.add_failure(channel, input, {.cause = RetryReason::hop_refused});
+}
+
 void Resends::advise_fails_to(const Input& input) const {
   if (input.run == nullptr) return;
   const auto warn = [&, &plan = *input.plan](const std::optional<Destination>& to) {
@@ -157,8 +182,7 @@ bool Resends::end_wait(Channel& channel, Input& input) {
 void Resends::take(const ChannelTag& place, const std::shared_ptr<Resend>& resend) {
   const auto [channel, input] = channels_.find_input(place);
   if (resend->compared) return compare(input, resend);
-  const bool is_awaited =
-      input != nullptr && (input->state == InputState::awaits_resend || has_open_hop(input->state));
+  const bool is_awaited = input != nullptr && is_overrulable(*input);
   if (resend->is_new_message || input == nullptr || !input->copy ||
       (!is_awaited && channel->tags.owner(input->tag) != TagWindow::Owner::client)) {
     if (input != nullptr) input->run->entry.reopen();

@@ -1,8 +1,8 @@
 // Resends: a worker's own retries (docs/internals/decisions.md, "A resend takes the run over"). The publish
 // may come on any connection. That session collects or stores its body, and the input's session sends it.
 //
-//   its session:   begin ─► compare ─► release ──┐                          ┌─► confirm or nack
-//   the input's:   expect ─► (settlement waits) ─┴─► replacement_queue.h ───┘
+//   its session:   begin ─► write test ─► compare ─► release ─┐                         ┌─► confirm or nack
+//   the input's:   expect ─► (settlement waits) ──────────────┴─► replacement_queue.h ──┘
 //
 // The copy of a failure (proxy/match/failure_copies.h) shares that wait, but nothing of it is sent.
 //
@@ -21,9 +21,9 @@ class Resends : SessionPart {
   Resends(const SessionPart& session, Copies& copies, PublishTracker& tracker, ReplacementQueue& replacements)
       : SessionPart(session), copies_(copies), tracker_(tracker), replacements_(replacements) {}
 
-  // For a whole publish at the front of its channel's order. True: it waits while its body is compared with
-  // its input's. If they differ, the job becomes an ordinary publish.
-  bool is_comparing(const std::shared_ptr<PublishJob>& job);
+  // For a whole publish at the front of its channel's order. A resend waits for its write test, and while its
+  // body is compared with its input's. If either says no, the job becomes an ordinary publish.
+  WaitReason wait_of(const std::shared_ptr<PublishJob>& job);
   // A resend's turn in its channel's order. Takes what it needs out of the job.
   void release(Channel& channel, PublishJob& job);
   // The same for the copy of a failure.
@@ -33,6 +33,8 @@ class Resends : SessionPart {
   void expect(const Input& input, const Attempt& attempt);
   // The index has found the resend's input in this session.
   void take(const ChannelTag& place, const std::shared_ptr<Resend>& resend);
+  // Nobody can say any more whether a publish was its resend, so the input runs again at no cost.
+  void on_test_cut_short(Channel& channel, const Input& input);
   // What was arriving has ended. A failure's copy may still come within the first wait.
   void wake(Channel& channel, const Input& input);
   // True: a resend or a failure's copy is arriving or may come, so the settlement waits. Or such a copy
@@ -47,6 +49,7 @@ class Resends : SessionPart {
   bool is_idle() const { return unanswered_.empty(); }
 
  private:
+  void make_message(PublishJob& job) const;
   void compare(const Input* input, const std::shared_ptr<Resend>& question);
 
   Copies& copies_;

@@ -160,6 +160,7 @@ void Settler::on_news(const ChannelTag& place, InputNews news, const std::shared
   if (news == InputNews::resend) return resends_.take(place, resend);
   const auto [channel, input] = channels_.find_input(place);
   if (input == nullptr) return;
+  if (news == InputNews::test_cut_short) return resends_.on_test_cut_short(*channel, *input);
   if (news == InputNews::failure_copy || news == InputNews::hold_ended) {
     if (!resends_.take_failure(*channel, *input, false)) resends_.wake(*channel, *input);
   } else if (has_open_hop(input->state) || input->state == awaits_late_hop || input->state == awaits_reload) {

@@ -1,5 +1,7 @@
 // WriteTests: asks the broker whether the session's login may publish to an exchange, before that login's
-// resend counts. The first answer decides.
+// resend counts. The first answer decides. Meanwhile the publish waits in its channel's queue, and the client
+// is read on, so that each later resend holds its own input too. One question serves all resends to an
+// exchange.
 //
 // 1. The default exchange and a pipeline's are tested on the publish's own channel, since the user may be
 //    allowed no other. An empty message goes to no queue, and a channel.flow follows. The broker either
@@ -12,10 +14,12 @@
 // 3. The answer may stand behind deliveries that the client reads only after it has written this publish.
 //    Then the second connection asks too.
 // 4. If that brings no answer either, the publish passes as a new message.
+// 5. If the broker's loss or a drain ends the session first, the input runs again at no cost.
 //
 // One thread (the session's).
 #pragma once
 
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -31,20 +35,27 @@ class WriteTests : SessionPart {
   WriteTests(const SessionPart& session, BrokerWriter& to_broker, PrivateChannel* private_channel)
       : SessionPart(session), to_broker_(to_broker), private_channel_(private_channel) {}
 
-  // Takes the next step of the arriving publish's WriteTest. True: it has its answer.
-  bool advance(Channel& channel);
+  // Precondition: the resend of `reply` awaits its test.
+  void begin(const Channel& channel, Destination to, const std::shared_ptr<Reply>& reply);
+  // Asks what is due, and admits or refuses the resends that have their answers.
+  void pump();
+  // Rule 5, before the channels are dropped.
+  void cut_short();
   // A refusal is not remembered, since the permission may be granted later.
   bool has_passed(std::string_view exchange) const;
 
  private:
   SecondConnection* second_connection();
-  void ask(Channel& channel);
-  PrivateChannel::Item question(const PublishAssembly& in) const;
-  void give_up(const Channel& channel, const std::string& why);
+  bool apply_answer(Reply& reply);
+  void advance(Channel& channel, const Reply& reply);
+  void ask(Channel& channel, const Reply& reply);
+  PrivateChannel::Item question(const std::shared_ptr<WriteTest>& asking) const;
+  void give_up(WriteTest& test, const std::string& why);
 
   BrokerWriter& to_broker_;
   PrivateChannel* const private_channel_;
-  std::vector<std::string> passed_;  // exchanges, the oldest first
+  std::vector<std::weak_ptr<Reply>> waiting_;  // each has a WriteTest; the oldest first
+  std::vector<std::string> passed_;            // exchanges, the oldest first
 };
 
 }  // namespace bellhop

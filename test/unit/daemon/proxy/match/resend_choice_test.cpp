@@ -59,4 +59,35 @@ TEST_CASE("a resend prefers a delivery that is not left, then its own session's,
   }
 }
 
+TEST_CASE("untested resends hold one delivery each, and count only once they are admitted", "[match]") {
+  constexpr uint64_t other_login = 7;
+  Scene scene;
+  auto first = scene.begin(0, other_login), second = scene.begin(0, other_login);
+  for (auto& entry : scene.entries) CHECK_FALSE(entry.close());
+  first->refuse();
+  CHECK((first->is_refused() && scene.entries.front().close()));
+  first.reset();
+
+  SECTION("its delivery is still there") {}
+  SECTION("its delivery is gone") {
+    scene.entries.pop_back();
+  }
+  scene.index.admit(*second);
+  CHECK_FALSE((second->awaits_test() || second->is_refused()));
+  second.reset();
+  CHECK(scene.resent_tags == "2");
+}
+
+TEST_CASE("an untested resend keeps no other out", "[match]") {
+  constexpr uint64_t other_login = 7;
+  Scene scene;
+  scene.entries.pop_back();
+  auto untested = scene.begin(0, other_login);
+  scene.begin(1);
+  scene.index.admit(*untested);
+  CHECK(untested->is_refused());
+  untested.reset();
+  CHECK(scene.resent_tags == "1");
+}
+
 }  // namespace bellhop::test::resend_rules
