@@ -132,7 +132,7 @@ bool LatePublishes::needs_broker(const Channels& channels) {
 }
 
 LatePublishes::LatePublishes(const SessionPart& session, BrokerWriter& to_standby, PublishWriter& writer,
-                             UploadJobs& jobs, InlineFallbacks& fallbacks)
+                             UploadJobs& jobs, InlineFallbacks& fallbacks, LateSenders::Target target)
     : SessionPart(session),
       to_standby_(to_standby),
       writer_(writer),
@@ -140,7 +140,6 @@ LatePublishes::LatePublishes(const SessionPart& session, BrokerWriter& to_standb
       fallbacks_(fallbacks),
       began_ms_(host_.now_ms()),
       due_ms_(began_ms_ + fixed_wait_ms("broker_outage", 300'000)) {
-  using enum LateSenders::Target;
   state_.outlives_broker = true;
   // Only a queue that is not empty takes the frames that are still in the client's socket.
   for (const auto& channel : channels_.all()) {
@@ -151,7 +150,7 @@ LatePublishes::LatePublishes(const SessionPart& session, BrokerWriter& to_standb
     channel->publishes.push_front_get();
   }
   state_.shared.late_senders.add(state_.session_id, state_.login_name(),
-                                 needs_broker(channels_) ? broker : spool);
+                                 needs_broker(channels_) ? LateSenders::Target::broker : target);
 }
 
 LatePublishes::~LatePublishes() {

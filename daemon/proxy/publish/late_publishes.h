@@ -5,6 +5,9 @@
 //
 // 1. It keeps the whole publishes of channels without confirms or a transaction, and their declarations.
 //    That includes those that the broker has surely not read (channel/unread_bursts.h).
+//    It also keeps what the client publishes while its close waits for a no_ack delivery, until a frame would
+//    have to wait. But not if the client holds deliveries: those come back, so their results would come
+//    twice.
 // 2. It keeps no hop, reply or verdict, and nothing of a channel on which a settlement waits. That job
 //    runs again, so its results would come twice.
 // 3. Publishes whose routes spool go to the spool first. The others go over a new connection with confirms,
@@ -42,8 +45,9 @@ class LatePublishes : SessionPart {
   // Whether such a channel has a queued publish that the spool would not take.
   static bool needs_broker(const Channels& channels);
 
+  // `target` is where its publishes go, unless a queued one needs the broker.
   LatePublishes(const SessionPart& session, BrokerWriter& to_standby, PublishWriter& writer, UploadJobs& jobs,
-                InlineFallbacks& fallbacks);
+                InlineFallbacks& fallbacks, LateSenders::Target target);
   ~LatePublishes();
 
   // Calls `forget_channels`, and puts what it keeps into new channels of the same numbers.

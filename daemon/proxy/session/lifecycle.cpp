@@ -160,7 +160,7 @@ void Lifecycle::refuse(std::string reason) {
 }
 
 void Lifecycle::close(uint16_t code, const std::string& text, uint32_t method) {
-  if (is_ending()) return;
+  if (is_ending()) return set_takes_late_frames(false);  // one of them has broken the protocol
   move_to(is_client_open() ? State::close_pending : State::half_closed);
   set_end(code == reply::connection_forced ? SessionEnd::drained
           : code == reply::internal_error  ? SessionEnd::internal

@@ -90,6 +90,9 @@ class Lifecycle {
   bool discards_input() const {
     return (state_ >= State::client_closing && is_open()) || state_ == State::half_closed;
   }
+  // The broker is lost and the close still waits, so the client's frames may become late publishes.
+  bool takes_late_frames() const { return takes_late_frames_ && state_ == State::close_pending; }
+  void set_takes_late_frames(bool takes) { takes_late_frames_ = takes; }
   bool has_input_ended() const { return input_ended_; }
   // The client is gone or has sent its close, and publishes that it wrote may still be in bellhop.
   bool outlives_client() const;
@@ -192,7 +195,7 @@ class Lifecycle {
   uint64_t stop_within_ms_ = 0;  // what is left of the time that stop() gave
   std::string stop_reason_;
   uint64_t publishes_until_close_ = 0;  // 0: they are not counted
-  bool input_ended_ = false, channels_dropped_ = false;
+  bool input_ended_ = false, channels_dropped_ = false, takes_late_frames_ = false;
   // As of the client's end, or the close at the broker.
   bool had_unproven_publishes_ = false, had_deliveries_ = false;
   Buffer pending_close_;  // of State::close_pending

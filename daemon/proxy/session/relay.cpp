@@ -299,14 +299,14 @@ void Relay::report_unsent(const std::vector<Buffer>& starts, bool has_input_ende
   unsent_.report(state_, starts, has_input_ended);
 }
 
-void Relay::begin_late() {
+void Relay::begin_late(LateSenders::Target target) {
   note_incomplete_publishes();
   for (const auto& channel : channels_.all()) {
     if (channel == nullptr || !channel->end.is_open()) continue;
     channel->unread.for_each_number(
         [&](uint64_t number) { unsent_.note_copy(channel->id, channel->published - number); });
   }
-  late_ = std::make_unique<LatePublishes>(session_, to_broker_, publish_writer_, jobs_, fallbacks_);
+  late_ = std::make_unique<LatePublishes>(session_, to_broker_, publish_writer_, jobs_, fallbacks_, target);
 }
 
 void Relay::end_late() {

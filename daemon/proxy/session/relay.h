@@ -147,7 +147,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   void abandon();
   // From the broker's loss until the last late publish is sent or dropped; null before and after.
   LatePublishes* late() const { return late_.get(); }
-  void begin_late();
+  void begin_late(LateSenders::Target target);
   void end_late();
   // As UnsentPublishes::report(), for a relay that writes to the broker's link itself.
   void report_unsent(const std::vector<Buffer>& starts, bool has_input_ended);

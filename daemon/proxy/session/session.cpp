@@ -226,8 +226,7 @@ bool Session::run_client() {
       lifecycle_.close(reply::command_invalid,
                        "COMMAND_INVALID - a channel's frame before connection.open-ok");
     } else if (!lifecycle_.is_open()) {
-      report_dropped_frame(state_, split.frame);
-      if (method_of(split.frame) == method::basic_publish) lifecycle_.on_ignored_publish();
+      if (!take_late_frame(split.frame)) drop_client_frame(split.frame);
     } else if (const WaitReason wait = relay()->on_client_frame(split.frame); wait != WaitReason::none) {
       stall_ = wait;
       break;
@@ -237,6 +236,11 @@ bool Session::run_client() {
     progress = true;
   }
   return progress;
+}
+
+void Session::drop_client_frame(const Frame& frame) {
+  report_dropped_frame(state_, frame);
+  if (method_of(frame) == method::basic_publish) lifecycle_.on_ignored_publish();
 }
 
 void Session::on_client_connection_frame(const Frame& frame) {
@@ -336,9 +340,12 @@ void Session::keep_unsent_publishes(bool has_answered) {
     return LatePublishes::serves(each) && (stall_ != WaitReason::none || memory_.over_budget() ||
                                            each.publishes.has_publishes() || !each.unread.empty());
   };
-  if (!relay()->channels().any(has_waiting)) return;
+  const bool expects_more = relay()->has_no_ack_to_hand_over() && relay()->unacknowledged() == 0 &&
+                            relay()->channels().any(LatePublishes::serves);
+  const bool has_any = relay()->channels().any(has_waiting);
+  if (!expects_more && !has_any) return;
   late_leg_ = make_leg(nullptr);
-  relay()->begin_late();
+  relay()->begin_late(has_any ? LateSenders::Target::spool : LateSenders::Target::broker);
   if (lifecycle_.has_input_ended() || lifecycle_.discards_input()) return;
   for (const uint64_t end = client_write_position(); lifecycle_.is_open();) {
     const SplitResult split = split_frame(client_->unread(), state_.frame_bytes_max);
@@ -356,6 +363,19 @@ void Session::keep_unsent_publishes(bool has_answered) {
       break;
     client_->consume(frame.raw.size());
   }
+  lifecycle_.set_takes_late_frames(expects_more && lifecycle_.is_open());
+}
+
+// Nothing leaves the queues before the close, so back-pressure would not end. And behind a dropped frame, no
+// other of its channel can be understood.
+bool Session::take_late_frame(const Frame& frame) {
+  if (!lifecycle_.takes_late_frames()) return false;
+  const Channel* const channel = relay()->channels().find(frame.channel);
+  // A channel that was opened after the loss has no queue to keep its publishes.
+  if (channel == nullptr || !LatePublishes::serves(*channel) || channel->publishes.empty()) return false;
+  if (!memory_.over_budget() && relay()->on_client_frame(frame) == WaitReason::none) return true;
+  lifecycle_.set_takes_late_frames(false);
+  return false;
 }
 
 void Session::send_late_publishes() {

@@ -57,12 +57,14 @@ class Session final : public SessionBase {
   bool run_round();
   bool run_client();
   void on_client_connection_frame(const proto::Frame& frame);
+  void drop_client_frame(const proto::Frame& frame);
   bool run_broker();
   bool may_pump() const;
   bool pump_relay();
   bool pump_spooling();
   void read_gone_client();
   std::unique_ptr<SecondLeg> make_leg(PrivateChannel* first);
+  bool take_late_frame(const proto::Frame& frame);
   void send_late_publishes();
 
   WaitReason client_wait() const;
