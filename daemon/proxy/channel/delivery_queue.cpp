@@ -2,10 +2,19 @@
 
 namespace bellhop {
 
+namespace {
+
+bool is_no_ack_delivery(const DeliveryQueue::Entry& entry) {
+  return entry->kind == DeliveryKind::deliver && entry->no_ack;
+}
+
+}  // namespace
+
 void DeliveryQueue::push(Entry delivery) {
   delivery->memory = MemoryLease(memory_, MemoryUse::delivery, delivery->held_bytes());
   if (delivery->kind == DeliveryKind::notice) notices_++;
   if (delivery->is_near_limit) near_limit_++;
+  if (is_no_ack_delivery(delivery)) may_have_no_ack_ = true;
   entries_.push_back(std::move(delivery));
 }
 
@@ -24,6 +33,15 @@ void DeliveryQueue::push_frames(uint16_t channel, uint64_t generation, DeliveryK
 void DeliveryQueue::pop_front() {
   uncount(*entries_.front());
   entries_.pop_front();
+}
+
+bool DeliveryQueue::move_no_ack_to_front() {
+  const auto found = may_have_no_ack_ ? std::find_if(begin(), end(), is_no_ack_delivery) : end();
+  may_have_no_ack_ = found != end();
+  // One that is held for its store would block the withheld delivery in turn.
+  if (found == end() || (*found)->open || (*found)->waits_for_store()) return false;
+  entries_.splice(begin(), entries_, found);
+  return true;
 }
 
 void DeliveryQueue::take_out(const Entry& delivery) {

@@ -47,6 +47,9 @@ class DeliveryQueue {
   void move_back_before(const Entry& delivery) {
     entries_.splice(std::find(begin(), end(), delivery), entries_, std::prev(end()));
   }
+  // Lets the first delivery of a no_ack consumer overtake all others. False: there is none, or it is not
+  // whole.
+  bool move_no_ack_to_front();
   // Nothing when it is not here.
   void take_out(const Entry& delivery);
   // Takes out all that `leaves` says, and returns them in their order.
@@ -68,6 +71,7 @@ class DeliveryQueue {
   SessionMemory& memory_;
   std::list<Entry> entries_;
   size_t notices_ = 0, near_limit_ = 0;
+  bool may_have_no_ack_ = false;  // spares a long queue the search
 };
 
 }  // namespace bellhop

@@ -1,7 +1,7 @@
 // OneAtATime: the deliveries of a channel that its worker gets alone, because one of them has ended a worker
 // before (settle/lost_workers.h), or has failed a whole batch. Later deliveries wait until such a one is
-// answered. A worker that is slow, or acknowledges in batches, is held up once and then gets everything. One
-// thread (the session's).
+// answered, except those of no_ack consumers. A worker that is slow, or acknowledges in batches, is held up
+// once and then gets everything. One thread (the session's).
 #pragma once
 
 #include <cstdint>

@@ -167,8 +167,11 @@ WaitReason DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
     }
     if (front->kind == DeliveryKind::deliver && !front->no_ack && !channel.one_at_a_time.empty() &&
         !has_awaited_notice(queue) &&
-        channel.one_at_a_time.holds_back(front->tag, channel.inputs, state_.meter.now_ms))
+        channel.one_at_a_time.holds_back(front->tag, channel.inputs, state_.meter.now_ms)) {
+      // The handler of the earlier delivery may await a reply on this channel.
+      if (channel.consumers.has_no_ack() && queue.move_no_ack_to_front()) continue;
       return WaitReason::one_at_a_time;
+    }
     if (front->tag > channel.last_tag_with_credit) return WaitReason::credit;
     switch (front->state()) {
       case DeliveryState::ended:
