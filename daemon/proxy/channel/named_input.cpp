@@ -170,14 +170,15 @@ std::unique_ptr<InputIndex::Hop> begin_running_hop(const SessionState& state, co
       return std::make_unique<InputIndex::Hop>(channels.find_input(*input).input->run->entry,
                                                HopRule::message_id);
   }
-  return std::make_unique<InputIndex::Hop>(state.shared.input_index, hop.place, hop.message_id);
+  return std::make_unique<InputIndex::Hop>(state.shared.input_index, hop.place, hop.message_id,
+                                           state.login_id);
 }
 
 void note_dropped_hop(const SessionState& state, Bytes header_payload) {
   const ParsedHeader header(header_payload);
   if (!header.has_route()) return;
   InputIndex::Hop hop(state.shared.input_index, {header.slip.run_id, header.slip.position},
-                      header.text(proto::message_id));
+                      header.text(proto::message_id), state.login_id);
   hop.set_body_unknown();
   hop.set(HopState::refused_for_now);
 }

@@ -48,7 +48,7 @@ RunInput::RunInput(const SessionState& state, const ParsedHeader& header, const 
       replays(header.replays),
       is_undoing(header.is_undoing),
       is_last(header.next_step.empty()),
-      entry(state.shared.input_index, {id, position}, message_id, state.inbox, input) {
+      entry(state.shared.input_index, {id, position}, message_id, state.inbox, input, state.login_id) {
   texts.reserve(id.size() + message_id.size() + plan_header.size());
   for (std::string_view* const text : {&id, &message_id, &plan_header})
     texts.append(std::exchange(*text, {texts.end(), text->size()}));

@@ -65,6 +65,7 @@ struct HopLog {
   uint64_t balanced_at BELLHOP_INDEX_GUARDED = 0;
   uint64_t forgotten_up_to BELLHOP_INDEX_GUARDED = 0;
   bool has_confirmed BELLHOP_INDEX_GUARDED = false;
+  bool has_native_hop BELLHOP_INDEX_GUARDED = false;  // one that is not foreign (input_index.h) has begun
   std::map<uint64_t, HopState> running BELLHOP_INDEX_GUARDED;
   std::map<uint64_t, Failed> failed BELLHOP_INDEX_GUARDED;
 };

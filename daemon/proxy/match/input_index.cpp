@@ -41,21 +41,23 @@ void InputIndex::wake(const HopLog* log, uint64_t number) const {
     each->second->post(InputNews::hop);
 }
 
-InputIndex::Hop::Hop(InputIndex& index, const RunPosition& place, std::string_view message_id)
+InputIndex::Hop::Hop(InputIndex& index, const RunPosition& place, std::string_view message_id,
+                     uint64_t login_id)
     : index_(index) {
-  begin_at(place.key(), message_id);
+  begin_at(place.key(), message_id, login_id);
 }
 
 InputIndex::Hop::Hop(Entry& input, HopRule rule) : index_(input.index_), rule_(rule) {
   begin_for(input);
 }
 
-void InputIndex::Hop::begin_at(uint64_t key, std::string_view message_id) {
+void InputIndex::Hop::begin_at(uint64_t key, std::string_view message_id, uint64_t login_id) {
   const IndexLock lock(index_.mutex_);
   auto [first, end] = index_.find(key, std::hash<std::string_view>{}(message_id));
   if (first == end || message_id.empty()) std::tie(first, end) = index_.find(key);
   if (first == end) return;
   rule_ = std::next(first) == end ? HopRule::only_delivery : HopRule::siblings;
+  is_foreign_ = rule_ == HopRule::only_delivery && first->second->login_id_ != login_id;
   begin(rule_ == HopRule::siblings ? nullptr : first->second, key);
 }
 
@@ -67,11 +69,18 @@ void InputIndex::Hop::begin_for(Entry& input) {
 void InputIndex::Hop::begin(Entry* input, uint64_t key) {
   if (input != nullptr) {
     if (input->own_hops_ == nullptr) input->own_hops_ = std::make_shared<HopLog>();
-    std::erase_if(input->own_hops_->failed, [](const auto& each) { return each.second.body_hash == 0; });
+    log_ = input->own_hops_;
+    if (!is_foreign_ && !std::exchange(log_->has_native_hop, true)) {
+      log_->failed.clear();
+      log_->forgotten_up_to = 0;
+    }
+    if (!is_ignored())
+      std::erase_if(log_->failed, [](const auto& each) { return each.second.body_hash == 0; });
     input->give_up_turn();
     if (input->is_settled_) input->post(InputNews::hop);
+  } else {
+    log_ = index_.make_shared_hops(key);
   }
-  log_ = input != nullptr ? input->own_hops_ : index_.make_shared_hops(key);
   number_ = ++log_->count;
   log_->running[number_] = HopState::arriving;
   log_->note_balance();
@@ -92,7 +101,7 @@ void InputIndex::Hop::set(HopState state) {
   if (is_running(state)) return;
   log_->running.erase(own);
   if (state == HopState::confirmed) log_->has_confirmed = true;
-  if (has_failed(state))
+  if (has_failed(state) && !is_ignored())
     log_->add_failure(number_, {state, state != HopState::refused_for_good ? body_hash_ : 0});
   index_.wake(log_.get(), number_);
   log_.reset();
@@ -102,6 +111,7 @@ void InputIndex::Hop::set_body_hash(uint64_t hash) {
   if (log_ == nullptr) return;
   body_hash_ = hash;
   const IndexLock lock(index_.mutex_);
+  if (is_ignored()) return;
   // A failure stays once a sibling's settlement may depend on it.
   const auto repeated = std::find_if(log_->failed.upper_bound(log_->settled_count), log_->failed.end(),
                                      [hash](const auto& each) { return each.second.body_hash == hash; });
@@ -111,10 +121,11 @@ void InputIndex::Hop::set_body_hash(uint64_t hash) {
 }
 
 InputIndex::Entry::Entry(InputIndex& index, const RunPosition& place, std::string_view message_id,
-                         std::shared_ptr<const InputInbox> inbox, const ChannelTag& input)
+                         std::shared_ptr<const InputInbox> inbox, const ChannelTag& input, uint64_t login_id)
     : index_(index),
       key_(place.key()),
       message_hash_(std::hash<std::string_view>{}(message_id)),
+      login_id_(login_id),
       inbox_(std::move(inbox)),
       input_(input) {
   enter();
@@ -300,7 +311,7 @@ std::unique_ptr<ArrivingResend> InputIndex::begin_resend(const Destination& to, 
       if (is_skipped || source.plan == nullptr || source.vhost_hash != vhost_hash) continue;
       const Entry::ResendWay way = entry.way_of(to, header, task_hash);
       if (way == Entry::ResendWay::none) continue;
-      const bool is_untested = sender.untested_login && *sender.untested_login != source.login_id;
+      const bool is_untested = sender.untested_login && *sender.untested_login != entry.login_id_;
       auto hold = is_untested ? entry.share_hold() : nullptr;
       if (is_untested ? hold == nullptr : !entry.take_for_resend()) continue;
       const bool is_delayed = way == Entry::ResendWay::delayed;

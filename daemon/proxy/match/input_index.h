@@ -4,6 +4,9 @@
 //
 // Rules 14 to 16 of hop_match.h say whose hop it is. One that fits several siblings enters a log that they
 // share, and an ack depends on all hops there that could be its own.
+//
+// A hop is *foreign* if it fits one delivery, and comes with another login. It may be that worker's, or come
+// from a login that may not write at all. So its failure counts only while the delivery has no other hop.
 #pragma once
 
 #include <atomic>
@@ -127,13 +130,12 @@ class InputIndex final : public HeldRuns {
     uint64_t task_hash = 0;     // CeleryTask::hash
     uint64_t vhost_hash = 0;
     uint64_t size_bytes = 0;  // of its payload
-    uint64_t login_id = 0;    // of its session
   };
 
   // A hop that has not taken its input by its tag, from its first frames on. The InputIndex outlives it.
   class Hop {
    public:
-    Hop(InputIndex& index, const RunPosition& place, std::string_view message_id);
+    Hop(InputIndex& index, const RunPosition& place, std::string_view message_id, uint64_t login_id = 0);
     Hop(Entry& input, HopRule rule);
     ~Hop();
     Hop(const Hop&) = delete;
@@ -150,21 +152,24 @@ class InputIndex final : public HeldRuns {
     void set_body_unknown() { body_hash_ = UINT64_MAX; }
 
    private:
-    void begin_at(uint64_t key, std::string_view message_id);
+    void begin_at(uint64_t key, std::string_view message_id, uint64_t login_id);
     void begin_for(Entry& input);
     void begin(Entry* input, uint64_t key) BELLHOP_INDEX_LOCKED;
+    // It neither adds a failure to its log, nor makes up for one.
+    bool is_ignored() const BELLHOP_INDEX_LOCKED { return is_foreign_ && log_->has_native_hop; }
 
     InputIndex& index_;
     std::shared_ptr<HopLog> log_;  // null: it has no input here, or has ended
     uint64_t number_ = 0, body_hash_ = 0;
     HopRule rule_ = HopRule::no_delivery;
+    bool is_foreign_ = false;
   };
 
   // One delivery is held while this lives. The InputIndex outlives it.
   class Entry {
    public:
     Entry(InputIndex& index, const RunPosition& place, std::string_view message_id,
-          std::shared_ptr<const InputInbox> inbox = {}, const ChannelTag& input = {});
+          std::shared_ptr<const InputInbox> inbox = {}, const ChannelTag& input = {}, uint64_t login_id = 0);
     ~Entry();
     Entry(const Entry&) = delete;
     Entry& operator=(const Entry&) = delete;
@@ -213,7 +218,7 @@ class InputIndex final : public HeldRuns {
     void await(const HopLog* log, uint64_t number) BELLHOP_INDEX_LOCKED;
 
     InputIndex& index_;
-    const uint64_t key_, message_hash_;
+    const uint64_t key_, message_hash_, login_id_;
     const std::shared_ptr<const InputInbox> inbox_;
     const ChannelTag input_;
     bool has_older_sibling_ = false;

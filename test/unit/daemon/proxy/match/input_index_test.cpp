@@ -16,8 +16,8 @@ struct Scene {
   InputIndex::Entry second{index, {"split"}, "b", inbox, {1, 1, 2}};
   InputIndex::Entry single{index, {"run"}, "c", inbox, {1, 1, 3}};
 
-  void hop(const char* run, uint64_t body_hash, HopState outcome) {
-    InputIndex::Hop sent(index, {run}, "");
+  void hop(const char* run, uint64_t body_hash, HopState outcome, uint64_t login_id = 0) {
+    InputIndex::Hop sent(index, {run}, "", login_id);
     sent.set_body_hash(body_hash);
     sent.set(outcome);
   }
@@ -63,6 +63,37 @@ TEST_CASE("only the same body makes up for a refused hop", "[match]") {
   scene.hop("run", 2, HopState::confirmed);
   CHECK(scene.single.hop_state() == HopState::refused_for_now);
   scene.hop("run", 1, HopState::confirmed);
+  CHECK(scene.single.hop_state() == HopState::confirmed);
+}
+
+TEST_CASE("another login's refused hop counts only if the worker has sent none", "[match]") {
+  using enum HopState;
+  struct Row {
+    std::string_view
+        hops;  // w and o are confirmed hops of the worker's login and another; W and O are refused
+    HopState state;
+  };
+  for (const HopState refusal : {refused_for_now, refused_for_good}) {
+    for (const Row& row :
+         {Row{"O", refusal}, Row{"Oo", confirmed}, Row{"Ow", confirmed}, Row{"wO", confirmed},
+          Row{"OW", refusal}, Row{"WO", refusal}, Row{"Wo", refusal}, Row{"WOw", confirmed}}) {
+      CAPTURE(row.hops, refusal);
+      Scene scene;
+      for (const char hop : row.hops)
+        scene.hop("run", 1, hop == 'W' || hop == 'O' ? refusal : confirmed, hop == 'o' || hop == 'O' ? 7 : 0);
+      CHECK(scene.single.hop_state() == row.state);
+    }
+  }
+}
+
+TEST_CASE("the worker's hop also overrules another login's that began earlier, or has another body",
+          "[match]") {
+  Scene scene;
+  scene.hop("run", 1, HopState::refused_for_now, 7);
+  {
+    const InputIndex::Hop cut_off(scene.index, {"run"}, "", 7);
+    scene.hop("run", 2, HopState::confirmed);
+  }
   CHECK(scene.single.hop_state() == HopState::confirmed);
 }
 
