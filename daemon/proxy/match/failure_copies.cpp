@@ -1,12 +1,14 @@
 #include "daemon/proxy/match/failure_copies.h"
 
 #include <algorithm>
+#include <array>
 #include <tuple>
 #include <utility>
 #include "config/fails_to.h"
 #include "daemon/log/assert.h"
 #include "daemon/pipeline/framework_errors.h"
 #include "proto/stack_trace.h"
+#include "proto/table.h"
 
 namespace bellhop {
 
@@ -20,6 +22,20 @@ std::string reason_of_copy(const proto::Publish& publish, const proto::ContentHe
                                              : "exchange '" + std::string(publish.exchange) + "'");
 }
 
+// In any order. It leaves out what the broker or bellhop writes anew for each delivery or hop.
+uint64_t application_headers_hash(const ParsedHeader& header) {
+  constexpr std::array prefixes{"x-delivery-count", "x-acquired-count", "x-death", "x-first-death-",
+                                "x-last-death-",    "x-acemq-",         "acemq-",  "x-bellhop-",
+                                "bellhop-",         "traceparent"};
+  uint64_t sum = 0;
+  proto::TableCursor cursor(header.table);
+  while (const auto field = cursor.next()) {
+    if (std::ranges::none_of(prefixes, [&field](const char* each) { return field->name.starts_with(each); }))
+      sum += std::hash<std::string_view>{}(as_text(field->raw));
+  }
+  return sum;
+}
+
 }  // namespace
 
 FailureWatch::FailureWatch(const BrokerAccount& account, const InputIndex::Entry& entry,
@@ -30,7 +46,8 @@ FailureWatch::FailureWatch(const BrokerAccount& account, const InputIndex::Entry
       vhost_(account.vhost),
       user_(account.user),
       message_id_(header.text(proto::message_id)),
-      run_(header.slip.run_id) {
+      run_(header.slip.run_id),
+      headers_hash_(application_headers_hash(header)) {
   begin_body();
 }
 
@@ -150,7 +167,30 @@ void FailureCopy::end() {
   }
 }
 
-// Rules 6 to 8.
+bool FailureCopy::may_take_blame(const Candidate& candidate) {
+  return candidate.fits && candidate.input->is_open_ && candidate.input->failure_.empty();
+}
+
+// Rule 9. Null: there is none.
+FailureWatch* FailureCopy::settled_twin_of(const std::vector<const Candidate*>& chosen) const {
+  FailureWatch* twin = nullptr;
+  for (const Candidate& each : candidates_) {
+    FailureWatch& settled = *each.input;
+    if (!may_take_blame(each) || each.is_on_channel ||
+        settled.settled_number_ <= (twin != nullptr ? twin->settled_number_ : 0))
+      continue;
+    const auto is_unsettled_twin = [&settled](const Candidate* other) BELLHOP_INDEX_LOCKED {
+      const FailureWatch& input = *other->input;
+      return input.settled_number_ == 0 && input.entry_.key_ == settled.entry_.key_ &&
+             input.message_id_ == settled.message_id_ && input.body_.xxh128 == settled.body_.xxh128 &&
+             input.headers_hash_ == settled.headers_hash_;
+    };
+    if (std::ranges::all_of(chosen, is_unsettled_twin)) twin = &settled;
+  }
+  return twin;
+}
+
+// Rules 6 to 9.
 void FailureCopy::blame() const {
   const auto rank = [this](const Candidate& each) BELLHOP_INDEX_LOCKED {
     const uint64_t number = each.input->settled_number_;
@@ -159,9 +199,13 @@ void FailureCopy::blame() const {
   };
   std::vector<const Candidate*> first;
   for (const Candidate& each : candidates_) {
-    if (!each.fits || !each.input->is_open_ || !each.input->failure_.empty()) continue;
+    if (!may_take_blame(each)) continue;
     if (!first.empty() && rank(each) < rank(*first.front())) first.clear();
     if (first.empty() || rank(each) == rank(*first.front())) first.push_back(&each);
+  }
+  if (FailureWatch* const twin = settled_twin_of(first)) {
+    twin->failure_ = reason_;
+    return;
   }
   if (first.size() == 1) {
     first.front()->input->failure_ = reason_;

@@ -19,6 +19,9 @@
 //    Nothing overtakes on the copy's own channel.
 // 7. Without one, it is the next input that the worker settles.
 // 8. If all were settled before the copy began, it is the last of them.
+// 9. An ack may also overtake the whole copy. So rule 7 gives way to the last settled *twin* of its inputs,
+//    which has their place, message id, body and application headers. Twins are interchangeable, but the
+//    pages of a split are not, and those may differ only in a header.
 #pragma once
 
 #include "daemon/pipeline/body_marks.h"
@@ -57,6 +60,7 @@ class FailureWatch : public std::enable_shared_from_this<FailureWatch> {
   const InputIndex::Entry& entry_;
   const std::shared_ptr<const config::QueuePlan> plan_;
   const std::string vhost_, user_, message_id_, run_;
+  const uint64_t headers_hash_;
   std::unique_ptr<BodyMarksReader> reader_;
   BodyMarks body_ BELLHOP_INDEX_GUARDED;
   bool is_open_ BELLHOP_INDEX_GUARDED = false;
@@ -100,6 +104,8 @@ class FailureCopy {
   };
   void end();
   void blame() const BELLHOP_INDEX_LOCKED;
+  static bool may_take_blame(const Candidate& candidate) BELLHOP_INDEX_LOCKED;
+  FailureWatch* settled_twin_of(const std::vector<const Candidate*>& chosen) const BELLHOP_INDEX_LOCKED;
 
   InputIndex& index_;
   std::vector<Candidate> candidates_;

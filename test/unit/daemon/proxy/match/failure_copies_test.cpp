@@ -9,23 +9,25 @@ namespace bellhop::test::copy_rules {
 struct Sample {
   std::string_view run = "run", id = "a", body = R"({"job": 1})", user = "worker", exchange = "errors";
   bool is_on_connection = false;
+  std::string_view extra_header = {};  // its name
 
   Buffer header() const {
     Buffer fields;
     if (!run.empty()) proto::put_field(fields, proto::slip_id_header, run);
+    if (!extra_header.empty()) proto::put_field(fields, extra_header, int64_t{1});
     return header_frame(1, body.size(), id, fields);
   }
 };
 
-// Inputs on channel 1 that are all the default Sample.
+// Inputs on channel 1 that are the default Sample, except the first.
 class Scene {
  public:
-  explicit Scene(size_t input_count) {
+  explicit Scene(size_t input_count, const Sample& first = {}) {
     const auto plan = std::make_shared<config::QueuePlan>();
     plan->habits.fails_to = {{"errors", {}, {}, ""}, {"jobs", {}, {}, "job"}};
-    const Sample input;
-    const Buffer header = input.header();
     for (uint64_t tag = 1; tag <= input_count; ++tag) {
+      const Sample input = tag == 1 ? first : Sample{};
+      const Buffer header = input.header();
       entries_.emplace_back(index_, RunPosition{input.run}, input.id, inbox_, ChannelTag{1, 1, tag});
       inputs.push_back(std::make_shared<FailureWatch>(BrokerAccount{"/", input.user}, entries_.back(), plan,
                                                       ParsedHeader(proto::whole_frame(header).payload)));
@@ -91,8 +93,9 @@ TEST_CASE("each rule says which of three equal inputs has failed", "[match]") {
     bool is_on_channel;
     const char* failed;
   };
-  for (const Row& row : {Row{6, "0[21]", false, "2"}, Row{6, "0[2]1", true, "1"}, Row{7, "0[]21", false, "2"},
-                         Row{8, "201[]", false, "1"}}) {
+  for (const Row& row : {Row{6, "0[21]", false, "2"}, Row{6, "0[2]1", true, "1"}, Row{7, "[]210", false, "2"},
+                         Row{7, "0[]21", true, "2"}, Row{8, "201[]", false, "1"}, Row{9, "0[]21", false, "0"},
+                         Row{9, "10[]2", false, "0"}}) {
     CAPTURE(row.number, row.order);
     Scene scene(3);
     std::unique_ptr<FailureCopy> copy;
@@ -108,6 +111,18 @@ TEST_CASE("each rule says which of three equal inputs has failed", "[match]") {
       }
     }
     CHECK(failed == row.failed);
+  }
+}
+
+TEST_CASE("a settled input with another body or application header is no twin", "[match]") {
+  for (const auto& [first, is_twin] :
+       {std::pair(Sample{.body = "another page"}, false), std::pair(Sample{.extra_header = "page"}, false),
+        std::pair(Sample{.extra_header = "x-delivery-count"}, true)}) {
+    Scene scene(2, first);
+    CHECK_FALSE(scene.fails_when_settled(0));
+    scene.begin({});
+    CHECK(scene.fails_when_settled(0) == is_twin);
+    CHECK(scene.fails_when_settled(1) == !is_twin);
   }
 }
 
