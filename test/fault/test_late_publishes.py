@@ -445,6 +445,22 @@ def test_bellhops_own_password_is_tried_again_after_a_reload(outage, rabbit, nam
     it.assert_arrived()
 
 
+def test_bellhops_own_login_is_tried_again_when_a_client_is_back(outage, rabbit, name):
+    """As when the broker's authentication backend has failed for a moment."""
+    user = name("writer")
+    rabbit.add_user(user, "new")
+    it = outage(broker={"username": user, "password": "new"}, long_wait=1, late_hold=60_000)
+    rabbit.set_permissions(user, vhost=it.site.vhost)
+    it.send(it.channel())
+    rabbit.eval(f'ok = rabbit_auth_backend_internal:clear_password(<<"{user}">>, <<"test">>).')
+    it.broker_leaves()
+    it.ends()
+    wait_until(lambda: "ACCESS_REFUSED" in str(it.admin.status()["long_waits"]), what="the refused login")
+    rotate_password(rabbit, user)
+    it.send(it.channel(), [b"newer"])
+    it.assert_arrived([*BODIES, b"newer"])
+
+
 def test_a_kind_that_was_refused_repeats_others_only_once(outage, rabbit, name):
     it, user = outage(), name("writer")
     rabbit.add_user(user, "secret", vhost=it.site.vhost)

@@ -12,7 +12,7 @@ from support.admin import Admin
 from support.bellhop import Bellhop, short_waits
 from support.rabbitmq import TIME_FACTOR, wait_until
 
-# After a refused login, late publishes wait for a new password until `broker_outage` is over.
+# After a refused login, late publishes wait for a new password or client until `broker_outage` is over.
 WAITS = short_waits(**WAITS_MS, store_outage=300, unclaimed=300, session_tick=200, housekeeping=200,
                     broker_outage=10_000, silent_store=600_000)
 # Each fault ends within a second, so only a slow machine would reach these timeouts, or `silent_store`.

@@ -13,6 +13,8 @@ from support.rabbitmq import TIME_FACTOR
 GAUGES = ("sessions", "inflight_bytes", "scratch_bytes", "held_deliveries", "http_leases", "spool_messages")
 LASTING_CONNECTIONS = ("bellhop http", "bellhop")  # the latter is the spool's; both stay open while they are idle
 GROWTH_KIB_MAX = 32 << 10
+# The first, and one every 100 ms during the 2 s for which new connections wait for late publishes.
+LATE_LOGINS_MAX = 21
 CONNECTED = "03"  # a state in /proc/net/unix
 
 
@@ -87,7 +89,8 @@ class FaultSteps:
     def supervise(self):
         """Starts the sidecar again after its exit."""
         logins = dict(self.arena.relay.refused_logins)  # by the session's number, which each process counts anew
-        require(max(logins.values(), default=0) <= len(self.arena.processes), "repeated a refused login", logins)
+        require(max(logins.values(), default=0) <= LATE_LOGINS_MAX * len(self.arena.processes),
+                "repeated a refused login", logins)
         require(not self.arena.relay.early_cancels, "cancelled before its consume-ok", self.arena.relay.early_cancels)
         if self.arena.has_exited():
             process = self.arena.process

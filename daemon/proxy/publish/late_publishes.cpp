@@ -237,7 +237,7 @@ void LatePublishes::connect(SecondConnection& connection) {
   const bool is_awaited = state_.shared.late_senders.is_awaited(state_.session_id, now_ms);
   if (now_ms < connected_at_ms_ + (is_awaited ? rule_of(WaitReason::late).poll_ms : pause_ms_)) return;
   std::string credentials = credentials_in(state_.shared.current.get()->config->broker);
-  if (connection.was_login_refused() && credentials == tried_credentials_) return;
+  if (connection.was_login_refused() && !is_awaited && credentials == tried_credentials_) return;
   tried_credentials_ = std::move(credentials);
   std::minstd_rand random(static_cast<unsigned>(now_ms + state_.session_id));
   connected_at_ms_ = now_ms;

@@ -17,8 +17,9 @@
 //    It always goes alone if it exceeds 64 KiB, asks for a direct reply, has an invalid expiration, was under
 //    way when a connection was lost, or is of a kind that the broker has refused before.
 // 5. It drops a publish that is refused, has expired, or was under way at three losses of that connection.
-// 6. It never repeats a refused login, because that may lock the account. If the login is the client's, it
-//    drops all publishes at once. If the login is bellhop's own, it waits for a reload to bring another.
+// 6. It does not repeat a refused login, because that may lock the account. If the login is the client's, it
+//    drops all publishes at once. If the login is bellhop's own, it waits for a reload to bring another, or
+//    for a new connection that waits for these publishes: that one has just logged in with the same password.
 // 7. It drops the rest after five minutes, or when the session has to stop.
 //
 // While it exists, SessionState::outlives_broker is set. One thread (the session's).
