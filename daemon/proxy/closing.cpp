@@ -142,7 +142,7 @@ bool Closing::on_client_frame(Channel& channel, const Frame& frame) {
       end.broker_owes_close_ok_ = true;
     } else if (number == method::channel_open && end.is_client_closing()) {
       // Before its close-ok: the broker's answer, which the client must not wait for in vain.
-      host_.close_connection(reply::channel_error, "CHANNEL_ERROR - second 'channel.open' seen", number);
+      host_.close_for_bad_frame(reply::channel_error, "CHANNEL_ERROR - second 'channel.open' seen", number);
     } else if (number == method::channel_close_ok && end.client_owes_close_ok_) {
       // RabbitMQ ends the channel at this answer, and may then drop its own to a close that crossed.
       end.owes_close_ok_ = end.broker_owes_close_ok_;

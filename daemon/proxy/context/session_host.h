@@ -40,6 +40,12 @@ class SessionHost {
   // client sent, 0 for none.
   virtual void close_connection(uint16_t code, const std::string& text, uint32_t method) = 0;
   void close_connection(uint16_t code, const std::string& text) { close_connection(code, text, 0); }
+  // The same for the frame that the client has just sent, which breaks the protocol. The whole publishes
+  // before it may still be forwarded (Lifecycle::close_for_bad_frame).
+  virtual void close_for_bad_frame(uint16_t code, const std::string& text, uint32_t method) {
+    close_connection(code, text, method);
+  }
+  void close_for_bad_frame(uint16_t code, const std::string& text) { close_for_bad_frame(code, text, 0); }
   // The client has half of a content that never will be whole, so no close can be sent: its socket ends.
   // What it has sent whole still goes up. `reason` is for the log.
   virtual void cut_client_off(const std::string& reason) = 0;

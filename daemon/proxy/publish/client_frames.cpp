@@ -16,20 +16,20 @@ WaitReason ClientFrames::on_frame(const Frame& frame) {
   uint32_t number = frame.type == frame_method ? method_number(frame.payload) : 0;
   if (number == method::channel_close_ok) return WaitReason::none;
   if (frame.type != frame_method) {
-    host_.close_connection(reply::unexpected_frame,
-                           "UNEXPECTED_FRAME - expected method frame, got non method frame instead");
+    host_.close_for_bad_frame(reply::unexpected_frame,
+                              "UNEXPECTED_FRAME - expected method frame, got non method frame instead");
     return WaitReason::none;
   }
   if (number != method::channel_open) {
-    host_.close_connection(reply::channel_error, "CHANNEL_ERROR - expected 'channel.open'", number);
+    host_.close_for_bad_frame(reply::channel_error, "CHANNEL_ERROR - expected 'channel.open'", number);
     return WaitReason::none;
   }
   if (frame.channel > state_.client_channel_max) {
-    host_.close_connection(reply::not_allowed,
-                           "NOT_ALLOWED - channel " + std::to_string(frame.channel) +
-                               " is above the negotiated channel_max (" +
-                               std::to_string(state_.client_channel_max) + ")",
-                           number);
+    host_.close_for_bad_frame(reply::not_allowed,
+                              "NOT_ALLOWED - channel " + std::to_string(frame.channel) +
+                                  " is above the negotiated channel_max (" +
+                                  std::to_string(state_.client_channel_max) + ")",
+                              number);
     return WaitReason::none;
   }
   channels_.open(frame.channel);
@@ -53,8 +53,8 @@ WaitReason ClientFrames::on_channel_frame(Channel& channel, const Frame& frame) 
   }
   if (frame.type == frame_header || frame.type == frame_body) return on_publish_frame(channel, frame);
   if (frame.type == frame_heartbeat) {
-    host_.close_connection(reply::unexpected_frame,
-                           "UNEXPECTED_FRAME - a heartbeat on channel " + std::to_string(channel.id));
+    host_.close_for_bad_frame(reply::unexpected_frame,
+                              "UNEXPECTED_FRAME - a heartbeat on channel " + std::to_string(channel.id));
     return WaitReason::none;
   }
   if (channel.in.stage != PublishAssembly::Stage::idle) {

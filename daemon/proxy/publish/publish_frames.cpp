@@ -53,19 +53,20 @@ void PublishFrames::on_publish(Channel& channel, const proto::Frame& frame) {
 void PublishFrames::out_of_place(const Channel& channel) {
   switch (channel.in.stage) {
     case PublishAssembly::Stage::idle:
-      host_.close_connection(proto::reply::unexpected_frame,
-                             "UNEXPECTED_FRAME - expected method frame, got non method frame instead");
+      host_.close_for_bad_frame(proto::reply::unexpected_frame,
+                                "UNEXPECTED_FRAME - expected method frame, got non method frame instead");
       break;
     case PublishAssembly::Stage::header:
-      host_.close_connection(proto::reply::unexpected_frame,
-                             "UNEXPECTED_FRAME - expected content header for class 60, got non content "
-                             "header frame instead",
-                             proto::method::basic_publish);
+      host_.close_for_bad_frame(proto::reply::unexpected_frame,
+                                "UNEXPECTED_FRAME - expected content header for class 60, got non content "
+                                "header frame instead",
+                                proto::method::basic_publish);
       break;
     default:
-      host_.close_connection(proto::reply::unexpected_frame,
-                             "UNEXPECTED_FRAME - expected content body, got non content body frame instead",
-                             proto::method::basic_publish);
+      host_.close_for_bad_frame(
+          proto::reply::unexpected_frame,
+          "UNEXPECTED_FRAME - expected content body, got non content body frame instead",
+          proto::method::basic_publish);
   }
 }
 
@@ -77,25 +78,25 @@ WaitReason PublishFrames::on_header(Channel& channel, const proto::Frame& frame)
     return WaitReason::none;
   }
   if (frame.payload.size() < 14) {
-    host_.close_connection(proto::reply::frame_error, "FRAME_ERROR - content header of " +
-                                                          std::to_string(frame.payload.size()) + " bytes");
+    host_.close_for_bad_frame(proto::reply::frame_error, "FRAME_ERROR - content header of " +
+                                                             std::to_string(frame.payload.size()) + " bytes");
     return WaitReason::none;
   }
   if (load_u16(frame.payload.data()) != proto::class_basic) {
-    host_.close_connection(proto::reply::unexpected_frame,
-                           "UNEXPECTED_FRAME - expected content header for class 60, got one for class " +
-                               std::to_string(load_u16(frame.payload.data())) + " instead",
-                           basic_publish);
+    host_.close_for_bad_frame(proto::reply::unexpected_frame,
+                              "UNEXPECTED_FRAME - expected content header for class 60, got one for class " +
+                                  std::to_string(load_u16(frame.payload.data())) + " instead",
+                              basic_publish);
     return WaitReason::none;
   }
   auto publish = proto::decode_publish(in.method.payload());
   auto header = proto::decode_content_header(frame.payload);
   if (!publish) {
-    host_.close_connection(proto::reply::frame_error, "FRAME_ERROR - " + publish.error(), basic_publish);
+    host_.close_for_bad_frame(proto::reply::frame_error, "FRAME_ERROR - " + publish.error(), basic_publish);
     return WaitReason::none;
   }
   if (!header) {
-    host_.close_connection(proto::reply::syntax_error, "SYNTAX_ERROR - " + header.error(), basic_publish);
+    host_.close_for_bad_frame(proto::reply::syntax_error, "SYNTAX_ERROR - " + header.error(), basic_publish);
     return WaitReason::none;
   }
   in.header.borrow(frame.raw);
@@ -155,7 +156,7 @@ WaitReason PublishFrames::on_body(Channel& channel, const proto::Frame& frame) {
     return WaitReason::none;
   }
   if (frame.payload.size() > in.body_bytes - in.received_bytes) {
-    host_.close_connection(
+    host_.close_for_bad_frame(
         proto::reply::frame_error,
         "FRAME_ERROR - a body of " + std::to_string(in.body_bytes) + " bytes was announced, and more came",
         proto::method::basic_publish);

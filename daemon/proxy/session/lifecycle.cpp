@@ -22,6 +22,13 @@ constexpr uint64_t peer_end_wait_ms = 2000;   // for the end of a socket whose w
 const uint64_t close_wait_ms = fixed_wait_ms("close", 5000);  // for a close-ok
 const uint64_t linger_ms = fixed_wait_ms("linger", 5000);     // for copies and parks
 
+Buffer close_frame(uint16_t code, const std::string& text, uint32_t method) {
+  Buffer frame;
+  put_close(frame, method::connection_close, 0,
+            {code, text, static_cast<uint16_t>(method >> 16), static_cast<uint16_t>(method)});
+  return frame;
+}
+
 }  // namespace
 
 bool Lifecycle::allows(State from, State to) {
@@ -36,7 +43,7 @@ bool Lifecycle::allows(State from, State to) {
   if (to == close_relayed) return is_from(client_closing);
   if (to == close_answered) return is_from(close_relayed);
   if (to == close_pending) return from >= handshake && from <= close_relayed;
-  if (to == close_sent) return is_from(close_pending);
+  if (to == close_sent) return is_from(close_pending, lingering);
   if (to == half_closed) return is_from(greeting, handshake, close_answered, close_sent);
   if (to == client_closed) return from < client_closed;
   return to == finished && (from < running || from == client_closed);
@@ -77,6 +84,11 @@ void Lifecycle::open(std::unique_ptr<Relay> relay) {
 // --- the client ends the session ---
 
 void Lifecycle::on_client_close() {
+  if (is_dismissed_) {  // the two closes cross
+    Buffer answer;
+    put_empty_method(answer, method::connection_close_ok, 0);
+    return tell_dismissed(answer);
+  }
   if (is_ending()) {  // the two closes cross
     Buffer& out = state_ == State::close_pending ? pending_close_ : io_.outbox(Side::client).tail();
     return put_empty_method(out, method::connection_close_ok, 0);
@@ -88,11 +100,12 @@ void Lifecycle::on_client_close() {
 }
 
 void Lifecycle::on_client_close_ok() {
-  if (state_ == State::close_sent) close_client();
+  if (state_ == State::close_sent || awaits_dismissed()) end_wait_for_client();
 }
 
 void Lifecycle::on_client_socket_end(const std::string& reason) {
   if (end_reason_.empty()) set_end(SessionEnd::client_lost, "client: " + reason);
+  if (awaits_dismissed()) return end_wait_for_client();
   is_client_open() && !is_opening() ? lose_client() : close_client();
 }
 
@@ -130,9 +143,10 @@ void Lifecycle::advance_gone_client() {
   if (step == OrphanStep::stay) {
     orphaned_.store(true, std::memory_order_relaxed);
     deadlines_.set(Deadline::linger, linger_ms);
-    if (input_ended_) io_.close_socket(Side::client);  // one that was only silent must not write on
+    // One that was only silent must not write on.
+    if (input_ended_ && !awaits_dismissed()) io_.close_socket(Side::client);
   } else if (step == OrphanStep::close) {
-    close_client();
+    awaits_dismissed() ? move_to(State::close_sent) : close_client();
   }
 }
 
@@ -142,6 +156,7 @@ void Lifecycle::on_broker_close(Bytes frame, std::string reason) {
   set_end(SessionEnd::broker_closed, std::move(reason));
   log_end("session closed", "session closed by the broker");
   if (!is_client_open()) return;
+  if (is_dismissed_) return close_client();
   if (!is_ending()) move_to(State::close_pending);
   queue_close(Buffer(frame.begin(), frame.end()));
 }
@@ -162,27 +177,68 @@ void Lifecycle::refuse(std::string reason) {
 void Lifecycle::close(uint16_t code, const std::string& text, uint32_t method) {
   if (is_ending()) return set_takes_late_frames(false);  // one of them has broken the protocol
   move_to(is_client_open() ? State::close_pending : State::half_closed);
-  set_end(code == reply::connection_forced ? SessionEnd::drained
-          : code == reply::internal_error  ? SessionEnd::internal
-                                           : SessionEnd::protocol,
-          text);
+  note_close(code, text);
   if (broker_.is_open()) {
     // Deliveries that no_ack consumers did not get are parked before the broker's leg closes.
     if (relay_ != nullptr) relay_->park_all_unhanded();
     deadlines_.set(Deadline::linger, is_stopping() ? wait_ms(linger_ms) : linger_ms);
   }
+  if (session_.client_gone) return close_client();
+  if (state_ == State::close_pending) queue_close(close_frame(code, text, method));
+}
+
+void Lifecycle::note_close(uint16_t code, const std::string& text) {
+  set_end(code == reply::connection_forced ? SessionEnd::drained
+          : code == reply::internal_error  ? SessionEnd::internal
+                                           : SessionEnd::protocol,
+          text);
   const LogFields fields = about({{"code", code}, {"reason", text}});
   if (session_.is_draining() && code == reply::connection_forced) {
     log_info("session closed by bellhop", fields);
   } else {
     tell_trouble("session closed", subject_of_reason(text), "session closed by bellhop", fields);
   }
-  if (session_.client_gone) return close_client();
-  if (state_ != State::close_pending) return;
-  Buffer frame;
-  put_close(frame, method::connection_close, 0,
-            {code, text, static_cast<uint16_t>(method >> 16), static_cast<uint16_t>(method)});
-  queue_close(std::move(frame));
+}
+
+void Lifecycle::close_for_bad_frame(uint16_t code, const std::string& text, uint32_t method) {
+  if (is_dismissed_) return;
+  if (!may_dismiss()) return close(code, text, method);
+  is_dismissed_ = true;
+  note_close(code, text);
+  if (!session_.client_gone) {
+    deadlines_.set(Deadline::client, wait_ms(close_wait_ms));
+    tell_dismissed(close_frame(code, text, method));
+  }
+  lose_client();
+  reach(EndPhase::leaving);
+  io_.wake_within(0);  // the tick cancels its consumers
+}
+
+// Deliveries that the client holds come back, so their results would come twice. So would publishes with
+// confirms, which their client repeats.
+bool Lifecycle::may_dismiss() {
+  const auto would_lose = [this](const Channel& each) {
+    return LatePublishes::serves(each) && (each.publishes.has_publishes() || !broker_.is_settled());
+  };
+  if (!is_relaying() || session_.client.gets_every_outcome || broker_.is_over() || session_.outlives_broker ||
+      relay_->unacknowledged() != 0 || !relay_->channels().any(would_lose))
+    return false;
+  // No cancel can follow half a publish, so that consumer's queue would be discarded during the upload.
+  if (relay_->channels().any(
+          [](const Channel& each) { return each.is_half_sent() && each.consumers.has_no_ack(); }))
+    return false;
+  if (session_.client_gone) return true;
+  if (delays_close() || is_half_out()) return false;
+  io_.flush(Side::client);
+  return io_.outbox(Side::client).empty();
+}
+
+// Each turn discards what the relay writes for a client that is gone.
+void Lifecycle::tell_dismissed(Bytes frame) {
+  if (!deadlines_.is_set(Deadline::client)) return;
+  io_.outbox(Side::client).clear();
+  io_.outbox(Side::client).append(frame);
+  io_.flush(Side::client);
 }
 
 void Lifecycle::cut_client_off(const std::string& reason) {
@@ -305,12 +361,24 @@ void Lifecycle::send_close_ok() {
 }
 
 void Lifecycle::half_close() {
+  if (is_dismissed_ && is_open()) {
+    deadlines_.shorten(Deadline::client, wait_ms(peer_end_wait_ms));
+    io_.outbox(Side::client).clear();
+    return io_.shut_down_client();
+  }
   if (state_ == State::close_pending) send_close();
   if (state_ == State::client_closed) return;
   move_to(state_ == State::close_relayed ? State::close_answered : State::half_closed);
   leaving_.store(true, std::memory_order_relaxed);  // before the client can read it
   io_.shut_down_client();
   deadlines_.set(Deadline::client, wait_ms(peer_end_wait_ms));
+}
+
+// The client has answered a close, or its time is up.
+void Lifecycle::end_wait_for_client() {
+  if (!awaits_dismissed()) return close_client();
+  deadlines_.clear(Deadline::client);
+  io_.close_socket(Side::client);
 }
 
 void Lifecycle::close_client() {
@@ -373,7 +441,7 @@ void Lifecycle::advance() {
       set_end(SessionEnd::refused, "the handshake took longer than limits.handshake_timeout");
       log_end();
     }
-    close_client();
+    end_wait_for_client();
   }
   const bool is_broker_late = deadlines_.is_due(Deadline::broker_close);
   if (is_broker_late && may_await_broker()) {

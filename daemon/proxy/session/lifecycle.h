@@ -4,6 +4,7 @@
 //   opening   greeting ─► connecting ─► handshake
 //   open      running ◄─► resting
 //                ├─ the client's socket ends ─► lingering
+//                ├─ a bad frame behind uploads ► lingering (dismissed) ─► close_sent
 //                └─ the client's close ───────► client_closing ─► close_relayed ─► close_answered
 //   ending    close_pending ─► close_sent ─► half_closed ─► client_closed ─► finished
 //
@@ -81,7 +82,12 @@ class Lifecycle {
   bool is_open() const { return !is_opening() && !is_ending(); }
   bool is_ending() const { return state_ >= State::close_pending; }
   // The client's frames for channels go to the relay.
-  bool is_relaying() const { return state_ == State::running || state_ == State::lingering; }
+  bool is_relaying() const {
+    return state_ == State::running || (state_ == State::lingering && !is_dismissed_);
+  }
+  // The client has broken the protocol and was told so. It counts as gone, and its further frames are
+  // dropped.
+  bool is_dismissed() const { return is_dismissed_; }
   // The client may still be sent frames.
   bool is_client_open() const { return state_ <= State::close_relayed || state_ == State::close_pending; }
   // The client has been sent connection.close, or is closed: no frame goes to it any more.
@@ -131,6 +137,9 @@ class Lifecycle {
   void refuse(std::string reason);
   // As SessionHost's close_connection() and cut_client_off().
   void close(uint16_t code, const std::string& text, uint32_t method = 0);
+  // The client gets that close at once. If whole publishes still wait, the session then lingers for them,
+  // unless the client holds deliveries or has yet to read some. Only for AMQP 0-9-1.
+  void close_for_bad_frame(uint16_t code, const std::string& text, uint32_t method = 0);
   void cut_client_off(const std::string& reason);
   // Sends FIN and waits for the client's, without waiting for a close-ok.
   void half_close();
@@ -168,6 +177,12 @@ class Lifecycle {
   bool is_forwarding() const {
     return relay_->channels().has_queued_publishes() || broker_.has_unsent_publishes();
   }
+  void note_close(uint16_t code, const std::string& text);
+  bool may_dismiss();
+  // The dismissed client's socket stays open for its close-ok.
+  bool awaits_dismissed() const { return is_dismissed_ && is_open() && deadlines_.is_set(Deadline::client); }
+  void tell_dismissed(Bytes frame);
+  void end_wait_for_client();
   void lose_client();
   void close_broker();
   bool prolongs_alarm() const;
@@ -195,7 +210,7 @@ class Lifecycle {
   uint64_t stop_within_ms_ = 0;  // what is left of the time that stop() gave
   std::string stop_reason_;
   uint64_t publishes_until_close_ = 0;  // 0: they are not counted
-  bool input_ended_ = false, channels_dropped_ = false, takes_late_frames_ = false;
+  bool input_ended_ = false, channels_dropped_ = false, takes_late_frames_ = false, is_dismissed_ = false;
   // As of the client's end, or the close at the broker.
   bool had_unproven_publishes_ = false, had_deliveries_ = false;
   Buffer pending_close_;  // of State::close_pending

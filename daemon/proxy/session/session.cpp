@@ -61,7 +61,8 @@ void Session::close_socket(Side side) {
   if (Link* const other = link_of(side == Side::client ? Side::broker : Side::client)) other->outbox().own();
   if (relay() != nullptr)
     side == Side::client ? relay()->detach_client_frames() : relay()->detach_broker_frames();
-  if (side == Side::client && relay() != nullptr && !lifecycle_.has_input_ended())
+  if (side == Side::client && relay() != nullptr &&
+      (!lifecycle_.has_input_ended() || lifecycle_.is_dismissed()))
     report_dropped_frames(state_, client_->peek_rest());
   if (side == Side::client) flush_no_ack();
   link_of(side)->close();
@@ -213,7 +214,7 @@ bool Session::run_client() {
       break;
     }
     if (split.status == Split::error) {
-      lifecycle_.close(reply::frame_error, std::string("FRAME_ERROR - ") + split.problem);
+      lifecycle_.close_for_bad_frame(reply::frame_error, std::string("FRAME_ERROR - ") + split.problem);
       // No frame can be told from the next any more. What still comes is read and dropped, so that the client
       // can finish its write and read why it was closed; a close-ok cannot be awaited.
       lifecycle_.half_close();
@@ -225,7 +226,7 @@ bool Session::run_client() {
     } else if (lifecycle_.is_opening()) {
       lifecycle_.close(reply::command_invalid,
                        "COMMAND_INVALID - a channel's frame before connection.open-ok");
-    } else if (!lifecycle_.is_open()) {
+    } else if (!lifecycle_.is_open() || lifecycle_.is_dismissed()) {
       if (!take_late_frame(split.frame)) drop_client_frame(split.frame);
     } else if (const WaitReason wait = relay()->on_client_frame(split.frame); wait != WaitReason::none) {
       stall_ = wait;
@@ -247,17 +248,18 @@ void Session::on_client_connection_frame(const Frame& frame) {
   const uint32_t number = method_of(frame);
   if (number == method::connection_close_ok) return lifecycle_.on_client_close_ok();
   if (number == method::connection_close) return lifecycle_.on_client_close();
-  if (frame.type == frame_heartbeat || lifecycle_.is_ending()) return;
+  if (frame.type == frame_heartbeat || lifecycle_.is_ending() || lifecycle_.is_dismissed()) return;
   if (frame.type != frame_method) {
-    lifecycle_.close(reply::unexpected_frame, "UNEXPECTED_FRAME - a content frame on channel 0");
+    lifecycle_.close_for_bad_frame(reply::unexpected_frame,
+                                   "UNEXPECTED_FRAME - a content frame on channel 0");
   } else if (frame.payload.size() < 4) {
-    lifecycle_.close(reply::frame_error, "FRAME_ERROR - a method frame without a method");
+    lifecycle_.close_for_bad_frame(reply::frame_error, "FRAME_ERROR - a method frame without a method");
   } else if (lifecycle_.is_opening()) {
     upstream_->handshake().on_client(frame);
   } else if (number != method::connection_update_secret) {
     // RabbitMQ's own answer to what does not belong on channel 0 once the connection is open.
-    lifecycle_.close(reply::channel_error, "CHANNEL_ERROR - unexpected method in connection state running",
-                     number);
+    lifecycle_.close_for_bad_frame(reply::channel_error,
+                                   "CHANNEL_ERROR - unexpected method in connection state running", number);
   } else if (upstream_->handshake().passed_login_on()) {
     upstream_->pass_secret_on(frame);
   } else {  // the client's secret is not what bellhop logged in with
@@ -318,7 +320,7 @@ bool Session::pump_spooling() {
 
 // The kernel may hold more of a client that is gone. This reads, so it follows the turn's flush.
 void Session::read_gone_client() {
-  if (lifecycle_.has_input_ended()) return lifecycle_.on_input_end();
+  if (lifecycle_.has_input_ended() || lifecycle_.is_dismissed()) return lifecycle_.on_input_end();
   if (!client_may_advance()) return;
   if (split_frame(client_->unread(), state_.frame_bytes_max).status != Split::need_more) {
     post_turn();
@@ -346,7 +348,7 @@ void Session::keep_unsent_publishes(bool has_answered) {
   if (!expects_more && !has_any) return;
   late_leg_ = make_leg(nullptr);
   relay()->begin_late(has_any ? LateSenders::Target::spool : LateSenders::Target::broker);
-  if (lifecycle_.has_input_ended() || lifecycle_.discards_input()) return;
+  if (lifecycle_.has_input_ended() || lifecycle_.discards_input() || lifecycle_.is_dismissed()) return;
   for (const uint64_t end = client_write_position(); lifecycle_.is_open();) {
     const SplitResult split = split_frame(client_->unread(), state_.frame_bytes_max);
     if (split.status == Split::need_more) {
@@ -412,6 +414,7 @@ bool Session::client_may_advance() const {
   if (lifecycle_.is_relaying()) return client_wait() == WaitReason::none;
   // A client may send its whole handshake at once: later parts wait for their turn.
   if (state == State::handshake) return upstream_->handshake().awaits_client();
+  if (state == State::lingering) return !client_->is_closed();  // it is dismissed, and may answer the close
   return state == State::close_pending || state == State::close_sent;
 }
 

@@ -43,6 +43,9 @@ class Session final : public SessionBase {
   void reset_client_at_close() override;
   void shut_down_client() override { client_->shut_down_writes(); }
   void on_connected(Result<Connected> result) override { upstream_->on_connected(std::move(result)); }
+  void close_for_bad_frame(uint16_t code, const std::string& text, uint32_t method) override {
+    lifecycle_.close_for_bad_frame(code, text, method);
+  }
   void on_new_secret(std::string_view password) override;
   void keep_unsent_publishes(bool has_answered) override;
   void release() override;
