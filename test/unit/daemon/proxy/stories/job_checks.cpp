@@ -53,7 +53,7 @@ void JobChecks::note_put_back() {
 void JobChecks::on_delivery_over(Job& job, const Message& message, const Broker::Peer& peer) {
   constexpr int64_t deliveries_of_lost_worker = 7;
   job.unsettled_ms_max = std::max(job.unsettled_ms_max, clock_.now_ms - message.delivered_ms);
-  job.had_two_deliveries |= message.delivered_ms < std::exchange(job.delivery_over_ms, clock_.now_ms);
+  job.delivery_over_ms = clock_.now_ms;
   Trace& trace = traces_[&job];
   trace.peers.insert(&peer);
   trace.was_on_closing_connection |= work_.closed_ms.contains(peer.name);
@@ -81,7 +81,6 @@ void JobChecks::on_taken_back(const Message& message, const Broker::Peer& peer, 
   on_delivery_over(*job, message, peer);
   note_put_back();
   if (!is_forced) job->left_unsettled++;
-  job->was_taken_back_after_resend |= job->resends_with_another_login != 0;
   const std::string_view entry = reason_to_take_back(peer, is_forced);
   const bool is_fresh = message.acquisitions == 0 && message.exchange == "p" && !has(disagrees);
   // A worker that has not heard of the end yet may still act on the delivery, so judge() decides.
@@ -91,7 +90,6 @@ void JobChecks::on_taken_back(const Message& message, const Broker::Peer& peer, 
       has(by_hop) && work_.recovering.contains(peer.name) && deed != nullptr &&
       deed->habit.effect == Habit::succeeds)
     return job->spare_copies.add(known::recover_beside_hop);
-  if (job->had_two_deliveries && job->had_offset_hop) return job->spare_copies.add(known::offset_hop);
   on_given_back(*job, peer);
 }
 
@@ -189,10 +187,7 @@ bool JobChecks::has_met_bad_store(const std::string& name) const {
 
 bool JobChecks::may_be_dead(const Job& job) {
   const int64_t attempts = 1 + std::ssize(delays_s_of(setting_.file.retry));
-  return job.is_given_up || job.spare_failures.covers(clock_, attempts - job.failures) ||
-         clock_.excuses(setting_.has_alarm && job.resends_with_another_login != 0,
-                        known::blocked_write_test) ||
-         clock_.excuses(job.untested_resends != 0, known::untested_resend);
+  return job.is_given_up || job.spare_failures.covers(clock_, attempts - job.failures);
 }
 
 bool JobChecks::may_be_parked(const std::string& name, const Job& job) {
@@ -224,14 +219,6 @@ bool JobChecks::may_be_lost(const Job& job) {
          excuses_loss(clock_, job.has_lost_its_copy && job.was_hop_refused, manual::early_ack);
 }
 
-bool JobChecks::lacks_withheld_payload(const Message& message) {
-  const Job* const job = job_of(std::string(message.properties().text(proto::correlation_id)));
-  if (!has(withheld) || !message.body.empty() || job == nullptr) return false;
-  return clock_.excuses(
-      job->untested_resends != 0 || (setting_.has_alarm && job->was_taken_back_after_resend),
-      known::untested_resend);
-}
-
 // --- the checks of a job ---
 
 // Returns the number of its messages.
@@ -241,20 +228,13 @@ int64_t JobChecks::judge_places(const std::string& name, const Job& job) {
   int64_t copies = 0;
   for (const auto& [queue, message] : broker_.kept) {
     if (message.job() != name) continue;
-    // Such a resend keeps its old ticket, so the answer to it reaches no queue.
-    if (clock_.excuses(queue.starts_with("bellhop.reply.") && job.untested_resends != 0,
-                       known::untested_resend))
-      continue;
     copies++;
     const std::string is_there = name + " is in " + queue;
     const bool is_next = queue == (file.after.empty() ? "caller" : "p.two") ||
                          (queue == "caller.parked" && traces_[&job].was_result_refused);
     if (is_next) {
-      clock_.expect(
-          job.successes != 0 || (has(disagrees) && job.is_ended) ||
-              clock_.excuses(job.had_two_deliveries && job.had_overtaken_copy, known::blamed_twin) ||
-              clock_.excuses(job.had_resend_beside_close, known::stale_input),
-          is_there + ", but no worker did it");
+      clock_.expect(job.successes != 0 || (has(disagrees) && job.is_ended),
+                    is_there + ", but no worker did it");
     } else if (queue == work_.queue + ".parked") {
       clock_.expect(may_be_parked(name, job), is_there + " without a reason");
     } else {
@@ -331,9 +311,6 @@ void JobChecks::judge(const std::string& name, Job& job) {
         (!each.is_fresh || deed_of(job, each.connection, each.tag, each.delivered_ms) != nullptr))
       job.spare_copies.add(each.entry);
   }
-  if (setting_.has_alarm) job.spare_copies.add(known::blocked_write_test, job.resends_with_another_login);
-  job.spare_copies.add(known::untested_resend, job.untested_resends);
-  if (job.had_foreign_hop) job.spare_copies.add(known::foreign_hop, job.successes - 1);
   const int64_t copies = judge_places(name, job);
   // Any page may be repeated for another with its message id.
   const auto is_for_twin = [&] {
@@ -356,13 +333,10 @@ void JobChecks::judge(const std::string& name, Job& job) {
 }
 
 void JobChecks::judge() {
-  if (work_.withheld_answers != 0)
-    std::erase_if(broker_.kept, [](const auto& each) { return each.second.body == "answer"; });
   // A caller is told of a failure by an empty message.
   std::erase_if(broker_.kept,
                 [](const auto& each) { return each.first == "caller" && each.second.body.empty(); });
   for (auto& [queue, message] : broker_.kept) {
-    if (lacks_withheld_payload(message)) message.body = message.properties().text(proto::correlation_id);
     clock_.expect(work_.jobs.contains(message.job()) &&
                       message.job().starts_with(message.properties().text(proto::correlation_id)),
                   queue + " has '" + message.body + "' with the properties of another run");

@@ -57,7 +57,6 @@ class JobChecks {
   bool may_be_dead(const Job& job);
   bool may_be_parked(const std::string& name, const Job& job);
   bool may_be_lost(const Job& job);
-  bool lacks_withheld_payload(const Message& message);
   int64_t judge_places(const std::string& name, const Job& job);
   bool was_left_before(const Job& job, const Deed& deed);
   void judge_attempts(const std::string& name, const Job& job);

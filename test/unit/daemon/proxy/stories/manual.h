@@ -81,46 +81,6 @@ inline constexpr std::string_view shared_sidecar = "docs/security.md: Broker per
 // Fixing one of these needs a new rule.
 namespace bellhop::test::model::known {
 
-// When the broker goes, the client's connection.close waits up to 5 s behind a no_ack delivery whose payload
-// is being fetched. The client's publishes of that time are counted as dropped, and are not sent late.
-inline constexpr std::string_view delayed_close = "a publish is dropped while a close waits for a delivery";
-// An alarm blocks the write test of another login's resend. The worker's reject of a redelivery takes effect
-// after 4 s anyway, so the run fails. The resend arrives after the alarm, and the run goes on too.
-inline constexpr std::string_view blocked_write_test = "a run fails and is also resent, during an alarm";
-// Another login loses its broker connection during the write test of its resend. The resend is then sent
-// late, as a new message, and without a payload that the step withholds. The input fails or is requeued as
-// well. The resend is a new message too if the input's channel ends while an alarm blocks the test.
-inline constexpr std::string_view untested_resend =
-    "a resend whose write test is cut short arrives as a new message";
-// A sidecar has had two deliveries of one run. A later hop of that run names a wrong tag, which is not with
-// the worker, so the hop counts as stale. It is confirmed, and its input stays unsettled until the channel
-// ends, or until the step's timeout fails the attempt.
-inline constexpr std::string_view offset_hop =
-    "a hop with a tag offset leaves a repeated run's input unsettled";
-// An alarm blocks a no_ack consumer's connection, so the broker reads neither a drain's cancel nor its close.
-// bellhop closes the client's connection, and can only count what the broker still delivers.
-inline constexpr std::string_view blocked_no_ack = "no_ack deliveries are lost in a drain during an alarm";
-// A worker holds two deliveries of one run, and its ack of the first comes before its copy to `fails_to`
-// begins. bellhop blames the second delivery, so the failed one advances.
-inline constexpr std::string_view blamed_twin = "a failure's copy is blamed on a second delivery of its run";
-// A worker gets a delivery with a high count alone, and the next one is withheld until it has settled that. A
-// direct reply that its handler awaits stands behind the withheld one, until the step's timeout fails the
-// attempt.
-inline constexpr std::string_view withheld_answer = "a direct reply waits behind a withheld delivery";
-// A channel closes, and its input is delivered to the same sidecar again before the close-ok. A resend is
-// matched to the old input, and nacked. The worker's ack of the new one then advances the run.
-inline constexpr std::string_view stale_input = "a resend is matched to the input of a closing channel";
-// The input's channel ends during the write test of another login's resend. The resend then takes over the
-// job's redelivery, which a worker has. That worker's verdict names no input, and closes its channel.
-inline constexpr std::string_view taken_redelivery =
-    "a verdict closes its channel after an earlier delivery's resend";
-// A login that may not publish sends a hop for a run that another login's worker holds. The broker refuses
-// it, and bellhop repeats the step although the worker's own hop has succeeded.
-inline constexpr std::string_view foreign_hop = "another login's refused hop repeats a finished step";
-// A client makes a protocol error while earlier publishes of its connection wait for the store. bellhop drops
-// and counts them. On a direct connection they would be at the broker.
-inline constexpr std::string_view dropped_at_protocol_error =
-    "a protocol error drops the publishes that came before it";
 // A slow no_ack consumer closes its connection, and bellhop relays the close before it has read all
 // deliveries. A claim among those is still being fetched at the broker's close-ok. It is dropped with all
 // behind it, and none is counted.
@@ -138,19 +98,10 @@ struct Fault {
   uint64_t seed;           // of a story that shows it; a new trait needs new seeds here
   std::string_view entry;  // that tells users of it
 };
-inline constexpr std::array faults{Fault{delayed_close, 96, manual::unconfirmed_losses},
-                                   Fault{blocked_write_test, 1900, manual::another_login},
-                                   Fault{untested_resend, 2009699, manual::another_login},
-                                   Fault{offset_hop, 2021427, manual::input_of_hop},
-                                   Fault{blocked_no_ack, 5007305, manual::no_ack_losses},
-                                   Fault{blamed_twin, 5002980, manual::ambiguous_copy},
-                                   Fault{withheld_answer, 5087715, manual::counted_deliveries},
-                                   Fault{stale_input, 5146569, manual::resends},
-                                   Fault{taken_redelivery, 5160305, manual::another_login},
-                                   Fault{foreign_hop, 10000077, manual::shared_sidecar},
-                                   Fault{recover_beside_hop, 10001161, manual::at_least_once},
-                                   Fault{park_after_recover, 10001669, manual::failed_store},
-                                   Fault{unread_at_close, 10000127, manual::no_ack_losses},
-                                   Fault{dropped_at_protocol_error, 10000027, manual::unconfirmed_losses}};
+inline constexpr std::array faults{
+    Fault{recover_beside_hop, 10001161, manual::at_least_once},
+    Fault{park_after_recover, 10001669, manual::failed_store},
+    Fault{unread_at_close, 10000127, manual::no_ack_losses},
+};
 
 }  // namespace bellhop::test::model::known

@@ -168,7 +168,7 @@ class NeighbourChecks {
            loses(has_no_last_resort(event), manual::unconfirmed_losses) ||
            loses(has_followed_refusal, manual::dropped_publishes) ||
            loses(has_crossed_close, manual::unconfirmed_publishes) || is_late_in_vain(index) ||
-           loses(follows_loss_beside_fetch(event), known::delayed_close);
+           loses(plan_.has_little_memory && follows_loss_beside_fetch(event), manual::unconfirmed_losses);
   }
   void judge_events() {
     const std::set<std::string> failed_writes = unwritten();
@@ -275,7 +275,7 @@ class NeighbourChecks {
                                        !news.peer->was_blocked &&
                                        was_behind_fetch(news, life.ended_ms, false);
       if (loses(was_unread_at_close, known::unread_at_close)) continue;
-      clock_.expect(loses(has_followed_blocked_close(news, life), known::blocked_no_ack),
+      clock_.expect(loses(has_followed_blocked_close(news, life), manual::no_ack_losses),
                     news.name + " is neither handed over nor parked");
       if (!life.is_closed_by_client && news.arrives_ms < news.peer->wire->closed_ms() && !plan_.has_backlog)
         discarded++;

@@ -15,7 +15,7 @@ struct NeighbourPlan {
   std::optional<std::pair<uint64_t, uint64_t>> pause_ms;  // from when, and how long, it does not read
 
   bool has_prompt_late_publishes = false;  // nothing keeps them beyond the hold of new connections
-  bool lacks_second_connection = false;
+  bool lacks_second_connection = false, has_little_memory = false;
 };
 
 struct NeighbourRecord {

@@ -300,10 +300,12 @@ bool Publisher::may_be_lost(size_t index) {
   if (sidecar_.broker.lost_in_transit.contains(letter.message.id())) return true;
   const bool is_at_tail = !life.last_arrived || *life.last_arrived < index;
   if (life.is_closed && index >= life.fatal_letter && is_at_tail) return true;
-  bool follows_unstored = false, follows_upload = false;
+  bool follows_unstored = false, follows_upload = false, may_owe_return = false;
   for (size_t each = life.first_letter; each <= index; ++each) {
     follows_unstored |= is_unstored(letters_[each]);
     follows_upload |= letters_[each].message.body.size() >= 8;
+    may_owe_return |= letters_[each].is_unroutable() && letters_[each].message.is_mandatory &&
+                      letters_[each].message.body.size() >= 8;
   }
   const bool is_late_in_vain =
       life.client->has_lost_broker() && (peer.wire->is_full() || sidecar_.broker.lost_late_connections >= 3);
@@ -311,8 +313,10 @@ bool Publisher::may_be_lost(size_t index) {
   return excuses_loss(clock_, is_unstored(letter) || (follows_unstored && is_at_tail),
                       manual::dropped_publishes) ||
          excuses_loss(clock_, is_late_in_vain || (was_cut_off && is_at_tail), manual::unconfirmed_losses) ||
-         excuses_loss(clock_, life.has_broken_protocol && follows_upload && is_at_tail,
-                      known::dropped_at_protocol_error);
+         excuses_loss(clock_,
+                      life.has_broken_protocol && follows_upload && is_at_tail &&
+                          (plan_.mode != Mode::plain || may_owe_return),
+                      manual::unconfirmed_losses);
 }
 
 void Publisher::judge(size_t index) {

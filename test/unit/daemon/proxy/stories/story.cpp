@@ -194,6 +194,7 @@ class Story {
   void exhausts_memory() {
     has_neighbour_ = plan_.has_bulky_events = true;
     inflight_ = "64KiB";
+    plan_.has_little_memory = true;
     store_->latency_ms_max = std::max<uint64_t>(store_->latency_ms_max, 3000);
     work_.is_prompt = false;
   }
@@ -569,7 +570,6 @@ void Story::choose_traits() {
   work_.needs_second_connection = has_trait("another connection") || has_trait("overtakes a copy");
   work_.needs_second_login = has_trait("another login");
   work_.may_limit_second_login = has_trait("resends with another login");
-  if (has_trait("forges a hop")) work_.is_prompt = false;  // see known::foreign_hop
   work_.calls_service = has_trait("calls a service");
   setting_.has_stale_handlers = has_trait("a stale handler");
   if (second_) second_->choose_clients(work_, plan_, has_neighbour_);

@@ -48,18 +48,13 @@ struct Job {
   // Further messages, which may be worked on too; further successes; and failures that no worker caused.
   Allowance spare_copies{}, repeats{}, spare_failures{};
   uint64_t unsettled_ms_max = 0, delivery_over_ms = 0;  // of its deliveries: the longest, and the latest end
-  bool had_two_deliveries = false, had_offset_hop = false, had_overtaken_copy = false,
-       had_foreign_hop = false;
+  bool had_foreign_hop = false;
   bool is_given_up = false, is_ended = false;
   int64_t left_unsettled = 0;  // by a worker that closed its channel
   // The channel has ended while bellhop still had the copy of this job, whose ack had overtaken its hop.
   bool has_lost_its_copy = false;
   bool was_hop_refused = false, was_park_refused = false, was_unstored = false;
-  // A resend was nacked while the close-ok of an earlier delivery's channel could still be on its way.
-  bool had_resend_beside_close = false;
-  bool was_nacked_when_settled = false;      // its hop, after the broker had an ack for its delivery
-  bool was_taken_back_after_resend = false;  // with another login, at the end of its channel
-  int64_t resends_with_another_login = 0, untested_resends = 0;
+  bool was_nacked_when_settled = false;  // its hop, after the broker had an ack for its delivery
 };
 
 // What the workers of a story share.
@@ -78,7 +73,7 @@ struct Work {
   bool is_prompt = true;       // nothing gives bellhop a reason to hold a delivery
   // A sidecar with another file may await a reply after a success: if the delivery had a ticket, or had none.
   enum class AwaitsReplyInVain { never, with_ticket, without_ticket } awaits_reply_in_vain{};
-  size_t stops_left = 0, withheld_answers = 0;
+  size_t stops_left = 0;
   int64_t deliveries_max = 0;                 // that a quorum queue has counted for one message
   std::map<std::string, uint64_t> closed_ms;  // by connection: when its worker first closed it or its channel
   // By connection: from when its worker has given bellhop a reason to close its channel.
@@ -143,8 +138,6 @@ class Worker {
     // A small one would name another delivery with the same run and message id, which nobody could notice.
     const bool has_twins = input_.properties().text(proto::message_id) == "book";
     const uint64_t offset = std::array{1000U, 1U, 2U}.at(clock_.below(has_twins ? 1 : 3));
-    work_.jobs.at(job_).had_offset_hop |= offset < 1000;
-    if (offset < 1000) offset_hops_.push_back(&work_.jobs.at(job_));
     hop_or_requeue(hop(1, tag_ + offset), {});
   }
   void hops_and_acks_when_confirmed() { hop_or_requeue(hop(1, {}), ack(1, tag_)); }
@@ -211,12 +204,7 @@ class Worker {
 
   // --- a framework's own retries ---
   void resends() {
-    Job& job = work_.jobs.at(job_);
-    const bool is_beside_close =
-        job.left_unsettled != 0 && clock_.now_ms <= job.delivery_over_ms + sidecar.broker.latency_ms_max;
-    publish_confirmed(copy(1, "", work_.queue, input_.body), [&job, is_beside_close](bool is_acked) {
-      job.had_resend_beside_close |= is_beside_close && !is_acked;
-    });
+    publish_confirmed(copy(1, "", work_.queue, input_.body));
     acks();
   }
   void resends_on_another_connection() {
@@ -228,8 +216,6 @@ class Worker {
     rejects();
   }
   void resends_with_another_login() {
-    work_.jobs.at(job_).resends_with_another_login++;
-    resent_by_other_login_.push_back(&work_.jobs.at(job_));
     say(copy(1, Broker::delay_exchange, work_.queue, input_.body), *other_login_);
     rejects();
   }
@@ -257,7 +243,6 @@ class Worker {
     acks();
   }
   void acks_ahead_of_failure_copy() {
-    work_.jobs.at(job_).had_overtaken_copy = true;
     say(ack(1, tag_));
     say(copy(open_channel(second()), "errors", "errors", input_.body), second());
     finish();
@@ -319,8 +304,6 @@ class Worker {
     for (const auto& [job, acked_ms] : std::exchange(early_acks_, {}))
       job->has_lost_its_copy |= clock_.now_ms <= acked_ms + copy_kept_ms;
     channel_life_++;
-    offset_hops_.clear();
-    has_verdict_after_resend_ = false;
     inbox_.clear();
     confirms_.clear();
     last_publish_ = 0;
@@ -332,7 +315,6 @@ class Worker {
   void start_later(uint64_t pause_ms = 0) {
     forget_channel();
     last_channel_ = 1;
-    resent_by_other_login_.clear();
     later(pause_ms + 1 + clock_.below(100), [this] {
       if (!sidecar.is_listening()) return start_later();
       // Each process is a user of its own, so that its limits do not depend on how soon the last one has
@@ -440,8 +422,7 @@ class Worker {
     } else if (number == method::channel_close) {
       const std::string text(proto::decode_close(frame.payload).value().reply_text);
       clock_.note(name_ + " loses channel " + std::to_string(frame.channel) + ": " + text);
-      clock_.expect(frame.channel != 1 || may_lose_channel_ || excuse_withheld_answer(text) ||
-                        excuse_offset_hop(text) || excuse_taken_redelivery(text),
+      clock_.expect(frame.channel != 1 || may_lose_channel_,
                     "a worker that did no wrong loses its channel: " + text);
       say(method_frame(frame.channel, method::channel_close_ok), connection);
       if (frame.channel != 1) return;
@@ -451,39 +432,8 @@ class Worker {
     } else if (number == method::channel_close_ok) {
       leave(true);
     } else if (number == method::connection_close) {
-      for (Job* const job : resent_by_other_login_) job->untested_resends++;
       leave(false);
     }
-  }
-  static bool is_timeout(const std::string& close_text) {
-    return close_text.find("bellhop's `timeout`") != std::string::npos;
-  }
-  bool excuse_withheld_answer(const std::string& close_text) {
-    constexpr int64_t deliveries_of_lone_one = 3;
-    if (!clock_.excuses(
-            on_answer_ != nullptr && is_timeout(close_text) && work_.deliveries_max >= deliveries_of_lone_one,
-            known::withheld_answer))
-      return false;
-    work_.withheld_answers++;
-    Job& job = work_.jobs.at(job_);
-    job.spare_failures.add(known::withheld_answer);
-    job.allow_repeat(known::withheld_answer);
-    return true;
-  }
-  bool excuse_offset_hop(const std::string& close_text) {
-    const auto timed_out = std::ranges::find_if(offset_hops_, [](const Job* job) {
-      return job->had_two_deliveries && job->unsettled_ms_max >= Work::timeout_ms;
-    });
-    if (!clock_.excuses(is_timeout(close_text) && timed_out != offset_hops_.end(), known::offset_hop))
-      return false;
-    (*timed_out)->spare_failures.add(known::offset_hop);
-    (*timed_out)->spare_copies.add(known::offset_hop);
-    return true;
-  }
-  bool excuse_taken_redelivery(const std::string& close_text) {
-    return clock_.excuses(
-        has_verdict_after_resend_ && close_text.find("needs the header bellhop-ack") != std::string::npos,
-        known::taken_redelivery);
   }
   void on_confirm(const proto::Settle& confirm, bool is_acked) {
     clock_.expect(confirms_.contains(confirm.delivery_tag), "a publish is confirmed twice");
@@ -620,10 +570,6 @@ class Worker {
     });
   }
   void send_verdict(std::string_view exchange) {
-    if (work_.jobs.at(job_).was_taken_back_after_resend) {
-      has_verdict_after_resend_ = true;
-      work_.close_due_ms.emplace(first_->name, clock_.now_ms);
-    }
     Buffer fields;
     proto::put_field(fields, ack_header, static_cast<int64_t>(tag_));
     publish_confirmed(publish(1, exchange, "", "", false, {}, fields));
@@ -642,8 +588,6 @@ class Worker {
   Client *first_ = nullptr, *second_ = nullptr, *other_login_ = nullptr, *unsent_to_ = nullptr;
   Buffer unsent_;
   std::vector<std::pair<Job*, uint64_t>> early_acks_;  // with their times
-  std::vector<Job*> resent_by_other_login_;            // over its present connection
-  std::vector<Job*> offset_hops_;                      // on its present channel
   uint16_t last_channel_ = 0;
   uint64_t last_publish_ = 0;
   std::map<uint64_t, std::function<void(bool)>> confirms_;
@@ -653,7 +597,7 @@ class Worker {
   void (Worker::*on_answer_)() = nullptr;
   std::optional<Message> returned_;  // while it arrives
   bool is_answer_arriving_ = false, is_consuming_ = false, awaits_get_ = false, is_recovering_ = false;
-  bool is_working_ = false, may_lose_channel_ = false, has_verdict_after_resend_ = false;
+  bool is_working_ = false, may_lose_channel_ = false;
   // The delivery that it works on.
   uint64_t tag_ = 0;
   Message input_;
