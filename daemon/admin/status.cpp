@@ -111,6 +111,29 @@ Json steps(const MetricNames& names, const Totals& totals) {
   return out;
 }
 
+// The steps with a backlog whose workers at this sidecar hold deliveries, and have long answered none. While
+// bellhop itself waits for a store or the broker, that wait is the likelier cause.
+Json stalled_steps(const Json& depths, const MetricNames& names, const Totals& totals) {
+  const uint64_t stalled_ms = fixed_wait_ms("stalled_step", 300'000), now_ms = monotonic_ms();
+  Json out = Json::array();
+  if (totals.held != 0 || !totals.long_waits.empty()) return out;
+  for (const Json& pipeline : depths.at("pipelines")) {
+    for (const char* list : {"steps", "undo_steps"}) {
+      for (const Json& step : pipeline.at(list)) {
+        const size_t i =
+            names.step(pipeline.at("name").get<std::string>(), step.at("step").get<std::string>());
+        const uint64_t silent_ms = std::min(totals.oldest_unsettled_ms[i], now_ms - totals.answered_at_ms[i]);
+        if (silent_ms < stalled_ms || step.at("waiting").is_null() || step.at("waiting") == 0) continue;
+        out.push_back({{"pipeline", pipeline.at("name")},
+                       {"step", step.at("step")},
+                       {"waiting", step.at("waiting")},
+                       {"seconds", silent_ms / 1000}});
+      }
+    }
+  }
+  return out;
+}
+
 std::optional<config::QueuePlan> current_plan(const config::Config& config, const std::string& name,
                                               const std::string& step) {
   const auto pipeline = std::ranges::find(config.pipelines, name, &config::Pipeline::name);
@@ -296,7 +319,10 @@ std::string status_json(const AdminSources& sources, const History& history, boo
   out["steps"] = steps(names, totals);
   add_worker_warnings(out, meter, *config, with_texts);
   out["slips_finished"] = by_name(totals.slips_finished, names.pipelines);
-  if (depths != nullptr) out["depths"] = *depths;
+  if (depths != nullptr) {
+    out["depths"] = *depths;
+    out["stalled_steps"] = stalled_steps(*depths, names, totals);
+  }
   out["run_events"] = {{"tracked", sources.config()->tracks_runs()},
                        {"written", meter.written_events()},
                        {"dropped", meter.dropped_events()}};

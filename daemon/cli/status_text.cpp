@@ -90,6 +90,30 @@ std::string tracking(const Json& status) {
   return out;
 }
 
+// A line for each step, and each queue that the file names, in which messages are ready.
+std::string backlogs(const Json& status) {
+  const Json depths = status.value("depths", Json::object());
+  std::string out;
+  const auto add = [&](const Json& rows, const Json* pipeline) {
+    for (const Json& row : rows) {
+      if (row.at("waiting").is_null() || row.at("waiting") == 0) continue;
+      const Json& vhost = (pipeline != nullptr ? *pipeline : row).at("vhost");
+      const Json http_workers = row.value("http_workers", Json());
+      out += fmt::format(
+          "backlog       {}{}: {} waiting; consumers: {}{}\n", row.at("queue").get<std::string>(),
+          depths.at("vhosts").size() > 1 ? " in vhost " + vhost.get<std::string>() : "",
+          count(row.at("waiting")), count(row.at("consumers")),
+          http_workers.is_null() || http_workers == 0 ? "" : ", HTTP workers: " + count(http_workers));
+    }
+  };
+  for (const Json& pipeline : depths.value("pipelines", Json::array())) {
+    add(pipeline.at("steps"), &pipeline);
+    add(pipeline.at("undo_steps"), &pipeline);
+  }
+  add(depths.value("queues", Json::array()), nullptr);
+  return out;
+}
+
 // `publish 204 17, 404 1; receive 200 3`.
 std::string http(const Json& http) {
   if (!http.at("enabled").get<bool>()) return "";
@@ -244,7 +268,7 @@ Result<std::string> status_text(const std::string& json) {
            fmt::format("broker        {}; sessions connected to it: {}, failed attempts to connect: {}\n",
                        broker.at("state").get<std::string>(), count(broker.at("sessions")),
                        count(broker.at("connects").at("failed"))) +
-           wait_times_text(status) +
+           wait_times_text(status) + backlogs(status) +
            fmt::format("deliveries    {}\n", what_there_is(status.at("deliveries"))) +
            fmt::format("parked        {} since the start\n", what_there_is(status.at("parked"))) +
            dropped_publishes(status) +

@@ -17,6 +17,12 @@ void add_all(Sums& sums, const Counters& counters) {
   for (size_t i = 0; i < sums.size(); ++i) sums[i] += counters[i].value();
 }
 
+// The latest monotonic_ms() that has had these low 32 bits.
+uint64_t past_time_ms(uint64_t low_bits) {
+  const uint64_t now_ms = monotonic_ms();
+  return now_ms - std::min<uint64_t>(now_ms, static_cast<uint32_t>(now_ms - low_bits));
+}
+
 }  // namespace
 
 void RouteCounters::published_large(uint64_t body_bytes) {
@@ -75,6 +81,12 @@ StepTimeCounters& SessionMeter::times(const std::string& pipeline, const std::st
     counters = std::make_unique<StepTimeCounters>();
   }
   return *counters;
+}
+
+void SessionMeter::answered(const config::QueuePlan& plan, uint64_t work_ms) {
+  StepTimeCounters& counters = times(plan.pipeline, plan.step);
+  counters.work.add(work_ms);
+  counters.answered_at_ms.set(now_ms);
 }
 
 void SessionMeter::awaits(const config::QueuePlan* plan) {
@@ -138,6 +150,8 @@ void SessionMeter::add_to(Totals& sum) const {
     sum.had_worker[i] = true;
     times_[i]->wait.add_to(sum.times[i].wait);
     times_[i]->work.add_to(sum.times[i].work);
+    if (const uint64_t low_bits = times_[i]->answered_at_ms.value(); low_bits != 0)
+      sum.answered_at_ms[i] = std::max(sum.answered_at_ms[i], past_time_ms(low_bits));
   }
   for (size_t i = 0; i < oldest_unsettled_ms_.size(); ++i)
     sum.oldest_unsettled_ms[i] = std::max(sum.oldest_unsettled_ms[i], oldest_unsettled_ms_[i].value());

@@ -63,7 +63,9 @@ struct StepTimes {
   Histogram wait, work;
 };
 using StepDurations = DurationsOf<step_bounds_ms>;
-using StepTimeCounters = StepTimes<DurationCountersOf<step_bounds_ms>>;
+struct StepTimeCounters : StepTimes<DurationCountersOf<step_bounds_ms>> {
+  Counter answered_at_ms;  // SessionMeter::now_ms at the latest answer; 0: there was none
+};
 
 // Sums over sessions; plain values.
 struct Totals {
@@ -75,6 +77,7 @@ struct Totals {
     times.resize(names.steps.size());
     had_worker.resize(names.steps.size());
     oldest_unsettled_ms.resize(names.steps.size());
+    answered_at_ms.resize(names.steps.size());
     slips_finished.resize(names.pipelines.size());
   }
 
@@ -84,6 +87,7 @@ struct Totals {
   std::vector<StepTimes<StepDurations>> times;
   std::vector<bool> had_worker;  // a client has waited for the step's messages, or was timed at one
   std::vector<uint64_t> oldest_unsettled_ms;  // now: the age of a step's oldest delivery; 0: it has none
+  std::vector<uint64_t> answered_at_ms;  // monotonic_ms() at its workers' latest answer; 0: there was none
   std::vector<uint64_t> slips_finished;
   std::array<uint64_t, delivery_path_names.size()> deliveries{};
   std::array<uint64_t, park_reason_names.size()> parked{};
@@ -178,6 +182,8 @@ class SessionMeter {
     return failures_[step_number(pipeline, step)];
   }
   StepTimeCounters& times(const std::string& pipeline, const std::string& step);
+  // The first answer to a delivery of this plan's step.
+  void answered(const config::QueuePlan& plan, uint64_t work_ms);
   // The client waits for messages of a queue with this plan, which may be null. A step's series then begin at
   // 0: Prometheus' increase() misses the count that a series is born with.
   void awaits(const config::QueuePlan* plan);

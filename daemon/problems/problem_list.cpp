@@ -241,6 +241,14 @@ class ProblemList {
       const std::string step = text_of(each, "pipeline") + "." + text_of(each, "step");
       add({kind, warning, step, step + " " + deed, "bellhop tap", {std::move(advice)}});
     };
+    for (const Json& stalled : list_of(status, "stalled_steps")) {
+      add_step("stalled", stalled,
+               fmt::format(
+                   "has a backlog of {}, and its workers at this sidecar have answered no delivery for {} s",
+                   amount(number_of(stalled, "waiting"), "message"), number_of(stalled, "seconds")),
+               "unless a job takes that long, the worker hangs: restart it, and give the step `retry` and "
+               "`timeout`");
+    }
     for (const Json& loop : list_of(status, "requeue_loops")) {
       const std::string run = text_of(loop, "run");
       add_step("looping", loop,

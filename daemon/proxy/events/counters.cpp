@@ -47,7 +47,7 @@ void count_event(const MessageEvent& event) {
         event.session.outlets.meter->store(e.store_number).claim_arrived(e.age_thousandths);
       },
       [&](const event::Waited& e) { meter.times(e.plan.pipeline, e.plan.step).wait.add(e.wait_ms); },
-      [&](const event::Answered& e) { meter.times(e.plan.pipeline, e.plan.step).work.add(e.work_ms); },
+      [&](const event::Answered& e) { meter.answered(e.plan, e.work_ms); },
       [&](const event::Settled& e) { count_requeue(event, e); },
       [&](const event::Parked& e) { meter.parked(e.counted_as); },
       [&](const event::Hopped& e) {

@@ -66,6 +66,7 @@ TEST_CASE("each kind of problem has a severity, a subject and a command", "[prob
       {R"("stores": [{"name": "s", "too_large": {"count": 1}}])",
        "too large|warning|store 's'|bellhop doctor"},
       {R"("requeue_loops": [{"pipeline": "p", "step": "a"}])", "looping|warning|p.a|bellhop tap"},
+      {R"("stalled_steps": [{"pipeline": "p", "step": "a"}])", "stalled|warning|p.a|bellhop tap"},
       {R"("acked_copies": [{"pipeline": "p", "step": "a"}])", "acked copy|warning|p.a|bellhop tap"},
       {R"("unmatched_copies": [{"pipeline": "p", "step": "a"}])", "acked copy|warning|p.a|bellhop tap"},
   };
