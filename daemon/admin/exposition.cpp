@@ -221,6 +221,25 @@ void add_runs(Families& out, const Meter& meter, const MetricNames& names, const
   out.add(meter.spans().dropped.load(), {{"outcome", "dropped"}});
 }
 
+// Every step has a line: while a step's workers are absent, only other sidecars can name its queue.
+void add_step_states(Families& out, const AdminSources& sources, const MetricNames& names,
+                     const Shown& shown) {
+  out.gauge("bellhop_step_info", "The queue of each step; always 1.");
+  const auto config = sources.config();
+  for (const config::Pipeline& pipeline : config->pipelines) {
+    for (const auto* const steps : {&pipeline.steps, &pipeline.undo_steps}) {
+      for (const std::string& step : *steps)
+        out.add(1.0, {{"pipeline", pipeline.name}, {"step", step}, {"queue", pipeline.queue_of(step)}});
+    }
+  }
+  std::vector<bool> is_looping(names.steps.size());
+  for (const auto& loop : sources.meter->requeue_loops().current(RequeueLoops::Clock::now()))
+    is_looping[names.step(loop.pipeline, loop.step)] = true;
+  out.gauge("bellhop_step_looping", "1: a worker of a step without `retry` keeps requeuing a message.");
+  for (const size_t i : std::span(shown.steps).subspan(1))
+    out.add(is_looping[i] ? 1.0 : 0.0, labels_of(names.steps[i]));
+}
+
 void add_http(Families& out, const HttpMeter& http) {
   out.gauge("bellhop_http_connections", "Connections of HTTP clients now.", http.connections.value());
   out.gauge("bellhop_http_leases", "Messages that HTTP clients have received and not yet settled.",
@@ -351,6 +370,7 @@ std::string exposition(const AdminSources& sources) {
   add_long_waits(out, totals.long_waits);
   add_failures(out, *names, totals, shown);
   add_runs(out, *sources.meter, *names, totals, shown);
+  add_step_states(out, sources, *names, shown);
   add_stores(out, *sources.meter);
   add_store_states(out, sources);
   add_http(out, sources.meter->http());

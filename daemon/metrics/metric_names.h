@@ -1,5 +1,5 @@
 // The words that metrics and /status have as labels: from the configuration, or from small fixed sets. Never
-// a queue, a key, a client or anything else of a message. A counter of a route, a store, a step or a pipeline
+// a key, a client or anything else of a message. A counter of a route, a store, a step or a pipeline
 // stands at its number here. Numbers stay: a configuration that is read again appends what is new to it.
 #pragma once
 
@@ -122,7 +122,7 @@ class MetricNames {
   size_t routes_always_shown = 1, steps_always_shown = 1;
 
  private:
-  // A step has 55 series and a route 23, so an idle sidecar stays at about 1,000.
+  // A step has 57 series and a route 23, so an idle sidecar stays at about 1,000.
   static constexpr size_t shown_unserved_max = 10;
 
   static std::string step_key(const std::string& pipeline, const std::string& step) {
