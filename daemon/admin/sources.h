@@ -31,6 +31,9 @@ struct AdminSources {
   std::function<uint64_t()> inflight_bytes, scratch_bytes;
   std::function<std::vector<std::string>()> vhosts;  // that sessions have used
   std::function<std::vector<DroppingQueue>()> dropping_queues = [] { return std::vector<DroppingQueue>(); };
+  std::function<std::vector<RefusedDeclaration>()> refused_declarations = [] {
+    return std::vector<RefusedDeclaration>();
+  };
   std::function<std::string(const std::string& store)> store_id = [](const std::string&) { return ""; };
   std::function<std::string(const std::string& store)> store_silence = [](const std::string&) { return ""; };
   std::function<std::optional<DiskSpace>(const config::Store&)> disk_space = [](const config::Store&) {

@@ -181,6 +181,13 @@ Json long_waits(const LongWaits& waits, bool with_texts) {
   return out;
 }
 
+Json refused_declarations(const AdminSources& sources, bool with_texts) {
+  Json out = Json::array();
+  for (const auto& [vhost, item, reason] : sources.refused_declarations())
+    out.push_back({{"vhost", vhost}, {"item", item}, {"reason", text_or_hint(reason, with_texts)}});
+  return out;
+}
+
 Json wait_times(const History::RecentWaits& recent) {
   Json out{{"window_ms", recent.window_ms}};
   for (size_t i = 0; i < wait_direction_names.size(); ++i)
@@ -313,6 +320,7 @@ std::string status_json(const AdminSources& sources, const History& history, boo
   const auto config = sources.config();
   out["losses"] = losses_json(meter.losses(), *config, with_texts);
   out["dropping_queues"] = dropping_queues_json(sources.dropping_queues());
+  out["refused_declarations"] = refused_declarations(sources, with_texts);
   out["rules"] = Json::object();
   for (const config::Pipeline& each : config->pipelines)
     out["rules"][each.name] = config::rules_hash(each, *config);

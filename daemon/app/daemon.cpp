@@ -201,6 +201,7 @@ Result<void> Daemon::open_admin(const config::Admin& where) {
   };
   sources.vhosts = [this] { return shared_.control.vhosts(); };
   sources.dropping_queues = [this] { return shared_.control.dropping_queues(); };
+  sources.refused_declarations = [this] { return shared_.control.refusals(); };
   sources.store_id = [this](const std::string& name) {
     const auto store = shared_.current.get()->stores->find(name);
     return store != nullptr ? store->place_id() : "";
@@ -260,6 +261,7 @@ bool Daemon::apply_config(const Reloader::Next& next) {
   if (next.control != nullptr)
     retirement_.retire(is_draining() ? next.control : shared_.control.exchange(next.control));
   if (is_draining()) return false;
+  if (next.control == nullptr) shared_.control.repeat_refused();  // the permissions may have changed
   const auto before = shared_.current.get();
   const config::Config& config = *snapshot.config;
   shared_.limit_inflight(config.limits.inflight_bytes);

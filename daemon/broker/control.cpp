@@ -91,6 +91,16 @@ void Control::repair(const std::string& vhost) {
   hurry();
 }
 
+void Control::repeat_refused() {
+  const std::vector<RefusedDeclaration> refused = refusals();
+  const std::lock_guard<std::mutex> lock(mutex_);
+  for (auto& [name, state] : vhosts_) {
+    if (std::ranges::count(refused, name, &RefusedDeclaration::vhost) == 0) continue;
+    ++state.requested;
+    hurry();
+  }
+}
+
 void Control::check_login() {
   const std::lock_guard<std::mutex> lock(mutex_);
   is_login_wanted_ = true;

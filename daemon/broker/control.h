@@ -62,6 +62,9 @@ class Control {
   // Those that sessions have used, for the Control of the next configuration.
   std::vector<std::string> vhosts();
   std::vector<DroppingQueue> dropping_queues() const { return declarer_.dropping_queues(); }
+  std::vector<RefusedDeclaration> refusals() const { return declarer_.refusals(); }
+  // Each virtual host that has refused a declaration is declared again.
+  void repeat_refused();
 
   // How long a client or a reload waits for declarations.
   static constexpr std::chrono::milliseconds wait_max{5000};

@@ -43,6 +43,14 @@ class CurrentControl {
     const std::lock_guard lock(mutex_);
     return control_ != nullptr ? control_->dropping_queues() : std::vector<DroppingQueue>{};
   }
+  std::vector<RefusedDeclaration> refusals() const {
+    const std::lock_guard lock(mutex_);
+    return control_ != nullptr ? control_->refusals() : std::vector<RefusedDeclaration>{};
+  }
+  void repeat_refused() const {
+    const std::lock_guard lock(mutex_);
+    if (control_ != nullptr) control_->repeat_refused();
+  }
 
  private:
   mutable std::mutex mutex_;

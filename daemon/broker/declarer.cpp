@@ -36,9 +36,13 @@ void warn_of(const Existing& existing, const Declaration& item, const std::strin
 }
 
 // The queue of a step with the key `queue` is its owner's to declare.
+bool lacks_owners_queue(const Declaration& item, const std::string& reason) {
+  return item.kind == Declaration::Kind::binding && says_no_queue(reason);
+}
+
 void log_refusal(const Declaration& item, const std::string& reason, const std::string& vhost,
                  const config::BrokerUrl& url) {
-  if (item.kind == Declaration::Kind::binding && says_no_queue(reason))
+  if (lacks_owners_queue(item, reason))
     return log_warn("queue is missing, bellhop binds it when it gets a consumer",
                     {{"queue", item.name}, {"exchange", item.exchange}, {"vhost", vhost}});
   log_error("declaration refused",
@@ -57,6 +61,7 @@ Result<void> Declarer::declare(BrokerClient& connection, const config::BrokerUrl
     const auto answer = connection.declare(item);
     if (answer.kind == Kind::done) {
       ++declared;
+      note_refusal(vhost, at, {});
       if (!is_step_queue(item)) continue;
       step_queues.push_back(&item);
       note_step_queue(vhost, item.name, {});
@@ -81,6 +86,8 @@ Result<void> Declarer::declare(BrokerClient& connection, const config::BrokerUrl
       if (is_news) log_refusal(item, answer.text, vhost, url);
       ++refused;
     }
+    const bool is_refused = existing.differences.empty() && !lacks_owners_queue(item, answer.text);
+    note_refusal(vhost, at, is_refused ? answer.text : "");
     if (is_lost) {
       resume_at_[vhost] = at + 1;
       return Error{"the connection was lost: " + answer.text};
@@ -110,6 +117,22 @@ std::vector<DroppingQueue> Declarer::dropping_queues() const {
   queues.reserve(dropping_.size());
   for (const auto& [key, queue] : dropping_) queues.push_back(queue);
   return queues;
+}
+
+void Declarer::note_refusal(const std::string& vhost, size_t at, const std::string& reason) {
+  const std::lock_guard lock(mutex_);
+  if (reason.empty())
+    refusals_.erase({vhost, at});
+  else
+    refusals_[{vhost, at}] = reason;
+}
+
+std::vector<RefusedDeclaration> Declarer::refusals() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<RefusedDeclaration> all;
+  all.reserve(refusals_.size());
+  for (const auto& [key, reason] : refusals_) all.push_back({key.first, all_[key.second].text(), reason});
+  return all;
 }
 
 Result<void> Declarer::check_step_queues(BrokerClient& connection,

@@ -8,7 +8,7 @@
 // answers the declaration of one that another sidecar is still creating, and would end the connection of its
 // consumer.
 //
-// One thread, but for dropping_queues(); its calls block.
+// One thread, but for dropping_queues() and refusals(); its calls block.
 #pragma once
 
 #include <chrono>
@@ -34,6 +34,12 @@ struct DroppingQueue {
   std::chrono::system_clock::time_point seen_at;
 };
 
+// A declaration that the broker has refused. Somebody with more permissions may have made it.
+struct RefusedDeclaration {
+  std::string vhost, item;  // Declaration::text()
+  std::string reason;       // the broker's
+};
+
 class Declarer {
  public:
   explicit Declarer(const config::Config& config)
@@ -45,8 +51,12 @@ class Declarer {
   Result<void> declare(BrokerClient& connection, const config::BrokerUrl& url);
   // Any thread. As the latest declaration of each step's queue found them.
   std::vector<DroppingQueue> dropping_queues() const;
+  // Any thread. Those whose latest attempt was refused, by virtual host and in the order of declaring.
+  std::vector<RefusedDeclaration> refusals() const;
 
  private:
+  // An empty `reason` says that all_[at] is not refused.
+  void note_refusal(const std::string& vhost, size_t at, const std::string& reason);
   // An empty `policy_command` says that the queue needs none.
   void note_step_queue(const std::string& vhost, const std::string& queue, std::string policy_command);
   Result<void> check_step_queues(BrokerClient& connection, const std::vector<const Declaration*>& queues);
@@ -57,6 +67,7 @@ class Declarer {
   std::set<std::string> told_;
   mutable std::mutex mutex_;
   std::map<std::pair<std::string, std::string>, DroppingQueue> dropping_;  // under the mutex
+  std::map<std::pair<std::string, size_t>, std::string> refusals_;         // likewise
 };
 
 }  // namespace bellhop

@@ -160,14 +160,18 @@ bool print_added_topology(const config::Config& before, const config::Config& af
     if (was != nullptr && *was != item)
       report.line(item.text() + " has other arguments now, but an existing one stays as it is");
   }
+  const size_t declaration_count = added.size();
   for (const Policy& policy : now.policies) {
     const auto was = std::ranges::find(old.policies, policy.name, &Policy::name);
     if (was == old.policies.end() || was->pattern != policy.pattern)
       added.push_back((was == old.policies.end() ? "adds policy " : "changes policy ") + policy.name);
   }
-  if (is_external || after.role)
-    std::ranges::move(added_permissions(before, after), std::back_inserter(added));
+  std::ranges::move(added_permissions(before, after), std::back_inserter(added));
   for (const std::string& line : added) report.line(line);
+  if (!is_external && added.size() > declaration_count)
+    report.line(
+        "bellhop sets neither permissions nor policies: before you deploy, grant what `bellhop topology "
+        "--permissions` prints for the new file, and set the policies that `bellhop check --broker` prints");
   if (!is_external || added.empty()) return false;
   report.line("broker.topology is external: import this first, as `bellhop topology` prints it");
   return true;

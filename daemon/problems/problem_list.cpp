@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <nlohmann/json.hpp>
 
 #include "config/problems.h"
@@ -168,6 +169,36 @@ class ProblemList {
     for (const Json& finding : depths.at("findings")) add_queue(finding, vhost_of(finding));
   }
 
+  // Somebody else may have declared the same, so only a queue that is known to be missing is critical.
+  void add_refused_declarations(const Json& status) {
+    constexpr size_t named_max = 3;
+    std::map<std::string, std::vector<Json>> by_vhost;
+    for (const Json& each : list_of(status, "refused_declarations"))
+      by_vhost[text_of(each, "vhost")].push_back(each);
+    for (const auto& [vhost, refused] : by_vhost) {
+      std::vector<std::string> items;
+      items.reserve(refused.size());
+      for (const Json& each : refused) items.push_back(text_of(each, "item"));
+      const bool is_missing = lacks_step_queue(status.value("depths", Json::object()), vhost, items);
+      items.resize(std::min(items.size(), named_max));
+      if (refused.size() > named_max) items.push_back(fmt::format("{} more", refused.size() - named_max));
+      ListedProblem problem{"not declared",
+                            is_missing ? critical : warning,
+                            "vhost " + vhost,
+                            "the broker refuses to declare " + config::listed(items) +
+                                (vhost == "/" ? "" : " in vhost " + vhost),
+                            "bellhop check --broker",
+                            {"first reason: " + text_of(refused.front(), "reason"),
+                             "if a permission is missing, give bellhop's user those that `bellhop topology "
+                             "--permissions` prints; "
+                             "then run `bellhop reload`"}};
+      if (!is_missing)
+        problem.details.emplace_back(
+            "if somebody else declares them, set `declare: false` or `broker.topology: external`");
+      add(problem);
+    }
+  }
+
   void add_losses(const Json& status) {
     for (const Json& loss : list_of(status, "losses")) {
       const std::string kind = text_of(loss, "kind");
@@ -312,6 +343,20 @@ class ProblemList {
            "at once. Let bellhop both read objects and list the bucket";
   }
 
+  static bool lacks_step_queue(const Json& depths, const std::string& vhost,
+                               const std::vector<std::string>& items) {
+    for (const Json& pipeline : list_of(depths, "pipelines")) {
+      for (const char* list : {"steps", "undo_steps"}) {
+        for (const Json& step : list_of(pipeline, list)) {
+          if (text_of(pipeline, "vhost") == vhost && text_of(step, "state") == "no queue" &&
+              std::ranges::count(items, "queue " + text_of(step, "queue")) != 0)
+            return true;
+        }
+      }
+    }
+    return false;
+  }
+
   void add(const ListedProblem& problem) {
     constexpr std::array severities{"critical", "error", "warning"};
     Json& list = problem.severity == warning ? warnings_ : errors_;
@@ -445,6 +490,7 @@ nlohmann::ordered_json problems_of_status(const nlohmann::ordered_json& status) 
   list.add_waits(status);
   if (status.contains("spool")) list.add_spool(status.at("spool"));
   if (status.contains("depths")) list.add_depths(status.at("depths"));
+  list.add_refused_declarations(status);
   list.add_losses(status);
   list.add_dropping_queues(status);
   list.add_size_limits(status);

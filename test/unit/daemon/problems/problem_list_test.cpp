@@ -67,6 +67,11 @@ TEST_CASE("each kind of problem has a severity, a subject and a command", "[prob
        "too large|warning|store 's'|bellhop doctor"},
       {R"("requeue_loops": [{"pipeline": "p", "step": "a"}])", "looping|warning|p.a|bellhop tap"},
       {R"("stalled_steps": [{"pipeline": "p", "step": "a"}])", "stalled|warning|p.a|bellhop tap"},
+      {R"("refused_declarations": [{"vhost": "v", "item": "queue q"}, {"vhost": "v", "item": "exchange e"}])",
+       "not declared|warning|vhost v|bellhop check --broker"},
+      {R"("refused_declarations": [{"vhost": "v", "item": "queue q"}], "depths": {"vhosts": [], "findings": [],
+          "pipelines": [{"vhost": "v", "steps": [{"queue": "q", "state": "no queue"}]}]})",
+       "not declared|critical|vhost v|bellhop check --broker"},
       {R"("acked_copies": [{"pipeline": "p", "step": "a"}])", "acked copy|warning|p.a|bellhop tap"},
       {R"("unmatched_copies": [{"pipeline": "p", "step": "a"}])", "acked copy|warning|p.a|bellhop tap"},
   };
