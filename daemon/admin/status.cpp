@@ -143,7 +143,8 @@ std::optional<config::QueuePlan> current_plan(const config::Config& config, cons
 
 // Leaves out the warnings that a reload has answered.
 void add_worker_warnings(Json& out, const Meter& meter, const config::Config& config, bool with_texts) {
-  for (const char* key : {"acked_copies", "unmatched_copies", "requeue_loops"}) out[key] = Json::array();
+  for (const char* key : {"acked_copies", "unmatched_copies", "requeue_loops", "looping_queues"})
+    out[key] = Json::array();
   for (const auto& [name, step, exchange, routing_key, old_rule] : meter.acked_copies()) {
     const auto plan = current_plan(config, name, step);
     if (!plan) continue;
@@ -163,6 +164,13 @@ void add_worker_warnings(Json& out, const Meter& meter, const config::Config& co
                                       {"step", step},
                                       {"run", with_texts || is_own_run_id(run) ? run : ""},
                                       {"requeues", requeues}});
+  }
+  for (const QueueLoops::Loop& loop : meter.queue_loops().current(QueueLoops::Clock::now())) {
+    if (!loop.no_retry_reason.empty() || config::plan_of_queue(loop.queue, config.queues).retry_ms.empty())
+      out["looping_queues"].push_back({{"vhost", loop.vhost},
+                                       {"queue", loop.queue},
+                                       {"requeues", loop.rounds},
+                                       {"no_retry_reason", loop.no_retry_reason}});
   }
 }
 

@@ -16,6 +16,7 @@
 #include "config/queue_plan.h"
 #include "daemon/metrics/http_meter.h"
 #include "daemon/metrics/metric_names.h"
+#include "daemon/metrics/queue_loops.h"
 #include "daemon/metrics/recent_losses.h"
 #include "daemon/metrics/refusals.h"
 #include "daemon/metrics/requeue_loops.h"
@@ -90,6 +91,8 @@ class Meter {
 
   RequeueLoops& requeue_loops() { return requeue_loops_; }
   const RequeueLoops& requeue_loops() const { return requeue_loops_; }
+  QueueLoops& queue_loops() { return queue_loops_; }
+  const QueueLoops& queue_loops() const { return queue_loops_; }
 
   void refused_session() { refusals_.front().add(); }
   void refused_tcp_session() { refusals_.back().add(); }
@@ -132,6 +135,7 @@ class Meter {
   LargeBodies large_bodies_;
   SpanCounts spans_;
   RequeueLoops requeue_loops_;
+  QueueLoops queue_loops_;
   RecentLosses losses_;
   std::array<Refusals, 2> refusals_{Refusals("sessions"), Refusals("tcp_sessions")};
   std::atomic<uint64_t> connects_{0}, failed_connects_{0}, unroutable_{0}, dropped_replies_{0};

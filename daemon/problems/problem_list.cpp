@@ -287,6 +287,7 @@ class ProblemList {
                            number_of(loop, "requeues")),
                "give the step `retry`");
     }
+    for (const Json& loop : list_of(status, "looping_queues")) add_looping_queue(loop);
     const auto add_unlisted = [&add_step](const Json& each, const std::string& addition) {
       add_step("acked copy", each,
                "has a worker that published a copy of its job and then acknowledged it, so the run continued",
@@ -418,6 +419,20 @@ class ProblemList {
               loss.value("tracked", false) ? runs_command(loss, "--failed") : "bellhop check --broker",
               {"the broker drops such a run unless the step's queue has a dead-letter exchange; look in the "
                "queues that are bound to that exchange, or set a dead-letter exchange with a policy"}});
+  }
+
+  void add_looping_queue(const Json& loop) {
+    const std::string queue = text_of(loop, "queue"), vhost = text_of(loop, "vhost"),
+                      reason = text_of(loop, "no_retry_reason");
+    add({"looping",
+         warning,
+         queue,
+         fmt::format("a consumer of {}{} has requeued redelivered messages at least {} times", queue,
+                     vhost == "/" ? "" : " in vhost " + vhost, number_of(loop, "requeues")),
+         "bellhop explain --queue " + shell_word(queue),
+         {reason.empty() ? "no `retry` applies to this queue; add an entry with `retry` for it under `queues`"
+                         : "the queue's `retry` does not apply, because " + reason +
+                               "; change that, or make the consumer reject the message without a requeue"}});
   }
 
   void add_long_wait(const Json& wait) {

@@ -21,6 +21,7 @@
 #include "daemon/proxy/channel/pending.h"
 #include "daemon/proxy/channel/publish_queue.h"
 #include "daemon/proxy/channel/publish_state.h"
+#include "daemon/proxy/channel/redelivered_tags.h"
 #include "daemon/proxy/channel/released_burst.h"
 #include "daemon/proxy/channel/replied_tags.h"
 #include "daemon/proxy/channel/reused_number.h"
@@ -91,6 +92,7 @@ struct Channel {
   bool refuses_requeues =
       false;  // it has read a stream of RabbitMQ 3, which closes the connection for a nack
   RevokedTags revoked;
+  RedeliveredTags redelivered;
   uint64_t last_tag_before_drain = 0;
   // tx: what bellhop settled itself since the last commit. A rollback takes it back, so that it is said
   // again.

@@ -52,6 +52,16 @@ bool may_be_of_next_consumer(const Channel& channel, std::string_view consumer_t
   return next != nullptr && !next->no_ack && next != channel.consumers.source_of(consumer_tag);
 }
 
+// Without a consumer tag it answers a basic.get.
+[[gnu::noinline]] void note_redelivery(Channel& channel, std::string_view consumer_tag) {
+  if (channel.out.no_ack) return;
+  if (const Consumer* const consumer = channel.consumers.source_of(consumer_tag)) {
+    channel.redelivered.add(channel.tags, channel.out.tag, consumer->queue);
+  } else if (consumer_tag.empty() && !channel.gets_awaited.empty()) {
+    channel.redelivered.add(channel.tags, channel.out.tag, channel.gets_awaited.front().queue);
+  }
+}
+
 bool is_late(const Channel& channel) {
   const DeliveryAssembly& out = channel.out;
   const bool is_unbooked_get = out.kind == DeliveryKind::get_ok && out.tag == 0;
@@ -98,6 +108,7 @@ bool DeliveryFrames::begin(Channel& channel, DeliveryKind kind, const Frame& fra
       out.plan =
           routing.plan_for_delivery(consumer != nullptr ? consumer->plan : none, deliver.value().exchange);
     }
+    if (deliver.value().redelivered) note_redelivery(channel, deliver.value().consumer_tag);
     out.may_have_waited = deliver.value().exchange.starts_with(config::return_prefix);
     if (!out.no_ack && !out.is_released)
       channel.revoked.delivered(channel.tags, out.tag, deliver.value().consumer_tag);
@@ -113,6 +124,7 @@ bool DeliveryFrames::begin(Channel& channel, DeliveryKind kind, const Frame& fra
           routing.plan_for_queue(channel.gets_awaited.empty() ? "" : channel.gets_awaited.front().queue);
       out.plan = routing.plan_for_delivery(of_queue, got.value().exchange);
     }
+    if (got.value().redelivered) note_redelivery(channel, {});
     out.may_have_waited = got.value().exchange.starts_with(config::return_prefix);
     bool no_ack = !channel.gets_awaited.empty() && channel.gets_awaited.front().no_ack;
     out.no_ack = no_ack && channel.tx;

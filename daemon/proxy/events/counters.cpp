@@ -49,6 +49,10 @@ void count_event(const MessageEvent& event) {
       [&](const event::Waited& e) { meter.times(e.plan.pipeline, e.plan.step).wait.add(e.wait_ms); },
       [&](const event::Answered& e) { meter.answered(e.plan, e.work_ms); },
       [&](const event::Settled& e) { count_requeue(event, e); },
+      [&](const event::RequeuedAgain& e) {
+        event.session.outlets.meter->queue_loops().count(event.session.vhost, event.message().queue,
+                                                         e.no_retry_reason, QueueLoops::Clock::now());
+      },
       [&](const event::Parked& e) { meter.parked(e.counted_as); },
       [&](const event::Hopped& e) {
         if (!e.is_discarded) meter.hopped(e.pipeline, e.step, e.outcome);

@@ -142,6 +142,10 @@ struct Settled {
   bool is_redelivered;
   const config::QueuePlan* plan;  // null: it is ignored, since a publish has ended the attempt
 };
+// A round of channel/redelivered_tags.h that no retry delays, on a queue that is no step without `retry`.
+struct RequeuedAgain {
+  std::string_view no_retry_reason;  // empty: the queue has no `retry`
+};
 // A rule of match/hop_match.h has decided its hop or verdict. Reported only for the debug log.
 struct InputMatched {
   std::string_view rule, awaited_by;  // the second is empty if bellhop settles the input
@@ -242,6 +246,6 @@ using AnyEvent =
                  event::DamagedHeader, event::PayloadNotCopied, event::ClaimArrived, event::UnknownLastStep,
                  event::RejectNotKept, event::ResendDropped, event::LikelyOwnRetry, event::CallerMissed,
                  event::AwaitsReload, event::EndedEarly, event::AckedAfterCopy, event::Settled,
-                 event::InputMatched, event::RunAbandoned>;
+                 event::InputMatched, event::RunAbandoned, event::RequeuedAgain>;
 
 }  // namespace bellhop

@@ -107,6 +107,12 @@ bool RetryTopology::has_retries(const config::QueuePlan& plan) {
   return entry.second.unfit_reason.empty();
 }
 
+std::string RetryTopology::unfit_reason(const config::QueuePlan& plan) const {
+  const auto found = queues_.find(plan.queue);
+  return found == queues_.end() || !plan.no_retry_reason.empty() ? plan.no_retry_reason
+                                                                 : found->second.unfit_reason;
+}
+
 bool RetryTopology::is_bound(const std::string& queue) const {
   const auto found = queues_.find(queue);
   return found != queues_.end() && found->second.is_bound;

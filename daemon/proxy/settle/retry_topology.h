@@ -53,6 +53,8 @@ class RetryTopology : SessionPart {
 
   // False if the plan has no delays, or its queue is known to be unfit for them. That is logged once.
   bool has_retries(const config::QueuePlan& plan);
+  // Why the delays of this plan do not apply to its queue, as far as that is known. Else it is empty.
+  std::string unfit_reason(const config::QueuePlan& plan) const;
   // It takes retries, so it is no stream.
   bool is_bound(const std::string& queue) const;
   void tell_transactional(const config::QueuePlan& plan);

@@ -71,8 +71,10 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
   const bool is_replied = !channel.replied.empty() &&
                           channel.replied.settle(settle.delivery_tag, settle.multiple) &&
                           channel.tags.owner(settle.delivery_tag) != TagWindow::Owner::client;
-  if (settle.requeue || state_.events.is_watched())
+  if (settle.requeue || state_.events.is_watched()) {
     report_settlement(state_.events, channel, number, settle, is_replied);
+    if (settle.requeue) report_rounds(channel, settle);
+  }
   if (is_replied) {
     if (!settle.multiple) return false;
     const std::vector<uint64_t> others = channel.tags.of_client_up_to(settle.delivery_tag);
@@ -130,6 +132,25 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
     }
   }
   return false;
+}
+
+void Settler::report_rounds(Channel& channel, const proto::Settle& requeue) const {
+  for (const auto& round :
+       channel.redelivered.take_rounds(channel.tags, requeue.delivery_tag, requeue.multiple)) {
+    const Input* const input = channel.inputs.find(round.tag);
+    const auto plan = input != nullptr ? input->plan
+                      : channel.tx     ? state_.snapshot->routing->plan_for_queue(round.queue)
+                                       : nullptr;
+    std::string reason = plan != nullptr ? topology_.unfit_reason(*plan) : "";
+    if (plan != nullptr && plan->retry_ms.empty()) {
+      if (!plan->step.empty() && input != nullptr) continue;  // event::Settled counts it, with its run
+    } else if (plan != nullptr && reason.empty()) {
+      if (!channel.tx && input->copy) continue;  // it is retried
+      reason = channel.tx ? "its consumer's channel is transactional" : "bellhop has no copy of the message";
+    }
+    state_.events.report(event::RequeuedAgain{reason},
+                         MessageFacts{.channel = channel.id, .queue = round.queue});
+  }
 }
 
 // True: bellhop has the input. False: it is forgotten, and the settlement goes to the broker.

@@ -53,6 +53,7 @@ class Settler : SessionPart {
   bool pump();
 
  private:
+  void report_rounds(Channel& channel, const proto::Settle& requeue) const;
   bool take(Channel& channel, Input& input);
   HopState hop_of_settled(Channel& channel, const Input& input);
   bool await_late_hop(Channel& channel, Input& input);

@@ -72,6 +72,7 @@ TEST_CASE("each kind of problem has a severity, a subject and a command", "[prob
       {R"("refused_declarations": [{"vhost": "v", "item": "queue q"}], "depths": {"vhosts": [], "findings": [],
           "pipelines": [{"vhost": "v", "steps": [{"queue": "q", "state": "no queue"}]}]})",
        "not declared|critical|vhost v|bellhop check --broker"},
+      {R"("looping_queues": [{"vhost": "/", "queue": "q"}])", "looping|warning|q|bellhop explain --queue q"},
       {R"("acked_copies": [{"pipeline": "p", "step": "a"}])", "acked copy|warning|p.a|bellhop tap"},
       {R"("unmatched_copies": [{"pipeline": "p", "step": "a"}])", "acked copy|warning|p.a|bellhop tap"},
   };

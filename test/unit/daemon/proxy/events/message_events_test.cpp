@@ -19,7 +19,7 @@ constexpr std::array event_names{"Published",     "PublishRefused",   "PublishDr
                                  "DamagedHeader", "PayloadNotCopied", "ClaimArrived",    "UnknownLastStep",
                                  "RejectNotKept", "ResendDropped",    "LikelyOwnRetry",  "CallerMissed",
                                  "AwaitsReload",  "EndedEarly",       "AckedAfterCopy",  "Settled",
-                                 "InputMatched",  "RunAbandoned"};
+                                 "InputMatched",  "RunAbandoned",     "RequeuedAgain"};
 static_assert(event_names.size() == std::variant_size_v<AnyEvent>);
 
 // A listener of the test's own.
