@@ -142,7 +142,7 @@ Totals Meter::totals() const {
     ++sum.sessions[static_cast<size_t>(session->door_)];
     sum.held += session->held.value();
     if (session->at_broker.load(std::memory_order_relaxed)) ++sum.sessions_at_broker;
-    if (session->blocked.load(std::memory_order_relaxed)) ++sum.blocked_sessions;
+    if (session->has_alarm()) ++sum.blocked_sessions;
   }
   // A wait may end a moment earlier than it was last read, and Prometheus would take that for a restart.
   for (size_t direction = 0; direction < sum.wait_ms.size(); ++direction) {

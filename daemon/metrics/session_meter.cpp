@@ -129,7 +129,7 @@ SessionLine SessionMeter::line() const {
           .held = held.value(),
           .age_s = static_cast<uint64_t>(age.count()),
           .at_broker = at_broker.load(std::memory_order_relaxed),
-          .blocked = blocked.load(std::memory_order_relaxed),
+          .blocked = has_alarm(),
           .waits_for = {waits_[0].current(), waits_[1].current()}};
 }
 

@@ -204,8 +204,12 @@ class SessionMeter {
 
   Counter channels, unconfirmed, held;                 // now
   std::atomic<bool> at_broker{false}, blocked{false};  // now
+  std::atomic<bool> second_blocked{false};  // now: an alarm blocks the connection for its copies and parks
 
   // --- any thread ---
+  bool has_alarm() const {
+    return blocked.load(std::memory_order_relaxed) || second_blocked.load(std::memory_order_relaxed);
+  }
   SessionLine line() const;
   std::string client() const;
   void add_to(Totals& sum) const;

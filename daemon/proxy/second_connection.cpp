@@ -128,7 +128,7 @@ void SecondConnection::on_connection_method(Bytes payload) {
   } else if (is_late()) {
     problem_ = number == method::connection_blocked ? "the broker has a memory or disk alarm" : "";
   } else if (number == method::connection_blocked) {
-    is_blocked_ = true;
+    state_.meter.second_blocked = is_blocked_ = true;
     tell_trouble(
         trouble_copies_blocked, "",
         "the broker has a memory or disk alarm: failed and parked messages stay unacknowledged until "
@@ -136,7 +136,7 @@ void SecondConnection::on_connection_method(Bytes payload) {
         state_.who());
     channel_->on_blocked();
   } else if (number == method::connection_unblocked) {
-    is_blocked_ = false;
+    state_.meter.second_blocked = is_blocked_ = false;
     trouble_over(trouble_copies_blocked, "", "the broker's alarm is over", state_.who());
   }
 }
@@ -177,6 +177,7 @@ void SecondConnection::drop() {
   login_.reset();
   new_secret_.reset();
   to_broker_ = nullptr;
+  if (is_blocked_) state_.meter.second_blocked = false;
   is_blocked_ = has_published_ = false;
   step_ = Step::closed;
   io_.disconnect();

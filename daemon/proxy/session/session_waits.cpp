@@ -96,6 +96,7 @@ WaitReason SessionWaits::publish_reason(const LegWaits& legs, const Oldest& olde
   if ((reason == confirm || reason == republish) && legs.broker != none) reason = legs.broker;
   if (reason == none) reason = legs.client;
   if (state_.is_blocked && (reason != none || oldest.has_unconfirmable)) return alarm;
+  if (reason == republish && state_.meter.second_blocked) return alarm;
   return legs.client == memory_budget ? memory_budget : reason;
 }
 
@@ -106,7 +107,7 @@ WaitReason SessionWaits::delivery_reason(const LegWaits& legs, const Oldest& old
   if (legs.is_client_full) return client_full;
   if (half_out != none) return half_out;
   const WaitReason reason = oldest.delivery.is_waiting() ? oldest.delivery.reason : legs.broker;
-  return reason == park && state_.is_blocked ? alarm : reason;
+  return reason == park && (state_.is_blocked || state_.meter.second_blocked) ? alarm : reason;
 }
 
 }  // namespace bellhop
