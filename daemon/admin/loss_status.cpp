@@ -39,6 +39,7 @@ Json losses_json(const RecentLosses& losses, const config::Config& config, bool 
                {"count", loss.count},
                {"latest", status_time(loss.latest)},
                {"reason", text_or_hint(loss.reason, with_texts)}};
+    if (loss.kind == LossKind::publish) entry["without_confirms"] = loss.without_confirms;
     add_step_of_queue(entry, config, loss.queue);
     if (loss.kind != LossKind::ended_run || entry.value("advance", "") != "publish")
       out.push_back(std::move(entry));

@@ -43,17 +43,24 @@ class RecentLosses {
     std::string queue;   // empty: none, or not known
     uint64_t count = 0;  // since the last hour without such a loss
     Clock::time_point latest;
-    std::string reason;  // of the latest; it may name a claim's key
+    std::string reason;             // of the latest; it may name a claim's key
+    uint64_t without_confirms = 0;  // of a count of publishes: those whose publisher expected no answer
   };
 
   void add(LossKind kind, std::string queue = {}, std::string_view reason = {},
            Clock::time_point now = Clock::now());
+  void add_publish(std::string_view reason, bool lacks_confirms, Clock::time_point now = Clock::now());
   // The entries whose latest loss is no older than `shown_for`, by kind and queue.
   std::vector<Loss> current(Clock::time_point now = Clock::now()) const;
 
  private:
+  using Losses = std::map<std::pair<LossKind, std::string>, Loss>;
+
+  static Loss& add_to(Losses& losses, LossKind kind, std::string queue, std::string_view reason,
+                      Clock::time_point now);
+
   mutable std::mutex mutex_;
-  std::map<std::pair<LossKind, std::string>, Loss> losses_;
+  Losses losses_;
 };
 
 }  // namespace bellhop

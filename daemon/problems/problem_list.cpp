@@ -35,10 +35,11 @@ struct LossWords {
   const char *kind, *subject, *one, *many, *fate, *remedy, *command;
 };
 constexpr std::array loss_words{
-    LossWords{"publish", "dropped", "publishes", "publish was", "publishes were", "dropped without a nack",
-              "publish with confirms, so that the publisher knows what to send again; the log has the cause "
-              "next to `publish dropped`",
-              "bellhop doctor"},
+    LossWords{
+        "publish", "dropped", "publishes", "publish was", "publishes were", "dropped without a nack",
+        "a publisher with confirms got no confirm for such a publish, and must send it again; the log's line "
+        "`publish dropped` names the message",
+        "bellhop doctor"},
     LossWords{"unroutable", "unroutable", "publishes", "publish", "publishes",
               "reached no queue, and got neither a nack nor a return",
               "declare and bind the queue; publish with confirms, and wait for them",
@@ -68,6 +69,10 @@ constexpr std::array loss_words{
     LossWords{"no_ack session", "not delivered", "deliveries", "connection", "connections",
               "ended with no_ack deliveries under way, which may be lost", "consume with acknowledgements",
               "bellhop tap"}};
+
+constexpr const char* confirms_remedy =
+    "publish with confirms, so that the publisher knows what to send again; the log's line `publish dropped` "
+    "names the message";
 
 class ProblemList {
  public:
@@ -207,13 +212,14 @@ class ProblemList {
       const auto* const words = std::ranges::find(loss_words, kind, &LossWords::loss);
       if (words == loss_words.end()) continue;
       const std::string queue = text_of(loss, "queue");
+      const char* const remedy = number_of(loss, "without_confirms") == 0 ? words->remedy : confirms_remedy;
       add_loss(loss, {words->kind,
                       warning,
                       queue.empty() ? words->subject : queue,
                       amount(number_of(loss, "count"), words->one, words->many) +
                           (queue.empty() ? " " : " from " + queue + " ") + words->fate,
                       words->command,
-                      {words->remedy}});
+                      {remedy}});
     }
   }
 

@@ -10,15 +10,17 @@ namespace bellhop {
 // closed: its channel, link or connection ended first. unsent: it waited for the broker's socket.
 enum class DropCause : uint8_t { closed, unsent };
 
-MessageFacts facts_of_address(uint16_t channel, const proto::Publish& publish);
+// `header` is the payload of its content header, or empty if that is not at hand.
+MessageFacts facts_of_publish(uint16_t channel, const proto::Publish& publish, Bytes header);
 
 // `mark` is empty if its route has counted it already, or is not known.
 void report_dropped(const SessionState& state, DropCause cause, const MessageFacts& facts,
                     PublishMark mark = {});
 // bellhop or the broker has refused it, for the reason `why`, and its client gets no nack.
 void report_dropped_refusal(const SessionState& state, std::string_view why, const MessageFacts& facts);
-// A frame of the client that is ignored. Only a basic.publish counts.
-void report_dropped_frame(const SessionState& state, const proto::Frame& frame);
+// A frame of the client that is ignored. Only a basic.publish counts. If `unread` begins with the frame, the
+// content header behind it gives the message's id.
+void report_dropped_frame(const SessionState& state, const proto::Frame& frame, Bytes unread);
 // The same for each whole frame of `bytes`.
 void report_dropped_frames(const SessionState& state, Bytes bytes);
 // The channel's queued publishes and the one that is arriving, before they are abandoned.

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "daemon/proxy/context/wait_reason.h"
+#include "proto/bytes.h"
 
 namespace bellhop {
 
@@ -32,6 +33,8 @@ class SessionHost {
   virtual uint64_t client_write_position() const { return 0; }
   // Whether the relay has had all the client's whole frames up to such a position.
   virtual bool has_handled_client_up_to(uint64_t /*position*/) { return true; }
+  // What has been read from the client and is not handled yet, beginning with the frame at hand.
+  virtual Bytes unhandled_client_bytes() const { return {}; }
   // How long the rest of a burst may take to reach the socket. A store may fail sooner.
   virtual uint64_t client_burst_ms() const { return 0; }
   // widen_unix_socket() (wire/unix_socket.h) for the client's socket.

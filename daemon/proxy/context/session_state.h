@@ -116,6 +116,9 @@ struct SessionState {
   // Steps with `payload: read` or `none` whose payload went to a client that cannot name it by bellhop-ack.
   std::set<std::string> queues_read_without_ack;
 
+  // The numbers of the channels with confirms or transactions. A dropped publish may outlive its Channel.
+  std::set<uint16_t> answered_channels;
+
   bool has_broker = false;  // logged in; with a spool a session goes on without
   bool is_blocked = false;  // by a broker alarm
 

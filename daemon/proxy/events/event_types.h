@@ -53,6 +53,7 @@ struct PublishRefused {
 struct PublishDropped {
   std::string_view reason;
   PublishMark mark = {};
+  bool lacks_confirms = true;  // its publisher is known to expect no answer
 };
 // No queue took it, and its publisher did not ask for the return.
 struct Unroutable {

@@ -18,7 +18,7 @@ void add_to_losses(const MessageEvent& event) {
     losses.add(kind, event.message().queue, reason);
   };
   match(
-      event.what, [&](const event::PublishDropped& e) { losses.add(LossKind::publish, {}, e.reason); },
+      event.what, [&](const event::PublishDropped& e) { losses.add_publish(e.reason, e.lacks_confirms); },
       [&](const event::Unroutable& e) {
         if (e.kind != event::Unroutable::nacked_start)
           losses.add(LossKind::unroutable, {}, address_in_words(event.message()));

@@ -33,6 +33,7 @@ WaitReason ClientFrames::on_frame(const Frame& frame) {
     return WaitReason::none;
   }
   channels_.open(frame.channel);
+  state_.answered_channels.erase(frame.channel);
   to_broker_.relay(frame.raw);
   return WaitReason::none;
 }
@@ -48,7 +49,7 @@ WaitReason ClientFrames::on_channel_frame(Channel& channel, const Frame& frame) 
       return WaitReason::reused_channel;
     if (frame.type == frame_method) channel.in.hop = is_hop_method(frame.payload);
     if (frame.type == frame_header && channel.in.hop) note_dropped_hop(state_, frame.payload);
-    report_dropped_frame(state_, frame);
+    report_dropped_frame(state_, frame, host_.unhandled_client_bytes());
     return closing_.on_client_frame(channel, frame) ? on_frame(frame) : WaitReason::none;
   }
   if (frame.type == frame_header || frame.type == frame_body) return on_publish_frame(channel, frame);

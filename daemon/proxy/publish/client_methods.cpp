@@ -131,10 +131,12 @@ void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_b
       return;
     case method::confirm_select:
       channel.confirm = !channel.tx;
+      state_.answered_channels.insert(channel.id);
       break;
     case method::tx_select:
       if (refuse_unfit_consumers(channel, !channel.confirm, number)) return;
       channel.tx = !channel.confirm;
+      state_.answered_channels.insert(channel.id);
       break;
     case method::tx_commit:
       // From here on the broker decides the outcome: the payloads stay.

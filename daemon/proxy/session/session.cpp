@@ -240,7 +240,7 @@ bool Session::run_client() {
 }
 
 void Session::drop_client_frame(const Frame& frame) {
-  report_dropped_frame(state_, frame);
+  report_dropped_frame(state_, frame, client_->unread());
   if (method_of(frame) == method::basic_publish) lifecycle_.on_ignored_publish();
 }
 

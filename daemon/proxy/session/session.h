@@ -35,6 +35,7 @@ class Session final : public SessionBase {
   void on_end(Link& link, std::string reason) override;
 
   bool reads_broker() const override { return broker_may_advance(); }
+  Bytes unhandled_client_bytes() const override { return client_->unread(); }
   std::optional<size_t> widen_client_socket() override;
   SecondConnection* second_connection(PrivateChannel& first) override;
   Outbox& outbox(Side side) override { return link_of(side)->outbox(); }

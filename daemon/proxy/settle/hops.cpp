@@ -419,7 +419,7 @@ void Hops::report(Hop& hop, const Republisher::Outcome& outcome) const {
 void Hops::answer(Channel& channel, Hop& hop, const Republisher::Outcome& outcome) {
   const bool is_closed = channel.end.is_local() || channel.end.is_broker_closing();
   if (!outcome.is_confirmed() && (is_closed || !channel.confirm))
-    report_dropped_refusal(state_, "the hop failed with " + outcome.text, {.channel = channel.id});
+    report_dropped_refusal(state_, "the hop failed with " + outcome.text, read_facts(channel.id, hop.header));
   if (is_closed) return;
   const Destination& to = hop.to;
   const bool is_returned = outcome.kind == Republisher::Outcome::Kind::returned;
