@@ -31,9 +31,9 @@ void add_step_of_queue(Json& entry, const config::Config& config, const std::str
 
 }  // namespace
 
-Json losses_json(const RecentLosses& losses, const config::Config& config, bool with_texts) {
+Json losses_json(const Meter& meter, const config::Config& config, bool with_texts) {
   Json out = Json::array();
-  for (const RecentLosses::Loss& loss : losses.current()) {
+  for (const RecentLosses::Loss& loss : meter.losses().current()) {
     Json entry{{"kind", loss_kind_names.at(static_cast<size_t>(loss.kind))},
                {"queue", loss.queue},
                {"count", loss.count},
@@ -41,6 +41,8 @@ Json losses_json(const RecentLosses& losses, const config::Config& config, bool 
                {"reason", text_or_hint(loss.reason, with_texts)}};
     if (loss.kind == LossKind::publish) entry["without_confirms"] = loss.without_confirms;
     add_step_of_queue(entry, config, loss.queue);
+    if (loss.kind == LossKind::ended_run)
+      entry["has_published"] = meter.has_hopped(entry.value("pipeline", ""), entry.value("step", ""));
     if (loss.kind != LossKind::ended_run || entry.value("advance", "") != "publish")
       out.push_back(std::move(entry));
   }

@@ -10,7 +10,7 @@ namespace bellhop {
 
 // `losses`. It leaves out the runs that were ended at a step whose `advance: publish` is written, since some
 // workers end runs on purpose. Without `with_texts` the reasons are hidden.
-nlohmann::ordered_json losses_json(const RecentLosses& losses, const config::Config& config, bool with_texts);
+nlohmann::ordered_json losses_json(const Meter& meter, const config::Config& config, bool with_texts);
 // `dropping_queues`.
 nlohmann::ordered_json dropping_queues_json(const std::vector<DroppingQueue>& queues);
 // Adds `failure`, `too_large` and `forbidden_read` to an entry of `stores`, each only if it applies.

@@ -326,7 +326,7 @@ std::string status_json(const AdminSources& sources, const History& history, boo
   out["publishes_dropped"] = meter.dropped_publishes();
   out["stores"] = stores(sources, with_texts);
   const auto config = sources.config();
-  out["losses"] = losses_json(meter.losses(), *config, with_texts);
+  out["losses"] = losses_json(meter, *config, with_texts);
   out["dropping_queues"] = dropping_queues_json(sources.dropping_queues());
   out["refused_declarations"] = refused_declarations(sources, with_texts);
   out["rules"] = Json::object();

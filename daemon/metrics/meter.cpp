@@ -134,6 +134,11 @@ Meter::BrokerState Meter::seen() const {
   return seen_ == BrokerState::up && is_refused_ ? BrokerState::refuses : seen_;
 }
 
+bool Meter::has_hopped(const std::string& pipeline, const std::string& step) const {
+  const size_t number = names()->step(pipeline, step);
+  return number != 0 && std::ranges::any_of(totals().hops[number], [](uint64_t count) { return count != 0; });
+}
+
 Totals Meter::totals() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   Totals sum = ended_;

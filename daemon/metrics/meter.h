@@ -123,6 +123,8 @@ class Meter {
   // The same without waiting.
   BrokerState seen() const;
 
+  // Whether a hop of this step has come through this sidecar, whatever became of it. It adds up all sessions.
+  bool has_hopped(const std::string& pipeline, const std::string& step) const;
   Totals totals() const;
   std::vector<SessionLine> sessions() const;  // the oldest first
 

@@ -1,6 +1,18 @@
 #include "daemon/metrics/recent_losses.h"
 
+#include <algorithm>
+
 namespace bellhop {
+
+namespace {
+
+size_t hash_of_run(const RecentLosses::RunAtStep& place) {
+  // A delivery's record keeps only the start of a long id.
+  return std::hash<std::string>{}(std::string(place.pipeline) + '\0' + std::string(place.step) + '\0' +
+                                  std::string(place.run.substr(0, UINT8_MAX)));
+}
+
+}  // namespace
 
 RecentLosses::Loss& RecentLosses::add_to(Losses& losses, LossKind kind, std::string queue,
                                          std::string_view reason, Clock::time_point now) {
@@ -28,10 +40,46 @@ void RecentLosses::add_publish(std::string_view reason, bool lacks_confirms, Clo
   add_to(losses_, LossKind::publish, {}, reason, now).without_confirms += lacks_confirms ? 1 : 0;
 }
 
+void RecentLosses::add_ended_run(const RunAtStep& place, const std::string& queue, Clock::time_point now) {
+  const size_t hash = hash_of_run(place);
+  const std::lock_guard lock(mutex_);
+  open_run_at_.emplace(hash, open_runs_.insert(open_runs_.end(), {hash, queue, now}));
+  close_old_runs(now);
+}
+
+void RecentLosses::went_on(const RunAtStep& place, Clock::time_point now) {
+  const size_t hash = hash_of_run(place);
+  const std::lock_guard lock(mutex_);
+  if (const auto found = open_run_at_.find(hash); found != open_run_at_.end()) {
+    if (queues_with_late_hops_.size() < queues_max) queues_with_late_hops_.insert(found->second->queue);
+    open_runs_.erase(found->second);
+    open_run_at_.erase(found);
+  }
+  close_old_runs(now);
+}
+
+void RecentLosses::close_old_runs(Clock::time_point now) {
+  while (open_runs_.size() > open_runs_max ||
+         (!open_runs_.empty() && now - open_runs_.front().ended_at > shown_for)) {
+    const auto oldest = open_runs_.begin();
+    add_to(losses_, LossKind::ended_run, oldest->queue, {}, oldest->ended_at);
+    const auto [first, last] = open_run_at_.equal_range(oldest->hash);
+    open_run_at_.erase(
+        std::find_if(first, last, [oldest](const auto& each) { return each.second == oldest; }));
+    open_runs_.pop_front();
+  }
+  has_open_runs_ = !open_runs_.empty();
+}
+
 std::vector<RecentLosses::Loss> RecentLosses::current(Clock::time_point now) const {
   const std::lock_guard lock(mutex_);
+  Losses all = losses_;
+  for (const OpenRun& run : open_runs_) {
+    if (now - run.ended_at >= late_hop_wait || !queues_with_late_hops_.contains(run.queue))
+      add_to(all, LossKind::ended_run, run.queue, {}, run.ended_at);
+  }
   std::vector<Loss> recent;
-  for (const auto& [key, loss] : losses_) {
+  for (const auto& [key, loss] : all) {
     if (now - loss.latest <= shown_for) recent.push_back(loss);
   }
   return recent;

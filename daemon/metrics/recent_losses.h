@@ -3,12 +3,16 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <list>
 #include <map>
 #include <mutex>
+#include <set>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -37,6 +41,14 @@ class RecentLosses {
   // The losses of further queues share one entry without a queue.
   static constexpr size_t queues_max = 128;
   static constexpr size_t reason_bytes_max = 600;
+  // So many of the latest ended runs can still go on.
+  static constexpr size_t open_runs_max = 4096;
+  // Where a hop has followed its ack before, an ended run is not shown until it is this old.
+  static constexpr std::chrono::seconds late_hop_wait{10};
+
+  struct RunAtStep {
+    std::string_view pipeline, step, run;
+  };
 
   struct Loss {
     LossKind kind = LossKind::publish;
@@ -50,17 +62,34 @@ class RecentLosses {
   void add(LossKind kind, std::string queue = {}, std::string_view reason = {},
            Clock::time_point now = Clock::now());
   void add_publish(std::string_view reason, bool lacks_confirms, Clock::time_point now = Clock::now());
+  // A worker has acknowledged the run without a hop. That is a loss until went_on() says otherwise.
+  void add_ended_run(const RunAtStep& place, const std::string& queue, Clock::time_point now = Clock::now());
+  // One load. While it is false, went_on() has nothing to do.
+  bool has_open_runs() const { return has_open_runs_.load(std::memory_order_relaxed); }
+  // The broker has confirmed a hop from there.
+  void went_on(const RunAtStep& place, Clock::time_point now = Clock::now());
   // The entries whose latest loss is no older than `shown_for`, by kind and queue.
   std::vector<Loss> current(Clock::time_point now = Clock::now()) const;
 
  private:
   using Losses = std::map<std::pair<LossKind, std::string>, Loss>;
 
+  struct OpenRun {
+    size_t hash = 0;  // of its RunAtStep
+    std::string queue;
+    Clock::time_point ended_at;
+  };
+
+  void close_old_runs(Clock::time_point now);
   static Loss& add_to(Losses& losses, LossKind kind, std::string queue, std::string_view reason,
                       Clock::time_point now);
 
   mutable std::mutex mutex_;
   Losses losses_;
+  std::list<OpenRun> open_runs_;  // the oldest first; `losses_` does not have them yet
+  std::unordered_multimap<size_t, std::list<OpenRun>::iterator> open_run_at_;
+  std::set<std::string> queues_with_late_hops_;  // at most queues_max
+  std::atomic<bool> has_open_runs_{false};
 };
 
 }  // namespace bellhop

@@ -398,6 +398,10 @@ class ProblemList {
     std::string remedy = "add the step to this sidecar's configuration, and reload";
     if (!advance.empty()) {
       remedy = "the step has `advance: " + advance + "` now; start these runs again";
+    } else if (loss.value("has_published", false)) {
+      remedy =
+          "the step's worker has published results, but none for these runs through this sidecar; make it "
+          "publish before it acknowledges, or write `advance: publish` if it ends runs on purpose";
     } else if (loss.contains("step")) {
       remedy =
           "if the worker is an ordinary consumer, give the step `advance: ack`; if it ends runs on purpose, "

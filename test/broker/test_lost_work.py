@@ -50,7 +50,7 @@ def test_plain_acks_that_end_runs_name_the_step_and_the_key(bellhop, site):
     line.channel.ack(ended[-1].delivery_tag, multiple=True)
 
     problem = loss(line.daemon, "runs ended", 3)
-    assert problem["subject"] == line.queue("a") and "`advance: ack`" in problem["details"][0]
+    assert problem["subject"] == line.queue("a") and "advance: ack" not in problem["details"][0]  # its worker publishes
     assert status_text(line.daemon).startswith("ready\n") and status_of(line.daemon)["ready"]
     assert problem["command"] == f"bellhop runs --ended --pipeline {line.name}"
     line.wait_written(9)
@@ -72,7 +72,8 @@ def test_a_plain_ack_that_ends_an_undo_is_a_loss(bellhop, site):
     undo = line.take("a.undo")
     assert status_of(line.daemon)["losses"] == []
     line.channel.ack(undo.delivery_tag)
-    assert loss(line.daemon, "runs ended", 1)["subject"] == line.queue("a.undo")
+    problem = loss(line.daemon, "runs ended", 1)
+    assert problem["subject"] == line.queue("a.undo") and "`advance: ack`" in problem["details"][0]
 
 
 def test_a_plain_ack_that_leaves_a_caller_without_its_result_is_a_loss(bellhop, site):

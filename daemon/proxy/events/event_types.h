@@ -155,10 +155,13 @@ struct InputMatched {
 };
 struct AckedWithoutHop {
   bool is_last_step;
-  bool is_first_of_step;  // in this process, for a step before the last
+  bool is_first_of_step;       // in this process, for a step before the last
+  bool has_published = false;  // with is_first_of_step: the step's worker has sent a hop before
 };
 // That ack has left steps that will never run, or a caller without its result.
-struct RunAbandoned {};
+struct RunAbandoned {
+  const config::QueuePlan& plan;
+};
 // Its plan header says that the step needs no hop, and the configuration says otherwise.
 struct AwaitsReload {};
 // Its delivery is settled, and the run is neither finished nor on its way.

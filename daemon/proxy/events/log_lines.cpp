@@ -226,8 +226,11 @@ void write_log(const MessageEvent& event, const event::InputMatched& matched) {
 void write_log(const MessageEvent& event, const event::AckedWithoutHop& acked) {
   if (!acked.is_first_of_step) return;
   log_warn(
-      "a worker acknowledged a step without a hop, which ends the run there: give the step `advance: ack`, "
-      "or publish the result to bellhop.next",
+      acked.has_published
+          ? "a worker acknowledged a step without a hop, which ends the run there unless its hop still comes"
+          : "a worker acknowledged a step without a hop, which ends the run there unless its hop still "
+            "comes: if "
+            "the worker never publishes to bellhop.next, give the step `advance: ack`",
       event.session.who({{"queue", event.message().queue}, {"run", event.message().run}}));
 }
 

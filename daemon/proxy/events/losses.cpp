@@ -32,8 +32,12 @@ void add_to_losses(const MessageEvent& event) {
       },
       [&](const event::Hopped& e) {
         if (e.is_discarded) losses.add(LossKind::surplus_hop);
+        if (!e.is_discarded && losses.has_open_runs())
+          losses.went_on({e.pipeline, e.step, event.message().run});
       },
-      [&](const event::RunAbandoned&) { add_at_queue(LossKind::ended_run, {}); },
+      [&](const event::RunAbandoned& e) {
+        losses.add_ended_run({e.plan.pipeline, e.plan.step, event.message().run}, e.plan.queue);
+      },
       [&](const event::Rejected& e) {
         // Outside a run, the reject of a message is between its consumer and the broker.
         if (!e.is_retry && e.dead_letter_queue.empty() && !event.message().run.empty())

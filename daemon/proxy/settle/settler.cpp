@@ -332,7 +332,9 @@ RunLocation Settler::run_location(const Channel& channel, const Input& input, Ho
   if (input.copy && run->is_planned) return RunLocation::unknown;
   if (!input.plan->step.empty()) {
     const bool is_first = state_.shared.habits.note_ended_run(input.plan->queue) && !run->is_last;
-    state_.events.report(event::AckedWithoutHop{run->is_last, is_first}, input,
+    const bool has_published =
+        is_first && state_.shared.meter->has_hopped(input.plan->pipeline, input.plan->step);
+    state_.events.report(event::AckedWithoutHop{run->is_last, is_first, has_published}, input,
                          backdated(place_in_run(state_, input), host_.now_ms() - run->acked_ms));
   }
   if (!run->is_last || run->has_caller) {
@@ -340,7 +342,7 @@ RunLocation Settler::run_location(const Channel& channel, const Input& input, Ho
     const config::Pipeline* const pipeline = state_.snapshot->routing->pipeline(input.plan->pipeline);
     if (pipeline == nullptr ||
         config::written_advance(*pipeline, input.plan->step) != config::Advance::publish)
-      state_.events.report(event::RunAbandoned{}, input);
+      state_.events.report(event::RunAbandoned{*input.plan}, input);
   }
   return run->is_last ? RunLocation::next_step : RunLocation::ended_by_worker;
 }

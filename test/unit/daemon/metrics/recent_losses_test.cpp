@@ -46,3 +46,30 @@ TEST_CASE("the losses of too many queues are still counted", "[metrics]") {
   losses.add(LossKind::no_ack_delivery, "new", {}, at_minute(61));
   CHECK(losses.current(at_minute(61)).at(0).queue == "new");
 }
+
+TEST_CASE("an ended run is no loss once its hop is confirmed", "[metrics]") {
+  RecentLosses losses;
+  losses.add_ended_run({"p", "a", "lost"}, "p.a", at_minute(0));
+  losses.add_ended_run({"p", "a", "late"}, "p.a", at_minute(1));
+  losses.went_on({"p", "b", "late"}, at_minute(1));
+  CHECK(losses.current(at_minute(1)).at(0).count == 2);
+  losses.went_on({"p", "a", "late"}, at_minute(1));
+  CHECK(losses.current(at_minute(1)).at(0).count == 1);
+  CHECK(losses.current(at_minute(1)).at(0).latest == at_minute(0));
+
+  // This step's hops are now known to follow their acks.
+  losses.add_ended_run({"p", "a", "next"}, "p.a", at_minute(2));
+  CHECK(losses.current(at_minute(2)).at(0).count == 1);
+  CHECK(losses.current(at_minute(3)).at(0).count == 2);
+
+  losses.went_on({"p", "a", "other"}, at_minute(63));
+  CHECK_FALSE(losses.has_open_runs());
+  CHECK(losses.current(at_minute(63)).empty());
+}
+
+TEST_CASE("ended runs beyond those that are remembered still count", "[metrics]") {
+  RecentLosses losses;
+  for (size_t run = 0; run < RecentLosses::open_runs_max + 10; ++run)
+    losses.add_ended_run({"p", "a", std::to_string(run % 100)}, "p.a", at_minute(0));
+  CHECK(losses.current(at_minute(0)).at(0).count == RecentLosses::open_runs_max + 10);
+}
