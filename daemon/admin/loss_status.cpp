@@ -40,6 +40,7 @@ Json losses_json(const Meter& meter, const config::Config& config, bool with_tex
                {"latest", status_time(loss.latest)},
                {"reason", text_or_hint(loss.reason, with_texts)}};
     if (loss.kind == LossKind::publish) entry["without_confirms"] = loss.without_confirms;
+    if (loss.dead_letter_exchange) entry["dead_letter_exchange"] = *loss.dead_letter_exchange;
     add_step_of_queue(entry, config, loss.queue);
     if (loss.kind == LossKind::ended_run)
       entry["has_published"] = meter.has_hopped(entry.value("pipeline", ""), entry.value("step", ""));

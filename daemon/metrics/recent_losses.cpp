@@ -40,6 +40,13 @@ void RecentLosses::add_publish(std::string_view reason, bool lacks_confirms, Clo
   add_to(losses_, LossKind::publish, {}, reason, now).without_confirms += lacks_confirms ? 1 : 0;
 }
 
+void RecentLosses::add_rejected_run(std::string queue, std::string_view reason,
+                                    std::optional<std::string> dead_letter_exchange) {
+  const std::lock_guard lock(mutex_);
+  add_to(losses_, LossKind::rejected_run, std::move(queue), reason, Clock::now()).dead_letter_exchange =
+      std::move(dead_letter_exchange);
+}
+
 void RecentLosses::add_ended_run(const RunAtStep& place, const std::string& queue, Clock::time_point now) {
   const size_t hash = hash_of_run(place);
   const std::lock_guard lock(mutex_);

@@ -9,6 +9,7 @@
 #include <list>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -57,11 +58,14 @@ class RecentLosses {
     Clock::time_point latest;
     std::string reason;             // of the latest; it may name a claim's key
     uint64_t without_confirms = 0;  // of a count of publishes: those whose publisher expected no answer
+    std::optional<std::string> dead_letter_exchange;  // of the latest rejected run's queue, if it is known
   };
 
   void add(LossKind kind, std::string queue = {}, std::string_view reason = {},
            Clock::time_point now = Clock::now());
   void add_publish(std::string_view reason, bool lacks_confirms, Clock::time_point now = Clock::now());
+  void add_rejected_run(std::string queue, std::string_view reason,
+                        std::optional<std::string> dead_letter_exchange);
   // A worker has acknowledged the run without a hop. That is a loss until went_on() says otherwise.
   void add_ended_run(const RunAtStep& place, const std::string& queue, Clock::time_point now = Clock::now());
   // One load. While it is false, went_on() has nothing to do.

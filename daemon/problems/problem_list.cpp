@@ -418,17 +418,27 @@ class ProblemList {
                     {remedy}});
   }
 
+  static std::string rejected_runs_remedy(const Json& loss) {
+    if (!loss.contains("dead_letter_exchange"))
+      return "the broker drops such a run unless the step's queue has a dead-letter exchange; look in the "
+             "queues that are bound to that exchange, or set a dead-letter exchange with a policy";
+    const std::string exchange = text_of(loss, "dead_letter_exchange");
+    if (exchange.empty())
+      return "the step's queue dead-letters to the default exchange, so look in the queue that its "
+             "x-dead-letter-routing-key names; the runs are lost only if that queue is missing";
+    return "the step's queue dead-letters to the exchange '" + exchange +
+           "', so look in the queues that are bound to it; the runs are lost only if no binding fits";
+  }
+
   void add_rejected_runs(const Json& loss) {
     const std::string step = step_of(loss);
-    add_loss(loss,
-             {"runs rejected",
-              warning,
-              step,
-              fmt::format("{} rejected at {} without going to a queue that bellhop knows",
-                          amount(number_of(loss, "count"), "run was", "runs were"), step),
-              loss.value("tracked", false) ? runs_command(loss, "--failed") : "bellhop check --broker",
-              {"the broker drops such a run unless the step's queue has a dead-letter exchange; look in the "
-               "queues that are bound to that exchange, or set a dead-letter exchange with a policy"}});
+    add_loss(loss, {"runs rejected",
+                    warning,
+                    step,
+                    fmt::format("{} rejected at {} without going to a queue that bellhop knows",
+                                amount(number_of(loss, "count"), "run was", "runs were"), step),
+                    loss.value("tracked", false) ? runs_command(loss, "--failed") : "bellhop check --broker",
+                    {rejected_runs_remedy(loss)}});
   }
 
   void add_looping_queue(const Json& loop) {

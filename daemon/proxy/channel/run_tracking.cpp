@@ -204,12 +204,13 @@ void report_settlement(const MessageEvents& events, Channel& channel, uint32_t m
 }
 
 RunLocation report_reject(const SessionState& state, const Input& input, std::string_view reason,
-                          bool may_reach_dlq) {
+                          bool may_reach_dlq, std::optional<std::string> dead_letter_exchange) {
   event::Rejected rejected{reason.empty() ? "rejected by its worker" : reason, {}};
   // Only of a queue that it declares does bellhop know where the broker puts a rejected message.
   if (may_reach_dlq && input.plan->is_declared_with_dead_letters)
     rejected.dead_letter_queue = config::dead_letter_queue_of(input.plan->queue);
   rejected.is_retry = input.plan->habits.retries_by_dead_letter && rejected.dead_letter_queue.empty();
+  rejected.dead_letter_exchange = std::move(dead_letter_exchange);
   state.events.report(rejected, input, place_in_run(state, input));
   return rejected.is_retry ? RunLocation::waiting : RunLocation::dead_letter_exchange;
 }

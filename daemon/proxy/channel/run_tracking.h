@@ -88,6 +88,6 @@ void report_settlement(const MessageEvents& events, Channel& channel, uint32_t m
 // `may_reach_dlq`: false if its queue is known to lack bellhop's dead-letter arguments. Returns where that
 // leaves its run.
 RunLocation report_reject(const SessionState& state, const Input& input, std::string_view reason,
-                          bool may_reach_dlq = true);
+                          bool may_reach_dlq = true, std::optional<std::string> dead_letter_exchange = {});
 
 }  // namespace bellhop

@@ -171,8 +171,9 @@ struct EndedEarly {
 // It goes to the broker as rejected without requeue.
 struct Rejected {
   std::string_view reason;
-  std::string dead_letter_queue;  // empty: not known
-  bool is_retry = false;          // own_retries: dead_letter
+  std::string dead_letter_queue;                         // empty: not known
+  bool is_retry = false;                                 // own_retries: dead_letter
+  std::optional<std::string> dead_letter_exchange = {};  // that its queue is known to have
 };
 // The user may not write the copy of a run that was rejected on a step's own queue.
 struct RejectNotKept {

@@ -41,7 +41,7 @@ void add_to_losses(const MessageEvent& event) {
       [&](const event::Rejected& e) {
         // Outside a run, the reject of a message is between its consumer and the broker.
         if (!e.is_retry && e.dead_letter_queue.empty() && !event.message().run.empty())
-          add_at_queue(LossKind::rejected_run, e.reason);
+          losses.add_rejected_run(event.message().queue, e.reason, e.dead_letter_exchange);
       },
       [&](const event::NotParked& e) {
         if (e.kind == event::NotParked::lost) add_at_queue(LossKind::no_ack_delivery, e.reason);

@@ -537,8 +537,10 @@ void ReplacementQueue::pass_on(const Entry& entry, FailureOutcome outcome) {
       add_failure(*channel, *input, {Verdict::requeue});
     } else if (outcome == FailureOutcome::rejected) {
       proxy_acks_.reject(*channel, entry.tag,
-                         input != nullptr ? report_reject(state_, *input, batch.failure->reason, false)
-                                          : RunLocation::waiting);
+                         input != nullptr
+                             ? report_reject(state_, *input, batch.failure->reason, false,
+                                             topology_.seen_dead_letter_exchange(input->plan->queue))
+                             : RunLocation::waiting);
     } else {
       proxy_acks_.requeue(*channel, entry.tag);
     }

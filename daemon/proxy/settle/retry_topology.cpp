@@ -293,6 +293,9 @@ void RetryTopology::ask_dead_letters(Entry& entry, const ArgumentProbe& probe) {
           state_.who({{"queue", entry.first}, {"reason", answer.text}}));
     }
     entry.second.has_own_dead_letters = is_accepted(answer);
+    entry.second.other_dead_letter_exchange.reset();
+    if (difference != nullptr && difference->what == "x-dead-letter-exchange" && !difference->is_none)
+      entry.second.other_dead_letter_exchange = difference->current;
     if (difference != nullptr && difference->what != "x-dead-letter-exchange" &&
         difference->what != "x-dead-letter-routing-key" && next.advance())
       ask_dead_letters(entry, next);
@@ -339,6 +342,13 @@ void RetryTopology::check_own_retries(const config::QueuePlan& plan) {
 std::optional<std::string> RetryTopology::dead_letter_exchange(const std::string& queue) const {
   const auto found = queues_.find(queue);
   return found != queues_.end() ? found->second.dead_letter_exchange : std::nullopt;
+}
+
+std::optional<std::string> RetryTopology::seen_dead_letter_exchange(const std::string& queue) const {
+  const auto found = queues_.find(queue);
+  if (found == queues_.end()) return std::nullopt;
+  const Queue& known = found->second;
+  return known.dead_letter_exchange ? known.dead_letter_exchange : known.other_dead_letter_exchange;
 }
 
 bool RetryTopology::rejects_reach_dlq(const config::QueuePlan& plan) const {

@@ -70,6 +70,8 @@ class RetryTopology : SessionPart {
   bool prepare_rejects(const config::QueuePlan& plan);
   // By its arguments: no client sees a policy. After prepare_rejects.
   std::optional<std::string> dead_letter_exchange(const std::string& queue) const;
+  // The same for advice, which also wants it of a step that was to have bellhop's arguments.
+  std::optional<std::string> seen_dead_letter_exchange(const std::string& queue) const;
   // Its arguments lead to its own dead-letter queue. After prepare_rejects and prepare_dead_letters.
   bool rejects_reach_dlq(const config::QueuePlan& plan) const;
   // The step's queue has bellhop's own dead-letter arguments, not an operator's. After prepare_rejects.
@@ -90,8 +92,9 @@ class RetryTopology : SessionPart {
     bool has_failed = false, awaits_failure = false;
     std::optional<uint64_t> rejects_checked_at_ms;
     std::optional<std::string> dead_letter_exchange;
-    std::string dead_letter_key;              // asked for only with the default exchange
-    bool needs_dead_letter_exchange = false;  // for own_retries: dead_letter
+    std::optional<std::string> other_dead_letter_exchange;  // in place of bellhop's
+    std::string dead_letter_key;                            // asked for only with the default exchange
+    bool needs_dead_letter_exchange = false;                // for own_retries: dead_letter
     bool has_own_dead_letters = false, has_dead_letter_binding = false;
     std::set<uint32_t> declared_delays_ms;
     bool has_dead_letters = false, has_undo = false;
