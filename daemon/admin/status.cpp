@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "config/fails_to.h"
+#include "config/inline_fallback.h"
 #include "config/queue_plan.h"
 #include "config/rules_hash.h"
 #include "daemon/admin/large_bodies_json.h"
@@ -67,7 +68,29 @@ Json publish_sizes(const MetricNames& names, const Totals& totals) {
   return {{"bounds", size_bounds_bytes}, {"routes", out}};
 }
 
-Json stores(const AdminSources& sources, bool with_texts) {
+// A store is silent if a message has long waited for it, and it has neither done nor refused anything since.
+// A slow store finishes something now and then.
+void add_store_silence(Json& entry, const std::string& name, const StoreHealth& health,
+                       const LongWaits& waits) {
+  uint64_t waited_ms = 0;
+  for (const auto& [subject, wait] : waits) {
+    if (wait.store == name || subject.awaited == "store '" + name + "'")
+      waited_ms = std::max(waited_ms, wait.age_ms);
+  }
+  const auto since = std::chrono::steady_clock::now() - std::chrono::milliseconds(waited_ms);
+  if (waited_ms == 0 || health.succeeded_at > since) return;
+  entry[health.refused_at > since ? "retried_seconds" : "silent_seconds"] = waited_ms / 1000;
+}
+
+// Whether claim_check.inline_fallback can have an effect on any publish to this store.
+bool can_fall_back(const config::Config& config, const std::string& store) {
+  const auto can = [&](const config::ClaimCheck& rule) {
+    return rule.offloads() && rule.store == store && config::why_never_inline(config, rule).empty();
+  };
+  return can(config.claim_check) || std::ranges::any_of(config.routes, can, &config::Route::claim_check);
+}
+
+Json stores(const AdminSources& sources, const LongWaits& waits, bool with_texts) {
   Json out = Json::array();
   const auto names = sources.meter->names();
   const auto config = sources.config();  // a reload must not end it meanwhile
@@ -81,9 +104,12 @@ Json stores(const AdminSources& sources, bool with_texts) {
                    {"offloads", {{"ok", store.uploads}, {"failed", store.failed_uploads}}},
                    {"offload_bytes", store.uploaded_bytes},
                    {"inline_fallbacks", store.inline_fallbacks},
+                   {"can_fall_back", can_fall_back(*config, configured.name)},
                    {"bypassed", store.bypassed_for_bytes.has_value()},
                    {"restores", by_name(store.fetches, store_result_names)}});
-    add_store_health(out.back(), sources.meter->store(*number).health(), with_texts);
+    const StoreHealth health = sources.meter->store(*number).health();
+    add_store_health(out.back(), health, with_texts);
+    add_store_silence(out.back(), configured.name, health, waits);
     if (const auto disk = sources.disk_space(configured))
       out.back()["disk"] = {{"size_bytes", disk->size_bytes},
                             {"free_bytes", disk->free_bytes},
@@ -324,7 +350,7 @@ std::string status_json(const AdminSources& sources, const History& history, boo
   out["sizes"] = publish_sizes(names, totals);
   out["large_bodies"] = large_bodies_json(meter.large_bodies());
   out["publishes_dropped"] = meter.dropped_publishes();
-  out["stores"] = stores(sources, with_texts);
+  out["stores"] = stores(sources, totals.long_waits, with_texts);
   const auto config = sources.config();
   out["losses"] = losses_json(meter, *config, with_texts);
   out["dropping_queues"] = dropping_queues_json(sources.dropping_queues());

@@ -181,6 +181,8 @@ std::string size_shares(const Json& status) {
 std::string store_state(const Json& store) {
   if (store.value("bypassed", false)) return "BYPASSED";
   if (!store.at("works").get<bool>()) return "FAILS";
+  if (store.contains("silent_seconds")) return "SILENT for " + count(store.at("silent_seconds")) + " s";
+  if (store.contains("retried_seconds")) return "RETRIED for " + count(store.at("retried_seconds")) + " s";
   return store.contains("failure") ? "failed at " + store.at("failure").at("at").get<std::string>() : "works";
 }
 

@@ -34,12 +34,14 @@ struct LongWait {
   uint64_t age_ms = 0;      // of the oldest
   std::string reason = {};  // of a refusal; empty: no answer has come
   uint64_t behind = 0;      // of `count`: deliveries that wait only for held ones before them
+  std::string store = {};   // the name of the one that is awaited, if that is known
 
   void add(const LongWait& other) {
     count += other.count;
     behind += other.behind;
     age_ms = std::max(age_ms, other.age_ms);
     if (reason.empty()) reason = other.reason;
+    if (store.empty()) store = other.store;
   }
 };
 

@@ -30,6 +30,8 @@ struct StoreHealth {
   std::optional<Failure> failure;  // set while the latest operation is one that failed
   std::optional<TooLarge> too_large;
   std::optional<Clock::time_point> forbidden_read_at;  // the latest read of an object that got 403
+  // The latest operation that succeeded, and the latest request that failed without timing out.
+  std::chrono::steady_clock::time_point succeeded_at, refused_at;
 
   void note_too_large(uint64_t request_bytes, Clock::time_point now) {
     forget_old(now);

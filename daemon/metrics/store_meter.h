@@ -64,6 +64,8 @@ class StoreMeter {
   void repeated(RepeatCause cause) {
     const std::lock_guard<std::mutex> lock(mutex_);
     ++totals_.repeats[static_cast<size_t>(cause)];
+    if (cause != RepeatCause::slow && cause != RepeatCause::timeout)
+      health_.refused_at = std::chrono::steady_clock::now();
   }
   void bypass(uint64_t failed_bytes, bool gives_up = false) {
     const std::lock_guard<std::mutex> lock(mutex_);
@@ -121,6 +123,7 @@ class StoreMeter {
     failures_in_a_row_ = done ? 0 : failures_in_a_row_ + 1;
     totals_.is_failing = failures_in_a_row_ >= failing_after;
     health_.failure.reset();
+    if (done) health_.succeeded_at = std::chrono::steady_clock::now();
     if (!done)
       health_.failure = StoreHealth::Failure{store_operation_names[static_cast<size_t>(operation)],
                                              StoreHealth::Clock::now(), std::string(reason)};

@@ -134,7 +134,7 @@ class ProblemList {
                behind_text(behind) + "; the log says what is missing",
            "bellhop doctor", details});
     }
-    for (const Json& wait : list_of(status, "long_waits")) add_long_wait(wait);
+    for (const Json& wait : list_of(status, "long_waits")) add_long_wait(wait, status.at("stores"));
     for (const std::string& queue : texts_of(status, "timed_out_consumers"))
       add({"timed out",
            critical,
@@ -455,7 +455,7 @@ class ProblemList {
                                "; change that, or make the consumer reject the message without a requeue"}});
   }
 
-  void add_long_wait(const Json& wait) {
+  void add_long_wait(const Json& wait, const Json& stores) {
     const std::string kind = text_of(wait, "kind"), queue = text_of(wait, "queue"),
                       awaited = text_of(wait, "for");
     ListedProblem problem{"waiting", critical, queue.empty() ? awaited : queue,
@@ -469,7 +469,10 @@ class ProblemList {
                                      (queue.empty() ? "" : " from " + queue),
                                  number_of(wait, "count") - behind == 1 ? " waits" : " wait", awaited,
                                  behind_text(behind), number_of(wait, "seconds"), text_of(wait, "since"));
-    if (kind == "publish" && awaited.starts_with("store "))
+    const auto can_fall_back = [&awaited](const Json& store) {
+      return awaited == "store '" + text_of(store, "name") + "'" && store.value("can_fall_back", true);
+    };
+    if (kind == "publish" && std::any_of(stores.begin(), stores.end(), can_fall_back))
       problem.text += "; see claim_check.inline_fallback";
     if (const std::string reason = text_of(wait, "reason"); !reason.empty())
       problem.details.push_back(reason);

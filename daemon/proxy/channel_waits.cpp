@@ -38,6 +38,8 @@ void add_delivery_wait(WaitAccount& account, const DeliveryQueue& queue) {
   const WaitSubject subject{WaitKind::delivery, held.queue, awaited};
   account.add(subject, held.waits_since_ms, count, held.unavailable, behind);
   account.note_channel(subject, held.channel);
+  if (held.unknown_step.empty() && !held.lacks_identity)
+    account.note_store(subject, held.store != nullptr ? held.store->name() : held.named_store);
 }
 
 }  // namespace

@@ -45,6 +45,10 @@ class WaitAccount {
   void note_channel(const WaitSubject& subject, uint16_t channel) {
     if (waits_.contains(subject)) waiting_channels_[subject].insert(channel);
   }
+  // Likewise: that wait is for this store, which its subject does not name.
+  void note_store(const WaitSubject& subject, const std::string& store) {
+    if (const auto found = waits_.find(subject); found != waits_.end()) found->second.store = store;
+  }
   // Whether anything was added since begin().
   bool has_any() const { return next_ms_ != UINT64_MAX; }
   // If anything waits, this asks `host` for the tick at which the account is due again.
