@@ -44,4 +44,22 @@ std::optional<TrialResult> check_expected_failure(const RunHistory& history, con
                                         name_of(run.state), run.step)};
 }
 
+std::optional<TrialResult> check_expected_success(const RunHistory& history) {
+  const RunSummary& run = history.summary;
+  if (run.state == RunState::finished || run.state == RunState::incomplete)
+    return TrialResult{true, "the run finished, as expected"};
+  if (run.reason == proto::returned_start_reason && run.state == RunState::failed)
+    return TrialResult{false, "the run never started: " + run.reason};
+  const std::string reason = run.reason.empty() ? "" : ": " + run.reason;
+  if (!run.failed_step.empty())
+    return TrialResult{false, fmt::format("the run failed at step '{}'{}", run.failed_step, reason)};
+  if (run.is_under_way()) return std::nullopt;
+  // A hop may follow its ack, and a delay loop brings a rejected run back.
+  const bool may_go_on = run.state == RunState::ended || run.state == RunState::failed;
+  return TrialResult{
+      false,
+      fmt::format("the run did not finish: it stopped as {} at '{}'{}", name_of(run.state), run.step, reason),
+      may_go_on};
+}
+
 }  // namespace bellhop

@@ -1,4 +1,5 @@
-// Decides whether a run has failed for good at a given step, for `bellhop runs --expect-failure`. Pure.
+// Decides whether a run has failed for good at a given step, or has finished, for `bellhop runs
+// --expect-failure` and `--expect-success`. Pure.
 #pragma once
 
 #include <optional>
@@ -16,5 +17,7 @@ struct TrialResult {
 
 // Returns nothing while later events can still decide. `step` may be an undo step.
 std::optional<TrialResult> check_expected_failure(const RunHistory& history, const std::string& step);
+// Likewise. Only a run that has passed its last step has succeeded.
+std::optional<TrialResult> check_expected_success(const RunHistory& history);
 
 }  // namespace bellhop

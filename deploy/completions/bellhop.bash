@@ -204,7 +204,7 @@ _bellhop() {
     status) options='-h --help -c --config --socket --json --watch' ;;
     health) options='-h --help -c --config --socket --ready --json' ;;
     pipelines) options='-h --help -c --config --socket --vhost --watch --json' ;;
-    runs) options='-h --help -c --config --socket --pipeline --since --failed --ended --stuck --follow --expect-failure --timeout -n --limit --vhost --json' ;;
+    runs) options='-h --help -c --config --socket --pipeline --since --failed --ended --stuck --follow --expect-failure --expect-success --timeout -n --limit --vhost --json' ;;
     tap) options='-h --help -c --config --socket --route -n --limit --json' ;;
     fleet) options='-h --help -c --config --socket --management --vhost --exchange --key --routing-key --queue --trust --trust-matching --json' ;;
     peek) options='-h --help -c --config --socket --reason --group --id --older-than --match -n --limit --vhost --force --offset --body --save --summary --payload --json' ;;

@@ -123,7 +123,8 @@ constexpr const char* runs_footer =
     "\n"
     "Exit codes: 0 done, 1 the stream cannot be read or has no such run, 2 wrong usage or\n"
     "configuration. With --expect-failure, the code is also 1 if the run succeeds at that step, stops\n"
-    "somewhere else, never starts or takes longer than --timeout.";
+    "somewhere else, never starts or takes longer than --timeout. With --expect-success, it is 1\n"
+    "unless the run finishes within --timeout.";
 
 std::ostream* terminal_for_progress() {
   return ::isatty(2) == 1 ? &std::cerr : nullptr;
@@ -274,9 +275,12 @@ void add_runs(Commands& commands) {
   add_optional(command, "--expect-failure", to->expected_failure, "STEP",
                "Exit with 0 only if the run fails permanently at this step")
       ->needs("--follow");
-  command.add_option("--timeout", to->timeout, "How long to wait for that failure (default: 2m)")
-      ->needs("--expect-failure")
-      ->type_name("TIME");
+  command
+      .add_flag("--expect-success", to->expects_success, "Exit with 0 only if the run finishes its last step")
+      ->needs("--follow")
+      ->excludes("--expect-failure");
+  add_optional(command, "--timeout", to->timeout, "TIME",
+               "How long to wait for the expected end (default: 2m)");
   add_limit(command, to->limit, "Show only the latest N runs (default: 100 on a terminal, else 10000)",
             1000000);
   command.add_option("--vhost", to->vhost, "Use this virtual host instead of the configured one")

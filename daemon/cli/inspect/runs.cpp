@@ -28,6 +28,7 @@ namespace bellhop {
 namespace {
 
 constexpr size_t terminal_limit = 100, piped_limit = 10'000;
+constexpr const char* default_timeout = "2m";
 
 class RunsCommand {
  public:
@@ -99,13 +100,17 @@ class RunsCommand {
     return followed ? 0 : fail(followed.error());
   }
 
-  int expect_failure(const std::string& step, std::optional<int64_t> since_ms, uint64_t timeout_ms) {
+  int expect(std::optional<int64_t> since_ms, uint64_t timeout_ms) {
+    const auto& step = options_.expected_failure;
+    const auto check = [&step](const RunHistory& history) {
+      return step ? check_expected_failure(history, *step) : check_expected_success(history);
+    };
     const auto deadline = std::chrono::steady_clock::now() + std::chrono::milliseconds(timeout_ms);
     const auto waits = [deadline] { return std::chrono::steady_clock::now() < deadline; };
     const auto run = await_only_run(since_ms, waits);
     if (!run) return fail(run.error());
-    const auto is_undecided = [&step](const FoundRun& found) {
-      const auto result = found.history ? check_expected_failure(*found.history, step) : std::nullopt;
+    const auto is_undecided = [&check](const FoundRun& found) {
+      const auto result = found.history ? check(*found.history) : std::nullopt;
       return !result || result->is_provisional;
     };
     if (const auto followed = follow_run(stream_, run.value(), since_ms, is_undecided, waits); !followed)
@@ -114,11 +119,12 @@ class RunsCommand {
     if (!found) return fail(found.error());
     if (!found.value().history) return fail(unknown_run(found.value().notes));
     const RunHistory& history = *found.value().history;
-    const auto result = check_expected_failure(history, step);
+    const auto result = check(history);
     if (!result)
-      return fail(
-          fmt::format("the run did not fail for good at step '{}' within {} (--timeout): it is {} at '{}'",
-                      step, options_.timeout, name_of(history.summary.state), history.summary.step));
+      return fail(fmt::format("the run did not {} within {} (--timeout): it is {} at '{}'",
+                              step ? "fail for good at step '" + *step + "'" : "finish",
+                              options_.timeout.value_or(default_timeout), name_of(history.summary.state),
+                              history.summary.step));
     if (!result->is_expected) return fail(result->text);
     if (!options_.json) out_ << '\n' << printable_line(result->text) << '\n';
     return 0;
@@ -142,7 +148,7 @@ class RunsCommand {
       return Error{
           fmt::format("the run never started: none with the id '{}' came within {}; the publisher's "
                       "sidecar needs a route that matches, and `track: true`",
-                      id, options_.timeout)};
+                      id, options_.timeout.value_or(default_timeout))};
     return Error{
         fmt::format("several runs have the id '{}' ({}): use a new id each time; if it was new, a "
                     "worker's publishes have started runs",
@@ -322,6 +328,10 @@ Result<RunFilter> filter_of(const RunsOptions& options) {
         "--pipeline, --failed, --ended, --stuck and --limit choose among runs: leave them out with an ID"};
   if (options.expected_failure && !options.run)
     return Error{"--expect-failure needs the ID of a run or its message"};
+  if (options.expects_success && !options.run)
+    return Error{"--expect-success needs the ID of a run or its message"};
+  if (options.timeout && !options.expected_failure && !options.expects_success)
+    return Error{"--timeout needs --expect-failure or --expect-success"};
   const auto since = time_option("--since", options.since), stuck = time_option("--stuck", options.stuck);
   if (!since || !stuck) return Error{since ? stuck.error() : since.error()};
   RunFilter filter;
@@ -363,12 +373,12 @@ int runs(const config::Source& source, const RunsOptions& options, std::ostream&
                          "broker.tls.cert)");
   RunsCommand command(source, loaded.config, options, out, err);
   // An interrupted check must not exit with 0, as other followers do.
-  if (const auto& step = options.expected_failure) {
-    const auto timeout = time_option("--timeout", options.timeout);
+  if (const auto& step = options.expected_failure; step || options.expects_success) {
+    const auto timeout = time_option("--timeout", options.timeout.value_or(default_timeout));
     if (!timeout) return fail_with(2, err, timeout.error());
-    if (const auto known = check_tracked_step(loaded.config, *step); !known)
+    if (const auto known = step ? check_tracked_step(loaded.config, *step) : Result<void>(); !known)
       return fail_with(2, err, known.error());
-    return command.expect_failure(*step, filter.value().since_ms, *timeout.value());
+    return command.expect(filter.value().since_ms, *timeout.value());
   }
   if (!options.follow)
     return options.run ? command.show(filter.value().since_ms) : command.list(filter.value());

@@ -16,15 +16,16 @@ struct RunsOptions {
   std::string pipeline, vhost;
   std::optional<std::string> since, stuck;      // as they were typed
   std::optional<std::string> expected_failure;  // a step
-  std::string timeout = "2m";                   // for that failure
-  uint64_t limit = 0;                           // 0: the default
+  bool expects_success = false;
+  std::optional<std::string> timeout;  // for either
+  uint64_t limit = 0;                  // 0: the default
   bool failed = false, ended = false, follow = false, json = false;
   bool is_terminal = false;          // `out` is one
   std::ostream* progress = nullptr;  // a terminal for long reads; may be null
 };
 
 // Changes nothing, but may mark dead letters as redelivered (kept_search.h). Returns the exit code: 0, 1 when
-// the stream cannot be read or has no such run or the expected failure did not come, 2 for wrong usage or
+// the stream cannot be read or has no such run or it did not end as expected, 2 for wrong usage or
 // configuration.
 int runs(const config::Source& source, const RunsOptions& options, std::ostream& out, std::ostream& err);
 
