@@ -5,6 +5,13 @@
 #
 # The series of a route or step may appear only when a sidecar first serves it, and increase() misses the count that a
 # series is born with. So their alerts have a second half: a count above 0, in a series that some recent scrapes lacked.
+#
+# Four pages count failures: BellhopStoreFails, BellhopStoreUnavailable, BellhopPublishesFail and BellhopHopsFail. Each
+# has the same two conditions, of which one must hold for the time of `for`. One failure meets neither for that long.
+#
+#   1. Failures keep coming: there was one in the last minute, or between the last two scrapes.
+#   2. Traffic is sparse: the count is 2 above its value at the latest success, and nothing succeeds now. Without a success
+#      in two hours, the count is compared with its lowest value in that time, or with 0 if its series is that new.
 groups:
   - name: bellhop
     rules:
@@ -48,8 +55,23 @@ groups:
           description: "The broker has a memory or disk alarm. Free memory or disk there; publishing then continues."
           runbook: docs/failures.md#the-broker-has-an-alarm
       - alert: BellhopStoreFails
-        expr: increase(bellhop_offloads_total{result="failed"}[10m]) > 0
-          or ignoring (result) increase(bellhop_inline_fallbacks_total[10m]) > 0
+        expr: >-
+          increase(bellhop_offloads_total{result="failed"}[1m]) > 0
+          or irate(bellhop_offloads_total{result="failed"}[2m]) > 0
+          or (bellhop_offloads_total{result="failed"} - (
+            last_over_time((bellhop_offloads_total{result="failed"}
+              and ignoring (result) (bellhop_offloads_total{result="ok"}
+              != bellhop_offloads_total{result="ok"} offset 1m))[2h:1m])
+            or min_over_time(bellhop_offloads_total{result="failed"}[2h])) >= 2
+            unless ignoring (result) increase(bellhop_offloads_total{result="ok"}[2m]) > 0)
+          or ignoring (result) (increase(bellhop_inline_fallbacks_total[1m]) > 0
+            or irate(bellhop_inline_fallbacks_total[2m]) > 0
+            or (bellhop_inline_fallbacks_total - (
+              last_over_time((bellhop_inline_fallbacks_total
+                and ignoring (result) (bellhop_offloads_total{result="ok"}
+                != bellhop_offloads_total{result="ok"} offset 1m))[2h:1m])
+              or min_over_time(bellhop_inline_fallbacks_total[2h])) >= 2
+              unless ignoring (result) increase(bellhop_offloads_total{result="ok"}[2m]) > 0))
         for: 2m
         labels: { severity: page }
         annotations:
@@ -58,7 +80,15 @@ groups:
             says why: mount the store, free its disk, or repair its network or credentials."
           runbook: docs/failures.md#the-store-cannot-be-written
       - alert: BellhopStoreUnavailable
-        expr: increase(bellhop_restores_total{result="unavailable"}[10m]) > 0
+        expr: >-
+          increase(bellhop_restores_total{result="unavailable"}[1m]) > 0
+          or irate(bellhop_restores_total{result="unavailable"}[2m]) > 0
+          or (bellhop_restores_total{result="unavailable"} - (
+            last_over_time((bellhop_restores_total{result="unavailable"}
+              and ignoring (result) (bellhop_restores_total{result=~"ok|missing|corrupt"}
+              != bellhop_restores_total{result=~"ok|missing|corrupt"} offset 1m))[2h:1m])
+            or min_over_time(bellhop_restores_total{result="unavailable"}[2h])) >= 2
+            unless ignoring (result) increase(bellhop_restores_total{result=~"ok|missing|corrupt"}[2m]) > 0)
         for: 5m
         labels: { severity: page }
         annotations:
@@ -107,7 +137,7 @@ groups:
         annotations:
           summary: "Runs left their route before its end at bellhop at {{ $labels.instance }}: {{ $labels.reason }}"
           description: "kept: they are in <queue>.dlq or <queue>.parked. rejected: the queue's dead-letter exchange has them, if
-            there is one. acknowledged: a worker sent no hop, so its step may need `advance: ack`. The log names the step."
+            there is one. acknowledged: a worker acknowledged before any hop. `bellhop status` says whether runs were lost."
           runbook: docs/troubleshooting.md#a-run-ends-early
       - alert: BellhopClaimsAge
         # Subtracting first keeps rounding errors from firing it.
@@ -187,10 +217,17 @@ groups:
           runbook: docs/troubleshooting.md#a-runs-history-has-gaps
       - alert: BellhopPublishesFail
         expr: >-
-          increase(bellhop_publishes_total{outcome=~"nacked|refused"}[10m]) > 0
-          or (bellhop_publishes_total{outcome=~"nacked|refused"} > 0
-          and count_over_time(bellhop_publishes_total{outcome=~"nacked|refused"}[10m])
-          < ignoring (route, outcome) group_left () count_over_time(bellhop_broker_up[10m]))
+          increase(bellhop_publishes_total{outcome=~"nacked|refused"}[1m]) > 0
+          or irate(bellhop_publishes_total{outcome=~"nacked|refused"}[2m]) > 0
+          or (bellhop_publishes_total{outcome=~"nacked|refused"} - (
+            last_over_time((bellhop_publishes_total{outcome=~"nacked|refused"}
+              and ignoring (outcome) (bellhop_publishes_total{outcome=~"confirmed|unconfirmed|spooled"}
+              != bellhop_publishes_total{outcome=~"confirmed|unconfirmed|spooled"} offset 1m))[2h:1m])
+            or (0 * (count_over_time(bellhop_publishes_total{outcome=~"nacked|refused"}[2h])
+              < ignoring (route, outcome) group_left () count_over_time(bellhop_broker_up[2h]))
+              unless ignoring (outcome) bellhop_publishes_total{outcome=~"confirmed|unconfirmed|spooled"} > 0)
+            or min_over_time(bellhop_publishes_total{outcome=~"nacked|refused"}[2h])) >= 2
+            unless ignoring (outcome) increase(bellhop_publishes_total{outcome=~"confirmed|unconfirmed|spooled"}[2m]) > 0)
         for: 2m
         labels: { severity: page }
         annotations:
@@ -200,10 +237,17 @@ groups:
           runbook: docs/troubleshooting.md#publishes-are-nacked
       - alert: BellhopHopsFail
         expr: >-
-          increase(bellhop_hops_total{outcome=~"returned|refused"}[10m]) > 0
-          or (bellhop_hops_total{outcome=~"returned|refused"} > 0
-          and count_over_time(bellhop_hops_total{outcome=~"returned|refused"}[10m])
-          < ignoring (pipeline, step, outcome) group_left () count_over_time(bellhop_broker_up[10m]))
+          increase(bellhop_hops_total{outcome=~"returned|refused"}[1m]) > 0
+          or irate(bellhop_hops_total{outcome=~"returned|refused"}[2m]) > 0
+          or (bellhop_hops_total{outcome=~"returned|refused"} - (
+            last_over_time((bellhop_hops_total{outcome=~"returned|refused"}
+              and ignoring (outcome) (bellhop_hops_total{outcome=~"forwarded|finished"}
+              != bellhop_hops_total{outcome=~"forwarded|finished"} offset 1m))[2h:1m])
+            or (0 * (count_over_time(bellhop_hops_total{outcome=~"returned|refused"}[2h])
+              < ignoring (pipeline, step, outcome) group_left () count_over_time(bellhop_broker_up[2h]))
+              unless ignoring (outcome) bellhop_hops_total{outcome=~"forwarded|finished"} > 0)
+            or min_over_time(bellhop_hops_total{outcome=~"returned|refused"}[2h])) >= 2
+            unless ignoring (outcome) increase(bellhop_hops_total{outcome=~"forwarded|finished"}[2m]) > 0)
         for: 2m
         labels: { severity: page }
         annotations:

@@ -107,6 +107,7 @@ tests:
     interval: 30s
     input_series:
       - { series: 'bellhop_offloads_total{instance="a", store="claims", result="failed"}', values: "0x4 0+1x10 10x60" }
+      - { series: 'bellhop_offloads_total{instance="a", store="claims", result="ok"}', values: "0x40 1x35" }
     promql_expr_test:
       - { expr: 'ALERTS{alertstate="firing"}', eval_time: 3m, exp_samples: [] }
       - expr: 'ALERTS{alertstate="firing"}'
@@ -120,6 +121,7 @@ tests:
     interval: 30s
     input_series:
       - { series: 'bellhop_inline_fallbacks_total{instance="a", store="claims"}', values: "0x4 0+1x10 10x60" }
+      - { series: 'bellhop_offloads_total{instance="a", store="claims", result="ok"}', values: "0x40 1x35" }
     promql_expr_test:
       - expr: 'ALERTS{alertstate="firing"}'
         eval_time: 6m
@@ -283,6 +285,124 @@ tests:
           - labels: 'ALERTS{alertname="BellhopHopsFail", alertstate="firing", instance="a", pipeline="p", step="s", outcome="returned",
               severity="page"}'
             value: 1
+
+  - name: one failure pages nobody, whether or not a success follows
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="failed"}', values: "0x10 1x30 2x40" }
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="ok"}', values: "0+1x20 20x60" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="unavailable"}', values: "0x10 1x30 2x40" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="ok"}', values: "0+1x20 20x60" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="nacked"}', values: "0x10 1x30 2x40" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="confirmed"}', values: "0+1x20 20x60" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="returned"}', values: "0x10 1x30 2x40" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="forwarded"}', values: "0+1x20 20x60" }
+    promql_expr_test:
+      - { expr: 'group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))', eval_time: 40m, exp_samples: [] }
+
+  - name: nor does it if Prometheus scrapes once a minute
+    interval: 1m
+    input_series:
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="failed"}', values: "0x10 1x30" }
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="ok"}', values: "0+9x40" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="unavailable"}', values: "0x10 1x30" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="ok"}', values: "0+9x40" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="nacked"}', values: "0x10 1x30" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="confirmed"}', values: "0+9x40" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="returned"}', values: "0x10 1x30" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="forwarded"}', values: "0+9x40" }
+    promql_expr_test:
+      - { expr: 'group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))', eval_time: 40m, exp_samples: [] }
+
+  - name: a burst of failures that is over within a minute pages nobody
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="failed"}', values: "0x10 40 90x40" }
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="ok"}', values: "0+50x52" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="unavailable"}', values: "0x10 40 90x40" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="ok"}', values: "0+50x52" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="nacked"}', values: "0x10 40 90x40" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="confirmed"}', values: "0+50x52" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="returned"}', values: "0x10 40 90x40" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="forwarded"}', values: "0+50x52" }
+    promql_expr_test:
+      - { expr: 'group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))', eval_time: 25m, exp_samples: [] }
+
+  - name: failures that keep coming page although most attempts succeed, and stop paging within a minute
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="failed"}', values: "0x10 1+1x20 21x20" }
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="ok"}', values: "0+50x52" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="unavailable"}', values: "0x10 1+1x20 21x20" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="ok"}', values: "0+50x52" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="nacked"}', values: "0x10 1+1x20 21x20" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="confirmed"}', values: "0+50x52" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="returned"}', values: "0x10 1+1x20 21x20" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="forwarded"}', values: "0+50x52" }
+    promql_expr_test:
+      - expr: 'group by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 11m
+        exp_samples:
+          - { labels: '{alertname="BellhopStoreFails"}', value: 1 }
+          - { labels: '{alertname="BellhopStoreUnavailable"}', value: 1 }
+          - { labels: '{alertname="BellhopPublishesFail"}', value: 1 }
+          - { labels: '{alertname="BellhopHopsFail"}', value: 1 }
+      - { expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 17m, exp_samples: [] }
+
+  - name: two failures an hour apart page until the next success
+    interval: 1m
+    input_series:
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="failed"}', values: "0x9 1x59 2x40" }
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="ok"}', values: "0 1x88 2x20" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="unavailable"}', values: "0x9 1x59 2x40" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="ok"}', values: "0 1x88 2x20" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="nacked"}', values: "0x9 1x59 2x40" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="confirmed"}', values: "0 1x88 2x20" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="returned"}', values: "0x9 1x59 2x40" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="forwarded"}', values: "0 1x88 2x20" }
+    promql_expr_test:
+      - { expr: 'group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[2h]))', eval_time: 69m, exp_samples: [] }
+      - expr: 'group by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 76m
+        exp_samples:
+          - { labels: '{alertname="BellhopStoreFails"}', value: 1 }
+          - { labels: '{alertname="BellhopStoreUnavailable"}', value: 1 }
+          - { labels: '{alertname="BellhopPublishesFail"}', value: 1 }
+          - { labels: '{alertname="BellhopHopsFail"}', value: 1 }
+      - expr: 'group by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 89m
+        exp_samples:
+          - { labels: '{alertname="BellhopStoreFails"}', value: 1 }
+          - { labels: '{alertname="BellhopStoreUnavailable"}', value: 1 }
+          - { labels: '{alertname="BellhopPublishesFail"}', value: 1 }
+          - { labels: '{alertname="BellhopHopsFail"}', value: 1 }
+      - { expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 91m, exp_samples: [] }
+
+  - name: a success between two failures keeps them from paging
+    interval: 1m
+    input_series:
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="failed"}', values: "0x9 1x19 2x20" }
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="ok"}', values: "0x19 1x30" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="unavailable"}', values: "0x9 1x19 2x20" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="ok"}', values: "0x19 1x30" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="nacked"}', values: "0x9 1x19 2x20" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="confirmed"}', values: "0x19 1x30" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="returned"}', values: "0x9 1x19 2x20" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="forwarded"}', values: "0x19 1x30" }
+    promql_expr_test:
+      - { expr: 'group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))', eval_time: 50m, exp_samples: [] }
+
+  - name: two fallbacks without an upload between them page
+    interval: 1m
+    input_series:
+      - { series: 'bellhop_inline_fallbacks_total{instance="a", store="s"}', values: "0x9 1x9 2x20" }
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="ok"}', values: "0 1x40" }
+    promql_expr_test:
+      - { expr: 'group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))', eval_time: 19m, exp_samples: [] }
+      - expr: 'group by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 25m
+        exp_samples:
+          - { labels: '{alertname="BellhopStoreFails"}', value: 1 }
 
   - name: BellhopSpoolWaits
     interval: 30s
@@ -473,10 +593,6 @@ tests:
       - expr: 'ALERTS{alertstate="firing"}'
         eval_time: 4m
         exp_samples: &first_failures
-          - labels: 'ALERTS{alertname="BellhopPublishesFail", alertstate="firing", instance="a", route="r", outcome="nacked", severity="page"}'
-            value: 1
-          - labels: 'ALERTS{alertname="BellhopHopsFail", alertstate="firing", instance="a", pipeline="p", step="s", outcome="returned", severity="page"}'
-            value: 1
           - labels: 'ALERTS{alertname="BellhopWorkersFail", alertstate="firing", instance="a", pipeline="p", step="s", reason="timeout", severity="ticket"}'
             value: 1
           - labels: 'ALERTS{alertname="BellhopRetriesExhausted", alertstate="firing", instance="a", pipeline="p", step="s", reason="exhausted", severity="ticket"}'
@@ -487,6 +603,22 @@ tests:
         eval_time: 11m
         exp_samples: *first_failures
       - { expr: ALERTS, eval_time: 12m, exp_samples: [] }
+
+  - name: the second failure of a route or step pages, although its series was born at 1
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_broker_up{instance="a"}', values: "1x60" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="nacked"}', values: "_x4 1x15 2x40" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="confirmed"}', values: "_x4 0x56" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="returned"}', values: "_x4 1x15 2x40" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="forwarded"}', values: "_x4 0x56" }
+    promql_expr_test:
+      - { expr: 'group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))', eval_time: 10m, exp_samples: [] }
+      - expr: 'group by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="BellhopPublishesFail"}', value: 1 }
+          - { labels: '{alertname="BellhopHopsFail"}', value: 1 }
 
   - name: the first failure after a restart, though the count is the same as before it
     interval: 30s
