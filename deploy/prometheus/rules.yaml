@@ -181,6 +181,22 @@ groups:
           summary: "Queue {{ $labels.queue }} in virtual host {{ $labels.vhost }} holds failed messages: {{ $value }}"
           description: "`bellhop peek` shows why. Fix the cause, then run `bellhop replay` or `bellhop discard`."
           runbook: docs/on-call.md#count-the-reasons
+      - alert: BellhopStepStalls
+        # It needs RabbitMQ's own metrics for each queue, and those of the workers' sidecars. Any answer of a worker is
+        # progress, unless the step is looping. If your workers always run, and no job takes 8 minutes, make it a page.
+        expr: >-
+          max by (namespace, job, vhost, queue) (rabbitmq_detailed_queue_messages_ready or rabbitmq_queue_messages_ready) > 0
+          and on (queue) last_over_time(bellhop_step_info[1h])
+          unless on (queue) (last_over_time(bellhop_step_info[5m]) and on (pipeline, step) (
+            increase(bellhop_hops_total{outcome=~"forwarded|finished"}[3m]) > 0
+            or (increase(bellhop_step_work_seconds_count[3m]) > 0 unless bellhop_step_looping == 1)))
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ $value }} messages wait in queue {{ $labels.queue }}, and its step makes no progress"
+          description: "Its workers are absent, hang or requeue one message for ever, or their sidecar waits for a store or
+            the broker. `bellhop status` at a worker's sidecar says which."
+          runbook: docs/troubleshooting.md#a-step-makes-no-progress
       - alert: BellhopRetriesExhausted
         # After the last attempt a message is dead-lettered, or starts an undo.
         expr: >-

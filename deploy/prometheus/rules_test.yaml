@@ -93,6 +93,37 @@ tests:
         exp_samples: [{ labels: 'ALERTS{alertname="BellhopKeepsMessages", alertstate="firing", queue="q.parked", severity="ticket"}', value: 1 }]
       - { expr: ALERTS, eval_time: 31m, exp_samples: [] }
 
+  - name: BellhopStepStalls, for an absent, a hung and a looping worker, and not for a busy queue of steady depth
+    interval: 30s
+    input_series:
+      - { series: 'rabbitmq_detailed_queue_messages_ready{queue="p.absent"}', values: "0x4 9x40" }
+      - { series: 'bellhop_step_info{instance="starter", pipeline="p", step="absent", queue="p.absent"}', values: "1x45" }
+      - { series: 'rabbitmq_detailed_queue_messages_ready{queue="p.hung"}', values: "0x4 9x40" }
+      - { series: 'bellhop_step_info{instance="starter", pipeline="p", step="hung", queue="p.hung"}', values: "1x45" }
+      - { series: 'bellhop_step_work_seconds_count{instance="a", pipeline="p", step="hung"}', values: "0+1x4 4x40" }
+      - { series: 'bellhop_step_looping{instance="a", pipeline="p", step="hung"}', values: "0x45" }
+      - { series: 'rabbitmq_detailed_queue_messages_ready{queue="p.loops"}', values: "9x45" }
+      - { series: 'bellhop_step_info{instance="starter", pipeline="p", step="loops", queue="p.loops"}', values: "1x45" }
+      - { series: 'bellhop_step_work_seconds_count{instance="a", pipeline="p", step="loops"}', values: "0+99x45" }
+      - { series: 'bellhop_step_looping{instance="a", pipeline="p", step="loops"}', values: "0x4 1x40" }
+      - { series: 'rabbitmq_detailed_queue_messages_ready{queue="p.busy"}', values: "9x45" }
+      - { series: 'bellhop_step_info{instance="starter", pipeline="p", step="busy", queue="p.busy"}', values: "1x45" }
+      - { series: 'bellhop_step_work_seconds_count{instance="a", pipeline="p", step="busy"}', values: "0+9x45" }
+      - { series: 'bellhop_step_looping{instance="a", pipeline="p", step="busy"}', values: "0x45" }
+      - { series: 'rabbitmq_detailed_queue_messages_ready{queue="p.idle"}', values: "0x45" }
+      - { series: 'bellhop_step_info{instance="starter", pipeline="p", step="idle", queue="p.idle"}', values: "1x45" }
+      - { series: 'bellhop_step_work_seconds_count{instance="a", pipeline="p", step="idle"}', values: "0x45" }
+      - { series: 'bellhop_step_looping{instance="a", pipeline="p", step="idle"}', values: "0x45" }
+      - { series: 'rabbitmq_detailed_queue_messages_ready{queue="of.no.step"}', values: "9x45" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 7m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 11m
+        exp_samples:
+          - { labels: 'ALERTS{alertname="BellhopStepStalls", alertstate="firing", queue="p.absent", severity="ticket"}', value: 1 }
+          - { labels: 'ALERTS{alertname="BellhopStepStalls", alertstate="firing", queue="p.hung", severity="ticket"}', value: 1 }
+          - { labels: 'ALERTS{alertname="BellhopStepStalls", alertstate="firing", queue="p.loops", severity="ticket"}', value: 1 }
+
   - name: BellhopBrokerBlocks, in five minutes
     interval: 30s
     input_series:
