@@ -226,14 +226,16 @@ def test_alerts_and_panels_see_failures_in_series_born_between_two_scrapes(bellh
         slips.hop(shop.channel, delivery, b"")
         shop.channel.wait_for(("basic.ack", "basic.nack"))
         site.direct.declare("k199", durable=True, arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
-        assert publish(shop.channel, "", "k199") == "nack"
+        for _ in range(2):
+            assert publish(shop.channel, "", "k199") == "nack"
     wait_until(lambda: ask("count_over_time(bellhop_publishes_total{route='r199'}[10m]) > 1"), 60, "two more scrapes")
     assert ask("increase(bellhop_undos_total[10m])") and not ask("increase(bellhop_undos_total[10m]) > 0")
 
     rules = yaml.safe_load((ROOT / "deploy/prometheus/rules.yaml").read_text())["groups"][0]["rules"]
     found = {(rule["alert"], labels.get("route") or labels["step"])
              for rule in rules for labels, _ in ask(rule["expr"]) if labels.keys() & {"route", "step"}}
-    assert found == {("BellhopRetriesExhausted", "charge"), ("BellhopHopsFail", "validate"), ("BellhopPublishesFail", "r199")}
+    # The one failed hop pages nobody.
+    assert found == {("BellhopRetriesExhausted", "charge"), ("BellhopPublishesFail", "r199")}
 
     panels = {each["title"]: each for each in json.loads((ROOT / "deploy/grafana/bellhop.json").read_text())["panels"]}
     variables = {"__rate_interval": "10m", "__rate_interval_ms": "600000", "__range": "10m",
@@ -248,5 +250,5 @@ def test_alerts_and_panels_see_failures_in_series_born_between_two_scrapes(bellh
     assert drawn("Failed for good") == {"validate": once, "charge": once}
     assert drawn("Retries")["charge"] == once
     assert drawn("Results not taken") == {"validate": once}
-    assert drawn("Publishes")["nacked"] == once
+    assert drawn("Publishes")["nacked"] == pytest.approx(2 / 600)
     assert drawn("Steps done").keys() == {"validate", "reserve", "reserve.undo"}

@@ -17,9 +17,9 @@ SERIES_MAX = 1000
 
 
 def series(daemon):
-    """Those of routes and steps."""
+    """Those of routes and steps, without the line that every step has."""
     return {key: value for key, value in Admin(daemon.admin_socket).metrics().items()
-            if re.search(r"\b(route|step)=[^(]", key[1])}
+            if re.search(r"\b(route|step)=[^(]", key[1]) and key[0] != "bellhop_step_info"}
 
 
 def shown(daemon):
@@ -49,6 +49,7 @@ def test_an_idle_sidecar_with_a_shared_file_has_at_most_1000_series(bellhop, sit
     admin = Admin(daemon.admin_socket)
     assert len(admin.metrics()) <= SERIES_MAX
     assert not shown(daemon)
+    assert admin.metrics()["bellhop_step_info", "pipeline=p49,queue=p49.s4,step=s4"] == 1
     listed = {(each["pipeline"], each["step"]) for each in admin.status()["steps"]}
     assert listed >= {(f"p{i}", f"s{k}") for i in range(50) for k in range(5)}
 

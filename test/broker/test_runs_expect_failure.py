@@ -1,4 +1,5 @@
-"""`runs ID --follow --expect-failure STEP` exits with 0 only if the run fails for good at that step."""
+"""`runs ID --follow --expect-failure STEP` exits with 0 only if the run fails for good at that step, and
+`--expect-success` only if it finishes."""
 
 import contextlib
 import json
@@ -111,9 +112,30 @@ def test_what_only_looks_like_the_failure(line, site, events, said):
     assert done.returncode == 1 and said in done.stderr, done
 
 
+def test_success_is_expected_only_of_a_run_that_finishes(line):
+    def expect_success(run, *words):
+        return line.cli("runs", run, "--follow", "--expect-success", *words)
+    line.start(message_id="good")
+    finish(line, "reserve")
+    line.wait_written(2)
+    slow = expect_success("good", "--timeout", "200ms")
+    assert slow.returncode == 1 and "did not finish within 200ms (--timeout): it is waiting at 'charge'" in slow.stderr
+    finish(line, "charge")
+    finish(line, "ship")
+    assert expect_success("good").returncode == 0
+
+    line.start(message_id="undone")
+    finish(line, "reserve")
+    fail(line, "charge")
+    undone = expect_success("undone")
+    assert undone.returncode == 1 and "failed at step 'charge'" in undone.stderr
+
+
 def test_wrong_usage(line):
     for words, said in [("id --expect-failure charge", "--follow"), ("id --follow --timeout 1s", "--expect-failure"),
                         ("--follow --expect-failure charge", "needs the ID"),
+                        ("--follow --expect-success", "needs the ID"), ("id --expect-success", "--follow"),
+                        ("id --follow --expect-success --expect-failure charge", "--expect-success"),
                         ("id --follow --expect-failure chrage", "allowed: reserve, charge, ship"),
                         ("id --follow --expect-failure charge --timeout soon", "--timeout: 'soon'")]:
         done = line.cli("runs", *words.split())

@@ -124,6 +124,15 @@ def test_against_lists_what_a_change_adds(file, broker, was, now, code, said):
     assert done.returncode == code and said in done.stdout and ("import this first" in done.stdout) == code, done
 
 
+def test_against_names_the_permissions_and_policies_of_an_added_step_without_a_role(file):
+    old = PLAIN + RULES
+    new = old.replace("legacy }", "legacy }, c")
+    done = run_cli("check", file(new), "--no-secrets", "--strict", "--against", file(old, "old.yaml"))
+    assert done.returncode == 0, done
+    for said in "needs configure permission on ", "changes policy ", "bellhop topology --permissions":
+        assert said in done.stdout
+
+
 def test_doctor_warns_of_a_user_who_cannot_park(shop):
     daemon = shop.sidecar(None, "declared", start=False)
     assert findings(daemon, "warn") == []

@@ -111,8 +111,8 @@ def known(rabbit):
         yield known_series(Admin(("127.0.0.1", port)).metrics())
 
 
-# test_queue_alert.py has the one about RabbitMQ's metrics.
-@pytest.mark.parametrize("alert", [each for each in ALERTS if each["alert"] != "BellhopKeepsMessages"],
+# test_queue_alert.py has the first of those about RabbitMQ's metrics, and test_incidents.py the second.
+@pytest.mark.parametrize("alert", [each for each in ALERTS if "rabbitmq_" not in each["expr"]],
                          ids=lambda alert: alert["alert"])
 def test_what_an_alert_names_is_in_the_metrics(alert, known):
     assert re.search(r"bellhop_\w+", alert["expr"])
