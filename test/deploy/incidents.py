@@ -1,0 +1,297 @@
+"""What test_incidents.py needs to rehearse an incident: a service, its recorded metrics, and the shipped rules.
+
+A rehearsal takes seconds, and records the real metrics of the broker and of each sidecar at six moments. Its *timeline*
+puts minutes between those recordings. With busy traffic, a counter rises evenly from one recording to the next. With
+sparse traffic, it rises in one step. A gauge keeps its value until the next recording.
+
+    idle ── healthy ─ onset ──────── lasting ─ remedied ──────── healthy again
+"""
+
+import contextlib
+import dataclasses
+import http.client
+import json
+import re
+import socket
+import subprocess
+import threading
+import time
+
+import yaml
+
+from support import amqp
+from support.admin import Admin
+from support.amqp.errors import AmqpError
+from support.bellhop import Bellhop, run_cli, short_waits
+from support.documents import ROOT
+from support.rabbitmq import Node, free_port, wait_until
+from support.retries import nack
+from support.s3_proxy import S3Proxy
+
+RULES = ROOT / "deploy/prometheus/rules.yaml"
+ALERTS = {rule["alert"]: rule for rule in yaml.safe_load(RULES.read_text())["groups"][0]["rules"]}
+METRICS = set(re.findall(r"\b(?:bellhop|process|rabbitmq)_\w+", " ".join(rule["expr"] for rule in ALERTS.values())))
+TIMEOUT_S = 120
+SCRAPE_S = 30
+ONSET_S = 300
+
+
+def series_in(text):
+    """{series: value} of the metrics that a rule names."""
+    found = re.findall(r"(?m)^(\w+)(\{.*\})? (\S+)$", text)
+    return {(name, labels[1:-1]): float(value) for name, labels, value in found if name in METRICS}
+
+
+class Broker:
+    """A node with RabbitMQ's Prometheus plugin, whose depths are about a second old."""
+
+    def __init__(self):
+        self.port, self.lock, self.scraped_at, self.latest = free_port(), threading.Lock(), 0, {}
+        self.node = Node.start(plugins=["rabbitmq_prometheus"], config=(
+            f"prometheus.tcp.ip = 127.0.0.1\nprometheus.tcp.port = {self.port}\ncollect_statistics_interval = 500\n"))
+        self.node.eval("application:set_env(rabbit, quorum_tick_interval, 1000).")
+
+    def scrape(self):
+        if self.node.process.poll() is not None:
+            return {}
+        with self.lock:
+            if time.monotonic() > self.scraped_at + 0.4:
+                with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=TIMEOUT_S)) as ask:
+                    ask.request("GET", "/metrics/detailed?family=queue_coarse_metrics")
+                    self.latest, self.scraped_at = series_in(ask.getresponse().read().decode()), time.monotonic()
+            return self.latest
+
+    def stop(self):
+        self.node.kill()
+        self.node.stop()
+
+
+class Worker(threading.Thread):
+    """An ordinary consumer with a prefetch of 1. It nacks a body that `service.fails` accepts."""
+
+    def __init__(self, service, step):
+        super().__init__(daemon=True)
+        self.service, self.step, self.taken, self.is_stopped = service, step, 0, False
+        self.permits = None  # a semaphore, of which each job needs one
+        self.client = amqp.connect(service.sidecars[service.worker_side].socket, TIMEOUT_S)
+        self.channel = self.client.channel()
+        self.channel.call("basic.qos", prefetch_count=1)
+        self.channel.call("basic.consume", queue=service.queue(step))
+        self.start()
+
+    def run(self):
+        with contextlib.suppress(AmqpError, OSError):  # its sidecar or its broker has gone
+            while True:
+                job = self.channel.deliver(timeout=3600)
+                permits = self.permits
+                self.taken += 1
+                if permits is not None:
+                    permits.acquire()
+                if self.is_stopped:
+                    return
+                if self.service.fails(job.body):
+                    time.sleep(0.05)  # the work
+                    nack(self.channel, job)
+                    continue
+                self.channel.ack(job.delivery_tag)
+                if self.step == "archive":
+                    self.service.archived.add(job.body)
+
+    def pause(self):
+        self.permits = threading.Semaphore(0)
+
+    def resume(self):
+        permits, self.permits = self.permits, None
+        if permits is not None:
+            permits.release()
+
+    def stop(self):
+        self.is_stopped = True
+        with contextlib.suppress(OSError):
+            self.client.sock.shutdown(socket.SHUT_RDWR)
+        self.resume()
+        self.join()
+        self.client.abort()
+
+
+class Service:
+    """A publisher and the workers of the steps ocr and archive, behind two sidecars. Each body goes to a bucket."""
+
+    def __init__(self, name, broker, s3, stack, *, store=None, first_step=None, waits=None):
+        self.name, self.broker, self.stack = name, broker, stack
+        self.bucket = stack.enter_context(S3Proxy(s3.address))
+        self.fails = lambda body: False
+        self.sent, self.unanswered, self.confirmed, self.archived = 0, [], set(), set()
+        self.sidecars, self.workers, self.recordings = {}, {}, []
+        self.publisher_side, self.worker_side = "publisher", "worker"
+        self.env = short_waits(depths=400, long_wait=1000, session_tick=250, broker_watch=500, login_pause=1000,
+                               **waits or {})
+        broker.node.add_user(name, "secret")
+        self.steps = [first_step or {"name": "ocr", "retry": ["100ms"]}, "archive"]
+        if "queue" in self.steps[0]:
+            with amqp.connect(broker.node.address, TIMEOUT_S) as owner:
+                owner.channel().declare(self.queue("ocr"), durable=True)
+        self.config = {
+            "broker": {"url": broker.node.url, "username": name, "password": "secret"},
+            "stores": {"claims": s3.store(endpoint=self.bucket.endpoint, **store or {})},
+            "claim_check": {"threshold": "1KiB", "inline_fallback": 0},
+            "limits": {"drain_timeout": "5s"},
+            "pipelines": {name: {"declare": True, "advance": "ack", "steps": self.steps}},
+            "routes": [{"name": "scans", "match": {"exchange": "scans"}, "slip": {"pipeline": name}}]}
+        for side in self.publisher_side, self.worker_side:
+            self.start_sidecar(side)
+        stack.callback(self.disconnect)
+        self.connect()
+
+    def queue(self, step):
+        return self.steps[0].get("queue", f"{self.name}.ocr") if step == "ocr" else f"{self.name}.{step}"
+
+    def start_sidecar(self, side):
+        self.sidecars[side] = self.stack.enter_context(Bellhop(self.config, env=self.env))
+        self.sidecars[side].wait_log("pipelines declared", TIMEOUT_S)
+
+    def connect(self):
+        self.publisher = amqp.connect(self.sidecars[self.publisher_side].socket, TIMEOUT_S).channel()
+        self.publisher.call("confirm.select")
+        self.answered = 0
+        for step in "ocr", "archive":
+            self.start_worker(step)
+
+    def disconnect(self):
+        for worker in self.workers.values():
+            worker.stop()
+        if self.workers:
+            self.publisher.client.abort()
+
+    def start_worker(self, step):
+        self.workers[step] = Worker(self, step)
+
+    def reconfigure(self, **sections):
+        for sidecar in self.sidecars.values():
+            sidecar.reconfigure(**sections)
+
+    def change_steps(self, steps):
+        self.steps = steps
+        self.reconfigure(pipelines={self.name: {**self.config["pipelines"][self.name], "steps": steps}})
+
+    def run(self, *words):
+        done = run_cli(*words, "--config", self.sidecars[self.worker_side].config_path, timeout=TIMEOUT_S)
+        assert done.returncode == 0, done
+        return done.stdout
+
+    # -- traffic
+
+    def publish(self, mark=b""):
+        self.sent += 1
+        self.unanswered.append(b"%s%d " % (mark, self.sent) + b"x" * 2048)
+        self.publisher.publish("scans", "", self.unanswered[-1])
+
+    def await_confirms(self, expected="basic.ack"):
+        while self.unanswered:
+            answer = self.publisher.wait_for(("basic.ack", "basic.nack"))
+            assert answer.name == expected, answer
+            count = answer.delivery_tag - self.answered if answer.multiple else 1
+            if expected == "basic.ack":
+                self.confirmed.update(self.unanswered[:count])
+            del self.unanswered[:count]
+            self.answered += count
+
+    def await_archive(self):
+        self.await_confirms()
+        wait_until(lambda: self.archived >= self.confirmed, TIMEOUT_S, "all confirmed messages at the last step", 0.05)
+
+    # -- what an operator sees
+
+    def status(self, side):
+        return Admin(self.sidecars[side].admin_socket).get("/status?verbose").json()
+
+    def problems(self):
+        return {side: kinds for side in self.sidecars
+                if (kinds := {each["kind"] for each in self.status(side)["problems"]})}
+
+    def text(self):
+        return "".join(run_cli("status", "--socket", each.admin_socket).stdout for each in self.sidecars.values())
+
+    def count(self, side, name, label):
+        series = series_in(Admin(self.sidecars[side].admin_socket).get("/metrics").body)
+        return sum(value for (its_name, labels), value in series.items() if its_name == name and label in labels)
+
+    def record(self, problems=None, filled=()):
+        """Waits until `status` has exactly these problems, and only the `filled` queues have ready messages."""
+        seen = None
+
+        def settled():
+            nonlocal seen
+            broker = {key: value for key, value in self.broker.scrape().items()
+                      if re.search(rf'queue="{self.name}[."]', key[1])}
+            ready = {re.search('queue="(.*?)"', labels)[1] for (name, labels), value in broker.items()
+                     if value and (name.endswith("_ready") or ".dlq" in labels)}
+            seen = self.problems(), ready
+            if seen != (problems or {}, set(map(self.queue, filled))):
+                return None
+            targets = {side: {("up", ""): 1, **series_in(Admin(each.admin_socket).get("/metrics").body)}
+                       for side, each in self.sidecars.items()}
+            return self.problems() == seen[0] and {**targets, "broker": broker}
+        try:
+            self.recordings.append(wait_until(settled, TIMEOUT_S, pause_s=0.4))
+        except AssertionError as error:
+            raise AssertionError(f"recording {len(self.recordings)} has {seen}:\n{self.text()}") from error
+
+
+@dataclasses.dataclass
+class Timeline:
+    """The seconds at which the recordings count."""
+    lasting_s: int
+    end_s: int
+
+    @property
+    def recovery_s(self):
+        return ONSET_S + self.lasting_s
+
+    def moments(self):
+        return [0, ONSET_S, ONSET_S + SCRAPE_S, self.recovery_s, self.recovery_s + SCRAPE_S, self.end_s]
+
+    def values(self, name, recorded, is_busy):
+        """A value for each scrape. None in `recorded`: the series was not there."""
+        moments, values = self.moments(), []
+        for begin, end, first, last in zip(moments, moments[1:], recorded, recorded[1:]):
+            rises = name.endswith(("_total", "_count", "_bucket")) and None not in (first, last)
+            for at in range(begin, end, SCRAPE_S):
+                share = (at - begin) / (end - begin)
+                values.append(first + (last - first) * (share if is_busy else share >= 0.5) if rises else first)
+        words = ["stale" if each is None else repr(float(each)) for each in values + recorded[-1:]]
+        return " ".join(words)
+
+    def series(self, service, is_busy):
+        keys = {(target, *key) for each in service.recordings for target, found in each.items() for key in found}
+        for target, name, labels in sorted(keys):
+            recorded = [each.get(target, {}).get((name, labels)) for each in service.recordings]
+            # Such a series changes no rule's result, and would double promtool's time.
+            if not any(recorded) and re.search(r"\b(outcome|result)=", labels):
+                continue
+            job = "rabbitmq" if target == "broker" else "bellhop"
+            own = f'namespace="{service.name}",job="{job}",instance="{service.name}-{target}"'
+            yield {"series": f"{name}{{{own},{labels}}}", "values": self.values(name, recorded, is_busy)}
+
+    def alerts(self, services, folder):
+        """{service's name: [(alert, first second, last second)]} for all that fire. `services`: (service, is_busy)."""
+        def firing(function):
+            times = f'{function}_over_time(timestamp(ALERTS{{alertstate="firing"}})[{self.end_s}s:{SCRAPE_S}s])'
+            return f'label_replace({times}, "edge", "{function}", "", "")'
+        test = {"interval": f"{SCRAPE_S}s", "input_series": [each for pair in services for each in self.series(*pair)],
+                "promql_expr_test": [{"expr": f"{firing('min')} or {firing('max')} or vector(0)",
+                                      "eval_time": f"{self.end_s}s", "exp_samples": []}]}
+        path = folder / f"{self.lasting_s}.json"
+        path.write_text(
+            json.dumps({"rule_files": [str(RULES)], "evaluation_interval": f"{SCRAPE_S}s", "tests": [test]}))
+        # promtool prints a result only if it differs from the expected one, and vector(0) makes it differ.
+        done = subprocess.run(["promtool", "test", "rules", path], capture_output=True, text=True)
+        assert "got:" in done.stderr, done
+        edges = {}
+        for labels, value in re.findall(r"\{(alertname=.*?)\} ([\d.E+]+)", done.stderr.partition("got:")[2]):
+            edges.setdefault(re.sub(r'edge="\w+"', "", labels), []).append(float(value))
+        found = {service.name: [] for service, _ in services}
+        for labels, times in edges.items():
+            label = dict(re.findall(r'(\w+)="(.*?)"', labels))
+            found[label["namespace"]].append((label["alertname"], min(times), max(times)))
+        return found
