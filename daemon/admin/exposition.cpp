@@ -224,18 +224,23 @@ void add_runs(Families& out, const Meter& meter, const MetricNames& names, const
 // Every step has a line: while a step's workers are absent, only other sidecars can name its queue.
 void add_step_states(Families& out, const AdminSources& sources, const MetricNames& names,
                      const Shown& shown) {
+  std::vector<bool> is_looping(names.steps.size());
+  for (const auto& loop : sources.meter->requeue_loops().current(RequeueLoops::Clock::now()))
+    is_looping[names.step(loop.pipeline, loop.step)] = true;
+  const auto queue_loops = sources.meter->queue_loops().current(QueueLoops::Clock::now());
   out.gauge("bellhop_step_info", "The queue of each step; always 1.");
   const auto config = sources.config();
   for (const config::Pipeline& pipeline : config->pipelines) {
     for (const auto* const steps : {&pipeline.steps, &pipeline.undo_steps}) {
-      for (const std::string& step : *steps)
-        out.add(1.0, {{"pipeline", pipeline.name}, {"step", step}, {"queue", pipeline.queue_of(step)}});
+      for (const std::string& step : *steps) {
+        const std::string queue = pipeline.queue_of(step);
+        out.add(1.0, {{"pipeline", pipeline.name}, {"step", step}, {"queue", queue}});
+        if (std::ranges::count(queue_loops, queue, &QueueLoops::Loop::queue) != 0)
+          is_looping[names.step(pipeline.name, step)] = true;
+      }
     }
   }
-  std::vector<bool> is_looping(names.steps.size());
-  for (const auto& loop : sources.meter->requeue_loops().current(RequeueLoops::Clock::now()))
-    is_looping[names.step(loop.pipeline, loop.step)] = true;
-  out.gauge("bellhop_step_looping", "1: a worker of a step without `retry` keeps requeuing a message.");
+  out.gauge("bellhop_step_looping", "1: a worker keeps requeuing a message, because no `retry` applies.");
   for (const size_t i : std::span(shown.steps).subspan(1))
     out.add(is_looping[i] ? 1.0 : 0.0, labels_of(names.steps[i]));
 }

@@ -68,8 +68,8 @@ Json publish_sizes(const MetricNames& names, const Totals& totals) {
   return {{"bounds", size_bounds_bytes}, {"routes", out}};
 }
 
-// A store is silent if a message has long waited for it, and it has neither done nor refused anything since.
-// A slow store finishes something now and then.
+// A store is silent if a message has long waited for it, and it has neither done nor refused anything for as
+// long. A slow store finishes something now and then.
 void add_store_silence(Json& entry, const std::string& name, const StoreHealth& health,
                        const LongWaits& waits) {
   uint64_t waited_ms = 0;
@@ -77,9 +77,13 @@ void add_store_silence(Json& entry, const std::string& name, const StoreHealth& 
     if (wait.store == name || subject.awaited == "store '" + name + "'")
       waited_ms = std::max(waited_ms, wait.age_ms);
   }
-  const auto since = std::chrono::steady_clock::now() - std::chrono::milliseconds(waited_ms);
-  if (waited_ms == 0 || health.succeeded_at > since) return;
-  entry[health.refused_at > since ? "retried_seconds" : "silent_seconds"] = waited_ms / 1000;
+  const auto now = std::chrono::steady_clock::now();
+  const auto since = std::max(now - std::chrono::milliseconds(waited_ms), health.succeeded_at);
+  if (entry.at("works") != true ||
+      now - since < std::chrono::milliseconds(fixed_wait_ms("long_wait", 10'000)))
+    return;
+  entry[health.refused_at > since ? "retried_seconds" : "silent_seconds"] =
+      std::chrono::floor<std::chrono::seconds>(now - since).count();
 }
 
 // Whether claim_check.inline_fallback can have an effect on any publish to this store.

@@ -35,11 +35,10 @@ struct LossWords {
   const char *kind, *subject, *one, *many, *fate, *remedy, *command;
 };
 constexpr std::array loss_words{
-    LossWords{
-        "publish", "dropped", "publishes", "publish was", "publishes were", "dropped without a nack",
-        "a publisher with confirms got no confirm for such a publish, and must send it again; the log's line "
-        "`publish dropped` names the message",
-        "bellhop doctor"},
+    LossWords{"publish", "dropped", "publishes", "publish was", "publishes were", "dropped without a nack",
+              "a publisher with confirms got no confirm for such a publish, and must send it again; the log "
+              "has the cause next to `publish dropped`",
+              "bellhop doctor"},
     LossWords{"unroutable", "unroutable", "publishes", "publish", "publishes",
               "reached no queue, and got neither a nack nor a return",
               "declare and bind the queue; publish with confirms, and wait for them",
@@ -71,8 +70,8 @@ constexpr std::array loss_words{
               "bellhop tap"}};
 
 constexpr const char* confirms_remedy =
-    "publish with confirms, so that the publisher knows what to send again; the log's line `publish dropped` "
-    "names the message";
+    "publish with confirms, so that the publisher knows what to send again; the log has the cause next to "
+    "`publish dropped`";
 
 class ProblemList {
  public:
