@@ -16,9 +16,12 @@ namespace bellhop {
 
 namespace {
 
-constexpr size_t message_bytes_max = 300;
+// AWS names the role, the action and the object before it names the policy that has refused the request.
+constexpr size_t message_bytes_max = 1500;
 // A service may ask for more; a publisher would wait for it.
 constexpr uint64_t retry_after_max_ms = 60000;
+// Besides 5xx. A MinIO that stops answers its running requests with 499.
+constexpr std::array<long, 3> passing_statuses = {408, 429, 499};
 
 // What libcurl cannot do now it cannot do a second later either.
 bool is_lasting(CURLcode code) {
@@ -75,7 +78,7 @@ RemoteOutcome outcome_of(const RemoteAnswer& answer) {
   if (answer.code != CURLE_OK && answer.status < 300)
     return is_lasting(answer.code) ? RemoteOutcome::denied : RemoteOutcome::transient;
   if (answer.error.kind == ServiceError::Kind::no_object) return RemoteOutcome::missing;
-  if (answer.status >= 500 || answer.status == 429 || answer.status == 408 ||
+  if (answer.status >= 500 || is_among(answer.status, passing_statuses) ||
       answer.error.kind == ServiceError::Kind::transient)
     return RemoteOutcome::transient;
   return RemoteOutcome::denied;

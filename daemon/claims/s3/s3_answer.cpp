@@ -15,13 +15,39 @@ const char* hint(const std::string& code) {
   return "";
 }
 
-ServiceError::Kind kind_of_code(const std::string& code, long status) {
+// The codes that AWS's SDKs or minio-go repeat whatever the status is, and those of a body that was cut or
+// damaged on its way. bellhop has the whole body before it sends a request, so the next attempt can succeed.
+constexpr const char* passing_codes[] = {"SlowDown",
+                                         "SlowDownRead",
+                                         "SlowDownWrite",
+                                         "Throttling",
+                                         "ThrottlingException",
+                                         "ThrottledException",
+                                         "RequestThrottled",
+                                         "RequestThrottledException",
+                                         "TooManyRequestsException",
+                                         "RequestLimitExceeded",
+                                         "BandwidthLimitExceeded",
+                                         "RequestTimeout",
+                                         "RequestTimeoutException",
+                                         "RequestError",
+                                         "InternalError",
+                                         "ServiceUnavailable",
+                                         "OperationAborted",
+                                         "PriorRequestNotComplete",
+                                         "IncompleteBody",
+                                         "BadDigest"};
+
+// Backblaze B2 may report a body that was cut under the general code InvalidRequest.
+bool says_body_was_cut(const std::string& message, long status) {
+  return status == 400 && lower_case(message).find("request body was too small") != std::string::npos;
+}
+
+ServiceError::Kind kind_of_error(const std::string& code, const std::string& message, long status) {
   using enum ServiceError::Kind;
   if (code == "NoSuchKey" && status == 404) return no_object;
   if (code == "NoSuchUpload") return no_upload;
-  for (const char* each : {"SlowDown", "RequestTimeout", "Throttling", "ThrottlingException", "InternalError",
-                           "ServiceUnavailable", "OperationAborted", "RequestLimitExceeded"})
-    if (code == each) return transient;
+  if (is_among(code, passing_codes) || says_body_was_cut(message, status)) return transient;
   for (const char* each : {"ExpiredToken", "ExpiredTokenException", "InvalidToken", "TokenRefreshRequired",
                            "InvalidAccessKeyId"})
     if (code == each) return credentials;
@@ -57,7 +83,7 @@ ServiceError s3_error(const RemoteAnswer& answer) {
   for (const auto& [name, word] : {std::pair("Region", "region"), std::pair("Endpoint", "endpoint")})
     if (const std::string right = text(name); !right.empty() && answer.status < 500)
       detail += fmt::format(" (its {} is {})", word, right);
-  return {kind_of_code(code, answer.status), code, detail};
+  return {kind_of_error(code, message, answer.status), code, detail};
 }
 
 std::string s3_doubt(const char* element, const RemoteAnswer& answer) {

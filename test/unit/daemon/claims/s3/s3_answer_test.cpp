@@ -80,6 +80,22 @@ TEST_CASE("what is in doubt is worth another attempt, and says why", "[s3]") {
   CHECK(words_of(answer) == "200 without the ETag of what was stored");
 }
 
+TEST_CASE("a stop of the service, throttling and a cut body are worth another attempt", "[s3]") {
+  const auto outcome = [](long status, const std::string& code, const std::string& message = "") {
+    RemoteAnswer answer =
+        answer_of(status, "<Error><Code>" + code + "</Code><Message>" + message + "</Message></Error>");
+    answer.error = s3_error(answer);
+    return outcome_of(answer);
+  };
+  CHECK(outcome(499, "ClientDisconnected") == RemoteOutcome::transient);
+  CHECK(outcome_of(answer_of(499, "")) == RemoteOutcome::transient);
+  for (const char* code : {"IncompleteBody", "BadDigest", "RequestThrottled", "PriorRequestNotComplete"})
+    CHECK(outcome(400, code) == RemoteOutcome::transient);
+  CHECK(outcome(400, "InvalidRequest", "The request body was too small") == RemoteOutcome::transient);
+  CHECK(outcome(400, "InvalidRequest", "Object Lock needs a checksum") == RemoteOutcome::denied);
+  CHECK(outcome(400, "EntityTooSmall") == RemoteOutcome::denied);
+}
+
 TEST_CASE("Retry-After in seconds and as a date by the service's clock, at most a minute", "[s3]") {
   CHECK(retry_after_ms(busy("")) == 0);
   CHECK(retry_after_ms(busy("7")) == 7000);
