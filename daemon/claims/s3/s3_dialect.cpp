@@ -10,6 +10,7 @@ namespace bellhop {
 
 namespace {
 
+// For an element's text. The quotes of an ETag stay as they are, as in the requests of Google's own clients.
 std::string xml_escaped(const std::string& text) {
   std::string out;
   for (const char c : text) {
@@ -17,8 +18,6 @@ std::string xml_escaped(const std::string& text) {
       out += "&amp;";
     else if (c == '<')
       out += "&lt;";
-    else if (c == '"')
-      out += "&quot;";
     else
       out += c;
   }

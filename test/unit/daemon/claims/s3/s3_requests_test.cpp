@@ -95,7 +95,7 @@ TEST_CASE("parts cover the payload without a gap, within the service's limits", 
   CHECK(as_text(body) ==
         "<CompleteMultipartUpload "
         "xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\"><Part><PartNumber>1</PartNumber>"
-        "<ETag>&quot;a&quot;</ETag></Part><Part><PartNumber>2</PartNumber><ETag>&quot;b&quot;</ETag></Part>"
+        "<ETag>\"a\"</ETag></Part><Part><PartNumber>2</PartNumber><ETag>\"b\"</ETag></Part>"
         "</CompleteMultipartUpload>");
 }
 
