@@ -9,6 +9,8 @@
 #include <optional>
 #include <string_view>
 
+#include "daemon/base/printable.h"
+#include "daemon/claims/remote/token_mask.h"
 #include "daemon/claims/store_driver.h"
 #include "proto/text.h"
 
@@ -47,11 +49,12 @@ std::optional<std::time_t> http_date(const std::string& text) {
 }
 
 std::string shown(std::string text) {
+  text = without_token_words(std::move(text));
   for (char& c : text) {
     if (static_cast<unsigned char>(c) < 0x20) c = ' ';
   }
   if (text.size() > message_bytes_max) text = text.substr(0, message_bytes_max) + "...";
-  return text;
+  return printable_line(text);
 }
 
 bool can_be_header(std::string_view text) {

@@ -29,9 +29,16 @@ std::string json_error(const JsonTexts& texts) {
   return shown(out);
 }
 
+std::string plain_reason(const RemoteAnswer& answer) {
+  const std::string_view text = trimmed(answer.body);
+  if (answer.status < 400 || text.find_first_of("<{[") == 0) return {};
+  return shown(std::string(text));
+}
+
 std::string json_words(const RemoteAnswer& answer) {
   if (answer.code != CURLE_OK && answer.status < 300) return words_of(answer);
-  const std::string why = json_error(json_texts(answer.body));
+  std::string why = json_error(json_texts(answer.body));
+  if (why.empty()) why = plain_reason(answer);
   return fmt::format("{}{}{}", answer.status, why.empty() ? "" : " ", why);
 }
 

@@ -18,6 +18,10 @@ JsonTexts json_texts(std::string_view json);
 // The error's code and description among them, printable. Other members may be secrets.
 std::string json_error(const JsonTexts& texts);
 
+// The reason of a refusal that is plain text, as GKE's metadata server and the agent of EKS Pod Identity
+// write it, printable. Empty for a page, for JSON, and for a status below 400, whose body may be credentials.
+std::string plain_reason(const RemoteAnswer& answer);
+
 // Says to a person what an answer means that is no success.
 std::string json_words(const RemoteAnswer& answer);
 

@@ -1,6 +1,7 @@
 #include "daemon/claims/s3/s3_credentials_web_identity.h"
 
 #include "daemon/claims/remote/bearer_token.h"
+#include "daemon/claims/remote/json_answer.h"
 #include "daemon/claims/remote/token_file.h"
 #include "daemon/claims/s3/iso_time.h"
 #include "daemon/claims/s3/s3_address.h"
@@ -36,6 +37,8 @@ S3CredentialsSource web_identity_credentials(const Environment& environment, con
     requests.start(std::move(request), [url, done = std::move(done)](RemoteAnswer answer) {
       const std::string who = "STS at " + url + ": ";
       answer.error = s3_error(answer);
+      if (const std::string reason = plain_reason(answer); !reason.empty())
+        answer.error.detail = " " + reason;
       if (!answer.ok() || answer.status != 200) return done(Error{who + words_of(answer)});
       auto found = read_web_identity_answer(answer.body);
       done(found ? std::move(found) : Error{who + found.error()});
