@@ -8,7 +8,7 @@
 namespace bellhop {
 
 struct ExaminationPlan {
-  bool may_write = false;         // false: only ask for an object that does not exist
+  bool may_write = false;         // false: only list, and ask for an object that does not exist
   uint64_t object_bytes_max = 0;  // of the largest object that bellhop would store
 };
 
@@ -16,6 +16,9 @@ struct StoreExamination {
   // untried: the plan allows no write, or a small one failed or was not removed.
   // slow: the small write took too long, or the large one was given up.
   enum class LargeWrite { untried, versioned, slow, taken, refused };
+  // untried: no payload needs parts, or the large write was not taken.
+  // unranged: the object was written in parts, but could only be read in one piece.
+  enum class Parts { untried, slow, taken, unranged, refused };
 
   std::string hidden_missing;      // the service's 403 for an object that does not exist; empty: none
   std::string missing_permission;  // that makes it answer 404 instead
@@ -23,7 +26,9 @@ struct StoreExamination {
   LargeWrite large_write = LargeWrite::untried;
   uint64_t large_bytes = 0;   // of the largest single request
   std::string large_refusal;  // in the service's words
-  std::string left_behind;    // the address of an object that could not be removed, and why
+  Parts parts = Parts::untried;
+  std::string parts_refusal, listing_refusal;  // in the service's words; empty: none
+  std::string left_behind;  // the address of an object or an upload that could not be removed, and why
 };
 
 }  // namespace bellhop

@@ -8,12 +8,32 @@
 
 namespace bellhop {
 
+namespace {
+
+const char* parts_text(StoreExamination::Parts parts) {
+  using enum StoreExamination::Parts;
+  switch (parts) {
+    case taken:
+      return "; an object was written and read in parts";
+    case unranged:
+      return "; an object was written in parts, but could only be read in one piece";
+    case slow:
+      return "; an object in parts was not tested, because the link is slow";
+    case untried:
+    case refused:
+      break;
+  }
+  return "";
+}
+
+}  // namespace
+
 std::string large_write_text(const StoreExamination& found) {
   using enum StoreExamination::LargeWrite;
   const std::string request = "; bellhop's largest request, of " + size_text(found.large_bytes) + ", was ";
   switch (found.large_write) {
     case taken:
-      return request + "accepted";
+      return request + "accepted" + parts_text(found.parts);
     case slow:
       return request + "not tested, because the link is slow";
     case versioned:
@@ -41,6 +61,21 @@ void report_examination(const std::string& store, const StoreExamination& found,
                     "`client_max_body_size {}m` in nginx",
                     (found.large_bytes + mib - 1) / mib));
   }
+  if (found.parts == StoreExamination::Parts::refused)
+    findings.warn(
+        "store",
+        fmt::format(
+            "'{}' takes single requests, but not an object in parts: {}. bellhop sends every body above "
+            "8 MiB in parts, so it nacks or drops those publishes",
+            store, found.parts_refusal),
+        "allow multipart uploads in the bucket's policy and in any gateway. With a KMS key, they also need "
+        "kms:Decrypt. Or lower limits.message_bytes to 7MiB");
+  if (!found.listing_refusal.empty())
+    findings.warn("store",
+                  fmt::format("'{}' cannot be listed: {}. Messages pass, but `bellhop stores` and `bellhop "
+                              "sweep` fail with these credentials",
+                              store, found.listing_refusal),
+                  fmt::format("let the credentials of stores.{} list the objects under its prefix", store));
   if (!found.hidden_missing.empty())
     findings.warn(
         "store",

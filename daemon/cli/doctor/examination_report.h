@@ -9,8 +9,8 @@
 
 namespace bellhop {
 
-// For the end of the store's own line: that its largest request was taken, or why none was sent. Empty if the
-// request was refused, because that is a warning.
+// For the end of the store's own line: that its largest request and an object in parts were taken, or why
+// they were not sent. A refusal is left out, because that is a warning.
 std::string large_write_text(const StoreExamination& found);
 
 // One warning for each fault. `hold_max_ms` is consume.hold_max.

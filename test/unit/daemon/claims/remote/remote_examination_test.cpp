@@ -19,15 +19,16 @@ RemoteAnswer bucket_says(long status, std::map<std::string, std::string> fields 
   return answer;
 }
 
-// Answers in turn. `requests` gets each method, with the size of its body and its query.
+// Answers in turn, except for the listing. `requests` gets each other method, with the size of its body and
+// its query.
 struct ScriptedBucket {
-  StoreExamination examine(std::vector<RemoteAnswer> answers,
-                           ExaminationPlan plan = {true, uint64_t{4} << 30}) {
+  StoreExamination examine(std::vector<RemoteAnswer> answers, ExaminationPlan plan = {true, 8 << 20}) {
     constexpr uint32_t never_slow_ms = 3'600'000;
     RemoteCore core{"archive", std::move(dialect)};
     size_t next = 0;
     StoreExamination found = examine_bucket(core, plan, never_slow_ms, [&](const auto& call) {
       const RemoteRequest& request = call->request;
+      if (request.url == core.dialect->list("").url) return listing;
       requests += (requests.empty() ? "" : ", ") + request.method;
       if (request.body) requests += " " + std::to_string(request.body->size_bytes());
       requests += request.url.substr(std::min(request.url.find('?'), request.url.size()));
@@ -39,6 +40,7 @@ struct ScriptedBucket {
 
   std::unique_ptr<const Dialect> dialect = fake::dialect();
   std::string requests;
+  RemoteAnswer listing = bucket_says(200);
 };
 
 const RemoteAnswer said_absent = bucket_says(404), said_stored = bucket_says(200),
@@ -53,9 +55,12 @@ TEST_CASE("doctor's large write is the largest request that the limit allows", "
                                           {uint64_t{4} << 30, 8 << 20},
                                           {uint64_t{100} << 30, 11 << 20}}));
   ScriptedBucket bucket;
-  const auto found = bucket.examine({said_absent, said_stored, said_removed, said_stored, said_removed},
-                                    {true, object_bytes});
-  CHECK(bucket.requests == "GET, PUT 4096, DELETE, PUT " + std::to_string(request_bytes) + ", DELETE");
+  std::vector answers{said_absent, said_stored, said_removed, said_stored, said_removed};
+  const bool has_parts = object_bytes > 8 << 20;
+  if (has_parts) answers.push_back(bucket_says(403));
+  const auto found = bucket.examine(answers, {true, object_bytes});
+  CHECK(bucket.requests == "GET, PUT 4096, DELETE, PUT " + std::to_string(request_bytes) + ", DELETE" +
+                               (has_parts ? ", POST?uploads=" : ""));
   CHECK(found.large_write == LargeWrite::taken);
   CHECK((found.hidden_missing + found.version_rule + found.left_behind).empty());
 }
@@ -73,6 +78,31 @@ TEST_CASE("a large write is refused at once, after three passing errors, or give
   CHECK(outcome_after({reset, reset, reset}) == LargeWrite::refused);
   CHECK(outcome_after({bucket_says(503), said_stored}) == LargeWrite::taken);
   CHECK(outcome_after({given_up}) == LargeWrite::slow);
+}
+
+TEST_CASE("parts that are refused or given up are aborted, and an upload that stays is named", "[remote]") {
+  RemoteAnswer begun = bucket_says(200), given_up;
+  begun.body = "<UploadId>u</UploadId>";
+  given_up.code = CURLE_OPERATION_TIMEDOUT;
+  const bool is_slow = GENERATE(false, true);
+  const bool is_aborted = GENERATE(false, true);
+  ScriptedBucket bucket;
+  const auto found = bucket.examine(
+      {said_absent, said_stored, said_removed, said_stored, said_removed, begun,
+       is_slow ? given_up : bucket_says(403), is_aborted ? said_removed : bucket_says(403), said_removed},
+      {true, 9 << 20});
+  CHECK(found.parts == (is_slow ? StoreExamination::Parts::slow : StoreExamination::Parts::refused));
+  CHECK(bucket.requests.ends_with("PUT 5242880?partNumber=1&uploadId=u, DELETE?uploadId=u, DELETE"));
+  CHECK(found.left_behind.empty() == is_aborted);
+}
+
+TEST_CASE("a silent start of an upload is tried once, and is no slow link", "[remote]") {
+  RemoteAnswer silence;
+  silence.code = CURLE_OPERATION_TIMEDOUT;
+  silence.stalled = true;
+  const auto found = ScriptedBucket().examine(
+      {said_absent, said_stored, said_removed, said_stored, said_removed, silence}, {true, 9 << 20});
+  CHECK(found.parts == StoreExamination::Parts::refused);
 }
 
 TEST_CASE("nothing large is written where a small object stays", "[remote]") {
