@@ -62,6 +62,7 @@ class StoreDriver {
     bool sweeps_on_request = false;  // only `sweep --payloads` removes old payloads
     bool needs_marker = false;       // that no start of this bellhop writes
     ReadDiskSpace disk_space = {};   // empty: it has no disk; outlives the driver
+    bool is_probed = false;          // bellhop is not ready until it has written and read a test object
   };
 
   // `configured` outlives the driver, but need not outlive what the driver opens.

@@ -24,6 +24,7 @@ StoreDriver::Traits object_store_traits(StoreDriver::Traits traits, const config
   traits.retention_ms = settings.retention_ms;
   traits.needs_scratch = true;
   traits.sweeps_on_request = true;
+  traits.is_probed = settings.probe;
   return traits;
 }
 

@@ -187,6 +187,29 @@ bool report_room(const config::Store& store, const StoreFaults& faults, bool is_
   return false;
 }
 
+// Credentials that may only read or only write are enough for a service that only consumes or only publishes.
+// These two continue the fix for a bucket's 403, and are empty after any other fault.
+bool is_forbidden_by_bucket(const StoreDriver& driver, const std::string& fault) {
+  return driver.traits.directory.empty() && fault.find(": 403") != std::string::npos &&
+         fault.find(through_proxy) == std::string::npos;
+}
+
+std::string advice_for_reader(const StoreDriver& driver, const StoreFaults& faults) {
+  if (!is_forbidden_by_bucket(driver, faults.write)) return {};
+  return fmt::format(
+      ". A service that only consumes needs no right to write: set `probe: false` in stores.{}, and "
+      "`claim_check: {{ enabled: false }}`",
+      driver.store.name);
+}
+
+std::string advice_for_writer(const StoreDriver& driver, const StoreFaults& faults) {
+  if (!faults.write.empty() || !is_forbidden_by_bucket(driver, faults.read)) return {};
+  return fmt::format(
+      ". A service that only publishes needs no right to read: with `probe: false` in stores.{} it works and "
+      "is ready, although this test still fails",
+      driver.store.name);
+}
+
 void report_store(const config::Store& store, const StoreFaults& faults, bool is_written, bool is_running,
                   uint32_t hold_max_ms, Findings& findings) {
   const auto driver = driver_of(store);
@@ -213,14 +236,17 @@ void report_store(const config::Store& store, const StoreFaults& faults, bool is
                               store.name, shell_word(directory)));
   if (report_room(store, faults, is_written, findings)) return;
   if (!faults.write.empty() && is_written)
-    return findings.fail("store", name + "cannot be written: " + faults.write, fix("write"));
+    return findings.fail("store", name + "cannot be written: " + faults.write,
+                         fix("write") + advice_for_reader(*driver, faults));
   if (!faults.read.empty()) {
     // A store that cannot be written is tried with a missing object, which may take a further permission.
     const bool hides_missing = faults.examined && !faults.examined->hidden_missing.empty();
     findings.fail("store", name + "cannot be read: " + faults.read,
-                  fix("read") + (hides_missing ? "; to learn that an object is missing, they also need " +
-                                                     faults.examined->missing_permission
-                                               : ""));
+                  fix("read") +
+                      (hides_missing ? "; to learn that an object is missing, they also need " +
+                                           faults.examined->missing_permission
+                                     : "") +
+                      advice_for_writer(*driver, faults));
   }
   const auto& [retention, refused_removal] = faults.probed;
   const bool has_removal_failed = !faults.remove.empty() && refused_removal.empty();
@@ -228,6 +254,15 @@ void report_store(const config::Store& store, const StoreFaults& faults, bool is
     findings.fail("store", name + "does not remove objects, so " + faults.remove + " is left",
                   "remove it by hand; " + fix("delete"));
   if (!faults.read.empty() || has_removal_failed) return;
+  if (!faults.write.empty() && faults.examined)
+    report_examination(store.name, *faults.examined, hold_max_ms, findings);
+  if (!faults.write.empty() && driver->traits.is_probed)
+    return findings.warn(
+        "store",
+        fmt::format("{}can be reached but not written. No route writes to it, but bellhop's test at the "
+                    "start does, so bellhop is never ready{}",
+                    name, id),
+        fmt::format("set `probe: false` in stores.{}", store.name));
   if (!faults.write.empty())
     return findings.ok(
         "store",
