@@ -26,6 +26,7 @@ struct StoreUsage {
   std::map<int64_t, uint64_t, std::greater<>> bytes_by_age_minutes;
   Lifetime retention = std::optional<uint64_t>();
   std::string retention_source;  // in words; empty: this configuration
+  std::string retention_caveat;  // why `retention` may be wrong; usually empty
 };
 
 }  // namespace bellhop

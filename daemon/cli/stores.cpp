@@ -43,8 +43,9 @@ struct StoreLine {
     }
     const std::string& note = usage.retention ? usage.retention_source : usage.retention.error();
     if (note.empty()) return;
-    json["retention_note"] = note;
-    row[7] += " (" + printable_line(note) + ")";
+    const std::string caveat = usage.retention_caveat.empty() ? "" : ", but " + usage.retention_caveat;
+    json["retention_note"] = note + caveat;
+    row[7] += " (" + printable_line(note) + ")" + caveat;
   }
 
   void show(const DiskSpace& disk, const StoreUsage& usage) {

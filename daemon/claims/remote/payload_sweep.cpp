@@ -238,6 +238,8 @@ Result<StoreUsage> usage_of(const std::shared_ptr<RemoteCore>& core) {
   if (!listed) return Error{"store '" + core->name + "': " + listed.error()};
   usage.retention = lifetime_of(core, newest);
   usage.retention_source = fmt::format("by the {}'s lifecycle rules", core->dialect->place().noun);
+  if (core->dialect->tells_expiry() && usage.retention && !usage.retention.value())
+    usage.retention_caveat = "a provider need not announce an expiry";
   return usage;
 }
 

@@ -36,11 +36,15 @@ RetentionFinding compare_retention(const RemoteCore& core, uint64_t retention_ms
             .is_unknown = true};
   const std::optional<uint64_t>& lifetime_ms = lifetime.value();
   if (!lifetime_ms)
-    return {true, fmt::format(
-                      "the {} seems never to remove payloads, despite the retention of {}: add a lifecycle "
-                      "rule (`bellhop sweep {} --dry-run` prints one), or run `bellhop sweep {} --payloads` "
-                      "regularly",
-                      noun, retention, core.name, core.name)};
+    return {true,
+            fmt::format(
+                "the {} seems never to remove payloads, despite the retention of {}: add a lifecycle "
+                "rule (`bellhop sweep {} --dry-run` prints one), or run `bellhop sweep {} --payloads` "
+                "regularly{}",
+                noun, retention, core.name, core.name,
+                core.dialect->tells_expiry()
+                    ? ". If the bucket has such a rule, ignore this: a provider need not announce an expiry"
+                    : "")};
   const std::string removes =
       fmt::format("the {} removes payloads after {}", noun, config::show_time(*lifetime_ms));
   if (*lifetime_ms >= retention_ms) return {false, removes + ", which covers the retention of " + retention};
