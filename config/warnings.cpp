@@ -12,13 +12,6 @@ namespace bellhop::config {
 
 namespace {
 
-bool stores_results(const Pipeline& pipeline, const Config& config) {
-  return std::ranges::any_of(pipeline.steps, [&](const std::string& step) {
-    return (pipeline.answers || step != pipeline.steps.back()) &&
-           plan_of_step(pipeline, step, config.queues).payload == PayloadMode::change;
-  });
-}
-
 bool offloads_to(const ClaimCheck& rule, const std::string& store) {
   return rule.offloads() && rule.store == store;
 }
@@ -35,6 +28,13 @@ bool takes_results(const Config& config, const std::string& store) {
 }
 
 }  // namespace
+
+bool stores_results(const Pipeline& pipeline, const Config& config) {
+  return std::ranges::any_of(pipeline.steps, [&](const std::string& step) {
+    return (pipeline.answers || step != pipeline.steps.back()) &&
+           plan_of_step(pipeline, step, config.queues).payload == PayloadMode::change;
+  });
+}
 
 bool is_written_to(const Config& config, const std::string& store) {
   return store == config.failed_store || offloads_to(config.claim_check, store) ||

@@ -11,6 +11,9 @@ namespace bellhop::config {
 // Whether the default or any route offloads to the store, or it is claim_check.failed_store.
 bool is_written_to(const Config& config, const std::string& store);
 
+// Whether a step of the pipeline passes on a payload that its worker has made.
+bool stores_results(const Pipeline& pipeline, const Config& config);
+
 // One sentence for each declared pipeline and each store with a retention below three days that its messages'
 // payloads can be in. (A pipeline's queues have no time limit: bellhop declares them without one.)
 std::vector<std::string> retention_warnings(const Config& config);

@@ -74,6 +74,9 @@ class StoreDriver {
   virtual Result<std::unique_ptr<StoreBackend>> open(StoreUse use) const = 0;
   // The settings in one line, for `check`.
   virtual std::string describe() const = 0;
+  // If the endpoint seems to name the bucket, which bellhop adds itself: the endpoint without that name.
+  // Otherwise empty.
+  virtual std::string endpoint_without_bucket() const { return {}; }
   // Blocks. Tries the service behind the store, for `check --stores`. Error: why it cannot be used. Nothing:
   // there is no service.
   virtual std::optional<Result<ProbeFinding>> probe() const { return {}; }

@@ -2,14 +2,53 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
 #include "config/inline_fallback.h"
+#include "config/warnings.h"
 #include "config/written_advance.h"
+#include "daemon/cli/explain/way.h"
 #include "proto/text.h"
 
 namespace bellhop {
+
+namespace {
+
+bool rule_encrypts(const config::Config& config, const config::ClaimCheck& rule) {
+  const auto store = std::ranges::find(config.stores, rule.store, &config::Store::name);
+  return rule.offloads() && store != config.stores.end() && !store->encrypt.recipients.empty();
+}
+
+// The store that encrypts a payload of the pipeline which `results` would leave readable, or an empty name.
+std::string store_of_safer_inputs(const config::Config& config, const config::Pipeline& pipeline,
+                                  const config::ClaimCheck& results) {
+  const bool are_results_encrypted = rule_encrypts(config, results);
+  bool is_started_here = false;
+  for (const config::Route& route : config.routes) {
+    if (route.slip_pipeline != pipeline.name) continue;
+    is_started_here = true;
+    if (rule_encrypts(config, route.claim_check) &&
+        (!are_results_encrypted || route.claim_check.threshold_bytes < results.threshold_bytes))
+      return route.claim_check.store;
+  }
+  if (is_started_here || are_results_encrypted) return {};
+  // A worker's file need not have the route. store_warnings() covers the store of the results itself.
+  const auto opened = std::ranges::find_if(config.stores, [&](const config::Store& store) {
+    return !store.encrypt.identities.empty() && store.name != config.failed_store &&
+           !(results.offloads() && store.name == results.store);
+  });
+  return opened == config.stores.end() ? "" : opened->name;
+}
+
+std::string where_results_are_readable(const config::Config& config, const config::ClaimCheck& results) {
+  if (!results.offloads()) return "through the broker";
+  if (rule_encrypts(config, results)) return "through the broker if it is below claim_check.threshold";
+  return "to store '" + results.store + "' or through the broker";
+}
+
+}  // namespace
 
 std::vector<ConfigNote> default_advance_notes(const config::Config& config) {
   std::vector<ConfigNote> notes;
@@ -48,6 +87,44 @@ std::vector<ConfigNote> unused_fallback_notes(const config::Config& config) {
                      "publishes too",
                      store, why),
          "publish with confirms, so that such a publish is nacked instead; then remove inline_fallback"});
+  return notes;
+}
+
+std::vector<ConfigNote> bucket_in_endpoint_notes(const config::Config& config, DriverTable drivers) {
+  std::vector<ConfigNote> notes;
+  for (const config::Store& store : config.stores) {
+    const std::string endpoint = drivers(store)->endpoint_without_bucket();
+    if (endpoint.empty()) continue;
+    notes.push_back(
+        {fmt::format(
+             "the endpoint of store '{}' seems to name its bucket, which bellhop adds itself. If so, "
+             "requests "
+             "fail, or payloads land under '{}' inside the bucket, where the lifecycle rule misses them",
+             store.name, store.bucket_path()),
+         fmt::format("if so, write the endpoint as {}. If payloads have landed there and messages still "
+                     "need them, also set the prefix to '{}'",
+                     endpoint, store.bucket_path())});
+  }
+  return notes;
+}
+
+std::vector<ConfigNote> readable_result_notes(const config::Config& config) {
+  std::vector<ConfigNote> notes;
+  const config::RoutingTable routing = borrowing_table(config);
+  for (const config::Pipeline& pipeline : config.pipelines) {
+    if (!config::stores_results(pipeline, config)) continue;
+    const config::ClaimCheck& results = routing.find("bellhop.next", pipeline.name, {}).claim_check;
+    const std::string store = store_of_safer_inputs(config, pipeline, results);
+    if (store.empty()) continue;
+    notes.push_back(
+        {fmt::format("in pipeline '{}', a worker's result does not follow its input into the encrypted store "
+                     "'{}'. The result goes unencrypted {}",
+                     pipeline.name, store, where_results_are_readable(config, results)),
+         fmt::format(
+             "in each worker's file, give store '{0}' encrypt.recipients, and set `claim_check: {{ store: "
+             "{0}, threshold: 0 }}`",
+             store)});
+  }
   return notes;
 }
 

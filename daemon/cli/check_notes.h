@@ -1,11 +1,12 @@
 // Finds what a valid configuration may lose, although its author may mean it. `bellhop check` prints these as
-// notes, which never fail --strict. Pure.
+// notes, which never fail --strict. Nothing here sends a request.
 #pragma once
 
 #include <string>
 #include <vector>
 
 #include "config/config.h"
+#include "daemon/claims/store_driver.h"
 
 namespace bellhop {
 
@@ -17,5 +18,10 @@ struct ConfigNote {
 std::vector<ConfigNote> default_advance_notes(const config::Config& config);
 // One note for each store and cause for which a written inline_fallback has no effect.
 std::vector<ConfigNote> unused_fallback_notes(const config::Config& config);
+// One note for each store whose endpoint seems to name its bucket.
+std::vector<ConfigNote> bucket_in_endpoint_notes(const config::Config& config, DriverTable drivers);
+// One note for each pipeline that may start with an encrypted payload, and whose workers' results are
+// readable.
+std::vector<ConfigNote> readable_result_notes(const config::Config& config);
 
 }  // namespace bellhop

@@ -65,6 +65,15 @@ class AzureDriver : public RemoteDriver {
                      "bellhop cannot see Azure's lifecycle rules: compare them yourself");
   }
 
+  // The portal shows a container's URL. An emulator's endpoint rightly ends in the account's name.
+  std::string endpoint_without_bucket() const override {
+    const auto placed = with_azure_environment(azure_, from_process);
+    const config::AzureStore& azure = placed ? placed.value() : azure_;
+    if (azure.container == azure.account.name || !azure.endpoint.ends_with("/" + azure.container)) return {};
+    const std::string rest = azure.endpoint.substr(0, azure.endpoint.size() - azure.container.size() - 1);
+    return rest.ends_with('/') ? "" : rest;  // the name was the host's
+  }
+
  private:
   // Errors: an environment without credentials or with wrong ones, no libcurl.
   Result<std::shared_ptr<RemoteCore>> connect(Patience patience) const override {

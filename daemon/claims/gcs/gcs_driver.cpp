@@ -29,6 +29,10 @@ class GcsDriver : public RemoteDriver {
            gcs_key_file(gcs_.credentials_file, from_process).description + describe_requests_and_retention();
   }
 
+  std::string endpoint_without_bucket() const override {
+    return without_bucket_host(gcs_.endpoint, gcs_.bucket);
+  }
+
  private:
   // Errors: a key file that cannot be used, no libcurl.
   Result<std::shared_ptr<RemoteCore>> connect(Patience patience) const override {

@@ -2,12 +2,14 @@
 
 #include <algorithm>
 
+#include "config/load_object_store.h"
 #include "config/units.h"
 #include "daemon/base/fixed_wait.h"
 #include "daemon/claims/remote/payload_sweep.h"
 #include "daemon/claims/remote/remote_examination.h"
 #include "daemon/claims/remote/remote_probe.h"
 #include "daemon/claims/remote/remote_store.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -97,6 +99,13 @@ std::string RemoteDriver::describe_requests_and_retention(const char* how_to_che
   if (settings_.retention_ms)
     out += ", retention " + config::show_time(*settings_.retention_ms) + " (" + how_to_check + ")";
   return out;
+}
+
+std::string RemoteDriver::without_bucket_host(const std::string& endpoint, const std::string& bucket) {
+  if (endpoint.empty() || config::is_ip_endpoint(endpoint)) return {};
+  const size_t host = endpoint.find("://") + 3;
+  if (!equals_ignoring_case(endpoint.substr(host, bucket.size() + 1), bucket + ".")) return {};
+  return endpoint.substr(0, host) + endpoint.substr(host + bucket.size() + 1);
 }
 
 std::optional<Result<StoreUsage>> RemoteDriver::usage() const {

@@ -31,6 +31,8 @@ class RemoteDriver : public StoreDriver {
   // The end of describe(). `how_to_check` follows a retention.
   std::string describe_requests_and_retention(
       const char* how_to_check = "`check --stores` compares it with the lifecycle rules") const;
+  // endpoint_without_bucket(), for a service that also takes a bucket's name from the start of the host.
+  static std::string without_bucket_host(const std::string& endpoint, const std::string& bucket);
 
  private:
   Patience full_patience() const;

@@ -34,6 +34,11 @@ class S3Driver : public RemoteDriver {
     return out + describe_requests_and_retention();
   }
 
+  std::string endpoint_without_bucket() const override {
+    const auto placed = with_endpoint_of(from_process, s3_);
+    return placed ? without_bucket_host(placed.value().endpoint, s3_.bucket) : "";
+  }
+
  private:
   // Errors: a wrong endpoint in the environment, no libcurl, no credentials.
   Result<std::shared_ptr<RemoteCore>> connect(Patience patience) const override {

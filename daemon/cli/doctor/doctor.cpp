@@ -3,6 +3,8 @@
 #include <unistd.h>
 
 #include "daemon/app/warnings.h"
+#include "daemon/claims/drivers/driver_table.h"
+#include "daemon/cli/check_notes.h"
 #include "daemon/cli/doctor/try_broker.h"
 #include "daemon/cli/doctor/try_fallback.h"
 #include "daemon/cli/doctor/try_host.h"
@@ -23,6 +25,9 @@ int doctor(const config::Source& source, bool as_json, std::ostream& out) {
     for (const std::string& warning : warnings) findings.warn("config", warning, "");
   }
   warn_of_unused_fallback(config, findings);
+  for (const auto& notes : {bucket_in_endpoint_notes(config, driver_of), readable_result_notes(config)}) {
+    for (const ConfigNote& note : notes) findings.warn("config", note.text, note.fix);
+  }
   ignore_other_signals();
   try_broker(config, findings);
   const bool have_stores_ended = try_stores(config, source.is_generated(), findings);
