@@ -128,25 +128,31 @@ Result<Claim> Correction::upload(ClaimStore& store) const {
   return std::move(*stored);
 }
 
+Result<void> Correction::store_body(ClaimStore& store) {
+  auto claim = upload(store);
+  if (!claim) return Error{claim.error()};
+  claim_ = std::move(claim.value());
+  claim_->written_at_ms = epoch_ms();
+  claim_->place = store.place_id();
+  body_ = Buffer();
+  put(body_, Bytes(proto::claim_check_prefix));
+  put(body_, as_bytes(claim_->key));
+  is_loaded_ = true;
+  return {};
+}
+
 Result<void> Correction::load_body(const config::ClaimCheck& rule, const ObjectSearch& stores) {
   if (is_loaded_) return {};
-  ClaimStore* const store =
-      rule.offloads() && file_bytes_ >= rule.threshold_bytes ? stores.store_named(rule.store) : nullptr;
-  if (store != nullptr) {
-    auto claim = upload(*store);
-    if (!claim) return Error{"its new body cannot be stored: " + claim.error()};
-    claim_ = std::move(claim.value());
-    claim_->written_at_ms = epoch_ms();
-    claim_->place = store->place_id();
-    put(body_, Bytes(proto::claim_check_prefix));
-    put(body_, as_bytes(claim_->key));
-  } else {
-    const auto payload = read(0, file_bytes_);
-    if (!payload) return Error{payload.error()};
-    if (needs_inline_prefix(rule, proto::framing_of(payload.value())))
-      put(body_, Bytes(proto::claim_inline_prefix));
-    put(body_, payload.value());
+  if (ClaimStore* const store = is_offloaded_by(rule) ? stores.store_named(rule.store) : nullptr) {
+    if (const auto stored = store_body(*store); !stored)
+      return Error{"its new body cannot be stored: " + stored.error()};
+    return {};
   }
+  const auto payload = read(0, file_bytes_);
+  if (!payload) return Error{payload.error()};
+  if (needs_inline_prefix(rule, proto::framing_of(payload.value())))
+    put(body_, Bytes(proto::claim_inline_prefix));
+  put(body_, payload.value());
   is_loaded_ = true;
   return {};
 }

@@ -21,9 +21,17 @@ class Correction {
 
   bool has_body() const { return file_.is_open(); }
   bool has_headers() const { return !headers_.empty(); }
+  // Whether `rule` puts the body into a store.
+  bool is_offloaded_by(const config::ClaimCheck& rule) const {
+    return rule.offloads() && file_bytes_ >= rule.threshold_bytes;
+  }
   // Reads the file, or puts it into the store as `rule` says. Only the first success counts. Waits.
   // Precondition: has_body().
   Result<void> load_body(const config::ClaimCheck& rule, const ObjectSearch& stores);
+  // Puts the file into `store`, instead of a body that was only read. After an error, nothing has changed.
+  // Waits. Preconditions: has_body(), !is_stored().
+  Result<void> store_body(ClaimStore& store);
+  bool is_stored() const { return claim_.has_value(); }
   // As it goes to the broker, after load_body().
   Bytes body() const { return body_; }
   // The content header's payload with the new headers and, after load_body(), that body's size and claim.

@@ -93,6 +93,11 @@ StoreBackend* ObjectSearch::store_named(const std::string& name) const {
   return store == stores_.end() ? nullptr : store->backend.get();
 }
 
+bool ObjectSearch::encrypts(const std::string& name) const {
+  const auto store = std::ranges::find(config_.stores, name, &config::Store::name);
+  return store != config_.stores.end() && !store->encrypt.recipients.empty();
+}
+
 std::vector<FoundObject> ObjectSearch::everywhere(const std::string& key) {
   std::vector<const InspectedStore*> stores = order({});
   for (const auto& store : stores_) {

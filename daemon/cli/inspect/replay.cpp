@@ -17,6 +17,8 @@
 #include "daemon/base/json_output.h"
 #include "daemon/base/problem_lines.h"
 #include "daemon/broker/broker_login.h"
+#include "daemon/broker/reply_texts.h"
+#include "daemon/cli/inspect/body_placement.h"
 #include "daemon/cli/inspect/command_events.h"
 #include "daemon/cli/inspect/correction.h"
 #include "daemon/cli/inspect/destinations.h"
@@ -66,6 +68,11 @@ bool is_undone_run(const MessageView& view, std::string_view queue) {
   return queue.ends_with(config::failed_queue_of("")) && is_undo(view.fields());
 }
 
+bool refuses_size(const Outcome& outcome) {
+  const std::string_view why = outcome.why;  // the code comes first
+  return outcome.fate == Fate::refused && parse_size_limit(why.substr(why.find(' ') + 1));
+}
+
 class Replaying {
  public:
   // With a `folder`, the messages come from there, and `scan` is not used.
@@ -82,6 +89,8 @@ class Replaying {
         wishes_(wishes),
         report_(report),
         events_(events),
+        err_(err),
+        placement_(wishes.correction, search, options.dry_run, err),
         destinations_(connection),
         ways_(connection, destinations_, routing, options, err),
         publisher_(publisher) {}
@@ -127,8 +136,14 @@ class Replaying {
       if (!item.goes) continue;
       const config::Plan& plan =
           routing_.find(item.way.to.exchange, item.way.to.routing_key, MessageView(item.message).fields());
+      const bool was_encrypted = has_encrypted_payload(MessageView(item.message));
       const auto restored = folder_->restore_payload(item.message, plan.claim_check, search_,
                                                      connection_.frame_bytes_max(), options_.dry_run);
+      if (restored && was_encrypted && !has_encrypted_payload(MessageView(item.message)))
+        print_problem(err_,
+                      fmt::format("warning: the payload of message {} was encrypted, but is stored again "
+                                  "unencrypted, because its store has no encrypt.recipients",
+                                  item.number));
       if (restored)
         address(item);  // its header has changed
       else
@@ -211,9 +226,7 @@ class Replaying {
       if (has_amqp10_body(view.header()) || (view.claim() && view.claim()->headers.has_amqp10_type))
         return stay(item, "its body is AMQP 1.0 sections, which --body cannot replace");
       const config::Plan& plan = routing_.find(item.way.to.exchange, item.way.to.routing_key, view.fields());
-      if (auto loaded = options_.dry_run ? Result<void>{} : correction.load_body(plan.claim_check, search_);
-          !loaded)
-        return stay(item, loaded.error());
+      if (auto placed = placement_.place(view, plan.claim_check); !placed) return stay(item, placed.error());
     }
     auto header = correction.corrected(item.header, connection_.frame_bytes_max());
     if (!header) return stay(item, "its corrected headers are too large for this broker");
@@ -277,6 +290,12 @@ class Replaying {
     for (Item* item : items) item->sent_at_ms = epoch_ms();
     const auto outcomes = publisher_.publish(outgoing);
     if (!outcomes) return Error{outcomes.error()};
+    // With --body there is only one item.
+    if (wishes_.correction.has_body() && refuses_size(outcomes.value().front()) &&
+        placement_.place_after_size_refusal(MessageView(items.front()->message))) {
+      address(*items.front());
+      return publish(std::move(items));
+    }
     for (size_t i = 0; i < items.size(); ++i) settle(*items[i], outcomes.value()[i]);
     return {};
   }
@@ -335,6 +354,8 @@ class Replaying {
   Wishes& wishes_;
   ReplayReport& report_;
   CommandEvents& events_;
+  std::ostream& err_;
+  BodyPlacement placement_;
   Destinations destinations_;
   WaysBack ways_;
   ConfirmedPublisher& publisher_;

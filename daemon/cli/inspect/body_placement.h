@@ -1,0 +1,40 @@
+// Decides where the body of `replay --body` goes:
+//
+// 1. It follows the claim_check of its destination, like any publish.
+// 2. If that would leave an encrypted payload readable, it goes to the store of the message's own claim.
+// 3. If the broker refuses the body's size, it also goes to that store.
+// 4. If that store cannot encrypt the body or refuses it, there is a warning, and rule 1 applies.
+#pragma once
+
+#include <ostream>
+#include <string>
+
+#include "daemon/cli/inspect/correction.h"
+
+namespace bellhop {
+
+// Whether the message is a claim of an encrypted object.
+bool has_encrypted_payload(const MessageView& message);
+
+// For the one message of a replay. All calls wait. The arguments of the constructor outlive it.
+class BodyPlacement {
+ public:
+  BodyPlacement(Correction& correction, ObjectSearch& stores, bool dry_run, std::ostream& err)
+      : correction_(correction), stores_(stores), dry_run_(dry_run), err_(err) {}
+
+  // Rules 1, 2 and 4. A dry run only warns. Precondition: the correction has a body.
+  Result<void> place(const MessageView& message, const config::ClaimCheck& rule);
+  // Rules 3 and 4. True: the body is a claim now, so the message can be sent again.
+  bool place_after_size_refusal(const MessageView& message);
+
+ private:
+  Result<void> put_into_own_store(const MessageView& message);
+
+  Correction& correction_;
+  ObjectSearch& stores_;
+  const bool dry_run_;
+  std::ostream& err_;
+  bool has_tried_own_store_ = false;
+};
+
+}  // namespace bellhop
