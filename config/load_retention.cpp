@@ -15,6 +15,11 @@ std::optional<uint64_t> read_retention(Section& store) {
   return value->time_ms(least_ms, most_ms, "; or never");
 }
 
+bool keeps_for_ever(const Store& store) {
+  const auto* const files = std::get_if<FilesystemStore>(&store.kind);
+  return files != nullptr && !files->retention_ms && !files->recorded_service.empty();
+}
+
 void warn_of_growing_stores(Section& root, const Config& config) {
   const auto stores = root.find("stores");
   if (!stores || !stores->problems().empty()) return;

@@ -2,9 +2,15 @@
 
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <cerrno>
+#include <chrono>
 #include <cstdio>
+#include <thread>
+#include <utility>
 
+#include "config/load_retention.h"
 #include "config/units.h"
 #include "daemon/app/spool_claims.h"
 #include "daemon/base/problem_lines.h"
@@ -45,13 +51,51 @@ std::function<void(const std::string&)> progress_display(std::ostream& out) {
   };
 }
 
+// Spelled out, because `6m` is easily meant as six months.
+std::string age_in_words(uint64_t age_ms) {
+  using Unit = std::pair<uint64_t, const char*>;
+  constexpr std::array<Unit, 5> units{
+      {{86'400'000, "day"}, {3'600'000, "hour"}, {60'000, "minute"}, {1000, "second"}, {1, "millisecond"}}};
+  const auto [unit_ms, name] =
+      *std::ranges::find_if(units, [age_ms](Unit each) { return age_ms % each.first == 0; });
+  return std::to_string(age_ms / unit_ms) + " " + name + (age_ms == unit_ms ? "" : "s");
+}
+
+// Warns if --older-than may remove the payloads of queued messages, and gives a person time to press Ctrl-C.
+// It asks no question, because scripts run with a terminal too.
+void warn_of_short_age(const StoreDriver& driver, uint64_t age_ms, const SweepOptions& options,
+                       std::ostream& err) {
+  constexpr uint64_t hour_ms = 3'600'000;
+  constexpr std::chrono::seconds pause{10};
+  const StoreDriver::Traits& traits = driver.traits;
+  const bool removes_payloads = traits.sweeps_on_request ? options.payloads : !traits.directory.empty();
+  const bool is_archive = config::keeps_for_ever(driver.store);
+  if (options.dry_run || !removes_payloads ||
+      (!is_archive && age_ms >= traits.retention_ms.value_or(hour_ms)))
+    return;
+  const std::string retention = traits.retention_ms ? age_in_words(*traits.retention_ms)
+                                : is_archive        ? "never"
+                                                    : "";
+  const std::string payloads =
+      age_ms == 0 ? "every payload, however new" : "every payload older than " + age_in_words(age_ms);
+  print_problem(err, "warning: this sweep of store '" + driver.store.name + "' removes " + payloads +
+                         (retention.empty() ? "" : ", although the retention is " + retention) +
+                         ". A queued message that loses its payload cannot be delivered");
+  if (options.yes || ::isatty(STDERR_FILENO) != 1) return;
+  // Not to `err`, which --json holds back until the end.
+  (void)std::fprintf(stderr,
+                     "bellhop: press Ctrl-C within %d seconds, or sweep removes %s (--yes skips this wait)\n",
+                     static_cast<int>(pause.count()), payloads.c_str());
+  std::this_thread::sleep_for(pause);
+}
+
 }  // namespace
 
 int sweep(const config::Source& source, const std::string& store_name, const SweepOptions& options,
           std::ostream& out, std::ostream& err, DriverTable drivers) {
   std::optional<uint64_t> older_than_ms;
   if (options.older_than) {
-    const Result<uint64_t> time = config::parse_time_ms(*options.older_than);
+    const Result<uint64_t> time = config::parse_time_ms(*options.older_than, config::TimeScale::days);
     if (!time) return fail_with(2, err, "--older-than: '" + *options.older_than + "' " + time.error());
     older_than_ms = time.value();
   }
@@ -61,6 +105,7 @@ int sweep(const config::Source& source, const std::string& store_name, const Swe
     if (store.name != store_name) continue;
     const auto driver = drivers(store);
     if (const auto mount = driver->check_mount(); !mount) return fail_with(1, err, mount.error());
+    if (older_than_ms) warn_of_short_age(*driver, *older_than_ms, options, err);
     if (driver->traits.touch && !options.dry_run) {
       if (const auto renewed = renew_payloads_at_rest(loaded.config, store.name, driver->traits.touch);
           !renewed)

@@ -13,6 +13,7 @@ struct SweepOptions {
   std::optional<std::string> older_than;  // as configuration files write times
   bool dry_run = false;                   // only says what it would do
   bool payloads = false;                  // in an object store too
+  bool yes = false;                       // does not wait after the warning about a short age
 };
 
 // Blocking. Returns the exit code: 0; 1 when the store could not be swept; 2 for a wrong configuration, an

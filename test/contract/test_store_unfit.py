@@ -133,11 +133,11 @@ def test_doctor_and_sweep_warn_of_versioning(cloud, doctor, command):
         return command(cloud, "sweep", "archive", "--payloads", "--older-than", "0", *words)
 
     cloud.put(str(uuid.uuid4()), b"payload")
-    assert sweep().stderr == ""
+    assert "has versioning" not in sweep().stderr
     play_versioning(cloud)
     [(first, text), (second, warning)] = doctor(cloud)
     assert (first, second) == ("ok", "warn") and "would stay as an old version" in text and largest_write(cloud) == 4096
-    assert sweep().stderr == ""  # nothing was removed
+    assert "has versioning" not in sweep().stderr  # nothing was removed
     cloud.put(str(uuid.uuid4()), b"payload")
     assert ("has versioning" in sweep("--dry-run").stderr) == (cloud.type != "gcs")
     done = sweep()

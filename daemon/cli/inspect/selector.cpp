@@ -61,7 +61,7 @@ Result<Selector> Selector::of(const SelectorOptions& options) {
     return Error{
         fmt::format("--group: '{}' is not a group's id, as `peek --summary` prints it", *options.group)};
   if (options.older_than) {
-    const auto age_ms = config::parse_time_ms(*options.older_than);
+    const auto age_ms = config::parse_time_ms(*options.older_than, config::TimeScale::days);
     if (!age_ms) return Error{fmt::format("--older-than: '{}' {}", *options.older_than, age_ms.error())};
     out.age_ms_min_ = age_ms.value();
   }
