@@ -222,7 +222,9 @@ void add_spool(Commands& commands) {
       "spool", "Inspect and manage the messages that wait on disk for the broker (spool ACTION)",
       [to](const config::Source& source) { return spool_command(source, *to, std::cout, std::cerr); });
   command.add_option("ACTION", to->action, "list, show, retry, drop or export")->required()->type_name("");
-  command.add_option("ID", to->id, "Only the message with this number")->type_name("");
+  command.add_option("ID", to->id, "Only the message with this number")
+      ->type_name("")
+      ->each([to](const std::string&) { to->is_id_given = true; });
   command.add_option("--vhost", to->vhost, "Only messages of this virtual host")->type_name("NAME");
   command.add_flag("--waiting", to->waiting, "Only messages that are waiting to be sent");
   command.add_flag("--set-aside", to->set_aside,

@@ -56,6 +56,8 @@ std::string what_is_wrong(const SpoolOptions& options) {
   const std::string& action = options.action;
   if (action != "list" && action != "show" && action != "retry" && action != "drop" && action != "export")
     return "there is no action '" + printable(action) + "', allowed: list, show, retry, drop, export";
+  if ((action == "drop" || action == "retry") && options.is_id_given && !options.id)
+    return "the ID is empty; give a message's number from `bellhop spool list`, or leave the ID out";
   if (action == "show" && !options.id) return "show needs an ID; `bellhop spool list` has them";
   if (action == "retry" && options.waiting) return "retry is for set-aside messages: leave out --waiting";
   if (action == "drop" && !options.id && !options.waiting && !options.set_aside)

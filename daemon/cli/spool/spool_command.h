@@ -13,6 +13,7 @@ namespace bellhop {
 struct SpoolOptions {
   std::string action;
   std::optional<uint64_t> id;
+  bool is_id_given = false;  // also by an empty word, which leaves `id` unset
   std::optional<std::string> vhost;
   bool waiting = false, set_aside = false;  // neither: both
   std::string to;                           // export's folder
