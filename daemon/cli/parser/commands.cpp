@@ -4,6 +4,7 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <array>
 #include <iostream>
 #include <utility>
 
@@ -12,6 +13,7 @@
 #include "daemon/base/printable.h"
 #include "daemon/cli/json_lines.h"
 #include "daemon/log/log.h"
+#include "proto/text.h"
 
 namespace bellhop {
 
@@ -75,6 +77,35 @@ void move_command_first(std::vector<std::string>& arguments) {
   const std::ptrdiff_t at = flag == arguments[0] ? 2 : 1;
   if (at < std::ssize(arguments))
     std::rotate(arguments.begin(), arguments.begin() + at, arguments.begin() + at + 1);
+}
+
+// The commands that remove or send messages or payloads.
+constexpr std::array<std::string_view, 7> changing_commands = {"discard", "publish", "receive", "replay",
+                                                               "spool",   "sweep",   "work"};
+
+// The option that a word names, as in --save, --save=DIR, -n and -n5. Null: none of the command's.
+const CLI::Option* option_named_by(const std::string& word, const CLI::App& command) {
+  if (word.starts_with("--")) return command.get_option_no_throw(word.substr(0, word.find('=')));
+  if (!word.starts_with('-')) return nullptr;
+  const CLI::Option* const option = command.get_option_no_throw(word.substr(0, 2));
+  return word.size() == 2 || (option != nullptr && option->get_items_expected_max() != 0) ? option : nullptr;
+}
+
+// CLI11 takes any next word for an option's value, also after `--save=`. So with an empty variable,
+// `--save $DIR --dry-run` would be no dry run. Returns the error, or nothing.
+std::string flag_taken_as_value(const std::vector<std::string>& arguments, const CLI::App& command) {
+  for (size_t at = 1; at + 1 < arguments.size() && arguments[at] != "--"; ++at) {
+    const std::string& word = arguments[at];
+    const CLI::Option* const option = option_named_by(word, command);
+    const bool has_value = word.starts_with("--") ? word.find('=') < word.size() - 1 : word.size() > 2;
+    if (option == nullptr || option->get_items_expected_max() == 0 || has_value) continue;
+    const std::string& value = arguments[++at];
+    if (option_named_by(value, command) == nullptr) continue;
+    const std::string name = option->get_name(), flag = value.substr(0, value.find('='));
+    return name + " has no value, because " + flag + " is an option too. A variable may be empty. If " +
+           flag + " is the value, write " + name + "=" + flag;
+  }
+  return {};
 }
 
 }  // namespace
@@ -164,6 +195,10 @@ int Commands::run(std::vector<std::string> arguments) {
     tail->second.words->assign(dashes + 1, arguments.end());
     tail->second.shown->required(false);
     arguments.erase(dashes, arguments.end());
+  }
+  if (is_among(chosen_, changing_commands)) {
+    if (const std::string problem = flag_taken_as_value(arguments, *find(chosen_)); !problem.empty())
+      return wrong_usage(problem);
   }
   try {
     std::ranges::reverse(arguments);  // as CLI11 wants them
