@@ -65,7 +65,7 @@ stores:
                                     # existing: the same, but bellhop never creates that file, which suits a store in use.
                                     # optional: no such file is needed, which suits a directory that bellhop only reads
     keys: issued                    # default; claims may name only UUIDs. any: also other names that look like file names
-    retention: 30d                  # bellhop removes older payloads; choose more than any message can wait. Default: never
+    retention: 30d                  # bellhop removes older payloads; choose more than any message can wait. Default: none
   archive:
     type: s3                        # AWS S3, MinIO, Ceph RGW and others that speak its API
     endpoint: https://s3.eu-west-1.amazonaws.com   # default: the environment's, else AWS, by the region

@@ -31,10 +31,13 @@ void warn_of_growing_stores(Section& root, const Config& config) {
         std::ranges::find(keys, "retention", &YamlEntry::key) != keys.end())
       continue;
     const bool is_directory = std::holds_alternative<FilesystemStore>(store->kind);
-    stores->problems().warn(entry.place, "stores." + store->name,
-                            std::string("has no retention, so it grows for ever") +
-                                (is_directory ? "" : " unless a lifecycle rule removes payloads") + ": " +
-                                std::string(retention_advice));
+    stores->problems().warn(
+        entry.place, "stores." + store->name,
+        (is_directory
+             ? "has no retention, so this bellhop neither removes its payloads nor protects them from "
+               "another sidecar's sweep: "
+             : "has no retention, so it grows unless a lifecycle rule or a sweep removes payloads: ") +
+            std::string(retention_advice));
   }
 }
 
