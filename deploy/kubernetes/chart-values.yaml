@@ -3,6 +3,8 @@
 #
 #   helm upgrade --install RELEASE CHART --values deploy/kubernetes/chart-values.yaml
 podLabels: { bellhop: sidecar }
+# For the Cluster Autoscaler. This would replace the chart's own value, so add the volumes that the chart lists:
+# podAnnotations: { cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: "bellhop-run,bellhop-scratch" }
 podSecurityContext: { fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch } # leave it out if the chart sets an fsGroup
 terminationGracePeriodSeconds: 55 # the service's own time, and 25 s
 extraInitContainers:

@@ -94,6 +94,7 @@ def test_the_pod_keeps_its_metadata_and_gets_a_label_for_the_monitor(helm, own, 
     workload = deployment(template(own, annotations={"a": "true", "b": "0660"}))
     metadata = one(helm.render(workload), "Deployment")["spec"]["template"]["metadata"]
     assert metadata["annotations"].pop("bellhop/config-checksum")
+    assert metadata["annotations"].pop("cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes")
     assert metadata == {"labels": {"app": "web", "bellhop": label}, "annotations": {"a": "true", "b": "0660"}}
 
 

@@ -183,6 +183,18 @@ spec:
         expression: |
           (has(object.metadata.annotations) ? [] : [JSONPatch{op: "add", path: "/metadata/annotations", value: {}}]) +
           [JSONPatch{op: "add", path: "/metadata/annotations/bellhop~1injected", value: "true"}]
+    # The Cluster Autoscaler keeps a node whose pods have local volumes, unless this annotation lists them. The pod's
+    # own list stays. A volume of the pod's own that is no emptyDir may hold a spool, so it is not added.
+    - patchType: JSONPatch
+      jsonPatch:
+        expression: |
+          [object.metadata.annotations[?"cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"].orValue("")
+           .split(",").filter(name, name != "")]
+          .map(own, own + object.spec.volumes.filter(volume, volume.name in ["bellhop-run", "bellhop-scratch"] &&
+            has(volume.emptyDir) && !(volume.name in own)).map(volume, string(volume.name)))
+          .filter(names, size(names) > 0)
+          .map(names, JSONPatch{op: "add", value: names.join(","),
+            path: "/metadata/annotations/cluster-autoscaler.kubernetes.io~1safe-to-evict-local-volumes"})
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicyBinding

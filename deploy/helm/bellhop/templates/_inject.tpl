@@ -67,6 +67,7 @@ Takes (list ROOT POD), changes POD in place as the admission policy would, and r
   {{- end }}
   {{- $_ = set $spec "initContainers" (prepend ($spec.initContainers | default list) (include "bellhop.sidecar" $root | fromYaml)) }}
   {{- include "bellhop.addMissing" (list $spec "volumes" (include "bellhop.volumes" $root | fromYamlArray)) }}
+  {{- include "bellhop.allowEviction" (list $root $pod) }}
 
   {{- /* An fsGroup or a grace period may be 0, which `default` would replace. Only nil has the kind "invalid". */}}
   {{- $context := $spec.securityContext | default dict }}
@@ -79,6 +80,29 @@ Takes (list ROOT POD), changes POD in place as the admission policy would, and r
   {{- /* bellhop drains after the service has stopped, and gets 5 s to spare. Kubernetes' default is 30 s. */}}
   {{- $ownSeconds := ternary 30 $spec.terminationGracePeriodSeconds (kindIs "invalid" $spec.terminationGracePeriodSeconds) }}
   {{- $_ = set $spec "terminationGracePeriodSeconds" (add $ownSeconds (include "bellhop.drainSeconds" $root) 5) }}
+{{- end }}
+
+{{- /*
+Takes (list ROOT POD) of a pod that has the sidecar. The Cluster Autoscaler keeps a node whose pods have local volumes,
+unless an annotation lists them. This adds bellhop's two emptyDirs to the pod's own list, except one with the spool.
+*/}}
+{{- define "bellhop.allowEviction" }}
+  {{- $pod := last . }}
+  {{- $key := "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" }}
+  {{- $spool := printf "%s/" (include "bellhop.setting" (list (first .) "spool" "path") | clean) }}
+  {{- $spoolMount := dict "name" "" "mountPath" "" }}
+  {{- range (first $pod.spec.initContainers).volumeMounts }}
+    {{- if and (hasPrefix (printf "%s/" (clean .mountPath)) $spool) (gt (len .mountPath) (len $spoolMount.mountPath)) }}
+      {{- $spoolMount = . }}
+    {{- end }}
+  {{- end }}
+  {{- $names := get $pod.metadata.annotations $key | default "" | splitList "," | compact }}
+  {{- range $pod.spec.volumes }}
+    {{- if and (has .name (list "bellhop-run" "bellhop-scratch")) (hasKey . "emptyDir") (ne .name $spoolMount.name) }}
+      {{- $names = append $names .name }}
+    {{- end }}
+  {{- end }}
+  {{- with $names }}{{ $_ := set $pod.metadata.annotations $key (uniq . | join ",") }}{{ end }}
 {{- end }}
 
 {{- /*
