@@ -1,9 +1,15 @@
 # Set these under the key `bellhop` in your own chart's values. templates/_inject.tpl shows the lines for your templates.
 
+# With false, the pods get no sidecar, and there is no ConfigMap. A dependency's `condition` may name this key.
+enabled: true
+
 # The text of bellhop.yaml, which is required. It is one string, because Helm would rewrite the numbers of a mapping:
 # `mode: 0660` would become 432. Write `config: |`, or use `--set-file bellhop.config=bellhop.yaml`.
 # The text goes into a ConfigMap, so refer to passwords and keys as ${file:/run/secrets/bellhop/KEY}.
 config: ""
+
+# With true, Helm renders `config` as a template of your chart, so it may contain {{ .Release.Name }}.
+templated: false
 
 # The Secret whose keys become files in /run/secrets/bellhop. The chart does not create it.
 # By default that is the Secret RELEASE-bellhop, if it exists.

@@ -2,10 +2,19 @@
 The ConfigMap with the configuration. Include it once in your chart, as a document of its own.
 */}}
 {{- define "bellhop.configMap" }}
-  {{- $labels := dict "app.kubernetes.io/name" "bellhop" "app.kubernetes.io/instance" .Release.Name "app.kubernetes.io/managed-by" .Release.Service }}
-  {{- $metadata := dict "name" (include "bellhop.name" .) "namespace" .Release.Namespace "labels" $labels }}
-  {{- $data := dict "bellhop.yaml" (include "bellhop.config" .) }}
-  {{- dict "apiVersion" "v1" "kind" "ConfigMap" "metadata" $metadata "data" $data | toYaml }}
+  {{- if include "bellhop.isEnabled" . }}
+    {{- $labels := dict "app.kubernetes.io/name" "bellhop" "app.kubernetes.io/instance" .Release.Name "app.kubernetes.io/managed-by" .Release.Service }}
+    {{- $metadata := dict "name" (include "bellhop.name" .) "namespace" .Release.Namespace "labels" $labels }}
+    {{- $data := dict "bellhop.yaml" (include "bellhop.config" .) }}
+    {{- dict "apiVersion" "v1" "kind" "ConfigMap" "metadata" $metadata "data" $data | toYaml }}
+  {{- end }}
+{{- end }}
+
+{{- /*
+Renders nothing if bellhop.enabled is false. A missing key or a null counts as true.
+*/}}
+{{- define "bellhop.isEnabled" }}
+  {{- if ne (toString (.Values.bellhop).enabled) "false" }}true{{ end }}
 {{- end }}
 
 {{- /*
@@ -20,7 +29,8 @@ own names are added.
   {{- if not .Subcharts.bellhop }}
     {{- fail (printf "the chart %s must list bellhop under `dependencies` in its Chart.yaml, without an alias" .Chart.Name) }}
   {{- end }}
-  {{- required "bellhop.config is empty. Set it to the text of your bellhop.yaml, or use --set-file bellhop.config=bellhop.yaml." .Values.bellhop.config }}
+  {{- $text := required "bellhop.config is empty. Set it to the text of your bellhop.yaml, or use --set-file bellhop.config=bellhop.yaml." .Values.bellhop.config }}
+  {{- if .Values.bellhop.templated }}{{ tpl $text . }}{{ else }}{{ $text }}{{ end }}
 {{- end }}
 
 {{- /*

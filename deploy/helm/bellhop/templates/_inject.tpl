@@ -8,7 +8,9 @@ bellhop.inject renders a named template of yours, and adds bellhop to its pods:
     ---
     {{ include "bellhop.configMap" . }}
 
-The template may have several documents. Those without a pod are copied unchanged.
+The template may have several documents. Those without a pod are copied unchanged, and so are all documents
+if bellhop.enabled is false. A dependency's `condition` also removes these templates, so it needs the `if` that
+docs/kubernetes.md shows.
 */}}
 {{- define "bellhop.inject" }}
   {{- $usage := `call it as: include "bellhop.inject" (list . "NAME-OF-YOUR-TEMPLATE")` }}
@@ -34,8 +36,10 @@ The template may have several documents. Those without a pod are copied unchange
       {{- end }}
       {{- if ($pod.spec).containers }}
         {{- $hasPod = true }}
-        {{- include "bellhop.changePod" (list $root $pod) }}
-        {{- $text = toYaml $document }}
+        {{- if include "bellhop.isEnabled" $root }}
+          {{- include "bellhop.changePod" (list $root $pod) }}
+          {{- $text = toYaml $document }}
+        {{- end }}
       {{- end }}
       {{- printf "\n---\n%s\n" $text }}
     {{- end }}
