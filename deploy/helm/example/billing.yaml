@@ -19,6 +19,7 @@ bellhop:
         region: us-east-1
         bucket: s3://acme-claims/bellhop/
         retention: 30d
+        timeout: 10s # a silent bucket then holds a publish for about one minute instead of three
         encrypt:
           recipients: ["${file:/run/secrets/bellhop/age-key.pub}"]
           identities: ["${file:/run/secrets/bellhop/age-key}"]
