@@ -92,6 +92,9 @@ inline constexpr std::string_view recover_beside_hop = "a recover requeues an in
 // A client recovers while a payload is being copied to failed_store for a park. bellhop takes that for a
 // lasting refusal of the parked queue, and leaves the redelivery unacknowledged until the channel closes.
 inline constexpr std::string_view park_after_recover = "a recover during a copy to failed_store stops a park";
+// A direct reply that a handler awaits stands behind another delivery of its channel that cannot be handed
+// over, until the step's timeout fails the attempt.
+inline constexpr std::string_view held_answer = "a direct reply waits behind a held delivery";
 
 struct Fault {
   std::string_view name;
@@ -101,6 +104,7 @@ struct Fault {
 inline constexpr std::array faults{
     Fault{recover_beside_hop, 10001161, manual::at_least_once},
     Fault{park_after_recover, 10001669, manual::failed_store},
+    Fault{held_answer, 10000829, manual::counted_deliveries},
     Fault{unread_at_close, 10000127, manual::no_ack_losses},
 };
 

@@ -299,7 +299,8 @@ bool Publisher::may_be_lost(size_t index) {
   const Broker::Peer& peer = *life.client->peer();
   if (sidecar_.broker.lost_in_transit.contains(letter.message.id())) return true;
   const bool is_at_tail = !life.last_arrived || *life.last_arrived < index;
-  if (life.is_closed && index >= life.fatal_letter && is_at_tail) return true;
+  // After a protocol error, the client does not hear of its channel's close.
+  if ((life.is_closed || life.has_broken_protocol) && index >= life.fatal_letter && is_at_tail) return true;
   bool follows_unstored = false, follows_upload = false, may_owe_return = false;
   for (size_t each = life.first_letter; each <= index; ++each) {
     follows_unstored |= is_unstored(letters_[each]);
