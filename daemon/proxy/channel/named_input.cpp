@@ -51,14 +51,11 @@ class SessionCandidates final : public HopCandidates {
   const TaggedDelivery* tagged() const override { return tagged_.at.tag != 0 ? &tagged_ : nullptr; }
 
   OwnChannel own_channel() const override {
-    const auto named_tag = static_cast<uint64_t>(hop.ack.value_or(0));
-    const Input* const named = channel_.inputs.find(named_tag);
     return {.last_tag = channel_.out.tag,
             .has_confirms = channel_.confirm,
             .has_consumers_or_deliveries = channel_.consumers.size() != 0 || !channel_.inputs.empty() ||
                                            channel_.tags.client_unsettled() != 0,
-            .was_tag_taken = channel_.replied.contains(named_tag),
-            .is_tag_arriving = named != nullptr && named->state == InputState::arriving};
+            .was_tag_taken = channel_.replied.contains(static_cast<uint64_t>(hop.ack.value_or(0)))};
   }
 
   std::vector<ChannelTag> at_place(std::optional<std::string_view> message_id) const override {

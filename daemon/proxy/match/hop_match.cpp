@@ -45,8 +45,8 @@ bool is_stale_among_siblings(const HopFacts& hop, const HopCandidates& candidate
   const bool is_told_by_id = found.have_message_id && !hop.message_id.empty() && found.count == 1;
   if (is_told_by_id || found.best.tag == named_tag(hop)) return false;
   const HopCandidates::OwnChannel channel = candidates.own_channel();
-  const bool is_tag_settled = candidates.tagged() == nullptr && named_tag(hop) <= channel.last_tag &&
-                              !channel.was_tag_taken && !channel.is_tag_arriving;
+  const bool is_tag_settled =
+      candidates.tagged() == nullptr && named_tag(hop) <= channel.last_tag && !channel.was_tag_taken;
   return is_tag_settled || (!found.have_message_id && channel_habits.keeps_message_ids());
 }
 

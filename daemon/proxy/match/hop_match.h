@@ -103,8 +103,7 @@ class HopCandidates {
   struct OwnChannel {
     uint64_t last_tag = 0;  // of its deliveries
     bool has_confirms = false, has_consumers_or_deliveries = false;
-    bool was_tag_taken = false;    // by a publish that did not name it, and the worker has not settled it
-    bool is_tag_arriving = false;  // its worker has not been handed that delivery yet
+    bool was_tag_taken = false;  // by a publish that did not name it, and the worker has not settled it
   };
 
   // Null unless the client holds that tag.

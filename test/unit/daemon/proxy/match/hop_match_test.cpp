@@ -93,7 +93,6 @@ TEST_CASE("each rule chooses a hop's input", "[match]") {
     {7, "slip 1/5", "a settled tag, no sibling", [](Scene& s) { s.ack(3).id("b"); }},
     {7, "slip 1/5", "a settled tag, but one id fits", [](Scene& s) { s.ack(3).holds(1, 4, "b"); }},
     {7, "slip 1/5", "a taken tag", [](Scene& s) { s.ack(3).holds(1, 6, "a").channel.was_tag_taken = true; }},
-    {7, "slip 1/5", "not handed", [](Scene& s) { s.ack(7).holds(1, 6, "a").channel.is_tag_arriving = true; }},
     {8, "foreign_slip 1/5", "a finished slip", [](Scene& s) { s.run("lost").hop.step = ""; }},
     {8, "foreign_slip 1/5", "an unserved step", [](Scene& s) { s.run("lost").hop.step = "other"; }},
     {8, "foreign_slip 1/5", "an input without a run", [](Scene& s) { s.held[0].run = ""; }},

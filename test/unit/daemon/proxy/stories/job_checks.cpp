@@ -53,7 +53,7 @@ void JobChecks::note_put_back() {
 void JobChecks::on_delivery_over(Job& job, const Message& message, const Broker::Peer& peer) {
   constexpr int64_t deliveries_of_lost_worker = 7;
   job.unsettled_ms_max = std::max(job.unsettled_ms_max, clock_.now_ms - message.delivered_ms);
-  job.delivery_over_ms = clock_.now_ms;
+  job.had_two_deliveries |= message.delivered_ms < std::exchange(job.delivery_over_ms, clock_.now_ms);
   Trace& trace = traces_[&job];
   trace.peers.insert(&peer);
   trace.was_on_closing_connection |= work_.closed_ms.contains(peer.name);
@@ -90,6 +90,7 @@ void JobChecks::on_taken_back(const Message& message, const Broker::Peer& peer, 
       has(by_hop) && work_.recovering.contains(peer.name) && deed != nullptr &&
       deed->habit.effect == Habit::succeeds)
     return job->spare_copies.add(known::recover_beside_hop);
+  if (job->had_two_deliveries && job->had_offset_hop) return job->spare_copies.add(known::offset_hop);
   on_given_back(*job, peer);
 }
 

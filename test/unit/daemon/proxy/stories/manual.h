@@ -95,6 +95,12 @@ inline constexpr std::string_view park_after_recover = "a recover during a copy 
 // A direct reply that a handler awaits stands behind another delivery of its channel that cannot be handed
 // over, until the step's timeout fails the attempt.
 inline constexpr std::string_view held_answer = "a direct reply waits behind a held delivery";
+// A sidecar has had two deliveries of one run. A later hop of that run names a wrong tag, which is not with
+// the worker, so the hop counts as stale. It is confirmed, and its input stays unsettled until the channel
+// ends, or until the step's timeout fails the attempt. Matching such a hop would let a really stale one take
+// a sibling, which is lost if its worker then fails.
+inline constexpr std::string_view offset_hop =
+    "a hop with a tag offset leaves a repeated run's input unsettled";
 
 struct Fault {
   std::string_view name;
@@ -102,6 +108,7 @@ struct Fault {
   std::string_view entry;  // that tells users of it
 };
 inline constexpr std::array faults{
+    Fault{offset_hop, 2021427, manual::input_of_hop},
     Fault{recover_beside_hop, 10001161, manual::at_least_once},
     Fault{park_after_recover, 10001669, manual::failed_store},
     Fault{held_answer, 10000829, manual::counted_deliveries},

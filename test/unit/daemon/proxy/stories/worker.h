@@ -48,7 +48,7 @@ struct Job {
   // Further messages, which may be worked on too; further successes; and failures that no worker caused.
   Allowance spare_copies{}, repeats{}, spare_failures{};
   uint64_t unsettled_ms_max = 0, delivery_over_ms = 0;  // of its deliveries: the longest, and the latest end
-  bool had_foreign_hop = false;
+  bool had_two_deliveries = false, had_offset_hop = false, had_foreign_hop = false;
   bool is_given_up = false, is_ended = false;
   int64_t left_unsettled = 0;  // by a worker that closed its channel
   // The channel has ended while bellhop still had the copy of this job, whose ack had overtaken its hop.
@@ -138,6 +138,8 @@ class Worker {
     // A small one would name another delivery with the same run and message id, which nobody could notice.
     const bool has_twins = input_.properties().text(proto::message_id) == "book";
     const uint64_t offset = std::array{1000U, 1U, 2U}.at(clock_.below(has_twins ? 1 : 3));
+    work_.jobs.at(job_).had_offset_hop |= offset < 1000;
+    if (offset < 1000) offset_hops_.push_back(&work_.jobs.at(job_));
     hop_or_requeue(hop(1, tag_ + offset), {});
   }
   void hops_and_acks_when_confirmed() { hop_or_requeue(hop(1, {}), ack(1, tag_)); }
@@ -304,6 +306,7 @@ class Worker {
     for (const auto& [job, acked_ms] : std::exchange(early_acks_, {}))
       job->has_lost_its_copy |= clock_.now_ms <= acked_ms + copy_kept_ms;
     channel_life_++;
+    offset_hops_.clear();
     inbox_.clear();
     confirms_.clear();
     last_publish_ = 0;
@@ -422,8 +425,9 @@ class Worker {
     } else if (number == method::channel_close) {
       const std::string text(proto::decode_close(frame.payload).value().reply_text);
       clock_.note(name_ + " loses channel " + std::to_string(frame.channel) + ": " + text);
-      clock_.expect(frame.channel != 1 || may_lose_channel_ || excuse_held_answer(text),
-                    "a worker that did no wrong loses its channel: " + text);
+      clock_.expect(
+          frame.channel != 1 || may_lose_channel_ || excuse_held_answer(text) || excuse_offset_hop(text),
+          "a worker that did no wrong loses its channel: " + text);
       say(method_frame(frame.channel, method::channel_close_ok), connection);
       if (frame.channel != 1) return;
       if (!text.starts_with("NOT_FOUND")) return leave(true);
@@ -435,9 +439,21 @@ class Worker {
       leave(false);
     }
   }
+  static bool is_timeout(const std::string& close_text) {
+    return close_text.find("bellhop's `timeout`") != std::string::npos;
+  }
+  bool excuse_offset_hop(const std::string& close_text) {
+    const auto timed_out = std::ranges::find_if(offset_hops_, [](const Job* job) {
+      return job->had_two_deliveries && job->unsettled_ms_max >= Work::timeout_ms;
+    });
+    if (!clock_.excuses(is_timeout(close_text) && timed_out != offset_hops_.end(), known::offset_hop))
+      return false;
+    (*timed_out)->spare_failures.add(known::offset_hop);
+    (*timed_out)->spare_copies.add(known::offset_hop);
+    return true;
+  }
   bool excuse_held_answer(const std::string& close_text) {
-    const bool is_timeout = close_text.find("bellhop's `timeout`") != std::string::npos;
-    if (!clock_.excuses(on_answer_ != nullptr && is_timeout, known::held_answer)) return false;
+    if (!clock_.excuses(on_answer_ != nullptr && is_timeout(close_text), known::held_answer)) return false;
     work_.held_answers++;
     Job& job = work_.jobs.at(job_);
     job.spare_failures.add(known::held_answer);
@@ -597,6 +613,7 @@ class Worker {
   Client *first_ = nullptr, *second_ = nullptr, *other_login_ = nullptr, *unsent_to_ = nullptr;
   Buffer unsent_;
   std::vector<std::pair<Job*, uint64_t>> early_acks_;  // with their times
+  std::vector<Job*> offset_hops_;                      // on its present channel
   uint16_t last_channel_ = 0;
   uint64_t last_publish_ = 0;
   std::map<uint64_t, std::function<void(bool)>> confirms_;
