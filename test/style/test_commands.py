@@ -154,8 +154,9 @@ def test_every_entry_runs_in_some_stage_and_the_suite_meets_both_brokers(ci, tmp
 
     assert run_by(daily + weekly) == set(entries)
     suite = entries_of(["flow", "broker", "s3", "fault", "clients", "deploy", "releases"], entries)
-    assert suite <= run_by(daily)
-    assert suite - entries_of(["quick_only"], entries) <= run_by(call for call in daily if "4.3" in call)
+    variants = entries_of(["variants"], entries)
+    assert {re.sub("/.*/", "/", entry) for entry in variants} <= suite - variants <= run_by(daily)
+    assert suite - entries_of(["quick_only", "variants"], entries) <= run_by(call for call in daily if "4.3" in call)
     assert suite <= run_by(call for call in daily + weekly if "4.3" in call)
     assert suite <= run_by(call for call in weekly if "--rabbitmq" not in call)
     assert all(run("--packages", *call).returncode == 0 for call in daily[:-1] + weekly)
