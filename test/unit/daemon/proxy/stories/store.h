@@ -43,7 +43,7 @@ class Store final : public ClaimStore {
 
   std::string add(const std::string& payload, int64_t written_at_ms = epoch_ms(),
                   Object::State state = Object::State::whole) {
-    const std::string key = "object-" + std::to_string(++books_->keys);
+    std::string key = "object-" + std::to_string(++books_->keys);
     books_->objects.emplace(key, Object{payload, name(), written_at_ms, state});
     return key;
   }
