@@ -33,7 +33,6 @@ jobs:
       CACHED: |
         /var/cache/ccache
         /var/cache/bellhop/tidy
-        /var/cache/bellhop/ccache-trixie
       BELLHOP_TEST_MAY_SKIP: what it has cached|page cache|control group|IPv6|loop devices
     steps:
       # Without git, the checkout would be a tarball; the linters and the last release's tests need the history.

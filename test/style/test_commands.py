@@ -62,11 +62,11 @@ STAGES = ["static", "quick", "full", "asan", "skipped"]
 def test_ci_has_the_static_checks_then_the_command_of_the_readme_and_at_last_what_was_skipped(ci):
     done = ci("run")
     assert (done.returncode, done.stages) == (0, STAGES) and "CI passed" in done.stdout
-    assert (done.calls[0], done.calls[1], done.calls[-1][0]) == (["lint", "tidy", "syntax13"], [], "--skipped")
+    assert (done.calls[0], done.calls[1], done.calls[-1][0]) == (["lint", "tidy"], [], "--skipped")
 
 
 def test_a_failed_stage_does_not_hide_the_later_ones(ci, tmp_path):
-    done = ci("run", failing="syntax13")
+    done = ci("run", failing="lint tidy")
     assert (done.returncode, done.stages) == (1, STAGES) and "CI passed" not in done.stdout
     for stage in STAGES:
         result = (tmp_path / "build/ci" / stage / "result").read_text()
@@ -74,7 +74,7 @@ def test_a_failed_stage_does_not_hide_the_later_ones(ci, tmp_path):
 
 
 @pytest.mark.parametrize("accident, stages, earlier", [
-    ({"failing": "syntax13"}, ["static", "skipped"], [1, 1]),
+    ({"failing": "lint tidy"}, ["static", "skipped"], [1, 1]),
     ({"interrupted": "full"}, ["full", "asan", "skipped"], [1, 0, 0])])
 def test_a_resumed_run_repeats_what_failed_or_did_not_run(ci, accident, stages, earlier):
     ci("run", **accident)
@@ -91,7 +91,7 @@ def test_a_resumed_run_fails_while_its_stage_does(ci):
 def test_a_resumed_run_names_the_sources_that_have_changed(ci, tmp_path):
     for name in ("edited", "deleted", "same"):
         (tmp_path / f"{name}.cpp").write_text("1")
-    ci("run", failing="syntax13")
+    ci("run", failing="lint tidy")
     (tmp_path / "deleted.cpp").unlink()
     for name in ("edited", "new"):
         (tmp_path / f"{name}.cpp").write_text("2")
@@ -102,7 +102,7 @@ def test_a_resumed_run_names_the_sources_that_have_changed(ci, tmp_path):
 
 
 def test_a_plain_run_starts_afresh(ci):
-    ci("run", failing="syntax13")
+    ci("run", failing="lint tidy")
     done = ci("run")
     assert (done.stages, done.earlier) == (STAGES, [0] * len(STAGES))
 
