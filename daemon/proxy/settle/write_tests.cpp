@@ -29,7 +29,7 @@ bool is_first_on(const Channel& channel, const Reply& reply) {
 
 void WriteTests::begin(const Channel& channel, Destination to, const std::shared_ptr<Reply>& reply) {
   reply->write_test = std::make_shared<WriteTest>(WriteTest{{channel.id, channel.generation}, std::move(to)});
-  waiting_.push_back(reply);
+  waiting_.emplace_back(reply);
 }
 
 void WriteTests::pump() {
@@ -123,7 +123,7 @@ void WriteTests::ask(Channel& channel, const Reply& reply) {
     if (channel.confirm) channel.confirms.skip_broker_tag();
     proto::put_flow_active(to_broker_.own(channel), proto::method::channel_flow, channel.id);
     channel.flows_awaited.push_back(Channel::Flow::write_test);
-    channel.write_tests_awaited.push_back(reply.write_test);
+    channel.write_tests_awaited.emplace_back(reply.write_test);
     return;
   }
   if (private_channel_ == nullptr)
