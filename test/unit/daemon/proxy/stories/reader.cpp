@@ -79,8 +79,11 @@ void Reader::act(Life& life) {
   if (!life.awaits_get && !life.held.empty() && clock_.one_in(10)) return ask_anything(life);
   const bool may_get = plan_.way != Way::consumes && !life.awaits_get && has_ready;
   // A commit would be a second request while the get waits for its answer.
-  if (!life.held.empty() && !(may_get && clock_.one_in(2)) && !(plan_.is_transactional && life.awaits_get))
-    settle(life, clock_.one_in(2), clock_.one_in(8) ? Broker::Settled::rejected : Broker::Settled::acked);
+  if (!life.held.empty() && !(may_get && clock_.one_in(2)) && !(plan_.is_transactional && life.awaits_get)) {
+    // Drawn first, because compilers evaluate arguments in different orders.
+    const auto outcome = clock_.one_in(8) ? Broker::Settled::rejected : Broker::Settled::acked;
+    settle(life, clock_.one_in(2), outcome);
+  }
   if (!may_get || life.awaited != 0) return;
   life.awaits_get = true;
   life.client->send(get(1, Broker::mail_queue, plan_.way == Way::gets_without_ack));
