@@ -110,7 +110,7 @@ struct Fault {
 inline constexpr std::array faults{
     Fault{offset_hop, 2021427, manual::input_of_hop},
     Fault{recover_beside_hop, 10001161, manual::at_least_once},
-    Fault{park_after_recover, 10001919, manual::failed_store},
+    Fault{park_after_recover, 10001669, manual::failed_store},
     Fault{held_answer, 10000829, manual::counted_deliveries},
     Fault{unread_at_close, 10000127, manual::no_ack_losses},
 };
