@@ -126,7 +126,9 @@ void Parker::park(Channel& channel, const Delivery& delivery, bool holds_get, Do
     bytes_ -= bytes;
     *memory = {};
     if (outcome.is_confirmed()) return done(Outcome::parked, chosen);
-    const bool is_refused = outcome.kind == Republisher::Outcome::Kind::refused;
+    // An internal error, such as an input that was requeued meanwhile, says nothing about the parked queue.
+    const bool is_refused =
+        outcome.kind == Republisher::Outcome::Kind::refused && outcome.code != proto::reply::internal_error;
     if (is_refused && refused_until_ms_.size() < refusals_max)
       refused_until_ms_[queue] =
           host_.now_ms() + (outcome_of_refusal() == Outcome::never ? refusal_ms : import_wait_ms);

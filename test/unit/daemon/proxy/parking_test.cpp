@@ -6,6 +6,19 @@ using namespace bellhop::test;
 namespace method = bellhop::proto::method;
 using FailureKind = FetchFailure::Kind;
 
+namespace {
+
+// A copy begins with a stat, which this store never answers.
+struct SlowToCopy : ScriptedStore {
+  using ScriptedStore::ScriptedStore;
+  void stat_redeemable(const std::string&, std::function<void(ObjectLook)> done) override {
+    stats.push_back(std::move(done));
+  }
+  std::vector<std::function<void(ObjectLook)>> stats;
+};
+
+}  // namespace
+
 TEST_CASE("after consume.hold_max a held claim is parked alone", "[session]") {
   Rig rig("consume: { hold_max: 2s }\n");
   rig.open_with_consumer("q");
@@ -107,4 +120,31 @@ TEST_CASE("a recover takes back what failed and was not parked yet", "[session]"
   rig.client(method_frame(1, method::basic_recover, [](Buffer& out) { out.push_back(1); }));
   CHECK_FALSE(rig.relay->is_parking());
   CHECK(rig.to_broker() == "1 recover");
+}
+
+TEST_CASE("an input that is requeued during its copy to failed_store stops no later park", "[session]") {
+  Rig rig;
+  config::Loaded loaded = config::load_text(
+      "broker: { url: 'amqp://user:secret@localhost', heartbeat: 0 }\n"
+      "stores: { first: { type: memory }, second: { type: filesystem, path: /unused } }\n"
+      "claim_check: { store: first, failed_store: second }\n",
+      "test");
+  REQUIRE(loaded.errors == std::vector<std::string>{});
+  const auto store = std::make_shared<SlowToCopy>("first");
+  rig.first = store;
+  rig.use(
+      rig.snapshot_of(std::make_shared<const config::Config>(std::move(loaded.config)), {store, rig.second}));
+  rig.open_with_consumer("q");
+  rig.broker(claim(1, key_a));
+  is_missing(rig);
+  REQUIRE(store->stats.size() == 1);
+  rig.broker(close(1, 404, "NOT_FOUND"));
+  rig.client(method_frame(1, method::channel_close_ok));
+  rig.wait_ms(Closing::republish_wait_ms);
+  REQUIRE_FALSE(rig.relay->is_parking());
+
+  rig.open_with_consumer("q");
+  rig.broker(claim(1, key_a));
+  is_missing(rig);
+  CHECK(rig.relay->is_parking());
 }

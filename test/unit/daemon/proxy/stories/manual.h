@@ -89,9 +89,6 @@ inline constexpr std::string_view unread_at_close =
 // A worker has sent a hop with bellhop-ack, and then recovers. Unlike a close, the recover does not wait for
 // the hop's confirm, so the run goes on and its input is delivered again too.
 inline constexpr std::string_view recover_beside_hop = "a recover requeues an input whose hop is under way";
-// A client recovers while a payload is being copied to failed_store for a park. bellhop takes that for a
-// lasting refusal of the parked queue, and leaves the redelivery unacknowledged until the channel closes.
-inline constexpr std::string_view park_after_recover = "a recover during a copy to failed_store stops a park";
 // A direct reply that a handler awaits stands behind another delivery of its channel that cannot be handed
 // over, until the step's timeout fails the attempt.
 inline constexpr std::string_view held_answer = "a direct reply waits behind a held delivery";
@@ -110,7 +107,6 @@ struct Fault {
 inline constexpr std::array faults{
     Fault{offset_hop, 2021427, manual::input_of_hop},
     Fault{recover_beside_hop, 10001161, manual::at_least_once},
-    Fault{park_after_recover, 10001669, manual::failed_store},
     Fault{held_answer, 10000829, manual::counted_deliveries},
     Fault{unread_at_close, 10000127, manual::no_ack_losses},
 };

@@ -142,19 +142,6 @@ void Reader::ask_anything(Life& life) {
       method::channel_flow_ok);
 }
 
-// Long after a recover, and after any outage of the store.
-void Reader::leave_if_park_is_stuck(Life& life) {
-  bool is_stuck = false;
-  sidecar_.broker.for_each_unsettled([&](const Message& each) {
-    const Mail* const mail = each.is_mail ? mail_of(each) : nullptr;
-    is_stuck |= mail != nullptr && mail->is_claim &&
-                (mail->is_unreadable || store_.history_of(mail->payload).has_failed_read);
-  });
-  if (life.is_over || !clock_.excuses(is_stuck, known::park_after_recover)) return;
-  life.awaited = proto::method::connection_close_ok;
-  life.client->close();
-}
-
 void Reader::have_mishap(Life& life) {
   namespace method = proto::method;
   mishaps_left_--;
@@ -163,7 +150,6 @@ void Reader::have_mishap(Life& life) {
   if (kind < 2 && may_ask) {
     clock_.note(life.client->name + " recovers");
     life.held.clear();
-    if (plan_.has_failed_store) clock_.set_timer(120'000, [this, &life] { leave_if_park_is_stuck(life); });
     ask(life, method_frame(1, method::basic_recover, [](Buffer& out) { out.push_back(1); }),
         method::basic_recover_ok);
   } else if (kind == 2 && life.is_consuming) {

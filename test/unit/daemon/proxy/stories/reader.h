@@ -58,7 +58,6 @@ class Reader {
   void ask(Life& life, const Buffer& frames, uint32_t answer);
   void settle(Life& life, bool is_multiple, Broker::Settled how);
   void ask_anything(Life& life);
-  void leave_if_park_is_stuck(Life& life);
   void have_mishap(Life& life);
   void end(Life& life);
   void on_frame(Life& life, const proto::Frame& frame);
