@@ -61,12 +61,11 @@ struct Channel {
   PublishQueue publishes;
   CurrentWait publish_wait;  // of the front of that queue, while it is not empty
   Buffer after_publish;      // frames for the broker that wait for the end of the publish being relayed
-  // Hops and parks that are under way on the private channel: the channel's end waits for them.
+  // Hops and parks that are under way on the private channel: the channel's end and a recover wait for them.
   const Pending::Count pending = std::make_shared<size_t>(0);
   // Deliveries that bellhop is about to republish: the channel's end and a recover wait for them.
   const Pending::Count failures = std::make_shared<size_t>(0);
-  bool awaits_failures() const { return *failures != 0 || has_held_acks(); }
-  bool awaits_republishes() const { return *pending != 0 || awaits_failures(); }
+  bool awaits_republishes() const { return *pending != 0 || *failures != 0 || has_held_acks(); }
   ConfirmWindow confirms;
   CurrentWait confirm_wait;  // of the oldest publish, hop or copy that has left
   std::list<Sent> sent;
@@ -147,7 +146,7 @@ struct Channel {
   // basic.recover sent: what is delivered before its answer is requeued. Each says if the client wants that
   // answer.
   std::list<bool> recovers_awaited;
-  uint64_t recover_waits_until_ms = 0;  // for `failures`; 0: none waits
+  uint64_t recover_waits_until_ms = 0;  // for republishes; 0: none waits
   std::list<proto::Get> gets_awaited;
   uint64_t get_asked_at_ms = 0;        // of the latest get
   std::weak_ptr<Delivery> queued_get;  // the latest get-ok that could not be relayed at once

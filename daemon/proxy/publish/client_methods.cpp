@@ -83,15 +83,15 @@ bool is_unfit(const config::QueuePlan* plan, bool no_ack, bool is_transactional)
 
 }  // namespace
 
-// A recover takes the unacknowledged deliveries along, as a close does. A nack before it must have its
-// effect.
+// A recover takes the unacknowledged deliveries along, as a close does. A nack or a hop before it must have
+// its effect.
 bool ClientMethods::holds(Channel& channel, Bytes payload) {
   using namespace proto::method;
   const uint32_t number = proto::method_number(payload);
   if (number == channel_close) return closing_.holds_client_close(channel);
   if (number == tx_commit) return settler_.holds_commit(channel);
   if (number != basic_recover && number != basic_recover_async) return false;
-  return channel.awaits_failures() && closing_.may_wait_on(channel.recover_waits_until_ms);
+  return channel.awaits_republishes() && closing_.may_wait_on(channel.recover_waits_until_ms);
 }
 
 void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_borrowed) {

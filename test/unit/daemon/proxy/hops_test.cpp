@@ -141,3 +141,20 @@ TEST_CASE("hops in flight take memory, and give it back", "[session]") {
   rig.broker(ack(Rig::private_id, 1));
   CHECK(rig.memory->held_bytes() == 0);
 }
+
+TEST_CASE("a recover waits for a hop that is under way, as long as a close does", "[session]") {
+  Worker rig;
+  rig.hop();
+  rig.answer_questions();
+  rig.to_broker();
+  rig.client(method_frame(1, method::basic_recover, [](Buffer& out) { out.push_back(1); }));
+  CHECK(rig.to_broker().empty());
+  SECTION("the hop is confirmed") {
+    rig.broker(ack(Rig::private_id, 1));
+    CHECK(rig.to_broker() == "1 ack 5, 1 recover");
+  }
+  SECTION("the broker is silent") {
+    rig.wait_ms(Closing::republish_wait_ms);
+    CHECK(rig.to_broker() == "1 recover");
+  }
+}

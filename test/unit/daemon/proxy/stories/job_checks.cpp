@@ -86,10 +86,6 @@ void JobChecks::on_taken_back(const Message& message, const Broker::Peer& peer, 
   // A worker that has not heard of the end yet may still act on the delivery, so judge() decides.
   traces_[job].returned.push_back({peer.name, message.tag, message.delivered_ms, is_fresh, entry});
   if (!entry.empty()) return;
-  if (const Deed* const deed = deed_of(*job, peer.name, message.tag, message.delivered_ms);
-      has(by_hop) && work_.recovering.contains(peer.name) && deed != nullptr &&
-      deed->habit.effect == Habit::succeeds)
-    return job->spare_copies.add(known::recover_beside_hop);
   if (job->had_two_deliveries && job->had_offset_hop) return job->spare_copies.add(known::offset_hop);
   on_given_back(*job, peer);
 }

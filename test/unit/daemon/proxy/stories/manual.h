@@ -86,9 +86,6 @@ namespace bellhop::test::model::known {
 // behind it, and none is counted.
 inline constexpr std::string_view unread_at_close =
     "no_ack deliveries that are read after the client's close are lost";
-// A worker has sent a hop with bellhop-ack, and then recovers. Unlike a close, the recover does not wait for
-// the hop's confirm, so the run goes on and its input is delivered again too.
-inline constexpr std::string_view recover_beside_hop = "a recover requeues an input whose hop is under way";
 // A direct reply that a handler awaits stands behind another delivery of its channel that cannot be handed
 // over, until the step's timeout fails the attempt.
 inline constexpr std::string_view held_answer = "a direct reply waits behind a held delivery";
@@ -106,7 +103,6 @@ struct Fault {
 };
 inline constexpr std::array faults{
     Fault{offset_hop, 2021427, manual::input_of_hop},
-    Fault{recover_beside_hop, 10001161, manual::at_least_once},
     Fault{held_answer, 10000829, manual::counted_deliveries},
     Fault{unread_at_close, 10000127, manual::no_ack_losses},
 };

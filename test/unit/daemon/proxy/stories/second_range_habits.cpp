@@ -7,7 +7,6 @@ namespace bellhop::test::model {
 void Worker::recovers() {
   is_recovering_ = true;
   inbox_.clear();
-  work_.recovering.insert(first_->name);
   work_.closed_ms.emplace(first_->name, clock_.now_ms);  // bellhop waits as it does for a close
   say(method_frame(1, proto::method::basic_recover, [](Buffer& out) { out.push_back(1); }));
 }
@@ -65,7 +64,6 @@ bool Worker::on_second_range_frame(const proto::Frame& frame) {
     clock_.expect(std::exchange(awaits_get_, false), name_ + " gets an answer without a get");
   } else if (number == method::basic_recover_ok) {
     work_.closed_ms.erase(first_->name);
-    work_.recovering.erase(first_->name);
     is_recovering_ = is_working_ = false;
   } else if (number == method::basic_return) {
     returned_.emplace(Message{std::string(proto::decode_return(frame.payload).value().exchange), {}});

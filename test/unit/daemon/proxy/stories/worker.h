@@ -78,7 +78,6 @@ struct Work {
   std::map<std::string, uint64_t> closed_ms;  // by connection: when its worker first closed it or its channel
   // By connection: from when its worker has given bellhop a reason to close its channel.
   std::map<std::string, uint64_t> close_due_ms;
-  std::set<std::string> recovering;  // the connections whose recover has no answer yet
   void (Worker::*stop)() = nullptr;
 };
 
