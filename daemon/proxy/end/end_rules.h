@@ -54,6 +54,10 @@
 // 18. A failed write would cost a consumer its unread no_ack deliveries. So it may publish once for each of
 //     them, within 30 s. Beyond that, more would be lost than saved.
 //     Declined: to allow none. It saved 22 publishes, and cost a consumer that was behind 384 of 500.
+// 19. Nothing can be parked behind the close. So a client's close waits up to 5 s until the broker has ended
+//     the no_ack consumers of queues that are not temporary. Until then, a delivery that cannot be handed
+//     over at once is parked. From halfway all are, since a slow client keeps the broker's answer unread. The
+//     close does not wait for a blocked broker, or with AMQP 1.0.
 //
 // These functions change nothing.
 #pragma once

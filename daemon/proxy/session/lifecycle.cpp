@@ -427,7 +427,8 @@ void Lifecycle::advance() {
   if (session_.phase >= EndPhase::awaiting_handlers && is_open()) take_end_step();
   if (state_ == State::client_closing) {
     on_input_end();
-    if (is_settled()) {
+    relay_->end_no_ack_consumers();
+    if (!relay_->awaits_no_ack_consumers() && is_settled()) {
       move_to(State::close_relayed);
       session_.closing = true;
       reach(EndPhase::leaving);

@@ -23,6 +23,17 @@ size_t count_stuck_no_ack(const Channels& channels) {
   return count;
 }
 
+// No cancel can follow half a publish. A channel's close ends its consumers without one.
+bool may_get_no_ack_jobs(const SessionState& state, const Channel& channel) {
+  if (!channel.consumers.has_no_ack() || !channel.end.is_served() || channel.is_half_sent()) return false;
+  bool may_get = false;
+  channel.consumers.for_each([&](const std::string& tag, const Consumer& each) {
+    may_get |= is_among(StoppedConsumers::without_acks, each, state) &&
+               channel.consumers.at_broker(tag) != Consumers::AtBroker::ended;
+  });
+  return may_get;
+}
+
 }  // namespace
 
 Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outbox& client_outbox,
@@ -236,6 +247,25 @@ void Relay::end_of_client_frames() {
   replies_.on_client_end();
   settler_.on_client_end();
   host_.wake_within(Closing::republish_wait_ms);
+}
+
+void Relay::end_no_ack_consumers() {
+  const uint64_t now_ms = host_.now_ms();
+  // A blocked broker reads no cancel, and confirms no park.
+  const bool is_heard = state_.has_broker && !state_.is_blocked && !state_.client.has_amqp10_broker;
+  const bool has_waited = std::exchange(
+      awaits_no_ack_consumers_,
+      is_heard && !state_.client_gone && now_ms < copies_awaited_until_ms_ &&
+          channels_.any([this](const Channel& each) { return may_get_no_ack_jobs(state_, each); }));
+  if (has_waited && is_heard) park_all_unhanded();
+  if (!awaits_no_ack_consumers_) return;
+  left_deliveries_.stop_consumers(StoppedConsumers::without_acks);
+  if (!has_waited) host_.wake_within(0);  // with a spool, only a turn passes the cancels on
+  const uint64_t half_time_ms = copies_awaited_until_ms_ - Closing::republish_wait_ms / 2;
+  if (now_ms < half_time_ms) return host_.wake_within(half_time_ms - now_ms);
+  if (std::exchange(state_.parks_no_ack, true)) return;
+  park_all_no_ack();
+  host_.wake_within(0);
 }
 
 // A payload may be too much for a worker before it has the last byte, so the delivery counts as handed over.

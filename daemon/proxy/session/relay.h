@@ -131,6 +131,9 @@ class Relay final : private UpperHalf, private LowerHalf {
   // Nothing more comes from the client: complete publishes stay, others are dropped; what no_ack consumers
   // were not handed is parked; its consumers have ended.
   void end_of_client_frames();
+  // In each turn from then on, while the client's connection.close waits: rule 19 of end/end_rules.h.
+  void end_no_ack_consumers();
+  bool awaits_no_ack_consumers() const { return awaits_no_ack_consumers_; }
   // For a session that stays although its client takes no more deliveries (settle/left_deliveries.h).
   // Precondition: its end has begun.
   void stop_consumers(StoppedConsumers which);
@@ -176,6 +179,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   SessionState& state_;
   SessionHost& host_;
   uint64_t copies_awaited_until_ms_ = UINT64_MAX;  // from the end of the client's frames on
+  bool awaits_no_ack_consumers_ = false;
   SessionMemory& memory_;
   TransferSlots slots_;
   WaitAccount long_waits_{state_};

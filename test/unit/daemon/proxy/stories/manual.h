@@ -81,11 +81,6 @@ inline constexpr std::string_view shared_sidecar = "docs/security.md: Broker per
 // Fixing one of these needs a new rule.
 namespace bellhop::test::model::known {
 
-// A slow no_ack consumer closes its connection, and bellhop relays the close before it has read all
-// deliveries. A claim among those is still being fetched at the broker's close-ok. It is dropped with all
-// behind it, and none is counted.
-inline constexpr std::string_view unread_at_close =
-    "no_ack deliveries that are read after the client's close are lost";
 // A direct reply that a handler awaits stands behind another delivery of its channel that cannot be handed
 // over, until the step's timeout fails the attempt.
 inline constexpr std::string_view held_answer = "a direct reply waits behind a held delivery";
@@ -104,7 +99,6 @@ struct Fault {
 inline constexpr std::array faults{
     Fault{offset_hop, 2021427, manual::input_of_hop},
     Fault{held_answer, 10000829, manual::counted_deliveries},
-    Fault{unread_at_close, 10000127, manual::no_ack_losses},
 };
 
 }  // namespace bellhop::test::model::known

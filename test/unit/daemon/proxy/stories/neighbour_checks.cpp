@@ -271,10 +271,6 @@ class NeighbourChecks {
       if (loses(was_hit(news, life) || has_crossed_own_close(news, life), manual::no_ack_losses) ||
           loses(record_.unparked.contains(news.name), manual::lost_park))
         continue;
-      const bool was_unread_at_close = plan_.has_backlog && life.is_closed_by_client &&
-                                       !news.peer->was_blocked &&
-                                       was_behind_fetch(news, life.ended_ms, false);
-      if (loses(was_unread_at_close, known::unread_at_close)) continue;
       clock_.expect(loses(has_followed_blocked_close(news, life), manual::no_ack_losses),
                     news.name + " is neither handed over nor parked");
       if (!life.is_closed_by_client && news.arrives_ms < news.peer->wire->closed_ms() && !plan_.has_backlog)

@@ -1,0 +1,93 @@
+// A client closes while the broker still delivers to its no_ack consumer: rule 19 of end/end_rules.h.
+#include "test/unit/daemon/proxy/claims.h"
+
+namespace bellhop::test {
+
+namespace {
+
+struct ClosingConsumer : Rig {
+  explicit ClosingConsumer(const std::string& queue = "q") { open_with_consumer(queue, true); }
+  void close_connection() { client(connection_close(200, "bye")); }
+  void answer_cancel() { broker(named(1, proto::method::basic_cancel_ok, "c")); }
+  bool has_relayed_close() { return to_broker().find("0 close 200") != std::string::npos; }
+  // The close has to follow the last confirm.
+  void confirm_parks(uint64_t count) {
+    open_private_channel();
+    for (uint64_t tag = 1; tag <= count; ++tag) {
+      CHECK(relay->is_parking());
+      CHECK_FALSE(has_relayed_close());
+      broker(ack(private_id, tag));
+    }
+    CHECK(has_relayed_close());
+  }
+};
+
+}  // namespace
+
+TEST_CASE("no_ack deliveries that cross a client's close are handed over or parked", "[lifecycle]") {
+  ClosingConsumer rig;
+  const Buffer crossing = joined({deliver(1, "c", 1, "first"), claim(2, key_a), deliver(1, "c", 3, "last")});
+  SECTION("the connection closes") {
+    rig.close_connection();
+    CHECK_FALSE(rig.has_relayed_close());
+    rig.broker(crossing);
+    rig.answer_cancel();
+  }
+  SECTION("the channel closes just before") {
+    rig.client(joined({close(1, 200, "bye"), connection_close(200, "bye")}));
+    CHECK_FALSE(rig.has_relayed_close());
+    rig.broker(joined({crossing, method_frame(1, proto::method::channel_close_ok)}));
+  }
+  SECTION("the channel closes, and the connection after its answer") {
+    rig.client(close(1, 200, "bye"));
+    rig.broker(joined({crossing, method_frame(1, proto::method::channel_close_ok)}));
+    rig.close_connection();
+  }
+  const std::string handed = rig.to_client();
+  CHECK(handed.starts_with("1 deliver 1, 1 header 5, 1 body first"));
+  CHECK(handed.find("cancel") == std::string::npos);
+  rig.confirm_parks(2);
+}
+
+TEST_CASE("a client's close waits only for a cancel that can be answered", "[lifecycle]") {
+  ClosingConsumer rig;
+  rig.close_connection();
+  CHECK(rig.to_broker().starts_with("1 cancel"));
+  SECTION("it is answered") {
+    rig.answer_cancel();
+  }
+  SECTION("an alarm begins") {
+    rig.broker(named(0, proto::method::connection_blocked, "low on memory"));
+  }
+  SECTION("the client leaves") {
+    rig.lose_client();
+  }
+  SECTION("the time is up") {
+    rig.wait_ms(Closing::republish_wait_ms - 1);
+    CHECK_FALSE(rig.has_relayed_close());
+    rig.wait_ms(1);
+  }
+  CHECK(rig.has_relayed_close());
+}
+
+TEST_CASE("a client's close does not wait for its consumer of direct replies", "[lifecycle]") {
+  ClosingConsumer rig{std::string(direct_reply_queue)};
+  rig.close_connection();
+  CHECK(rig.to_broker() == "0 close 200");
+}
+
+TEST_CASE("no_ack deliveries are parked if the closing client is too slow for them", "[lifecycle]") {
+  ClosingConsumer rig;
+  rig.set_client_socket_full(true);
+  uint64_t tag = 0;
+  while (rig.host().reads_broker() && tag < 10'000)
+    rig.broker(deliver(1, "c", ++tag, std::string(4000, 'x')));
+  rig.close_connection();
+  rig.broker(deliver(1, "c", ++tag, "unread"));
+  rig.answer_cancel();
+  CHECK_FALSE(rig.relay->is_parking());
+  rig.wait_ms(Closing::republish_wait_ms / 2);
+  rig.confirm_parks(1);
+}
+
+}  // namespace bellhop::test
