@@ -68,6 +68,8 @@ inline constexpr std::string_view unknown_last_step =
     "docs/reference/workers.md: What if it is the last step?";
 inline constexpr std::string_view parked_sooner =
     "docs/reference/stores.md: Why was my message parked sooner?";
+inline constexpr std::string_view behind_held =
+    "docs/reference/stores.md: What happens to the deliveries behind it?";
 inline constexpr std::string_view first_loss =
     "docs/reference/workers.md: When does a crash cost an attempt?";
 inline constexpr std::string_view refused_copy =
@@ -81,8 +83,8 @@ inline constexpr std::string_view shared_sidecar = "docs/security.md: Broker per
 // Fixing one of these needs a new rule.
 namespace bellhop::test::model::known {
 
-// A direct reply that a handler awaits stands behind another delivery of its channel that cannot be handed
-// over, until the step's timeout fails the attempt.
+// A direct reply that a handler awaits stands behind a later job of its channel, which is held because its
+// store is away. The step's timeout then fails the handler's attempt, and the reply is parked.
 inline constexpr std::string_view held_answer = "a direct reply waits behind a held delivery";
 // A sidecar has had two deliveries of one run. A later hop of that run names a wrong tag, which is not with
 // the worker, so the hop counts as stale. It is confirmed, and its input stays unsettled until the channel
@@ -98,7 +100,7 @@ struct Fault {
 };
 inline constexpr std::array faults{
     Fault{offset_hop, 2021427, manual::input_of_hop},
-    Fault{held_answer, 10000829, manual::counted_deliveries},
+    Fault{held_answer, 10000829, manual::behind_held},
 };
 
 }  // namespace bellhop::test::model::known
