@@ -8,6 +8,7 @@ import collections
 import contextlib
 import dataclasses
 import datetime
+import math
 import queue
 import socket
 import struct
@@ -41,6 +42,8 @@ class Passage:
         self.assembler = amqp.Assembler()  # of the broker's frames
         self.is_inside_message = False
         self.refused = set()  # the channels that have had an oversized body
+        self.first_used_at = math.inf  # when bellhop first wrote on a channel, so its client no longer waited
+        self.was_opened = False
         self.consuming = {}  # by channel: the consumer tag of a consume that awaits its answer
 
     def wait_out_stall(self):
@@ -53,6 +56,7 @@ class Passage:
                 self.is_inside_message = event is None and frame[0] != amqp.FRAME_HEARTBEAT
                 if event and event.name in ("connection.open-ok", "connection.close", "connection.close-ok"):
                     self.is_open = event.name == "connection.open-ok"
+                    self.was_opened |= self.is_open
                 if event and event.name in ("basic.consume-ok", "channel.open-ok"):
                     self.consuming.pop(event.channel, None)
                 self.sidecar.sendall(frame)
@@ -82,6 +86,9 @@ class BreakingRelay(PausingRelay):
         self.sent, self.sent_late = set(), set()  # message ids
         self.discarded = set()  # those behind an oversized body, for which the broker closes their channel
         self.refuses_late_logins, self.refused_logins = False, collections.Counter()
+        # By connection name: the refused logins that no waiting client explains, and when the last refusal was.
+        self.unawaited_logins, self.refused_at = collections.Counter(), {}
+        self.clients = []  # the passages of clients' sessions
         self.trials_to_cut = self.broken_count = 0
         self.early_cancels, self.history = [], []
 
@@ -184,6 +191,7 @@ class BreakingRelay(PausingRelay):
             with contextlib.suppress(OSError):
                 passage.sidecar.shutdown(socket.SHUT_WR)
         elif event.name == "channel.open":
+            passage.first_used_at = min(passage.first_used_at, time.monotonic())
             passage.refused.discard(event.channel)
         elif event.name == "basic.consume" and not event.nowait:
             passage.consuming[event.channel] = event.consumer_tag
@@ -209,6 +217,12 @@ class BreakingRelay(PausingRelay):
 
     def _log_in(self, passage, properties):
         name = passage.name = properties.get("connection_name") or properties["product"]
+        if not name.startswith("bellhop"):
+            self.clients.append(passage)
         if self.refuses_late_logins and name.startswith(LATE):
             self.refused_logins[name] += 1
+            # bellhop chose to log in after the last refusal, and may do so while it holds back a client's open-ok.
+            last_at, self.refused_at[name] = self.refused_at.get(name, math.inf), time.monotonic()
+            if not any(each.was_opened and each.first_used_at > last_at for each in self.clients):
+                self.unawaited_logins[name] += 1
             passage.close(403, "ACCESS_REFUSED - Login was refused using authentication mechanism PLAIN")

@@ -86,11 +86,18 @@ class FaultSteps:
         self.faults.add(how)
         self.arena.end_process(how)
 
+    def check_refused_logins(self):
+        """The names have the session's number, which each process counts anew."""
+        relay, processes = self.arena.relay, len(self.arena.processes)
+        logins, unawaited = dict(relay.refused_logins), dict(relay.unawaited_logins)
+        require(max(logins.values(), default=0) <= LATE_LOGINS_MAX * processes, "repeated a refused login", logins)
+        # With a spool, a client can wait without a broker connection, which the relay does not see.
+        require(self.arena.spool or max(unawaited.values(), default=0) <= processes,
+                "repeated a refused login although no client waited", unawaited)
+
     def supervise(self):
         """Starts the sidecar again after its exit."""
-        logins = dict(self.arena.relay.refused_logins)  # by the session's number, which each process counts anew
-        require(max(logins.values(), default=0) <= LATE_LOGINS_MAX * len(self.arena.processes),
-                "repeated a refused login", logins)
+        self.check_refused_logins()
         require(not self.arena.relay.early_cancels, "cancelled before its consume-ok", self.arena.relay.early_cancels)
         if self.arena.has_exited():
             process = self.arena.process
