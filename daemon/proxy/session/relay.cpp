@@ -239,10 +239,9 @@ void Relay::end_of_client_frames() {
   copies_awaited_until_ms_ = host_.now_ms() + Closing::republish_wait_ms;
   get_order_.end_of_client_frames(!publish_pump_.is_idle());
   for (const auto& channel : channels_.all()) {
-    if (channel == nullptr) continue;
-    publish_frames_.drop_incomplete(*channel);
-    undeliverable_.park_all_unhanded(*channel);
+    if (channel != nullptr) publish_frames_.drop_incomplete(*channel);
   }
+  park_all_unhanded();
   end_stream_to_gone_client();
   replies_.on_client_end();
   settler_.on_client_end();
@@ -293,6 +292,9 @@ void Relay::park_all_unhanded() {
   for (const auto& channel : channels_.all()) {
     if (channel != nullptr) undeliverable_.park_all_unhanded(*channel);
   }
+  // The broker is read for the confirms of so many parks, and must not empty its queues meanwhile.
+  if (parker_.is_full() && state_.has_broker && !state_.client.has_amqp10_broker)
+    left_deliveries_.stop_consumers(StoppedConsumers::without_acks);
 }
 
 void Relay::park_all_no_ack() {

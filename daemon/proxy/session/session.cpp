@@ -406,7 +406,12 @@ WaitReason Session::client_wait() const {
 // The same for an open broker connection.
 WaitReason Session::broker_wait() const {
   if (is_client_backed_up()) return WaitReason::client_full;
-  return relay() != nullptr ? relay()->broker_wait() : WaitReason::none;
+  const WaitReason wait = relay() != nullptr ? relay()->broker_wait() : WaitReason::none;
+  // An ending session's parks wait for no second connection, so their confirms come on this one.
+  const bool has_parks_here = wait == WaitReason::park &&
+                              (lifecycle_.has_input_ended() || lifecycle_.is_ending()) &&
+                              !state_.is_blocked && (second_ == nullptr || !second_->connection().is_open());
+  return has_parks_here ? WaitReason::none : wait;
 }
 
 bool Session::client_may_advance() const {

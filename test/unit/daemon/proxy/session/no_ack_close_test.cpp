@@ -79,15 +79,16 @@ TEST_CASE("a client's close does not wait for its consumer of direct replies", "
 TEST_CASE("no_ack deliveries are parked if the closing client is too slow for them", "[lifecycle]") {
   ClosingConsumer rig;
   rig.set_client_socket_full(true);
+  const std::string body(4000, 'x');
   uint64_t tag = 0;
-  while (rig.host().reads_broker() && tag < 10'000)
-    rig.broker(deliver(1, "c", ++tag, std::string(4000, 'x')));
+  while (rig.host().reads_broker() && tag < 10'000) rig.broker(deliver(1, "c", ++tag, body));
   rig.close_connection();
-  rig.broker(deliver(1, "c", ++tag, "unread"));
+  const uint64_t unread_count = GENERATE(1U, 1500U);  // the latter are so many that the parker is full
+  for (uint64_t count = 0; count < unread_count; ++count) rig.broker(deliver(1, "c", ++tag, body));
   rig.answer_cancel();
   CHECK_FALSE(rig.relay->is_parking());
   rig.wait_ms(Closing::republish_wait_ms / 2);
-  rig.confirm_parks(1);
+  rig.confirm_parks(unread_count);
 }
 
 }  // namespace bellhop::test
