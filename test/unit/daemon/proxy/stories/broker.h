@@ -23,6 +23,7 @@ class Broker {
   static constexpr std::string_view reply_queue = "amq.rabbitmq.reply-to";
   static constexpr std::string_view mail_queue = "mail";
   static constexpr std::string_view crowded_queue = "crowded";         // it is always full
+  static constexpr std::string_view notice_queue = "notices";          // somebody takes its messages at once
   static constexpr std::string_view forbidden_exchange = "forbidden";  // for every user
 
   enum class Settled : uint8_t { acked, requeued, rejected };
@@ -205,6 +206,7 @@ class Broker {
   std::map<std::string, Limits> limits;      // by user
   std::set<std::string> full;                // the ends of queue names, or "wait"
   std::set<std::string> unbound{"nowhere"};  // the routing keys that lead to no queue
+  std::set<std::string> deleted;             // like `full`; such a queue is back once it is declared
   std::set<std::string> read_only_users;
   size_t size_trials_to_cut = 0;
   // The first range of seeds has neither: there a transaction takes effect at once, and each ack goes alone.
@@ -480,6 +482,9 @@ class Broker {
           "PRECONDITION_FAILED - inequivalent arg 'x-dead-letter-exchange' for queue '" + queue +
               "' in vhost '/': received none but current is the value 'acemq.dlx' of type 'longstr'");
     }
+    std::erase_if(deleted, [&name](const std::string& end) {
+      return end == "wait" ? name.starts_with(config::wait_prefix) : name.ends_with(end);
+    });
     peer.wire->write(method_frame(id, proto::method::queue_declare_ok, [&name](Buffer& out) {
       put_shortstr(out, name);
       put_u64(out, 0);
@@ -489,7 +494,8 @@ class Broker {
   // A quorum queue needs a moment to start a consumer, and the channel goes on meanwhile.
   void on_consume(Peer& peer, uint16_t id, const proto::Consume& asked) {
     Channel& channel = peer.channels.at(id);
-    const std::string& tag = asked.consumer_tag;
+    const std::string tag =
+        asked.consumer_tag.empty() ? "amq.ctag-" + std::to_string(++last_consumer_) : asked.consumer_tag;
     if (asked.queue == reply_queue) channel.reply_tag = tag;
     if (asked.nowait) return;  // bellhop's touch of a queue, which takes no message
     if (asked.queue == reply_queue)
@@ -602,9 +608,21 @@ class Broker {
 
   // --- queues ---
 
+  static bool has_end_in(const std::set<std::string>& ends, const std::string& name) {
+    return std::ranges::any_of(ends, [&name](const auto& end) { return name.ends_with(end); });
+  }
+  std::string destination_of(const Message& message) const {
+    const std::string &exchange = message.exchange, &key = message.routing_key;
+    if (exchange.starts_with(config::wait_prefix) || exchange == delay_exchange) return "wait";
+    if (config::is_return_exchange_of(exchange, queue) || (exchange == "p" && key == "one")) return queue;
+    return exchange == "p" ? "p." + key : key;
+  }
   // False: its queue is full. A message that finds no queue is confirmed, after its return.
   bool route_or_return(Peer& peer, uint16_t id, const Message& message) {
-    if (!unbound.contains(message.routing_key)) return route(message);
+    const std::string to = destination_of(message);
+    if (!unbound.contains(message.routing_key) &&
+        (message.exchange == delay_exchange || !has_end_in(deleted, to)))
+      return route(message);
     clock_.note("  broker: no queue takes " + message.name());
     on_refused(message);
     if (!message.is_mandatory) return true;
@@ -617,16 +635,10 @@ class Broker {
   bool route(Message message) {
     const std::string &exchange = message.exchange, &key = message.routing_key;
     const bool is_wait = exchange.starts_with(config::wait_prefix);
-    const bool is_direct =
-        config::is_return_exchange_of(exchange, queue) || (exchange == "p" && key == "one");
-    const std::string to = is_wait || exchange == delay_exchange ? "wait"
-                           : is_direct                           ? queue
-                           : exchange == "p"                     ? "p." + key
-                                                                 : key;
+    const std::string to = destination_of(message);
     if (key.empty() && message.body.empty() && message.id().empty()) return true;  // a write test
-    const bool is_full = to == crowded_queue ||
-                         (exchange != delay_exchange &&
-                          std::ranges::any_of(full, [&to](const auto& end) { return to.ends_with(end); }));
+    if (key == notice_queue) return true;
+    const bool is_full = to == crowded_queue || (exchange != delay_exchange && has_end_in(full, to));
     clock_.note("  broker: '" + message.body.substr(0, 40) + "' for " + (to == "wait" ? exchange : to) +
                 (is_full ? ", which is full" : ""));
     if (is_full) {
@@ -750,7 +762,7 @@ class Broker {
   Clock& clock_;
   std::list<Peer> peers_;
   Queue ready_, mail_;  // the step's, and the reader's
-  uint64_t last_place_ = 0, alarm_ended_ms_ = 0;
+  uint64_t last_place_ = 0, last_consumer_ = 0, alarm_ended_ms_ = 0;
   size_t absences_ = 0, alarms_ = 0;
   std::set<std::string> refused_names_;
 };

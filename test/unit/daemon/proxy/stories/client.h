@@ -1,5 +1,5 @@
-// One connection of a client library in a story. Its writes take no time, so a sidecar sees its connections'
-// frames in the order sent.
+// One connection of a client library in a story. Its ordinary writes take no time, so a sidecar sees its
+// connections' frames in the order sent.
 #pragma once
 
 #include "test/unit/daemon/proxy/stories/manual.h"
@@ -28,6 +28,7 @@ class Client {
     wire->capacity_bytes = sidecar.broker.socket_bytes;
     wire->read_bytes_max = sidecar.broker.read_bytes_max;
     wire->delay_to_peer_ms = [] { return 1; };
+    wire->delay_from_peer_ms = [this] { return std::exchange(next_delay_ms_, 0); };
     wire->on_frame = [this, frame_bytes_max](const proto::Frame& frame) {
       clock_.expect(frame.raw.size() <= frame_bytes_max, "a client gets a frame above its frame_max");
       on_frame(frame);
@@ -49,6 +50,13 @@ class Client {
   }
 
   void send(Buffer frames) const { wire->write(std::move(frames)); }
+  // The last frame takes that long, and all later ones stay behind it.
+  void send_haltingly(const Buffer& frames, uint64_t pause_ms) {
+    const Buffer last = test::split(frames).back();
+    send(Buffer(frames.begin(), frames.end() - std::ssize(last)));
+    next_delay_ms_ = pause_ms;
+    send(last);
+  }
   // It hears all that comes before the close-ok.
   void close() {
     if (!std::exchange(is_closing_, true)) send(connection_close(200, "bye"));
@@ -121,6 +129,7 @@ class Client {
   const std::string user_;
   const Calls calls_;
   const uint64_t connected_ms_ = clock_.now_ms;
+  uint64_t next_delay_ms_ = 0;
   bool is_open_ = false, is_closing_ = false, has_left_ = false;
 };
 

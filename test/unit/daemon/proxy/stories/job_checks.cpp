@@ -17,8 +17,9 @@ std::vector<uint64_t> delays_s_of(const std::string& retry) {
 
 // The worker has said in so many words that the attempt has failed.
 bool is_plain_failure(const Habit& habit) {
-  return habit.act == &Worker::nacks || habit.act == &Worker::asks_for_retry ||
-         habit.act == &Worker::copies_failure || habit.act == &Worker::replies_with_error;
+  return habit.act == &Worker::nacks || habit.act == &Worker::nacks_multiple ||
+         habit.act == &Worker::asks_for_retry || habit.act == &Worker::copies_failure ||
+         habit.act == &Worker::replies_with_error;
 }
 
 }  // namespace
@@ -130,8 +131,10 @@ void JobChecks::on_routed(const Message& message, const std::string& to) {
   const Job* const job = job_of(message.body);
   if (job == nullptr) return;
   if (to == work_.queue) traces_[job].copied_ms = clock_.now_ms;
+  if (to == work_.queue || to == "wait") traces_[job].has_waited = true;
   const Store::Object* const object = store_.object_of(message.body);
   if (object == nullptr) return;
+  if (to.ends_with(".parked")) traces_[job].had_reason_to_park |= may_not_wait_for_store(object->payload);
   clock_.expect(to != "p.two" || object->written_at_ms > Store::long_ago_ms,
                 message.name() + " is sent on with a payload that is about to expire");
   const bool is_kept = to.ends_with(".dlq") || to.ends_with(".parked");
@@ -144,6 +147,8 @@ void JobChecks::on_refused(const Message& message) {
   Job* const job = job_of(message.body);
   if (job == nullptr) return;
   if (message.routing_key != "two") traces_[job].was_copy_refused = true;
+  if (message.routing_key == work_.queue || message.routing_key == "one")
+    traces_[job].was_refused_by_own_queue = true;
   if (message.routing_key.ends_with(".parked")) job->was_park_refused = true;
   if (message.routing_key == "caller") traces_[job].was_result_refused = true;
   if (message.routing_key != "two" && message.routing_key != "caller.parked") return;
@@ -178,18 +183,29 @@ bool JobChecks::may_reach_limit(const Message& message) {
 // The store has failed for this payload, or is too slow for a delivery or a close that cannot wait.
 bool JobChecks::has_met_bad_store(const std::string& name) const {
   const Store::History& history = store_.history_of(name);
-  return history.has_failed_read || history.has_failed_upload ||
+  return history.has_failed_read || history.has_failed_upload || history.is_lost ||
+         store_.latency_ms_max > Closing::republish_wait_ms / 2;
+}
+
+// Its payload is gone, it has waited for all of hold_max, or its count of deliveries allows no wait.
+bool JobChecks::may_not_wait_for_store(const std::string& name) const {
+  constexpr int64_t worn_from = 2;
+  const Store::History& history = store_.history_of(name);
+  return history.is_lost || store_.has_outlasted(name, Setting::hold_ms_max) ||
+         (history.has_failed_read && work_.deliveries_max + 1 >= worn_from) ||
          store_.latency_ms_max > Closing::republish_wait_ms / 2;
 }
 
 bool JobChecks::may_be_dead(const Job& job) {
+  const bool has_waited = job.failures + job.spare_failures.size() != 0 || traces_[&job].has_waited;
+  if (clock_.excuses(has(expires) && has_waited, manual::expired_retry)) return true;
   const int64_t attempts = 1 + std::ssize(delays_s_of(setting_.file.retry));
   return job.is_given_up || job.spare_failures.covers(clock_, attempts - job.failures);
 }
 
-bool JobChecks::may_be_parked(const std::string& name, const Job& job) {
+bool JobChecks::may_be_parked(const Job& job) {
   constexpr int64_t deliveries_of_held_max = 10;
-  if (clock_.excuses(has(stored_jobs) && has_met_bad_store(name), manual::store_away)) return true;
+  if (clock_.excuses(traces_[&job].had_reason_to_park, manual::store_away)) return true;
   if (!setting_.holds_runs) return false;
   const bool was_held_for_long = !setting_.reloads_in_time && job.unsettled_ms_max >= Setting::hold_ms_max;
   if (setting_.holds_acked_runs) {
@@ -233,7 +249,7 @@ int64_t JobChecks::judge_places(const std::string& name, const Job& job) {
       clock_.expect(job.successes != 0 || (has(disagrees) && job.is_ended),
                     is_there + ", but no worker did it");
     } else if (queue == work_.queue + ".parked") {
-      clock_.expect(may_be_parked(name, job), is_there + " without a reason");
+      clock_.expect(may_be_parked(job), is_there + " without a reason");
     } else {
       clock_.expect(may_be_dead(job), is_there + ", but had attempts left");
       clock_.expect(queue == (has_undo ? "p.zero.undo" : work_.queue + ".dlq") ||
@@ -307,6 +323,11 @@ void JobChecks::judge(const std::string& name, Job& job) {
     if (!each.entry.empty() &&
         (!each.is_fresh || deed_of(job, each.connection, each.tag, each.delivered_ms) != nullptr))
       job.spare_copies.add(each.entry);
+  }
+  const bool is_resend_refused =
+      traces_[&job].was_refused_by_own_queue || (setting_.stores_resends && has_met_bad_store(name));
+  for (const Deed& each : job.deeds) {
+    if (is_resend_refused && each.habit.name.starts_with("resends")) job.spare_failures.add(manual::resends);
   }
   const int64_t copies = judge_places(name, job);
   // Any page may be repeated for another with its message id.

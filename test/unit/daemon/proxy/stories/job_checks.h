@@ -41,7 +41,8 @@ class JobChecks {
     std::set<const Broker::Peer*> peers;  // that had a delivery of it
     uint64_t copied_ms = 0;               // its latest publish straight to the step's queue
     bool was_beside_put_back = false;  // it was with a worker when a job's result was refused or taken back
-    bool was_copy_refused = false;
+    bool was_copy_refused = false, had_reason_to_park = false, has_waited = false;
+    bool was_refused_by_own_queue = false;
     bool was_on_closing_connection = false, was_result_refused = false;
   };
 
@@ -54,8 +55,9 @@ class JobChecks {
   std::string_view reason_to_take_back(const Broker::Peer& peer, bool is_forced) const;
   void on_given_back(Job& job, const Broker::Peer& peer);
   bool has_met_bad_store(const std::string& name) const;
+  bool may_not_wait_for_store(const std::string& name) const;
   bool may_be_dead(const Job& job);
-  bool may_be_parked(const std::string& name, const Job& job);
+  bool may_be_parked(const Job& job);
   bool may_be_lost(const Job& job);
   int64_t judge_places(const std::string& name, const Job& job);
   bool was_left_before(const Job& job, const Deed& deed);

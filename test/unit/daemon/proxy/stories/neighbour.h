@@ -132,6 +132,9 @@ class Neighbour {
   void act() {
     send_news(plan_.has_bulky_news ? bulky_bytes : 0, 4);
     if (!is_usable()) return;
+    if (plan_.recovers && listens_ && clock_.one_in(5))
+      client().send(
+          method_frame(news_id, proto::method::basic_recover, [](Buffer& out) { out.push_back(1); }));
     const size_t large_bytes =
         plan_.has_oversized_events && clock_.one_in(2) ? NeighbourRecord::oversized_bytes : stored_bytes;
     client().send(next_event(clock_.one_in(4) ? large_bytes : plan_.has_bulky_events ? bulky_bytes : 0));

@@ -236,7 +236,8 @@ class NeighbourChecks {
     const Client& client = *life.client;
     const uint64_t lost_ms = news.peer->lost_ms, killed_ms = sidecar_.killed_ms(news.sent_ms, UINT64_MAX);
     const bool is_killed =
-        client.was_killed() || (client.has_lost_broker() && killed_ms <= client.wire->closed_ms());
+        client.was_killed() || ((client.has_lost_broker() || life.is_closed_by_client) &&
+                                killed_ms != UINT64_MAX && killed_ms <= client.wire->closed_ms());
     if (!is_killed && !client.has_lost_broker()) return false;
     const uint64_t end_ms = std::min({lost_ms, killed_ms, client.killed_ms()});
     const bool was_in_transit = news.arrives_ms >= std::min(killed_ms, client.killed_ms()) ||

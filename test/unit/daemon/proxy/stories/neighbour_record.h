@@ -9,9 +9,10 @@ namespace bellhop::test::model {
 struct NeighbourPlan {
   bool has_bulky_events = false, has_bulky_news = false, has_oversized_events = false;
   bool never_confirms = false, has_no_spare_channel = false, has_no_spare_connection = false;
-  bool has_backlog = false;                               // of news, which it reads slowly
-  std::optional<uint64_t> leaves_at_ms;                   // it closes its connection, and opens another
-  std::optional<uint64_t> burst_at_ms;                    // many small events behind one that needs the store
+  bool has_backlog = false;              // of news, which it reads slowly
+  bool recovers = false;                 // on the channel of its news, which is never redelivered
+  std::optional<uint64_t> leaves_at_ms;  // it closes its connection, and opens another
+  std::optional<uint64_t> burst_at_ms;   // many small events behind one that needs the store
   std::optional<std::pair<uint64_t, uint64_t>> pause_ms;  // from when, and how long, it does not read
 
   bool has_prompt_late_publishes = false;  // nothing keeps them beyond the hold of new connections

@@ -5,7 +5,7 @@
 
 namespace bellhop::test::model {
 
-Publisher::Publisher(Clock& clock, const Store& store, Sidecar& sidecar, const Plan& plan)
+Publisher::Publisher(Clock& clock, Store& store, Sidecar& sidecar, const Plan& plan)
     : clock_(clock), store_(store), sidecar_(sidecar), plan_(plan) {
   connect();
 }
@@ -51,7 +51,7 @@ void Publisher::act(Life& life) {
     put(frames, method_frame(channel(), commits ? proto::method::tx_commit : proto::method::tx_rollback));
     life.awaits_tx_end = true;
   }
-  life.client->send(frames);
+  plan_.halts ? life.client->send_haltingly(frames, clock_.below(30)) : life.client->send(frames);
   if (leaves) return leave(life, *plan_.ending);
   if (!life.awaits_tx_end) act_later(life);
   if (!plan_.is_prompt) return;
@@ -66,6 +66,7 @@ void Publisher::act(Life& life) {
 
 // From 30 bytes on it needs the store. One that looks like a claim must not be taken for one.
 std::string Publisher::next_body(const std::string& id) {
+  if (nacked_body_.size() >= 30 && clock_.one_in(2)) return nacked_body_;
   const uint64_t kind = clock_.below(12);
   if (kind == 0) return "";
   if (kind == 1) return std::string(as_text(proto::claim_check_prefix)) + id;
@@ -79,10 +80,19 @@ Buffer Publisher::next_letter(Life& life, Address address, std::string exchange,
   message.is_mandatory = clock_.one_in(2);
   Buffer fields, frames;
   if (clock_.one_in(2)) proto::put_field(fields, "own", id);
-  const Buffer header = header_frame(channel(), message.body.size(), id, fields);
-  put(message.header, proto::whole_frame(header).payload);
+  const Buffer bare = header_frame(channel(), message.body.size(), id, fields);
+  message.header.assign(proto::whole_frame(bare).payload.begin(), proto::whole_frame(bare).payload.end());
+  // bellhop has nothing to add to a letter that is persistent.
+  if (clock_.one_in(2)) {
+    proto::HeaderEdits edits;
+    edits.delivery_mode = 2;
+    Buffer persistent;
+    REQUIRE(proto::put_content_header(persistent, channel(), message.properties(), edits, 4096));
+    message.header.assign(proto::whole_frame(persistent).payload.begin(),
+                          proto::whole_frame(persistent).payload.end());
+  }
   proto::put_publish(frames, channel(), {message.exchange, message.routing_key, message.is_mandatory, false});
-  put(frames, header);
+  proto::put_frame(frames, proto::frame_header, channel(), message.header);
   proto::put_body_frames(frames, channel(), as_bytes(message.body),
                          clock_.one_in(8) && message.body.size() < 50 ? 10 : 4096);
   // Only a close can tell a publisher without confirms that its run has not started.
@@ -90,7 +100,8 @@ Buffer Publisher::next_letter(Life& life, Address address, std::string exchange,
   if (address == Address::refused || is_lost_start)
     life.fatal_letter = std::min(life.fatal_letter, letters_.size());
   if (is_lost_start) life.deserved_codes.insert(312);
-  letters_.push_back({std::move(message), address, &life});
+  const bool has_nacked_body = !nacked_body_.empty() && message.body == nacked_body_;
+  letters_.push_back({std::move(message), address, &life, has_nacked_body});
   return frames;
 }
 
@@ -194,7 +205,11 @@ void Publisher::on_confirm(Life& life, const proto::Settle& confirm, Outcome out
     return clock_.expect(false, "the publisher gets a confirm without a publish");
   clock_.expect(letters_[last].outcome == Outcome::none, letters_[last].message.id() + " has two outcomes");
   for (size_t index = confirm.multiple ? life.first_letter : last; index <= last; ++index) {
-    if (letters_[index].outcome == Outcome::none) letters_[index].outcome = outcome;
+    Letter& letter = letters_[index];
+    if (letter.outcome != Outcome::none) continue;
+    letter.outcome = outcome;
+    if (letter.address == Address::full_queue && letter.message.body.size() >= 30)
+      nacked_body_ = letter.message.body;
   }
 }
 
@@ -237,6 +252,13 @@ void Publisher::on_channel_close(Life& life, const proto::Close& close) {
   life.client->send(method_frame(channel(), proto::method::channel_close_ok));
   life.client->close();
   end(life);
+}
+
+void Publisher::on_refused(const Message& message) {
+  const Letter* const letter = letter_of(message.id());
+  if (plan_.loses_returned_payloads && letter != nullptr && letter->is_unroutable() &&
+      !letter->has_nacked_body)
+    store_.lose(letter->message.body);
 }
 
 void Publisher::on_event(const MessageEvent& event) {
@@ -282,14 +304,19 @@ void Publisher::take_letters() {
 // The store has refused its payload, or a drain has not waited for the store.
 bool Publisher::is_unstored(const Letter& letter) const {
   const Store::History& history = store_.history_of(letter.message.body);
-  return letter.message.body.size() >= 8 && history.stored_ms == UINT64_MAX &&
+  const bool was_stored = history.stored_ms != UINT64_MAX && !letter.has_nacked_body;
+  return letter.message.body.size() >= stored_bytes_min && !was_stored &&
          (history.has_failed_upload || letter.life->client->was_drained());
+}
+
+bool Publisher::is_unreadable(const Letter& letter) const {
+  const Store::History& history = store_.history_of(letter.message.body);
+  return history.has_failed_read || history.is_lost;
 }
 
 bool Publisher::may_be_nacked(const Letter& letter) const {
   return letter.address == Address::full_queue || letter.address == Address::start_without_queue ||
-         is_unstored(letter) ||
-         (letter.is_unroutable() && store_.history_of(letter.message.body).has_failed_read);
+         is_unstored(letter) || (letter.is_unroutable() && is_unreadable(letter));
 }
 
 // For a letter without an outcome. The neighbour's checks look closer at what an incident may take.
@@ -299,14 +326,15 @@ bool Publisher::may_be_lost(size_t index) {
   const Broker::Peer& peer = *life.client->peer();
   if (sidecar_.broker.lost_in_transit.contains(letter.message.id())) return true;
   const bool is_at_tail = !life.last_arrived || *life.last_arrived < index;
-  // After a protocol error, the client does not hear of its channel's close.
-  if ((life.is_closed || life.has_broken_protocol) && index >= life.fatal_letter && is_at_tail) return true;
+  // After a protocol error, or without its socket, the client does not hear of its channel's close.
+  const bool is_deaf = life.has_broken_protocol || (life.has_left && plan_.ending == Ending::drops_socket);
+  if ((life.is_closed || is_deaf) && index >= life.fatal_letter && is_at_tail) return true;
   bool follows_unstored = false, follows_upload = false, may_owe_return = false;
   for (size_t each = life.first_letter; each <= index; ++each) {
     follows_unstored |= is_unstored(letters_[each]);
-    follows_upload |= letters_[each].message.body.size() >= 8;
+    follows_upload |= letters_[each].message.body.size() >= stored_bytes_min;
     may_owe_return |= letters_[each].is_unroutable() && letters_[each].message.is_mandatory &&
-                      letters_[each].message.body.size() >= 8;
+                      letters_[each].message.body.size() >= stored_bytes_min;
   }
   const bool is_late_in_vain =
       life.client->has_lost_broker() && (peer.wire->is_full() || sidecar_.broker.lost_late_connections >= 3);
@@ -336,9 +364,8 @@ void Publisher::judge(size_t index) {
                 id + " is nacked without a reason");
   if (is_void) return;
   // A close waits only 5 s for the payloads of returns.
-  const bool has_failed_read =
-      store_.history_of(letter.message.body).has_failed_read ||
-      (life.has_left && store_.latency_ms_max > 1000 && letter.message.body.size() >= 8);
+  const bool has_failed_read = is_unreadable(letter) || (life.has_left && store_.latency_ms_max > 1000 &&
+                                                         letter.message.body.size() >= stored_bytes_min);
   const bool is_undisturbed = !life.client->was_hit() && !life.is_closed && !life.has_broken_protocol &&
                               !life.client->peer()->was_blocked &&
                               !(life.has_left && plan_.ending == Ending::drops_socket);

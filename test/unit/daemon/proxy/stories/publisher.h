@@ -1,7 +1,7 @@
 // A publisher beside a story's workers, in the second range of seeds. It sends *letters* in bursts: with
 // confirms, in transactions, or with neither. Some need the store, start a run, are mandatory, or find no
 // queue. Each of its connections may end in a close, a refused publish or a protocol error. It never repeats
-// a letter.
+// a letter, but it may put a nacked body into a new one.
 #pragma once
 
 #include "test/unit/daemon/proxy/stories/client.h"
@@ -22,7 +22,7 @@ class Publisher {
   struct Plan {
     Mode mode = Mode::confirms;
     std::optional<Ending> ending{};  // of all its connections but the last
-    bool starts_runs = false;
+    bool starts_runs = false, halts = false, loses_returned_payloads = false;
     uint16_t last_idle_channel = 0;  // it publishes on the next one
     bool is_prompt = false;          // nothing gives bellhop a reason to hold a letter
     bool is_tracked = false;         // its runs are, and on_event() is called
@@ -36,15 +36,18 @@ class Publisher {
     return "s: { steps: [letters]" + track + " }, t: { steps: [nowhere]" + track + " }";
   }
 
-  Publisher(Clock& clock, const Store& store, Sidecar& sidecar, const Plan& plan);
+  Publisher(Clock& clock, Store& store, Sidecar& sidecar, const Plan& plan);
 
   void on_event(const MessageEvent& event);
+  void on_refused(const Message& message);
   void on_confirm_lost(const Message& message) { repeatable_.insert(message.id()); }
   std::string what_waits() const;
   // Takes its letters out of the broker's queues.
   void judge();
 
  private:
+  static constexpr size_t stored_bytes_min = 5;  // the lowest threshold of any story
+
   enum class Address : uint8_t { queue, no_queue, full_queue, start, start_without_queue, refused };
   enum class Outcome : uint8_t { none, acked, nacked, committing, committed, rolled_back };
   struct Life {  // of one connection
@@ -61,6 +64,7 @@ class Publisher {
     Message message;
     Address address;
     Life* life;
+    bool has_nacked_body;  // of an earlier letter
     Outcome outcome = Outcome::none;
     size_t returns = 0, arrivals = 0, reported_starts = 0;
     bool has_queue() const { return address == Address::queue || address == Address::start; }
@@ -88,17 +92,19 @@ class Publisher {
   void on_channel_close(Life& life, const proto::Close& close);
   void take_letters();
   bool is_unstored(const Letter& letter) const;
+  bool is_unreadable(const Letter& letter) const;
   bool may_be_nacked(const Letter& letter) const;
   bool may_be_lost(size_t index);
   void judge(size_t index);
 
   Clock& clock_;
-  const Store& store_;
+  Store& store_;
   Sidecar& sidecar_;
   const Plan plan_;
   std::list<Life> lives_;
   std::vector<Letter> letters_;
   std::multiset<std::string> repeatable_;
+  std::string nacked_body_;  // the latest one that a full queue has refused
   uint64_t bursts_left_ = 3 + clock_.below(8);
   const uint64_t pause_ms_max_ = clock_.one_in(4) ? 800 : 40;
 };

@@ -3,6 +3,7 @@
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/pipeline/stamp.h"
 #include "daemon/proxy/context/store_order.h"
+#include "test/unit/daemon/proxy/stories/setting.h"
 
 namespace bellhop::test::model {
 
@@ -11,6 +12,10 @@ Reader::Reader(Clock& clock, Store& store, Sidecar& sidecar, const Plan& plan)
   const uint64_t within_ms = clock.one_in(4) ? 4000 : 250;
   for (uint64_t count = 4 + clock.below(12); count > 0; --count)
     clock.after(clock.one_in(2) ? 0 : clock.below(within_ms), [this] { send_mail(); });
+  if (plan.has_full_parked_queue) {
+    sidecar.broker.full.insert("mail.parked");
+    clock.after(clock.below(4000), [this] { sidecar_.broker.full.erase("mail.parked"); });
+  }
   connect();
 }
 
@@ -74,7 +79,8 @@ void Reader::act(Life& life) {
   if (life.awaited != 0) return;
   const bool has_ready = sidecar_.broker.has_ready(Broker::mail_queue);
   if (plan_.way == Way::consumes && !life.is_consuming)
-    return ask(life, consume(1, Broker::mail_queue, "m"), proto::method::basic_consume_ok);
+    return ask(life, consume(1, Broker::mail_queue, clock_.one_in(2) ? "m" : ""),
+               proto::method::basic_consume_ok);
   if (mishaps_left_ != 0 && clock_.one_in(6)) return have_mishap(life);
   if (!life.awaits_get && !life.held.empty() && clock_.one_in(10)) return ask_anything(life);
   const bool may_get = plan_.way != Way::consumes && !life.awaits_get && has_ready;
@@ -87,11 +93,30 @@ void Reader::act(Life& life) {
   if (!may_get || life.awaited != 0) return;
   life.awaits_get = true;
   life.client->send(get(1, Broker::mail_queue, plan_.way == Way::gets_without_ack));
+  expect_soon(
+      life, [&life, request = ++life.requests] { return life.requests != request || !life.awaits_get; },
+      "a get has no answer");
+}
+
+// Less than the second after which a session looks at its waits anyway.
+void Reader::expect_soon(const Life& life, const std::function<bool()>& holds, const std::string& otherwise) {
+  if (!plan_.is_prompt) return;
+  clock_.after(700, [this, &life, holds, otherwise] {
+    clock_.expect(life.is_over || holds(), otherwise + " after 700 ms");
+  });
 }
 
 void Reader::ask(Life& life, const Buffer& frames, uint32_t answer) {
   life.awaited = answer;
-  life.client->send(frames);
+  life.asked_ms = clock_.now_ms;
+  // bellhop may have to settle a delivery while the reader's transaction is open.
+  const bool ends_transaction =
+      answer == proto::method::tx_commit_ok || answer == proto::method::tx_rollback_ok;
+  ends_transaction&& clock_.one_in(2) ? life.client->send_haltingly(frames, clock_.below(100))
+                                      : life.client->send(frames);
+  expect_soon(
+      life, [&life, request = ++life.requests] { return life.requests != request || life.awaited == 0; },
+      "a request of the reader has no answer");
 }
 
 // Any one of the deliveries that it holds, or that one and all older ones.
@@ -113,6 +138,10 @@ void Reader::settle(Life& life, bool is_multiple, Broker::Settled how) {
     return ask(life, joined({frames, method_frame(1, proto::method::tx_rollback)}),
                proto::method::tx_rollback_ok);
   for (auto each = first; each <= last; ++each) life.settled[*each] = how;
+  expect_soon(
+      life,
+      [this, &life, tag = *last] { return sidecar_.broker.unsettled(life.client->name, tag) == nullptr; },
+      "the broker has not heard of the reader's word");
   life.held.erase(first, last + 1);
   if (!plan_.is_transactional) return life.client->send(frames);
   ask(life, joined({frames, method_frame(1, proto::method::tx_commit)}), proto::method::tx_commit_ok);
@@ -153,11 +182,12 @@ void Reader::have_mishap(Life& life) {
     ask(life, method_frame(1, method::basic_recover, [](Buffer& out) { out.push_back(1); }),
         method::basic_recover_ok);
   } else if (kind == 2 && life.is_consuming) {
-    ask(life, cancel(1, "m"), method::basic_cancel_ok);
+    ask(life, cancel(1, life.consumer_tag), method::basic_cancel_ok);
   } else if (kind == 3) {
     ask(life, close(1, 200, "bye"), method::channel_close_ok);
   } else if (kind == 4) {
     life.has_dropped_socket = clock_.one_in(2);
+    life.requests++;
     life.awaited = method::connection_close_ok;
     if (!life.has_dropped_socket) return life.client->close();
     life.client->leave(false);
@@ -198,6 +228,8 @@ void Reader::on_frame(Life& life, const proto::Frame& frame) {
     expect_in_turn(number == life.awaited);
     life.awaited = number == method::channel_close_ok ? uint32_t{method::connection_close_ok} : 0;
     if (number == method::channel_close_ok) life.client->close();
+    if (number == method::basic_consume_ok)
+      life.consumer_tag = proto::decode_consume_ok(frame.payload).value();
     if (number == method::basic_consume_ok || number == method::basic_cancel_ok)
       life.is_consuming = number == method::basic_consume_ok;
   }
@@ -215,6 +247,10 @@ void Reader::on_delivery(Life& life, const Message& message) {
     life.settled[message.tag] = Broker::Settled::acked;
   } else if (life.awaited != proto::method::basic_recover_ok) {
     life.held.push_back(message.tag);
+  } else {
+    // Its socket takes a millisecond.
+    clock_.expect(!plan_.is_prompt || clock_.now_ms <= life.asked_ms + 1,
+                  id + " is handed over after the reader's recover");
   }
 }
 
@@ -237,6 +273,7 @@ Reader::Life& Reader::life_of(const Broker::Peer& peer) {
 // The broker does with a delivery what the reader has said. Of itself, bellhop only requeues one, or
 // acknowledges one that it has parked or that a get without ack has taken.
 void Reader::on_settled(const Message& message, const Broker::Peer& peer, Broker::Settled how) {
+  deliveries_max_ = std::max(deliveries_max_, message.acquisitions + 1);
   Life& life = life_of(peer);
   Mail& mail = *mail_of(message);
   const auto said = life.settled.find(message.tag);
@@ -245,6 +282,9 @@ void Reader::on_settled(const Message& message, const Broker::Peer& peer, Broker
     return clock_.expect(said->second == how, message.id() + " is not settled as the reader has said");
   }
   if (how == Broker::Settled::requeued) return;
+  if (how == Broker::Settled::rejected && plan_.rejects_unreadable &&
+      (mail.is_unreadable || has_met_bad_store(mail)))
+    return;
   const bool is_acked = how == Broker::Settled::acked;
   if (is_acked && mail.parks != 0) return;
   clock_.expect(is_acked && plan_.way == Way::gets_without_ack,
@@ -255,6 +295,16 @@ void Reader::on_settled(const Message& message, const Broker::Peer& peer, Broker
 void Reader::on_taken_back(const Message& message, const Broker::Peer& peer) {
   life_of(peer).taken_back[message.tag] = message.id();
   mail_of(message)->spare_copies++;
+  deliveries_max_ = std::max(deliveries_max_, message.acquisitions + 1);
+}
+
+// A delivery with a high count does not wait long for a slow store, and not at all for an absent one.
+bool Reader::has_met_bad_store(const Mail& mail) const {
+  constexpr int64_t worn_from = 2;
+  return mail.is_claim &&
+         (store_.has_outlasted(mail.payload, Setting::hold_ms_max) ||
+          (store_.history_of(mail.payload).has_failed_read && deliveries_max_ >= worn_from) ||
+          store_.latency_ms_max > stalled_after_ms);
 }
 
 void Reader::on_routed(const Message& message, const std::string& to) {
@@ -264,10 +314,7 @@ void Reader::on_routed(const Message& message, const std::string& to) {
   mail->parks++;
   clock_.expect(to == "mail.parked" && store_.payload_of(message.body) == mail->payload,
                 id + " is not parked as it was sent");
-  // A delivery with a high count does not wait long for a slow store.
-  const bool has_met_bad_store = mail->is_claim && (store_.history_of(mail->payload).has_failed_read ||
-                                                    store_.latency_ms_max > stalled_after_ms);
-  clock_.expect(mail->is_unreadable || clock_.excuses(has_met_bad_store, manual::store_away),
+  clock_.expect(mail->is_unreadable || clock_.excuses(has_met_bad_store(*mail), manual::store_away),
                 id + " is parked without a reason");
 }
 

@@ -14,6 +14,8 @@ class Reader {
   struct Plan {
     Way way = Way::consumes;
     bool is_transactional = false, has_failed_store = false;
+    bool rejects_unreadable = false, has_full_parked_queue = false;
+    bool is_prompt = false;          // nothing gives bellhop a reason to hold an answer, a delivery or an ack
     uint16_t last_idle_channel = 1;  // it reads on channel 1
   };
 
@@ -43,7 +45,8 @@ class Reader {
     std::map<uint64_t, std::string> taken_back;     // the ids, by tag
     std::map<uint64_t, std::string> acked_for_get;  // likewise: what bellhop has acknowledged for a get
     std::optional<Message> arriving;
-    uint64_t last_tag = 0;
+    std::string consumer_tag;
+    uint64_t last_tag = 0, requests = 0, asked_ms = 0;
     uint32_t awaited = 0;  // the answer without which it does nothing
     bool awaits_get = false, is_consuming = false, is_over = false, has_dropped_socket = false;
   };
@@ -56,6 +59,8 @@ class Reader {
   void act_later(Life& life);
   void act(Life& life);
   void ask(Life& life, const Buffer& frames, uint32_t answer);
+  void expect_soon(const Life& life, const std::function<bool()>& holds, const std::string& otherwise);
+  bool has_met_bad_store(const Mail& mail) const;
   void settle(Life& life, bool is_multiple, Broker::Settled how);
   void ask_anything(Life& life);
   void have_mishap(Life& life);
@@ -69,6 +74,7 @@ class Reader {
   const Plan plan_;
   std::vector<Mail> mail_;
   std::list<Life> lives_;
+  int64_t deliveries_max_ = 0;  // how often one message has gone back
   uint64_t mishaps_left_ = clock_.below(5);
   const uint32_t frame_bytes_max_ = clock_.one_in(2) ? 4096 : Message::frame_bytes_max;
 };

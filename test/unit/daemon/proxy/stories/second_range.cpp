@@ -43,13 +43,23 @@ void SecondRange::choose_jobs(Work& work) {
   if (work.gets_jobs) setting_.facts |= by_get;
   if (work.is_second_login_read_only) setting_.facts |= stranger;
   if (has_trait("the jobs are claims", 2)) setting_.facts |= stored_jobs;
+  setting_.rejects_unreadable = !setting_.has(stored_jobs) && has_trait("undeliverable: reject", 4);
+  if (has_trait("the jobs expire", 8)) setting_.facts |= expires;
+  setting_.stores_results = setting_.stores_resends = has_trait("resends need the store", 4);
+  work.times_out_connections =
+      setting_.has(timed) && !setting_.has(disagrees) && has_trait("on_timeout: close_connection", 3);
+  if (work.times_out_connections) setting_.file.on_timeout = "close_connection";
   setting_.has_failed_store = has_trait("failed_store", 2);
   if (!setting_.has_failed_store || !has_trait("failed_store refuses", 6)) return;
   failed_store->health = Store::Health::refuses;
   clock_.after(clock_.below(4000), [this] { failed_store->health = Store::Health::well; });
 }
 
-void SecondRange::choose_clients(const Work& work, NeighbourPlan& plan, bool& has_neighbour) {
+void SecondRange::choose_clients(Work& work, NeighbourPlan& plan, bool& has_neighbour) {
+  work.has_halting_notices = !work.is_transactional && has_trait("workers halt within a notice", 6);
+  work.has_stale_replies =
+      setting_.has(by_reply) && !setting_.has(disagrees) && has_trait("workers send stale replies", 3);
+  plan.recovers = has_trait("the no_ack consumer recovers", 4);
   if (!plan.never_confirms && !plan.has_no_spare_channel && !plan.pause_ms &&
       has_trait("a no_ack consumer has a backlog", 8)) {
     has_neighbour = plan.has_backlog = true;
@@ -73,6 +83,8 @@ void SecondRange::choose_clients(const Work& work, NeighbourPlan& plan, bool& ha
                                                   {"publisher: makes a protocol error", breaks_protocol}});
     chosen.starts_runs = has_trait("publisher: starts runs", 2);
     chosen.last_idle_channel = choose_idle_channels("idle channels: publisher", 0);
+    chosen.halts = has_trait("publisher: halts within a letter", 4);
+    chosen.loses_returned_payloads = has_trait("publisher: returned payloads are lost", 4);
     chosen.is_prompt = work.is_prompt && !has_neighbour;
     chosen.is_tracked = !setting_.file.track.empty();
   }
@@ -84,6 +96,9 @@ void SecondRange::choose_clients(const Work& work, NeighbourPlan& plan, bool& ha
                                     {"reader: gets", gets},
                                     {"reader: gets without ack", gets_without_ack}});
   chosen.has_failed_store = setting_.has_failed_store;
+  chosen.rejects_unreadable = setting_.rejects_unreadable;
+  chosen.has_full_parked_queue = has_trait("reader: its parked queue is full", 3);
+  chosen.is_prompt = work.is_prompt && !has_neighbour;
   chosen.is_transactional = chosen.way != gets_without_ack && has_trait("reader: transactions", 3);
   chosen.last_idle_channel = choose_idle_channels("idle channels: reader", 1);
 }

@@ -18,7 +18,7 @@ class SecondRange {
 
   // Before the story's incidents and habits are chosen, and after that.
   void choose_jobs(Work& work);
-  void choose_clients(const Work& work, NeighbourPlan& plan, bool& has_neighbour);
+  void choose_clients(Work& work, NeighbourPlan& plan, bool& has_neighbour);
 
   MessageListener listener();  // empty if nobody watches the sidecars
   // Returns the job's body at the broker, and adds its claim's headers to `fields`.

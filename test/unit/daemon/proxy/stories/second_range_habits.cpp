@@ -11,6 +11,34 @@ void Worker::recovers() {
   say(method_frame(1, proto::method::basic_recover, [](Buffer& out) { out.push_back(1); }));
 }
 
+void Worker::nacks_multiple() {
+  Buffer frame;
+  proto::put_nack(frame, 1, tag_, true, true);
+  finish(frame);
+}
+
+// Whatever bellhop has to say on this channel meanwhile must wait for the notice's last frame.
+void Worker::send_halting_notice() {
+  constexpr uint64_t pause_ms = 30;
+  flush();
+  Buffer frames;
+  proto::put_publish(frames, 1, {"", Broker::notice_queue});
+  confirms_[++last_publish_] = nullptr;
+  first_->send_haltingly(joined({frames, header_frame(1, 4), body_frame(1, "not"), body_frame(1, "e")}),
+                         pause_ms);
+  later(pause_ms, [this] { go_on(); });
+}
+
+// A handler replies although its delivery has had a reply, or has gone back with its channel.
+void Worker::send_stale_reply(const Habit& next) {
+  if (!has_ticket()) return;
+  const EarlierTicket earlier =
+      std::exchange(earlier_ticket_, {std::string(input_.properties().text(proto::reply_to)), channel_life_,
+                                      next.effect == Habit::succeeds});
+  if (!earlier.address.empty() && (earlier.is_answered || earlier.channel_life != channel_life_))
+    publish_confirmed(publish(1, "", earlier.address, "old"));
+}
+
 void Worker::hops_with_another_login() {
   hop_elsewhere(*other_login_, {});
 }

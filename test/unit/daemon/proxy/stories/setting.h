@@ -31,11 +31,12 @@ enum Fact : uint32_t {
   stranger = 1U << 20U,         // a worker's second login may not publish
   stored_jobs = 1U << 21U,      // the jobs are claims
   answers = 1U << 22U,          // the step's result goes to a caller
+  expires = 1U << 23U,          // the jobs have an expiration
 };
 
 // A sidecar's pipelines. Runs have passed the step `zero`, and the workers serve `one`.
 struct File {
-  std::string advance, payload, retry, timeout, own_retries, queue, result, fails_to, undo, track;
+  std::string advance, payload, retry, timeout, own_retries, queue, result, fails_to, undo, track, on_timeout;
   std::string before, after, other_pipeline;
 
   std::string yaml() const {
@@ -45,7 +46,8 @@ struct File {
     return "{ p: { declare: true" + key("result", result) + key("track", track) + ", steps: [" + before +
            "{ name: one" + key("advance", advance) + key("payload", payload) + key("retry", retry) +
            key("timeout", timeout) + key("own_retries", own_retries) + key("queue", queue) +
-           key("fails_to", fails_to) + key("undo", undo) + " }" + after + "] }" + other_pipeline + " }";
+           key("fails_to", fails_to) + key("undo", undo) + key("on_timeout", on_timeout) + " }" + after +
+           "] }" + other_pipeline + " }";
   }
 };
 
@@ -59,7 +61,8 @@ struct Setting {
   std::string shared_id;    // the message id of all jobs; empty: each has its own, or none
   std::string other_retry;  // of the first sidecar's file, if it differs
   bool stores_results = false, has_lost_store = false, has_alarm = false, has_failed_store = false;
-  bool has_stale_handlers = false, falls_back = false;
+  bool has_stale_handlers = false, falls_back = false, rejects_unreadable = false;
+  bool stores_resends = false;  // and so all results too
   // The first sidecar's file makes it hold runs: before their delivery, or after their worker's ack.
   bool holds_runs = false, holds_acked_runs = false;
   bool reloads_in_time = false, reconnects_while_held = false;

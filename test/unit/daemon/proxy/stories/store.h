@@ -29,8 +29,9 @@ class Store final : public ClaimStore {
   };
   // Of the payloads with one label.
   struct History {
-    bool has_failed_upload = false, has_denied_loan = false, has_failed_read = false;
+    bool has_failed_upload = false, has_denied_loan = false, has_failed_read = false, is_lost = false;
     uint64_t stored_ms = UINT64_MAX, fetched_ms = UINT64_MAX;  // the first success of each
+    uint64_t failed_read_ms = UINT64_MAX;                      // the first one
   };
 
   explicit Store(Clock& clock) : ClaimStore("bucket", proto::KeyRule::any), clock_(clock) {}
@@ -66,6 +67,19 @@ class Store final : public ClaimStore {
     return object != nullptr ? object->payload : body;
   }
   History& history_of(const std::string& payload) const { return books_->histories[label_of(payload)]; }
+  // Somebody deletes each object that has this payload.
+  void lose(const std::string& payload) {
+    for (auto& [key, object] : books_->objects) {
+      if (object.payload != payload) continue;
+      object.state = Object::State::missing;
+      history_of(payload).is_lost = true;
+    }
+  }
+  // Whether the store has withheld this payload for as long as bellhop holds a delivery.
+  bool has_outlasted(const std::string& payload, uint64_t hold_ms) const {
+    return history_of(payload).has_failed_read &&
+           history_of(payload).failed_read_ms + hold_ms <= clock_.now_ms + 2 * latency_ms_max;
+  }
 
   enum class Health { well, refuses, away } health = Health::well;
   uint64_t latency_ms_max = 20;
@@ -131,8 +145,11 @@ class Store final : public ClaimStore {
     return found != books_->objects.end() && found->second.store == name() ? &found->second : nullptr;
   }
   bool fails_to_read(const Object* object) const {
-    if (health == Health::away && object != nullptr) history_of(object->payload).has_failed_read = true;
-    return health == Health::away;
+    if (health != Health::away || object == nullptr) return health == Health::away;
+    History& history = history_of(object->payload);
+    history.has_failed_read = true;
+    history.failed_read_ms = std::min(history.failed_read_ms, clock_.now_ms);
+    return true;
   }
 
   void attempt(const std::shared_ptr<Put>& wanted, uint64_t after_ms) {
@@ -196,9 +213,13 @@ class Store final : public ClaimStore {
                              std::function<void(CopyResult)> done) override {
     clock_.expect(is_exact, "no story of the first range has a reason to copy " + key);
     auto copier = std::make_unique<Copier>();
-    const auto answer = [this, payload = books_->objects.at(key).payload, &to = dynamic_cast<Store&>(target),
-                         wanted = std::weak_ptr(copier->is_wanted), done = std::move(done)] {
+    const auto answer = [this, key, payload = books_->objects.at(key).payload,
+                         &to = dynamic_cast<Store&>(target), wanted = std::weak_ptr(copier->is_wanted),
+                         done = std::move(done)] {
       if (wanted.expired()) return;
+      if (const Object* const object = own_object(key);
+          object == nullptr || object->state == Object::State::missing)
+        return done({{}, {FetchFailure::Kind::missing, "gone"}});
       if (health != Health::away && to.health == Health::well) return done({to.add(payload)});
       history_of(payload).has_failed_upload = true;
       on_failed_attempt(payload);

@@ -88,6 +88,20 @@ class Story {
     setting_.facts |= loses_copies;
     fill({"wait", ".dlq", ".parked", ".undo"}, 4000);
   }
+  void fills_own_queue() {
+    setting_.facts |= loses_copies;
+    fill({work_.queue}, 4000);
+  }
+  void deletes_other_queues() {
+    setting_.facts |= loses_copies;
+    work_.is_prompt = false;
+    incident(clock_.below(2000), "the wait queues and the .dlq are deleted", [this] {
+      broker_.deleted = {"wait", ".dlq"};
+    });
+  }
+  void loses_payload() {
+    incident(some_time_ms(), "the payload of job 1 is deleted", [this] { store_->lose("job 1"); });
+  }
   void slows_broker() {
     broker_.latency_ms_max = 120;
     work_.is_prompt = false;
@@ -361,6 +375,7 @@ const std::vector<Trait> traits{
   {"reopens its channel after an error", Habit{Habit::resends, &Worker::provokes_an_error}},
   {"rejects into its delay loop", Habit{Habit::resends, &Worker::rejects}, loops, disagrees},
   {"nacks", Habit{Habit::fails, &Worker::nacks}},
+  {"nacks with multiple", Habit{Habit::fails, &Worker::nacks_multiple}, second_range},
   {"rejects with requeue", Habit{Habit::fails, &Worker::requeues}},
   {"publishes to bellhop.retry", Habit{Habit::fails, &Worker::asks_for_retry}, retried, disagrees},
   {"copies to fails_to and acks", Habit{Habit::fails, &Worker::copies_failure}, copies_failures, disagrees},
@@ -397,6 +412,9 @@ const std::vector<Trait> traits{
   {"the next queue outlasts hold_max", Incident{&Story::fills_next_queue_for_long}, 0, by_hop},
   {"the next queue is not bound", Incident{&Story::unbinds_next_queue}, second_range},
   {"the caller's queue is full", Incident{&Story::fills_callers_queue}, second_range | answers},
+  {"the step's own queue is full", Incident{&Story::fills_own_queue}, second_range, by_ack},
+  {"the queues for failures are deleted", Incident{&Story::deletes_other_queues}, second_range | retried},
+  {"a job's payload is deleted", Incident{&Story::loses_payload}, second_range | stored_jobs},
   {"the queues for failures are full", Incident{&Story::fills_other_queues}},
   {"the broker is slow", Incident{&Story::slows_broker}},
   {"a sidecar is killed", Incident{&Story::kills_sidecar}},
@@ -436,7 +454,8 @@ Story::Story(uint64_t seed) : clock_(seed) {
 }
 
 std::shared_ptr<const config::Config> Story::load(std::string pipelines) const {
-  const std::string threshold = setting_.stores_results ? "8" : "30";  // "job 1 done" lies between
+  // "job 1" has 5 bytes, and "job 1 done" has 10.
+  const std::string threshold = setting_.stores_resends ? "5" : setting_.stores_results ? "8" : "30";
   std::string routes = plan_.has_bulky_events
                            ? "{ name: bulk, match: { exchange: bulk }, claim_check: { enabled: false } }, "
                            : "";
@@ -451,7 +470,8 @@ std::shared_ptr<const config::Config> Story::load(std::string pipelines) const {
   }
   config::Loaded loaded = config::load_text(
       std::string("broker: { url: 'amqp://") + (has(own_login) ? "user:secret@" : "") +
-          "localhost', heartbeat: " + std::to_string(heartbeat_s_) + "s }\nconsume: { hold_max: 30s }\n" +
+          "localhost', heartbeat: " + std::to_string(heartbeat_s_) + "s }\nconsume: { hold_max: 30s" +
+          (setting_.rejects_unreadable ? ", undeliverable: reject" : "") + " }\n" +
           "limits: { inflight_bytes: " + inflight_ + " }\nstores: { " + stores + " }\n" +
           "claim_check: { store: bucket, threshold: " + threshold +
           (setting_.has_failed_store ? ", failed_store: vault" : "") +
@@ -502,6 +522,7 @@ void Story::choose_keys() {
   if (!has(existing)) broker_.rejects = Broker::Rejects::dead_lettered;
   if (has(loops)) broker_.rejects = Broker::Rejects::delayed;
   work_.changes_payload = has(changes);
+  work_.may_lack_payload = has(withheld);
   work_.has_own_login = has(own_login);
 }
 
@@ -624,6 +645,8 @@ void Story::start_run(const std::string& job, const config::Pipeline& pipeline) 
   const Buffer frame = header_frame(1, body.size(), id, fields);
   HeaderRewrite header(proto::decode_content_header(proto::whole_frame(frame).payload).value());
   header.set(proto::correlation_id, setting_.shared_id.empty() ? job : "job");
+  // The shorter one may run out while the first retry waits.
+  if (has(expires)) header.set(proto::expiration, clock_.one_in(3) ? "2500" : "1040");
   if (pipeline.answers) header.set(proto::reply_to, "caller");
   broker_.enqueue({"p", "one", header.payload().value(), body});
 }
@@ -670,6 +693,7 @@ void Story::connect_checks() {
   };
   broker_.may_reach_limit = [this](const Message& message) { return checks_.may_reach_limit(message); };
   broker_.on_refused = [this](const Message& message) {
+    if (second_ && second_->publisher) second_->publisher->on_refused(message);
     if (neighbour_) neighbour_->on_refused(message);
     checks_.on_refused(message);
   };

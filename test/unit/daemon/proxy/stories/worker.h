@@ -63,10 +63,11 @@ struct Work {
 
   std::map<std::string, Job> jobs;
   std::string queue;
-  bool changes_payload = false, is_transactional = false, is_split = false;
+  bool changes_payload = false, may_lack_payload = false, is_transactional = false, is_split = false;
   bool needs_second_connection = false, needs_second_login = false, calls_service = false;
   bool has_no_spare_connection = false;
   bool gets_jobs = false, is_second_login_read_only = false, may_limit_second_login = true;
+  bool has_halting_notices = false, has_stale_replies = false, times_out_connections = false;
   uint16_t last_idle_channel = 1;
   bool has_own_login = false;  // bellhop has, so the broker knows only one user
   uint64_t long_job_ms = 0;    // what the story's first job takes
@@ -97,7 +98,9 @@ class Worker {
         work_.jobs.try_emplace(page, Job{{{Habit::succeeds, &Worker::acks, "acks"}}});
     found->second.failures = work_.jobs.at(job_).failures;  // it copies the attempt's number too
     if (!is_new) found->second.spare_copies.add(manual::at_least_once);
-    publish_confirmed(copy(1, "", work_.queue, page));
+    // It does not send a nacked page again.
+    publish_confirmed(copy(1, "", work_.queue, page),
+                      [&job = found->second](bool is_acked) { job.is_ended |= !is_acked; });
     acks();
   }
   void calls_and_acks() { call_service(&Worker::acks); }
@@ -254,7 +257,10 @@ class Worker {
     say(requeue(tag_, false));
     stop(true, true);
   }
-  void hangs() { work_.close_due_ms.emplace(first_->name, Clock::start_ms + Work::timeout_ms); }
+  void hangs() {
+    work_.close_due_ms.emplace(first_->name, Clock::start_ms + Work::timeout_ms);
+    if (work_.times_out_connections) first_->provoked_code = proto::reply::connection_forced;
+  }
   void dies() { leave(false); }
   void closes_channel() {
     is_working_ = true;
@@ -264,6 +270,7 @@ class Worker {
 
   // --- the second range of seeds (second_range_habits.cpp) ---
   void recovers();
+  void nacks_multiple();
   void hops_with_another_login();
   void hops_as_mandatory();
   void hops_and_rolls_back();
@@ -287,6 +294,7 @@ class Worker {
   }
   std::string what_waits() const {
     if (!confirms_.empty()) return name_ + " waits for a confirm";
+    if (awaits_get_) return name_ + " waits for the answer to a get";
     return is_working_ ? name_ + " is not done with " + job_ : "";
   }
 
@@ -297,6 +305,8 @@ class Worker {
   static constexpr uint64_t settled_within_ms = 700;
 
   void get_later();
+  void send_halting_notice();
+  void send_stale_reply(const Habit& next);
   // True: the frame answers a get or a recover, or belongs to a return.
   bool on_second_range_frame(const proto::Frame& frame);
 
@@ -482,6 +492,7 @@ class Worker {
     std::tie(tag_, input_) = inbox_.front();
     inbox_.pop_front();
     job_ = input_.body.empty() ? std::string(input_.properties().text(proto::correlation_id)) : input_.body;
+    clock_.expect(!input_.body.empty() || work_.may_lack_payload, job_ + " comes without its payload");
     if (!work_.jobs.contains(job_)) return clock_.expect(false, "a worker gets '" + job_ + "'");
     later(std::exchange(work_.long_job_ms, 0) + clock_.below(30), [this] { act(work_.jobs.at(job_)); });
   }
@@ -502,6 +513,7 @@ class Worker {
                         habit.act == &Worker::provokes_an_error;
     clock_.note(name_ + " has " + job_ + " (tag " + std::to_string(tag_) + ", attempt " +
                 std::to_string(attempt) + ") and " + std::string(habit.name));
+    if (work_.has_stale_replies) send_stale_reply(habit);
     (this->*habit.act)();
   }
   void note_success(Job& job) const {
@@ -522,6 +534,9 @@ class Worker {
                           job + " is still unsettled long after its worker's last word");
           });
     }
+    work_.has_halting_notices ? send_halting_notice() : go_on();
+  }
+  void go_on() {
     is_working_ = false;
     if (work_.stops_left == 0 || (polls_ && !is_consuming_) || !clock_.one_in(2)) return take_next();
     work_.stops_left--;
@@ -623,6 +638,11 @@ class Worker {
   std::optional<Message> returned_;  // while it arrives
   bool is_answer_arriving_ = false, is_consuming_ = false, awaits_get_ = false, is_recovering_ = false;
   bool is_working_ = false, may_lose_channel_ = false;
+  struct EarlierTicket {
+    std::string address;
+    uint64_t channel_life;
+    bool is_answered;
+  } earlier_ticket_{};  // of the delivery before this one
   // The delivery that it works on.
   uint64_t tag_ = 0;
   Message input_;
