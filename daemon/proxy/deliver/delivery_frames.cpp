@@ -148,10 +148,11 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
   out.body_bytes = load_u64(frame.payload.data() + 4);
   if (state_.broker_version.first == 3 && !out.no_ack && mentions_header(frame.payload, "x-stream-offset"))
     channel.refuses_requeues = true;
-  if ((state_.deliveries_stopped() || channel.end.is_held()) && out.kind == DeliveryKind::deliver &&
-      !out.no_ack && !out.stale && !may_be_awaited_reply(state_, channel)) {
-    // The client gets none of it, and the broker requeues it when the channel ends. Until then bellhop
-    // owns the tag, so that no `multiple` covers it.
+  const bool is_taken_back = channel.end.is_held() || channel.recover_waits_until_ms != 0;
+  if ((state_.deliveries_stopped() || is_taken_back) && out.kind == DeliveryKind::deliver && !out.no_ack &&
+      !out.stale && !may_be_awaited_reply(state_, channel)) {
+    // The client gets none of it, and the broker requeues it when the channel ends or recovers. Until then
+    // bellhop owns the tag, so that no `multiple` covers it.
     channel.tags.add(out.tag, TagWindow::Owner::bellhop);
     channel.unhanded_tags.push_back(out.tag);
     arrivals_.note_unhanded(channel);

@@ -234,6 +234,7 @@ void DeliveryPump::recover(Channel& channel) {
   channel.tags.clear();
   channel.inputs.clear();
   channel.after_commit.clear();
+  channel.unhanded_tags.clear();
 }
 
 void DeliveryPump::drop_undelivered(Channel& channel) {

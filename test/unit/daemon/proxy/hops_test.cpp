@@ -153,6 +153,13 @@ TEST_CASE("a recover waits for a hop that is under way, as long as a close does"
     rig.broker(ack(Rig::private_id, 1));
     CHECK(rig.to_broker() == "1 ack 5, 1 recover");
   }
+  SECTION("a delivery arrives meanwhile, which the recover takes back") {
+    rig.broker(deliver(1, "c", 6, "next"));
+    CHECK(rig.to_client().empty());
+    rig.broker(ack(Rig::private_id, 1));
+    CHECK(rig.to_broker() == "1 ack 5, 1 recover");
+    CHECK(rig.to_client() == "1 ack 1");
+  }
   SECTION("the broker is silent") {
     rig.wait_ms(Closing::republish_wait_ms);
     CHECK(rig.to_broker() == "1 recover");
