@@ -53,8 +53,13 @@ bool BackOutput::take(AmqpLink& link, const Part& part) {
   }
   if (!link.publisher) return true;
   if (link.end.broker_said || bridge_.broker.is_muted()) {
-    if ((part.type == proto::frame_header || link.outgoing.is_active()) && !link.is_management)
-      report_dropped(bridge_.state, DropCause::closed, {.channel = link.channel});
+    if (link.outgoing.is_active() && !link.is_management) {
+      report_dropped(
+          bridge_.state, DropCause::closed,
+          {.channel = link.channel, .message_id = v1::message_id_in(link.outgoing.sections().bytes)});
+    } else if (part.type == proto::frame_header && !link.is_management) {
+      report_dropped(bridge_.state, DropCause::closed, read_facts(link.channel, part.bytes));
+    }
     link.outgoing.end();
     return true;
   }

@@ -25,12 +25,13 @@ uint64_t own_interval_ms(const Terms::Peer& peer) {
   return peer.idle_time_out_ms == 0 ? 0 : std::max(peer.idle_time_out_ms, idle_time_out_ms_min);
 }
 
-void report_dropped_transfers(const SessionState& state, Bytes bytes, const Terms::Peer& client) {
+void ignore_frames(Front& front, Bytes bytes, const Terms::Peer& client) {
   for (;;) {
     const v1::SplitResult split = v1::split_frame(bytes, client.sends_frame_bytes);
     if (split.status == proto::Split::need_more || split.status == proto::Split::error) return;
-    if (Composite performative; v1::decode_performative(split.frame, performative))
-      report_dropped_transfer(state, performative);
+    Composite performative;
+    if (const auto payload = v1::decode_performative(split.frame, performative))
+      front.ignore(split.frame, performative, payload.value());
     bytes = bytes.subspan(split.frame.raw.size());
   }
 }
@@ -337,7 +338,7 @@ void Connection::end_turn() {
   client_->flush();
   if (shuts_client_) client_->shut_down_writes();
   if (closes_client_ && parts_ != nullptr && !lifecycle_.has_input_ended())
-    report_dropped_transfers(state_, client_->peek_rest(), parts_->terms.client);
+    ignore_frames(parts_->front, client_->peek_rest(), parts_->terms.client);
   if (!closes_client_) return;
   flush_no_ack();
   client_->close();
@@ -447,7 +448,7 @@ bool Connection::on_client_frame(const v1::Frame& frame) {
     }
     return parts_->front.on_frame(frame, performative, payload.value());
   } else {
-    report_dropped_transfer(state_, performative);
+    parts_->front.ignore(frame, performative, payload.value());
   }
   return true;
 }

@@ -34,6 +34,12 @@ bool may_be_redirected(const config::Config& config, const v1::Address& address)
   });
 }
 
+std::unique_ptr<const std::string> message_id_of_view(Bytes frame) {
+  const std::string_view id =
+      proto::decode_content_header(proto::whole_frame(frame).payload).value().text(proto::message_id);
+  return id.empty() ? nullptr : std::make_unique<const std::string>(id);
+}
+
 }  // namespace
 
 void consume(Bridge& bridge, AmqpLink& link, std::string_view address) {
@@ -52,10 +58,8 @@ void consume(Bridge& bridge, AmqpLink& link, std::string_view address) {
   bridge.say_as_client(frame);
 }
 
-void report_dropped_transfer(const SessionState& state, const Composite& performative) {
-  if (performative.descriptor == Descriptor::transfer && !performative.flag(Transfer::more) &&
-      !performative.flag(Transfer::aborted))
-    report_dropped(state, DropCause::closed, {});
+void Front::ignore(const v1::Frame& frame, const Composite& performative, Bytes payload) {
+  dropped_.drop(bridge_.state, DropCause::closed, {frame.channel, performative, payload});
 }
 
 WaitReason Front::room_wait() const {
@@ -117,7 +121,7 @@ bool Front::on_frame(const v1::Frame& frame, Composite& performative, Bytes payl
   // The window still counts for deliveries that stand before the session's end.
   if (kind == Descriptor::flow) session->client.on_flow(performative);
   if (session->is_ending()) {
-    report_dropped_transfer(bridge_.state, performative);
+    ignore(frame, performative, payload);
     return true;
   }
   if (kind == Descriptor::attach) return on_attach(*session, performative);
@@ -169,6 +173,7 @@ bool Front::on_attach(AmqpSession& session, Composite& attach) {
     endings_.fail(session, condition::handle_in_use, "handle " + std::to_string(handle) + " is in use");
     return true;
   }
+  dropped_.forget(session.channel, handle);
   const bool client_sends = attach.flag(Attach::role) == v1::role_sender;
   const Composite terminus = v1::composite_of(attach[client_sends ? Attach::target : Attach::source]);
   const std::string_view address = terminus.text(v1::Source::address);
@@ -250,10 +255,11 @@ bool Front::on_transfer(AmqpLink& link, const Composite& transfer, Bytes payload
   if (link.is_management && has_own_login_ && must_request_wait(bridge_, link)) return false;
   session.client.on_transfer();
   if (link.end.is_asked || !bridge_.is_open(link)) {
-    report_dropped_transfer(bridge_.state, transfer);
+    dropped_.drop(bridge_.state, DropCause::closed, {session.channel, transfer, payload}, link.channel);
     link.partial.reset();
     return true;
   }
+  const bool is_only_transfer = is_last && link.partial == nullptr;
   const uint64_t bytes_max = bridge_.state.config().limits.message_bytes;
   const uint64_t size_bytes = (link.partial != nullptr ? link.partial->size_bytes() : 0) + payload.size();
   if (link.partial == nullptr && !transfer.has(Transfer::delivery_id)) {
@@ -267,7 +273,7 @@ bool Front::on_transfer(AmqpLink& link, const Composite& transfer, Bytes payload
     endings_.fail(
         session, condition::message_size_exceeded,
         "a message is larger than bellhop's limits.message_bytes (" + std::to_string(bytes_max) + ")");
-  } else if (link.partial == nullptr && is_last) {
+  } else if (is_only_transfer) {
     publish(link, arrival_of(transfer), payload);
   } else if (link.partial == nullptr &&
              (link.partial = bridge_.from_client.begin(arrival_of(transfer))) == nullptr) {
@@ -280,8 +286,11 @@ bool Front::on_transfer(AmqpLink& link, const Composite& transfer, Bytes payload
     if (is_last) publish(link, Arrival(link.partial->arrival), {});
   }
   // This message has ended its link or session.
-  if (!link.is_management && (link.end.is_asked || session.is_ending()))
-    report_dropped_transfer(bridge_.state, transfer);
+  if (!link.is_management && (link.end.is_asked || session.is_ending())) {
+    dropped_.drop(bridge_.state, DropCause::closed, {session.channel, transfer, payload}, link.channel);
+  } else if (!is_only_transfer) {
+    dropped_.follow({session.channel, transfer, payload});
+  }
   return true;
 }
 
@@ -312,14 +321,16 @@ uint32_t Front::frames_of(const v1::Sections& sections, const proto::Publish& to
 void Front::publish(AmqpLink& link, const Arrival& arrival, Bytes payload) {
   if (const std::string problem = link.partial != nullptr ? link.partial->problem() : ""; !problem.empty()) {
     const std::string text = "INTERNAL_ERROR - the message could not be kept: " + problem;
+    const MessageFacts lost{.channel = link.channel,
+                            .message_id = v1::message_id_in(link.partial->splitter.sections().bytes)};
     link.partial.reset();
     if (arrival.is_settled) {
       Channel* const channel = bridge_.channel_of(link);
       if (channel == nullptr) return endings_.fail(link, condition::internal_error, text);
-      report_dropped_refusal(bridge_.state, text, {.channel = link.channel});
+      report_dropped_refusal(bridge_.state, text, lost);
       bridge_.relay.close_after_flush(*channel, text);
     }
-    bridge_.state.events.report(event::PublishRefused{{}, 0, text}, MessageFacts{.channel = link.channel});
+    bridge_.state.events.report(event::PublishRefused{{}, 0, text}, lost);
     return bridge_.refuse(link, arrival, rejection(condition::internal_error, text));
   }
   if (link.is_management) return request(link, payload);
@@ -349,9 +360,11 @@ void Front::publish(AmqpLink& link, const Arrival& arrival, Bytes payload) {
     to = {address->exchange, address->key_is_subject ? facts.value().subject.substr(0, UINT8_MAX)
                                                      : std::string_view(address->routing_key)};
   const uint64_t tag = ++publisher.last_tag;
-  link.session.hold(publisher.publishes.add(tag, {arrival.delivery_id, arrival.is_settled, false,
-                                                  frames_of(*sections.value(), to, arrival.is_settled),
-                                                  destination_of(to.exchange, to.routing_key)}));
+  Publishing& added = publisher.publishes.add(tag, {arrival.delivery_id, arrival.is_settled, false,
+                                                    frames_of(*sections.value(), to, arrival.is_settled),
+                                                    destination_of(to.exchange, to.routing_key)});
+  if (arrival.is_settled) added.message_id = message_id_of_view(header_);
+  link.session.hold(added);
   const AmqpSession::Step step{
       to.exchange == next_exchange ? AmqpSession::Step::Kind::hop : AmqpSession::Step::Kind::publish,
       {link.channel, tag}};

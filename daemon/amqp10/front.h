@@ -2,14 +2,12 @@
 // the broker directly; messages and outcomes go through the relay. One thread (the session's).
 #pragma once
 
+#include "daemon/amqp10/dropped_transfers.h"
 #include "daemon/amqp10/feed.h"
 #include "daemon/amqp10/outcomes.h"
 #include "proto/amqp10/repeated_view.h"
 
 namespace bellhop::amqp10 {
-
-// A frame of the client that is ignored. Only a message's last transfer counts as a dropped publish.
-void report_dropped_transfer(const SessionState& state, const Composite& performative);
 
 class Front {
  public:
@@ -24,6 +22,8 @@ class Front {
 
   // Any but open and close. False: it has to wait, and is to be given again. Precondition: may_read().
   bool on_frame(const v1::Frame& frame, Composite& performative, Bytes payload);
+  // A frame of the client that is not given to on_frame().
+  void ignore(const v1::Frame& frame, const Composite& performative, Bytes payload);
   // True: something has moved.
   bool pump();
   // Why the client is not to be read.
@@ -58,6 +58,7 @@ class Front {
   SessionMemory& memory_;
   const uint16_t channel_max_;
   const bool has_own_login_;
+  DroppedTransfers dropped_;
   Feed feed_;
   v1::RepeatedView views_;
   WaitReason feed_wait_ = WaitReason::scratch_file;  // while it is active; never `none`

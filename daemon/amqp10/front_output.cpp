@@ -121,7 +121,9 @@ void FrontOutput::on_confirm(AmqpLink& link, const proto::Settle& confirm, bool 
     if (is_nack && publish.is_settled) {
       const Value error = v1::composite_of(v1::encoded_value(publish.outcome))[v1::Rejected::error];
       const std::string text(v1::composite_of(error).text(v1::ErrorField::description));
-      report_dropped_refusal(bridge_.state, text, {.channel = link.channel});
+      report_dropped_refusal(
+          bridge_.state, text,
+          {.channel = link.channel, .message_id = publish.message_id != nullptr ? *publish.message_id : ""});
       if (!unsaid) unsaid = {Published::refused, reply_code_of(error), text};
     }
     const Bytes outcome = is_nack ? Bytes(publish.outcome) : Bytes(accepted_state);

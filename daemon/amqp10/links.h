@@ -38,6 +38,8 @@ struct Publishing {
   uint32_t frames = 1;     // of the broker's window, at most
   size_t destination = 0;  // a hash of the exchange and key that the client named
   Buffer outcome = {};     // encoded; empty for `accepted`
+  // Of a pre-settled message that has an id, for the log if bellhop drops the message.
+  std::unique_ptr<const std::string> message_id = {};
 };
 
 // What is logged if the start of a slip finds no queue.

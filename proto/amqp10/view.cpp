@@ -161,6 +161,17 @@ Result<ViewFacts> to_view(Buffer& out, uint16_t channel, const Sections& section
   return Error{"the sections around the body take more than 768 KiB as AMQP 0-9-1 headers"};
 }
 
+std::string message_id_in(Bytes start) {
+  for (Value section; take_value(start, section);) {
+    const Composite properties = composite_of(section);
+    if (properties.descriptor != Descriptor::properties) continue;
+    Buffer shortstr;
+    PropertyWriter(shortstr).id(message_id, properties[Properties::message_id]);
+    return shortstr.empty() ? std::string() : std::string(as_text(Bytes(shortstr).subspan(1)));
+  }
+  return {};
+}
+
 std::optional<uint64_t> mark_of(const ContentHeader& view) {
   const auto field = find_original(view);
   if (!field || field->type != 'x' || field->value.size() < 4 + 8) return std::nullopt;

@@ -7,6 +7,8 @@
 // gives the same bytes, and a changed one keeps whatever 0-9-1 cannot express.
 #pragma once
 
+#include <string>
+
 #include "proto/amqp10/sections.h"
 #include "proto/content_header.h"
 
@@ -31,6 +33,10 @@ struct ViewFacts {
 // The view always has a delivery mode, so that the relay fills in none. Errors, with nothing appended: a
 // section is malformed or nested too deeply, or the view would be too large.
 Result<ViewFacts> to_view(Buffer& out, uint16_t channel, const Sections& sections, uint64_t mark);
+
+// The message id that the view would have. `start` is any part of a message that begins with its first byte.
+// Empty: there is no such id, or `start` ends before the end of the properties.
+std::string message_id_in(Bytes start);
 
 // Nothing: the header does not stem from to_view.
 std::optional<uint64_t> mark_of(const ContentHeader& view);

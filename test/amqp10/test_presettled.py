@@ -32,10 +32,24 @@ def test_each_one_arrives_or_is_counted(site, begin, bellhop):
     sender = begin(daemon).sender(at(queue), settled=True)
     daemon.store_path.rename(daemon.folder / "away")
     for body in b"small", LARGE:
-        sender.send(message(body))
+        sender.send(message(body, message_id=str(len(body))))
     sender.wait_ended()
     wait_until(lambda: Admin(daemon.admin_socket).status()["publishes_dropped"] == 1, 20, "the dropped message")
     site.wait_count(queue, 1)
+    daemon.wait_log(f"publish dropped .* message_id={len(LARGE)} ")
+
+
+def test_the_log_has_the_id_of_each_one_behind_a_links_end(site, begin, bellhop):
+    daemon = bellhop()
+    session = begin(daemon)
+    sender = session.sender(at(site.queue()), settled=True)
+    sender.wait(lambda: sender.credit_left > 0, "credit")
+    with session.connection.corked():
+        sender.send(message(sections=b"no section", message_id="unreadable"))
+        sender.send(message(b"small", message_id="one-transfer"))
+        sender.send(message(bytes(3000), message_id="several-transfers"), frame_bytes=1000)
+    for message_id in "unreadable", "one-transfer", "several-transfers":
+        daemon.wait_log(f"publish dropped .* message_id={message_id} ")
 
 
 def test_more_than_the_brokers_window_is_uploaded_at_once_and_can_fall_back(site, begin, bellhop, tmp_path):

@@ -1,5 +1,6 @@
 """The broker stops reading, and then its connection ends. Each pre-settled message arrives or is counted as dropped."""
 
+import re
 import select
 
 from common import at
@@ -29,10 +30,14 @@ def test_each_message_behind_a_full_socket_arrives_or_is_counted(site, connect, 
                 connection.pump(0.5 * TIME_FACTOR)
             if session.remote_window == 0:
                 break
-            sender.send(message(BODY))
+            sender.send(message(BODY, message_id=str(sent)))
             sent += 1
         passage.cut()
         wait_until(lambda: not admin.status()["sessions"], PATIENCE_S, "the session's end")
         passage.reads.set()
         assert passage.has_ended.wait(PATIENCE_S * TIME_FACTOR)
-        site.wait_count(queue, sent - admin.metrics()["bellhop_publishes_dropped_total", ""])
+        arrived = int(sent - admin.metrics()["bellhop_publishes_dropped_total", ""])
+        site.wait_count(queue, arrived)
+        # The first transfer of the first dropped message may have left.
+        later = {str(number) for number in range(arrived + 1, sent)}
+        wait_until(lambda: later <= set(re.findall(r"publish dropped .* message_id=(\d+)", daemon.log)), what="the ids")

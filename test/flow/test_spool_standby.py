@@ -174,10 +174,25 @@ def test_a_full_spool_outlasts_the_brokers_block_and_closes_a_channel_without_co
     here.client.expect("channel.open-ok")
 
     # The ack stands for the result before it, which is lost: the broker must not get it.
-    here.client.publish(2, "kept", "", b"x" * 60_000)
+    here.client.publish(2, "kept", "", b"x" * 60_000, message_id="no-room")
     here.client.send(2, "basic.ack", delivery_tag=1)
     leg.expect("channel.close", 2)
     leg.send(2, "channel.close-ok")
     here.client.expect_channel_close(2, 541)
     here.client.send(2, "channel.open")
     leg.expect("channel.open", 2)
+    here.daemon.wait_log("publish dropped .* message_id=no-room ")
+
+
+def test_the_log_has_the_id_of_each_publish_that_is_dropped_without_a_broker(here):
+    here.client.send(2, "channel.open")
+    here.leg.serve_channel(2)
+    here.client.expect("channel.open-ok")
+    lose(here)
+    ids = {"refused": "plain", "behind-it": "plain", "spoolable": "kept"}
+    for message_id, exchange in ids.items():
+        here.client.publish(2, exchange, "", b"body", message_id=message_id)
+    with here.daemon.impatient():
+        here.client.expect_channel_close(2, 541)
+    for message_id, exchange in ids.items():
+        here.daemon.wait_log(f"publish dropped .* exchange={exchange} .* message_id={message_id} ")

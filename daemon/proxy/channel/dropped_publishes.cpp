@@ -35,6 +35,12 @@ MessageFacts facts_of_publish(uint16_t channel, const proto::Publish& publish, B
   return facts;
 }
 
+MessageFacts facts_of_publish(uint16_t channel, Bytes frames) {
+  const auto publish = proto::decode_publish(proto::take_frame(frames).payload);
+  const Bytes header = proto::take_frame(frames).payload;
+  return publish ? facts_of_publish(channel, publish.value(), header) : read_facts(channel, header);
+}
+
 void report_dropped(const SessionState& state, DropCause cause, const MessageFacts& facts, PublishMark mark) {
   if (state.client.gets_every_outcome) return;
   const char* const reason = cause == DropCause::unsent ? "the broker connection ended before it was sent"

@@ -13,6 +13,9 @@ enum class DropCause : uint8_t { closed, unsent };
 // `header` is the payload of its content header, or empty if that is not at hand.
 MessageFacts facts_of_publish(uint16_t channel, const proto::Publish& publish, Bytes header);
 
+// `frames` begin with its method frame and its content header.
+MessageFacts facts_of_publish(uint16_t channel, Bytes frames);
+
 // `mark` is empty if its route has counted it already, or is not known.
 void report_dropped(const SessionState& state, DropCause cause, const MessageFacts& facts,
                     PublishMark mark = {});

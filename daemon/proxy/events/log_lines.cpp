@@ -1,6 +1,7 @@
 // What the log says of each event. A line names its message so that all lines about one can be found:
 // whose it is, where it goes or comes from, its run, its id, its trace, and its claim.
 #include "config/fails_to.h"
+#include "daemon/log/line_budget.h"
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/events/listeners.h"
 
@@ -87,9 +88,14 @@ void write_log(const MessageEvent& event, const event::PublishRefused& refused) 
                "publish refused", fields.add({"reason", refused.reason}));
 }
 
+// Only the log says which messages are lost, so a publish that has an id gets its own line. A whole budget of
+// usual lines takes half of the log's queue.
 void write_log(const MessageEvent& event, const event::PublishDropped& dropped) {
-  tell_trouble("publish dropped", subject_of_reason(std::string(dropped.reason)), "publish dropped",
-               about_publish(event).add({"reason", dropped.reason}));
+  static LineBudget budget(500, std::chrono::minutes(10));
+  const LogFields fields = about_publish(event).add({"reason", dropped.reason});
+  const bool has_id = !event.message().message_id.empty() || !event.message().run.empty();
+  if (has_id && budget.take(LineBudget::Clock::now())) return log_warn("publish dropped", fields);
+  tell_trouble("publish dropped", subject_of(dropped.reason), "publish dropped", fields);
 }
 
 void write_log(const MessageEvent& event, const event::Unroutable& unroutable) {

@@ -20,7 +20,7 @@ SpoolLane& SpoolWriter::lane() {
 void SpoolWriter::add(Command command, Receipt receipt) {
   if (open_.bytes + command.memory.bytes() > append_bytes_max) flush();
   open_.bytes += command.memory.bytes();
-  open_.receipts.push_back(receipt);
+  open_.receipts.push_back(std::move(receipt));
   open_.memory.push_back(std::move(command.memory));
   if (command.room) open_.room.push_back(std::move(command.room));
   command.stored.sent();

@@ -19,6 +19,7 @@ class SpoolWriter {
     uint16_t channel = 0;
     uint64_t generation = 0;  // of the channel
     uint64_t tag = 0;         // 0: the client wants no confirm
+    std::string message_id = {};
   };
   // A batch's outcome. When a batch succeeds, all before it have had theirs.
   using Done = std::function<void(const std::vector<Receipt>&, const Result<void>&)>;

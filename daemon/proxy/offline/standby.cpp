@@ -53,7 +53,7 @@ Standby::~Standby() {
 void Standby::drop(const Command& command) const {
   if ((command.kind == Command::Kind::spoolable || command.kind == Command::Kind::publish) &&
       command.channel != state_.session.private_channel_id)
-    report_dropped(state_.session, DropCause::closed, {.channel = command.channel});
+    report_dropped(state_.session, DropCause::closed, facts_of(command));
 }
 
 // --- from the relay ---

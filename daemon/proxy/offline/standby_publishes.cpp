@@ -27,6 +27,12 @@ void leave_payload(Command& command) {
 
 }  // namespace
 
+MessageFacts facts_of(const Command& command) {
+  if (command.kind == Command::Kind::publish) return facts_of_publish(command.channel, command.frames);
+  return facts_of_publish(command.channel, {command.message.exchange, command.message.routing_key},
+                          command.message.header);
+}
+
 bool StandbyPublishes::run_spoolable(StandbyChannel& channel, Command& command) {
   if (state_.to_broker == nullptr || spool_.has_backlog()) {
     // Kept publishes may yet have to enter the spool, and they came first.
@@ -36,7 +42,7 @@ bool StandbyPublishes::run_spoolable(StandbyChannel& channel, Command& command) 
     } else if (!state_.has_waited_enough(command)) {
       return false;
     } else {
-      refuse(channel, take_tag(channel), Published::refused, too_many_declarations);
+      refuse(channel, take_tag(channel), Published::refused, too_many_declarations, facts_of(command));
     }
     return true;
   }
@@ -80,6 +86,7 @@ bool StandbyPublishes::run_publish(StandbyChannel& channel, Command& command) {
   } else {
     channel.body_refusal = state_.away_text("only routes with 'durability: spool' take messages meanwhile");
   }
+  channel.body_head = std::move(command.frames);
   if (channel.body_bytes_left == 0) end_body(channel);
   return true;
 }
@@ -94,7 +101,9 @@ void StandbyPublishes::run_body(StandbyChannel& channel, const Command& command)
 void StandbyPublishes::end_body(StandbyChannel& channel) {
   transactions_.end_publish(channel);
   const std::string refusal = std::exchange(channel.body_refusal, {});
-  if (!refusal.empty()) refuse(channel, channel.last_tag, Published::not_sent, refusal);
+  const Buffer head = std::exchange(channel.body_head, {});
+  if (!refusal.empty())
+    refuse(channel, channel.last_tag, Published::not_sent, refusal, facts_of_publish(channel.id, head));
 }
 
 void StandbyPublishes::send_content(const StandbyChannel& channel, Bytes frames) {
@@ -163,9 +172,10 @@ void StandbyPublishes::spool_kept(StandbyChannel& channel) {
     // Without its declarations the spool promises nothing. It is still the message's best chance.
     const uint64_t tag = at->second.tag;
     const bool is_promised = declarations_.require();
+    const MessageFacts facts = is_promised ? MessageFacts{} : facts_of(*kept);
     to_spool(channel, std::move(*kept), is_promised ? tag : 0);
     at = unconfirmed.erase(at);
-    if (!is_promised && tag != 0) refuse(channel, tag, Published::unknown, too_many_declarations);
+    if (!is_promised && tag != 0) refuse(channel, tag, Published::unknown, too_many_declarations, facts);
   }
   state_.kept -= std::exchange(channel.broker.kept, 0);
 }
@@ -182,7 +192,7 @@ void StandbyPublishes::on_broker_lost(StandbyChannel& channel) {
   for (const auto& [broker_tag, publish] : unconfirmed) {
     if (publish.tag != 0)
       refuse(channel, publish.tag, Published::unknown,
-             "the broker connection was lost before the confirm came");
+             "the broker connection was lost before the confirm came", {.channel = channel.id});
   }
 }
 
@@ -199,7 +209,9 @@ void StandbyPublishes::drop_copies(StandbyChannel& channel) {
 void StandbyPublishes::to_spool(StandbyChannel& channel, Command command, uint64_t tag) {
   declarations_.require();
   ++channel.at_disk;
-  spool_.add(std::move(command), {channel.id, channel.generation, tag});
+  const auto header = decode_content_header(command.message.header);
+  std::string id(header ? header.value().text(proto::message_id) : std::string_view());
+  spool_.add(std::move(command), {channel.id, channel.generation, tag, std::move(id)});
 }
 
 void StandbyPublishes::on_spooled(const std::vector<SpoolWriter::Receipt>& receipts,
@@ -212,7 +224,9 @@ void StandbyPublishes::on_spooled(const std::vector<SpoolWriter::Receipt>& recei
     if (found == nullptr || found->generation != at->generation) continue;
     StandbyChannel& channel = *found;
     --channel.at_disk;
-    if (!outcome) refuse(channel, at->tag, Published::refused, outcome.error());
+    if (!outcome)
+      refuse(channel, at->tag, Published::refused, outcome.error(),
+             {.channel = channel.id, .message_id = at->message_id});
     if (!outcome || at->tag == 0 || channel.is_closed()) continue;
     // One ack serves a run of them, unless it would cover a publish that waits for the broker.
     const auto next = std::next(at);
@@ -226,9 +240,10 @@ void StandbyPublishes::on_spooled(const std::vector<SpoolWriter::Receipt>& recei
   }
 }
 
-void StandbyPublishes::refuse(StandbyChannel& channel, uint64_t tag, Published why, const std::string& text) {
+void StandbyPublishes::refuse(StandbyChannel& channel, uint64_t tag, Published why, const std::string& text,
+                              const MessageFacts& facts) {
   if ((tag == 0 || channel.is_closed()) && !state_.is_private(channel))
-    report_dropped_refusal(state_.session, text, {.channel = channel.id});
+    report_dropped_refusal(state_.session, text, facts);
   if (channel.is_closed()) return;
   state_.session.events.report(event::PublishRefused{{}, 0, text}, MessageFacts{.channel = channel.id});
   if (state_.session.client.gets_reports && !state_.is_private(channel)) {

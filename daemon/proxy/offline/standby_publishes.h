@@ -10,6 +10,9 @@
 
 namespace bellhop {
 
+// Precondition: its kind is `spoolable` or `publish`.
+MessageFacts facts_of(const Command& command);
+
 class StandbyPublishes {
  public:
   static constexpr size_t kept_max = 1024;
@@ -42,7 +45,9 @@ class StandbyPublishes {
   void end_body(StandbyChannel& channel);
   void drop_copy(StandbyChannel& channel, StandbyChannel::Unconfirmed& publish);
   void spool_kept(StandbyChannel& channel);
-  void refuse(StandbyChannel& channel, uint64_t tag, Published why, const std::string& text);
+  // `facts` are for the log, if the publish is dropped.
+  void refuse(StandbyChannel& channel, uint64_t tag, Published why, const std::string& text,
+              const MessageFacts& facts);
 
   StandbyState& state_;
   StandbyChannels& channels_;

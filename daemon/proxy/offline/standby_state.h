@@ -36,6 +36,7 @@ struct StandbyChannel {
   uint64_t last_tag = 0;
   uint64_t body_bytes_left = 0;  // of a publish that goes on frame by frame
   std::string body_refusal;      // not empty: that body is dropped, and the publish refused at its end
+  Buffer body_head;              // the method frame and the content header in front of that body
   size_t at_disk = 0;            // publishes that wait for the spool's flush
   PromisedConsumers promised;
 

@@ -124,6 +124,23 @@ Buffer unusual_head() {
 
 }  // namespace
 
+TEST_CASE("a message's id is read from any start that has its properties, and equals the view's",
+          "[amqp10]") {
+  const auto with_id = [](const Value& id) {
+    return list_section(Descriptor::properties, {{Properties::message_id, id}});
+  };
+  for (const Buffer& head : {unusual_head(), with_id(string_value("order-17")), with_id(ulong_value(17))}) {
+    const Buffer message = message_of({head, small_data()});
+    const std::string id(Viewed(message).header().text(message_id));
+    REQUIRE_FALSE(id.empty());
+    for (size_t size = 0; size <= message.size(); ++size) {
+      const std::string found = message_id_in(Bytes(message).first(size));
+      REQUIRE((found == id || (found.empty() && size < head.size())));
+    }
+  }
+  CHECK(message_id_in(small_data()).empty());
+}
+
 TEST_CASE("every kind of body comes back byte for byte, however it is cut", "[amqp10]") {
   const std::pair<const char*, const char*> bodies[] = {
       {"005375 A0 02 'hi'", "'hi'"},
