@@ -14,6 +14,11 @@ size_t hash_of_run(const RecentLosses::RunAtStep& place) {
 
 }  // namespace
 
+size_t RecentLosses::slot_of(std::string_view pipeline, std::string_view step) {
+  const std::hash<std::string_view> hash;
+  return (31 * hash(pipeline) + hash(step)) % step_slots;
+}
+
 RecentLosses::Loss& RecentLosses::add_to(Losses& losses, LossKind kind, std::string queue,
                                          std::string_view reason, Clock::time_point now) {
   if (losses.size() >= queues_max && !losses.contains({kind, queue})) {
@@ -50,7 +55,9 @@ void RecentLosses::add_rejected_run(std::string queue, std::string_view reason,
 void RecentLosses::add_ended_run(const RunAtStep& place, const std::string& queue, Clock::time_point now) {
   const size_t hash = hash_of_run(place);
   const std::lock_guard lock(mutex_);
-  open_run_at_.emplace(hash, open_runs_.insert(open_runs_.end(), {hash, queue, now}));
+  const size_t slot = slot_of(place.pipeline, place.step);
+  open_run_at_.emplace(hash, open_runs_.insert(open_runs_.end(), {hash, slot, queue, now}));
+  ++open_counts_[slot];
   close_old_runs(now);
 }
 
@@ -59,6 +66,7 @@ void RecentLosses::went_on(const RunAtStep& place, Clock::time_point now) {
   const std::lock_guard lock(mutex_);
   if (const auto found = open_run_at_.find(hash); found != open_run_at_.end()) {
     if (queues_with_late_hops_.size() < queues_max) queues_with_late_hops_.insert(found->second->queue);
+    --open_counts_[found->second->slot];
     open_runs_.erase(found->second);
     open_run_at_.erase(found);
   }
@@ -73,6 +81,7 @@ void RecentLosses::close_old_runs(Clock::time_point now) {
     const auto [first, last] = open_run_at_.equal_range(oldest->hash);
     open_run_at_.erase(
         std::find_if(first, last, [oldest](const auto& each) { return each.second == oldest; }));
+    --open_counts_[oldest->slot];
     open_runs_.pop_front();
   }
   has_open_runs_ = !open_runs_.empty();

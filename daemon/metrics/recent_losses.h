@@ -68,8 +68,11 @@ class RecentLosses {
                         std::optional<std::string> dead_letter_exchange);
   // A worker has acknowledged the run without a hop. That is a loss until went_on() says otherwise.
   void add_ended_run(const RunAtStep& place, const std::string& queue, Clock::time_point now = Clock::now());
-  // One load. While it is false, went_on() has nothing to do.
-  bool has_open_runs() const { return has_open_runs_.load(std::memory_order_relaxed); }
+  // Takes no lock. While it is false, went_on() has nothing to do for that step.
+  bool may_have_open_runs(std::string_view pipeline, std::string_view step) const {
+    return has_open_runs_.load(std::memory_order_relaxed) &&
+           open_counts_[slot_of(pipeline, step)].load(std::memory_order_relaxed) != 0;
+  }
   // The broker has confirmed a hop from there.
   void went_on(const RunAtStep& place, Clock::time_point now = Clock::now());
   // The entries whose latest loss is no older than `shown_for`, by kind and queue.
@@ -78,12 +81,16 @@ class RecentLosses {
  private:
   using Losses = std::map<std::pair<LossKind, std::string>, Loss>;
 
+  static constexpr size_t step_slots = 1024;
+
   struct OpenRun {
     size_t hash = 0;  // of its RunAtStep
+    size_t slot = 0;  // in open_counts_
     std::string queue;
     Clock::time_point ended_at;
   };
 
+  static size_t slot_of(std::string_view pipeline, std::string_view step);
   void close_old_runs(Clock::time_point now);
   static Loss& add_to(Losses& losses, LossKind kind, std::string queue, std::string_view reason,
                       Clock::time_point now);
@@ -94,6 +101,7 @@ class RecentLosses {
   std::unordered_multimap<size_t, std::list<OpenRun>::iterator> open_run_at_;
   std::set<std::string> queues_with_late_hops_;  // at most queues_max
   std::atomic<bool> has_open_runs_{false};
+  std::array<std::atomic<uint16_t>, step_slots> open_counts_{};  // of open_runs_, by a hash of their step
 };
 
 }  // namespace bellhop

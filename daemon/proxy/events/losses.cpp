@@ -32,7 +32,7 @@ void add_to_losses(const MessageEvent& event) {
       },
       [&](const event::Hopped& e) {
         if (e.is_discarded) losses.add(LossKind::surplus_hop);
-        if (!e.is_discarded && losses.has_open_runs())
+        if (!e.is_discarded && losses.may_have_open_runs(e.pipeline, e.step))
           losses.went_on({e.pipeline, e.step, event.message().run});
       },
       [&](const event::RunAbandoned& e) {

@@ -63,8 +63,20 @@ TEST_CASE("an ended run is no loss once its hop is confirmed", "[metrics]") {
   CHECK(losses.current(at_minute(3)).at(0).count == 2);
 
   losses.went_on({"p", "a", "other"}, at_minute(63));
-  CHECK_FALSE(losses.has_open_runs());
+  CHECK_FALSE(losses.may_have_open_runs("p", "a"));
   CHECK(losses.current(at_minute(63)).empty());
+}
+
+TEST_CASE("an ended run concerns only the hops of its own step, until it goes on", "[metrics]") {
+  RecentLosses losses;
+  losses.add_ended_run({"p", "a", "late"}, "p.a", at_minute(0));
+  losses.add_ended_run({"q", "c", "lost"}, "q.c", at_minute(0));
+  CHECK(losses.may_have_open_runs("p", "a"));
+  CHECK_FALSE(losses.may_have_open_runs("p", "b"));
+  CHECK_FALSE(losses.may_have_open_runs("q", "a"));
+  losses.went_on({"p", "a", "late"}, at_minute(0));
+  CHECK_FALSE(losses.may_have_open_runs("p", "a"));
+  CHECK(losses.may_have_open_runs("q", "c"));
 }
 
 TEST_CASE("ended runs beyond those that are remembered still count", "[metrics]") {
