@@ -5,13 +5,14 @@
 namespace bellhop {
 
 void QueueLoops::count(const std::string& vhost, const std::string& queue, std::string_view no_retry_reason,
-                       Clock::time_point now) {
+                       Clock::time_point arrived_at, Clock::time_point now) {
   const std::lock_guard lock(mutex_);
   std::erase_if(loops_,
                 [now](const auto& each) { return now - each.second.latest > RequeueLoops::shown_for; });
   // Only quiet queues make room. If many loop in turn, evicting one would keep every count at 1.
   if (loops_.size() == queues_max && !loops_.contains({vhost, queue})) return;
   Loop& loop = loops_[{vhost, queue}];
+  if (arrived_at < loop.latest) return;
   loop = {vhost, queue, std::string(no_retry_reason), loop.rounds + 1, now};
 }
 

@@ -25,9 +25,10 @@ class QueueLoops {
     Clock::time_point latest;
   };
 
-  // One round, as proxy/channel/redelivered_tags.h defines it.
+  // One round, as proxy/channel/redelivered_tags.h defines it. It does not count if its redelivery arrived
+  // before the queue's previous round, as when many channels each requeue what they hold.
   void count(const std::string& vhost, const std::string& queue, std::string_view no_retry_reason,
-             Clock::time_point now);
+             Clock::time_point arrived_at, Clock::time_point now);
   // Those that have had RequeueLoops::requeues_min rounds, and no pause since.
   std::vector<Loop> current(Clock::time_point now) const;
 

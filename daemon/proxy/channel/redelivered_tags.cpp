@@ -9,7 +9,7 @@ void RedeliveredTags::add(const TagWindow& tags, uint64_t tag, const std::string
   std::erase_if(watched_, [&tags](const Redelivery& each) {
     return tags.owner(each.tag) == TagWindow::Owner::settled;
   });
-  if (watched_.size() < count_max) watched_.push_back({tag, queue});
+  if (watched_.size() < count_max) watched_.push_back({tag, queue, std::chrono::steady_clock::now()});
 }
 
 std::vector<RedeliveredTags::Redelivery> RedeliveredTags::take_rounds(const TagWindow& tags, uint64_t tag,

@@ -2,9 +2,11 @@
 // First deliveries and acks do not touch it.
 //
 // A *round* is the requeue of a redelivery that has arrived since its queue's previous round. So a worker
-// that requeues a thousand messages at once makes one round. One thread (the session's).
+// that requeues a thousand messages at once makes one round. QueueLoops applies the same rule to the rounds
+// of different channels. One thread (the session's).
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -18,6 +20,7 @@ class RedeliveredTags {
   struct Redelivery {
     uint64_t tag = 0;
     std::string queue;
+    std::chrono::steady_clock::time_point arrived_at;
   };
 
   // A redelivery begins that needs an ack.

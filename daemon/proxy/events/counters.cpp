@@ -51,7 +51,8 @@ void count_event(const MessageEvent& event) {
       [&](const event::Settled& e) { count_requeue(event, e); },
       [&](const event::RequeuedAgain& e) {
         event.session.outlets.meter->queue_loops().count(event.session.vhost, event.message().queue,
-                                                         e.no_retry_reason, QueueLoops::Clock::now());
+                                                         e.no_retry_reason, e.arrived_at,
+                                                         QueueLoops::Clock::now());
       },
       [&](const event::Parked& e) { meter.parked(e.counted_as); },
       [&](const event::Hopped& e) {

@@ -2,6 +2,7 @@
 // facts. Texts and references are good only while it is reported.
 #pragma once
 
+#include <chrono>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -145,7 +146,8 @@ struct Settled {
 };
 // A round of channel/redelivered_tags.h that no retry delays, on a queue that is no step without `retry`.
 struct RequeuedAgain {
-  std::string_view no_retry_reason;  // empty: the queue has no `retry`
+  std::string_view no_retry_reason;                  // empty: the queue has no `retry`
+  std::chrono::steady_clock::time_point arrived_at;  // of the redelivery
 };
 // A rule of match/hop_match.h has decided its hop or verdict. Reported only for the debug log.
 struct InputMatched {

@@ -148,7 +148,7 @@ void Settler::report_rounds(Channel& channel, const proto::Settle& requeue) cons
       if (!channel.tx && input->copy) continue;  // it is retried
       reason = channel.tx ? "its consumer's channel is transactional" : "bellhop has no copy of the message";
     }
-    state_.events.report(event::RequeuedAgain{reason},
+    state_.events.report(event::RequeuedAgain{reason, round.arrived_at},
                          MessageFacts{.channel = channel.id, .queue = round.queue});
   }
 }
