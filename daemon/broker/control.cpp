@@ -14,6 +14,7 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 const Backoff control_backoff{500, static_cast<uint32_t>(fixed_wait_ms("login_pause", 30'000))};
+constexpr std::chrono::milliseconds repeats_pause_max = std::chrono::minutes(5);
 constexpr std::chrono::milliseconds last_close_wait{200};
 constexpr const char* trouble_not_declared = "pipelines not declared";
 
@@ -135,14 +136,33 @@ void Control::hurry() {
   thread_.wake();
 }
 
+void Control::request_repeats() {
+  if (Clock::now() < repeats_at_) return;
+  repeats_at_ = Time::max();
+  for (const std::string& vhost : declarer_.vhosts_with_passing_refusals()) ++vhosts_[vhost].requested;
+}
+
 // --- the thread ---
+
+void Control::plan_repeats() {
+  if (declarer_.vhosts_with_passing_refusals().empty()) {
+    repeats_at_ = Time::max();
+    repeats_pause_ = {};
+  } else if (repeats_at_ == Time::max()) {
+    const std::chrono::milliseconds first_pause(control_backoff.ms_max);
+    repeats_pause_ = std::max(first_pause, std::min(2 * repeats_pause_, repeats_pause_max));
+    repeats_at_ = Clock::now() + repeats_pause_;
+  }
+}
 
 void Control::run() {
   for (bool goes_on = true; goes_on;) {
     std::unique_lock<std::mutex> lock(mutex_);
     const bool is_login_wanted = std::exchange(is_login_wanted_, false);
+    request_repeats();
     lock.unlock();
     const bool is_done = round(is_login_wanted);
+    plan_repeats();
     lock.lock();
     has_tried_ = true;
     changed_.notify_all();
@@ -210,6 +230,7 @@ bool Control::declare_in(const std::string& vhost, uint64_t request) {
   const std::optional<Time> holds_until = vhosts_[vhost].holds_until;
   if (may_exist || vhost == default_vhost_ || (holds_until && Clock::now() < *holds_until)) return false;
   vhosts_.erase(vhost);
+  declarer_.forget(vhost);
   return true;
 }
 
@@ -290,8 +311,11 @@ void Control::saw(BrokerSeen seen) const {
   if (saw_) saw_(seen);
 }
 
-// Until the time is over or somebody hurries, while the kept connection is looked after. False: stopped.
+// Until the time is over or somebody hurries, while the kept connection is looked after. Time::max() ends at
+// the next repeats. False: stopped.
 bool Control::wait(Time until) {
+  const bool is_idle = until == Time::max();
+  if (is_idle) until = repeats_at_;
   for (bool is_over = false; kept_ != nullptr && !is_over;) {
     thread_.take_wake();
     is_over = is_hurried_ || Clock::now() >= until;
@@ -303,7 +327,7 @@ bool Control::wait(Time until) {
     const std::lock_guard<std::mutex> lock(mutex_);
     request_all();
     // Not at once: a broker may end every connection right away.
-    if (until == Time::max()) until = Clock::now() + std::chrono::milliseconds(control_backoff.ms_min);
+    if (is_idle) until = Clock::now() + std::chrono::milliseconds(control_backoff.ms_min);
   }
   return thread_.wait_until([this] { return is_hurried_.exchange(false); }, until);
 }

@@ -3,7 +3,8 @@
 //
 // It declares the pipelines with `declare: true` in each virtual host in use, and again after each loss of
 // the broker, which may come back without them. It keeps one idle connection to notice a loss that no session
-// sees. It also tries the login: at start until a broker has answered, later when it is asked to.
+// sees. It repeats the declarations after a refusal that may pass, with growing pauses. It also tries the
+// login: at start until a broker has answered, later when it is asked to.
 //
 //     wait ─► a virtual host is due ─► connect, log in ─► declare (declarer.h) ─► keep the connection ─► wait
 //       ▲                                    │ failed          │ lost
@@ -87,6 +88,8 @@ class Control {
   bool has_due() const;
   void request_all();
   void hurry();
+  void request_repeats();
+  void plan_repeats();
   void run();
   bool round(bool is_login_wanted);
   bool declare_in(const std::string& vhost, uint64_t request);
@@ -114,7 +117,9 @@ class Control {
   // Its thread's.
   Declarer declarer_;
   std::unique_ptr<BrokerClient> kept_;
-  std::set<std::string> told_;  // why a login failed, each cause once
+  std::set<std::string> told_;     // why a login failed, each cause once
+  Time repeats_at_ = Time::max();  // of the declarations with passing refusals
+  std::chrono::milliseconds repeats_pause_{0};
   bool was_let_in_ = false, was_answered_ = false;
   BrokerThread thread_;
 };

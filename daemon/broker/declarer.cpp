@@ -87,7 +87,7 @@ Result<void> Declarer::declare(BrokerClient& connection, const config::BrokerUrl
       ++refused;
     }
     const bool is_refused = existing.differences.empty() && !lacks_owners_queue(item, answer.text);
-    note_refusal(vhost, at, is_refused ? answer.text : "");
+    note_refusal(vhost, at, {is_refused ? answer.text : "", answer.code == proto::reply::access_refused});
     if (is_lost) {
       resume_at_[vhost] = at + 1;
       return Error{"the connection was lost: " + answer.text};
@@ -119,20 +119,39 @@ std::vector<DroppingQueue> Declarer::dropping_queues() const {
   return queues;
 }
 
-void Declarer::note_refusal(const std::string& vhost, size_t at, const std::string& reason) {
+void Declarer::note_refusal(const std::string& vhost, size_t at, Refusal refusal) {
   const std::lock_guard lock(mutex_);
-  if (reason.empty())
+  if (refusal.reason.empty())
     refusals_.erase({vhost, at});
   else
-    refusals_[{vhost, at}] = reason;
+    refusals_[{vhost, at}] = std::move(refusal);
 }
 
 std::vector<RefusedDeclaration> Declarer::refusals() const {
   const std::lock_guard lock(mutex_);
   std::vector<RefusedDeclaration> all;
   all.reserve(refusals_.size());
-  for (const auto& [key, reason] : refusals_) all.push_back({key.first, all_[key.second].text(), reason});
+  for (const auto& [key, refusal] : refusals_)
+    all.push_back({key.first, all_[key.second].text(), refusal.reason});
   return all;
+}
+
+std::set<std::string> Declarer::vhosts_with_passing_refusals() const {
+  const std::lock_guard lock(mutex_);
+  std::set<std::string> vhosts;
+  for (const auto& [key, refusal] : refusals_) vhosts.insert(key.first);
+  for (const auto& [key, refusal] : refusals_) {
+    if (refusal.is_forbidden) vhosts.erase(key.first);
+  }
+  return vhosts;
+}
+
+void Declarer::forget(const std::string& vhost) {
+  const auto is_there = [&vhost](const auto& each) { return each.first.first == vhost; };
+  resume_at_.erase(vhost);
+  const std::lock_guard lock(mutex_);
+  std::erase_if(refusals_, is_there);
+  std::erase_if(dropping_, is_there);
 }
 
 Result<void> Declarer::check_step_queues(BrokerClient& connection,

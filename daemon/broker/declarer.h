@@ -53,10 +53,20 @@ class Declarer {
   std::vector<DroppingQueue> dropping_queues() const;
   // Any thread. Those whose latest attempt was refused, by virtual host and in the order of declaring.
   std::vector<RefusedDeclaration> refusals() const;
+  // Those that have refused something, and have forbidden nothing. Such a refusal may pass by itself, as when
+  // a queue's node comes back. A missing permission also makes later declarations fail for other reasons.
+  std::set<std::string> vhosts_with_passing_refusals() const;
+  // The virtual host is gone.
+  void forget(const std::string& vhost);
 
  private:
-  // An empty `reason` says that all_[at] is not refused.
-  void note_refusal(const std::string& vhost, size_t at, const std::string& reason);
+  struct Refusal {
+    std::string reason;
+    bool is_forbidden = false;  // bellhop's user lacks a permission
+  };
+
+  // An empty reason says that all_[at] is not refused.
+  void note_refusal(const std::string& vhost, size_t at, Refusal refusal);
   // An empty `policy_command` says that the queue needs none.
   void note_step_queue(const std::string& vhost, const std::string& queue, std::string policy_command);
   Result<void> check_step_queues(BrokerClient& connection, const std::vector<const Declaration*>& queues);
@@ -67,7 +77,7 @@ class Declarer {
   std::set<std::string> told_;
   mutable std::mutex mutex_;
   std::map<std::pair<std::string, std::string>, DroppingQueue> dropping_;  // under the mutex
-  std::map<std::pair<std::string, size_t>, std::string> refusals_;         // likewise
+  std::map<std::pair<std::string, size_t>, Refusal> refusals_;             // likewise
 };
 
 }  // namespace bellhop
