@@ -65,6 +65,10 @@ void add_store_health(Json& entry, const StoreHealth& health, bool with_texts) {
     entry["failure"] = {{"operation", failure->operation},
                         {"at", status_time(failure->at)},
                         {"reason", text_or_hint(failure->reason, with_texts)}};
+  if (const auto& failed = health.failed_uploads)
+    entry["failed_uploads"] = {{"count", failed->count},
+                               {"latest", status_time(failed->latest)},
+                               {"reason", text_or_hint(failed->reason, with_texts)}};
   if (const auto& too_large = health.too_large)
     entry["too_large"] = {{"count", too_large->count},
                           {"request_bytes", too_large->request_bytes_min},

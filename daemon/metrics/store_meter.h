@@ -49,11 +49,13 @@ class StoreMeter {
     totals_.bypassed_for_bytes.reset();
     totals_.is_given_up = false;
     totals_.uploaded_bytes += bytes;
+    health_.failed_uploads.reset();
     note(StoreOperation::upload, ms, true);
   }
   void upload_failed(uint64_t ms, std::string_view reason = {}) {
     const std::lock_guard<std::mutex> lock(mutex_);
     ++totals_.failed_uploads;
+    health_.note_failed_upload(reason, StoreHealth::Clock::now());
     note(StoreOperation::upload, ms, false, reason);
   }
   // Such a failure says nothing about the store.

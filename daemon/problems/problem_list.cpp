@@ -239,6 +239,22 @@ class ProblemList {
     }
   }
 
+  // Two failures make BellhopStoreFails page. A store that does not work is listed as not ready instead.
+  void add_failed_uploads(const Json& status) {
+    for (const Json& store : status.at("stores")) {
+      const Json failed = store.value("failed_uploads", Json::object());
+      if (number_of(failed, "count") < 2 || !store.value("works", true)) continue;
+      const std::string name = "store '" + text_of(store, "name") + "'";
+      add_loss(failed,
+               {"uploads fail",
+                warning,
+                name,
+                fmt::format("the last {} uploads to {} have failed", number_of(failed, "count"), name),
+                "bellhop doctor",
+                {"repair the store; this entry ends with the next upload that succeeds"}});
+    }
+  }
+
   void add_size_limits(const Json& status) {
     for (const Json& store : status.at("stores")) {
       if (!store.contains("too_large")) continue;
@@ -531,6 +547,7 @@ nlohmann::ordered_json problems_of_status(const nlohmann::ordered_json& status) 
   list.add_losses(status);
   list.add_dropping_queues(status);
   list.add_size_limits(status);
+  list.add_failed_uploads(status);
   list.add_full_disks(status);
   list.add_workers(status);
   return list.json();
