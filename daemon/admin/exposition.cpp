@@ -221,7 +221,8 @@ void add_runs(Families& out, const Meter& meter, const MetricNames& names, const
   out.add(meter.spans().dropped.load(), {{"outcome", "dropped"}});
 }
 
-// Every step has a line: while a step's workers are absent, only other sidecars can name its queue.
+// Every step has a line: while a step's workers are absent, only other sidecars can name its queue. A step's
+// counters add up all virtual hosts, so the line names a virtual host only if the clients have used no other.
 void add_step_states(Families& out, const AdminSources& sources, const MetricNames& names,
                      const Shown& shown) {
   std::vector<bool> is_looping(names.steps.size());
@@ -230,11 +231,14 @@ void add_step_states(Families& out, const AdminSources& sources, const MetricNam
   const auto queue_loops = sources.meter->queue_loops().current(QueueLoops::Clock::now());
   out.gauge("bellhop_step_info", "The queue of each step; always 1.");
   const auto config = sources.config();
+  const std::vector<std::string> vhosts = sources.vhosts();
   for (const config::Pipeline& pipeline : config->pipelines) {
     for (const auto* const steps : {&pipeline.steps, &pipeline.undo_steps}) {
       for (const std::string& step : *steps) {
         const std::string queue = pipeline.queue_of(step);
-        out.add(1.0, {{"pipeline", pipeline.name}, {"step", step}, {"queue", queue}});
+        Labels labels{{"pipeline", pipeline.name}, {"step", step}, {"queue", queue}};
+        if (vhosts.size() == 1) labels.push_back({"vhost", vhosts.front()});
+        out.add(1.0, std::move(labels));
         if (std::ranges::count(queue_loops, queue, &QueueLoops::Loop::queue) != 0)
           is_looping[names.step(pipeline.name, step)] = true;
       }

@@ -121,7 +121,7 @@ groups:
         annotations:
           summary: "bellhop at {{ $labels.instance }} dropped publishes without a nack"
           description: "Their channel or connection ended first. They are lost unless their publisher uses confirms. The log's
-            line before `publish dropped` has the cause."
+            lines `publish dropped` have their ids, and the line before them has the cause."
           runbook: docs/troubleshooting.md#publishes-are-dropped
       - alert: BellhopRefusesConnections
         expr: increase(bellhop_sessions_refused_total[10m]) > 0
@@ -184,10 +184,17 @@ groups:
       - alert: BellhopStepStalls
         # It needs RabbitMQ's own metrics for each queue, and those of the workers' sidecars. Any answer of a worker is
         # progress, unless the step is looping. If your workers always run, and no job takes 8 minutes, make it a page.
+        # A looping message is seldom ready, so it counts while a worker has it too. The step_info of a sidecar that
+        # serves several virtual hosts has no vhost, and that sidecar's progress counts in all of them.
         expr: >-
-          max by (namespace, job, vhost, queue) (rabbitmq_detailed_queue_messages_ready or rabbitmq_queue_messages_ready) > 0
-          and on (queue) last_over_time(bellhop_step_info[1h])
-          unless on (queue) (last_over_time(bellhop_step_info[5m]) and on (pipeline, step) (
+          (max by (namespace, job, vhost, queue) (rabbitmq_detailed_queue_messages_ready or rabbitmq_queue_messages_ready) > 0
+            and on (queue) last_over_time(bellhop_step_info[1h])
+          or max by (namespace, job, vhost, queue) (rabbitmq_detailed_queue_messages or rabbitmq_queue_messages) > 0
+            and on (vhost, queue) (bellhop_step_info and on (job, instance, pipeline, step) bellhop_step_looping == 1))
+          unless on (vhost, queue) (last_over_time(bellhop_step_info{vhost!=""}[5m]) and on (job, instance, pipeline, step) (
+            increase(bellhop_hops_total{outcome=~"forwarded|finished"}[3m]) > 0
+            or (increase(bellhop_step_work_seconds_count[3m]) > 0 unless bellhop_step_looping == 1)))
+          unless on (queue) (last_over_time(bellhop_step_info{vhost=""}[5m]) and on (job, instance, pipeline, step) (
             increase(bellhop_hops_total{outcome=~"forwarded|finished"}[3m]) > 0
             or (increase(bellhop_step_work_seconds_count[3m]) > 0 unless bellhop_step_looping == 1)))
         for: 5m

@@ -20,6 +20,7 @@ struct Daemon {
     sources.taps = &taps;
     sources.inflight_bytes = [] { return uint64_t{7}; };
     sources.scratch_bytes = [] { return uint64_t{8}; };
+    sources.vhosts = [] { return std::vector<std::string>(); };
     sources.is_draining = [this] { return drains != 0; };
     sources.drain = [this] { ++drains; };
     sources.request_reload = [this] { return drains != 0 ? uint64_t{0} : ++reloads; };
