@@ -2,15 +2,18 @@
 
 A rehearsal takes seconds, and records the real metrics of the broker and of each sidecar at six moments. Its *timeline*
 puts minutes between those recordings. With busy traffic, a counter rises evenly from one recording to the next. With
-sparse traffic, it rises in one step. A gauge keeps its value until the next recording.
+sparse traffic, one message comes halfway between two recordings, and changes the counters and gauges in one step. With
+busy traffic, a gauge keeps its value until the next recording.
 
     idle ── healthy ─ onset ──────── lasting ─ remedied ──────── healthy again
 """
 
+import concurrent.futures
 import contextlib
 import dataclasses
 import http.client
 import json
+import os
 import re
 import socket
 import subprocess
@@ -117,18 +120,18 @@ class Worker(threading.Thread):
 class Service:
     """A publisher and the workers of the steps ocr and archive, behind two sidecars. Each body goes to a bucket."""
 
-    def __init__(self, name, broker, s3, stack, *, store=None, first_step=None, waits=None):
-        self.name, self.broker, self.stack = name, broker, stack
+    def __init__(self, name, broker, s3, stack, *, burst, store=None, has_owned_queue=False, waits=None):
+        self.name, self.broker, self.stack, self.burst = name, broker, stack, burst
+        self.looking, self.looked_at, self.seen = threading.Lock(), 0, {}
         self.bucket = stack.enter_context(S3Proxy(s3.address))
         self.fails = lambda body: False
         self.sent, self.unanswered, self.confirmed, self.archived = 0, [], set(), set()
         self.sidecars, self.workers, self.recordings = {}, {}, []
         self.publisher_side, self.worker_side = "publisher", "worker"
-        self.env = short_waits(depths=400, long_wait=1000, session_tick=250, broker_watch=500, login_pause=1000,
-                               **waits or {})
+        self.env = short_waits(depths=400, session_tick=250, broker_watch=500, login_pause=1000, **waits or {})
         broker.node.add_user(name, "secret")
-        self.steps = [first_step or {"name": "ocr", "retry": ["100ms"]}, "archive"]
-        if "queue" in self.steps[0]:
+        self.steps = [{"name": "ocr", **({"queue": name} if has_owned_queue else {"retry": ["100ms"]})}, "archive"]
+        if has_owned_queue:
             with amqp.connect(broker.node.address, TIMEOUT_S) as owner:
                 owner.channel().declare(self.queue("ocr"), durable=True)
         self.config = {
@@ -147,8 +150,15 @@ class Service:
         return self.steps[0].get("queue", f"{self.name}.ocr") if step == "ocr" else f"{self.name}.{step}"
 
     def start_sidecar(self, side):
-        self.sidecars[side] = self.stack.enter_context(Bellhop(self.config, env=self.env))
-        self.sidecars[side].wait_log("pipelines declared", TIMEOUT_S)
+        sidecar = self.stack.enter_context(Bellhop(self.config, env=self.env))
+        sidecar.wait_log("pipelines declared", TIMEOUT_S)
+        with self.looking:
+            self.sidecars[side] = sidecar
+
+    def retire_sidecar(self, side):
+        """From now on nobody looks at it."""
+        with self.looking:
+            return self.sidecars.pop(side)
 
     def connect(self):
         self.publisher = amqp.connect(self.sidecars[self.publisher_side].socket, TIMEOUT_S).channel()
@@ -206,8 +216,33 @@ class Service:
         return Admin(self.sidecars[side].admin_socket).get("/status?verbose").json()
 
     def problems(self):
-        return {side: kinds for side in self.sidecars
-                if (kinds := {each["kind"] for each in self.status(side)["problems"]})}
+        """Their kinds, by sidecar. `seen` keeps a text for each sidecar and kind that any call has found."""
+        with self.looking:
+            found = {}
+            for side in self.sidecars:
+                for each in self.status(side)["problems"]:
+                    found.setdefault(side, set()).add(each["kind"])
+                    self.seen[side, each["kind"]] = each["text"]
+            self.looked_at = time.monotonic()
+            return found
+
+    @contextlib.contextmanager
+    def watched(self):
+        """Meanwhile, problems() is called twice a second or more."""
+        is_over = threading.Event()
+
+        def watch():
+            while not is_over.wait(self.looked_at + 0.5 - time.monotonic()):
+                if time.monotonic() >= self.looked_at + 0.5:
+                    self.problems()
+
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            watcher = pool.submit(watch)
+            try:
+                yield
+            finally:
+                is_over.set()
+        watcher.result()
 
     def text(self):
         return "".join(run_cli("status", "--socket", each.admin_socket).stdout for each in self.sidecars.values())
@@ -258,16 +293,23 @@ class Timeline:
             rises = name.endswith(("_total", "_count", "_bucket")) and None not in (first, last)
             for at in range(begin, end, SCRAPE_S):
                 share = (at - begin) / (end - begin)
-                values.append(first + (last - first) * (share if is_busy else share >= 0.5) if rises else first)
+                if is_busy:
+                    values.append(first + (last - first) * share if rises else first)
+                else:
+                    values.append(first if share < 0.5 else last)
         words = ["stale" if each is None else repr(float(each)) for each in values + recorded[-1:]]
         return " ".join(words)
 
     def series(self, service, is_busy):
         keys = {(target, *key) for each in service.recordings for target, found in each.items() for key in found}
+        counted = {(target, labels) for each in service.recordings for target, found in each.items()
+                   for (_, labels), value in found.items() if value}
         for target, name, labels in sorted(keys):
             recorded = [each.get(target, {}).get((name, labels)) for each in service.recordings]
-            # Such a series changes no rule's result, and would double promtool's time.
-            if not any(recorded) and re.search(r"\b(outcome|result)=", labels):
+            # Such series would triple promtool's time, and the healthy hour shows that they fire nothing. A rule may
+            # add two series with the same labels, so a series of zeros stays if the other one has a count.
+            is_idle = (target, labels) not in counted and re.search(r"\b(outcome|result|reason|kind|limit)=", labels)
+            if is_idle and service.name != "healthy-hour":
                 continue
             job = "rabbitmq" if target == "broker" else "bellhop"
             own = f'namespace="{service.name}",job="{job}",instance="{service.name}-{target}"'
@@ -278,15 +320,19 @@ class Timeline:
         def firing(function):
             times = f'{function}_over_time(timestamp(ALERTS{{alertstate="firing"}})[{self.end_s}s:{SCRAPE_S}s])'
             return f'label_replace({times}, "edge", "{function}", "", "")'
-        test = {"interval": f"{SCRAPE_S}s", "input_series": [each for pair in services for each in self.series(*pair)],
-                "promql_expr_test": [{"expr": f"{firing('min')} or {firing('max')} or vector(0)",
-                                      "eval_time": f"{self.end_s}s", "exp_samples": []}]}
+        # promtool allows a query only 10,000 samples, which about 30 services reach.
+        tests = [{"interval": f"{SCRAPE_S}s",
+                  "input_series": [each for pair in services[at:at + 16] for each in self.series(*pair)],
+                  "promql_expr_test": [{"expr": f"{firing('min')} or {firing('max')} or vector(0)",
+                                        "eval_time": f"{self.end_s}s", "exp_samples": []}]}
+                 for at in range(0, len(services), 16)]
         path = folder / f"{self.lasting_s}.json"
         path.write_text(
-            json.dumps({"rule_files": [str(RULES)], "evaluation_interval": f"{SCRAPE_S}s", "tests": [test]}))
+            json.dumps({"rule_files": [str(RULES)], "evaluation_interval": f"{SCRAPE_S}s", "tests": tests}))
         # promtool prints a result only if it differs from the expected one, and vector(0) makes it differ.
-        done = subprocess.run(["promtool", "test", "rules", path], capture_output=True, text=True)
-        assert "got:" in done.stderr, done
+        done = subprocess.run(["promtool", "test", "rules", path], capture_output=True, text=True,
+                              env={**os.environ, "GOGC": "400"})
+        assert done.stderr.count("got:") == len(tests), done
         edges = {}
         for labels, value in re.findall(r"\{(alertname=.*?)\} ([\d.E+]+)", done.stderr.partition("got:")[2]):
             edges.setdefault(re.sub(r'edge="\w+"', "", labels), []).append(float(value))

@@ -42,6 +42,13 @@ def is_queued(service):
     service.await_confirms()
 
 
+def is_taken(service):
+    worker = service.workers["ocr"]
+    taken = worker.taken
+    is_queued(service)
+    wait_until(lambda: worker.taken > taken, TIMEOUT_S, "the job")
+
+
 def is_unconfirmed(service):
     service.publish()
 
@@ -63,6 +70,14 @@ def arrives_faster_than_work(service):
     done = len(service.archived)
     worker.permits.release()
     wait_until(lambda: len(service.archived) > done, TIMEOUT_S, "one more archived message")
+
+
+def follows_a_long_job(service):
+    worker = service.workers["ocr"]
+    if service.archived < service.confirmed:
+        worker.permits.release()
+        service.await_archive()
+    is_taken(service)
 
 
 def nothing(service):
@@ -103,9 +118,7 @@ def raise_alarm(service):
     """The worker publishes nothing itself, so only the connection for its hop is blocked."""
     worker = service.workers["ocr"]
     worker.pause()
-    taken = worker.taken
-    is_queued(service)
-    wait_until(lambda: worker.taken > taken, TIMEOUT_S, "the job")
+    is_taken(service)
     service.broker.node.block()
     worker.resume()
     wait_until(lambda: any(each["waits_for"]["publish"] == "broker_alarm"
@@ -123,7 +136,17 @@ def restart_worker(service):
 
 def hang_worker(service):
     service.workers["ocr"].pause()
-    is_queued(service)
+    is_taken(service)
+
+
+def hang_worker_with_timeout(service):
+    """Only this job has the short timeout, so that a busy machine fails no other."""
+    steps = service.steps
+    service.change_steps([{**steps[0], "timeout": "1s"}, "archive"])
+    restart_worker(service)
+    hang_worker(service)
+    wait_until(lambda: service.count("worker", "bellhop_retries_total", "timeout"), TIMEOUT_S, "the timeout", 0.2)
+    service.change_steps(steps)
 
 
 def send_poison(service):
@@ -182,11 +205,11 @@ def deploy(service):
     service.publisher_side, service.worker_side = "new-publisher", "new-worker"
     for side in service.publisher_side, service.worker_side:
         service.start_sidecar(side)
-    for _ in range(3):
+    for _ in range(service.burst):
         is_queued(service)
     service.connect()
     old_publisher.client.close()
-    old_sidecars = [service.sidecars.pop(side) for side in old_sides]
+    old_sidecars = [service.retire_sidecar(side) for side in old_sides]
     for sidecar in old_sidecars:
         sidecar.sigterm()
     for sidecar in old_sidecars:
@@ -202,12 +225,20 @@ class Incident:
     message: Callable = passes  # while the incident lasts
     remedy: Callable = nothing
     problems: dict = dataclasses.field(default_factory=dict)  # all kinds, by sidecar
+    passing: dict = dataclasses.field(default_factory=dict)  # the kinds that may also appear as it begins or ends
     says: str = r"\Aready\n"  # in the text of `status`
     alerts: set = dataclasses.field(default_factory=set)  # all, without "Bellhop"
     filled: tuple = ()  # the queues with ready messages
+    onset: dict = dataclasses.field(default_factory=dict)  # `message`, `problems` and `filled`, if they differ at first
     is_busy: bool = True
     disturbs_broker: bool = False
     options: dict = dataclasses.field(default_factory=dict)  # of Service
+
+    def at_onset(self):
+        return dataclasses.replace(self, **self.onset)
+
+    def lists(self, side, kind):
+        return any(kind in each.get(side, ()) for each in (self.problems, self.passing))
 
 
 def on_both(*kinds):
@@ -218,65 +249,104 @@ def also_sparse(incident, **changes):
     return incident, dataclasses.replace(incident, name=incident.name + "-sparse", is_busy=False, **changes)
 
 
+# These rows shorten the 10 s after which a wait is a problem. A busy machine may then cause one at either sidecar.
+SHORT_WAITS = {"waits": {"long_wait": 1000}}
+# A queue without a consumer is NO WORKER? until the second look.
+FIRST_LOOK = on_both("no worker?")
+# The message that began the incident is the only one so far, and its worker has it.
+ONE_JOB = {"message": nothing, "filled": ()}
+
 INCIDENTS = [
-    Incident("broker-restarts", stop_broker, nothing, start_broker, on_both("not ready"), "no broker can be reached",
-             {"BrokerDown"}, disturbs_broker=True),
-    Incident("broker-has-alarm", raise_alarm, is_unconfirmed, lambda service: service.broker.node.unblock(),
-             on_both("blocked", "waiting"), "memory or disk alarm", {"BrokerBlocks", "Waits"}, disturbs_broker=True),
+    # A broker that stops closes its listeners before its connections.
+    Incident("broker-restarts", stop_broker, nothing, start_broker, on_both("not ready"), on_both("locked out"),
+             says="no broker can be reached", alerts={"BrokerDown"}, disturbs_broker=True),
+    *also_sparse(
+        Incident("broker-has-alarm", raise_alarm, is_unconfirmed, lambda service: service.broker.node.unblock(),
+                 on_both("blocked", "waiting"), says="memory or disk alarm", alerts={"BrokerBlocks", "Waits"},
+                 disturbs_broker=True, options=SHORT_WAITS),
+        onset={**ONE_JOB, "problems": {"worker": {"blocked", "waiting"}}}),
     *also_sparse(Incident("healthy-hour")),
-    *also_sparse(Incident("bucket-refuses-writes", bucket_answers("PUT", DENIED), is_nacked, repair_bucket,
-                          {"publisher": {"not ready"}}, "latest upload of store claims failed .*AccessDenied",
-                          {"StoreFails", "PublishesFail"}), problems={}),
-    Incident("bucket-refuses-reads", bucket_answers("GET", DENIED),
-             is_queued_while("bellhop_restores_total", "unavailable"), repair_bucket,
-             {"worker": {"not ready", "held", "waiting"}}, "answered a read with 403",
-             {"StoreUnavailable", "Holds", "StepStalls"}, ("ocr",)),
-    Incident("bucket-is-silent", bucket_answers("PUT", Hang()), is_unconfirmed, repair_bucket,
-             {"publisher": {"waiting"}}, r"claims +SILENT for \d+ s", {"Waits"}, options={"store": {"timeout": "1h"}}),
-    Incident("bucket-is-slow", bucket_answers("PUT", Delay(0.3)), passes, repair_bucket),
+    *also_sparse(
+        Incident("bucket-refuses-writes", bucket_answers("PUT", DENIED), is_nacked, repair_bucket,
+                 {"publisher": {"not ready"}}, {"publisher": {"uploads fail"}},
+                 "latest upload of store claims failed .*AccessDenied", {"StoreFails", "PublishesFail"}),
+        problems={"publisher": {"uploads fail"}}, onset={"problems": {}},
+        says=r"UPLOADS FAIL +the last 2 uploads to store 'claims' .*\n.*AccessDenied"),
+    *also_sparse(
+        Incident("bucket-refuses-reads", bucket_answers("GET", DENIED),
+                 is_queued_while("bellhop_restores_total", "unavailable"), repair_bucket,
+                 {"worker": {"not ready", "held", "waiting"}}, on_both("waiting"), "answered a read with 403",
+                 {"StoreUnavailable", "Holds", "StepStalls"}, ("ocr",), options=SHORT_WAITS),
+        onset={"filled": ()}),
+    *also_sparse(
+        Incident("bucket-is-silent", bucket_answers("PUT", Hang()), is_unconfirmed, repair_bucket,
+                 {"publisher": {"waiting"}}, on_both("waiting"), r"claims +SILENT for \d+ s", {"Waits"},
+                 options={**SHORT_WAITS, "store": {"timeout": "1h"}})),
+    *also_sparse(Incident("bucket-is-slow", bucket_answers("PUT", Delay(0.3)), passes, repair_bucket)),
     *also_sparse(Incident("one-upload-fails", fail_one_upload)),
-    *also_sparse(Incident("worker-is-absent", stop_worker, is_queued, restart_worker, on_both("no worker"),
-                          r"NO WORKER +\S+\.ocr has", {"StepStalls"}, ("ocr",))),
-    Incident("worker-hangs", hang_worker, is_queued, restart_worker, {"worker": {"stalled"}},
-             r"STALLED +\S+\.ocr has a backlog", {"StepStalls"}, ("ocr",), options={"waits": {"stalled_step": 1000}}),
-    Incident("worker-is-slow", lambda service: service.workers["ocr"].pause(), arrives_faster_than_work,
-             lambda service: service.workers["ocr"].resume(), says=r"backlog +\S+\.ocr: \d+ waiting; consumers: 1",
-             filled=("ocr",)),
-    Incident("poison-is-retried", send_poison, passes, replay_poison, on_both("dead letters"), "holds 1 dead letter",
-             {"RetriesExhausted", "RunsEndEarly", "KeepsMessages"}, ("ocr.dlq",)),
+    *also_sparse(
+        Incident("worker-is-absent", stop_worker, is_queued, restart_worker, on_both("no worker"), FIRST_LOOK,
+                 r"NO WORKER +\S+\.ocr has", {"StepStalls"}, ("ocr",))),
+    # One unanswered job looks like a long one, so the hang shows only when a second message waits, or with `timeout`.
+    *also_sparse(
+        Incident("worker-hangs", hang_worker, is_queued, restart_worker, {"worker": {"stalled"}},
+                 on_both("no worker?", "no worker"), r"STALLED +\S+\.ocr has a backlog", {"StepStalls"}, ("ocr",),
+                 options={"waits": {"stalled_step": 1000}}),
+        onset={**ONE_JOB, "problems": {}}),
+    Incident("worker-hangs-with-its-only-job", hang_worker_with_timeout, nothing, restart_worker,
+             {"publisher": {"no worker"}, "worker": {"no worker", "timed out"}}, FIRST_LOOK,
+             r"TIMED OUT +a consumer of \S+\.ocr", {"WorkersFail", "StepStalls"}, ("ocr",), is_busy=False),
+    *also_sparse(
+        Incident("worker-is-slow", lambda service: service.workers["ocr"].pause(), arrives_faster_than_work,
+                 lambda service: service.workers["ocr"].resume(), says=r"backlog +\S+\.ocr: \d+ waiting; consumers: 1",
+                 filled=("ocr",)),
+        message=follows_a_long_job, says=Incident.says, filled=()),
+    *also_sparse(
+        Incident("poison-is-retried", send_poison, passes, replay_poison, on_both("dead letters"),
+                 says="holds 1 dead letter", alerts={"RetriesExhausted", "RunsEndEarly", "KeepsMessages"},
+                 filled=("ocr.dlq",)),
+        onset={"message": nothing}),
     # A classic queue puts the message back at its head, so nothing passes it. The remedy dead-letters it.
-    Incident("poison-loops", send_poison, is_queued, add_retry, {"worker": {"looping"}}, "give the step `retry`",
-             {"StepStalls", "RetriesExhausted", "RunsEndEarly"}, ("ocr",),
-             options={"first_step": {"name": "ocr", "queue": "poison-loops"}}),
-    Incident("password-changes", change_password, is_refused_beside_old_connections,
-             lambda service: service.reconfigure(broker={"password": "changed"}), on_both("locked out"),
-             "new connections fail", {"LockedOut"}),
-    Incident("permission-is-missing", add_step, is_queued_while("bellhop_hops_total", "returned"), permit_step,
-             {"publisher": {"not declared"}, "worker": {"not declared", "waiting"}},
-             r"refuses to declare queue \S+\.redact", {"HopsFail", "Waits", "StepStalls"}, ("ocr",)),
-    Incident("rolling-deployment", deploy),
+    *also_sparse(
+        Incident("poison-loops", send_poison, is_queued, add_retry, {"worker": {"looping"}}, on_both("dead letters"),
+                 "give the step `retry`", {"StepStalls", "RetriesExhausted", "RunsEndEarly"}, ("ocr",),
+                 options={"has_owned_queue": True}),
+        onset=ONE_JOB),
+    *also_sparse(
+        Incident("password-changes", change_password, is_refused_beside_old_connections,
+                 lambda service: service.reconfigure(broker={"password": "changed"}), on_both("locked out"),
+                 says="new connections fail", alerts={"LockedOut"})),
+    # The new step's worker can start only when its queue is there.
+    *also_sparse(
+        Incident("permission-is-missing", add_step, is_queued_while("bellhop_hops_total", "returned"), permit_step,
+                 {"publisher": {"not declared"}, "worker": {"not declared", "waiting"}},
+                 on_both("waiting", "no worker?", "no worker"), r"refuses to declare queue \S+\.redact",
+                 {"HopsFail", "Waits", "StepStalls"}, ("ocr",), options=SHORT_WAITS),
+        onset={"filled": ()}),
+    *also_sparse(Incident("rolling-deployment", deploy)),
 ]
 
 
 def rehearse(incident, broker, s3):
     def send(service, message):
-        for _ in range(3 if incident.is_busy else 1):
+        for _ in range(service.burst):
             message(service)
 
     with contextlib.ExitStack() as stack:
-        service = Service(incident.name, broker, s3, stack, **incident.options)
-        service.record()
-        send(service, passes)
-        service.record()
-        incident.begin(service)
-        for _ in "onset", "lasting":
-            send(service, incident.message)
-            service.record(incident.problems, incident.filled)
-        wait_until(lambda: re.search(incident.says, service.text()), TIMEOUT_S, f"{incident.says} in status", 0.5)
-        incident.remedy(service)
-        for _ in "remedied", "healthy again":
+        service = Service(incident.name, broker, s3, stack, burst=3 if incident.is_busy else 1, **incident.options)
+        with service.watched():
+            service.record()
             send(service, passes)
             service.record()
+            incident.begin(service)
+            for phase in incident.at_onset(), incident:
+                send(service, phase.message)
+                service.record(phase.problems, phase.filled)
+            wait_until(lambda: re.search(incident.says, service.text()), TIMEOUT_S, incident.says, 0.5)
+            incident.remedy(service)
+            for _ in "remedied", "healthy again":
+                send(service, passes)
+                service.record()
     return service
 
 
@@ -312,14 +382,15 @@ def fired(selected, rehearsals, tmp_path_factory):
 
 @pytest.mark.parametrize("incident", INCIDENTS, ids=lambda each: each.name)
 def test_an_incident_causes_exactly_its_problems_and_alerts(incident, rehearsals, fired):
-    rehearsals[incident.name].result()
+    seen = rehearsals[incident.name].result().seen
+    assert {problem: text for problem, text in seen.items() if not incident.lists(*problem)} == {}
     alerts = fired[HOUR.lasting_s][incident.name]
     print({lasting_s: each.get(incident.name) for lasting_s, each in fired.items()})
     assert {name.removeprefix("Bellhop") for name, _, _ in alerts} == incident.alerts
     assert all(last_s < HOUR.end_s for _, _, last_s in alerts), "an alert outlasts its incident"
     if alerts:
-        # A sparse incident's second message comes in its middle.
-        counted_from_s = ONSET_S if incident.is_busy or incident.filled else ONSET_S + HOUR.lasting_s / 2
+        # A sparse incident may show only with its second message, which comes in its middle.
+        counted_from_s = ONSET_S if incident.at_onset().problems else ONSET_S + HOUR.lasting_s / 2
         assert min(first_s for _, first_s, _ in alerts) <= counted_from_s + 600
     for timeline in [HOUR, *BRIEF] if incident.is_busy else []:
         pages = [(name, first_s) for name, first_s, _ in fired[timeline.lasting_s][incident.name]
