@@ -139,7 +139,11 @@ void Control::hurry() {
 void Control::request_repeats() {
   if (Clock::now() < repeats_at_) return;
   repeats_at_ = Time::max();
-  for (const std::string& vhost : declarer_.vhosts_with_passing_refusals()) ++vhosts_[vhost].requested;
+  for (const std::string& vhost : declarer_.vhosts_with_passing_refusals()) {
+    Vhost& state = vhosts_[vhost];
+    if (!state.is_due()) state.holds_until = Clock::now();  // a repeat holds no client back
+    ++state.requested;
+  }
 }
 
 // --- the thread ---
