@@ -103,6 +103,7 @@ class StoreMeter {
     failures_in_a_row_ = 0;
     totals_.is_failing = false;
     health_.failure.reset();
+    health_.failed_uploads.reset();
   }
   void claim_arrived(uint64_t age_thousandths) {
     const std::lock_guard<std::mutex> lock(mutex_);

@@ -163,6 +163,9 @@ TEST_CASE("a store fails when its last three operations did", "[ops][meter]") {
   store.fetched(StoreResult::missing, 1);  // it answers
   CHECK_FALSE(store.totals().is_failing);
   CHECK(store.totals().failed_uploads == 2);
+  CHECK(store.health().failed_uploads.has_value());  // a fetch says nothing about writes
+  store.recovered();
+  CHECK_FALSE(store.health().failed_uploads.has_value());
 }
 
 TEST_CASE("the broker is up while a session is there, else as last seen", "[ops][meter]") {
