@@ -184,17 +184,19 @@ groups:
       - alert: BellhopStepStalls
         # It needs RabbitMQ's own metrics for each queue, and those of the workers' sidecars. Any answer of a worker is
         # progress, unless the step is looping. If your workers always run, and no job takes 8 minutes, make it a page.
-        # A looping message is seldom ready, so it counts while a worker has it too. The step_info of a sidecar that
-        # serves several virtual hosts has no vhost, and that sidecar's progress counts in all of them.
+        # A looping message is seldom ready, so it counts while a worker has it too. If a sidecar's step_info has no
+        # vhost, or one in which the broker lacks the queue, that sidecar's progress counts in all virtual hosts.
         expr: >-
           (max by (namespace, job, vhost, queue) (rabbitmq_detailed_queue_messages_ready or rabbitmq_queue_messages_ready) > 0
             and on (queue) last_over_time(bellhop_step_info[1h])
           or max by (namespace, job, vhost, queue) (rabbitmq_detailed_queue_messages or rabbitmq_queue_messages) > 0
             and on (vhost, queue) (bellhop_step_info and on (job, instance, pipeline, step) bellhop_step_looping == 1))
-          unless on (vhost, queue) (last_over_time(bellhop_step_info{vhost!=""}[5m]) and on (job, instance, pipeline, step) (
+          unless on (vhost, queue) (last_over_time(bellhop_step_info[5m]) and on (job, instance, pipeline, step) (
             increase(bellhop_hops_total{outcome=~"forwarded|finished"}[3m]) > 0
             or (increase(bellhop_step_work_seconds_count[3m]) > 0 unless bellhop_step_looping == 1)))
-          unless on (queue) (last_over_time(bellhop_step_info{vhost=""}[5m]) and on (job, instance, pipeline, step) (
+          unless on (queue) ((last_over_time(bellhop_step_info[5m])
+            unless on (vhost, queue) (rabbitmq_detailed_queue_messages_ready or rabbitmq_queue_messages_ready))
+            and on (job, instance, pipeline, step) (
             increase(bellhop_hops_total{outcome=~"forwarded|finished"}[3m]) > 0
             or (increase(bellhop_step_work_seconds_count[3m]) > 0 unless bellhop_step_looping == 1)))
         for: 5m

@@ -143,6 +143,10 @@ tests:
       - { series: 'rabbitmq_detailed_queue_messages_ready{vhost="works", queue="p.b"}', values: "9x45" }
       - { series: 'bellhop_step_info{instance="e", pipeline="p", step="b", queue="p.b"}', values: "1x45" }
       - { series: 'bellhop_step_work_seconds_count{instance="e", pipeline="p", step="b"}', values: "0+9x45" }
+      # This one's AMQP 1.0 client names no virtual host, and the broker's default is not "/".
+      - { series: 'rabbitmq_detailed_queue_messages_ready{vhost="works", queue="p.c"}', values: "9x45" }
+      - { series: 'bellhop_step_info{instance="f", pipeline="p", step="c", queue="p.c", vhost="/"}', values: "1x45" }
+      - { series: 'bellhop_step_work_seconds_count{instance="f", pipeline="p", step="c"}', values: "0+9x45" }
     promql_expr_test:
       - expr: 'ALERTS{alertstate="firing"}'
         eval_time: 10m
