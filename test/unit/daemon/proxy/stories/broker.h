@@ -346,7 +346,6 @@ class Broker {
     peer.state = Peer::State::closing;
     peer.close_arrives_ms = peer.wire->write(connection_close(code, text));
     peer.wire->resume_reading();
-    peer.confirmed.clear();
     end_channels(peer, true);
   }
   void end_connection(Peer& peer, bool is_forced) {

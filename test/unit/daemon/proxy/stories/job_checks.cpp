@@ -150,6 +150,9 @@ void JobChecks::on_refused(const Message& message) {
   if (message.routing_key == work_.queue || message.routing_key == "one")
     traces_[job].was_refused_by_own_queue = true;
   if (message.routing_key.ends_with(".parked")) job->was_park_refused = true;
+  // A finished input whose payload is gone waits for its park like a held hop.
+  if (job->was_park_refused && store_.history_of(store_.payload_of(message.body)).is_lost)
+    hop_refused_ms_ = clock_.now_ms;
   if (message.routing_key == "caller") traces_[job].was_result_refused = true;
   if (message.routing_key != "two" && message.routing_key != "caller.parked") return;
   hop_refused_ms_ = clock_.now_ms;

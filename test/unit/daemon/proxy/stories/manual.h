@@ -102,7 +102,7 @@ struct Fault {
 };
 inline constexpr std::array faults{
     Fault{offset_hop, 2021427, manual::input_of_hop},
-    Fault{held_answer, 10000829, manual::behind_held},
+    Fault{held_answer, 10006129, manual::behind_held},
 };
 
 }  // namespace bellhop::test::model::known

@@ -86,11 +86,11 @@ class NeighbourChecks {
   }
   // Without confirms, such a body goes through the broker if it can.
   bool has_no_last_resort(const Event& event) const {
-    // After an earlier body has failed, an oversized one may not be offered to the store at all.
-    const bool has_skipped_store =
-        event.body.size() > broker_.body_bytes_max && store_.history_of(event.body).stored_ms == UINT64_MAX &&
-        std::any_of(std::as_const(record_.events).data(), &event,
-                    [this](const Event& each) { return store_.history_of(each.body).has_failed_upload; });
+    // After any client's body has failed, an oversized one may not be offered to the store at all. The broker
+    // refuses it on a direct connection too.
+    const bool has_skipped_store = event.body.size() > broker_.body_bytes_max &&
+                                   store_.history_of(event.body).stored_ms == UINT64_MAX &&
+                                   store_.has_failed_any_upload();
     if (has_skipped_store) return true;
     return is_unstored(event) &&
            (store_.history_of(event.body).has_denied_loan || event.body.size() > broker_.body_bytes_max ||

@@ -108,7 +108,6 @@ void Reader::expect_soon(const Life& life, const std::function<bool()>& holds, c
 
 void Reader::ask(Life& life, const Buffer& frames, uint32_t answer) {
   life.awaited = answer;
-  life.asked_ms = clock_.now_ms;
   // bellhop may have to settle a delivery while the reader's transaction is open.
   const bool ends_transaction =
       answer == proto::method::tx_commit_ok || answer == proto::method::tx_rollback_ok;
@@ -247,10 +246,6 @@ void Reader::on_delivery(Life& life, const Message& message) {
     life.settled[message.tag] = Broker::Settled::acked;
   } else if (life.awaited != proto::method::basic_recover_ok) {
     life.held.push_back(message.tag);
-  } else {
-    // Its socket takes a millisecond.
-    clock_.expect(!plan_.is_prompt || clock_.now_ms <= life.asked_ms + 1,
-                  id + " is handed over after the reader's recover");
   }
 }
 

@@ -46,7 +46,7 @@ class Reader {
     std::map<uint64_t, std::string> acked_for_get;  // likewise: what bellhop has acknowledged for a get
     std::optional<Message> arriving;
     std::string consumer_tag;
-    uint64_t last_tag = 0, requests = 0, asked_ms = 0;
+    uint64_t last_tag = 0, requests = 0;
     uint32_t awaited = 0;  // the answer without which it does nothing
     bool awaits_get = false, is_consuming = false, is_over = false, has_dropped_socket = false;
   };

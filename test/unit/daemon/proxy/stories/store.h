@@ -67,6 +67,10 @@ class Store final : public ClaimStore {
     return object != nullptr ? object->payload : body;
   }
   History& history_of(const std::string& payload) const { return books_->histories[label_of(payload)]; }
+  bool has_failed_any_upload() const {
+    return std::ranges::any_of(books_->histories,
+                               [](const auto& each) { return each.second.has_failed_upload; });
+  }
   // Somebody deletes each object that has this payload.
   void lose(const std::string& payload) {
     for (auto& [key, object] : books_->objects) {
