@@ -288,12 +288,12 @@ void Connection::turn() {
   if (parts_ == nullptr) return;
   if (!is_over()) set_reading(*broker_, broker_may_advance() && !is_broker_stalled_, broker_heartbeat_);
   if (lifecycle_.relay()->is_yielding()) let_broker_speak();
-  update_waits();
+  lifecycle_.relay()->after_turn(leg_waits());
 }
 
 // What is left in the relay's outputs after a turn waits for a socket or a window. In an alarm the broker
 // closes its window, and bellhop cannot see whether the client has anything to send.
-void Connection::update_waits() {
+LegWaits Connection::leg_waits() const {
   WaitReason client = WaitReason::none, broker = WaitReason::none;
   if (lifecycle_.is_relaying()) {
     const bool is_collecting = parts_->bridge.from_client.size() != 0;
@@ -310,11 +310,10 @@ void Connection::update_waits() {
   }
   const bool has_backlog = std::ranges::any_of(parts_->bridge.links.sessions(),
                                                [](const auto& each) { return each.second.backlogs != 0; });
-  lifecycle_.relay()->update_waits(
-      {.client = client,
-       .broker = broker,
-       .is_client_full = !client_->is_closed() && (client_->is_blocked() || !down_.empty() || has_backlog),
-       .is_broker_full = !is_over() && (broker_->is_blocked() || !up_.empty() || state_.is_blocked)});
+  return {.client = client,
+          .broker = broker,
+          .is_client_full = !client_->is_closed() && (client_->is_blocked() || !down_.empty() || has_backlog),
+          .is_broker_full = !is_over() && (broker_->is_blocked() || !up_.empty() || state_.is_blocked)};
 }
 
 // Writes what the lifecycle has just said, and does to the sockets what it has asked for.

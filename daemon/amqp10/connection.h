@@ -76,7 +76,7 @@ class Connection final : public SessionBase, private BrokerLeg {
   bool pump();
   void read_gone_client();
   void end_turn();
-  void update_waits();
+  LegWaits leg_waits() const;
   bool client_may_advance() const;
   bool broker_may_advance() const;
 

@@ -41,7 +41,7 @@ bool follows_dropped_publish(Bridge& bridge, const AmqpSession& session, const I
   if (input != nullptr && input->run != nullptr && input->plan->advance == config::Advance::publish)
     return false;
   return std::ranges::any_of(session.links, [&bridge](const auto& each) {
-    const Channel* const channel = bridge.channel_of(*each.second);
+    const Channel* const channel = bridge.relay.channels().peek(each.second->channel);
     return channel != nullptr && channel->end.flush() != nullptr;
   });
 }
@@ -129,11 +129,11 @@ void Outcomes::decide(AmqpLink& link) {
 }
 
 void Outcomes::decide_due() {
-  for (const auto& channel : bridge_.relay.channels().all()) {
-    if (channel == nullptr || channel->inputs.next_due_ms() > bridge_.host.now_ms() ||
-        channel->inputs.next_due().state != InputState::awaits_credit)
+  for (Channel& channel : bridge_.relay.channels().visit(ChannelGroup::active)) {
+    if (channel.inputs.next_due_ms() > bridge_.host.now_ms() ||
+        channel.inputs.next_due().state != InputState::awaits_credit)
       continue;
-    AmqpLink* const link = bridge_.links.at(channel->id);
+    AmqpLink* const link = bridge_.links.at(channel.id);
     if (link != nullptr && link->receiver && !link->end.is_asked && !link->session.is_ending()) decide(*link);
   }
 }

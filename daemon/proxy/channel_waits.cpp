@@ -64,7 +64,7 @@ void add_store_waits(WaitAccount& account, const Channel& channel) {
 void add_broker_waits(WaitAccount& account, const Channel& channel) {
   if (!channel.end.is_served()) return;
   const ConfirmWindow& confirms = channel.confirms;
-  if (awaits_confirm(channel)) {
+  if (channel.awaits_confirm()) {
     account.add_stuck({WaitKind::publish}, {"confirm", channel.generation}, confirms.answered_below(),
                       confirms.unsettled(), confirms.oldest_mark().began_ms);
     account.note_channel({WaitKind::publish}, channel.id);

@@ -12,14 +12,6 @@ namespace bellhop {
 
 // What the channel's job still needs from its client, its store or the disk.
 WaitReason wait_of(const Channel& channel, const PublishJob& job);
-// Whether the broker owes the channel a confirm.
-inline bool awaits_confirm(const Channel& channel) {
-  const ConfirmWindow& confirms = channel.confirms;
-  // The broker cannot confirm a publish that the client is still writing.
-  return channel.confirm && channel.end.is_served() &&
-         confirms.answered_below() + (channel.is_half_sent() ? 1 : 0) <= confirms.last_client_tag() &&
-         confirms.waits_for_broker(confirms.answered_below());
-}
 
 // Uploads and held deliveries, each with the messages behind it, and inputs whose reply a store has refused.
 void add_store_waits(WaitAccount& account, const Channel& channel);

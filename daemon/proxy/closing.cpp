@@ -312,7 +312,7 @@ void Closing::forget(uint16_t id) {
 }
 
 void Closing::forget_all() {
-  for (size_t id = 0; id < channels_.all().size(); ++id) forget(static_cast<uint16_t>(id));
+  for (const Channel& channel : channels_.read(ChannelGroup::all)) forget(channel.id);
 }
 
 }  // namespace bellhop

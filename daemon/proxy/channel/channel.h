@@ -75,6 +75,13 @@ struct Channel {
   uint32_t next_token = 1;
   // Of the publish whose frames are arriving the broker has the first ones.
   bool is_half_sent() const { return in.stage == PublishAssembly::Stage::relaying && publishes.empty(); }
+  // Whether the broker owes it a confirm. The broker cannot confirm a publish that the client is still
+  // writing.
+  bool awaits_confirm() const {
+    return confirm && end.is_served() &&
+           confirms.answered_below() + (is_half_sent() ? 1 : 0) <= confirms.last_client_tag() &&
+           confirms.waits_for_broker(confirms.answered_below());
+  }
 
   // --- towards the client ---
   DeliveryAssembly out;
@@ -168,6 +175,13 @@ struct Channel {
   std::list<Flow> flows_awaited;
   std::list<std::weak_ptr<WriteTest>> write_tests_awaited;  // one for each Flow::write_test
   UnreadBursts unread;
+
+  // Whether each turn has to visit it, even if no frame comes for it (channels.h). Whatever a pump or a
+  // report of waits looks for among the active channels must be listed here.
+  bool has_work() const {
+    return !publishes.empty() || has_queued_deliveries() || inputs.has_waiting() || *pending != 0 ||
+           *failures != 0 || !tx_ends_awaited.empty() || !gets_awaited.empty();
+  }
 };
 
 }  // namespace bellhop

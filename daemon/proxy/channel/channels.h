@@ -1,13 +1,25 @@
-// Channels: a session's open channels, by number. One thread (the session's).
+// Channels: a session's open channels, by number. It also knows which of them are *active*, so that a turn
+// does not visit the idle ones.
+//
+// 1. Every function that hands out a channel which can be changed makes that channel active. So no part has
+//    to report the work that it adds. In return, no part may keep a reference to a channel beyond a turn.
+// 2. At the end of a turn, a channel stays active only if it has work (Channel::has_work).
+// 3. A channel that is not active cannot change, so its other groups (channel_groups.h) stay true.
+//
+// One thread (the session's).
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
+#include <iterator>
 #include <map>
 #include <memory>
+#include <type_traits>
+#include <utility>
 #include <vector>
 
 #include "daemon/proxy/channel/channel.h"
+#include "daemon/proxy/channel/channel_groups.h"
 
 namespace bellhop {
 
@@ -22,11 +34,40 @@ struct FoundInput {
 
 class Channels {
  public:
+  // A range of a group's channels, by rising id, and its own iterator. Channels may join, open and end during
+  // the walk: each step takes the next id that is in the group at that moment.
+  template <typename Element>
+  class Walk {
+   public:
+    Walk(const Channels& channels, ChannelGroup group, size_t from_id)
+        : channels_(channels), group_(group), id_(channels.groups_.next(group, from_id)) {}
+    Walk begin() const { return *this; }
+    static std::default_sentinel_t end() { return {}; }
+    bool operator==(std::default_sentinel_t) const { return id_ == ChannelGroups::no_id; }
+    void operator++() { id_ = channels_.groups_.next(group_, id_ + 1); }
+    Element& operator*() const {
+      if (!std::is_const_v<Element> && group_ != ChannelGroup::active)
+        channels_.groups_.set(ChannelGroup::active, id_, true);
+      return *channels_.slots_[id_];
+    }
+
+   private:
+    const Channels& channels_;
+    ChannelGroup group_;
+    size_t id_;
+  };
+
   // What is given outlives it.
   Channels(SessionMemory& memory, SessionMeter& meter) : memory_(memory), meter_(meter) {}
 
   // Null where there is none.
-  Channel* find(uint16_t id) const { return id < slots_.size() ? slots_[id].get() : nullptr; }
+  Channel* find(uint16_t id) const {
+    Channel* const found = id < slots_.size() ? slots_[id].get() : nullptr;
+    if (found != nullptr) groups_.set(ChannelGroup::active, id, true);
+    return found;
+  }
+  // The same for a reader. The channel does not become active.
+  const Channel* peek(uint16_t id) const { return id < slots_.size() ? slots_[id].get() : nullptr; }
   // The channel of that life, null once it ended.
   Channel* find(uint16_t id, uint64_t generation) const {
     Channel* found = find(id);
@@ -44,6 +85,7 @@ class Channels {
   Channel& open(uint16_t id) {
     if (slots_.size() <= id) slots_.resize(size_t{id} + 1);
     slots_[id] = std::make_unique<Channel>(id, ++generations_, memory_, meter_);
+    groups_.add(id);
     open_++;
     if (const auto found = reused_.find(id); found != reused_.end()) {
       found->second.on_open();
@@ -58,20 +100,38 @@ class Channels {
     channel.reused->on_broker_close(channel.consumers);
   }
   void remove(uint16_t id) {
+    groups_.remove(id);
     slots_[id].reset();
     open_--;
   }
+  // Rule 2.
+  void end_turn() {
+    for (const Channel& channel : read(ChannelGroup::active)) {
+      if (channel.has_work()) continue;
+      groups_.set(ChannelGroup::active, channel.id, false);
+      groups_.set(ChannelGroup::unconfirmed, channel.id, channel.awaits_confirm());
+      groups_.set(ChannelGroup::with_inputs, channel.id, !channel.inputs.empty());
+    }
+  }
 
-  // By id; null where there is none.
-  const std::vector<std::unique_ptr<Channel>>& all() const { return slots_; }
+  // Use read() unless the channels are to be changed, because visit() makes them active.
+  Walk<Channel> visit(ChannelGroup group, size_t from_id = 0) const { return {*this, group, from_id}; }
+  Walk<const Channel> read(ChannelGroup group) const { return {*this, group, 0}; }
+  bool is_in(ChannelGroup group, const Channel& channel) const { return groups_.contains(group, channel.id); }
   size_t count() const { return open_; }
+  bool any(ChannelGroup group, const auto& is_so) const {
+    auto walk = read(group);
+    while (walk != std::default_sentinel && !is_so(*walk)) ++walk;
+    return walk != std::default_sentinel;
+  }
   bool any(const auto& is_so) const {
-    return std::ranges::any_of(slots_,
-                               [&](const auto& channel) { return channel != nullptr && is_so(*channel); });
+    return std::ranges::any_of(
+        slots_, [&](const auto& channel) { return channel != nullptr && is_so(std::as_const(*channel)); });
   }
   // A publish waits for a store, or behind something that does.
   bool has_queued_publishes() const {
-    return any([](const Channel& channel) { return channel.publishes.has_publishes(); });
+    return any(ChannelGroup::active,
+               [](const Channel& channel) { return channel.publishes.has_publishes(); });
   }
   // The broker has deliveries to requeue when the connection ends, or may have by then.
   bool may_hold_deliveries() const {
@@ -104,11 +164,7 @@ class Channels {
   }
   // Returns that the client was not handed yet.
   bool has_returns() const {
-    if (memory_.leases(MemoryUse::delivery) == 0) return false;
-    for (const auto& channel : slots_) {
-      if (channel != nullptr && !channel->returns.empty()) return true;
-    }
-    return false;
+    return any(ChannelGroup::active, [](const Channel& channel) { return !channel.returns.empty(); });
   }
 
  private:
@@ -116,6 +172,7 @@ class Channels {
   SessionMeter& meter_;
   std::map<uint16_t, ReusedNumber> reused_;
   std::vector<std::unique_ptr<Channel>> slots_;
+  mutable ChannelGroups groups_;
   size_t open_ = 0;
   uint64_t generations_ = 0;
 };

@@ -107,6 +107,7 @@ class Inputs {
   void move(TagWindow& tags, uint64_t tag, InputState to, uint64_t due_ms);
   // Precondition: is_waiting(state).
   size_t count_of(InputState state) const { return waiting_counts_[static_cast<size_t>(state)]; }
+  bool has_waiting() const { return !deadlines_.empty(); }
   // Of the waits, the earliest. UINT64_MAX: there is none.
   uint64_t next_due_ms() const { return deadlines_.empty() ? UINT64_MAX : deadlines_.begin()->first; }
   // Precondition: there is one.

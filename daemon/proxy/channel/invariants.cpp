@@ -38,17 +38,31 @@ void assert_ledger(const Channel& channel) {
                      "each publish that was read is sent, refused, dropped or taken, or still waits");
 }
 
+void assert_groups(const Channels& channels) {
+  const auto lacks = [&channels](ChannelGroup group, const auto& belongs) {
+    return channels.any([&](const Channel& each) { return belongs(each) && !channels.is_in(group, each); });
+  };
+  BELLHOP_DEV_ASSERT(!lacks(ChannelGroup::active, [](const Channel& each) { return each.has_work(); }),
+                     "each channel with work is active");
+  BELLHOP_DEV_ASSERT(
+      !lacks(ChannelGroup::unconfirmed, [](const Channel& each) { return each.awaits_confirm(); }),
+      "each channel that awaits a confirm is in that group");
+  BELLHOP_DEV_ASSERT(
+      !lacks(ChannelGroup::with_inputs, [](const Channel& each) { return !each.inputs.empty(); }),
+      "each channel with inputs is in that group");
+}
+
 void assert_channels(const Channels& channels) {
-  for (const auto& channel : channels.all()) {
-    if (channel == nullptr) continue;
-    assert_ledger(*channel);
-    for (const PublishQueue::Entry& entry : channel->publishes.entries()) {
+  assert_groups(channels);
+  for (const Channel& channel : channels.read(ChannelGroup::all)) {
+    assert_ledger(channel);
+    for (const PublishQueue::Entry& entry : channel.publishes.entries()) {
       BELLHOP_DEV_ASSERT((entry.job != nullptr) == (entry.kind == PublishQueue::Entry::Kind::job),
                          "exactly a job's entry has `job`");
       if (entry.job != nullptr) assert_job(*entry.job);
     }
-    channel->inputs.for_each([&channel](const Input& input) {
-      BELLHOP_DEV_ASSERT(has_fitting_owner(input, channel->tags.owner(input.tag)),
+    channel.inputs.for_each([&channel](const Input& input) {
+      BELLHOP_DEV_ASSERT(has_fitting_owner(input, channel.tags.owner(input.tag)),
                          "an input's tag is the client's exactly while its worker has it");
     });
   }

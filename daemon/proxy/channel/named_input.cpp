@@ -59,7 +59,8 @@ class SessionCandidates final : public HopCandidates {
   }
 
   std::vector<ChannelTag> at_place(std::optional<std::string_view> message_id) const override {
-    if (!channels_.any([](const Channel& each) { return !each.inputs.empty(); })) return {};
+    if (!channels_.any(ChannelGroup::with_inputs, [](const Channel& each) { return !each.inputs.empty(); }))
+      return {};
     auto inputs = state_.shared.input_index.inputs_at(*state_.inbox, hop.place, message_id,
                                                       hop.ack ? SIZE_MAX : searched_inputs_max);
     std::erase_if(inputs, [this](const ChannelTag& each) { return !takes_hop(channels_.find_input(each)); });
@@ -67,17 +68,11 @@ class SessionCandidates final : public HopCandidates {
   }
 
   std::optional<ChannelTag> with_message_id() const override {
-    FoundInput found;
-    const auto find_on = [this, &found](Channel* holder) {
-      if (found.input != nullptr || holder == nullptr) return;
-      found.channel = holder;
-      found.input = holder->inputs.find_oldest(searched_inputs_max, [this, holder](const Input& each) {
-        return has_message_id(each) && each.run->position == hop.place.position && takes_hop({holder, &each});
-      });
-    };
-    find_on(&channel_);
-    for (const auto& other : channels_.all()) find_on(other.get());
-    return found.input != nullptr ? std::optional(found.place()) : std::nullopt;
+    if (const auto found = with_message_id_on(channel_)) return found;
+    for (const Channel& other : channels_.read(ChannelGroup::with_inputs)) {
+      if (const auto found = with_message_id_on(other)) return found;
+    }
+    return std::nullopt;
   }
 
   bool has_message_id_outside(std::string_view run) const override {
@@ -107,11 +102,22 @@ class SessionCandidates final : public HopCandidates {
     return input.run != nullptr && input.run->message_id == hop.message_id;
   }
 
-  // An ack cannot overtake a hop on its own channel.
+  std::optional<ChannelTag> with_message_id_on(const Channel& holder) const {
+    const Input* const input =
+        holder.inputs.find_oldest(searched_inputs_max, [this, &holder](const Input& each) {
+          return has_message_id(each) && each.run->position == hop.place.position && takes_hop(holder, each);
+        });
+    return input != nullptr ? std::optional(ChannelTag{holder.id, holder.generation, input->tag})
+                            : std::nullopt;
+  }
+
   bool takes_hop(const FoundInput& found) const {
-    return found.input != nullptr && !found.channel->tx && found.channel->end.is_open() &&
-           found.input->takes_result() &&
-           (found.channel != &channel_ || found.input->state != InputState::awaits_late_hop);
+    return found.input != nullptr && takes_hop(*found.channel, *found.input);
+  }
+  // An ack cannot overtake a hop on its own channel.
+  bool takes_hop(const Channel& holder, const Input& input) const {
+    return !holder.tx && holder.end.is_open() && input.takes_result() &&
+           (&holder != &channel_ || input.state != InputState::awaits_late_hop);
   }
 
   const SessionState& state_;

@@ -64,15 +64,23 @@ void DeliveryPump::pump() {
   if (body_stream_.is_streaming()) pump_stream();
   for (bool again = true; again;) {
     take_failed();
-    const size_t count = memory_.leases(MemoryUse::delivery) == 0 ? 0 : channels_.all().size();
-    const size_t first = next_channel_;
-    for (size_t i = 0; i < count && !to_client_.is_busy(); ++i) {
-      Channel* channel = channels_.all()[(first + i) % count].get();
-      if (channel != nullptr) pump_channel(*channel);
-    }
+    if (memory_.leases(MemoryUse::delivery) != 0) pump_channels();
     // What was handed over gave its transfer's place back.
     fetcher_.pump();
     again = fetcher_.has_failed();
+  }
+}
+
+// The channels take turns: the round begins behind the one that began the latest body.
+void DeliveryPump::pump_channels() {
+  const size_t first_id = next_channel_;
+  for (Channel& channel : channels_.visit(ChannelGroup::active, first_id)) {
+    if (to_client_.is_busy()) return;
+    pump_channel(channel);
+  }
+  for (Channel& channel : channels_.visit(ChannelGroup::active)) {
+    if (channel.id >= first_id || to_client_.is_busy()) return;
+    pump_channel(channel);
   }
 }
 

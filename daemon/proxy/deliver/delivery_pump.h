@@ -49,6 +49,7 @@ class DeliveryPump : SessionPart {
   bool end_consumer(Channel& channel, const std::string& consumer_tag, Bytes raw);
 
  private:
+  void pump_channels();
   void pump_channel(Channel& channel);
   void pump_queues(Channel& channel);
   void pump_stream();

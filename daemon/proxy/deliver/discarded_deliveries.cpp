@@ -6,11 +6,10 @@ namespace bellhop {
 
 void DiscardedDeliveries::remember_consumers() {
   has_remembered_ = true;
-  for (const auto& channel : channels_.all()) {
-    if (channel == nullptr) continue;
-    channel->consumers.for_each_source([&](const std::string& tag, const Consumer& consumer) {
+  for (const Channel& channel : channels_.read(ChannelGroup::all)) {
+    channel.consumers.for_each_source([&](const std::string& tag, const Consumer& consumer) {
       const bool is_lasting = consumer.temporary_queue == 0 && consumer.queue != direct_reply_queue;
-      if (consumer.no_ack) sources_[{channel->id, tag}] = {consumer.queue, is_lasting};
+      if (consumer.no_ack) sources_[{channel.id, tag}] = {consumer.queue, is_lasting};
     });
   }
 }

@@ -326,11 +326,9 @@ std::optional<uint64_t> Fetcher::look_for_silence() {
   if (memory_.leases(MemoryUse::delivery) == 0) return {};
   if (now < next_look_ms_) return next_look_ms_ - now;
   std::vector<std::shared_ptr<Delivery>> pending;
-  for (const auto& channel : channels_.all()) {
-    if (channel == nullptr) continue;
-    for (const DeliveryQueue* queue : {&channel->deliveries, &channel->returns})
+  for (const Channel& channel : channels_.read(ChannelGroup::active))
+    for (const DeliveryQueue* queue : {&channel.deliveries, &channel.returns})
       std::copy_if(queue->begin(), queue->end(), std::back_inserter(pending), is_pending);
-  }
   if (pending.empty()) return {};
   bool awaits_store = false;
   for (const auto& delivery : pending) {

@@ -142,12 +142,12 @@ LatePublishes::LatePublishes(const SessionPart& session, BrokerWriter& to_standb
       due_ms_(began_ms_ + fixed_wait_ms("broker_outage", 300'000)) {
   state_.outlives_broker = true;
   // Only a queue that is not empty takes the frames that are still in the client's socket.
-  for (const auto& channel : channels_.all()) {
-    if (channel == nullptr || !channel->end.is_open()) continue;
-    if (channel->is_half_sent()) channel->in.stage = PublishAssembly::Stage::dropping;
-    channel->unread.for_each_number([&channel](uint64_t) { channel->publishes.ledger.add_read(); });
-    channel->unread.put_back(channel->publishes);
-    channel->publishes.push_front_get();
+  for (Channel& channel : channels_.visit(ChannelGroup::all)) {
+    if (!channel.end.is_open()) continue;
+    if (channel.is_half_sent()) channel.in.stage = PublishAssembly::Stage::dropping;
+    channel.unread.for_each_number([&channel](uint64_t) { channel.publishes.ledger.add_read(); });
+    channel.unread.put_back(channel.publishes);
+    channel.publishes.push_front_get();
   }
   state_.shared.late_senders.add(state_.session_id, state_.login_name(),
                                  needs_broker(channels_) ? LateSenders::Target::broker : target);
@@ -168,10 +168,8 @@ LatePublishes::~LatePublishes() {
 void LatePublishes::keep(const std::function<void()>& forget_channels) {
   // The standby knows a publish by its number on the channel.
   std::map<uint16_t, std::pair<uint64_t, std::list<QueuedEntry>>> kept;
-  for (const auto& channel : channels_.all()) {
-    if (channel != nullptr)
-      kept[channel->id] = {channel->published, take_late_entries(state_, channels_, *channel)};
-  }
+  for (Channel& channel : channels_.visit(ChannelGroup::all))
+    kept[channel.id] = {channel.published, take_late_entries(state_, channels_, channel)};
   forget_channels();
   for (auto& [id, each] : kept) {
     if (each.second.empty()) continue;
@@ -215,12 +213,12 @@ void LatePublishes::pump(SecondConnection& connection, bool is_spool_busy) {
   for (bool again = true; again;) {
     again = false;
     send_window(connection);
-    for (const auto& channel : channels_.all()) {
-      if (channel == nullptr || channel->publishes.empty()) continue;
-      const bool has_way = goes_to_spool(channel->publishes.front())
+    for (Channel& channel : channels_.visit(ChannelGroup::active)) {
+      if (channel.publishes.empty()) continue;
+      const bool has_way = goes_to_spool(channel.publishes.front())
                                ? !is_spool_busy && to_standby_.open_bytes() < late_spool_batch_bytes
                                : connection.is_open() && has_room();
-      if (!has_way || !take_next(*channel)) continue;
+      if (!has_way || !take_next(channel)) continue;
       send_window(connection);
       again = true;
     }
@@ -338,9 +336,7 @@ void LatePublishes::drop(Window::iterator outgoing, std::string_view reason) {
 void LatePublishes::add_waits(WaitAccount& account) const {
   if (!window_.empty() || !broker_problem_.empty())
     return account.add({WaitKind::publish}, began_ms_, count(), broker_problem_);
-  for (const auto& channel : channels_.all()) {
-    if (channel != nullptr) add_store_waits(account, *channel);
-  }
+  for (const Channel& channel : channels_.read(ChannelGroup::active)) add_store_waits(account, channel);
 }
 
 }  // namespace bellhop

@@ -78,8 +78,8 @@ bool PublishPump::pump() {
   if (is_idle()) return false;
   bool has_released = false;
   // What is released may close a channel; it opens and forgets none.
-  for (const auto& channel : channels_.all()) {
-    if (channel != nullptr && pump(*channel)) has_released = true;
+  for (Channel& channel : channels_.visit(ChannelGroup::active)) {
+    if (pump(channel)) has_released = true;
   }
   return has_released;
 }

@@ -47,10 +47,9 @@ bool takes_jobs_without_acks(const Channel& channel) {
 }  // namespace
 
 void ConsumerDrain::begin(const Relay& relay) {
-  for (const auto& channel : relay.channels().all()) {
-    if (channel == nullptr) continue;
-    const std::vector<uint64_t> tags = channel->tags.unsettled();
-    channel->last_tag_before_drain = std::max(channel->out.tag, tags.empty() ? 0 : tags.back());
+  for (Channel& channel : relay.channels().visit(ChannelGroup::all)) {
+    const std::vector<uint64_t> tags = channel.tags.unsettled();
+    channel.last_tag_before_drain = std::max(channel.out.tag, tags.empty() ? 0 : tags.back());
   }
 }
 
@@ -63,9 +62,8 @@ void ConsumerDrain::report(const Relay* relay) {
   }
   if (io_.now_ms() < next_report_ms_) return;
   WorkingHandlers::Queues queues;
-  for (const auto& channel : relay->channels().all()) {
-    if (channel != nullptr) add_queues_in_work(queues, *channel);
-  }
+  for (const Channel& channel : relay->channels().read(ChannelGroup::all))
+    add_queues_in_work(queues, channel);
   session_.shared.drain.handlers.set(session_.session_id, std::move(queues));
   next_report_ms_ = io_.now_ms() + report_interval_ms;
 }
@@ -110,9 +108,7 @@ bool ConsumerDrain::advance(Relay* relay) {
 // Since the last call.
 bool ConsumerDrain::has_any_client_written(const Relay& relay) {
   uint64_t published = 0;
-  for (const auto& channel : relay.channels().all()) {
-    if (channel != nullptr) published += channel->published;
-  }
+  for (const Channel& channel : relay.channels().read(ChannelGroup::all)) published += channel.published;
   const bool is_first_turn = quiet_since_ms_ == 0;  // a new connection may publish and close in one turn
   if (std::exchange(published_, published) != published || is_first_turn) session_.shared.drain.writes++;
   const uint64_t writes = session_.shared.drain.writes;

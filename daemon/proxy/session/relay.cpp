@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/log/dev_assert.h"
+#include "daemon/proxy/channel/invariants.h"
 #include "daemon/proxy/channel_waits.h"
 #include "daemon/wire/link.h"
 
@@ -14,11 +16,11 @@ namespace {
 // park them, and the end of drain_timeout leaves too little time for that.
 size_t count_stuck_no_ack(const Channels& channels) {
   size_t count = 0;
-  for (const auto& channel : channels.all()) {
-    if (channel == nullptr || channel->deliveries.empty()) continue;
-    const Delivery& front = *channel->deliveries.front();
+  for (const Channel& channel : channels.read(ChannelGroup::active)) {
+    if (channel.deliveries.empty()) continue;
+    const Delivery& front = *channel.deliveries.front();
     if (front.kind == DeliveryKind::deliver && front.no_ack && front.waits_for_store())
-      count += channel->deliveries.size();
+      count += channel.deliveries.size();
   }
   return count;
 }
@@ -142,12 +144,11 @@ void Relay::use(std::shared_ptr<const Snapshot> snapshot) {
   host_.wake_within(0);
   state_.meter.use(state_.snapshot->names);
   state_.events.service = state_.config().service;
-  for (const auto& channel : channels_.all()) {
-    if (channel == nullptr) continue;
-    channel->consumers.update_plans(*state_.snapshot->routing);
-    methods_.refuse_unfit_consumers(*channel, channel->tx);
-    delivery_frames_.release_known_steps(*channel);
-    settler_.on_reload(*channel);
+  for (Channel& channel : channels_.visit(ChannelGroup::all)) {
+    channel.consumers.update_plans(*state_.snapshot->routing);
+    methods_.refuse_unfit_consumers(channel, channel.tx);
+    delivery_frames_.release_known_steps(channel);
+    settler_.on_reload(channel);
   }
 }
 
@@ -158,6 +159,7 @@ void Relay::tick() {
 }
 
 void Relay::account_for_waits(const Link* broker, bool awaits_close_ok) {
+  if constexpr (is_development_build) assert_groups(channels_);
   const bool is_connected = broker != nullptr && !broker->is_closed();
   const bool reads_broker = !is_connected || !broker->is_paused();
   long_waits_.begin(host_.now_ms());
@@ -169,9 +171,8 @@ void Relay::account_for_waits(const Link* broker, bool awaits_close_ok) {
   undeliverable_.add_waits(long_waits_, renewals_.busy_store());
   if (reads_broker) {
     republisher_.add_waits(long_waits_);
-    for (const auto& channel : channels_.all()) {
-      if (channel != nullptr) add_broker_waits(long_waits_, *channel);
-    }
+    for (const Channel& channel : channels_.read(ChannelGroup::unconfirmed))
+      add_broker_waits(long_waits_, channel);
   }
   // These two would only repeat a wait from above. Nothing counts the publishes without confirms in a socket.
   if (reads_broker && !long_waits_.has_any()) {
@@ -181,21 +182,19 @@ void Relay::account_for_waits(const Link* broker, bool awaits_close_ok) {
       long_waits_.add_stuck({WaitKind::publish}, {"socket", 0},
                             state_.is_blocked ? 0 : broker->last_written_ms());
   }
-  for (const auto& channel : channels_.all()) {
-    if (channel != nullptr) add_store_waits(long_waits_, *channel);
-  }
+  for (const Channel& channel : channels_.read(ChannelGroup::active)) add_store_waits(long_waits_, channel);
   long_waits_.end(host_);
 }
 
 bool Relay::is_settled() const {
   // What an alarm holds up on the second connection is requeued rather than keep a close waiting.
-  const auto is_unsettled = [this](const auto& channel) {
-    return channel != nullptr && channel->end.is_open_at_broker() &&
-           (channel->has_held_acks() || closing_.is_settling(*channel) || closing_.is_releasing(*channel));
+  const auto is_unsettled = [this](const Channel& channel) {
+    return channel.end.is_open_at_broker() &&
+           (channel.has_held_acks() || closing_.is_settling(channel) || closing_.is_releasing(channel));
   };
   const bool awaits_copies = (host_.now_ms() < copies_awaited_until_ms_ || state_.is_copying_payload) &&
                              (parker_.is_parking() || !replacements_.is_settled() || !resends_.is_idle() ||
-                              std::ranges::any_of(channels_.all(), is_unsettled));
+                              channels_.any(is_unsettled));
   return publish_pump_.is_idle() && (state_.client_gone || !closing_.has_untold()) && !awaits_copies &&
          failed_payloads_.is_idle() && !parker_.is_parking_forgotten() &&
          (private_channel_ == nullptr || private_channel_->is_idle());
@@ -203,11 +202,10 @@ bool Relay::is_settled() const {
 
 bool Relay::is_drained() const {
   if (!is_settled() || memory_.leases(MemoryUse::delivery) > count_stuck_no_ack(channels_)) return false;
-  return std::all_of(channels_.all().begin(), channels_.all().end(), [](const auto& channel) {
-    return channel == nullptr ||
-           (channel->confirms.unsettled() == 0 && channel->tags.client_unsettled() == 0 &&
-            channel->inputs.count_of(InputState::awaits_reply) == 0 && !channel->tx_dirty &&
-            channel->tx_ends_awaited.empty() && channel->in.stage == PublishAssembly::Stage::idle);
+  return !channels_.any([](const Channel& channel) {
+    return channel.confirms.unsettled() != 0 || channel.tags.client_unsettled() != 0 ||
+           channel.inputs.count_of(InputState::awaits_reply) != 0 || channel.tx_dirty ||
+           !channel.tx_ends_awaited.empty() || channel.in.stage != PublishAssembly::Stage::idle;
   });
 }
 
@@ -238,9 +236,7 @@ bool Relay::owes_content(bool has_broker) const {
 void Relay::end_of_client_frames() {
   copies_awaited_until_ms_ = host_.now_ms() + Closing::republish_wait_ms;
   get_order_.end_of_client_frames(!publish_pump_.is_idle());
-  for (const auto& channel : channels_.all()) {
-    if (channel != nullptr) publish_frames_.drop_incomplete(*channel);
-  }
+  for (Channel& channel : channels_.visit(ChannelGroup::all)) publish_frames_.drop_incomplete(channel);
   park_all_unhanded();
   end_stream_to_gone_client();
   replies_.on_client_end();
@@ -282,25 +278,19 @@ void Relay::stop_consumers(StoppedConsumers which) {
   if (state_.client_gone) memory_.allow_overdraft();
   if (which == StoppedConsumers::all) park_all_unhanded();
   end_stream_to_gone_client();
-  for (const auto& channel : channels_.all()) {
-    if (channel != nullptr) delivery_pump_.drop_undelivered(*channel);
-  }
+  for (Channel& channel : channels_.visit(ChannelGroup::all)) delivery_pump_.drop_undelivered(channel);
   left_deliveries_.stop_consumers(which);
 }
 
 void Relay::park_all_unhanded() {
-  for (const auto& channel : channels_.all()) {
-    if (channel != nullptr) undeliverable_.park_all_unhanded(*channel);
-  }
+  for (Channel& channel : channels_.visit(ChannelGroup::all)) undeliverable_.park_all_unhanded(channel);
   // The broker is read for the confirms of so many parks, and must not empty its queues meanwhile.
   if (parker_.is_full() && state_.has_broker && !state_.client.has_amqp10_broker)
     left_deliveries_.stop_consumers(StoppedConsumers::without_acks);
 }
 
 void Relay::park_all_no_ack() {
-  for (const auto& channel : channels_.all()) {
-    if (channel != nullptr) channel->parks_late_deliveries = true;
-  }
+  for (Channel& channel : channels_.visit(ChannelGroup::all)) channel.parks_late_deliveries = true;
   park_all_unhanded();
 }
 
@@ -321,8 +311,8 @@ void Relay::abandon() {
 }
 
 void Relay::note_incomplete_publishes() {
-  for (const auto& channel : channels_.all()) {
-    if (channel != nullptr && channel->is_half_sent()) unsent_.note_incomplete(channel->id);
+  for (const Channel& channel : channels_.read(ChannelGroup::all)) {
+    if (channel.is_half_sent()) unsent_.note_incomplete(channel.id);
   }
 }
 
@@ -333,10 +323,10 @@ void Relay::report_unsent(const std::vector<Buffer>& starts, bool has_input_ende
 
 void Relay::begin_late(LateSenders::Target target) {
   note_incomplete_publishes();
-  for (const auto& channel : channels_.all()) {
-    if (channel == nullptr || !channel->end.is_open()) continue;
-    channel->unread.for_each_number(
-        [&](uint64_t number) { unsent_.note_copy(channel->id, channel->published - number); });
+  for (const Channel& channel : channels_.read(ChannelGroup::all)) {
+    if (!channel.end.is_open()) continue;
+    channel.unread.for_each_number(
+        [&](uint64_t number) { unsent_.note_copy(channel.id, channel.published - number); });
   }
   late_ = std::make_unique<LatePublishes>(session_, to_broker_, publish_writer_, jobs_, fallbacks_, target);
 }

@@ -76,8 +76,11 @@ class Relay final : private UpperHalf, private LowerHalf {
   void tick();
   // At each tick: brings the WaitAccount up to date. `broker` may be null.
   void account_for_waits(const Link* broker, bool awaits_close_ok);
-  // After each turn.
-  void update_waits(const LegWaits& legs) { waits_.update(legs, half_out_wait()); }
+  // After each turn: notes what the session waits for, and which channels the next turn has to visit.
+  void after_turn(const LegWaits& legs) {
+    waits_.update(legs, half_out_wait());
+    channels_.end_turn();
+  }
   // For tests. The meter has only the reason's cause, which several reasons share.
   WaitReason wait_reason(WaitDirection direction) const { return waits_.reason(direction); }
 

@@ -137,7 +137,7 @@ void Session::turn() {
   if (spooling_ != nullptr) spooling_->end_turn();
   if (upstream_->is_open() && !broker_->outbox().empty()) broker_->flush();
   decide_reading();
-  if (relay() != nullptr) update_waits();
+  if (relay() != nullptr) relay()->after_turn(leg_waits());
 }
 
 void Session::greet() {
@@ -335,8 +335,8 @@ void Session::read_gone_client() {
 // there decides what is kept. Later frames stay out: their client may see the close, and send them again.
 void Session::keep_unsent_publishes(bool has_answered) {
   if (!lifecycle_.is_open() || late_leg_ != nullptr || state_.client.gets_every_outcome) return;
-  for (const auto& channel : relay()->channels().all()) {
-    if (channel != nullptr && !has_answered) channel->unread.clear();
+  for (Channel& channel : relay()->channels().visit(ChannelGroup::all)) {
+    if (!has_answered) channel.unread.clear();
   }
   const auto has_waiting = [this](const Channel& each) {
     return LatePublishes::serves(each) && (stall_ != WaitReason::none || memory_.over_budget() ||
@@ -437,16 +437,15 @@ bool Session::is_client_backed_up() const {
   return !state_.parks_no_ack && client_->outbox().pending() >= outbox_bytes_high / 2;
 }
 
-void Session::update_waits() {
+LegWaits Session::leg_waits() const {
   const auto is_full = [](const auto& link) {
     return link != nullptr && !link->is_closed() && link->is_blocked();
   };
-  relay()->update_waits(
-      {.client = client_->is_paused() && lifecycle_.is_relaying() ? client_wait() : WaitReason::none,
-       .broker = broker_ != nullptr && broker_->is_paused() ? broker_wait() : WaitReason::none,
-       .is_client_full = is_full(client_),
-       .is_broker_full = is_full(broker_),
-       .standby = spooling_ != nullptr ? spooling_->standby_wait() : WaitReason::none});
+  return {.client = client_->is_paused() && lifecycle_.is_relaying() ? client_wait() : WaitReason::none,
+          .broker = broker_ != nullptr && broker_->is_paused() ? broker_wait() : WaitReason::none,
+          .is_client_full = is_full(client_),
+          .is_broker_full = is_full(broker_),
+          .standby = spooling_ != nullptr ? spooling_->standby_wait() : WaitReason::none};
 }
 
 void Session::decide_reading() {

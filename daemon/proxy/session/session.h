@@ -78,7 +78,7 @@ class Session final : public SessionBase {
   bool is_client_backed_up() const;
   bool has_room_for_client() const { return broker_wait() == WaitReason::none; }
   void decide_reading();
-  void update_waits();
+  LegWaits leg_waits() const;
   void read_ahead();
 
   std::unique_ptr<Upstream> upstream_;

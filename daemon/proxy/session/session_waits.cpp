@@ -1,8 +1,35 @@
 #include "daemon/proxy/session/session_waits.h"
 
-#include "daemon/proxy/channel_waits.h"
-
 namespace bellhop {
+
+namespace {
+
+// Precondition: the channel awaits a confirm.
+CurrentWait confirm_wait_of(const Channel& channel, uint32_t now_ms) {
+  const PublishMark mark = channel.confirms.oldest_mark();
+  return {WaitReason::confirm, mark.route != nullptr ? mark.began_ms : now_ms};
+}
+
+// These two say that the client has ever done so on the channel, or is about to.
+bool is_publisher(const Channel& channel) {
+  return channel.confirm || channel.published != 0;
+}
+
+bool is_receiver(const Channel& channel) {
+  return channel.consumers.has_had_any() || channel.get_asked_at_ms != 0;
+}
+
+// No confirm tells whether such a publish is still in the socket.
+bool has_unconfirmable(const Channel& channel) {
+  return !channel.confirm && channel.published != 0;
+}
+
+// The channel that causes a wait is usually an active one, which spares the search through all.
+bool has_channel(const Channels& channels, bool (*is_so)(const Channel&)) {
+  return channels.any(ChannelGroup::active, is_so) || channels.any(is_so);
+}
+
+}  // namespace
 
 SessionWaits::~SessionWaits() {
   change(publish_, WaitDirection::publish, WaitReason::none);
@@ -10,22 +37,11 @@ SessionWaits::~SessionWaits() {
 }
 
 void SessionWaits::update(const LegWaits& legs, WaitReason half_out) {
-  constexpr size_t always_searched_channels_max = 64;
-  Oldest oldest;
-  if (channels_.all().size() <= always_searched_channels_max || !has_only_confirms(legs, half_out)) {
-    oldest = find_oldest(half_out);
-  } else if (state_.meter.unconfirmed.value() != 0) {
-    oldest.publish.reason = WaitReason::confirm;
-  }
+  const Oldest oldest = find_oldest(half_out);
   change(publish_, WaitDirection::publish, publish_reason(legs, oldest));
-  change(delivery_, WaitDirection::delivery, delivery_reason(legs, oldest, half_out));
-}
-
-// Then no pump visits the channels in a turn, and a session with thousands of them must not do so either.
-bool SessionWaits::has_only_confirms(const LegWaits& legs, WaitReason half_out) const {
-  return memory_.leases(MemoryUse::queued_publish) == 0 && memory_.leases(MemoryUse::delivery) == 0 &&
-         memory_.copy_index_bytes() == 0 && !state_.is_blocked && half_out == WaitReason::none &&
-         legs.broker == WaitReason::none && !legs.is_client_full && !legs.is_broker_full;
+  WaitReason delivery = delivery_reason(legs, oldest, half_out);
+  if (delivery != WaitReason::none && !has_channel(channels_, is_receiver)) delivery = WaitReason::none;
+  change(delivery_, WaitDirection::delivery, delivery);
 }
 
 void SessionWaits::change(WaitReason& current, WaitDirection direction, WaitReason reason) {
@@ -42,16 +58,20 @@ SessionWaits::Oldest SessionWaits::find_oldest(WaitReason half_out) {
       kept = other;
   };
   Oldest oldest;
-  for (const auto& channel : channels_.all()) {
-    if (channel == nullptr) continue;
-    oldest.publishes = oldest.publishes || channel->confirm || channel->published != 0;
-    oldest.has_unconfirmable = oldest.has_unconfirmable || (!channel->confirm && channel->published != 0);
-    oldest.has_failures = oldest.has_failures || *channel->failures != 0;
-    oldest.receives = oldest.receives || channel->consumers.has_had_any() || channel->get_asked_at_ms != 0;
-    keep_older(oldest.publish, publish_wait_of(*channel, half_out));
-    if (!channel->deliveries.empty()) keep_older(oldest.delivery, channel->delivery_wait);
+  bool has_failures = false;  // they include replies that still arrive
+  for (Channel& channel : channels_.visit(ChannelGroup::active)) {
+    has_failures = has_failures || *channel.failures != 0;
+    keep_older(oldest.publish, publish_wait_of(channel, half_out));
+    if (!channel.deliveries.empty()) keep_older(oldest.delivery, channel.delivery_wait);
   }
-  if (!oldest.publish.is_waiting() && oldest.has_failures) oldest.publish.reason = republish_reason();
+  // The other channels can wait only for a confirm, so the first one that has waited longer decides.
+  if (oldest.publish.reason != WaitReason::confirm) {
+    for (const Channel& channel : channels_.read(ChannelGroup::unconfirmed)) {
+      if (channel.awaits_confirm()) keep_older(oldest.publish, confirm_wait_of(channel, now_ms));
+      if (oldest.publish.reason == WaitReason::confirm) break;
+    }
+  }
+  if (!oldest.publish.is_waiting() && has_failures) oldest.publish.reason = republish_reason();
   return oldest;
 }
 
@@ -59,10 +79,7 @@ SessionWaits::Oldest SessionWaits::find_oldest(WaitReason half_out) {
 CurrentWait SessionWaits::publish_wait_of(Channel& channel, WaitReason half_out) {
   CurrentWait& sent = channel.confirm_wait;
   const uint32_t now_ms = state_.meter.now_ms;
-  if (awaits_confirm(channel)) {
-    const PublishMark mark = channel.confirms.oldest_mark();
-    return sent = {WaitReason::confirm, mark.route != nullptr ? mark.began_ms : now_ms};
-  }
+  if (channel.awaits_confirm()) return sent = confirm_wait_of(channel, now_ms);
   WaitReason reason = WaitReason::none;
   if (!channel.tx_ends_awaited.empty()) {
     reason = WaitReason::confirm;
@@ -90,12 +107,12 @@ WaitReason SessionWaits::publish_reason(const LegWaits& legs, const Oldest& olde
   const bool awaits_answer = reason == confirm || reason == republish;
   if ((awaits_answer || reason == none) && legs.standby != none) {
     reason = legs.standby;
-  } else if (!awaits_answer && legs.is_broker_full && oldest.publishes) {
+  } else if (!awaits_answer && legs.is_broker_full && has_channel(channels_, is_publisher)) {
     reason = broker_full;
   }
   if ((reason == confirm || reason == republish) && legs.broker != none) reason = legs.broker;
   if (reason == none) reason = legs.client;
-  if (state_.is_blocked && (reason != none || oldest.has_unconfirmable)) return alarm;
+  if (state_.is_blocked && (reason != none || has_channel(channels_, has_unconfirmable))) return alarm;
   if (reason == republish && state_.meter.second_blocked) return alarm;
   return legs.client == memory_budget ? memory_budget : reason;
 }
@@ -103,7 +120,6 @@ WaitReason SessionWaits::publish_reason(const LegWaits& legs, const Oldest& olde
 WaitReason SessionWaits::delivery_reason(const LegWaits& legs, const Oldest& oldest,
                                          WaitReason half_out) const {
   using enum WaitReason;
-  if (!oldest.receives) return none;
   if (legs.is_client_full) return client_full;
   if (half_out != none) return half_out;
   const WaitReason reason = oldest.delivery.is_waiting() ? oldest.delivery.reason : legs.broker;

@@ -42,13 +42,9 @@ class SessionWaits : SessionPart {
   // Of all channels.
   struct Oldest {
     CurrentWait publish, delivery;
-    bool publishes = false, receives = false;  // the client has ever done so, or is about to
-    bool has_unconfirmable = false;            // no confirm tells whether a publish is still in the socket
-    bool has_failures = false;                 // Channel::failures, which includes replies that still arrive
   };
 
   void change(WaitReason& current, WaitDirection direction, WaitReason reason);
-  bool has_only_confirms(const LegWaits& legs, WaitReason half_out) const;
   Oldest find_oldest(WaitReason half_out);
   CurrentWait publish_wait_of(Channel& channel, WaitReason half_out);
   WaitReason republish_reason() const;

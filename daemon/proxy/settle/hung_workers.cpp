@@ -35,9 +35,8 @@ void HungWorkers::pump() {
   if (now_ms >= due_ms_) {
     due_ms_ = now_ms + check_ms_max;
     const OldestOfConsumers before = std::exchange(oldest_, {});
-    for (const auto& channel : channels_.all()) {
-      if (channel != nullptr && channel->end.is_open() && !channel->have_consumers_ended)
-        check_channel(*channel, before);
+    for (Channel& channel : channels_.visit(ChannelGroup::with_inputs)) {
+      if (channel.end.is_open() && !channel.have_consumers_ended) check_channel(channel, before);
     }
     if (oldest_.empty()) due_ms_ = now_ms + first_check_ms;
   }
@@ -98,19 +97,20 @@ void HungWorkers::close(Channel& channel, const config::QueuePlan& plan, bool ha
 // As a channel's close does, it waits for the copies, so that their inputs are acknowledged and not requeued.
 // The channel stays open meanwhile, since a library might not recover a closed one.
 void HungWorkers::close_connection_when_settled() {
-  const bool is_busy = std::ranges::any_of(channels_.all(), [this](const auto& channel) {
-    return channel != nullptr && (channel->awaits_republishes() || closing_.is_settling(*channel));
+  const bool is_busy = channels_.any([this](const Channel& channel) {
+    return channel.awaits_republishes() || closing_.is_settling(channel);
   });
   if (is_busy && closing_.may_wait_on(close_until_ms_)) return host_.wake_within(check_ms_min);
   host_.close_connection(proto::reply::connection_forced, close_text_);
 }
 
 size_t HungWorkers::channels_consuming(const std::string& queue) const {
-  return static_cast<size_t>(std::ranges::count_if(channels_.all(), [&queue](const auto& channel) {
-    return channel != nullptr && channel->end.is_open() &&
-           channel->consumers.find_if([&queue](const Consumer& each) { return each.queue == queue; }) !=
-               nullptr;
-  }));
+  const auto is_of_queue = [&queue](const Consumer& each) { return each.queue == queue; };
+  size_t count = 0;
+  for (const Channel& channel : channels_.read(ChannelGroup::all)) {
+    if (channel.end.is_open() && channel.consumers.find_if(is_of_queue) != nullptr) count++;
+  }
+  return count;
 }
 
 void HungWorkers::show_age(const Input& input) {

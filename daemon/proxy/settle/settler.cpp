@@ -466,13 +466,13 @@ bool Settler::pump() {
   if (!has_client_ended_ && memory_.copy_index_bytes() == 0) return false;
   const uint64_t now_ms = host_.now_ms();
   bool has_ended_wait = false;
-  for (const auto& channel : channels_.all()) {
-    if (channel == nullptr || !channel->end.is_open_at_broker()) continue;
-    for (; channel->inputs.next_due_ms() <= now_ms; has_ended_wait = true)
-      end_wait(*channel, channel->inputs.next_due(), false);
-    if (has_client_ended_ && channel->end.is_open() && channel->publishes.empty())
-      on_channel_end(*channel, true);
-    if (const uint64_t due_ms = channel->inputs.next_due_ms(); due_ms != UINT64_MAX)
+  for (Channel& channel : channels_.visit(has_client_ended_ ? ChannelGroup::all : ChannelGroup::active)) {
+    if (!channel.end.is_open_at_broker()) continue;
+    for (; channel.inputs.next_due_ms() <= now_ms; has_ended_wait = true)
+      end_wait(channel, channel.inputs.next_due(), false);
+    if (has_client_ended_ && channel.end.is_open() && channel.publishes.empty())
+      on_channel_end(channel, true);
+    if (const uint64_t due_ms = channel.inputs.next_due_ms(); due_ms != UINT64_MAX)
       host_.wake_within(due_ms - now_ms);
   }
   return has_ended_wait;
