@@ -70,9 +70,8 @@ void add_broker_waits(WaitAccount& account, const Channel& channel) {
     account.note_channel({WaitKind::publish}, channel.id);
   }
   if (!channel.gets_awaited.empty()) account.add({WaitKind::request}, channel.get_asked_at_ms);
-  if (!channel.tx_ends_awaited.empty())
-    account.add_stuck({WaitKind::request}, {"commit", channel.generation},
-                      channel.tx_ends_awaited.front().number);
+  if (channel.tx.awaits_end())
+    account.add_stuck({WaitKind::request}, {"commit", channel.generation}, channel.tx.oldest_end().number);
 }
 
 }  // namespace bellhop

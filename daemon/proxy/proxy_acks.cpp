@@ -1,8 +1,5 @@
 #include "daemon/proxy/proxy_acks.h"
 
-#include <algorithm>
-#include <utility>
-
 #include "daemon/log/dev_assert.h"
 #include "daemon/proxy/channel/finish_input.h"
 #include "proto/method.h"
@@ -23,7 +20,7 @@ bool is_ack_of(const uint8_t* frame, uint16_t channel, uint64_t tag) {
 
 }  // namespace
 
-void ProxyAcks::settle(Channel& channel, Channel::ProxyAck said, RunLocation where) {
+void ProxyAcks::settle(Channel& channel, ProxyAck said, RunLocation where) {
   if (!channel.end.is_open_at_broker()) return;
   BELLHOP_DEV_ASSERT(channel.tags.owner(said.tag) == TagWindow::Owner::bellhop,
                      "bellhop settles only a tag that it owns");
@@ -36,17 +33,13 @@ void ProxyAcks::settle(Channel& channel, Channel::ProxyAck said, RunLocation whe
   say(channel, said, may_merge);
 }
 
-void ProxyAcks::say(Channel& channel, const Channel::ProxyAck& said, bool may_merge) {
+void ProxyAcks::say(Channel& channel, const ProxyAck& said, bool may_merge) {
   // The channel's close has gone up or come down: the broker requeues the delivery, and closes the connection
   // for any frame that comes behind.
   if (!channel.end.is_open_at_broker()) return;
   // While a commit waits for its publishes, RabbitMQ answers any method with 504. bellhop's own commits
   // hold no publishes, so they never wait.
-  if (std::any_of(channel.tx_ends_awaited.begin(), channel.tx_ends_awaited.end(),
-                  [](const Channel::TxEnd& end) { return end.kind == Channel::TxEnd::Kind::commit; })) {
-    channel.after_commit.push_back(said);
-    return;
-  }
+  if (channel.tx.awaits_client_commit()) return channel.tx.defer_ack(said);
   Buffer& out = to_broker_.own(channel);
   if (said.kind == Kind::reject) {
     proto::put_reject(out, channel.id, said.tag, said.requeue);
@@ -56,8 +49,8 @@ void ProxyAcks::say(Channel& channel, const Channel::ProxyAck& said, bool may_me
     put_ack(channel, said.tag, may_merge);
   }
   channel.tags.settle_own(said.tag);
-  if (!channel.tx) return;
-  channel.proxy_acks.push_back(said);
+  if (!channel.tx.is_selected()) return;
+  channel.tx.add_uncommitted_ack(said);
   commit(channel);
 }
 
@@ -66,7 +59,7 @@ void ProxyAcks::say(Channel& channel, const Channel::ProxyAck& said, bool may_me
 void ProxyAcks::put_ack(Channel& channel, uint64_t tag, bool may_merge) {
   Buffer& out = to_broker_.own(channel);
   const bool may_cover_older =
-      may_merge && !channel.tx && !channel.is_half_sent() && channel.tags.is_oldest(tag);
+      may_merge && !channel.tx.is_selected() && !channel.is_half_sent() && channel.tags.is_oldest(tag);
   const bool merges = may_cover_older && mergeable_.generation == channel.generation &&
                       mergeable_.tail_bytes == out.size() && to_broker_.open_bytes() >= ack_frame_bytes &&
                       is_ack_of(out.data() + out.size() - ack_frame_bytes, channel.id, mergeable_.tag);
@@ -76,19 +69,18 @@ void ProxyAcks::put_ack(Channel& channel, uint64_t tag, bool may_merge) {
 }
 
 void ProxyAcks::say_again(Channel& channel) {
-  for (const Channel::ProxyAck& said : std::exchange(channel.proxy_acks, {})) say(channel, said);
+  for (const ProxyAck& said : channel.tx.take_uncommitted_acks()) say(channel, said);
 }
 
 void ProxyAcks::on_tx_ok(Channel& channel) {
-  for (const Channel::ProxyAck& held : std::exchange(channel.after_commit, {})) say(channel, held);
+  for (const ProxyAck& held : channel.tx.take_deferred_acks()) say(channel, held);
 }
 
 // bellhop commits a transaction itself if it holds nothing of the client's.
 void ProxyAcks::commit(Channel& channel) {
-  if (channel.proxy_acks.empty() || channel.tx_dirty || channel.is_half_sent()) return;
+  if (channel.tx.has_client_work() || channel.is_half_sent()) return;
   proto::put_empty_method(to_broker_.tail(), proto::method::tx_commit, channel.id);
-  channel.proxy_acks.clear();
-  channel.tx_ends_awaited.push_back({Channel::TxEnd::Kind::own_commit, 0});
+  channel.tx.commit_own();
 }
 
 }  // namespace bellhop

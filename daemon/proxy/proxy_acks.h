@@ -48,9 +48,9 @@ class ProxyAcks {
   void end_turn() { mergeable_ = {}; }
 
  private:
-  using Kind = Channel::ProxyAck::Kind;
-  void settle(Channel& channel, Channel::ProxyAck said, RunLocation where);
-  void say(Channel& channel, const Channel::ProxyAck& said, bool may_merge = false);
+  using Kind = ProxyAck::Kind;
+  void settle(Channel& channel, ProxyAck said, RunLocation where);
+  void say(Channel& channel, const ProxyAck& said, bool may_merge = false);
   void put_ack(Channel& channel, uint64_t tag, bool may_merge);
   void commit(Channel& channel);
 

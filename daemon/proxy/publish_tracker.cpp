@@ -85,14 +85,15 @@ std::unique_ptr<Sent> PublishTracker::remember(const Publish& publish, const Sta
 bool PublishTracker::keep(Channel& channel, PublishRecord& record) {
   std::unique_ptr<Sent>& sent = record.sent;
   if (!make_room(channel, *sent)) return false;
-  sent->tx_number = channel.tx_number;
+  sent->tx_number = channel.tx.number();
   if (channel.confirm) {
     sent->token = channel.next_token++;
     if (channel.next_token == 0) channel.next_token = 1;
     sent->client_tag = channel.confirms.push_relayed(sent->token, record.mark);
   }
   channel.sent.push_back(std::move(*sent));
-  if (!channel.confirm && !channel.tx && channel.sent.size() > unconfirmed_sent_max) channel.sent.pop_front();
+  if (!channel.confirm && !channel.tx.is_selected() && channel.sent.size() > unconfirmed_sent_max)
+    channel.sent.pop_front();
   return true;
 }
 
@@ -172,14 +173,14 @@ bool PublishTracker::make_room(Channel& channel, Sent& sent) {
     return static_cast<bool>(sent.of_process);
   };
   while (!has_room()) {
-    if (!channel.tx && !channel.sent.empty()) {
+    if (!channel.tx.is_selected() && !channel.sent.empty()) {
       channel.sent.pop_front();
       continue;
     }
     sent.of_session = {};
     sent.mandatory = false;
     sent.header = {};
-    return sent.stored.claim() && channel.tx;
+    return sent.stored.claim() && channel.tx.is_selected();
   }
   return true;
 }
@@ -215,14 +216,13 @@ std::unique_ptr<Sent> PublishTracker::match_return(Channel& channel) {
 }
 
 bool PublishTracker::on_tx_ok(Channel& channel) {
-  if (channel.tx_ends_awaited.empty()) return true;
-  Channel::TxEnd end = channel.tx_ends_awaited.front();
-  channel.tx_ends_awaited.pop_front();
-  if (end.kind == Channel::TxEnd::Kind::own_commit) return false;
+  const std::optional<Transaction::End> end = channel.tx.take_end();
+  if (!end) return true;
+  if (end->kind == Transaction::End::Kind::own_commit) return false;
   if (channel.tracked_starts != nullptr)
-    channel.tracked_starts->end_transaction(end.number, end.kind == Channel::TxEnd::Kind::commit);
+    channel.tracked_starts->end_transaction(end->number, end->kind == Transaction::End::Kind::commit);
   // A rolled-back publish takes its payload along.
-  while (!channel.sent.empty() && channel.sent.front().tx_number <= end.number) channel.sent.pop_front();
+  while (!channel.sent.empty() && channel.sent.front().tx_number <= end->number) channel.sent.pop_front();
   return true;
 }
 

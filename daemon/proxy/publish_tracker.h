@@ -32,7 +32,7 @@ class PublishTracker {
   void published(Channel& channel, PublishRecord& record) {
     ++channel.published;
     channel.publishes.ledger.add_sent();
-    channel.tx_dirty = channel.tx;
+    channel.tx.note_client_work();
     if (record.terms && state_.client.uses_spool)
       state_.standby.terms.put(channel.id, channel.published, std::move(*record.terms));
     const bool is_kept = record.sent != nullptr && keep(channel, record);

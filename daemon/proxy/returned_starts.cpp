@@ -69,7 +69,7 @@ bool ReturnedStarts::take(Channel& channel) {
   const bool is_asked_for = channel.out.match != nullptr;
   const bool is_judged = start->is_confirmed || (!is_asked_for && channel.starts.has_unconfirmed());
   // A commit-ok does not wait for the judgement before it settles its starts.
-  if (channel.tracked_starts != nullptr && (!is_judged || channel.tx)) {
+  if (channel.tracked_starts != nullptr && (!is_judged || channel.tx.is_selected())) {
     channel.tracked_starts->on_return(channel, returned.value(), channel.out.header.payload());
   } else if (channel.tracked_starts != nullptr) {
     put(start->tracked_header, channel.out.header.payload());

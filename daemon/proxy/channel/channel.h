@@ -28,6 +28,7 @@
 #include "daemon/proxy/channel/revoked_tags.h"
 #include "daemon/proxy/channel/settled_burst.h"
 #include "daemon/proxy/channel/start_book.h"
+#include "daemon/proxy/channel/transaction.h"
 #include "daemon/proxy/channel/unread_bursts.h"
 #include "daemon/proxy/context/wait_reason.h"
 #include "daemon/proxy/match/worker_habits.h"
@@ -52,8 +53,8 @@ struct Channel {
   ChannelClose end;
   const CountLease counted;
 
-  bool confirm = false, tx = false;
-  bool tx_dirty = false;  // tx: something since the last commit or rollback
+  bool confirm = false;
+  Transaction tx;
 
   // --- towards the broker ---
   PublishAssembly in;
@@ -100,15 +101,6 @@ struct Channel {
   RevokedTags revoked;
   RedeliveredTags redelivered;
   uint64_t last_tag_before_drain = 0;
-  // tx: what bellhop settled itself since the last commit. A rollback takes it back, so that it is said
-  // again.
-  struct ProxyAck {
-    uint64_t tag;
-    enum class Kind : uint8_t { ack, reject, nack } kind;
-    bool requeue;
-  };
-  std::vector<ProxyAck> proxy_acks;
-  std::vector<ProxyAck> after_commit;  // not sent yet: they wait for the answer to the client's commit
   Consumers consumers;
   Inputs inputs;
   SettledBurst settled;  // of inputs
@@ -143,13 +135,6 @@ struct Channel {
   bool have_consumers_ended = false;
 
   // --- what was asked of the broker, its answers awaited ---
-  // The client's commits and rollbacks, and bellhop's own commits of proxy_acks.
-  struct TxEnd {
-    enum class Kind { commit, rollback, own_commit } kind;
-    uint32_t number;
-  };
-  std::list<TxEnd> tx_ends_awaited;
-  uint32_t tx_number = 0;  // of the transaction that is open
   // basic.recover sent: what is delivered before its answer is requeued. Each says if the client wants that
   // answer.
   std::list<bool> recovers_awaited;
@@ -180,7 +165,7 @@ struct Channel {
   // report of waits looks for among the active channels must be listed here.
   bool has_work() const {
     return !publishes.empty() || has_queued_deliveries() || inputs.has_waiting() || *pending != 0 ||
-           *failures != 0 || !tx_ends_awaited.empty() || !gets_awaited.empty();
+           *failures != 0 || tx.awaits_end() || !gets_awaited.empty();
   }
 };
 

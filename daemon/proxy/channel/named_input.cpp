@@ -116,7 +116,7 @@ class SessionCandidates final : public HopCandidates {
   }
   // An ack cannot overtake a hop on its own channel.
   bool takes_hop(const Channel& holder, const Input& input) const {
-    return !holder.tx && holder.end.is_open() && input.takes_result() &&
+    return !holder.tx.is_selected() && holder.end.is_open() && input.takes_result() &&
            (&holder != &channel_ || input.state != InputState::awaits_late_hop);
   }
 

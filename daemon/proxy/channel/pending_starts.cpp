@@ -30,7 +30,7 @@ void PendingStarts::add(const SessionState& state, Channel& channel, TrackedStar
   if (channel.tracked_starts == nullptr) channel.tracked_starts = std::make_shared<PendingStarts>(state);
   proto::RunEvent& event = start.event;
   event.time_ms = epoch_ms();
-  if (!channel.confirm && !channel.tx) {
+  if (!channel.confirm && !channel.tx.is_selected()) {
     event.is_unconfirmed = true;
     return state.events.report(
         event::Started{}, [&event] { return facts_of_start(event); }, event);
@@ -39,7 +39,7 @@ void PendingStarts::add(const SessionState& state, Channel& channel, TrackedStar
                                                    event.message_id.size() + event.correlation_id.size());
   if (room) {
     channel.tracked_starts->entries_.push_back(
-        {channel.tx ? channel.tx_number : channel.confirms.last_client_tag(),
+        {channel.tx.is_selected() ? channel.tx.number() : channel.confirms.last_client_tag(),
          std::make_unique<TrackedStart>(std::move(start)), std::move(room)});
   } else {
     state.events.report(event::StartForgotten{}, facts_of_start(event));
@@ -78,7 +78,7 @@ void PendingStarts::on_return(const Channel& channel, const proto::Return& retur
     return entry.start != nullptr && entry.start->event.run == event->run;
   });
   if (found != entries_.end()) return settle(*found, false);
-  if (channel.confirm || channel.tx) return;
+  if (channel.confirm || channel.tx.is_selected()) return;
   event->time_ms = epoch_ms();
   state_.events.report(event::StartReturned{}, facts_of_start(*event), event);
 }

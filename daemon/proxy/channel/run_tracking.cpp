@@ -57,7 +57,8 @@ RunInput::RunInput(const SessionState& state, const ParsedHeader& header, const 
 std::shared_ptr<const RunInput> run_of_arrival(const SessionState& state, const Channel& channel,
                                                const ParsedHeader& header) {
   const config::QueuePlan& plan = *channel.out.plan;
-  if (plan.pipeline.empty() || (channel.tx && channel.inputs.size() >= transactional_inputs_max))
+  if (plan.pipeline.empty() ||
+      (channel.tx.is_selected() && channel.inputs.size() >= transactional_inputs_max))
     return nullptr;
   if (!header.is_in_run() || (plan.step.empty() ? plan.queue != plan.pipeline + "." + std::string(header.step)
                                                 : plan.step != header.step))

@@ -197,7 +197,8 @@ Arrivals::Next Arrivals::on_header(Channel& channel) {
     attempt.replace_header(out.header.payload());
   }
   if (header.plan && awaits_step(channel, attempt)) return Next::await_step;
-  if (channel.tx && out.plan != nullptr && (!out.plan->retry_ms.empty() || out.plan->may_start_undo))
+  if (channel.tx.is_selected() && out.plan != nullptr &&
+      (!out.plan->retry_ms.empty() || out.plan->may_start_undo))
     topology_.tell_transactional(*out.plan);
   // The broker may also have dead-lettered a retry as it was in its queue.
   if (header.has_retry && (out.may_have_waited || routing.has_queue_plans())) {
@@ -222,7 +223,7 @@ Arrivals::Next Arrivals::on_header(Channel& channel) {
 // The delivery has its final plan now, or none.
 Arrivals::Next Arrivals::take_input(Channel& channel, Input input, Attempt& attempt) {
   DeliveryAssembly& out = channel.out;
-  const bool is_input = !out.no_ack && !out.settle_when_handed && !channel.tx;
+  const bool is_input = !out.no_ack && !out.settle_when_handed && !channel.tx.is_selected();
   bool is_late = false;
   if (out.plan != nullptr && (out.plan->may_start_undo || out.plan->answers)) {
     if (const auto restored = with_carried_expiration(attempt.header, epoch_ms(), is_late)) {

@@ -138,7 +138,7 @@ bool BrokerFrames::end_ambiguity(Channel& channel, DeliveryKind kind, const Fram
       channel.tags.settle_own(each);
       channel.tags.settle_plain(each, false);
     }
-    channel.after_commit.clear();
+    channel.tx.drop_deferred_acks();
     closing_.close(channel, reply::precondition_failed,
                    "PRECONDITION_FAILED - delivery tag " + std::to_string(tag) +
                        " came twice, once from the closed channel of this number: open the channel again");

@@ -127,8 +127,8 @@ bool DeliveryFrames::begin(Channel& channel, DeliveryKind kind, const Frame& fra
     if (got.value().redelivered) note_redelivery(channel, {});
     out.may_have_waited = got.value().exchange.starts_with(config::return_prefix);
     bool no_ack = !channel.gets_awaited.empty() && channel.gets_awaited.front().no_ack;
-    out.no_ack = no_ack && channel.tx;
-    out.settle_when_handed = no_ack && !channel.tx;
+    out.no_ack = no_ack && channel.tx.is_selected();
+    out.settle_when_handed = no_ack && !channel.tx.is_selected();
     if (!channel.recovers_awaited.empty()) {
       // Its tag is no longer valid, but the client waits for an answer.
       out.no_ack = true;

@@ -241,7 +241,7 @@ void DeliveryPump::recover(Channel& channel) {
   for (const auto& delivery : requeued) delivery->end();
   channel.tags.clear();
   channel.inputs.clear();
-  channel.after_commit.clear();
+  channel.tx.drop_deferred_acks();
   channel.unhanded_tags.clear();
 }
 

@@ -277,7 +277,7 @@ void Undeliverable::park_all_unhanded(Channel& channel) {
   std::copy_if(channel.deliveries.begin(), channel.deliveries.end(), std::back_inserter(unhanded),
                [&channel](const auto& delivery) {
                  // Only in a transaction does a get go up with no_ack.
-                 const bool is_get = delivery->kind == DeliveryKind::get_ok && channel.tx &&
+                 const bool is_get = delivery->kind == DeliveryKind::get_ok && channel.tx.is_selected() &&
                                      !delivery->is(Delivery::State::parking);
                  return delivery->no_ack &&
                         (delivery->kind == DeliveryKind::deliver || (is_get && !delivery->open));

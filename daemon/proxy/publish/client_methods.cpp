@@ -130,12 +130,12 @@ void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_b
       recover(channel, frame, number == method::basic_recover);
       return;
     case method::confirm_select:
-      channel.confirm = !channel.tx;
+      channel.confirm = !channel.tx.is_selected();
       state_.answered_channels.insert(channel.id);
       break;
     case method::tx_select:
       if (refuse_unfit_consumers(channel, !channel.confirm, number)) return;
-      channel.tx = !channel.confirm;
+      if (!channel.confirm) channel.tx.select();
       state_.answered_channels.insert(channel.id);
       break;
     case method::tx_commit:
@@ -192,10 +192,7 @@ void ClientMethods::end_transaction(Channel& channel, bool committed) {
   settler_.end_transaction(channel, committed);
   channel.tags.end_tx(committed);
   channel.inputs.remove_settled(channel.tags);
-  if (committed) channel.proxy_acks.clear();
-  channel.tx_dirty = false;
-  using Kind = Channel::TxEnd::Kind;
-  channel.tx_ends_awaited.push_back({committed ? Kind::commit : Kind::rollback, channel.tx_number++});
+  channel.tx.end(committed);
 }
 
 bool ClientMethods::refuse_if_unfit(Channel& channel, const config::QueuePlan* plan, bool no_ack,
@@ -249,7 +246,8 @@ bool ClientMethods::consume(Channel& channel, const proto::Frame& frame) {
   proto::Consume& asked = consume.value();
   Consumer consumer{asked.queue.empty() ? channel.last_queue : std::move(asked.queue), asked.no_ack};
   consumer.plan = state_.snapshot->routing->plan_for_queue(consumer.queue);
-  if (refuse_if_unfit(channel, consumer.plan.get(), asked.no_ack, channel.tx, proto::method::basic_consume))
+  if (refuse_if_unfit(channel, consumer.plan.get(), asked.no_ack, channel.tx.is_selected(),
+                      proto::method::basic_consume))
     return false;
   state_.meter.awaits(consumer.plan.get());
   consumer.temporary_queue = state_.temporary_queue(consumer.queue);
@@ -303,15 +301,15 @@ bool ClientMethods::get(Channel& channel, const proto::Frame& frame) {
   if (state_.is_draining() && state_.client.has_gets_withheld && channels_.unacknowledged() == 0 &&
       !state_.serves_replies_from(state_.temporary_queue(get.value().queue)))
     return false;
-  if ((get.value().no_ack || channel.tx) &&
+  if ((get.value().no_ack || channel.tx.is_selected()) &&
       refuse_if_unfit(channel, state_.snapshot->routing->plan_for_queue(get.value().queue).get(),
-                      get.value().no_ack, channel.tx, proto::method::basic_get))
+                      get.value().no_ack, channel.tx.is_selected(), proto::method::basic_get))
     return false;
   topology_.on_get(get.value().queue);
   channel.gets_awaited.push_back(get.value());
   channel.get_asked_at_ms = host_.now_ms();
   channel.publishes.push_front_get();
-  if (!get.value().no_ack || channel.tx) return true;
+  if (!get.value().no_ack || channel.tx.is_selected()) return true;
   proto::Get up = std::move(get.value());
   up.no_ack = false;
   proto::put_get(to_broker_.own(channel), channel.id, up);

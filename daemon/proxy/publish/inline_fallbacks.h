@@ -35,7 +35,7 @@ namespace bellhop {
 enum class Fallback : uint8_t { none, at_once, last_resort };
 
 inline bool is_arriving_unconfirmed(const Channel& channel) {
-  return (!channel.confirm && !channel.tx) || channel.in.is_presettled;
+  return (!channel.confirm && !channel.tx.is_selected()) || channel.in.is_presettled;
 }
 
 struct SpareBody {

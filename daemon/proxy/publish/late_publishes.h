@@ -41,7 +41,7 @@ class LatePublishes : SessionPart {
  public:
   // Whether the channel is of the kind whose publishes are kept.
   static bool serves(const Channel& channel) {
-    return channel.end.is_open() && !channel.confirm && !channel.tx;
+    return channel.end.is_open() && !channel.confirm && !channel.tx.is_selected();
   }
   // Whether such a channel has a queued publish that the spool would not take.
   static bool needs_broker(const Channels& channels);

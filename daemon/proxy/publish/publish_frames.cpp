@@ -108,7 +108,8 @@ WaitReason PublishFrames::on_header(Channel& channel, const proto::Frame& frame)
   if (const auto ticket = ticket_of(in.publish, state_.config())) {
     if (in.reply == nullptr) in.reply = replies_.begin(channel, *ticket);
   } else if (state_.shared.input_index.may_be_failure_copy(in.publish) && in.failure_copy == nullptr &&
-             !channel.tx && !state_.client.retries_explicitly && !is_virtual_exchange(in.publish.exchange)) {
+             !channel.tx.is_selected() && !state_.client.retries_explicitly &&
+             !is_virtual_exchange(in.publish.exchange)) {
     in.failure_copy = FailureCopy::begin(state_.shared.input_index,
                                          {{state_.vhost, state_.broker_user}, state_.inbox.get(), channel.id},
                                          in.publish, in.content);

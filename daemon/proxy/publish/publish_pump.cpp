@@ -112,7 +112,7 @@ bool PublishPump::pump(Channel& channel) {
     has_released = true;
     is_in_burst = is_in_burst || begin_burst(channel);
     PublishQueue::Entry entry = channel.publishes.pop_front();
-    if (state_.broker_version.first == 3 && !channel.confirm && !channel.tx &&
+    if (state_.broker_version.first == 3 && !channel.confirm && !channel.tx.is_selected() &&
         (entry.kind == Kind::publish || entry.kind == Kind::job))
       channel.released.add(host_.now_ms());
     switch (entry.kind) {
@@ -161,7 +161,7 @@ void PublishPump::release_job(Channel& channel, PublishJob& job, bool is_in_burs
     case PublishJob::Kind::message:
       return send_message(channel, job, is_in_burst);
     case PublishJob::Kind::hop:
-      if (!channel.tx) return hops_.release(channel, job);
+      if (!channel.tx.is_selected()) return hops_.release(channel, job);
       return refusals_.refuse(channel, job, proto::reply::not_implemented,
                               "NOT_IMPLEMENTED - bellhop.next cannot be used on a transactional channel",
                               true);
@@ -186,7 +186,7 @@ void PublishPump::send_message(Channel& channel, PublishJob& job, bool is_in_bur
     return refusals_.refuse(channel, job);
   }
   if (is_in_burst) channel.unread.add(Bytes(out).subspan(begin), job.mark.began_ms, channel.published + 1);
-  if (!channel.tx) job.stored.sent();
+  if (!channel.tx.is_selected()) job.stored.sent();
   if (record.sent != nullptr) record.sent->stored = std::move(job.stored);
   writer_.book(channel, std::move(record));
 }

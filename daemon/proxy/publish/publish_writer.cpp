@@ -51,7 +51,7 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
     return stamped.as_it_is ? own_header() : Bytes(out).first(out.size() - 1).subspan(stamped.header_at);
   };
   // A rollback or the return of a start may have to remove a stored payload.
-  if (publish.mandatory || (claim != nullptr && (channel.tx || stamped.start_key != 0))) {
+  if (publish.mandatory || (claim != nullptr && (channel.tx.is_selected() || stamped.start_key != 0))) {
     record.sent = PublishTracker::remember(publish, stamped, own_header(), sent_header());
     record.sent->framed = message.needs_prefix;
   }

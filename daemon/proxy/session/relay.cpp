@@ -146,7 +146,7 @@ void Relay::use(std::shared_ptr<const Snapshot> snapshot) {
   state_.events.service = state_.config().service;
   for (Channel& channel : channels_.visit(ChannelGroup::all)) {
     channel.consumers.update_plans(*state_.snapshot->routing);
-    methods_.refuse_unfit_consumers(channel, channel.tx);
+    methods_.refuse_unfit_consumers(channel, channel.tx.is_selected());
     delivery_frames_.release_known_steps(channel);
     settler_.on_reload(channel);
   }
@@ -204,8 +204,8 @@ bool Relay::is_drained() const {
   if (!is_settled() || memory_.leases(MemoryUse::delivery) > count_stuck_no_ack(channels_)) return false;
   return !channels_.any([](const Channel& channel) {
     return channel.confirms.unsettled() != 0 || channel.tags.client_unsettled() != 0 ||
-           channel.inputs.count_of(InputState::awaits_reply) != 0 || channel.tx_dirty ||
-           !channel.tx_ends_awaited.empty() || channel.in.stage != PublishAssembly::Stage::idle;
+           channel.inputs.count_of(InputState::awaits_reply) != 0 || channel.tx.has_client_work() ||
+           channel.tx.awaits_end() || channel.in.stage != PublishAssembly::Stage::idle;
   });
 }
 
@@ -220,13 +220,14 @@ bool Relay::has_working_handler() const {
 
 bool Relay::has_published_unconfirmed() const {
   return channels_.any([](const Channel& channel) {
-    return channel.in.is_presettled || (!channel.confirm && !channel.tx && channel.published != 0);
+    return channel.in.is_presettled ||
+           (!channel.confirm && !channel.tx.is_selected() && channel.published != 0);
   });
 }
 
 bool Relay::may_publish_unconfirmed() const {
   return has_published_unconfirmed() ||
-         !channels_.any([](const Channel& channel) { return channel.confirm || channel.tx; });
+         !channels_.any([](const Channel& channel) { return channel.confirm || channel.tx.is_selected(); });
 }
 
 bool Relay::owes_content(bool has_broker) const {

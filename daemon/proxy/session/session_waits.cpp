@@ -81,7 +81,7 @@ CurrentWait SessionWaits::publish_wait_of(Channel& channel, WaitReason half_out)
   const uint32_t now_ms = state_.meter.now_ms;
   if (channel.awaits_confirm()) return sent = confirm_wait_of(channel, now_ms);
   WaitReason reason = WaitReason::none;
-  if (!channel.tx_ends_awaited.empty()) {
+  if (channel.tx.awaits_end()) {
     reason = WaitReason::confirm;
   } else if (channel.inputs.count_of(InputState::awaits_store) != 0) {
     reason = WaitReason::upload;

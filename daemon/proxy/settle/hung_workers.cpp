@@ -63,7 +63,7 @@ void HungWorkers::check_channel(Channel& channel, const OldestOfConsumers& befor
     oldest_[key] = {input.tag, since_ms};
     show_age(input);
     const uint64_t timeout_ms = input.plan->timeout_ms;
-    if (timeout_ms == 0 || channel.tx) return;
+    if (timeout_ms == 0 || channel.tx.is_selected()) return;
     if (now_ms < since_ms + timeout_ms) {
       due_ms_ = std::min(
           {due_ms_, since_ms + timeout_ms, now_ms + std::max(timeout_ms / checks_per_timeout, check_ms_min)});

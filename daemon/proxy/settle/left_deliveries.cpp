@@ -41,7 +41,7 @@ std::map<uint16_t, AnsweredTags> find_answered_tags(const SessionState& state, c
 
 // RabbitMQ takes no method during a commit.
 bool takes_own_methods(const Channel& channel) {
-  return channel.end.is_open() && channel.tx_ends_awaited.empty();
+  return channel.end.is_open() && !channel.tx.awaits_end();
 }
 
 }  // namespace

@@ -75,7 +75,7 @@ void LostWorkers::on_channel_end(Channel& channel, bool is_clients_doing) {
       if (input.run != nullptr) input.run->entry.mark_left();
     });
   }
-  if (channel.tx || (!is_first_call && !channel.inputs.has_refusals())) return;
+  if (channel.tx.is_selected() || (!is_first_call && !channel.inputs.has_refusals())) return;
   read_doors_refusal(channel);
   // A get has no consumer. Only the HTTP door knows when the client of one is lost.
   const bool has_lease_expired =

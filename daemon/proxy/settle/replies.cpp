@@ -46,7 +46,7 @@ std::shared_ptr<Reply> Replies::new_reply() {
 
 std::shared_ptr<Reply> Replies::begin_resend(const Channel& channel) {
   const proto::Publish& publish = channel.in.publish;
-  if (channel.tx || is_virtual_exchange(publish.exchange)) return nullptr;
+  if (channel.tx.is_selected() || is_virtual_exchange(publish.exchange)) return nullptr;
   Destination to{std::string(publish.exchange), std::string(publish.routing_key)};
   auto arriving = state_.shared.input_index.begin_resend(
       to, channel.in.content,
@@ -84,8 +84,8 @@ std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& tick
   reply->ends_run =
       input->run != nullptr && (input->run->is_last || asks_to_end(channel.in.content.header_fields()));
   reply->is_direct = reply->ends_run && input->run->has_direct_caller;
-  reply->drops_body = channel.tx || (reply->ends_run && !input->run->has_caller);
-  if (channel.tx) return reply;
+  reply->drops_body = channel.tx.is_selected() || (reply->ends_run && !input->run->has_caller);
+  if (channel.tx.is_selected()) return reply;
   if (is_with_worker) issuer->replied.add(ticket.tag);
   issuer->move(*input, InputState::in_reply);
   reply->input = place;
@@ -103,7 +103,7 @@ std::shared_ptr<Reply> Replies::begin(const Channel& channel, const Ticket& tick
 void Replies::release(Channel& channel, PublishJob& job) {
   if (job.reply->resend != nullptr) return resends_.release(channel, job);
   const std::shared_ptr<Reply> reply = std::move(job.reply);
-  if (channel.tx && reply->unroutable.empty()) {
+  if (channel.tx.is_selected() && reply->unroutable.empty()) {
     return closing_.close(channel, proto::reply::not_implemented,
                           "NOT_IMPLEMENTED - with advance: reply, the reply cannot be part of a transaction",
                           proto::method::basic_publish);

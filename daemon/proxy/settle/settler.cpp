@@ -52,7 +52,7 @@ AckFacts ack_facts_of(const SessionState& state, const Channel& channel, const I
           .is_revoked = channel.revoked.queue_of(input.tag) != nullptr,
           .is_planned = input.run->is_planned,
           .needs_result = !input.run->is_last || input.run->has_caller,
-          .is_closing = channel.have_consumers_ended || channel.tx || state.is_draining(),
+          .is_closing = channel.have_consumers_ended || channel.tx.is_selected() || state.is_draining(),
           .has_open_hops = channel.inputs.count_of(awaits_hop) + channel.inputs.count_of(hop_refused) != 0,
           .has_other_deliveries = channel.tags.client_unsettled() > (input.state == with_worker ? 1U : 0U),
           .acked_early_count = channel.inputs.acked_early_count()};
@@ -66,8 +66,8 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
   if (!decoded) return true;  // the broker says what is wrong with it
   Settle settle = decoded.value();
   // Inside a transaction an ack counts at its commit, and a rollback takes it back.
-  TagWindow::Owner to = channel.tx ? TagWindow::Owner::in_tx : TagWindow::Owner::settled;
-  channel.tx_dirty = channel.tx;
+  TagWindow::Owner to = channel.tx.is_selected() ? TagWindow::Owner::in_tx : TagWindow::Owner::settled;
+  channel.tx.note_client_work();
   const bool is_replied = !channel.replied.empty() &&
                           channel.replied.settle(settle.delivery_tag, settle.multiple) &&
                           channel.tags.owner(settle.delivery_tag) != TagWindow::Owner::client;
@@ -81,16 +81,16 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
     if (others.empty()) return false;
     settle.delivery_tag = others.back();
   }
-  if (!channel.inputs.empty() && (!channel.tx || number == method::basic_ack)) {
+  if (!channel.inputs.empty() && (!channel.tx.is_selected() || number == method::basic_ack)) {
     const size_t nacked_count = number == method::basic_nack && settle.multiple
                                     ? channel.tags.covered_by_multiple(settle.delivery_tag).size()
                                     : 0;
     const auto left = take_tags(channel.tags, settle, [&](uint64_t tag) {
       Input* const input = channel.inputs.find(tag);
-      if (input == nullptr || (channel.tx && input->run == nullptr)) return false;
+      if (input == nullptr || (channel.tx.is_selected() && input->run == nullptr)) return false;
       input->ack_kind = ack_kind_of(number, settle);
       if (input->run != nullptr) input->run->acked_ms = host_.now_ms();
-      if (channel.tx) {
+      if (channel.tx.is_selected()) {
         channel.move(*input, InputState::awaits_commit, UINT64_MAX);
         return true;
       }
@@ -101,14 +101,15 @@ bool Settler::on_settle(Channel& channel, const proto::Frame& frame, uint32_t nu
     settle = *left;
   }
   // A standby may hold it back until the commit, when "all" would cover later deliveries too.
-  if (channel.tx && state_.shared.spool != nullptr && settle.multiple && settle.delivery_tag == 0) {
+  if (channel.tx.is_selected() && state_.shared.spool != nullptr && settle.multiple &&
+      settle.delivery_tag == 0) {
     for (const uint64_t tag : channel.tags.unsettled()) {
       if (channel.tags.owner(tag) == TagWindow::Owner::client) settle.delivery_tag = tag;
     }
     if (settle.delivery_tag == 0) return false;
   } else if (channel.tags.is_plain() && settle.delivery_tag == decoded.value().delivery_tag) {
     // bellhop has none of the tags that the frame covers.
-    const bool may_merge = number == method::basic_ack && !settle.multiple && !channel.tx &&
+    const bool may_merge = number == method::basic_ack && !settle.multiple && !channel.tx.is_selected() &&
                            channel.tags.is_oldest(settle.delivery_tag);
     if (may_merge) proxy_acks_.pass_ack(channel, settle.delivery_tag);
     channel.tags.settle_plain(settle.delivery_tag, settle.multiple, to);
@@ -138,15 +139,16 @@ void Settler::report_rounds(Channel& channel, const proto::Settle& requeue) cons
   for (const auto& round :
        channel.redelivered.take_rounds(channel.tags, requeue.delivery_tag, requeue.multiple)) {
     const Input* const input = channel.inputs.find(round.tag);
-    const auto plan = input != nullptr ? input->plan
-                      : channel.tx     ? state_.snapshot->routing->plan_for_queue(round.queue)
-                                       : nullptr;
+    const auto plan = input != nullptr           ? input->plan
+                      : channel.tx.is_selected() ? state_.snapshot->routing->plan_for_queue(round.queue)
+                                                 : nullptr;
     std::string reason = plan != nullptr ? topology_.unfit_reason(*plan) : "";
     if (plan != nullptr && plan->retry_ms.empty()) {
       if (!plan->step.empty() && input != nullptr) continue;  // event::Settled counts it, with its run
     } else if (plan != nullptr && reason.empty()) {
-      if (!channel.tx && input->copy) continue;  // it is retried
-      reason = channel.tx ? "its consumer's channel is transactional" : "bellhop has no copy of the message";
+      if (!channel.tx.is_selected() && input->copy) continue;  // it is retried
+      reason = channel.tx.is_selected() ? "its consumer's channel is transactional"
+                                        : "bellhop has no copy of the message";
     }
     state_.events.report(event::RequeuedAgain{reason, round.arrived_at},
                          MessageFacts{.channel = channel.id, .queue = round.queue});
@@ -196,7 +198,7 @@ HopState Settler::hop_of_settled(Channel& channel, const Input& input) {
                             may_overtake_hop(ack_facts_of(state_, channel, input), state_.shared.habits);
   input.run->entry.settle(may_overtake ? by_overtaking_ack : is_ack ? by_ack : by_nack);
   const HopState hop = input.run->entry.hop_state();
-  if (hop != HopState::none && hop != HopState::expected && !channel.tx)
+  if (hop != HopState::none && hop != HopState::expected && !channel.tx.is_selected())
     channel.habits.note_hop_begun(input.tag, host_.now_ms());
   return hop;
 }

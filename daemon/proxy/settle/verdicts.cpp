@@ -11,7 +11,7 @@ namespace bellhop {
 
 void Verdicts::release(Channel& channel, const PublishJob& job) {
   const std::string exchange(proto::decode_publish(job.method()).value().exchange);
-  if (channel.tx) {
+  if (channel.tx.is_selected()) {
     return refusals_.refuse(channel, job, proto::reply::not_implemented,
                             "NOT_IMPLEMENTED - " + exchange + " cannot be used on a transactional channel",
                             true);
