@@ -69,7 +69,8 @@ void add_broker_waits(WaitAccount& account, const Channel& channel) {
                       confirms.unsettled(), confirms.oldest_mark().began_ms);
     account.note_channel({WaitKind::publish}, channel.id);
   }
-  if (!channel.gets_awaited.empty()) account.add({WaitKind::request}, channel.get_asked_at_ms);
+  if (channel.awaited.oldest_get() != nullptr)
+    account.add({WaitKind::request}, channel.awaited.last_get_ms());
   if (channel.tx.awaits_end())
     account.add_stuck({WaitKind::request}, {"commit", channel.generation}, channel.tx.oldest_end().number);
 }

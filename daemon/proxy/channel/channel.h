@@ -12,6 +12,7 @@
 #include "config/routing_table.h"
 #include "daemon/broker/confirm_window.h"
 #include "daemon/broker/tag_window.h"
+#include "daemon/proxy/channel/awaited_answers.h"
 #include "daemon/proxy/channel/channel_close.h"
 #include "daemon/proxy/channel/consumers.h"
 #include "daemon/proxy/channel/delivery_assembly.h"
@@ -135,37 +136,14 @@ struct Channel {
   bool have_consumers_ended = false;
 
   // --- what was asked of the broker, its answers awaited ---
-  // basic.recover sent: what is delivered before its answer is requeued. Each says if the client wants that
-  // answer.
-  std::list<bool> recovers_awaited;
-  uint64_t recover_waits_until_ms = 0;  // for republishes; 0: none waits
-  std::list<proto::Get> gets_awaited;
-  uint64_t get_asked_at_ms = 0;        // of the latest get
-  std::weak_ptr<Delivery> queued_get;  // the latest get-ok that could not be relayed at once
-  // The broker has not answered a get yet, or its answer is still in the delivery queue.
-  bool has_open_get() const {
-    if (!gets_awaited.empty()) return true;
-    const auto answer = queued_get.lock();
-    return answer != nullptr && answer->memory.is_active() && !answer->is_answered;
-  }
-  struct Declare {
-    proto::QueueDeclare asked;
-    std::string consumer_tag = {};  // not empty: it stands for a consume that a drain has withheld
-  };
-  std::list<Declare> declares_awaited;
-  std::string last_queue;                // what an empty queue name stands for
-  bool is_last_queue_displaced = false;  // at the broker, by a declaration of bellhop's
-  // What a channel.flow stands for. A declaration is a passive one of a virtual exchange.
-  enum class Flow : uint8_t { clients, declaration, write_test, burst };
-  std::list<Flow> flows_awaited;
-  std::list<std::weak_ptr<WriteTest>> write_tests_awaited;  // one for each Flow::write_test
+  AwaitedAnswers awaited;
   UnreadBursts unread;
 
   // Whether each turn has to visit it, even if no frame comes for it (channels.h). Whatever a pump or a
   // report of waits looks for among the active channels must be listed here.
   bool has_work() const {
     return !publishes.empty() || has_queued_deliveries() || inputs.has_waiting() || *pending != 0 ||
-           *failures != 0 || tx.awaits_end() || !gets_awaited.empty();
+           *failures != 0 || tx.awaits_end() || awaited.oldest_get() != nullptr;
   }
 };
 

@@ -94,8 +94,8 @@ MessageFacts facts_of_arrival(const Channel& channel) {
   facts.size_bytes = out.body_bytes;
   if (const Consumer* consumer = channel.consumers.source_of(facts.consumer_tag)) {
     facts.queue = consumer->queue;
-  } else if (out.kind == DeliveryKind::get_ok && !channel.gets_awaited.empty()) {
-    facts.queue = channel.gets_awaited.front().queue;
+  } else if (out.kind == DeliveryKind::get_ok && channel.awaited.oldest_get() != nullptr) {
+    facts.queue = channel.awaited.oldest_get()->queue;
   }
   return facts;
 }

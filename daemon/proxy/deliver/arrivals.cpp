@@ -43,8 +43,9 @@ Origin origin_of(const Channel& channel) {
   const DeliveryAssembly& out = channel.out;
   if (out.kind == DeliveryKind::get_ok) {
     const proto::GetOk got = proto::decode_get_ok(out.method.payload()).value();
-    if (channel.gets_awaited.empty()) return {{}, got.exchange, got.routing_key, got.redelivered};
-    return {channel.gets_awaited.front().queue, got.exchange, got.routing_key, got.redelivered};
+    const proto::Get* const asked = channel.awaited.oldest_get();
+    if (asked == nullptr) return {{}, got.exchange, got.routing_key, got.redelivered};
+    return {asked->queue, got.exchange, got.routing_key, got.redelivered};
   }
   const proto::Deliver deliver = proto::decode_deliver(out.method.payload()).value();
   const Consumer* const consumer = channel.consumers.source_of(deliver.consumer_tag);
@@ -380,7 +381,7 @@ void Arrivals::defer(Channel& channel) {
 void Arrivals::keep_from_client(Channel& channel) {
   channel.tags.add(channel.out.tag, TagWindow::Owner::bellhop);
   if (channel.out.kind != DeliveryKind::get_ok) return;
-  if (!channel.gets_awaited.empty()) channel.gets_awaited.pop_front();
+  channel.awaited.take_get();
   Buffer empty;
   proto::put_empty_method(empty, proto::method::basic_get_empty, channel.id, 1);
   if (channel.end.is_served()) to_client_.answer(channel, empty);

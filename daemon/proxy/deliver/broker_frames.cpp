@@ -66,14 +66,12 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
       if (take_flow_ok(channel)) return true;
       break;
     case method::basic_recover_ok:
-      if (channel.recovers_awaited.empty()) break;
-      if (channel.recovers_awaited.front()) to_client_.relay_answer(channel, frame.raw);
-      channel.recovers_awaited.pop_front();
-      return true;
+      if (const auto recover = channel.awaited.take_recover(); recover && !recover->is_answer_wanted)
+        return true;
+      break;
     case method::basic_get_empty:
-      if (channel.gets_awaited.empty()) break;
-      state_.meter.awaits(state_.snapshot->routing->plan_for_queue(channel.gets_awaited.front().queue).get());
-      channel.gets_awaited.pop_front();
+      if (const auto get = channel.awaited.take_get())
+        state_.meter.awaits(state_.snapshot->routing->plan_for_queue(get->queue).get());
       break;
     case method::basic_consume_ok:
       if (auto tag = decode_consume_ok(frame.payload)) {
@@ -88,9 +86,10 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
       if (end_consumer(channel, frame, number == method::basic_cancel_ok)) return true;
       break;
     case method::queue_declare_ok:
-      if (auto queue = decode_queue_declare_ok(frame.payload); queue && !channel.declares_awaited.empty()) {
-        auto [asked, consumer_tag] = std::move(channel.declares_awaited.front());
-        channel.declares_awaited.pop_front();
+      if (auto queue = decode_queue_declare_ok(frame.payload)) {
+        auto declare = channel.awaited.take_declare(queue.value());
+        if (!declare) break;
+        auto& [asked, consumer_tag] = *declare;
         if (!consumer_tag.empty()) {
           answer_withheld_consume(channel, consumer_tag);
           return true;
@@ -98,7 +97,6 @@ bool BrokerFrames::on_method(Channel& channel, const Frame& frame) {
         if (asked.exclusive) state_.note_exclusive(queue.value());
         if (std::exchange(asked.queue, queue.value()).empty()) state_.note_declared(asked);
         if (asked.nowait) return true;
-        channel.last_queue = queue.value();
       }
       break;
     default:
@@ -156,17 +154,15 @@ void BrokerFrames::answer_withheld_consume(Channel& channel, const std::string& 
 
 // True: this channel.flow-ok answers a channel.flow of bellhop's.
 bool BrokerFrames::take_flow_ok(Channel& channel) {
-  if (channel.flows_awaited.empty()) return false;
-  const Channel::Flow flow = channel.flows_awaited.front();
-  channel.flows_awaited.pop_front();
-  if (flow == Channel::Flow::clients) return false;
-  if (flow == Channel::Flow::burst) {
+  using Kind = AwaitedAnswers::Flow::Kind;
+  const auto flow = channel.awaited.take_flow();
+  if (!flow || flow->kind == Kind::clients) return false;
+  if (flow->kind == Kind::burst) {
     channel.unread.on_answer();
     return true;
   }
-  if (flow == Channel::Flow::write_test) {
-    if (const auto test = channel.write_tests_awaited.front().lock()) test->answer(true);
-    channel.write_tests_awaited.pop_front();
+  if (flow->kind == Kind::write_test) {
+    if (const auto test = flow->write_test.lock()) test->answer(true);
     return true;
   }
   Buffer answer;

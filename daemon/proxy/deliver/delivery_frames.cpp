@@ -57,8 +57,8 @@ bool may_be_of_next_consumer(const Channel& channel, std::string_view consumer_t
   if (channel.out.no_ack) return;
   if (const Consumer* const consumer = channel.consumers.source_of(consumer_tag)) {
     channel.redelivered.add(channel.tags, channel.out.tag, consumer->queue);
-  } else if (consumer_tag.empty() && !channel.gets_awaited.empty()) {
-    channel.redelivered.add(channel.tags, channel.out.tag, channel.gets_awaited.front().queue);
+  } else if (consumer_tag.empty() && channel.awaited.oldest_get() != nullptr) {
+    channel.redelivered.add(channel.tags, channel.out.tag, channel.awaited.oldest_get()->queue);
   }
 }
 
@@ -112,24 +112,24 @@ bool DeliveryFrames::begin(Channel& channel, DeliveryKind kind, const Frame& fra
     out.may_have_waited = deliver.value().exchange.starts_with(config::return_prefix);
     if (!out.no_ack && !out.is_released)
       channel.revoked.delivered(channel.tags, out.tag, deliver.value().consumer_tag);
-    out.stale = !out.no_ack && (!channel.recovers_awaited.empty() ||
+    out.stale = !out.no_ack && (channel.awaited.has_recover() ||
                                 may_be_of_next_consumer(channel, deliver.value().consumer_tag));
   } else if (kind == DeliveryKind::get_ok) {
     auto got = decode_get_ok(frame.payload);
     if (!got) return false;
     out.tag = got.value().delivery_tag;
+    const Get* const asked = channel.awaited.oldest_get();
     if (!out.is_released) channel.revoked.delivered(channel.tags, out.tag, {});
     if (routing.has_queue_plans()) {
-      const auto of_queue =
-          routing.plan_for_queue(channel.gets_awaited.empty() ? "" : channel.gets_awaited.front().queue);
+      const auto of_queue = routing.plan_for_queue(asked == nullptr ? "" : asked->queue);
       out.plan = routing.plan_for_delivery(of_queue, got.value().exchange);
     }
     if (got.value().redelivered) note_redelivery(channel, {});
     out.may_have_waited = got.value().exchange.starts_with(config::return_prefix);
-    bool no_ack = !channel.gets_awaited.empty() && channel.gets_awaited.front().no_ack;
+    bool no_ack = asked != nullptr && asked->no_ack;
     out.no_ack = no_ack && channel.tx.is_selected();
     out.settle_when_handed = no_ack && !channel.tx.is_selected();
-    if (!channel.recovers_awaited.empty()) {
+    if (channel.awaited.has_recover()) {
       // Its tag is no longer valid, but the client waits for an answer.
       out.no_ack = true;
       out.settle_when_handed = false;
@@ -148,7 +148,7 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
   out.body_bytes = load_u64(frame.payload.data() + 4);
   if (state_.broker_version.first == 3 && !out.no_ack && mentions_header(frame.payload, "x-stream-offset"))
     channel.refuses_requeues = true;
-  const bool is_taken_back = channel.end.is_held() || channel.recover_waits_until_ms != 0;
+  const bool is_taken_back = channel.end.is_held() || channel.awaited.recover_hold_until_ms() != 0;
   if ((state_.deliveries_stopped() || is_taken_back) && out.kind == DeliveryKind::deliver && !out.no_ack &&
       !out.stale && !may_be_awaited_reply(state_, channel)) {
     // The client gets none of it, and the broker requeues it when the channel ends or recovers. Until then
@@ -451,7 +451,7 @@ void DeliveryFrames::finish_plain(Channel& channel) {
     out.facts.reset();
     return channel.deliveries.take_out(std::exchange(out.entry, nullptr));
   }
-  if (out.kind == DeliveryKind::get_ok && !channel.gets_awaited.empty()) channel.gets_awaited.pop_front();
+  if (out.kind == DeliveryKind::get_ok) channel.awaited.take_get();
   if (out.entry != nullptr) {
     out.entry->facts = std::move(out.facts);
     out.entry->grow();
@@ -479,7 +479,7 @@ void DeliveryFrames::finish_claim(Channel& channel) {
   delivery->body = std::move(out.start);
   out.start = {};
   Bytes method_payload = out.method.payload();
-  if (out.kind == DeliveryKind::get_ok && !channel.gets_awaited.empty()) channel.gets_awaited.pop_front();
+  if (out.kind == DeliveryKind::get_ok) channel.awaited.take_get();
   delivery->unknown_step = std::exchange(out.unknown_step, {});
   // A body that is far too long for a claim is hostile or broken: its start says enough, a key it is not.
   if (delivery->unknown_step.empty()) {
@@ -531,8 +531,8 @@ std::shared_ptr<Delivery> DeliveryFrames::new_delivery(Channel& channel) {
     }
   } else if (out.kind == DeliveryKind::get_ok) {
     delivery->redelivered = decode_get_ok(out.method.payload()).value().redelivered;
-    if (!channel.gets_awaited.empty()) delivery->queue = channel.gets_awaited.front().queue;
-    channel.queued_get = delivery;
+    if (const Get* const asked = channel.awaited.oldest_get()) delivery->queue = asked->queue;
+    channel.awaited.note_queued_get_ok(delivery);
   }
   if (out.kind != DeliveryKind::returned && !out.no_ack) {
     delivery->is_near_limit =
@@ -572,7 +572,7 @@ void DeliveryFrames::arrive_again(Channel& channel, const Delivery& held) {
   put_frame(frames, frame_header, channel.id, held.header);
   put_body_frames(frames, channel.id, held.body, state_.frame_bytes_max);
   if (held.kind == DeliveryKind::get_ok)
-    channel.gets_awaited.push_front({held.queue, held.settle_when_handed});
+    channel.awaited.expect_get_again({held.queue, held.settle_when_handed});
   DeliveryAssembly& out = channel.out;
   out.is_released = true;
   Bytes rest = frames;

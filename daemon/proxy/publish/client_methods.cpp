@@ -91,7 +91,11 @@ bool ClientMethods::holds(Channel& channel, Bytes payload) {
   if (number == channel_close) return closing_.holds_client_close(channel);
   if (number == tx_commit) return settler_.holds_commit(channel);
   if (number != basic_recover && number != basic_recover_async) return false;
-  return channel.awaits_republishes() && closing_.may_wait_on(channel.recover_waits_until_ms);
+  if (!channel.awaits_republishes()) return false;
+  uint64_t until_ms = channel.awaited.recover_hold_until_ms();
+  const bool may_wait = closing_.may_wait_on(until_ms);
+  channel.awaited.hold_recover_until(until_ms);
+  return may_wait;
 }
 
 void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_borrowed) {
@@ -101,7 +105,8 @@ void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_b
     host_.close_connection(proto::reply::frame_error, "FRAME_ERROR - " + problem, number);
     return;
   }
-  if (channel.is_last_queue_displaced && means_last_queue(frame.payload, number)) restore_last_queue(channel);
+  if (channel.awaited.is_last_queue_displaced() && means_last_queue(frame.payload, number))
+    restore_last_queue(channel);
   switch (number) {
     case method::basic_ack:
     case method::basic_nack:
@@ -123,7 +128,7 @@ void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_b
       return;
     case method::queue_delete:
       if (auto queue = decode_queue_delete(frame.payload))
-        state_.exclusive_queues.erase(queue.value().empty() ? channel.last_queue : queue.value());
+        state_.exclusive_queues.erase(queue.value().empty() ? channel.awaited.last_queue() : queue.value());
       break;
     case method::basic_recover:
     case method::basic_recover_async:
@@ -150,7 +155,7 @@ void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_b
       if (!declare(channel, frame)) return;
       break;
     case method::channel_flow:
-      channel.flows_awaited.push_back(Channel::Flow::clients);
+      channel.awaited.expect_flow(AwaitedAnswers::Flow::Kind::clients);
       break;
     case method::channel_close:
       closing_.on_client_close(channel);
@@ -176,8 +181,7 @@ void ClientMethods::apply(Channel& channel, const proto::Frame& frame, bool is_b
 
 // Only the answer tells which deliveries the broker has taken back, so a recover-async asks for one too.
 void ClientMethods::recover(Channel& channel, const proto::Frame& frame, bool wants_answer) {
-  channel.recovers_awaited.push_back(wants_answer);
-  channel.recover_waits_until_ms = 0;
+  channel.awaited.expect_recover({wants_answer});
   lower_.recover(channel);
   Buffer& out = to_broker_.own(channel);
   const size_t number_at = out.size() + proto::frame_head_bytes;
@@ -244,7 +248,8 @@ bool ClientMethods::consume(Channel& channel, const proto::Frame& frame) {
   auto consume = proto::decode_consume(frame.payload);
   if (!consume) return true;
   proto::Consume& asked = consume.value();
-  Consumer consumer{asked.queue.empty() ? channel.last_queue : std::move(asked.queue), asked.no_ack};
+  Consumer consumer{asked.queue.empty() ? channel.awaited.last_queue() : std::move(asked.queue),
+                    asked.no_ack};
   consumer.plan = state_.snapshot->routing->plan_for_queue(consumer.queue);
   if (refuse_if_unfit(channel, consumer.plan.get(), asked.no_ack, channel.tx.is_selected(),
                       proto::method::basic_consume))
@@ -279,16 +284,15 @@ bool ClientMethods::is_withheld(const Channel& channel, const proto::Consume& as
 void ClientMethods::withhold(Channel& channel, const proto::Consume& asked, Consumer consumer) {
   const std::string tag = asked.consumer_tag.empty() ? new_consumer_tag(state_.uuids) : asked.consumer_tag;
   put_passive_queue_declare(to_broker_.own(channel), channel.id, consumer.queue, asked.nowait);
-  channel.is_last_queue_displaced = true;
-  if (!asked.nowait) channel.declares_awaited.push_back({{}, tag});
+  channel.awaited.expect_withheld_consume(tag, asked.nowait);
   channel.consumers.withhold(tag, std::move(consumer));
 }
 
 // Otherwise the client's next method would bind, purge or delete the queue of a withheld consume. Without a
 // last queue, the broker closes the channel with 404, as it would for that method.
 void ClientMethods::restore_last_queue(Channel& channel) {
-  put_passive_queue_declare(to_broker_.own(channel), channel.id, channel.last_queue, true);
-  channel.is_last_queue_displaced = false;
+  put_passive_queue_declare(to_broker_.own(channel), channel.id, channel.awaited.last_queue(), true);
+  channel.awaited.note_last_queue_restored();
 }
 
 // True: relay the client's frame as it is. A get without ack goes up as one with: bellhop acknowledges after
@@ -296,7 +300,7 @@ void ClientMethods::restore_last_queue(Channel& channel) {
 bool ClientMethods::get(Channel& channel, const proto::Frame& frame) {
   auto get = proto::decode_get(frame.payload);
   if (!get) return true;
-  if (get.value().queue.empty()) get.value().queue = channel.last_queue;
+  if (get.value().queue.empty()) get.value().queue = channel.awaited.last_queue();
   // In a drain the close answers it. But a client that holds a delivery may be collecting a batch.
   if (state_.is_draining() && state_.client.has_gets_withheld && channels_.unacknowledged() == 0 &&
       !state_.serves_replies_from(state_.temporary_queue(get.value().queue)))
@@ -306,8 +310,7 @@ bool ClientMethods::get(Channel& channel, const proto::Frame& frame) {
                       get.value().no_ack, channel.tx.is_selected(), proto::method::basic_get))
     return false;
   topology_.on_get(get.value().queue);
-  channel.gets_awaited.push_back(get.value());
-  channel.get_asked_at_ms = host_.now_ms();
+  channel.awaited.expect_get(get.value(), host_.now_ms());
   channel.publishes.push_front_get();
   if (!get.value().no_ack || channel.tx.is_selected()) return true;
   proto::Get up = std::move(get.value());
@@ -323,9 +326,7 @@ bool ClientMethods::declare(Channel& channel, const proto::Frame& frame) {
   // AMQP 0-9-1, queue.declare: a passive one ignores its other fields. Java's client sets them.
   if (asked.passive) asked.exclusive = false;
   state_.note_declared(asked);
-  if (asked.nowait) channel.last_queue = asked.queue;
-  channel.is_last_queue_displaced = false;
-  if (!asked.nowait || asked.exclusive) channel.declares_awaited.push_back({asked});
+  channel.awaited.expect_declare(asked);
   if (!asked.nowait || !asked.exclusive) return true;
   Buffer& out = to_broker_.own(channel);
   const size_t bits_at = out.size() + proto::frame_head_bytes + 4 + 2 + 1 + asked.queue.size();
@@ -346,7 +347,7 @@ bool ClientMethods::answer_virtual_exchange(Channel& channel, const proto::Frame
     // its turn among the others.
     if (names.nowait) return true;
     proto::put_flow_active(to_broker_.own(channel), proto::method::channel_flow, channel.id);
-    channel.flows_awaited.push_back(Channel::Flow::declaration);
+    channel.awaited.expect_flow(AwaitedAnswers::Flow::Kind::declaration);
     return true;
   }
   closing_.close(channel, proto::reply::access_refused,

@@ -18,18 +18,18 @@ bool waits_for_store(const DeliveryQueue& queue, const Delivery* answer) {
 }  // namespace
 
 bool GetOrder::is_delayed(const Channel& channel) const {
-  if (state_.client_gone || host_.now_ms() >= channel.get_asked_at_ms + delayed_after_ms) return true;
-  const auto answer = channel.queued_get.lock();
+  if (state_.client_gone || host_.now_ms() >= channel.awaited.last_get_ms() + delayed_after_ms) return true;
+  const auto answer = channel.awaited.queued_get_ok();
   return waits_for_store(channel.returns, nullptr) || waits_for_store(channel.deliveries, answer.get());
 }
 
 bool GetOrder::holds_all(const Channel& channel) const {
-  return channel.has_open_get() && !is_delayed(channel);
+  return channel.awaited.has_open_get() && !is_delayed(channel);
 }
 
 bool GetOrder::holds(const Channel& channel, Bytes payload) const {
   using namespace proto::method;
-  if (!channel.has_open_get()) return false;
+  if (!channel.awaited.has_open_get()) return false;
   const uint32_t number = proto::method_number(payload);
   // They come here only behind the get's own place in the publish queue, which holds_all() has given up.
   if (is_settlement(number)) return false;
@@ -39,7 +39,7 @@ bool GetOrder::holds(const Channel& channel, Bytes payload) const {
 
 void GetOrder::end_hold(Channel& channel) {
   // The answer may have come after the connection's close had parked what the broker has forgotten.
-  if (is_client_done_ && channel.has_open_get()) lower_.park_unhanded(channel);
+  if (is_client_done_ && channel.awaited.has_open_get()) lower_.park_unhanded(channel);
 }
 
 void GetOrder::end_of_client_frames(bool has_waiting) {

@@ -96,7 +96,7 @@ bool PublishPump::begin_burst(Channel& channel) {
       !std::all_of(entries.begin(), std::next(entries.begin(), publishes_min), is_ready_publish))
     return false;
   proto::put_flow_active(to_broker_.tail(), proto::method::channel_flow, channel.id);
-  channel.flows_awaited.push_back(Channel::Flow::burst);
+  channel.awaited.expect_flow(AwaitedAnswers::Flow::Kind::burst);
   channel.unread.begin();
   return true;
 }

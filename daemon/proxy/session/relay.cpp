@@ -213,7 +213,7 @@ bool Relay::has_working_handler() const {
   return channels_.any([](const Channel& channel) {
     return channel.tags.client_unsettled() != 0 || channel.has_held_acks() ||
            channel.inputs.count_of(InputState::awaits_reply) != 0 ||
-           channel.inputs.count_of(InputState::awaits_commit) != 0 || channel.has_open_get() ||
+           channel.inputs.count_of(InputState::awaits_commit) != 0 || channel.awaited.has_open_get() ||
            (channel.out.stage == DeliveryAssembly::Stage::start && !channel.out.no_ack);
   });
 }

@@ -16,7 +16,7 @@ bool is_publisher(const Channel& channel) {
 }
 
 bool is_receiver(const Channel& channel) {
-  return channel.consumers.has_had_any() || channel.get_asked_at_ms != 0;
+  return channel.consumers.has_had_any() || channel.awaited.last_get_ms() != 0;
 }
 
 // No confirm tells whether such a publish is still in the socket.

@@ -122,8 +122,7 @@ void WriteTests::ask(Channel& channel, const Reply& reply) {
     proto::put_publish_to_no_queue(to_broker_.own(channel), channel.id, is_direct ? exchange : "");
     if (channel.confirm) channel.confirms.skip_broker_tag();
     proto::put_flow_active(to_broker_.own(channel), proto::method::channel_flow, channel.id);
-    channel.flows_awaited.push_back(Channel::Flow::write_test);
-    channel.write_tests_awaited.emplace_back(reply.write_test);
+    channel.awaited.expect_flow(AwaitedAnswers::Flow::Kind::write_test, reply.write_test);
     return;
   }
   if (private_channel_ == nullptr)
