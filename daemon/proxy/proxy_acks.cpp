@@ -10,14 +10,6 @@ namespace {
 
 constexpr size_t ack_frame_bytes = proto::frame_overhead_bytes + 4 + 8 + 1;
 
-// An AMQP 1.0 connection empties the outbox within a turn. The outbox can then reach its former size again,
-// with another channel's settlement at its end.
-bool is_ack_of(const uint8_t* frame, uint16_t channel, uint64_t tag) {
-  const uint8_t* const payload = frame + proto::frame_head_bytes;
-  return load_u16(frame + 1) == channel && load_u32(payload) == proto::method::basic_ack &&
-         load_u64(payload + 4) == tag;
-}
-
 }  // namespace
 
 void ProxyAcks::settle(Channel& channel, ProxyAck said, RunLocation where) {
@@ -60,12 +52,12 @@ void ProxyAcks::put_ack(Channel& channel, uint64_t tag, bool may_merge) {
   Buffer& out = to_broker_.own(channel);
   const bool may_cover_older =
       may_merge && !channel.tx.is_selected() && !channel.is_half_sent() && channel.tags.is_oldest(tag);
-  const bool merges = may_cover_older && mergeable_.generation == channel.generation &&
-                      mergeable_.tail_bytes == out.size() && to_broker_.open_bytes() >= ack_frame_bytes &&
-                      is_ack_of(out.data() + out.size() - ack_frame_bytes, channel.id, mergeable_.tag);
+  const bool merges =
+      may_cover_older && mergeable_generation_ == channel.generation && to_broker_.ends_at_mark();
   if (merges) out.resize(out.size() - ack_frame_bytes);
   proto::put_ack(out, channel.id, tag, merges);
-  mergeable_ = {may_cover_older ? channel.generation : 0, tag, out.size()};
+  mergeable_generation_ = may_cover_older ? channel.generation : 0;
+  if (may_cover_older) to_broker_.mark_tail();
 }
 
 void ProxyAcks::say_again(Channel& channel) {

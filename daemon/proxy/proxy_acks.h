@@ -45,7 +45,7 @@ class ProxyAcks {
   // tx: the broker has answered the client. Sends what waited for that.
   void on_tx_ok(Channel& channel);
   // Before the broker's leg is flushed.
-  void end_turn() { mergeable_ = {}; }
+  void end_turn() { mergeable_generation_ = 0; }
 
  private:
   using Kind = ProxyAck::Kind;
@@ -56,11 +56,9 @@ class ProxyAcks {
 
   const MessageEvents& events_;
   BrokerWriter& to_broker_;
-  // The latest ack of this turn that left nothing older unsettled, and where it ends in the outbox.
-  struct {
-    uint64_t generation = 0, tag = 0;
-    size_t tail_bytes = 0;
-  } mergeable_;
+  // The channel of this turn's latest ack if that left nothing older unsettled, or 0. The outbox's mark
+  // stands behind that ack.
+  uint64_t mergeable_generation_ = 0;
 };
 
 }  // namespace bellhop

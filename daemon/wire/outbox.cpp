@@ -42,6 +42,7 @@ void Outbox::record_open() {
   segments_.push_back({nullptr, recorded_, size, false});
   segments_bytes_ += size;
   recorded_ = owned_.size();
+  mark_ = no_mark;
 }
 
 void Outbox::borrow(Bytes bytes) {
@@ -256,6 +257,7 @@ void Outbox::clear() {
   first_ = 0;
   segments_bytes_ = 0;
   recorded_ = 0;
+  mark_ = no_mark;
   owned_.clear();
   if (owned_.capacity() > kept_bytes_max) Buffer().swap(owned_);
 }

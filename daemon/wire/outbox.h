@@ -11,6 +11,7 @@
 #include <sys/types.h>
 
 #include <cstddef>
+#include <cstdint>
 #include <list>
 #include <memory>
 #include <vector>
@@ -48,6 +49,12 @@ class Outbox {
   Buffer& tail() { return owned_; }
   // So many bytes at the end of tail() are behind all else and not sent, and may be changed in place.
   size_t open_bytes() const { return owned_.size() - recorded_; }
+  // Notes where tail() ends now, for a writer that may want to replace what it has just appended. There is
+  // one mark, and the outbox forgets it as soon as those bytes are read, sent, moved or dropped.
+  // Precondition: open_bytes() != 0.
+  void mark_tail() { mark_ = owned_.size(); }
+  // The bytes before the mark are still open, and nothing has followed them.
+  bool ends_at_mark() const { return mark_ == owned_.size(); }
   // Takes a reference. The bytes must stay as they are until the next flush() or own() returns. A borrow that
   // begins where the last one ends, with nothing appended in between, becomes one piece with it.
   void borrow(Bytes bytes);
@@ -85,6 +92,8 @@ class Outbox {
   bool empty() const { return pending() == 0; }
 
  private:
+  static constexpr size_t no_mark = SIZE_MAX;
+
   struct Segment {
     const uint8_t* elsewhere;  // null: owned_[offset, offset + size)
     size_t offset;
@@ -107,6 +116,7 @@ class Outbox {
   std::list<std::shared_ptr<const void>> owners_;  // of the held ones, in their order
   size_t first_ = 0;
   size_t recorded_ = 0;  // how much of owned_ the segments cover (or has been sent)
+  size_t mark_ = no_mark;
   size_t segments_bytes_ = 0;
   UnsentFrames* unsent_ = nullptr;
 };

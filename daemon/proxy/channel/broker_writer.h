@@ -16,6 +16,8 @@ class BrokerWriter {
   void append(Bytes frames) { outbox_.append(frames); }
   Buffer& tail() { return outbox_.tail(); }
   size_t open_bytes() const { return outbox_.open_bytes(); }
+  void mark_tail() { outbox_.mark_tail(); }
+  bool ends_at_mark() const { return outbox_.ends_at_mark(); }
   // Where bellhop writes whole frames of its own for a channel: never between the frames of a publish of that
   // channel.
   Buffer& own(Channel& channel) { return channel.is_half_sent() ? channel.after_publish : outbox_.tail(); }
