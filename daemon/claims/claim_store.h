@@ -37,7 +37,7 @@ struct Claim {
   std::string payload_xxh128 = {};  // see FetchResult; never sent
   int64_t upload_began_ms = 0;      // epoch; 0: this session has not stored it for this message
   std::string place = {};           // the writer's ClaimStore::place_id()
-  Buffer fingerprint = {};          // see proxy/nacked_payloads.h; never sent
+  Buffer fingerprint = {};          // see proxy/outcome/nacked_payloads.h; never sent
 };
 
 inline constexpr size_t place_id_bytes = 12;

@@ -12,11 +12,14 @@ COMMON = ["proto", "config", "daemon/base", "daemon/log", "daemon/os", "daemon/m
 PROXY = [*COMMON, "daemon/wire", "daemon/claims", "daemon/broker", "daemon/pipeline", "daemon/spool",
          "daemon/proxy/events"]
 # Each layer of a session may include those to its left:
-# events, match and end, context, channel, the root, settle, publish and deliver, session.
+# events, match and end, context, channel, closing, copies, republish, outcome and waits, settle, publish and deliver,
+# session.
 MATCH = [*PROXY, "daemon/proxy/match", "daemon/proxy/end"]
 CONTEXT = [*MATCH, "daemon/proxy/context"]
 CHANNEL = [*CONTEXT, "daemon/proxy/channel"]
-SETTLE = [*CHANNEL, "daemon/proxy", "daemon/proxy/settle"]
+COPIES = [*CHANNEL, "daemon/proxy/closing", "daemon/proxy/copies"]
+OUTCOME = [*COPIES, "daemon/proxy/republish", "daemon/proxy/outcome", "daemon/proxy/waits"]
+SETTLE = [*OUTCOME, "daemon/proxy/settle"]
 DRIVERS = ["daemon/claims/filesystem", "daemon/claims/memory", "daemon/claims/s3", "daemon/claims/gcs",
            "daemon/claims/azure"]
 # The two halves of a session do not know each other; what they share does not know them.
@@ -55,8 +58,12 @@ MAY_INCLUDE = {
     "daemon/proxy/end": [],
     "daemon/proxy/context": MATCH,
     "daemon/proxy/channel": CONTEXT,
-    "daemon/proxy": CHANNEL,
-    "daemon/proxy/settle": [*CHANNEL, "daemon/proxy"],
+    "daemon/proxy/closing": CHANNEL,
+    "daemon/proxy/copies": [*CHANNEL, "daemon/proxy/closing"],
+    "daemon/proxy/republish": COPIES,
+    "daemon/proxy/outcome": [*COPIES, "daemon/proxy/republish"],
+    "daemon/proxy/waits": COPIES,
+    "daemon/proxy/settle": OUTCOME,
     "daemon/proxy/publish": SETTLE,
     "daemon/proxy/deliver": SETTLE,
     "daemon/proxy/offline": CHANNEL,

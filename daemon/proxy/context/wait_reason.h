@@ -1,7 +1,7 @@
 // Every reason for which a message waits in a session, and one table of what ends each wait.
 //
 // A function that cannot go on returns its reason. Each channel keeps the reasons of its oldest publish and
-// its oldest delivery, and session/session_waits.h picks the session's reasons from those after each turn.
+// its oldest delivery, and waits/session_waits.h picks the session's reasons from those after each turn.
 // To add a wait, add a reason and its row here, and a case to test/unit/daemon/proxy/waits_test.cpp.
 #pragma once
 

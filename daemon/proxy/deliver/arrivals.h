@@ -13,9 +13,9 @@
 #include <list>
 
 #include "daemon/proxy/channel/client_writer.h"
-#include "daemon/proxy/copies.h"
-#include "daemon/proxy/proxy_acks.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
+#include "daemon/proxy/copies/copies.h"
+#include "daemon/proxy/republish/proxy_acks.h"
 #include "daemon/proxy/settle/replacement_queue.h"
 #include "daemon/proxy/settle/resends.h"
 

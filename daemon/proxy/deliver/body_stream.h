@@ -10,7 +10,7 @@
 
 #include "daemon/proxy/channel/client_writer.h"
 #include "daemon/proxy/channel/inputs.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
 
 namespace bellhop {
 

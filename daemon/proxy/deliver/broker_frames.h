@@ -4,7 +4,7 @@
 // One thread (the session's). Hot path.
 #pragma once
 
-#include "daemon/proxy/closing.h"
+#include "daemon/proxy/closing/closing.h"
 #include "daemon/proxy/deliver/delivery_frames.h"
 #include "daemon/proxy/deliver/delivery_pump.h"
 #include "daemon/proxy/settle/lost_workers.h"

@@ -14,11 +14,11 @@
 #include <string>
 #include <vector>
 
+#include "daemon/proxy/channel/session_part.h"
 #include "daemon/proxy/deliver/arrivals.h"
 #include "daemon/proxy/deliver/fetcher.h"
 #include "daemon/proxy/deliver/handover.h"
-#include "daemon/proxy/returned_starts.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/outcome/returned_starts.h"
 
 namespace bellhop {
 

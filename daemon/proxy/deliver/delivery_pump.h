@@ -11,12 +11,12 @@
 #include <memory>
 #include <string>
 
+#include "daemon/proxy/channel/session_part.h"
 #include "daemon/proxy/deliver/body_stream.h"
 #include "daemon/proxy/deliver/fetcher.h"
 #include "daemon/proxy/deliver/handover.h"
 #include "daemon/proxy/deliver/spill.h"
 #include "daemon/proxy/deliver/undeliverable.h"
-#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
 
 namespace bellhop {
 

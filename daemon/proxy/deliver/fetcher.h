@@ -27,9 +27,9 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/proxy/channel/session_part.h"
 #include "daemon/proxy/deliver/read_ahead.h"
 #include "daemon/proxy/deliver/unpack_queue.h"
-#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 

@@ -1,8 +1,8 @@
 // Handover: what follows when the client has a content whole. One thread (the session's).
 #pragma once
 
-#include "daemon/proxy/proxy_acks.h"
-#include "daemon/proxy/publish_tracker.h"
+#include "daemon/proxy/outcome/publish_tracker.h"
+#include "daemon/proxy/republish/proxy_acks.h"
 
 namespace bellhop {
 

@@ -6,8 +6,8 @@
 #include <map>
 #include <string>
 
-#include "daemon/proxy/republisher.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
+#include "daemon/proxy/republish/republisher.h"
 
 namespace bellhop {
 

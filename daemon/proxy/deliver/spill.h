@@ -15,9 +15,9 @@
 #include <cstdint>
 #include <memory>
 
-#include "daemon/proxy/closing.h"
+#include "daemon/proxy/channel/session_part.h"
+#include "daemon/proxy/closing/closing.h"
 #include "daemon/proxy/context/spill_file.h"
-#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 

@@ -24,13 +24,13 @@
 
 #include "daemon/base/weak_list.h"
 #include "daemon/proxy/channel/client_writer.h"
-#include "daemon/proxy/closing.h"
+#include "daemon/proxy/channel/session_part.h"
+#include "daemon/proxy/closing/closing.h"
 #include "daemon/proxy/context/wait_account.h"
 #include "daemon/proxy/deliver/body_stream.h"
 #include "daemon/proxy/deliver/parker.h"
-#include "daemon/proxy/proxy_acks.h"
-#include "daemon/proxy/publish_tracker.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/outcome/publish_tracker.h"
+#include "daemon/proxy/republish/proxy_acks.h"
 
 namespace bellhop {
 

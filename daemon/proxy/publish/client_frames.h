@@ -4,9 +4,9 @@
 // One thread (the session's). Hot path.
 #pragma once
 
+#include "daemon/proxy/channel/session_part.h"
 #include "daemon/proxy/publish/publish_frames.h"
 #include "daemon/proxy/publish/publish_pump.h"
-#include "daemon/proxy/session_part.h"
 
 namespace bellhop {
 

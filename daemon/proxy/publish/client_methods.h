@@ -4,9 +4,9 @@
 // One thread (the session's).
 #pragma once
 
-#include "daemon/proxy/closing.h"
-#include "daemon/proxy/proxy_acks.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
+#include "daemon/proxy/closing/closing.h"
+#include "daemon/proxy/republish/proxy_acks.h"
 #include "daemon/proxy/settle/settler.h"
 
 namespace bellhop {

@@ -13,8 +13,8 @@
 #pragma once
 
 #include "daemon/proxy/channel/channel.h"
-#include "daemon/proxy/halves.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
+#include "daemon/proxy/closing/halves.h"
 
 namespace bellhop {
 

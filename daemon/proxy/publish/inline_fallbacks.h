@@ -26,8 +26,8 @@
 #include <string>
 #include <vector>
 
+#include "daemon/proxy/channel/session_part.h"
 #include "daemon/proxy/publish/size_trial.h"
-#include "daemon/proxy/session_part.h"
 #include "daemon/wire/outbox.h"
 
 namespace bellhop {

@@ -10,8 +10,8 @@
 #include "daemon/log/trouble.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/proxy/channel/read_facts.h"
-#include "daemon/proxy/channel_waits.h"
 #include "daemon/proxy/publish/publish_pump.h"
+#include "daemon/proxy/waits/channel_waits.h"
 #include "proto/text.h"
 #include "proto/topology.h"
 

@@ -33,7 +33,7 @@
 #include "daemon/proxy/context/wait_account.h"
 #include "daemon/proxy/publish/publish_writer.h"
 #include "daemon/proxy/publish/upload_jobs.h"
-#include "daemon/proxy/second_connection.h"
+#include "daemon/proxy/republish/second_connection.h"
 
 namespace bellhop {
 

@@ -11,9 +11,9 @@
 
 #include <vector>
 
+#include "daemon/proxy/channel/session_part.h"
 #include "daemon/proxy/publish/publish_writer.h"
 #include "daemon/proxy/publish/upload_jobs.h"
-#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/replies.h"
 #include "proto/claim_frame.h"
 

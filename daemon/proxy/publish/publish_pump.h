@@ -7,11 +7,11 @@
 // One thread (the session's).
 #pragma once
 
+#include "daemon/proxy/channel/session_part.h"
 #include "daemon/proxy/publish/client_methods.h"
 #include "daemon/proxy/publish/get_order.h"
 #include "daemon/proxy/publish/publish_writer.h"
 #include "daemon/proxy/publish/upload_jobs.h"
-#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/hops.h"
 #include "daemon/proxy/settle/verdicts.h"
 

@@ -5,9 +5,9 @@
 #pragma once
 
 #include "daemon/pipeline/stamp.h"
-#include "daemon/proxy/broker_exchanges.h"
 #include "daemon/proxy/channel/broker_writer.h"
-#include "daemon/proxy/publish_tracker.h"
+#include "daemon/proxy/outcome/publish_tracker.h"
+#include "daemon/proxy/republish/broker_exchanges.h"
 
 namespace bellhop {
 

@@ -5,7 +5,7 @@
 #include "daemon/broker/size_limit.h"
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/context/store_order.h"
-#include "daemon/proxy/second_connection.h"
+#include "daemon/proxy/republish/second_connection.h"
 #include "proto/questions.h"
 
 namespace bellhop {

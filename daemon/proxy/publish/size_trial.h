@@ -16,7 +16,7 @@
 
 #include "daemon/base/quota.h"
 #include "daemon/broker/private_channel.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
 
 namespace bellhop {
 

@@ -7,9 +7,9 @@
 #include <memory>
 #include <string>
 
-#include "daemon/proxy/nacked_payloads.h"
+#include "daemon/proxy/channel/session_part.h"
+#include "daemon/proxy/outcome/nacked_payloads.h"
 #include "daemon/proxy/publish/inline_fallbacks.h"
-#include "daemon/proxy/session_part.h"
 #include "daemon/proxy/settle/hop_inputs.h"
 
 namespace bellhop {

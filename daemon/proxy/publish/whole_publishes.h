@@ -11,8 +11,8 @@
 #pragma once
 
 #include "daemon/pipeline/repeated_stamp.h"
+#include "daemon/proxy/channel/session_part.h"
 #include "daemon/proxy/publish/publish_writer.h"
-#include "daemon/proxy/session_part.h"
 #include "proto/whole_publish.h"
 
 namespace bellhop {

@@ -5,7 +5,7 @@
 
 #include "daemon/log/dev_assert.h"
 #include "daemon/proxy/channel/invariants.h"
-#include "daemon/proxy/channel_waits.h"
+#include "daemon/proxy/waits/channel_waits.h"
 #include "daemon/wire/link.h"
 
 namespace bellhop {

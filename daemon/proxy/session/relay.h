@@ -16,16 +16,16 @@
 
 #include "daemon/broker/private_channel.h"
 #include "daemon/proxy/channel/unsent_publishes.h"
-#include "daemon/proxy/closing.h"
+#include "daemon/proxy/closing/closing.h"
 #include "daemon/proxy/deliver/broker_frames.h"
 #include "daemon/proxy/deliver/discarded_deliveries.h"
 #include "daemon/proxy/publish/client_frames.h"
 #include "daemon/proxy/publish/late_publishes.h"
 #include "daemon/proxy/publish/whole_publishes.h"
-#include "daemon/proxy/session/session_waits.h"
 #include "daemon/proxy/settle/hops.h"
 #include "daemon/proxy/settle/hung_workers.h"
 #include "daemon/proxy/settle/left_deliveries.h"
+#include "daemon/proxy/waits/session_waits.h"
 
 namespace bellhop {
 

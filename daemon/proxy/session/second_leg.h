@@ -6,7 +6,7 @@
 #include <functional>
 #include <memory>
 
-#include "daemon/proxy/second_connection.h"
+#include "daemon/proxy/republish/second_connection.h"
 #include "daemon/proxy/session/heartbeat.h"
 #include "daemon/proxy/session/session_loop.h"
 #include "daemon/proxy/session/upstream.h"

@@ -16,10 +16,10 @@
 #include <memory>
 
 #include "daemon/pipeline/claim_headers.h"
-#include "daemon/proxy/hop_input.h"
-#include "daemon/proxy/publish_tracker.h"
-#include "daemon/proxy/renewals.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
+#include "daemon/proxy/copies/hop_input.h"
+#include "daemon/proxy/copies/renewals.h"
+#include "daemon/proxy/outcome/publish_tracker.h"
 
 namespace bellhop {
 

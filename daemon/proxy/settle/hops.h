@@ -9,9 +9,9 @@
 #pragma once
 
 #include "daemon/proxy/channel/run_tracking.h"
-#include "daemon/proxy/hop_input.h"
-#include "daemon/proxy/publish_refusals.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
+#include "daemon/proxy/copies/hop_input.h"
+#include "daemon/proxy/outcome/publish_refusals.h"
 #include "daemon/proxy/settle/unsent_results.h"
 
 namespace bellhop {

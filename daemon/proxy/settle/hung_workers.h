@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "daemon/metrics/waits.h"
-#include "daemon/proxy/closing.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
+#include "daemon/proxy/closing/closing.h"
 #include "daemon/proxy/settle/replacement_queue.h"
 
 namespace bellhop {

@@ -7,7 +7,7 @@
 
 #include <functional>
 
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
 #include "daemon/proxy/settle/lost_workers.h"
 
 namespace bellhop {

@@ -21,7 +21,7 @@
 
 #include <optional>
 
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
 #include "daemon/proxy/settle/replacement_queue.h"
 
 namespace bellhop {

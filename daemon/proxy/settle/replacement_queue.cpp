@@ -9,7 +9,7 @@
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
-#include "daemon/proxy/claim_renewal.h"
+#include "daemon/proxy/copies/claim_renewal.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {

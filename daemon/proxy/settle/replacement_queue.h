@@ -25,9 +25,9 @@
 #include <tuple>
 
 #include "daemon/base/weak_list.h"
+#include "daemon/proxy/channel/session_part.h"
 #include "daemon/proxy/context/wait_account.h"
-#include "daemon/proxy/republisher.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/republish/republisher.h"
 #include "daemon/proxy/settle/disposal.h"
 #include "daemon/proxy/settle/hop_inputs.h"
 #include "daemon/proxy/settle/hops.h"

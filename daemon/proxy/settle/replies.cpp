@@ -5,7 +5,7 @@
 #include "daemon/pipeline/caller.h"
 #include "daemon/proxy/channel/read_facts.h"
 #include "daemon/proxy/channel/run_tracking.h"
-#include "daemon/proxy/hop_input.h"
+#include "daemon/proxy/copies/hop_input.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {

@@ -7,7 +7,7 @@
 
 #include "daemon/pipeline/reply.h"
 #include "daemon/proxy/channel/reply.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
 #include "daemon/proxy/settle/hops.h"
 #include "daemon/proxy/settle/replacement_queue.h"
 #include "daemon/proxy/settle/resends.h"

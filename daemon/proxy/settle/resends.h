@@ -11,7 +11,7 @@
 
 #include <list>
 #include <memory>
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
 #include "daemon/proxy/settle/replacement_queue.h"
 
 namespace bellhop {

@@ -23,9 +23,9 @@
 
 #include "daemon/broker/inequivalence.h"
 #include "daemon/broker/private_channel.h"
-#include "daemon/proxy/broker_exchanges.h"
 #include "daemon/proxy/channel/consumers.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
+#include "daemon/proxy/republish/broker_exchanges.h"
 #include "daemon/proxy/settle/wait_queue_keeper.h"
 
 namespace bellhop {

@@ -9,8 +9,8 @@
 // One thread (the session's).
 #pragma once
 
-#include "daemon/proxy/publish_refusals.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
+#include "daemon/proxy/outcome/publish_refusals.h"
 #include "daemon/proxy/settle/lost_workers.h"
 #include "daemon/proxy/settle/replies.h"
 

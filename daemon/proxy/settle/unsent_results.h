@@ -9,8 +9,8 @@
 
 #include <list>
 
-#include "daemon/proxy/republisher.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
+#include "daemon/proxy/republish/republisher.h"
 
 namespace bellhop {
 

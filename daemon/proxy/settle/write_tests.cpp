@@ -6,7 +6,7 @@
 
 #include "daemon/broker/reply_texts.h"
 #include "daemon/log/trouble.h"
-#include "daemon/proxy/second_connection.h"
+#include "daemon/proxy/republish/second_connection.h"
 #include "proto/questions.h"
 #include "proto/reply_codes.h"
 

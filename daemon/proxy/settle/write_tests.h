@@ -25,7 +25,7 @@
 
 #include "daemon/broker/private_channel.h"
 #include "daemon/proxy/channel/broker_writer.h"
-#include "daemon/proxy/session_part.h"
+#include "daemon/proxy/channel/session_part.h"
 
 namespace bellhop {
 

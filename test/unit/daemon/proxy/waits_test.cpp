@@ -4,8 +4,8 @@
 
 #include "daemon/base/epoch.h"
 #include "daemon/broker/size_limit.h"
-#include "daemon/proxy/channel_waits.h"
 #include "daemon/proxy/context/store_order.h"
+#include "daemon/proxy/waits/channel_waits.h"
 #include "proto/questions.h"
 #include "test/unit/daemon/proxy/claims.h"
 #include "test/unit/daemon/proxy/session/session_rig.h"

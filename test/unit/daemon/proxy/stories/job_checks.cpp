@@ -1,6 +1,6 @@
 #include "test/unit/daemon/proxy/stories/job_checks.h"
 
-#include "daemon/proxy/closing.h"
+#include "daemon/proxy/closing/closing.h"
 
 namespace bellhop::test::model {
 
