@@ -1,6 +1,7 @@
 #include "proto/table.h"
 
 #include <array>
+#include <charconv>
 #include <limits>
 
 #include "proto/text.h"
@@ -121,12 +122,21 @@ std::optional<int64_t> field_integer(const Field& field) {
   }
 }
 
-std::optional<std::string> field_text(const Field& field) {
-  if (const auto text = field_string(field)) return std::string(*text);
+std::optional<std::string_view> field_text(const Field& field, FieldDigits& digits) {
+  const auto decimal = [&digits](auto value) {
+    return std::string_view(digits.data(),
+                            std::to_chars(digits.data(), digits.data() + digits.size(), value).ptr);
+  };
+  if (const auto text = field_string(field)) return text;
   if (field.type == 't') return field.value[0] != 0 ? "true" : "false";
-  if (field.type == 'L' || field.type == 'T') return std::to_string(load_u64(field.value.data()));
-  if (const auto value = field_integer(field)) return std::to_string(*value);
+  if (field.type == 'L' || field.type == 'T') return decimal(load_u64(field.value.data()));
+  if (const auto value = field_integer(field)) return decimal(*value);
   return std::nullopt;
+}
+
+std::optional<std::string> field_text(const Field& field) {
+  FieldDigits digits;
+  return std::optional<std::string>(field_text(field, digits));
 }
 
 void put_field(Buffer& out, std::string_view name, std::string_view text) {

@@ -3,6 +3,7 @@
 // (the length is a u32). (RabbitMQ reads `s` as a 16 bit integer, not as the specification's short string.)
 #pragma once
 
+#include <array>
 #include <optional>
 
 #include "proto/bytes.h"
@@ -74,6 +75,9 @@ std::optional<int64_t> decimal_integer(std::string_view text);
 // Text to compare with a configured value: strings as they are, integers in decimal, booleans as true or
 // false; nothing for other types.
 std::optional<std::string> field_text(const Field& field);
+// The same text without an allocation. It is valid as long as the field's bytes and `digits` are.
+using FieldDigits = std::array<char, 20>;
+std::optional<std::string_view> field_text(const Field& field, FieldDigits& digits);
 
 // Appends one encoded field.
 void put_field(Buffer& out, std::string_view name, std::string_view text);             // S
