@@ -96,9 +96,10 @@ Plan plan_of(const Route& route, size_t counter, const Pipeline* pipeline, const
 bool has_header(Bytes header_fields, const std::string& name, const std::string& text) {
   // Of a header that is there twice the last one counts, as it does for a reader that makes a map of them.
   bool matches = false;
+  proto::FieldDigits digits;
   proto::TableCursor cursor(header_fields);
   while (const auto field = cursor.next()) {
-    if (field->name == name) matches = proto::field_text(*field) == text;
+    if (field->name == name) matches = proto::field_text(*field, digits) == text;
   }
   return matches;
 }
@@ -129,7 +130,7 @@ RoutingTable::RoutingTable(std::shared_ptr<const Config> config,
     Place place;  // of views into the configuration
     if (route.match_exchange) place.exchange = *route.match_exchange;
     if (exact_key(route)) place.key = *route.match_routing_key;
-    by_place_[place].push_back(i);
+    by_place_[place].add(route, i);
   }
 }
 
@@ -158,14 +159,17 @@ const Plan& RoutingTable::find(std::string_view exchange, std::string_view routi
     return default_plan_;
   }
   size_t first = rules_.size();
-  for (const Place& place :
-       {Place{exchange, routing_key}, Place{exchange, {}}, Place{{}, routing_key}, Place{}}) {
-    const auto found = by_place_.find(place);
-    if (found == by_place_.end()) continue;
-    for (const size_t i : found->second) {
+  const auto compare = [this, &first, &exchange, &routing_key,
+                        &header_fields](const std::vector<size_t>& candidates) {
+    for (const size_t i : candidates) {
       if (i >= first) break;
       if (matches(rules_[i], exchange, routing_key, header_fields)) first = i;
     }
+  };
+  for (const Place& place :
+       {Place{exchange, routing_key}, Place{exchange, {}}, Place{{}, routing_key}, Place{}}) {
+    const auto found = by_place_.find(place);
+    if (found != by_place_.end()) found->second.visit_candidates(routing_key, header_fields, compare);
   }
   return first == rules_.size() ? default_plan_ : rules_[first].plan;
 }

@@ -12,6 +12,7 @@
 
 #include "config/config.h"
 #include "config/queue_plan.h"
+#include "config/route_index.h"
 #include "config/topic.h"
 #include "proto/bytes.h"
 #include "proto/content_header.h"
@@ -78,9 +79,8 @@ class RoutingTable {
   RoutingTable& operator=(const RoutingTable&) = delete;
 
   // The first route that matches, else the default plan. `header_fields` is the message's headers table
-  // without its length. Called for every publish: allocates nothing, but for a route that matches on headers.
-  // Routes without wildcards cost the same however many there are; of those with wildcards, every one that
-  // names the exchange, or none, may have to be compared. The plan lives as long as the table.
+  // without its length. Called for every publish: allocates nothing, and among many routes compares only
+  // the candidates of route_index.h. The plan lives as long as the table.
   const Plan& find(std::string_view exchange, std::string_view routing_key, Bytes header_fields) const;
   // For bellhop.route. Null: there is no such route, or it has no concrete target.
   const Plan* by_name(std::string_view route) const;
@@ -110,7 +110,7 @@ class RoutingTable {
     std::vector<std::string> key_words;  // the pattern split at "."
     Plan plan;
   };
-  // What a route says about exchange and key. A key with wildcards counts as any, and is compared.
+  // What a route says about exchange and key. A key with wildcards counts as any.
   struct Place {
     std::optional<std::string_view> exchange, key;
     bool operator==(const Place&) const = default;
@@ -122,9 +122,8 @@ class RoutingTable {
                       Bytes header_fields);
   std::shared_ptr<const Config> config_;
   std::vector<Rule> rules_;
-  // Each place's rules, by their numbers, in order. Empty while the rules are so few that comparing is
-  // cheaper.
-  std::unordered_map<Place, std::vector<size_t>, PlaceHash> by_place_;
+  // Each place's rules. Empty while the rules are so few that comparing is cheaper.
+  std::unordered_map<Place, RouteIndex, PlaceHash> by_place_;
   std::unordered_map<std::string_view, size_t> by_name_;
   Plan default_plan_;
   bool matches_on_headers_ = false;  // a route does

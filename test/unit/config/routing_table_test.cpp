@@ -199,6 +199,27 @@ TEST_CASE("finding a route allocates nothing", "[config]") {
   CHECK(after == before);
   CHECK(plan.name == "r49");
 }
+
+TEST_CASE("matching long header values allocates nothing", "[config]") {
+  const std::string tenant = "a-name-too-long-for-a-small-string-";
+  auto config = std::make_shared<Config>();
+  for (int i = 0; i < 50; ++i) {
+    Route& route = config->routes.emplace_back();
+    route.name = std::to_string(i);
+    route.match_headers = {
+        {"tenant", tenant + route.name}, {"id", "-9223372036854775808"}, {"time", "18446744073709551615"}};
+  }
+  const RoutingTable routing(config);
+  Buffer headers;
+  proto::put_field(headers, "tenant", tenant + "49");
+  proto::put_field(headers, "id", INT64_MIN);
+  proto::put_timestamp_field(headers, "time", UINT64_MAX);
+  const size_t before = allocations;
+  const Plan& plan = routing.find("orders", "a.b", headers);
+  const size_t after = allocations;
+  CHECK(after == before);
+  CHECK(plan.name == "49");
+}
 #endif
 
 namespace {
