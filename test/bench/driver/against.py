@@ -8,8 +8,9 @@ import dataclasses
 import os
 from functools import partial
 
-from . import advance, amqp10, amqp10_cost, buckets, cloud, directories, lines, processes, whole_way
+from . import advance, amqp10, amqp10_cost, buckets, cloud, directories, hop_cost, lines, processes, whole_way
 from .client import CPU, RATE, fresh_queue
+from .instructions import instructions
 from .report import ratio_line
 from .services import Bellhop, Cluster4, bellhop_with_store
 from .slow_s3 import SlowS3
@@ -85,14 +86,15 @@ def q4(bench):
 
 
 TRIALS = {"A1": a1, "A2": a2, "C1": c1, "C3": c3, "C6": c6, "E1": e1, "N1": e1, "P1": p1, "P2": p2, "P9": p9, "Q4": q4}
-COMPARABLE = [*TRIALS, "A3", "C10"]
+# These ids take the other programs, and compare them in their own way.
+OWN_COMPARISONS = {"A3": amqp10_cost.a3, "C10": cloud.c10, "H1": hop_cost.h1,
+                   "I": lambda bench, others: instructions(bench, lines.SLIP, others)}
+COMPARABLE = [*TRIALS, *OWN_COMPARISONS]
 
 
 def against(bench, identity, others):
-    if identity == "A3":
-        return amqp10_cost.a3(bench, others)
-    if identity == "C10":
-        return cloud.c10(bench, others)
+    if identity in OWN_COMPARISONS:
+        return OWN_COMPARISONS[identity](bench, others)
     with processes.scope():
         if identity == "N1":
             bench = dataclasses.replace(bench, broker=Cluster4(), sizes=["1MiB"], queue_types=["quorum"])

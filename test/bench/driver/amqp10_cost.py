@@ -1,16 +1,17 @@
 """A3: bellhop's instructions for an AMQP 1.0 publish with its outcome, and for a delivery with its acceptance."""
 
-import dataclasses
 import os
+from collections import Counter
+from functools import partial
 
 from .amqp10 import SMALL
 from .amqp10_client import consume, open_session, publish
 from .client import fresh_queue
-from .instructions import count_each, show_functions
-from .report import line, verdict
+from .instructions import compare, count_each, judge, show_functions
+from .report import line
 
 SETTING = "tcp, batching, quorum"
-SHARE_MAX = 0.5  # of the instructions of 0.9.0
+INSTRUCTIONS_MAX = 18200  # for both ways of one of A1's messages
 
 
 def count_way(bench, counted_way, is_varied):
@@ -28,22 +29,23 @@ def count_way(bench, counted_way, is_varied):
     return count_each(bench, "stamp", work)
 
 
+def count_both_ways(is_varied, what, bench):
+    """Prints each way, and returns the instructions by function of both together."""
+    both, program = Counter(), os.path.basename(bench.bellhop_binary)
+    for way in publish, consume:
+        each = count_way(bench, way, is_varied)
+        line("A3", SETTING, f"{program}: {way.__name__}, {what}", f"{sum(each.values()):,.0f}")
+        show_functions("A3", SETTING, each)
+        both.update(each)
+    return both
+
+
 def a3(bench, others=()):
-    """`others`: programs to compare with. The target is judged against the first."""
+    """`others`: programs to compare with."""
     if not bench.bellhop_binary:
         return
-    for is_varied, what in ((False, "A1's messages"), (True, "with ids and headers that differ")):
-        totals = []
-        for program in (bench.bellhop_binary, *others):
-            ways = {way.__name__: count_way(dataclasses.replace(bench, bellhop_binary=program), way, is_varied)
-                    for way in (publish, consume)}
-            totals.append(sum(sum(each.values()) for each in ways.values()))
-            for name, each in ways.items():
-                line("A3", SETTING, f"{os.path.basename(program)}: {name}, {what}", f"{sum(each.values()):,.0f}")
-                if not others:
-                    show_functions("A3", SETTING, each)
-        for at, (program, total) in enumerate(zip(others, totals[1:])):
-            share = totals[0] / total
-            line("A3", SETTING, f"both ways, {what}, against {os.path.basename(program)}",
-                 f"{totals[0]:,.0f} / {total:,.0f} = {share:.2f}",
-                 verdict(share <= SHARE_MAX, f"<= {SHARE_MAX}") if at == 0 and not is_varied else "")
+    for is_varied, what, at_most in ((False, "A1's messages", INSTRUCTIONS_MAX),
+                                     (True, "with ids and headers that differ", None)):
+        total = sum(count_both_ways(is_varied, what, bench).values())
+        line("A3", SETTING, f"both ways, {what}", f"{total:,.0f}", judge(bench, total, at_most))
+        compare(bench, "A3", SETTING, f"both ways, {what}", total, others, partial(count_both_ways, is_varied, what))

@@ -5,8 +5,8 @@ import re
 from collections import Counter
 
 from .advance import KIB, Steps, acknowledge
-from .instructions import SETTING, SHOWN, by_function
-from .report import line, verdict
+from .instructions import SETTING, by_function, compare, judge, show_functions
+from .report import line
 from .runs import confirming
 from .services import Bellhop
 
@@ -29,17 +29,24 @@ def count(bench, starter, direct, hops):
         return by_function(profile), sum(map(int, re.findall(r"^cfn=malloc\ncalls=(\d+)", file.read(), re.M)))
 
 
-def h1(bench):
-    if not bench.bellhop_binary:
-        return
+def count_hop(bench):
+    """Instructions by function, and allocations, of one hop."""
     direct = confirming(f"127.0.0.1:{bench.broker.port}")
     starter = Bellhop(bench.folder, bench.broker, bench.bellhop_binary, "stamp", "starter", FILE, logs_in=True)
     (few, few_calls), (many, many_calls) = (count(bench, starter, direct, hops) for hops in (FEW, MANY))
     starter.stop()
     direct.client.close()
     each = Counter({name: (many[name] - few[name]) / (MANY - FEW) for name in many})
-    for what, total, at_most in (("allocations", round((many_calls - few_calls) / (MANY - FEW)), 7),
-                                 ("instructions", round(sum(each.values())), 29500)):
-        line("H1", SETTING, f"{what} a hop", f"{total:,}", verdict(total <= at_most, f"<= {at_most:,}"))
-    for name, instructions in each.most_common(SHOWN):
-        line("H1", SETTING, f"  {name[:60]}", f"{instructions:.0f}")
+    return each, round((many_calls - few_calls) / (MANY - FEW))
+
+
+def h1(bench, others=()):
+    """`others`: programs to compare with."""
+    if not bench.bellhop_binary:
+        return
+    each, allocations = count_hop(bench)
+    total = round(sum(each.values()))
+    line("H1", SETTING, "allocations a hop", f"{allocations:,}", judge(bench, allocations, 7))
+    line("H1", SETTING, "instructions a hop", f"{total:,}", judge(bench, total, 29500))
+    show_functions("H1", SETTING, each)
+    compare(bench, "H1", SETTING, "instructions a hop", total, others, lambda other: count_hop(other)[0])
