@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/log/dev_assert.h"
+
 namespace bellhop::amqp10 {
 
 namespace {
@@ -20,6 +22,28 @@ uint32_t frames_for_client(const Bridge& bridge, const AmqpSession& session) {
   }
   const uint32_t room = std::min(session.broker.room(), client_window_frames_max);
   return room - static_cast<uint32_t>(std::min<uint64_t>(room, taken));
+}
+
+bool has_windows(const AmqpSession& session) {
+  return session.broker.has_begun() && !session.end.broker_said;
+}
+
+bool owes_client_flow(const Bridge& bridge, const AmqpSession& session) {
+  return !session.end.sent_to_client &&
+         session.client.is_due(frames_for_client(bridge, session), session.broker.is_closed_by_peer());
+}
+
+bool owes_broker_flow(const AmqpSession& session) {
+  return !session.end.sent_to_broker && session.broker.is_due(Window::wide_frames, session.backlogs != 0);
+}
+
+bool has_forgotten_session(const Bridge& bridge) {
+  return std::ranges::any_of(bridge.links.sessions(), [&bridge](const auto& each) {
+    const AmqpSession& session = each.second;
+    const bool owes_flow =
+        has_windows(session) && (owes_client_flow(bridge, session) || owes_broker_flow(session));
+    return !session.is_active && (session.has_work() || owes_flow);
+  });
 }
 
 }  // namespace
@@ -109,13 +133,14 @@ void Bridge::flow_to_broker(AmqpSession& session, Composite flow) {
 
 void Bridge::update_windows() {
   bool is_blocked = false;
-  for (auto& [channel, session] : links.sessions()) {
-    if (!session.broker.has_begun() || session.end.broker_said) continue;
-    const bool is_closed = session.broker.is_closed_by_peer();
-    is_blocked = is_blocked || is_closed;
-    if (session.client.is_due(frames_for_client(*this, session), is_closed)) flow_to_client(session);
-    if (session.broker.is_due(Window::wide_frames, session.backlogs != 0)) flow_to_broker(session);
+  for (const auto& [channel, session] : links.active_sessions()) {
+    if (!has_windows(*session)) continue;
+    is_blocked = is_blocked || session->broker.is_closed_by_peer();
+    if (owes_client_flow(*this, *session)) flow_to_client(*session);
+    if (owes_broker_flow(*session)) flow_to_broker(*session);
   }
+  links.end_round();
+  BELLHOP_DEV_ASSERT(!has_forgotten_session(*this), "each session with work or a due flow is active");
   if (state.is_blocked != is_blocked) state.meter.blocked = state.is_blocked = is_blocked;
 }
 

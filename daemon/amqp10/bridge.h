@@ -58,7 +58,7 @@ struct Bridge {
   // Sends a flow with that leg's numbers. An empty one says only the window.
   void flow_to_client(AmqpSession& session, Composite flow = {Descriptor::flow});
   void flow_to_broker(AmqpSession& session, Composite flow = {Descriptor::flow});
-  // Sends the flows that the windows need.
+  // Sends the flows that the windows need, and ends the round for Links.
   void update_windows();
   void begin_to_client(AmqpSession& session, const Composite& begin);
 

@@ -139,9 +139,9 @@ std::optional<size_t> Connection::widen_client_socket() {
 bool Connection::reads_client() const {
   constexpr uint32_t credit_min = 64;  // RabbitMQ grants 128 or more, and again when half is used
   return SessionBase::reads_client() &&
-         (parts_ == nullptr || std::ranges::all_of(parts_->bridge.links.sessions(), [](const auto& each) {
-            return each.second.held_publishes < credit_min;
-          }));
+         (parts_ == nullptr ||
+          std::ranges::all_of(parts_->bridge.links.active_sessions(),
+                              [](const auto& each) { return each.second->held_publishes < credit_min; }));
 }
 
 // A message has left the socket before the relay has all of it.
@@ -308,8 +308,8 @@ LegWaits Connection::leg_waits() const {
     broker = parts_->back.room_wait();
     if (broker == WaitReason::none) broker = WaitReason::scratch_file;
   }
-  const bool has_backlog = std::ranges::any_of(parts_->bridge.links.sessions(),
-                                               [](const auto& each) { return each.second.backlogs != 0; });
+  const bool has_backlog = std::ranges::any_of(parts_->bridge.links.active_sessions(),
+                                               [](const auto& each) { return each.second->backlogs != 0; });
   return {.client = client,
           .broker = broker,
           .is_client_full = !client_->is_closed() && (client_->is_blocked() || !down_.empty() || has_backlog),
@@ -469,7 +469,7 @@ bool Connection::on_client_close(const v1::Frame& frame) {
   if (lifecycle_.is_open() && !parts_->front.is_idle() && may_close_wait()) return false;
   client_close_.assign(frame.raw.begin(), frame.raw.end());
   if (lifecycle_.is_open()) {
-    for (const auto& [channel, session] : parts_->bridge.links.sessions()) {
+    for (const auto& [channel, session] : parts_->bridge.links.visit_sessions()) {
       for (const auto& [handle, link] : session.links) parts_->bridge.cancel(*link);
     }
   }

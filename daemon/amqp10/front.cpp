@@ -76,7 +76,7 @@ bool Front::is_idle() const {
 
 void Front::stop_receivers(StoppedConsumers which) {
   const bool cancels = which == StoppedConsumers::without_acks;
-  for (auto& [channel, session] : bridge_.links.sessions()) {
+  for (auto& [channel, session] : bridge_.links.visit_sessions()) {
     for (const auto& [handle, link] : session.links) {
       if (!link->receiver || link->is_management || link->receiver->is_cancelled ||
           (link->receiver->credit.left() == 0 && !cancels) || !bridge_.is_open(*link))
@@ -424,8 +424,8 @@ bool Front::pump() {
   bool has_moved = feed_.is_active() && feed();
   if (feed_.is_active()) return has_moved;
   outcomes_.decide_due();
-  for (auto& [channel, session] : bridge_.links.sessions()) {
-    if (!session.order.empty() && outcomes_.pump(session)) has_moved = true;
+  for (const auto& [channel, session] : bridge_.links.active_sessions()) {
+    if (!session->order.empty() && outcomes_.pump(*session)) has_moved = true;
   }
   return has_moved;
 }

@@ -10,6 +10,24 @@ size_t destination_of(std::string_view exchange, std::string_view routing_key) {
   return hash(exchange) * 31 + hash(routing_key);
 }
 
+[[gnu::noinline]] void Links::add_active(AmqpSession& session) const {
+  session.is_active = true;
+  active_.emplace(session.channel, &session);
+}
+
+std::map<uint16_t, AmqpSession>& Links::visit_sessions() {
+  for (auto& [channel, session] : sessions_) activate(session);
+  return sessions_;
+}
+
+void Links::end_round() {
+  for (auto each = active_.begin(); each != active_.end();) {
+    AmqpSession& session = *each->second;
+    session.is_active = session.has_work();
+    each = session.is_active ? std::next(each) : active_.erase(each);
+  }
+}
+
 AmqpLink* Links::attach(AmqpSession& session, uint32_t handle, bool is_management) {
   size_t channel = std::max<size_t>(links_.size(), 1);
   if (!retired_.empty() && retired_.front().up_bytes <= up_.read_bytes() &&
@@ -62,6 +80,7 @@ void Links::remove(AmqpLink& link) {
 void Links::remove(AmqpSession& session) {
   while (!session.links.empty()) remove(*session.links.begin()->second);
   const uint16_t channel = session.channel;
+  active_.erase(channel);
   sessions_.erase(channel);
 }
 

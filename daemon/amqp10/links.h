@@ -143,6 +143,11 @@ struct AmqpSession {
   explicit AmqpSession(uint16_t its_channel) : channel(its_channel) {}
   // The client's transfers and dispositions are dropped.
   bool is_ending() const { return end.is_asked || end.broker_said; }
+  // Whether each round has to visit it, even if no frame comes for it. Whatever a part looks for among
+  // Links::active_sessions() must be listed here.
+  bool has_work() const {
+    return !order.empty() || backlogs != 0 || held_publishes != 0 || broker.is_closed_by_peer();
+  }
   // A publish is held from its last transfer until it is passed on or answered.
   void hold(const Publishing& publish) {
     held_publishes++;
@@ -164,8 +169,11 @@ struct AmqpSession {
   size_t backlogs = 0;
   std::optional<uint64_t> blocked_since_ms;  // the client's window holds a delivery up
   Ending end;
+  bool is_active = false;  // Links alone changes it
 };
 
+// As Channels does (proxy/channel/channels.h), it makes a session active whenever it hands out that session
+// or one of its links for a change. So no other part may keep a reference to either beyond a round.
 class Links {
  public:
   // The relay's outputs outlive it.
@@ -174,17 +182,29 @@ class Links {
   // Null where there is none.
   AmqpSession* session(uint16_t channel) {
     const auto found = sessions_.find(channel);
-    return found == sessions_.end() ? nullptr : &found->second;
+    return found == sessions_.end() ? nullptr : &activate(found->second);
   }
-  AmqpLink* at(uint16_t channel) const { return channel < links_.size() ? links_[channel].get() : nullptr; }
+  AmqpLink* at(uint16_t channel) const {
+    AmqpLink* const link = channel < links_.size() ? links_[channel].get() : nullptr;
+    if (link != nullptr) activate(link->session);
+    return link;
+  }
   static AmqpLink* find(const AmqpSession& session, uint32_t handle) {
     const auto found = session.links.find(handle);
     return found == session.links.end() ? nullptr : found->second;
   }
-  std::map<uint16_t, AmqpSession>& sessions() { return sessions_; }
+  // sessions() is only for reading. To change them all, call visit_sessions().
+  const std::map<uint16_t, AmqpSession>& sessions() const { return sessions_; }
+  std::map<uint16_t, AmqpSession>& visit_sessions();
+  // The sessions that have work, or may have changed since end_round().
+  const std::map<uint16_t, AmqpSession*>& active_sessions() const { return active_; }
+  // Precondition: the peers have been told of the active sessions' windows.
+  void end_round();
   size_t size() const { return size_; }
 
-  AmqpSession& begin(uint16_t channel) { return sessions_.try_emplace(channel, channel).first->second; }
+  AmqpSession& begin(uint16_t channel) {
+    return activate(sessions_.try_emplace(channel, channel).first->second);
+  }
   // Null: the relay has no channel left.
   AmqpLink* attach(AmqpSession& session, uint32_t handle, bool is_management);
   // The client gets a delivery that it has to settle.
@@ -199,9 +219,16 @@ class Links {
     uint64_t up_bytes, down_bytes;
   };
 
+  AmqpSession& activate(AmqpSession& session) const {
+    if (!session.is_active) add_active(session);
+    return session;
+  }
+  void add_active(AmqpSession& session) const;
+
   const RelayOutput& up_;
   const RelayOutput& down_;
   std::map<uint16_t, AmqpSession> sessions_;
+  mutable std::map<uint16_t, AmqpSession*> active_;
   std::vector<std::unique_ptr<AmqpLink>> links_;  // by channel
   std::list<Retired> retired_;
   size_t size_ = 0;

@@ -9,6 +9,7 @@ import time
 import uuid
 from collections import deque
 
+from .amqp10_client import amqp10, varied_message
 from .bench import Bench
 from .client import fresh_queue
 from .runs import amqp, confirming
@@ -31,17 +32,22 @@ def publish_varied(channel: amqp.Channel, number: int) -> None:
 
 
 class Service:
-    """A connection through a proxy, whose last channel works, and a classic queue for all that `exchange` gets."""
+    """A classic queue for all that `exchange` gets. Each subclass adds a connection through a proxy."""
 
-    def __init__(self, bench: Bench, proxy: Proxy, channel_count: int, exchange: str) -> None:
+    client: amqp.Client | amqp10.Connection
+
+    def __init__(self, bench: Bench, exchange: str) -> None:
         self.direct = confirming(f"127.0.0.1:{bench.broker.port}")
         self.queues: list[str] = []
         self.queue = self.declare()
         self.direct.call("queue.bind", queue=self.queue, exchange=exchange, routing_key="#")
-        client = amqp.connect(proxy.unix.removeprefix("unix:"), timeout=60)
-        self.channels = [client.channel() for _ in range(channel_count)]
-        self.channel = self.channels[-1]
         self.moved_count = 0
+
+    def open_channels(self, proxy: Proxy, count: int) -> None:
+        """The last channel is the one that works."""
+        self.client = amqp.connect(proxy.unix.removeprefix("unix:"), timeout=60)
+        self.channels = [self.client.channel() for _ in range(count)]
+        self.channel = self.channels[-1]
 
     def declare(self) -> str:
         self.queues.append(self.direct.declare(f"jobs.{fresh_queue()}", durable=True))
@@ -52,7 +58,7 @@ class Service:
             raise RuntimeError(f"{self.queue} has {ready} ready messages instead of {count}")
 
     def close(self) -> None:
-        self.channel.client.close()
+        self.client.close()
         for queue in self.queues:
             self.direct.call("queue.delete", queue=queue)
         self.direct.client.close()
@@ -62,7 +68,8 @@ class Publisher(Service):
     """All channels have confirms on. `routed_to` is the exchange at which the messages must arrive."""
 
     def __init__(self, bench: Bench, proxy: Proxy, channel_count: int = 1, routed_to: str = EXCHANGE) -> None:
-        super().__init__(bench, proxy, channel_count, routed_to)
+        super().__init__(bench, routed_to)
+        self.open_channels(proxy, channel_count)
         for channel in self.channels:
             channel.call("confirm.select")
 
@@ -75,11 +82,29 @@ class Publisher(Service):
         self.expect_ready(self.moved_count)
 
 
+class Amqp10Publisher(Service):
+    """Each AMQP 1.0 session has a sender, and the last one works."""
+
+    def __init__(self, bench: Bench, proxy: Proxy, session_count: int) -> None:
+        super().__init__(bench, EXCHANGE)
+        self.client = amqp10.connect(proxy.unix.removeprefix("unix:"))
+        for _ in range(session_count):
+            self.sender = self.client.session().sender(f"/queues/{self.queue}")
+
+    def move(self, count: int) -> None:
+        """Publishes so many messages, and awaits the outcome of each."""
+        for _ in range(count):
+            self.moved_count += 1
+            self.sender.send(varied_message(body_of(self.moved_count), self.moved_count)).outcome()
+        self.expect_ready(self.moved_count)
+
+
 class Consumer(Service):
     """All channels also consume an empty queue. The prefetch is always used up, so each ack releases one delivery."""
 
     def __init__(self, bench: Bench, proxy: Proxy, channel_count: int = 1, prefetch: int = 1) -> None:
-        super().__init__(bench, proxy, channel_count, EXCHANGE)
+        super().__init__(bench, EXCHANGE)
+        self.open_channels(proxy, channel_count)
         empty_queue = self.declare()
         for channel in self.channels:
             channel.call("basic.consume", queue=empty_queue)

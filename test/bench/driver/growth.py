@@ -10,7 +10,7 @@ from collections.abc import Callable
 from functools import partial
 from statistics import median_high
 
-from .alone import EXCHANGE, RETRY, TENANT, Consumer, Publisher
+from .alone import EXCHANGE, RETRY, TENANT, Amqp10Publisher, Consumer, Publisher
 from .bench import Bench
 from .instructions import by_function, judge, show_functions
 from .report import line
@@ -30,7 +30,8 @@ class Row:
     title: str
     ratio_max: float
     config: Callable[[int], str]
-    connect: Callable[[Bench, Bellhop, int], Publisher | Consumer]
+    connect: Callable[[Bench, Bellhop, int], Publisher | Amqp10Publisher | Consumer]
+    sizes: tuple[int, ...] = SIZES
 
 
 @dataclasses.dataclass(order=True)
@@ -56,6 +57,8 @@ ROWS = (
     Row("channels, one consumes", CHANNELS_RATIO_MAX, lambda _: "", Consumer),
     # With this prefetch, bellhop always has copies of deliveries, and their timeouts are running.
     Row("channels, one consumes with retry", CHANNELS_RATIO_MAX, lambda _: RETRY, partial(Consumer, prefetch=3)),
+    # By default, RabbitMQ allows a connection 64 sessions.
+    Row("AMQP 1.0 sessions, one publishes", CHANNELS_RATIO_MAX, lambda _: "", Amqp10Publisher, (1, 50)),
     Row("routes by a key's pattern", ROUTES_RATIO_MAX, partial(routes, 'routing_key: "shop.%s.*"'), routed_publisher),
     Row("routes by a header's value", ROUTES_RATIO_MAX, partial(routes, 'headers: { tenant: "%s" }'), routed_publisher),
 )
@@ -94,12 +97,12 @@ def g1(bench: Bench) -> None:
         return
     messages = bench.scaled(MESSAGES_IN_ROUND)
     for row in ROWS:
-        for size in SIZES:
+        for size in row.sizes:
             rounds = count_rounds(bench, row, size, messages)
             middle, what = median_high(rounds), f"{row.title}: {size}"
             figures = (f"{middle.instructions_each:,.0f} instructions "
                        f"({min(rounds).instructions_each:,.0f} to {max(rounds).instructions_each:,.0f})")
-            if size == SIZES[0]:
+            if size == row.sizes[0]:
                 smallest = middle
                 line("G1", SETTING, what, figures)
                 continue
