@@ -84,6 +84,7 @@ struct Channel {
            confirms.answered_below() + (is_half_sent() ? 1 : 0) <= confirms.last_client_tag() &&
            confirms.waits_for_broker(confirms.answered_below());
   }
+  bool is_unconfirmed() const { return awaits_confirm() || tx.awaits_end(); }
 
   // --- towards the client ---
   DeliveryAssembly out;
@@ -143,7 +144,7 @@ struct Channel {
   // report of waits looks for among the active channels must be listed here.
   bool has_work() const {
     return !publishes.empty() || has_queued_deliveries() || inputs.has_waiting() || *pending != 0 ||
-           *failures != 0 || tx.awaits_end() || awaited.oldest_get() != nullptr;
+           *failures != 0 || awaited.oldest_get() != nullptr;
   }
 };
 

@@ -13,7 +13,7 @@ namespace bellhop {
 // An active channel may change at any moment, so it counts as a member of every group.
 enum class ChannelGroup : uint8_t {
   active,       // it has work (Channel::has_work), or a part may have changed it in this turn
-  unconfirmed,  // the broker owes it a confirm
+  unconfirmed,  // the broker owes it a confirm, or the answer to a commit or rollback
   with_inputs,  // it has unsettled deliveries from a step, or from a queue with a rule
   all,
 };

@@ -109,7 +109,7 @@ class Channels {
     for (const Channel& channel : read(ChannelGroup::active)) {
       if (channel.has_work()) continue;
       groups_.set(ChannelGroup::active, channel.id, false);
-      groups_.set(ChannelGroup::unconfirmed, channel.id, channel.awaits_confirm());
+      groups_.set(ChannelGroup::unconfirmed, channel.id, channel.is_unconfirmed());
       groups_.set(ChannelGroup::with_inputs, channel.id, !channel.inputs.empty());
     }
   }

@@ -45,8 +45,8 @@ void assert_groups(const Channels& channels) {
   BELLHOP_DEV_ASSERT(!lacks(ChannelGroup::active, [](const Channel& each) { return each.has_work(); }),
                      "each channel with work is active");
   BELLHOP_DEV_ASSERT(
-      !lacks(ChannelGroup::unconfirmed, [](const Channel& each) { return each.awaits_confirm(); }),
-      "each channel that awaits a confirm is in that group");
+      !lacks(ChannelGroup::unconfirmed, [](const Channel& each) { return each.is_unconfirmed(); }),
+      "each channel that awaits a confirm or a commit is in that group");
   BELLHOP_DEV_ASSERT(
       !lacks(ChannelGroup::with_inputs, [](const Channel& each) { return !each.inputs.empty(); }),
       "each channel with inputs is in that group");

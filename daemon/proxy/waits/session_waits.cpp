@@ -4,12 +4,6 @@ namespace bellhop {
 
 namespace {
 
-// Precondition: the channel awaits a confirm.
-CurrentWait confirm_wait_of(const Channel& channel, uint32_t now_ms) {
-  const PublishMark mark = channel.confirms.oldest_mark();
-  return {WaitReason::confirm, mark.route != nullptr ? mark.began_ms : now_ms};
-}
-
 // These two say that the client has ever done so on the channel, or is about to.
 bool is_publisher(const Channel& channel) {
   return channel.confirm || channel.published != 0;
@@ -64,10 +58,11 @@ SessionWaits::Oldest SessionWaits::find_oldest(WaitReason half_out) {
     keep_older(oldest.publish, publish_wait_of(channel, half_out));
     if (!channel.deliveries.empty()) keep_older(oldest.delivery, channel.delivery_wait);
   }
-  // The other channels can wait only for a confirm, so the first one that has waited longer decides.
+  // The other channels keep the wait of their last active turn. That is `confirm` or none, so the first one
+  // that has waited longer decides.
   if (oldest.publish.reason != WaitReason::confirm) {
     for (const Channel& channel : channels_.read(ChannelGroup::unconfirmed)) {
-      if (channel.awaits_confirm()) keep_older(oldest.publish, confirm_wait_of(channel, now_ms));
+      if (!channels_.is_in(ChannelGroup::active, channel)) keep_older(oldest.publish, channel.confirm_wait);
       if (oldest.publish.reason == WaitReason::confirm) break;
     }
   }
@@ -79,7 +74,10 @@ SessionWaits::Oldest SessionWaits::find_oldest(WaitReason half_out) {
 CurrentWait SessionWaits::publish_wait_of(Channel& channel, WaitReason half_out) {
   CurrentWait& sent = channel.confirm_wait;
   const uint32_t now_ms = state_.meter.now_ms;
-  if (channel.awaits_confirm()) return sent = confirm_wait_of(channel, now_ms);
+  if (channel.awaits_confirm()) {
+    const PublishMark mark = channel.confirms.oldest_mark();
+    return sent = {WaitReason::confirm, mark.route != nullptr ? mark.began_ms : now_ms};
+  }
   WaitReason reason = WaitReason::none;
   if (channel.tx.awaits_end()) {
     reason = WaitReason::confirm;

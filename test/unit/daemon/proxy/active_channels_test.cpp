@@ -100,10 +100,10 @@ TEST_CASE("a commit on a channel with a high number counts as a wait", "[channel
   rig.client(
       joined({method_frame(100, proto::method::tx_select), method_frame(100, proto::method::tx_commit)}));
   rig.wait_ms(10);
+  CHECK(active_ids(rig).empty());
   CHECK(rig.relay->wait_reason(WaitDirection::publish) == WaitReason::confirm);
   rig.broker(method_frame(100, proto::method::tx_commit_ok));
   CHECK(rig.relay->wait_reason(WaitDirection::publish) == WaitReason::none);
-  CHECK(active_ids(rig).empty());
 }
 
 }  // namespace bellhop::test::active_channels
