@@ -45,6 +45,18 @@ def test_the_neighbours_latency_is_on_the_page_and_in_the_headline():
     assert "9.0 ms at the 99th percentile, against 100 ms" in " ".join(files[README].split())
 
 
+def test_a_single_messages_cpu_time_stands_beside_haproxys():
+    files, _ = page.render({"setting": {}, "parts": {"single": {"publish, bellhop / HAProxy": [[30, 50, 31], [25]]}}})
+    assert "| a publish and its confirm | 31 | 25 |" in files[PAGE]
+
+
+@pytest.mark.parametrize("part", ["A1", "cloud"])
+@pytest.mark.parametrize("processor", ["Model A", "Model B"])
+def test_each_machine_is_named_once(part, processor):
+    results = {"setting": {"processor": "Model A"}, f"{part} setting": {"processor": processor}, "parts": {}}
+    assert " ".join(page.render(results)[0][PAGE].split()).count(processor) == 1
+
+
 def test_the_chart_draws_a_gain_above_direct_and_a_loss_below():
     drawing = ElementTree.fromstring(page.render(SOME)[0][CHART])
     gain, loss = drawing.findall("{*}circle")

@@ -6,11 +6,12 @@ import struct
 import tempfile
 import time
 from functools import partial
+from statistics import median
 
 from .client import CPU, RATE
 from .directories import empty
 from .processes import cpu_s_of
-from .report import line, picked, ratio_line
+from .report import line, number, picked, ratio_line, recorded
 from .runs import ACK, BODY, DELIVER, HEADER, METHOD, PREFETCH, amqp, confirming, frame, frames_of, publish_all
 from .services import Bellhop
 
@@ -180,6 +181,9 @@ def q4(bench):
                 ratio_line("Q4", f"unix, batching, {queue_type}", f"hops of {title}, {ours} / {theirs}",
                            *picked(results, RATE, ours, theirs), "/s", at_least)
             if title == "1 KiB":
+                what = "CPU time of a 1 KiB hop"
+                recorded[what] = picked(results, CPU, "read")
+                line("Q4", f"unix, batching, {queue_type}", what, f"{number(median(recorded[what][0]))} us")
                 line("Q4", f"unix, batching, {queue_type}", "hops of 1 KiB, read / release 0.8.0",
                      "needs --against with that program", "target: no slower")
     hopping.stop()

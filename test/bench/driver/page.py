@@ -19,6 +19,8 @@ from .report import ratios
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 RESULTS = ROOT / "test/bench/results.json"
 WITH_SIDES = ("E1", "N1")
+# These blocks name a part's own setting, and are empty if that is the whole page's.
+SETTING_BLOCKS = {"amqp10-machine": "A1 setting", "cloud-machine": "cloud setting"}
 SIZES = {"1 KiB": 1 << 10, "16 KiB": 16 << 10, "64 KiB": 64 << 10, "256 KiB": 256 << 10, "1 MiB": 1 << 20,
          "10 MiB": 10 << 20}
 
@@ -87,13 +89,19 @@ BLOCKS = {
         *each("AMQP 1.0, @ | {A2: publish @, bellhop / direct} | {A2: consume @, bellhop / direct}",
               "1 MiB", "10 MiB")),
     "cpu": table(
-        "µs per 1 KiB message | bellhop | HAProxy",
+        "µs per 1 KiB message, in batches | bellhop | HAProxy",
         *each("forward a publish | {P4 ours: @} | {P4 theirs: @}", "bellhop forwarding / HAProxy"),
         "forward a publish, and add a routing slip | {P4 ours: bellhop stamping slip, id, mode / HAProxy} |",
         "consume | {Q1 theirs: CPU time, with a retry rule / without} |",
+        "hop by `advance: ack` | {Q4 ours: CPU time of a 1 KiB hop} |",
         *each("@ by AMQP 1.0 | {A1 ours: @ 1 KiB, CPU, bellhop / HAProxy} | "
               "{A1 theirs: @ 1 KiB, CPU, bellhop / HAProxy}", "publish", "consume"),
         "publish by HTTP† | {P11 ours: CPU time, HTTP / AMQP} |"),
+    "single": table(
+        "µs per 1 KiB message, one at a time† | bellhop | HAProxy",
+        *each("a publish and its confirm | {single ours: @} | {single theirs: @}", "publish, bellhop / HAProxy"),
+        *each("a delivery and its ack | {single ours: @} | {single theirs: @}", "consume, bellhop / HAProxy"),
+        "a delivery and its ack, with `retry` and `timeout` | {single ours: consume, bellhop with retry / HAProxy} |"),
     "features": table(
         "work | relative rate | compared with",
         "consume with `retry`, no failures | {Q1: consume, with a retry rule / without} | consuming without `retry`",
@@ -125,7 +133,7 @@ BLOCKS = {
         "100 kB each: rate, relative to boto3 with 16 threads | " + " | ".join(
             each("{C4: @ 100 kB, bellhop / boto3, 16 threads}", "store", "fetch"))),
     "cloud-machine": (
-        "Measured with bellhop {bellhop cloud}, pika over TCP and RabbitMQ {rabbitmq cloud}, on {cpus cloud} "
+        "Measured with bellhop {bellhop cloud} and RabbitMQ {rabbitmq cloud}, on {cpus cloud} "
         "processors ({processor cloud})."),
     "cloud": table(
         "100 kB, messages/s† | direct | boto3 by hand | bellhop | bellhop with `threshold: 1MiB`",
@@ -193,6 +201,8 @@ def render(results):
     def block(found):
         if found[1] == "soaks":  # test/fault/soaks writes this one
             return found[0]
+        if found[1] in SETTING_BLOCKS and results.get(SETTING_BLOCKS[found[1]]) == results["setting"]:
+            return f"<!--{found[1]}-->\n<!--end-->"
         text = re.sub(r"\{(\w+)(?: (\w+))?(?:: ([^}]+))?\}", figure, BLOCKS[found[1]])
         return f"<!--{found[1]}-->\n\n{text if text.startswith('|') else wrapped(text)}\n\n<!--end-->"
 

@@ -16,7 +16,7 @@ QUEUE_TYPE = "quorum"
 # The share of its usual messages that each id takes here.
 PARTS = {"E1": 0.75, "N1": 1, "C6": 1, "P4": 1, "memory": 1, "P1": 0.5, "P2": 0.7, "A1": 1, "Q1": 1, "Q2": 1,
          "Q3": 0.5, "Q4": 0.5, "Q5": 0.5, "P10": 0.5, "P11": 0.5, "A2": 0.5, "C3": 1, "C4": 0.5, "C5": 1,
-         "cloud": 1}
+         "single": 1, "cloud": 1}
 # The page names the machine and the versions of these parts separately, so they may be measured alone.
 WITH_OWN_SETTING = {"A1", "cloud"}
 # The ids of which the page shows only some cases.
