@@ -248,8 +248,7 @@ bool ClientMethods::consume(Channel& channel, const proto::Frame& frame) {
   auto consume = proto::decode_consume(frame.payload);
   if (!consume) return true;
   proto::Consume& asked = consume.value();
-  Consumer consumer{asked.queue.empty() ? channel.awaited.last_queue() : std::move(asked.queue),
-                    asked.no_ack};
+  Consumer consumer{asked.queue.empty() ? channel.awaited.last_queue() : asked.queue, asked.no_ack};
   consumer.plan = state_.snapshot->routing->plan_for_queue(consumer.queue);
   if (refuse_if_unfit(channel, consumer.plan.get(), asked.no_ack, channel.tx.is_selected(),
                       proto::method::basic_consume))
