@@ -104,7 +104,7 @@ class Channels {
     slots_[id].reset();
     open_--;
   }
-  // Rule 2.
+  // Makes the channels without work inactive, and records their other groups.
   void end_turn() {
     for (const Channel& channel : read(ChannelGroup::active)) {
       if (channel.has_work()) continue;

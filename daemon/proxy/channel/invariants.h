@@ -14,8 +14,8 @@ size_t count_waiting_publishes(const Channel& channel);
 void assert_job(const PublishJob& job);
 // The publishes that were read equal those that were sent, refused, dropped or taken, or that still wait.
 void assert_ledger(const Channel& channel);
-// A search of all channels finds none that its group lacks (channels.h). A channel with work that is not
-// active would hang. A development build also checks it at each tick, for the protocols that have no stories.
+// Each channel is in every group that its state calls for (channels.h). A channel with work would hang if it
+// were not active. A development build also checks this at each tick, for the protocols without stories.
 void assert_groups(const Channels& channels);
 // All three for every job and channel, and the owner of each input's tag. It walks the whole state, so only
 // the seeded stories call it, after each turn.

@@ -57,8 +57,8 @@ class ProxyAcks {
 
   const MessageEvents& events_;
   BrokerWriter& to_broker_;
-  // The channel of this turn's latest ack if that left nothing older unsettled, or 0. The outbox's mark
-  // stands behind that ack.
+  // The generation of the channel whose ack ends at the outbox's mark. It is 0 if this turn has had no ack,
+  // or if the latest ack cannot merge.
   uint64_t mergeable_generation_ = 0;
 };
 

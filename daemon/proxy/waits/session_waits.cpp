@@ -4,7 +4,7 @@ namespace bellhop {
 
 namespace {
 
-// These two say that the client has ever done so on the channel, or is about to.
+// The client has published on the channel, or has turned on confirms in order to publish.
 bool is_publisher(const Channel& channel) {
   return channel.confirm || channel.published != 0;
 }
