@@ -56,8 +56,9 @@
 //     Declined: to allow none. It saved 22 publishes, and cost a consumer that was behind 384 of 500.
 // 19. Nothing can be parked behind the close. So a client's close waits up to 5 s until the broker has ended
 //     the no_ack consumers of queues that are not temporary. Until then, a delivery that cannot be handed
-//     over at once is parked. From halfway all are, since a slow client keeps the broker's answer unread. The
-//     close does not wait for a blocked broker, or with AMQP 1.0.
+//     over at once is parked. The close does not wait for a blocked broker, or with AMQP 1.0.
+//     Declined: to park all deliveries from halfway. A slow kombu consumer, which handles its backlog while
+//     it closes, then found 56 of 240 parked, and lost 51 if its user might only read.
 //
 // These functions change nothing.
 #pragma once

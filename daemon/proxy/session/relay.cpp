@@ -257,11 +257,7 @@ void Relay::end_no_ack_consumers() {
   if (!awaits_no_ack_consumers_) return;
   left_deliveries_.stop_consumers(StoppedConsumers::without_acks);
   if (!has_waited) host_.wake_within(0);  // with a spool, only a turn passes the cancels on
-  const uint64_t half_time_ms = copies_awaited_until_ms_ - Closing::republish_wait_ms / 2;
-  if (now_ms < half_time_ms) return host_.wake_within(half_time_ms - now_ms);
-  if (std::exchange(state_.parks_no_ack, true)) return;
-  park_all_no_ack();
-  host_.wake_within(0);
+  host_.wake_within(copies_awaited_until_ms_ - now_ms);
 }
 
 // A payload may be too much for a worker before it has the last byte, so the delivery counts as handed over.

@@ -76,19 +76,34 @@ TEST_CASE("a client's close does not wait for its consumer of direct replies", "
   CHECK(rig.to_broker() == "0 close 200");
 }
 
-TEST_CASE("no_ack deliveries are parked if the closing client is too slow for them", "[lifecycle]") {
+TEST_CASE("a slow client gets its whole no_ack backlog while it closes", "[lifecycle]") {
   ClosingConsumer rig;
   rig.set_client_socket_full(true);
   const std::string body(4000, 'x');
   uint64_t tag = 0;
   while (rig.host().reads_broker() && tag < 10'000) rig.broker(deliver(1, "c", ++tag, body));
   rig.close_connection();
-  const uint64_t unread_count = GENERATE(1U, 1500U);  // the latter are so many that the parker is full
-  for (uint64_t count = 0; count < unread_count; ++count) rig.broker(deliver(1, "c", ++tag, body));
+  for (int count = 0; count < 100; ++count) rig.broker(deliver(1, "c", ++tag, body));
   rig.answer_cancel();
+  rig.wait_ms(GENERATE(Closing::republish_wait_ms - 1, Closing::republish_wait_ms + 1));
   CHECK_FALSE(rig.relay->is_parking());
-  rig.wait_ms(Closing::republish_wait_ms / 2);
-  rig.confirm_parks(unread_count);
+  rig.set_client_socket_full(false);
+  const std::string handed = rig.to_client();
+  for (uint64_t each = 1; each <= tag; ++each)
+    REQUIRE(handed.find("1 deliver " + std::to_string(each) + ",") != std::string::npos);
+  CHECK_FALSE(rig.relay->is_parking());
+  CHECK(rig.has_relayed_close());
+}
+
+TEST_CASE("a closing client's backlog behind a claim is parked, however long it is", "[lifecycle]") {
+  ClosingConsumer rig;
+  constexpr uint64_t count = 1500;  // so many that the parker is full
+  Buffer backlog = claim(1, key_a);
+  for (uint64_t tag = 2; tag <= count; ++tag) put(backlog, deliver(1, "c", tag, std::string(4000, 'x')));
+  rig.broker(backlog);
+  rig.close_connection();
+  rig.answer_cancel();
+  rig.confirm_parks(count);
 }
 
 }  // namespace bellhop::test
