@@ -127,6 +127,10 @@ struct SessionState {
   Served serves(uint64_t temporary = 0) const;
   // The opposite of serves().consumers, for the path of every delivery.
   bool deliveries_stopped() const { return phase != EndPhase::serving; }
+  // The client's close, or one that bellhop has decided on, waits for something. Only rule 20 of
+  // end/end_rules.h applies meanwhile: the phase `leaving` would also give up held hops and copies.
+  bool is_close_decided = false;
+  bool withholds_jobs() const { return deliveries_stopped() || is_close_decided; }
   // The process is shutting down. An orphan may be stopped without that.
   bool is_draining() const {
     return phase >= EndPhase::awaiting_handlers && shared.drain.phase != EndPhase::serving;

@@ -45,7 +45,7 @@ class Arrivals : SessionPart {
   bool admit(Channel& channel);
 
   // The broker is not to be read.
-  bool stops_reading() const { return copies_.is_full() && !reads_on_ && !state_.deliveries_stopped(); }
+  bool stops_reading() const { return copies_.is_full() && !reads_on_ && !state_.withholds_jobs(); }
   // Once a turn. `awaits_broker`: bellhop waits for an answer on its private channel.
   void pump(bool awaits_broker);
 

@@ -161,7 +161,7 @@ WaitReason DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
     if (to_client_.is_busy()) return body_stream_.is_streaming() ? body_stream_.wait() : WaitReason::content;
     // The broker has it back when the connection ends. Or it cannot be acknowledged any more,
     // and would come twice.
-    if ((state_.deliveries_stopped() && is_undelivered(state_, channel, *front)) ||
+    if ((state_.withholds_jobs() && is_undelivered(state_, channel, *front)) ||
         (front->settle_when_handed && !channel.end.is_open() && !front->open)) {
       if (!front->is(DeliveryState::ended)) channel.unhanded_tags.push_back(front->tag);
       front->end();

@@ -59,6 +59,7 @@
 //     over at once is parked. The close does not wait for a blocked broker, or with AMQP 1.0.
 //     Declined: to park all deliveries from halfway. A slow kombu consumer, which handles its backlog while
 //     it closes, then found 56 of 240 parked, and lost 51 if its user might only read.
+// 20. A client that has sent its close gets no delivery that needs an ack, since that ack would not count.
 //
 // These functions change nothing.
 #pragma once

@@ -94,6 +94,7 @@ void Lifecycle::on_client_close() {
     return put_empty_method(out, method::connection_close_ok, 0);
   }
   end_reason_ = "closed by the client";
+  session_.is_close_decided = true;
   if (is_open()) return move_to(State::client_closing);
   broker_.drop();
   send_close_ok();

@@ -106,4 +106,25 @@ TEST_CASE("a closing client's backlog behind a claim is parked, however long it 
   rig.confirm_parks(count);
 }
 
+TEST_CASE("a client gets no new job while its close waits", "[lifecycle]") {
+  ClosingConsumer rig;
+  rig.client(consume(1, "jobs", "j"));
+  rig.broker(named(1, proto::method::basic_consume_ok, "j"));
+  rig.to_client();
+  SECTION("the job crosses the close") {
+    rig.close_connection();
+    rig.broker(deliver(1, "j", 1, "job"));
+  }
+  SECTION("its payload arrives after the close") {
+    rig.broker(deliver(1, "j", 1, as_text(claim_of(key_a))));
+    rig.close_connection();
+    rig.first->give("job");
+    rig.turn();
+  }
+  rig.broker(deliver(1, "c", 2, "news"));
+  CHECK(rig.to_client() == "1 deliver 2, 1 header 4, 1 body news");
+  rig.answer_cancel();
+  CHECK(rig.has_relayed_close());
+}
+
 }  // namespace bellhop::test
