@@ -22,7 +22,8 @@ std::string reason_of_copy(const proto::Publish& publish, const proto::ContentHe
                                              : "exchange '" + std::string(publish.exchange) + "'");
 }
 
-// In any order. It leaves out what the broker or bellhop writes anew for each delivery or hop.
+// Of the headers, in any order, and of the properties that say what a message is or whom it concerns. It
+// leaves out what the broker or bellhop writes anew for each delivery or hop.
 uint64_t application_headers_hash(const ParsedHeader& header) {
   constexpr std::array prefixes{"x-delivery-count", "x-acquired-count", "x-death", "x-first-death-",
                                 "x-last-death-",    "x-acemq-",         "acemq-",  "x-bellhop-",
@@ -33,6 +34,9 @@ uint64_t application_headers_hash(const ParsedHeader& header) {
     if (std::ranges::none_of(prefixes, [&field](const char* each) { return field->name.starts_with(each); }))
       sum += std::hash<std::string_view>{}(as_text(field->raw));
   }
+  for (const proto::Property which :
+       {proto::content_type, proto::correlation_id, proto::reply_to, proto::type, proto::app_id})
+    sum = sum * 31 + std::hash<std::string_view>{}(header.text(which));
   return sum;
 }
 

@@ -20,8 +20,8 @@
 // 7. Without one, it is the next input that the worker settles.
 // 8. If all were settled before the copy began, it is the last of them.
 // 9. An ack may also overtake the whole copy. So rule 7 gives way to the last settled *twin* of its inputs,
-//    which has their place, message id, body and application headers. Twins are interchangeable, but the
-//    pages of a split are not, and those may differ only in a header.
+//    which has their place, message id, body, application headers and descriptive properties. Twins are
+//    interchangeable, but the pages of a split are not, and those may differ only in a header or a property.
 #pragma once
 
 #include "daemon/pipeline/body_marks.h"

@@ -2,6 +2,7 @@
 
 #include <list>
 
+#include "daemon/pipeline/header_edits.h"
 #include "test/unit/daemon/proxy/frames.h"
 
 namespace bellhop::test::copy_rules {
@@ -10,12 +11,18 @@ struct Sample {
   std::string_view run = "run", id = "a", body = R"({"job": 1})", user = "worker", exchange = "errors";
   bool is_on_connection = false;
   std::string_view extra_header = {};  // its name
+  std::optional<proto::Property> extra_property = {};
 
   Buffer header() const {
     Buffer fields;
     if (!run.empty()) proto::put_field(fields, proto::slip_id_header, run);
     if (!extra_header.empty()) proto::put_field(fields, extra_header, int64_t{1});
-    return header_frame(1, body.size(), id, fields);
+    const Buffer plain = header_frame(1, body.size(), id, fields);
+    HeaderRewrite rewrite(proto::decode_content_header(proto::whole_frame(plain).payload).value());
+    if (extra_property) rewrite.set(*extra_property, "1");
+    Buffer frame;
+    proto::put_frame(frame, proto::frame_header, 1, rewrite.payload().value());
+    return frame;
   }
 };
 
@@ -114,10 +121,16 @@ TEST_CASE("each rule says which of three equal inputs has failed", "[match]") {
   }
 }
 
-TEST_CASE("a settled input with another body or application header is no twin", "[match]") {
+TEST_CASE("a settled input with another body, application header or property is no twin", "[match]") {
   for (const auto& [first, is_twin] :
        {std::pair(Sample{.body = "another page"}, false), std::pair(Sample{.extra_header = "page"}, false),
-        std::pair(Sample{.extra_header = "x-delivery-count"}, true)}) {
+        std::pair(Sample{.extra_header = "x-delivery-count"}, true),
+        std::pair(Sample{.extra_property = proto::content_type}, false),
+        std::pair(Sample{.extra_property = proto::correlation_id}, false),
+        std::pair(Sample{.extra_property = proto::reply_to}, false),
+        std::pair(Sample{.extra_property = proto::type}, false),
+        std::pair(Sample{.extra_property = proto::app_id}, false),
+        std::pair(Sample{.extra_property = proto::expiration}, true)}) {
     Scene scene(2, first);
     CHECK_FALSE(scene.fails_when_settled(0));
     scene.begin({});
