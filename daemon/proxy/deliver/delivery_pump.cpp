@@ -1,6 +1,7 @@
 #include "daemon/proxy/deliver/delivery_pump.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 namespace bellhop {
@@ -49,6 +50,10 @@ WaitReason wait_of_claim(const Delivery& delivery) {
   if (delivery.waits_for_store()) return WaitReason::store_away;
   return delivery.watch != nullptr && delivery.watch->waits_for_memory() ? WaitReason::delivery_room
                                                                          : WaitReason::fetch;
+}
+
+DeliveryPath path_of_plain(const Delivery& delivery) {
+  return delivery.unframed ? DeliveryPath::unframed : DeliveryPath::relayed;
 }
 
 void report_progress(LocalLink& client, Delivery& delivery) {
@@ -224,8 +229,7 @@ void DeliveryPump::hand_plain(Channel& channel, DeliveryQueue& queue) {
     channel.out.entry.reset();
     return;
   }
-  handover_.handed(channel, front->unframed ? DeliveryPath::unframed : DeliveryPath::relayed, *front,
-                   front->facts);
+  handover_.handed(channel, path_of_plain(*front), *front, front->facts);
 }
 
 void DeliveryPump::recover(Channel& channel) {
@@ -253,6 +257,22 @@ void DeliveryPump::drop_undelivered(Channel& channel) {
   for (const auto& delivery : dropped) {
     channel.unhanded_tags.push_back(delivery->tag);
     delivery->end();
+  }
+}
+
+void DeliveryPump::hand_over_last(Channel& channel) {
+  // A consume-ok may wait among the returns or as a notice, and a client takes no delivery before it.
+  if (!channel.end.is_open() || !channel.returns.empty()) return;
+  std::set<std::string> unknown_tags;
+  const auto plain = channel.deliveries.take_out_if([&](const std::shared_ptr<Delivery>& each) {
+    if (each->kind == DeliveryKind::notice) unknown_tags.insert(each->consumer_tag);
+    return each->kind == DeliveryKind::deliver && each->no_ack && each->is(DeliveryState::plain) &&
+           !each->open && each->tag <= channel.last_tag_with_credit &&
+           !unknown_tags.contains(each->consumer_tag);
+  });
+  for (const auto& each : plain) {
+    put(to_client_.content(), each->frames);
+    handover_.handed(channel, path_of_plain(*each), *each, each->facts);
   }
 }
 

@@ -43,6 +43,9 @@ class DeliveryPump : SessionPart {
   void recover(Channel& channel);
   // Moves all that the broker could give to another consumer from the queue to Channel::unhanded_tags.
   void drop_undelivered(Channel& channel);
+  // The connection's close is next, and no broker is left for a park. Hands over the no_ack deliveries that
+  // need no store, past those that do.
+  void hand_over_last(Channel& channel);
   // The broker's basic.cancel-ok or basic.cancel (`raw`, the whole frame; empty when the client wants no
   // answer). A client is handed nothing for a consumer that is gone: what comes soon is awaited (true: `raw`
   // is written behind it), what is held goes back to its queue. False: `raw` is to be relayed.

@@ -292,6 +292,30 @@ void Undeliverable::park_all_unhanded(Channel& channel) {
   }
 }
 
+void Undeliverable::lose_all_unhanded(Channel& channel, bool has_client_left) {
+  const auto lost = channel.deliveries.take_out_if([](const std::shared_ptr<Delivery>& each) {
+    return each->kind == DeliveryKind::deliver && each->no_ack && !each->is(Delivery::State::ended) &&
+           !each->is(Delivery::State::handed);
+  });
+  for (const auto& each : lost) {
+    if (has_client_left &&
+        (each->queue == direct_reply_queue || channel.consumers.temporary_queue_of(each->consumer_tag) != 0))
+      continue;
+    if (each->of_stream() == Delivery::OfStream::surely) continue;  // the stream still has it
+    if (each->is(Delivery::State::plain)) unframe(*each);           // for its id
+    each->reason = "its connection ended before it could be handed over";
+    report(*each, event::NotParked::lost_at_end, "the connection to the broker was lost or closed");
+  }
+}
+
+void Undeliverable::lose_unconfirmed_parks() {
+  parking_.for_each([this](const Delivery& each) {
+    if (each.no_ack && each.is(Delivery::State::parking))
+      report(each, event::NotParked::lost_at_end,
+             "the session ended before the broker had confirmed the park");
+  });
+}
+
 void Undeliverable::park_unhanded(Channel& channel, const std::shared_ptr<Delivery>& delivery) {
   using State = Delivery::State;
   if (delivery->is(State::ended) || delivery->is(State::handed) || body_stream_.is_of(delivery)) return;

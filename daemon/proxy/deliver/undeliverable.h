@@ -55,6 +55,11 @@ class Undeliverable : SessionPart {
   void park_unhanded(Channel& channel, const std::shared_ptr<Delivery>& delivery);
   // The channel ends: parks what no_ack consumers were not handed.
   void park_all_unhanded(Channel& channel);
+  // The connection ends, and no park can begin: reports what no_ack consumers were not handed. A client that
+  // has left misses nothing of its temporary queues and direct replies.
+  void lose_all_unhanded(Channel& channel, bool has_client_left);
+  // The session ends: reports the no_ack deliveries whose parks have no confirm.
+  void lose_unconfirmed_parks();
   bool is_parking() const { return parker_.is_parking(); }
   // Tries again what could not be parked. Milliseconds until something waits for its turn, or nothing.
   std::optional<uint64_t> tick();

@@ -127,8 +127,10 @@ struct PayloadNotCopied {
   std::string_view reason;
 };
 struct NotParked {
-  enum Kind : uint8_t { given_back, retried, left, lost } kind;
+  // lost_at_end: with its connection, which may take a whole backlog along.
+  enum Kind : uint8_t { given_back, retried, left, lost, lost_at_end } kind;
   std::string_view reason, park_error;
+  bool is_lost() const { return kind == lost || kind == lost_at_end; }
 };
 
 // --- a worker's answer ---

@@ -212,8 +212,12 @@ void write_log(const MessageEvent& event, const event::NotParked& failed) {
     return tell_trouble("park given up", subject, "message not parked, the broker has it back",
                         fields.add({"reason", failed.park_error}), spdlog::level::err);
   fields.add({{"reason", failed.reason}, {"not_parked", failed.park_error}});
-  // Each one is logged: the line is all that is left of it.
-  if (failed.kind == event::NotParked::lost) return log_error("message not parked, it is lost", fields);
+  constexpr const char* lost_text = "message not parked, it is lost";
+  static LineBudget budget(250, std::chrono::minutes(10));  // a quarter of the log's queue
+  if (failed.kind == event::NotParked::lost_at_end && !budget.take(LineBudget::Clock::now()))
+    return tell_trouble(lost_text, subject, lost_text, fields, spdlog::level::err);
+  // The line is all that is left of the message.
+  if (failed.is_lost()) return log_error(lost_text, fields);
   const std::string text =
       "message stays unacknowledged, those behind it go on: bellhop can neither restore nor park it";
   tell_trouble("message stays unacknowledged", subject,

@@ -44,7 +44,7 @@ void add_to_losses(const MessageEvent& event) {
           losses.add_rejected_run(event.message().queue, e.reason, e.dead_letter_exchange);
       },
       [&](const event::NotParked& e) {
-        if (e.kind == event::NotParked::lost) add_at_queue(LossKind::no_ack_delivery, e.reason);
+        if (e.is_lost()) add_at_queue(LossKind::no_ack_delivery, e.reason);
       },
       [&](const event::Unrestorable& e) {
         if (e.kind == event::Unrestorable::skipped) add_at_queue(LossKind::skipped_delivery, e.reason);
@@ -63,8 +63,7 @@ void add_to_given_up_waits(const MessageEvent& event) {
       [&](const event::HopRefused&) { add(WaitKind::hop, true); },
       [&](const event::FailureRequeued& e) { add(e.is_hop ? WaitKind::hop : WaitKind::retry, false); },
       [&](const event::NotParked& e) {
-        if (e.kind == event::NotParked::given_back || e.kind == event::NotParked::lost)
-          add(WaitKind::park, false);
+        if (e.kind == event::NotParked::given_back || e.is_lost()) add(WaitKind::park, false);
       });
 }
 

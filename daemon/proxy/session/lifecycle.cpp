@@ -156,6 +156,7 @@ void Lifecycle::advance_gone_client() {
 void Lifecycle::on_broker_close(Bytes frame, std::string reason) {
   set_end(SessionEnd::broker_closed, std::move(reason));
   log_end("session closed", "session closed by the broker");
+  has_broker_closed_ = true;
   if (!is_client_open()) return;
   if (is_dismissed_) return close_client();
   if (!is_ending()) move_to(State::close_pending);
@@ -322,6 +323,8 @@ void Lifecycle::send_close() {
     }
     return close_client();
   }
+  if (relay_ != nullptr && !session_.client_gone && (has_broker_closed_ || !broker_.is_open()))
+    relay_->hand_over_last();
   io_.check_no_ack_read();
   io_.outbox(Side::client).append(pending_close_);
   move_to(State::close_sent);

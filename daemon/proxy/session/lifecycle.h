@@ -211,6 +211,7 @@ class Lifecycle {
   std::string stop_reason_;
   uint64_t publishes_until_close_ = 0;  // 0: they are not counted
   bool input_ended_ = false, channels_dropped_ = false, takes_late_frames_ = false, is_dismissed_ = false;
+  bool has_broker_closed_ = false;  // its leg is dropped only after on_broker_close()
   // As of the client's end, or the close at the broker.
   bool had_unproven_publishes_ = false, had_deliveries_ = false;
   Buffer pending_close_;  // of State::close_pending

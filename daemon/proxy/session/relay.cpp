@@ -106,8 +106,10 @@ Relay::Relay(SessionState& state, SessionHost& host, SessionMemory& memory, Outb
 }
 
 Relay::~Relay() {
+  lose_all_unhanded();
   end_late();
   undeliverable_.tick();  // logs the no_ack deliveries whose refused parks get no further try
+  undeliverable_.lose_unconfirmed_parks();
 }
 
 void Relay::pump() {
@@ -291,6 +293,16 @@ void Relay::park_all_no_ack() {
   park_all_unhanded();
 }
 
+void Relay::hand_over_last() {
+  for (Channel& channel : channels_.visit(ChannelGroup::active)) delivery_pump_.hand_over_last(channel);
+}
+
+void Relay::lose_all_unhanded() {
+  const bool has_client_left = copies_awaited_until_ms_ != UINT64_MAX;
+  for (Channel& channel : channels_.visit(ChannelGroup::active))
+    undeliverable_.lose_all_unhanded(channel, has_client_left);
+}
+
 bool Relay::has_no_ack_to_hand_over() const {
   return channels_.any([](const Channel& channel) {
     if (channel.deliveries.empty() || !channel.end.is_open()) return false;
@@ -304,6 +316,7 @@ void Relay::abandon() {
   if (late_ != nullptr || state_.is_draining()) replies_.cut_write_tests_short();
   note_incomplete_publishes();
   body_stream_.cancel();
+  lose_all_unhanded();
   late_ != nullptr ? late_->keep([this] { closing_.forget_all(); }) : closing_.forget_all();
 }
 

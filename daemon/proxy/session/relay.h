@@ -147,6 +147,8 @@ class Relay final : private UpperHalf, private LowerHalf {
   void park_all_unhanded();
   // The same, and for all that the broker still sends them.
   void park_all_no_ack();
+  // In place of those parks if the broker is gone, just before the close. Precondition: !is_half_out().
+  void hand_over_last();
   // A no_ack delivery waits only for its turn, or for a store that works.
   bool has_no_ack_to_hand_over() const;
   // Drops all channels, and a content that is half out. Late publishes stay.
@@ -166,6 +168,7 @@ class Relay final : private UpperHalf, private LowerHalf {
     return to_client_.is_busy() ? WaitReason::content : WaitReason::none;
   }
   void end_stream_to_gone_client();
+  void lose_all_unhanded();
   void note_incomplete_publishes();
   void abandon_publishes(Channel& channel) override { publish_frames_.abandon(channel); }
   void end_consumers(Channel& channel, bool is_clients_doing) override {
