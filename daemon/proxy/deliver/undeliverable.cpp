@@ -221,6 +221,17 @@ void Undeliverable::add_waits(WaitAccount& account, const ClaimStore* store) {
     account.add({WaitKind::park, key.second}, left.since_ms, left.count, left.refusal);
 }
 
+bool Undeliverable::is_parking_for_active_consumer() {
+  bool is_active = false;
+  parking_.for_each([&](const Delivery& each) {
+    if (is_active || !each.no_ack || !each.is(Delivery::State::parking)) return;
+    const Channel* const channel = channels_.of(each);
+    is_active = channel != nullptr && channel->end.is_served() &&
+                channel->consumers.at_broker(each.consumer_tag) == Consumers::AtBroker::active;
+  });
+  return is_active;
+}
+
 std::optional<uint64_t> Undeliverable::tick() {
   std::optional<uint64_t> next;
   for (Aside& aside : std::exchange(aside_, {})) {

@@ -61,6 +61,8 @@ class Undeliverable : SessionPart {
   // The session ends: reports the no_ack deliveries whose parks have no confirm.
   void lose_unconfirmed_parks();
   bool is_parking() const { return parker_.is_parking(); }
+  // Of a no_ack delivery whose consumer nobody has cancelled.
+  bool is_parking_for_active_consumer();
   // Tries again what could not be parked. Milliseconds until something waits for its turn, or nothing.
   std::optional<uint64_t> tick();
   // `store` is the one that copies a payload just now, or null.

@@ -1,5 +1,6 @@
 #include "daemon/proxy/republish/republisher.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "config/plan_header.h"
@@ -95,6 +96,12 @@ void Republisher::notify_caller(const ChannelTag& input, Bytes header_payload, s
   notice->is_for_caller = true;
   notice->done = [done = std::move(then)](const Outcome&) { done(); };
   begin(*found.channel, 0, notice);
+}
+
+bool Republisher::has_clients_hop() const {
+  return std::ranges::any_of(under_way_, [](const auto& each) {
+    return each->kind == Replacement::Kind::clients_hop && !each->is_park;
+  });
 }
 
 void Republisher::add_waits(WaitAccount& account) {

@@ -90,6 +90,7 @@ class Republisher : SessionPart {
   // A queue keeps nacking. RabbitMQ 3.10 never tells a channel that a quorum queue's limit was removed, so
   // the next copy gets a new channel. Precondition: is_available().
   void renew_channel();
+  bool has_clients_hop() const;
   // The client's own hops. ReplacementQueue and Undeliverable account for the other messages.
   void add_waits(WaitAccount& account);
 

@@ -29,6 +29,12 @@ Buffer close_frame(uint16_t code, const std::string& text, uint32_t method) {
   return frame;
 }
 
+Buffer close_ok_frame() {
+  Buffer frame;
+  put_empty_method(frame, method::connection_close_ok, 0);
+  return frame;
+}
+
 }  // namespace
 
 bool Lifecycle::allows(State from, State to) {
@@ -84,12 +90,8 @@ void Lifecycle::open(std::unique_ptr<Relay> relay) {
 // --- the client ends the session ---
 
 void Lifecycle::on_client_close() {
-  if (is_dismissed_) {  // the two closes cross
-    Buffer answer;
-    put_empty_method(answer, method::connection_close_ok, 0);
-    return tell_dismissed(answer);
-  }
-  if (is_ending()) {  // the two closes cross
+  if (is_dismissed_) return tell_dismissed(close_ok_frame());  // the two closes cross
+  if (is_ending()) {                                           // the two closes cross
     Buffer& out = state_ == State::close_pending ? pending_close_ : io_.outbox(Side::client).tail();
     return put_empty_method(out, method::connection_close_ok, 0);
   }
@@ -98,6 +100,23 @@ void Lifecycle::on_client_close() {
   if (is_open()) return move_to(State::client_closing);
   broker_.drop();
   send_close_ok();
+}
+
+bool Lifecycle::may_answer_close_early() {
+  if (session_.client_gone || session_.client.gets_every_outcome || session_.client.has_amqp10_broker ||
+      !relay_->awaits_only_blocked_parks() || is_forwarding() || delays_close() || is_half_out())
+    return false;
+  io_.flush(Side::client);
+  return io_.outbox(Side::client).empty();
+}
+
+void Lifecycle::answer_close_early() {
+  is_dismissed_ = true;
+  deadlines_.set(Deadline::client, wait_ms(close_wait_ms));
+  tell_dismissed(close_ok_frame());
+  half_close();
+  relay_->park_unread_no_ack();
+  lose_client();
 }
 
 void Lifecycle::on_client_close_ok() {
@@ -131,6 +150,7 @@ void Lifecycle::on_input_end() {
 }
 
 bool Lifecycle::outlives_client() const {
+  if (state_ == State::client_closing && is_dismissed_ && relay_->is_parking_no_ack()) return true;
   return (state_ == State::lingering || state_ == State::client_closing) &&
          (!input_ended_ || is_forwarding());
 }
@@ -147,7 +167,7 @@ void Lifecycle::advance_gone_client() {
     // One that was only silent must not write on.
     if (input_ended_ && !awaits_dismissed()) io_.close_socket(Side::client);
   } else if (step == OrphanStep::close) {
-    awaits_dismissed() ? move_to(State::close_sent) : close_client();
+    awaits_dismissed() && state_ == State::lingering ? move_to(State::close_sent) : close_client();
   }
 }
 
@@ -437,6 +457,8 @@ void Lifecycle::advance() {
       session_.closing = true;
       reach(EndPhase::leaving);
       close_broker();
+    } else if (may_answer_close_early()) {
+      answer_close_early();
     }
   }
   if (session_.client_gone && is_open()) advance_gone_client();
@@ -455,7 +477,8 @@ void Lifecycle::advance() {
     give_up_broker();
   }
   // The client's close-ok follows its returns.
-  if (state_ == State::close_relayed && (broker_.is_over() || is_broker_late) && !owes_content())
+  if (state_ == State::close_relayed && !is_dismissed_ && (broker_.is_over() || is_broker_late) &&
+      !owes_content())
     send_close_ok();
   if (is_ending()) advance_ending();
 }

@@ -6,6 +6,7 @@
 //                ├─ the client's socket ends ─► lingering
 //                ├─ a bad frame behind uploads ► lingering (dismissed) ─► close_sent
 //                └─ the client's close ───────► client_closing ─► close_relayed ─► close_answered
+//                                                 └─ an alarm blocks its parks: dismissed with the close-ok
 //   ending    close_pending ─► close_sent ─► half_closed ─► client_closed ─► finished
 //
 // Beside this state of the protocol it owns the session's EndPhase, and acts on end/end_rules.h.
@@ -85,8 +86,8 @@ class Lifecycle {
   bool is_relaying() const {
     return state_ == State::running || (state_ == State::lingering && !is_dismissed_);
   }
-  // The client has broken the protocol and was told so. It counts as gone, and its further frames are
-  // dropped.
+  // The client has broken the protocol and was told so, or has had its close-ok ahead of the broker's. It
+  // counts as gone, and its further frames are dropped.
   bool is_dismissed() const { return is_dismissed_; }
   // The client may still be sent frames.
   bool is_client_open() const { return state_ <= State::close_relayed || state_ == State::close_pending; }
@@ -100,7 +101,8 @@ class Lifecycle {
   bool takes_late_frames() const { return takes_late_frames_ && state_ == State::close_pending; }
   void set_takes_late_frames(bool takes) { takes_late_frames_ = takes; }
   bool has_input_ended() const { return input_ended_; }
-  // The client is gone or has sent its close, and publishes that it wrote may still be in bellhop.
+  // The client is gone or has sent its close, and publishes that it wrote may still be in bellhop. After an
+  // early close-ok, so may parks.
   bool outlives_client() const;
   Deadlines& deadlines() { return deadlines_; }
   Relay* relay() const { return relay_.get(); }  // null before `running`
@@ -179,6 +181,9 @@ class Lifecycle {
   }
   void note_close(uint16_t code, const std::string& text);
   bool may_dismiss();
+  // Rule 21 of end/end_rules.h.
+  bool may_answer_close_early();
+  void answer_close_early();
   // The dismissed client's socket stays open for its close-ok.
   bool awaits_dismissed() const { return is_dismissed_ && is_open() && deadlines_.is_set(Deadline::client); }
   void tell_dismissed(Bytes frame);

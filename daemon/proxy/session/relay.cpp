@@ -188,18 +188,35 @@ void Relay::account_for_waits(const Link* broker, bool awaits_close_ok) {
   long_waits_.end(host_);
 }
 
-bool Relay::is_settled() const {
+bool Relay::is_settled_but_for_parks() const {
   // What an alarm holds up on the second connection is requeued rather than keep a close waiting.
   const auto is_unsettled = [this](const Channel& channel) {
     return channel.end.is_open_at_broker() &&
            (channel.has_held_acks() || closing_.is_settling(channel) || closing_.is_releasing(channel));
   };
-  const bool awaits_copies = (host_.now_ms() < copies_awaited_until_ms_ || state_.is_copying_payload) &&
-                             (parker_.is_parking() || !replacements_.is_settled() || !resends_.is_idle() ||
-                              channels_.any(is_unsettled));
+  const bool awaits_copies = may_await_copies() && (!replacements_.is_settled() || !resends_.is_idle() ||
+                                                    channels_.any(is_unsettled));
   return publish_pump_.is_idle() && (state_.client_gone || !closing_.has_untold()) && !awaits_copies &&
-         failed_payloads_.is_idle() && !parker_.is_parking_forgotten() &&
-         (private_channel_ == nullptr || private_channel_->is_idle());
+         failed_payloads_.is_idle();
+}
+
+bool Relay::is_settled() const {
+  return !(may_await_copies() && parker_.is_parking()) && is_settled_but_for_parks() &&
+         !parker_.is_parking_forgotten() && (private_channel_ == nullptr || private_channel_->is_idle());
+}
+
+// Until a cancel is answered, the client may still get deliveries.
+bool Relay::awaits_only_blocked_parks() {
+  const auto may_get_jobs = [this](const Channel& each) { return may_get_no_ack_jobs(state_, each); };
+  return (state_.is_blocked || state_.meter.second_blocked) && parker_.is_parking_forgotten() &&
+         !(may_await_copies() && channels_.any(may_get_jobs)) && !republisher_.has_clients_hop() &&
+         is_settled_but_for_parks() && !undeliverable_.is_parking_for_active_consumer();
+}
+
+void Relay::park_unread_no_ack() {
+  for (Channel& channel : channels_.visit(ChannelGroup::all)) {
+    if (may_get_no_ack_jobs(state_, channel)) channel.parks_late_deliveries = true;
+  }
 }
 
 bool Relay::is_drained() const {

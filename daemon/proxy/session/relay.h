@@ -114,6 +114,7 @@ class Relay final : private UpperHalf, private LowerHalf {
   bool may_publish_unconfirmed() const;
   // A park, or the copy of a failed delivery, waits for its confirm.
   bool is_parking() const { return parker_.is_parking() || replacements_.is_publishing(); }
+  bool is_parking_no_ack() const { return parker_.is_parking_forgotten(); }
   // Something has to go to the client whole before its connection ends. (What is half out never will be whole
   // without the broker.)
   bool owes_content(bool has_broker) const;
@@ -137,6 +138,10 @@ class Relay final : private UpperHalf, private LowerHalf {
   // In each turn from then on, while the client's connection.close waits: rule 19 of end/end_rules.h.
   void end_no_ack_consumers();
   bool awaits_no_ack_consumers() const { return awaits_no_ack_consumers_; }
+  // Rule 21: nothing else keeps the relay from being settled.
+  bool awaits_only_blocked_parks();
+  // The client has its close-ok, so what the broker has sent ahead of an unread cancel-ok is parked too.
+  void park_unread_no_ack();
   // For a session that stays although its client takes no more deliveries (settle/left_deliveries.h).
   // Precondition: its end has begun.
   void stop_consumers(StoppedConsumers which);
@@ -167,6 +172,10 @@ class Relay final : private UpperHalf, private LowerHalf {
     if (body_stream_.is_streaming()) return body_stream_.wait();
     return to_client_.is_busy() ? WaitReason::content : WaitReason::none;
   }
+  bool may_await_copies() const {
+    return host_.now_ms() < copies_awaited_until_ms_ || state_.is_copying_payload;
+  }
+  bool is_settled_but_for_parks() const;
   void end_stream_to_gone_client();
   void lose_all_unhanded();
   void note_incomplete_publishes();

@@ -30,6 +30,13 @@ inline void is_unavailable(Rig& rig) {
   rig.turn();
 }
 
+inline uint64_t lost_no_ack_count(const Rig& rig) {
+  uint64_t count = 0;
+  for (const RecentLosses::Loss& loss : rig.shared.meter->losses().current())
+    count += loss.kind == LossKind::no_ack_delivery ? loss.count : 0;
+  return count;
+}
+
 // What a rig needs for returned_claim, beside confirms on channel 1.
 inline const char* const offloads_ten_bytes = "claim_check: { store: first, threshold: 10B }\n";
 

@@ -3,17 +3,6 @@
 
 namespace bellhop::test {
 
-namespace {
-
-uint64_t lost_no_ack_count(const Rig& rig) {
-  uint64_t count = 0;
-  for (const RecentLosses::Loss& loss : rig.shared.meter->losses().current())
-    count += loss.kind == LossKind::no_ack_delivery ? loss.count : 0;
-  return count;
-}
-
-}  // namespace
-
 TEST_CASE("a no_ack backlog that needs no store is handed over when the broker goes", "[lifecycle]") {
   Rig rig;
   rig.open_with_consumer("q", true);

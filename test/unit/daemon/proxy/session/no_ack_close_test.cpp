@@ -10,6 +10,20 @@ struct ClosingConsumer : Rig {
   void close_connection() { client(connection_close(200, "bye")); }
   void answer_cancel() { broker(named(1, proto::method::basic_cancel_ok, "c")); }
   bool has_relayed_close() { return to_broker().find("0 close 200") != std::string::npos; }
+  void block_park_at_close() {
+    close_connection();
+    broker(claim(1, key_a));
+    open_private_channel();
+    broker(named(0, proto::method::connection_blocked, "low on memory"));
+  }
+  void end_alarm_and_confirm(uint64_t count) {
+    broker(joined({method_frame(0, proto::method::connection_unblocked), ack(private_id, count, true)}));
+    CHECK(has_relayed_close());
+    broker(method_frame(0, proto::method::connection_close_ok));
+    CHECK(has_ended());
+    new_session();
+    CHECK(lost_no_ack_count(*this) == 0);
+  }
   // The close has to follow the last confirm.
   void confirm_parks(uint64_t count) {
     open_private_channel();
@@ -125,6 +139,58 @@ TEST_CASE("a client gets no new job while its close waits", "[lifecycle]") {
   CHECK(rig.to_client() == "1 deliver 2, 1 header 4, 1 body news");
   rig.answer_cancel();
   CHECK(rig.has_relayed_close());
+}
+
+TEST_CASE("a client gets its close-ok while an alarm blocks its parks, which still arrive", "[lifecycle]") {
+  ClosingConsumer rig;
+  if (GENERATE(false, true)) {  // bellhop does not cancel this one
+    rig.client(consume(1, direct_reply_queue, "replies", true));
+    rig.broker(named(1, proto::method::basic_consume_ok, "replies"));
+  }
+  rig.block_park_at_close();
+  CHECK_FALSE(rig.to_client().ends_with("0 close-ok"));
+  rig.broker(deliver(1, "c", 2, "last"));
+  rig.answer_cancel();
+  CHECK(rig.to_client() == "1 deliver 2, 1 header 4, 1 body last, 0 close-ok");
+
+  if (GENERATE(false, true)) rig.lose_client();
+  rig.wait_ms(GENERATE(1U, 60'000U));
+  CHECK_FALSE(rig.has_relayed_close());
+  rig.end_alarm_and_confirm(1);
+  CHECK(rig.to_client().empty());
+}
+
+TEST_CASE("deliveries that are read only after an early close-ok are parked too", "[lifecycle]") {
+  ClosingConsumer rig;
+  rig.block_park_at_close();
+  rig.wait_ms(Closing::republish_wait_ms);
+  CHECK(rig.to_client().ends_with("0 close-ok"));
+  rig.broker(joined({method_frame(0, proto::method::connection_unblocked), deliver(1, "c", 2, "last")}));
+  rig.answer_cancel();
+  rig.end_alarm_and_confirm(2);
+}
+
+TEST_CASE("blocked parks are given up if their connection keeps jobs from other workers", "[lifecycle]") {
+  ClosingConsumer rig;
+  rig.client(consume(1, "jobs", "j"));
+  rig.broker(named(1, proto::method::basic_consume_ok, "j"));
+  rig.block_park_at_close();
+  rig.answer_cancel();
+  CHECK(rig.to_client().ends_with("0 close-ok"));
+  for (int seconds = 0; seconds < 20 && !rig.has_ended(); ++seconds) rig.wait_ms(1000);
+  CHECK(rig.has_ended());
+  rig.new_session();
+  CHECK(lost_no_ack_count(rig) == 1);
+}
+
+TEST_CASE("a close waits for blocked parks if their consumer could not be cancelled", "[lifecycle]") {
+  ClosingConsumer rig;
+  rig.broker(joined({claim(1, key_a), named(0, proto::method::connection_blocked, "low on memory")}));
+  rig.close_connection();
+  rig.wait_ms(2 * Closing::republish_wait_ms);
+  CHECK_FALSE(rig.has_relayed_close());
+  rig.broker(method_frame(0, proto::method::connection_unblocked));
+  rig.confirm_parks(1);
 }
 
 }  // namespace bellhop::test
