@@ -125,6 +125,7 @@ class Delivery : public Settlement {
   std::string queue;          // where it came from, for a park
   bool names_offset = false;  // its consumer has the argument x-stream-offset
   bool has_auto_delete_queue = false, has_lost_consumer = false;
+  bool may_be_reply = false;  // its queue is temporary, or that of direct reply-to
   bool redelivered = false;
   bool is_near_limit = false;  // of its queue's deliveries: it must not wait, for itself or for others
   std::unique_ptr<MessageFacts> facts;  // for when the client has it; null: nobody watched

@@ -8,6 +8,18 @@ bool is_no_ack_delivery(const DeliveryQueue::Entry& entry) {
   return entry->kind == DeliveryKind::deliver && entry->no_ack;
 }
 
+bool is_no_ack_reply(const DeliveryQueue::Entry& entry) {
+  return entry->may_be_reply && is_no_ack_delivery(entry);
+}
+
+// One whose store has yet to answer could block the deliveries that it has overtaken. But only the front is
+// sure to get memory and a transfer's place.
+bool may_overtake(const Delivery& delivery) {
+  const bool awaits_answer = delivery.is(Delivery::State::fetching) &&
+                             (delivery.watch == nullptr || !delivery.watch->waits_for_memory());
+  return !delivery.open && !delivery.waits_for_store() && !awaits_answer;
+}
+
 }  // namespace
 
 void DeliveryQueue::push(Entry delivery) {
@@ -15,6 +27,7 @@ void DeliveryQueue::push(Entry delivery) {
   if (delivery->kind == DeliveryKind::notice) notices_++;
   if (delivery->is_near_limit) near_limit_++;
   if (is_no_ack_delivery(delivery)) may_have_no_ack_ = true;
+  if (is_no_ack_reply(delivery)) may_have_reply_ = true;
   entries_.push_back(std::move(delivery));
 }
 
@@ -35,11 +48,13 @@ void DeliveryQueue::pop_front() {
   entries_.pop_front();
 }
 
-bool DeliveryQueue::move_no_ack_to_front() {
-  const auto found = may_have_no_ack_ ? std::find_if(begin(), end(), is_no_ack_delivery) : end();
-  may_have_no_ack_ = found != end();
-  // One that is held for its store would block the withheld delivery in turn.
-  if (found == end() || (*found)->open || (*found)->waits_for_store()) return false;
+bool DeliveryQueue::move_no_ack_to_front(NoAck which) {
+  bool& may_have = which == NoAck::any ? may_have_no_ack_ : may_have_reply_;
+  const auto found =
+      may_have ? std::find_if(begin(), end(), which == NoAck::any ? is_no_ack_delivery : is_no_ack_reply)
+               : end();
+  may_have = found != end();
+  if (found == end() || !may_overtake(**found)) return false;
   entries_.splice(begin(), entries_, found);
   return true;
 }

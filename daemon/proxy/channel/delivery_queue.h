@@ -47,9 +47,10 @@ class DeliveryQueue {
   void move_back_before(const Entry& delivery) {
     entries_.splice(std::find(begin(), end(), delivery), entries_, std::prev(end()));
   }
-  // Lets the first delivery of a no_ack consumer overtake all others. False: there is none, or it is not
-  // whole.
-  bool move_no_ack_to_front();
+  // Lets the first delivery of such no_ack consumers overtake all others. False: there is none, it is not
+  // whole, or it waits for its store.
+  enum class NoAck : uint8_t { any, reply };
+  bool move_no_ack_to_front(NoAck which);
   // Nothing when it is not here.
   void take_out(const Entry& delivery);
   // Takes out all that `leaves` says, and returns them in their order.
@@ -71,7 +72,7 @@ class DeliveryQueue {
   SessionMemory& memory_;
   std::list<Entry> entries_;
   size_t notices_ = 0, near_limit_ = 0;
-  bool may_have_no_ack_ = false;  // spares a long queue the search
+  bool may_have_no_ack_ = false, may_have_reply_ = false;  // they spare a long queue the search
 };
 
 }  // namespace bellhop

@@ -527,6 +527,7 @@ std::shared_ptr<Delivery> DeliveryFrames::new_delivery(Channel& channel) {
     if (const Consumer* consumer = channel.consumers.source_of(delivery->consumer_tag)) {
       delivery->queue = consumer->queue;
       delivery->has_auto_delete_queue = consumer->has_auto_delete_queue;
+      delivery->may_be_reply = consumer->temporary_queue != 0 || consumer->queue == direct_reply_queue;
       delivery->names_offset = consumer->reads_stream;
     }
   } else if (out.kind == DeliveryKind::get_ok) {

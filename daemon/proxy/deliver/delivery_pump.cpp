@@ -35,6 +35,12 @@ bool has_awaited_notice(const DeliveryQueue& queue) {
          });
 }
 
+// The front of the queue has to wait, and the handler of an earlier delivery may await a reply on this
+// channel.
+bool let_no_ack_pass(const Channel& channel, DeliveryQueue& queue, DeliveryQueue::NoAck which) {
+  return channel.consumers.has_no_ack() && !has_awaited_notice(queue) && queue.move_no_ack_to_front(which);
+}
+
 // A consumer's end stands behind a delivery that may be held for long.
 bool has_held_consumer_end(const DeliveryQueue& queue) {
   if (queue.notices() == 0) return false;
@@ -181,8 +187,7 @@ WaitReason DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
     if (front->kind == DeliveryKind::deliver && !front->no_ack && !channel.one_at_a_time.empty() &&
         !has_awaited_notice(queue) &&
         channel.one_at_a_time.holds_back(front->tag, channel.inputs, state_.meter.now_ms)) {
-      // The handler of the earlier delivery may await a reply on this channel.
-      if (channel.consumers.has_no_ack() && queue.move_no_ack_to_front()) continue;
+      if (let_no_ack_pass(channel, queue, DeliveryQueue::NoAck::any)) continue;
       return WaitReason::one_at_a_time;
     }
     if (front->tag > channel.last_tag_with_credit) return WaitReason::credit;
@@ -213,6 +218,8 @@ WaitReason DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
       default:
         if (front->is(DeliveryState::waiting)) fetcher_.review_hold(queue);
         if (state_.client.gets_reports) report_progress(*state_.local, *front);
+        // Every claim waits here for a moment, so other deliveries keep the channel's order.
+        if (!front->no_ack && let_no_ack_pass(channel, queue, DeliveryQueue::NoAck::reply)) continue;
         return wait_of_claim(*front);
     }
   }

@@ -354,8 +354,6 @@ void JobChecks::judge(const std::string& name, Job& job) {
 }
 
 void JobChecks::judge() {
-  if (work_.held_answers != 0)
-    std::erase_if(broker_.kept, [](const auto& each) { return each.second.body == "answer"; });
   // A caller is told of a failure by an empty message.
   std::erase_if(broker_.kept,
                 [](const auto& each) { return each.first == "caller" && each.second.body.empty(); });

@@ -85,9 +85,6 @@ inline constexpr std::string_view shared_sidecar = "docs/security.md: Broker per
 // Fixing one of these needs a new rule.
 namespace bellhop::test::model::known {
 
-// A direct reply that a handler awaits stands behind a later job of its channel, which is held because its
-// store is away. The step's timeout then fails the handler's attempt, and the reply is parked.
-inline constexpr std::string_view held_answer = "a direct reply waits behind a held delivery";
 // A sidecar has had two deliveries of one run. A later hop of that run names a wrong tag, which is not with
 // the worker, so the hop counts as stale. It is confirmed, and its input stays unsettled until the channel
 // ends, or until the step's timeout fails the attempt. Matching such a hop would let a really stale one take
@@ -102,7 +99,6 @@ struct Fault {
 };
 inline constexpr std::array faults{
     Fault{offset_hop, 2021427, manual::input_of_hop},
-    Fault{held_answer, 10006129, manual::behind_held},
 };
 
 }  // namespace bellhop::test::model::known

@@ -74,7 +74,7 @@ struct Work {
   bool is_prompt = true;       // nothing gives bellhop a reason to hold a delivery
   // A sidecar with another file may await a reply after a success: if the delivery had a ticket, or had none.
   enum class AwaitsReplyInVain { never, with_ticket, without_ticket } awaits_reply_in_vain{};
-  size_t stops_left = 0, held_answers = 0;
+  size_t stops_left = 0;
   int64_t deliveries_max = 0;                 // that a quorum queue has counted for one message
   std::map<std::string, uint64_t> closed_ms;  // by connection: when its worker first closed it or its channel
   // By connection: from when its worker has given bellhop a reason to close its channel.
@@ -434,9 +434,8 @@ class Worker {
     } else if (number == method::channel_close) {
       const std::string text(proto::decode_close(frame.payload).value().reply_text);
       clock_.note(name_ + " loses channel " + std::to_string(frame.channel) + ": " + text);
-      clock_.expect(
-          frame.channel != 1 || may_lose_channel_ || excuse_held_answer(text) || excuse_offset_hop(text),
-          "a worker that did no wrong loses its channel: " + text);
+      clock_.expect(frame.channel != 1 || may_lose_channel_ || excuse_offset_hop(text),
+                    "a worker that did no wrong loses its channel: " + text);
       say(method_frame(frame.channel, method::channel_close_ok), connection);
       if (frame.channel != 1) return;
       if (!text.starts_with("NOT_FOUND")) return leave(true);
@@ -459,14 +458,6 @@ class Worker {
       return false;
     (*timed_out)->spare_failures.add(known::offset_hop);
     (*timed_out)->spare_copies.add(known::offset_hop);
-    return true;
-  }
-  bool excuse_held_answer(const std::string& close_text) {
-    if (!clock_.excuses(on_answer_ != nullptr && is_timeout(close_text), known::held_answer)) return false;
-    work_.held_answers++;
-    Job& job = work_.jobs.at(job_);
-    job.spare_failures.add(known::held_answer);
-    job.allow_repeat(known::held_answer);
     return true;
   }
   void on_confirm(const proto::Settle& confirm, bool is_acked) {
