@@ -39,6 +39,9 @@ class ChannelClose {
   bool is_served() const { return is_open() || (is_client_closing() && broker_owes_close_ok_); }
   // Closed by bellhop, but the broker is told only when it has confirmed the channel's hops and copies.
   bool is_held() const { return is_held_; }
+  // Rule 20 of end/end_rules.h. Only an error that answers a method of the client's follows the deliveries
+  // that have crossed it, as the broker's own would.
+  bool withholds_jobs() const { return is_held_ || is_unprompted_; }
   bool is_open_at_broker() const { return is_open() || is_held_; }
   // Closed by bellhop, and the broker has answered: nothing more comes from there.
   bool is_over_at_broker() const { return is_local() && broker_close_ok_; }
@@ -64,7 +67,8 @@ class ChannelClose {
   std::unique_ptr<Flush> flush_;
   std::optional<Reason> untold_;  // local_closing: the client does not know yet
   bool is_held_ = false;          // local_closing: the broker does not know yet
-  bool crossed_ = false;          // local_closing: the client's close was answered
+  bool is_unprompted_ = false;  // bellhop's close answers no method; also while it waits for a whole publish
+  bool crossed_ = false;        // local_closing: the client's close was answered
   bool broker_close_ok_ = false;  // local_closing: the broker has answered
   bool owes_close_ok_ = false;    // the broker's close crossed another, and is answered after that one
   bool client_close_ok_ = false;

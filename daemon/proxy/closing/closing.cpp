@@ -16,6 +16,7 @@ using State = ChannelClose::State;
 
 void Closing::close(Channel& channel, uint16_t code, const std::string& text, uint32_t method) {
   if (!channel.end.is_open()) return;
+  if (method == 0) channel.end.is_unprompted_ = true;
   if (channel.is_half_sent()) {
     // The broker has half a publish: a close between its frames would cost the whole connection.
     if (!channel.end.when_whole_) channel.end.when_whole_ = {code, text, method};

@@ -148,7 +148,7 @@ bool DeliveryFrames::on_header(Channel& channel, const Frame& frame) {
   out.body_bytes = load_u64(frame.payload.data() + 4);
   if (state_.broker_version.first == 3 && !out.no_ack && mentions_header(frame.payload, "x-stream-offset"))
     channel.refuses_requeues = true;
-  const bool is_taken_back = channel.end.is_held() || channel.awaited.recover_hold_until_ms() != 0;
+  const bool is_taken_back = channel.end.withholds_jobs() || channel.awaited.recover_hold_until_ms() != 0;
   if ((state_.withholds_jobs() || is_taken_back) && out.kind == DeliveryKind::deliver && !out.no_ack &&
       !out.stale && !may_be_awaited_reply(state_, channel)) {
     // The client gets none of it, and the broker requeues it when the channel ends or recovers. Until then

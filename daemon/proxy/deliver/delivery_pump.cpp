@@ -21,6 +21,10 @@ bool is_undelivered(const SessionState& state, const Channel& channel, const Del
          !state.serves_replies_from(channel.consumers.temporary_queue_of(delivery.consumer_tag));
 }
 
+bool is_withheld_job(const SessionState& state, const Channel& channel, const Delivery& delivery) {
+  return (state.withholds_jobs() || channel.end.withholds_jobs()) && is_undelivered(state, channel, delivery);
+}
+
 auto first_notice(const DeliveryQueue& queue) {
   return std::find_if(queue.begin(), queue.end(),
                       [](const auto& delivery) { return delivery->kind == DeliveryKind::notice; });
@@ -151,8 +155,14 @@ void DeliveryPump::take_failed() {
 void DeliveryPump::hand_late(Channel& channel) {
   DeliveryQueue& queue = channel.deliveries;
   while (!queue.empty() && !to_client_.is_busy() && queue.front()->is(DeliveryState::plain) &&
-         !queue.front()->open && !queue.front()->settle_when_handed)
-    hand_plain(channel, queue);
+         !queue.front()->open && !queue.front()->settle_when_handed) {
+    if (is_withheld_job(state_, channel, *queue.front())) {
+      queue.front()->end();
+      queue.pop_front();
+    } else {
+      hand_plain(channel, queue);
+    }
+  }
 }
 
 // A close waits for a return that is being restored, not for a store that cannot be reached.
@@ -172,7 +182,7 @@ WaitReason DeliveryPump::pump_queue(Channel& channel, DeliveryQueue& queue) {
     if (to_client_.is_busy()) return body_stream_.is_streaming() ? body_stream_.wait() : WaitReason::content;
     // The broker has it back when the connection ends. Or it cannot be acknowledged any more,
     // and would come twice.
-    if ((state_.withholds_jobs() && is_undelivered(state_, channel, *front)) ||
+    if (is_withheld_job(state_, channel, *front) ||
         (front->settle_when_handed && !channel.end.is_open() && !front->open)) {
       if (!front->is(DeliveryState::ended)) channel.unhanded_tags.push_back(front->tag);
       front->end();

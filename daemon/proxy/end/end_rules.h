@@ -60,6 +60,7 @@
 //     Declined: to park all deliveries from halfway. A slow kombu consumer, which handles its backlog while
 //     it closes, then found 56 of 240 parked, and lost 51 if its user might only read.
 // 20. A client that has sent its close gets no delivery that needs an ack, since that ack would not count.
+//     Nor does a channel or a connection that bellhop has decided to close, as at a step's timeout.
 // 21. If an alarm blocks the parks of cancelled no_ack consumers, and the close waits for nothing else, the
 //     client gets its close-ok. The session then outlives it for those parks, as rule 14 says of publishes.
 //     Declined: to relay the close, and give the parks up. kombu then lost 31 of 240 messages that it handles

@@ -88,6 +88,7 @@ void HungWorkers::close(Channel& channel, const config::QueuePlan& plan, bool ha
                            " for queue '" + plan.queue + "'";
   if (plan.on_timeout == config::OnTimeout::close_connection && !state_.client.shares_connection) {
     close_text_ = "CONNECTION_FORCED - " + text;
+    state_.is_close_decided = true;
     return host_.wake_within(0);
   }
   if (has_consumer) missed_.try_emplace(plan.queue, plan.queue, channels_consuming(plan.queue));

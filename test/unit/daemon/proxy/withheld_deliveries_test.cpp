@@ -53,4 +53,29 @@ TEST_CASE("a large reply overtakes a job only once its own payload is there", "[
   CHECK(rig.to_client().starts_with(is_job_first ? "1 deliver 1," : "1 deliver 2,"));
 }
 
+TEST_CASE("a timeout hands no further job to the worker that it closes", "[deliveries]") {
+  const std::string closed = GENERATE("channel", "connection");
+  WorkerRig rig("retry: [1m], timeout: 1s, on_timeout: close_" + closed);
+  rig.put_message("hangs");
+  rig.start_worker();
+  rig.channel().one_at_a_time.add(1, rig.state->meter.now_ms, OneAtATime::wait_ms_min);
+  rig.put_message("withheld");
+  rig.deliver_ready();
+  rig.holds_confirms = true;
+  for (int count = 0; count < 15; ++count) rig.pass_ms(100);
+  rig.put_message("late");
+  rig.deliver_ready();
+  if (GENERATE(false, true)) {
+    rig.wait_ms(Closing::republish_wait_ms);  // the close leaves without the confirm
+    rig.put_message("crossing");
+    rig.deliver_ready();
+  } else {
+    rig.release_confirms();
+  }
+  rig.pass_ms(1000);
+  CHECK(rig.waiting.size() == 1);
+  CHECK((closed == "channel" ? rig.closed_with == 406 : rig.connection_closed.starts_with("320")));
+  CHECK(rig.handed.size() == 1);
+}
+
 }  // namespace bellhop::test
