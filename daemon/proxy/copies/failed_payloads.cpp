@@ -25,14 +25,17 @@ bool is_for_kept_queue(const Destination& to) {
 
 bool FailedPayloads::begin(const ChannelTag& input, const Destination& to, Buffer& frames,
                            std::function<void()> done) {
-  // Without an input only bellhop has the message, so the session's end must not find it here.
-  if (!is_for_kept_queue(to) || state_.ending || (input.tag == 0 && state_.deliveries_stopped()))
-    return false;
+  if (!is_for_kept_queue(to)) return false;
   Bytes rest = frames;
   proto::take_frame(rest);
   const Bytes fields = table_of(proto::take_frame(rest).payload);
   const auto key = rest.empty() ? std::nullopt : claim_key_of(proto::take_frame(rest).payload);
   if (!key || !rest.empty()) return false;
+  // Without an input only bellhop has the message, so the session's end must not find it here.
+  if (state_.ending || (input.tag == 0 && state_.deliveries_stopped())) {
+    report({input, to, frames, *key, {}}, "its connection was ending");
+    return false;
+  }
 
   Move& move = moves_.emplace_back(Move{input, to, frames, *key, std::move(done)});
   host_.wake_within(0);
