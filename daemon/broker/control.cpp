@@ -139,11 +139,8 @@ void Control::hurry() {
 void Control::request_repeats() {
   if (Clock::now() < repeats_at_) return;
   repeats_at_ = Time::max();
-  for (const std::string& vhost : declarer_.vhosts_with_passing_refusals()) {
-    Vhost& state = vhosts_[vhost];
-    if (!state.is_due()) state.holds_until = Clock::now();  // a repeat holds no client back
-    ++state.requested;
-  }
+  for (const std::string& vhost : declarer_.vhosts_with_passing_refusals())
+    vhosts_[vhost].is_repeat_due = true;
 }
 
 // --- the thread ---
@@ -184,11 +181,14 @@ void Control::run() {
 // False: it is to be tried again. Sessions would find out about the login as well, but only when somebody
 // connects. So a broker that is away at start is tried until the log can say what it answers.
 bool Control::round(bool is_login_wanted) {
-  std::vector<std::pair<std::string, uint64_t>> due;
+  std::vector<std::pair<std::string, std::optional<uint64_t>>> due;
   if (declares_) {
     const std::lock_guard<std::mutex> lock(mutex_);
     for (const auto& [name, state] : vhosts_) {
-      if (state.is_due()) due.emplace_back(name, state.requested);
+      if (state.is_due())
+        due.emplace_back(name, state.requested);
+      else if (state.is_repeat_due)
+        due.emplace_back(name, std::nullopt);
     }
   }
   bool is_done = true;
@@ -199,8 +199,8 @@ bool Control::round(bool is_login_wanted) {
   return is_done;
 }
 
-// False: it is to be tried again.
-bool Control::declare_in(const std::string& vhost, uint64_t request) {
+// Without a `request`, it only repeats what was refused. False: it is to be tried again.
+bool Control::declare_in(const std::string& vhost, std::optional<uint64_t> request) {
   bool may_exist = false;
   for (const config::BrokerUrl& url : config_->broker.urls) {
     if (url.vhost && *url.vhost != vhost) continue;
@@ -212,7 +212,9 @@ bool Control::declare_in(const std::string& vhost, uint64_t request) {
         std::ranges::any_of(config_->pipelines, is_declared_and_tracked))
       login.connection->declare(run_stream_declaration(config_->runs_keep_ms));
     Result<void> outcome = Error{login.problem};
-    if (login.connection != nullptr) outcome = declarer_.declare(*login.connection, url);
+    if (login.connection != nullptr)
+      outcome =
+          request ? declarer_.declare(*login.connection, url) : declarer_.repeat(*login.connection, url);
     if (outcome && kept_ != nullptr) login.connection->close();
     if (thread_.is_stopped()) return false;
     if (!outcome) {
@@ -225,7 +227,8 @@ bool Control::declare_in(const std::string& vhost, uint64_t request) {
     if (kept_ == nullptr) kept_ = std::move(login.connection);
     const std::lock_guard<std::mutex> lock(mutex_);
     Vhost& state = vhosts_[vhost];
-    state.declared = request;
+    state.declared = request.value_or(state.declared);
+    state.is_repeat_due = false;
     if (!state.is_due()) state.holds_until.reset();
     return true;
   }

@@ -3,7 +3,7 @@
 //
 // It declares the pipelines with `declare: true` in each virtual host in use, and again after each loss of
 // the broker, which may come back without them. It keeps one idle connection to notice a loss that no session
-// sees. It repeats the declarations after a refusal that may pass, with growing pauses. It also tries the
+// sees. It repeats each declaration whose refusal may pass, with growing pauses. It also tries the
 // login: at start until a broker has answered, later when it is asked to.
 //
 //     wait ─► a virtual host is due ─► connect, log in ─► declare (declarer.h) ─► keep the connection ─► wait
@@ -77,6 +77,7 @@ class Control {
     uint64_t requested = 1, declared = 0;
     std::optional<Time> holds_until, repaired_at;
     bool is_used = false;
+    bool is_repeat_due = false;  // of what it has refused; no client or reload waits for that
     bool is_due() const { return requested != declared; }
   };
   struct Login {
@@ -92,7 +93,7 @@ class Control {
   void plan_repeats();
   void run();
   bool round(bool is_login_wanted);
-  bool declare_in(const std::string& vhost, uint64_t request);
+  bool declare_in(const std::string& vhost, std::optional<uint64_t> request);
   bool try_login();
   Login log_in(const config::BrokerUrl& url, const std::string& vhost);
   void say_not_let_in(const config::BrokerUrl& url, const BrokerClient* refused, const std::string& reason);

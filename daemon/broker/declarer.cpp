@@ -49,56 +49,110 @@ void log_refusal(const Declaration& item, const std::string& reason, const std::
             {{"item", item.text()}, {"vhost", vhost}, {"broker", url.shown}, {"reason", reason}});
 }
 
+bool is_binding_of(const Declaration& binding, const Declaration& item) {
+  using Kind = Declaration::Kind;
+  if (binding.kind != Kind::binding || item.kind == Kind::binding) return false;
+  return item.name == (item.kind == Kind::queue ? binding.name : binding.exchange);
+}
+
 }  // namespace
 
-Result<void> Declarer::declare(BrokerClient& connection, const config::BrokerUrl& url) {
-  using Kind = BrokerClient::Answer::Kind;
-  const std::string& vhost = connection.vhost();
+// The answers of one call of declare() or repeat().
+struct Declarer::Tally {
   size_t declared = 0, refused = 0, different = 0;
   std::vector<const Declaration*> step_queues;
+};
+
+struct Declarer::Outcome {
+  // What exists with other arguments counts as accepted.
+  enum class Kind : uint8_t { accepted, refused, unanswered };
+  Kind kind;
+  std::string loss = {};  // why the connection ended; empty while it is open
+};
+
+Result<void> Declarer::declare(BrokerClient& connection, const config::BrokerUrl& url) {
+  const std::string& vhost = connection.vhost();
+  to_repeat_.erase(vhost);
+  Tally tally;
   for (size_t at = std::exchange(resume_at_[vhost], 0); at < all_.size(); ++at) {
-    const Declaration& item = all_[at];
-    const auto answer = connection.declare(item);
-    if (answer.kind == Kind::done) {
-      ++declared;
-      note_refusal(vhost, at, {});
-      if (!is_step_queue(item)) continue;
-      step_queues.push_back(&item);
-      note_step_queue(vhost, item.name, {});
-      continue;
-    }
-    // RabbitMQ 4 ends the connection with 541 when a name with other letters than ASCII's makes the text of a
-    // refusal too long.
-    if (answer.kind == Kind::lost && answer.code != proto::reply::internal_error)
-      return Error{item.text() + ": " + answer.text};
-    const bool is_news = told_.insert(vhost + '\n' + item.text() + '\n' + std::to_string(answer.code)).second;
-    bool is_lost = answer.kind == Kind::lost;
-    Existing existing;
-    if (answer.kind == Kind::refused && answer.code == proto::reply::precondition_failed)
-      existing = differences_of(connection, item, answer.text);
-    if (!existing.differences.empty()) {
-      if (is_news) warn_of(existing, item, vhost);
-      if (is_step_queue(item))
-        note_step_queue(vhost, item.name, dead_letter_policy(existing.differences, item, vhost));
-      ++different;
-      is_lost = existing.is_lost;
-    } else {
-      if (is_news) log_refusal(item, answer.text, vhost, url);
-      ++refused;
-    }
-    const bool is_refused = existing.differences.empty() && !lacks_owners_queue(item, answer.text);
-    note_refusal(vhost, at, {is_refused ? answer.text : "", answer.code == proto::reply::access_refused});
-    if (is_lost) {
-      resume_at_[vhost] = at + 1;
-      return Error{"the connection was lost: " + answer.text};
+    const Outcome outcome = send(connection, url, at, tally);
+    if (outcome.loss.empty()) continue;
+    if (outcome.kind != Outcome::Kind::unanswered) resume_at_[vhost] = at + 1;
+    return Error{outcome.loss};
+  }
+  return finish(connection, url, tally);
+}
+
+Result<void> Declarer::repeat(BrokerClient& connection, const config::BrokerUrl& url) {
+  std::set<size_t>& left = to_repeat_[connection.vhost()];
+  if (left.empty()) {
+    const std::lock_guard lock(mutex_);
+    for (const auto& [key, refusal] : refusals_) {
+      if (key.first == connection.vhost()) left.insert(key.second);
     }
   }
-  if (auto checked = check_step_queues(connection, step_queues); !checked) return checked;
+  Tally tally;
+  while (!left.empty()) {
+    const size_t at = *left.begin();
+    const Outcome outcome = send(connection, url, at, tally);
+    if (outcome.kind != Outcome::Kind::unanswered) left.erase(at);
+    if (outcome.kind == Outcome::Kind::accepted) {
+      for (size_t later = at + 1; later < all_.size(); ++later) {
+        if (is_binding_of(all_[later], all_[at])) left.insert(later);
+      }
+    }
+    if (!outcome.loss.empty()) return Error{outcome.loss};
+  }
+  return finish(connection, url, tally);
+}
+
+Declarer::Outcome Declarer::send(BrokerClient& connection, const config::BrokerUrl& url, size_t at,
+                                 Tally& tally) {
+  using Kind = BrokerClient::Answer::Kind;
+  const std::string& vhost = connection.vhost();
+  const Declaration& item = all_[at];
+  const auto answer = connection.declare(item);
+  if (answer.kind == Kind::done) {
+    ++tally.declared;
+    note_refusal(vhost, at, {});
+    if (is_step_queue(item)) {
+      tally.step_queues.push_back(&item);
+      note_step_queue(vhost, item.name, {});
+    }
+    return {Outcome::Kind::accepted};
+  }
+  // RabbitMQ 4 ends the connection with 541 when a name with other letters than ASCII's makes the text of a
+  // refusal too long.
+  if (answer.kind == Kind::lost && answer.code != proto::reply::internal_error)
+    return {Outcome::Kind::unanswered, item.text() + ": " + answer.text};
+  const bool is_news = told_.insert(vhost + '\n' + item.text() + '\n' + std::to_string(answer.code)).second;
+  bool is_lost = answer.kind == Kind::lost;
+  Existing existing;
+  if (answer.kind == Kind::refused && answer.code == proto::reply::precondition_failed)
+    existing = differences_of(connection, item, answer.text);
+  if (!existing.differences.empty()) {
+    if (is_news) warn_of(existing, item, vhost);
+    if (is_step_queue(item))
+      note_step_queue(vhost, item.name, dead_letter_policy(existing.differences, item, vhost));
+    ++tally.different;
+    is_lost = existing.is_lost;
+  } else {
+    if (is_news) log_refusal(item, answer.text, vhost, url);
+    ++tally.refused;
+  }
+  const bool is_refused = existing.differences.empty() && !lacks_owners_queue(item, answer.text);
+  note_refusal(vhost, at, {is_refused ? answer.text : "", answer.code == proto::reply::access_refused});
+  return {existing.differences.empty() ? Outcome::Kind::refused : Outcome::Kind::accepted,
+          is_lost ? "the connection was lost: " + answer.text : ""};
+}
+
+Result<void> Declarer::finish(BrokerClient& connection, const config::BrokerUrl& url, const Tally& tally) {
+  if (auto checked = check_step_queues(connection, tally.step_queues); !checked) return checked;
   log_info("pipelines declared", {{"broker", url.shown},
-                                  {"vhost", vhost},
-                                  {"items", declared},
-                                  {"refused", refused},
-                                  {"different", different}});
+                                  {"vhost", connection.vhost()},
+                                  {"items", tally.declared},
+                                  {"refused", tally.refused},
+                                  {"different", tally.different}});
   return {};
 }
 
@@ -149,6 +203,7 @@ std::set<std::string> Declarer::vhosts_with_passing_refusals() const {
 void Declarer::forget(const std::string& vhost) {
   const auto is_there = [&vhost](const auto& each) { return each.first.first == vhost; };
   resume_at_.erase(vhost);
+  to_repeat_.erase(vhost);
   const std::lock_guard lock(mutex_);
   std::erase_if(refusals_, is_there);
   std::erase_if(dropping_, is_there);

@@ -49,6 +49,9 @@ class Declarer {
   // The connection is logged in. An error: it was lost. The next call then starts over, or goes on behind the
   // declaration over which the broker closed the connection.
   Result<void> declare(BrokerClient& connection, const config::BrokerUrl& url);
+  // Like declare(), but sends only what was refused, and the bindings of what the broker now accepts. So a
+  // queue that an operator has deleted stays deleted. After an error, the next call sends what is left.
+  Result<void> repeat(BrokerClient& connection, const config::BrokerUrl& url);
   // Any thread. As the latest declaration of each step's queue found them.
   std::vector<DroppingQueue> dropping_queues() const;
   // Any thread. Those whose latest attempt was refused, by virtual host and in the order of declaring.
@@ -65,6 +68,12 @@ class Declarer {
     bool is_forbidden = false;  // bellhop's user lacks a permission
   };
 
+  struct Tally;
+  struct Outcome;
+
+  // Sends all_[at], and logs and notes the answer.
+  Outcome send(BrokerClient& connection, const config::BrokerUrl& url, size_t at, Tally& tally);
+  Result<void> finish(BrokerClient& connection, const config::BrokerUrl& url, const Tally& tally);
   // An empty reason says that all_[at] is not refused.
   void note_refusal(const std::string& vhost, size_t at, Refusal refusal);
   // An empty `policy_command` says that the queue needs none.
@@ -74,6 +83,8 @@ class Declarer {
   const std::vector<Declaration> all_;
   std::map<std::string, size_t> resume_at_;   // by virtual host
   std::map<std::string, int> failed_checks_;  // likewise
+  // Likewise: the indexes into all_ that a repeat has yet to send.
+  std::map<std::string, std::set<size_t>> to_repeat_;
   std::set<std::string> told_;
   mutable std::mutex mutex_;
   std::map<std::pair<std::string, std::string>, DroppingQueue> dropping_;  // under the mutex
