@@ -100,7 +100,7 @@ def test_an_empty_id_selects_nothing_in_the_spool(bellhop, tmp_path):
 
 @pytest.mark.parametrize("words", [
     "discard q --all --yes --save= --dry-run", "discard q --yes --reason -n5", "discard q --all --yes --save --limit=1",
-    "discard q --all --yes --save --help", "discard q --all --yes --save -cother.yaml",
+    "discard q --all --yes --save --help", "discard q --all --yes --save -c other.yaml", "replay q --id -n 5",
     "replay q --to --dry-run", "replay q -c --dry-run",
     "sweep claims --older-than --dry-run", "spool drop --waiting --vhost --json", "publish --queue --declare",
     "receive q --save-headers --json", "work q -H --json -- cat"])
@@ -121,3 +121,15 @@ def test_discard_with_an_empty_variable_removes_nothing(bellhop, broker, name, t
     assert side.count() == 1 and not (tmp_path / "--dry-run").exists()
     done = discard("-c", "", "--socket", "", "--reason=--all", "--json")
     assert json.loads(done.stdout)["discarded"] == 1, done
+
+
+@pytest.mark.parametrize("value", ["-nV1StGXR8", "-nx", "-n5x", "-c5", "-cother.yaml", "-hx", "-x", "--all-of-it"])
+def test_a_value_may_begin_like_a_flag(bellhop, broker, name, value):
+    daemon = bellhop({"broker": {"username": "guest", "password": "guest"}}, start=False)
+    dead, target = Side(broker, name("dead")), Side(broker, name("target"))
+    dead.send(b"other", message_id="other")
+    dead.send(b"wanted", message_id=value)
+    done = run_cli("replay", dead.queue, "--id", value, "--to", "/" + target.queue, "-c", daemon.config_path)
+    assert done.returncode == 0, done
+    assert target.take(target.queue).body == b"wanted" and target.count() == 0
+    dead.wait_count(1)

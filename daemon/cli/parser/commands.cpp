@@ -83,12 +83,20 @@ void move_command_first(std::vector<std::string>& arguments) {
 constexpr std::array<std::string_view, 7> changing_commands = {"discard", "publish", "receive", "replay",
                                                                "spool",   "sweep",   "work"};
 
-// The option that a word names, as in --save, --save=DIR, -n and -n5. Null: none of the command's.
+bool takes_number(const CLI::Option& option) {
+  const std::string type = option.get_type_name();  // a colon and the range may follow the name
+  return type == "N" || type.starts_with("N:");
+}
+
+// The option that a word names, as in --save, --save=DIR, -n and -n5. Null: none of the command's. A word
+// that only begins like a short option, such as the id -nV1StGXR8, names none.
 const CLI::Option* option_named_by(const std::string& word, const CLI::App& command) {
   if (word.starts_with("--")) return command.get_option_no_throw(word.substr(0, word.find('=')));
   if (!word.starts_with('-')) return nullptr;
   const CLI::Option* const option = command.get_option_no_throw(word.substr(0, 2));
-  return word.size() == 2 || (option != nullptr && option->get_items_expected_max() != 0) ? option : nullptr;
+  if (option == nullptr || word.size() == 2) return option;
+  return takes_number(*option) && std::all_of(word.begin() + 2, word.end(), is_decimal_digit) ? option
+                                                                                              : nullptr;
 }
 
 // CLI11 takes any next word for an option's value, also after `--save=`. So with an empty variable,
