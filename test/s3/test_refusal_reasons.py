@@ -5,9 +5,11 @@ import json
 
 import pytest
 
+from support import amqp, slips
 from support.aws import METADATA_TOKEN, ROLES, AwsServices
 from support.bellhop import run_cli
 from support.google import Google
+from support.retries import publish
 from support.s3_proxy import Answer, S3Proxy
 
 NO_BROKER = {"url": "amqp://127.0.0.1:1"}
@@ -42,6 +44,26 @@ def test_aws_explains_in_plain_text_and_quotes_the_request(said, kind):
     assert "403 Not authorized [2J\\x9b to assume the role" in text and "***" in text
     for secret in (TOKEN, "pod%2Btoken", METADATA_TOKEN):
         assert secret not in text
+
+
+@pytest.mark.parametrize("kind", ["container", "web identity"])
+def test_a_shortened_secret_is_not_shown(said, bellhop, kind):
+    secret = "hush-0123456789-abcdefghij-tail"
+    reason = f"the token {secret[:12]}...{secret[-4:]} has expired"
+    with AwsServices() as aws:
+        aws.renew_token(secret)
+        aws.rule = lambda request: (403, {}, reason.encode())
+        doctor = said(BUCKET, "doctor", env=aws.environment(kind))
+        daemon = bellhop({"stores": {"archive": {**BUCKET, "timeout": "1s"}}, "claim_check": {"threshold": "1KiB"}},
+                         env=aws.environment(kind))
+        daemon.wait_log("store is unavailable.*has expired")
+        with amqp.connect(daemon.socket) as client:
+            channel = slips.confirming(client)
+            for _ in range(2):  # status gives the reason when two uploads in a row have failed
+                assert publish(channel, "", "jobs", bytes(2000)) == "nack"
+        status = run_cli("status", "--socket", daemon.admin_socket).stdout
+    for text in (doctor, daemon.log, status):
+        assert "the token *** has expired" in " ".join(text.split()) and "hush" not in text
 
 
 def test_doctor_and_the_log_show_the_reason_of_gke(said, bellhop):

@@ -11,7 +11,8 @@ namespace bellhop {
 // Replaces with "***" each word that begins like a JWT, a Google access token or an AWS session token.
 std::string without_token_words(std::string text);
 
-// Replaces with "***" each secret in the header fields and the form of `request`.
+// Replaces with "***" each secret in the header fields and the form of `request`. A shortened secret is
+// replaced too, up to the end of its word, if the text has at least its first twelve characters.
 std::string without_tokens(std::string text, const RemoteRequest& request);
 
 }  // namespace bellhop
