@@ -2,9 +2,7 @@
 
 #include <utility>
 
-#include "daemon/os/random_bytes.h"
 #include "proto/method.h"
-#include "proto/uuid.h"
 
 namespace bellhop {
 
@@ -12,15 +10,12 @@ using namespace proto;
 
 namespace {
 
-// The client's basic.consume, with this tag and with no-wait.
-void put_silent_consume(Buffer& out, uint16_t channel, Bytes payload, const Consume& asked,
-                        const std::string& tag) {
+// The client's basic.consume, with no-wait.
+void put_silent_consume(Buffer& out, uint16_t channel, Bytes payload, const Consume& asked) {
   constexpr uint8_t nowait_bit = 8;
-  const size_t tag_at = 4 + 2 + 1 + asked.queue.size();
-  const size_t bits_at = tag_at + 1 + asked.consumer_tag.size();
+  const size_t bits_at = 4 + 2 + 1 + asked.queue.size() + 1 + asked.consumer_tag.size();
   const size_t begin = begin_frame(out, frame_method, channel);
-  put(out, payload.first(tag_at));
-  put_shortstr(out, tag);
+  put(out, payload.first(bits_at));
   put_u8(out, static_cast<uint8_t>(payload[bits_at] | nowait_bit));
   put(out, payload.subspan(bits_at + 1));
   end_frame(out, begin);
@@ -28,6 +23,7 @@ void put_silent_consume(Buffer& out, uint16_t channel, Bytes payload, const Cons
 
 }  // namespace
 
+// The standby has given the consumer a tag, if the client did not.
 bool PromisedConsumers::promise(const Frame& consume, std::span<const Buffer> qos, SessionMemory& memory,
                                 Buffer& to_relay) {
   const auto decoded = decode_consume(consume.payload);
@@ -35,14 +31,12 @@ bool PromisedConsumers::promise(const Frame& consume, std::span<const Buffer> qo
   const Consume& asked = decoded.value();
   Consumer& consumer = consumers_.emplace_back();
   consumer.tag = asked.consumer_tag;
-  if (consumer.tag.empty())
-    consumer.tag = "amq.ctag-" + std::string(view(UuidGenerator(random_bytes).next()));
   // A consumer keeps the prefetch of its start.
   for (const Buffer& frame : qos) {
     put(consumer.frames, frame);
     if (!frame.empty()) ++consumer.qos_count;
   }
-  put_silent_consume(consumer.frames, consume.channel, consume.payload, asked, consumer.tag);
+  put_silent_consume(consumer.frames, consume.channel, consume.payload, asked);
   consumer.memory = MemoryLease(memory, MemoryUse::standby, sizeof consumer + consumer.frames.size());
   if (!asked.nowait) put_text_method(to_relay, method::basic_consume_ok, consume.channel, consumer.tag);
   return true;

@@ -26,6 +26,20 @@ bool is_busy_at_broker(const StandbyChannel& channel) {
          (channel.phase == open && channel.broker.split == StandbyChannel::Split::committing);
 }
 
+// A basic.consume, with a tag like the broker's if the client has left the choice to the broker.
+Buffer with_consumer_tag(const Frame& consume, UuidGenerator& uuids) {
+  const auto asked = decode_consume(consume.payload);
+  if (!asked || !asked.value().consumer_tag.empty()) return Buffer(consume.raw.begin(), consume.raw.end());
+  const size_t tag_at = 4 + 2 + 1 + asked.value().queue.size();
+  Buffer out;
+  const size_t begin = begin_frame(out, frame_method, consume.channel);
+  put(out, consume.payload.first(tag_at));
+  put_shortstr(out, "amq.ctag-" + std::string(view(uuids.next())));
+  put(out, consume.payload.subspan(tag_at + 1));
+  end_frame(out, begin);
+  return out;
+}
+
 }  // namespace
 
 Standby::Standby(SessionState& state, SessionHost& host, SessionMemory& memory,
@@ -202,9 +216,10 @@ bool Standby::run_without_broker(StandbyChannel& channel, const Command& command
   if (topology && answer_declaration(channel, *topology)) return true;
   if (number == method::basic_cancel && channel.promised.cancel(frame, state_.to_relay)) return true;
   if (!state_.has_waited_enough(command)) return false;
-  if (number == method::basic_consume &&
-      channel.promised.promise(frame, channel.qos, memory_, state_.to_relay))
-    return true;
+  if (number == method::basic_consume) {
+    const Buffer consume = with_consumer_tag(frame, state_.session.uuids);
+    if (channel.promised.promise(whole_frame(consume), channel.qos, memory_, state_.to_relay)) return true;
+  }
   // Client libraries bring their consumers back after a lost connection, but not after a closed channel.
   const bool is_of_consumer = number == method::basic_consume ||
                               (topology && may_precede_consumer(channel, *topology, frame.payload));

@@ -240,7 +240,8 @@ void SpoolingUpstream::report_unsent() {
 // --- reconnecting ---
 
 void SpoolingUpstream::retry_later() {
-  std::minstd_rand random(static_cast<unsigned>(uv_hrtime()));
+  const UuidGenerator::Text seed = session_.uuids.next();
+  std::minstd_rand random(std::hash<std::string_view>{}(view(seed)));
   deadlines().set(Deadline::reconnect, reconnect_backoff.wait_ms(++failures_, random));
 }
 
