@@ -426,6 +426,13 @@ void Lifecycle::give_up_broker() {
   if (had_unproven_publishes_ || (relay_ != nullptr && relay_->channels().has_unproven_publishes()))
     tell_trouble("unanswered close", "",
                  "the broker has not answered the close, and may lose the last publishes", about());
+  if (state_ == State::close_relayed && session_.had_no_ack && !io_.reads_broker()) {
+    session_.shared.meter->losses().add(LossKind::no_ack_session, {},
+                                        "the consumer did not read them in time");
+    tell_trouble("no_ack unread", "",
+                 "a closing consumer has not read its no_ack backlog in time, and the rest is lost", about(),
+                 spdlog::level::err);
+  }
   if (outlives_client()) {
     io_.keep_unsent_publishes(false);
     close_client();

@@ -109,6 +109,20 @@ TEST_CASE("a slow client gets its whole no_ack backlog while it closes", "[lifec
   CHECK(rig.has_relayed_close());
 }
 
+TEST_CASE("the backlog that a closing client never reads counts as a loss", "[lifecycle]") {
+  ClosingConsumer rig;
+  rig.set_client_socket_full(true);
+  for (uint64_t tag = 1; rig.host().reads_broker() && tag < 10'000; ++tag)
+    rig.broker(deliver(1, "c", tag, std::string(4000, 'x')));
+  rig.close_connection();
+  rig.wait_ms(Closing::republish_wait_ms);
+  CHECK(rig.shared.meter->losses().current().empty());
+  rig.wait_ms(5000);
+  const auto losses = rig.shared.meter->losses().current();
+  REQUIRE(losses.size() == 1);
+  CHECK(losses.front().kind == LossKind::no_ack_session);
+}
+
 TEST_CASE("a closing client's backlog behind a claim is parked, however long it is", "[lifecycle]") {
   ClosingConsumer rig;
   constexpr uint64_t count = 1500;  // so many that the parker is full
