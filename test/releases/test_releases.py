@@ -9,9 +9,11 @@ import pytest
 import scenario
 from scenario import LARGE, SMALL
 
-from support import slips
+from support import backlog, slips
 from support.admin import Admin
 from support.bellhop import run_cli
+from support.claims import CLAIM
+from support.publishing import key_of
 from support.rabbitmq import wait_until
 from support.spool import MARK
 from support.spool_host import Host
@@ -103,6 +105,30 @@ def test_the_spool_is_forwarded_in_order_and_keeps_what_was_set_aside(site):
     assert "max_age" in json.loads(site.run("spool list --set-aside --json --config CONFIG").stdout)["reason"]
     assert site.run("spool retry --config CONFIG").returncode == 0
     assert_whole(channel.get_wait("spooled"), LARGE[::-1])
+
+
+def assert_claim_of(site, queue, body):
+    """The queue's next message is a claim at the broker, and a consumer behind bellhop gets the body in its place."""
+    message = site.direct.get_wait(queue)
+    assert message.body.startswith(CLAIM) and (site.daemon.store_path / key_of(message)).read_bytes() == body
+    put_back(site, {"queue": "plain", "header": message.header.hex(), "body": message.body.hex()})
+    assert_whole(site.channel().get_wait("plain"), body)
+
+
+def test_spooled_claims_are_forwarded_and_a_set_aside_claim_is_listed_and_retried(site):
+    wait_forwarded(site)
+    assert site.direct.get_wait("spooled").body == SMALL
+    assert_claim_of(site, "spooled", LARGE)
+    assert_claim_of(site, "fulfilment.validate", LARGE)
+
+    [entry] = backlog.listed(site.daemon)
+    assert (entry["state"], entry["vhost"], entry["routing_key"]) == ("set_aside", scenario.VHOST, "spooled")
+    backlog.command(site.daemon, "export", "--set-aside", "--to", site.folder / "exported")
+    assert [file.read_bytes() for file in (site.folder / "exported").glob("*.payload")] == [LARGE[::-1]]
+    backlog.command(site.daemon, "retry", str(entry["id"]))
+    assert_claim_of(site, "spooled", LARGE[::-1])
+    backlog.wait_for(site.daemon, waiting=0, set_aside=0)
+    assert site.direct.get("spooled") is None
 
 
 def test_configuration_files_are_accepted(release, tmp_path):
