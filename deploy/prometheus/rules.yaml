@@ -6,15 +6,107 @@
 # The series of a route or step may appear only when a sidecar first serves it, and increase() misses the count that a
 # series is born with. So their alerts have a second half: a count above 0, in a series that some recent scrapes lacked.
 #
-# Four pages count failures: BellhopStoreFails, BellhopStoreUnavailable, BellhopPublishesFail and BellhopHopsFail. Each
-# has the same two conditions, of which one must hold for the time of `for`. One failure meets neither for that long.
+# Four pages count failures: BellhopStoreFails, BellhopStoreUnavailable, BellhopPublishesFail and BellhopHopsFail. One
+# of two conditions must hold for the time of `for`, and one failure meets neither for that long: failures keep coming,
+# or there were two in a row. The recording rules at the top name these parts for each counter of failures:
 #
-#   1. Failures keep coming: there was one in the last minute, or between the last two scrapes.
-#   2. Traffic is sparse: the count is 2 above its value at the latest success, and nothing succeeds now. Without a success
-#      in two hours, the count is compared with its lowest value in that time, or with 0 if its series is that new.
+#   rate1m           Failures per second in the last minute, or between the last two scrapes.
+#   at_last_success  The counter's value at the latest success. Without a success in two hours, it is the counter's
+#                    lowest value in that time, or 0 if its series is that new.
+#   in_a_row         The failures since then, or 0 if something has succeeded in the last two minutes.
+#
+# Keep the recording rules in the alerts' group and above them, so that an alert sees the values of the same evaluation.
+# They record 0 rather than nothing, because a series that ends while Prometheus restarts keeps its value for 5 minutes.
 groups:
   - name: bellhop
     rules:
+      - record: bellhop:upload_failures:rate1m
+        expr: >-
+          rate(bellhop_offloads_total{result="failed"}[1m]) > 0
+          or irate(bellhop_offloads_total{result="failed"}[2m])
+      - record: bellhop:upload_failures:at_last_success
+        expr: >-
+          last_over_time((bellhop_offloads_total{result="failed"} and ignoring (result)
+            (bellhop_offloads_total{result="ok"} != bellhop_offloads_total{result="ok"} offset 1m))[2h:1m])
+          or min_over_time(bellhop_offloads_total{result="failed"}[2h])
+      - record: bellhop:upload_failures:in_a_row
+        expr: >-
+          (bellhop_offloads_total{result="failed"} - bellhop:upload_failures:at_last_success
+            unless ignoring (result) increase(bellhop_offloads_total{result="ok"}[2m]) > 0)
+          or 0 * bellhop_offloads_total{result="failed"}
+
+      # A store that hangs is bypassed, and then only this counter rises.
+      - record: bellhop:inline_fallbacks:rate1m
+        expr: >-
+          rate(bellhop_inline_fallbacks_total[1m]) > 0
+          or irate(bellhop_inline_fallbacks_total[2m])
+      - record: bellhop:inline_fallbacks:at_last_success
+        expr: >-
+          last_over_time((bellhop_inline_fallbacks_total and ignoring (result)
+            (bellhop_offloads_total{result="ok"} != bellhop_offloads_total{result="ok"} offset 1m))[2h:1m])
+          or min_over_time(bellhop_inline_fallbacks_total[2h])
+      - record: bellhop:inline_fallbacks:in_a_row
+        expr: >-
+          (bellhop_inline_fallbacks_total - bellhop:inline_fallbacks:at_last_success
+            unless ignoring (result) increase(bellhop_offloads_total{result="ok"}[2m]) > 0)
+          or 0 * bellhop_inline_fallbacks_total
+
+      # Any answer of the store is a success here, even that a payload is missing or corrupt.
+      - record: bellhop:fetch_failures:rate1m
+        expr: >-
+          rate(bellhop_restores_total{result="unavailable"}[1m]) > 0
+          or irate(bellhop_restores_total{result="unavailable"}[2m])
+      - record: bellhop:fetch_failures:at_last_success
+        expr: >-
+          last_over_time((bellhop_restores_total{result="unavailable"} and ignoring (result)
+            (bellhop_restores_total{result=~"ok|missing|corrupt"}
+            != bellhop_restores_total{result=~"ok|missing|corrupt"} offset 1m))[2h:1m])
+          or min_over_time(bellhop_restores_total{result="unavailable"}[2h])
+      - record: bellhop:fetch_failures:in_a_row
+        expr: >-
+          (bellhop_restores_total{result="unavailable"} - bellhop:fetch_failures:at_last_success
+            unless ignoring (result) increase(bellhop_restores_total{result=~"ok|missing|corrupt"}[2m]) > 0)
+          or 0 * bellhop_restores_total{result="unavailable"}
+
+      - record: bellhop:publish_failures:rate1m
+        expr: >-
+          rate(bellhop_publishes_total{outcome=~"nacked|refused"}[1m]) > 0
+          or irate(bellhop_publishes_total{outcome=~"nacked|refused"}[2m])
+      - record: bellhop:publish_failures:at_last_success
+        expr: >-
+          last_over_time((bellhop_publishes_total{outcome=~"nacked|refused"} and ignoring (outcome)
+            (bellhop_publishes_total{outcome=~"confirmed|unconfirmed|spooled"}
+            != bellhop_publishes_total{outcome=~"confirmed|unconfirmed|spooled"} offset 1m))[2h:1m])
+          or (0 * (count_over_time(bellhop_publishes_total{outcome=~"nacked|refused"}[2h])
+            < ignoring (route, outcome) group_left () count_over_time(bellhop_broker_up[2h]))
+            unless ignoring (outcome) bellhop_publishes_total{outcome=~"confirmed|unconfirmed|spooled"} > 0)
+          or min_over_time(bellhop_publishes_total{outcome=~"nacked|refused"}[2h])
+      - record: bellhop:publish_failures:in_a_row
+        expr: >-
+          (bellhop_publishes_total{outcome=~"nacked|refused"} - bellhop:publish_failures:at_last_success
+            unless ignoring (outcome)
+            increase(bellhop_publishes_total{outcome=~"confirmed|unconfirmed|spooled"}[2m]) > 0)
+          or 0 * bellhop_publishes_total{outcome=~"nacked|refused"}
+
+      - record: bellhop:hop_failures:rate1m
+        expr: >-
+          rate(bellhop_hops_total{outcome=~"returned|refused"}[1m]) > 0
+          or irate(bellhop_hops_total{outcome=~"returned|refused"}[2m])
+      - record: bellhop:hop_failures:at_last_success
+        expr: >-
+          last_over_time((bellhop_hops_total{outcome=~"returned|refused"} and ignoring (outcome)
+            (bellhop_hops_total{outcome=~"forwarded|finished"}
+            != bellhop_hops_total{outcome=~"forwarded|finished"} offset 1m))[2h:1m])
+          or (0 * (count_over_time(bellhop_hops_total{outcome=~"returned|refused"}[2h])
+            < ignoring (pipeline, step, outcome) group_left () count_over_time(bellhop_broker_up[2h]))
+            unless ignoring (outcome) bellhop_hops_total{outcome=~"forwarded|finished"} > 0)
+          or min_over_time(bellhop_hops_total{outcome=~"returned|refused"}[2h])
+      - record: bellhop:hop_failures:in_a_row
+        expr: >-
+          (bellhop_hops_total{outcome=~"returned|refused"} - bellhop:hop_failures:at_last_success
+            unless ignoring (outcome) increase(bellhop_hops_total{outcome=~"forwarded|finished"}[2m]) > 0)
+          or 0 * bellhop_hops_total{outcome=~"returned|refused"}
+
       - alert: BellhopUnreachable
         # A target is a sidecar if it has answered as one in the last day. The job's name also finds one that never has:
         # it is `bellhop` in the manual, and `NAMESPACE/bellhop` with deploy/kubernetes/podmonitor.yaml.
@@ -56,22 +148,8 @@ groups:
           runbook: docs/failures.md#the-broker-has-an-alarm
       - alert: BellhopStoreFails
         expr: >-
-          increase(bellhop_offloads_total{result="failed"}[1m]) > 0
-          or irate(bellhop_offloads_total{result="failed"}[2m]) > 0
-          or (bellhop_offloads_total{result="failed"} - (
-            last_over_time((bellhop_offloads_total{result="failed"}
-              and ignoring (result) (bellhop_offloads_total{result="ok"}
-              != bellhop_offloads_total{result="ok"} offset 1m))[2h:1m])
-            or min_over_time(bellhop_offloads_total{result="failed"}[2h])) >= 2
-            unless ignoring (result) increase(bellhop_offloads_total{result="ok"}[2m]) > 0)
-          or ignoring (result) (increase(bellhop_inline_fallbacks_total[1m]) > 0
-            or irate(bellhop_inline_fallbacks_total[2m]) > 0
-            or (bellhop_inline_fallbacks_total - (
-              last_over_time((bellhop_inline_fallbacks_total
-                and ignoring (result) (bellhop_offloads_total{result="ok"}
-                != bellhop_offloads_total{result="ok"} offset 1m))[2h:1m])
-              or min_over_time(bellhop_inline_fallbacks_total[2h])) >= 2
-              unless ignoring (result) increase(bellhop_offloads_total{result="ok"}[2m]) > 0))
+          bellhop:upload_failures:rate1m > 0 or bellhop:upload_failures:in_a_row >= 2
+          or ignoring (result) (bellhop:inline_fallbacks:rate1m > 0 or bellhop:inline_fallbacks:in_a_row >= 2)
         for: 2m
         labels: { severity: page }
         annotations:
@@ -81,14 +159,7 @@ groups:
           runbook: docs/failures.md#the-store-cannot-be-written
       - alert: BellhopStoreUnavailable
         expr: >-
-          increase(bellhop_restores_total{result="unavailable"}[1m]) > 0
-          or irate(bellhop_restores_total{result="unavailable"}[2m]) > 0
-          or (bellhop_restores_total{result="unavailable"} - (
-            last_over_time((bellhop_restores_total{result="unavailable"}
-              and ignoring (result) (bellhop_restores_total{result=~"ok|missing|corrupt"}
-              != bellhop_restores_total{result=~"ok|missing|corrupt"} offset 1m))[2h:1m])
-            or min_over_time(bellhop_restores_total{result="unavailable"}[2h])) >= 2
-            unless ignoring (result) increase(bellhop_restores_total{result=~"ok|missing|corrupt"}[2m]) > 0)
+          bellhop:fetch_failures:rate1m > 0 or bellhop:fetch_failures:in_a_row >= 2
         for: 5m
         labels: { severity: page }
         annotations:
@@ -242,17 +313,7 @@ groups:
           runbook: docs/troubleshooting.md#a-runs-history-has-gaps
       - alert: BellhopPublishesFail
         expr: >-
-          increase(bellhop_publishes_total{outcome=~"nacked|refused"}[1m]) > 0
-          or irate(bellhop_publishes_total{outcome=~"nacked|refused"}[2m]) > 0
-          or (bellhop_publishes_total{outcome=~"nacked|refused"} - (
-            last_over_time((bellhop_publishes_total{outcome=~"nacked|refused"}
-              and ignoring (outcome) (bellhop_publishes_total{outcome=~"confirmed|unconfirmed|spooled"}
-              != bellhop_publishes_total{outcome=~"confirmed|unconfirmed|spooled"} offset 1m))[2h:1m])
-            or (0 * (count_over_time(bellhop_publishes_total{outcome=~"nacked|refused"}[2h])
-              < ignoring (route, outcome) group_left () count_over_time(bellhop_broker_up[2h]))
-              unless ignoring (outcome) bellhop_publishes_total{outcome=~"confirmed|unconfirmed|spooled"} > 0)
-            or min_over_time(bellhop_publishes_total{outcome=~"nacked|refused"}[2h])) >= 2
-            unless ignoring (outcome) increase(bellhop_publishes_total{outcome=~"confirmed|unconfirmed|spooled"}[2m]) > 0)
+          bellhop:publish_failures:rate1m > 0 or bellhop:publish_failures:in_a_row >= 2
         for: 2m
         labels: { severity: page }
         annotations:
@@ -262,17 +323,7 @@ groups:
           runbook: docs/troubleshooting.md#publishes-are-nacked
       - alert: BellhopHopsFail
         expr: >-
-          increase(bellhop_hops_total{outcome=~"returned|refused"}[1m]) > 0
-          or irate(bellhop_hops_total{outcome=~"returned|refused"}[2m]) > 0
-          or (bellhop_hops_total{outcome=~"returned|refused"} - (
-            last_over_time((bellhop_hops_total{outcome=~"returned|refused"}
-              and ignoring (outcome) (bellhop_hops_total{outcome=~"forwarded|finished"}
-              != bellhop_hops_total{outcome=~"forwarded|finished"} offset 1m))[2h:1m])
-            or (0 * (count_over_time(bellhop_hops_total{outcome=~"returned|refused"}[2h])
-              < ignoring (pipeline, step, outcome) group_left () count_over_time(bellhop_broker_up[2h]))
-              unless ignoring (outcome) bellhop_hops_total{outcome=~"forwarded|finished"} > 0)
-            or min_over_time(bellhop_hops_total{outcome=~"returned|refused"}[2h])) >= 2
-            unless ignoring (outcome) increase(bellhop_hops_total{outcome=~"forwarded|finished"}[2m]) > 0)
+          bellhop:hop_failures:rate1m > 0 or bellhop:hop_failures:in_a_row >= 2
         for: 2m
         labels: { severity: page }
         annotations:

@@ -11,10 +11,10 @@ import urllib.parse
 import urllib.request
 
 import pytest
-import yaml
 
 from support import slips
 from support.admin import Admin
+from support.alert_rules import ALERTS, expanded
 from support.documents import ROOT
 from support.publishing import declare, publisher
 from support.rabbitmq import free_port, wait_until
@@ -231,9 +231,9 @@ def test_alerts_and_panels_see_failures_in_series_born_between_two_scrapes(bellh
     wait_until(lambda: ask("count_over_time(bellhop_publishes_total{route='r199'}[10m]) > 1"), 60, "two more scrapes")
     assert ask("increase(bellhop_undos_total[10m])") and not ask("increase(bellhop_undos_total[10m]) > 0")
 
-    rules = yaml.safe_load((ROOT / "deploy/prometheus/rules.yaml").read_text())["groups"][0]["rules"]
     found = {(rule["alert"], labels.get("route") or labels["step"])
-             for rule in rules for labels, _ in ask(rule["expr"]) if labels.keys() & {"route", "step"}}
+             for rule in ALERTS.values() for labels, _ in ask(expanded(rule["expr"]))
+             if labels.keys() & {"route", "step"}}
     # The one failed hop pages nobody.
     assert found == {("BellhopRetriesExhausted", "charge"), ("BellhopPublishesFail", "r199")}
 

@@ -12,28 +12,21 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import http.client
-import json
-import os
 import re
 import socket
-import subprocess
 import threading
 import time
 
-import yaml
-
 from support import amqp
 from support.admin import Admin
+from support.alert_rules import RULES, firings
 from support.amqp.errors import AmqpError
 from support.bellhop import Bellhop, run_cli, short_waits
-from support.documents import ROOT
 from support.rabbitmq import Node, free_port, wait_until
 from support.retries import nack
 from support.s3_proxy import S3Proxy
 
-RULES = ROOT / "deploy/prometheus/rules.yaml"
-ALERTS = {rule["alert"]: rule for rule in yaml.safe_load(RULES.read_text())["groups"][0]["rules"]}
-METRICS = set(re.findall(r"\b(?:bellhop|process|rabbitmq)_\w+", " ".join(rule["expr"] for rule in ALERTS.values())))
+METRICS = set(re.findall(r"\b(?:bellhop|process|rabbitmq)_\w+", " ".join(rule["expr"] for rule in RULES)))
 TIMEOUT_S = 120
 SCRAPE_S = 30
 ONSET_S = 300
@@ -316,28 +309,11 @@ class Timeline:
             yield {"series": f"{name}{{{own},{labels}}}", "values": self.values(name, recorded, is_busy)}
 
     def alerts(self, services, folder):
-        """{service's name: [(alert, first second, last second)]} for all that fire. `services`: (service, is_busy)."""
-        def firing(function):
-            times = f'{function}_over_time(timestamp(ALERTS{{alertstate="firing"}})[{self.end_s}s:{SCRAPE_S}s])'
-            return f'label_replace({times}, "edge", "{function}", "", "")'
-        # promtool allows a query only 10,000 samples, which about 30 services reach.
-        tests = [{"interval": f"{SCRAPE_S}s",
-                  "input_series": [each for pair in services[at:at + 16] for each in self.series(*pair)],
-                  "promql_expr_test": [{"expr": f"{firing('min')} or {firing('max')} or vector(0)",
-                                        "eval_time": f"{self.end_s}s", "exp_samples": []}]}
-                 for at in range(0, len(services), 16)]
-        path = folder / f"{self.lasting_s}.json"
-        path.write_text(
-            json.dumps({"rule_files": [str(RULES)], "evaluation_interval": f"{SCRAPE_S}s", "tests": tests}))
-        # promtool prints a result only if it differs from the expected one, and vector(0) makes it differ.
-        done = subprocess.run(["promtool", "test", "rules", path], capture_output=True, text=True,
-                              env={**os.environ, "GOGC": "400"})
-        assert done.stderr.count("got:") == len(tests), done
-        edges = {}
-        for labels, value in re.findall(r"\{(alertname=.*?)\} ([\d.E+]+)", done.stderr.partition("got:")[2]):
-            edges.setdefault(re.sub(r'edge="\w+"', "", labels), []).append(float(value))
+        """{service's name: [Firing]} for all alerts that fire. `services`: (service, is_busy)."""
+        # About 30 services reach promtool's limit for a batch.
+        batches = [[each for pair in services[at:at + 16] for each in self.series(*pair)]
+                   for at in range(0, len(services), 16)]
         found = {service.name: [] for service, _ in services}
-        for labels, times in edges.items():
-            label = dict(re.findall(r'(\w+)="(.*?)"', labels))
-            found[label["namespace"]].append((label["alertname"], min(times), max(times)))
+        for each in firings(batches, SCRAPE_S, self.end_s, folder / f"{self.lasting_s}.json"):
+            found[each.labels["namespace"]].append(each)
         return found

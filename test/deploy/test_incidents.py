@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 import pytest
 
-from incidents import ALERTS, ONSET_S, TIMEOUT_S, Broker, Service, Timeline, Worker
+from incidents import ONSET_S, TIMEOUT_S, Broker, Service, Timeline, Worker
 from support import amqp
 from support.amqp.errors import AmqpError
 from support.rabbitmq import wait_until
@@ -386,15 +386,14 @@ def test_an_incident_causes_exactly_its_problems_and_alerts(incident, rehearsals
     assert {problem: text for problem, text in seen.items() if not incident.lists(*problem)} == {}
     alerts = fired[HOUR.lasting_s][incident.name]
     print({lasting_s: each.get(incident.name) for lasting_s, each in fired.items()})
-    assert {name.removeprefix("Bellhop") for name, _, _ in alerts} == incident.alerts
-    assert all(last_s < HOUR.end_s for _, _, last_s in alerts), "an alert outlasts its incident"
+    assert {each.name for each in alerts} == incident.alerts
+    assert all(each.last_s < HOUR.end_s for each in alerts), "an alert outlasts its incident"
     if alerts:
         # A sparse incident may show only with its second message, which comes in its middle.
         counted_from_s = ONSET_S if incident.at_onset().problems else ONSET_S + HOUR.lasting_s / 2
-        assert min(first_s for _, first_s, _ in alerts) <= counted_from_s + 600
+        assert min(each.first_s for each in alerts) <= counted_from_s + 600
     for timeline in [HOUR, *BRIEF] if incident.is_busy else []:
-        pages = [(name, first_s) for name, first_s, _ in fired[timeline.lasting_s][incident.name]
-                 if ALERTS[name]["labels"]["severity"] == "page"]
-        assert {name.removeprefix("Bellhop") for name, _ in pages} <= incident.alerts
-        assert all(first_s <= timeline.recovery_s + 60 for _, first_s in pages), "a page began after the recovery"
+        pages = [each for each in fired[timeline.lasting_s][incident.name] if each.is_page]
+        assert {each.name for each in pages} <= incident.alerts
+        assert all(each.first_s <= timeline.recovery_s + 60 for each in pages), "a page began after the recovery"
         assert timeline.lasting_s > 60 or not pages

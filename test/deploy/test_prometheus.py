@@ -10,12 +10,13 @@ import yaml
 
 from manifests import NEWEST, against_schemas, documents_of, example, one, sidecar_of, wrong_fields
 from support.admin import Admin
+from support.alert_rules import RECORDS, expanded
 from support.documents import ROOT, anchor, blocks, headings
 from support.rabbitmq import free_port
 
 FOLDER = ROOT / "deploy" / "prometheus"
 RULES = yaml.safe_load((FOLDER / "rules.yaml").read_text())
-ALERTS = [rule for group in RULES["groups"] for rule in group["rules"]]
+ALERTS = [rule for group in RULES["groups"] for rule in group["rules"] if "alert" in rule]
 ALERT = pytest.mark.parametrize("alert", ALERTS, ids=lambda alert: alert["alert"])
 TARGET_LABELS = {"instance", "job", "namespace"}  # from Prometheus, not from bellhop
 
@@ -31,7 +32,18 @@ def promtool(*args):
 def test_promtool_takes_the_rules():
     done = promtool("check", "rules", FOLDER / "rules.yaml")
     assert done.returncode == 0, done.stdout + done.stderr
-    assert f"{len(ALERTS)} rules found" in done.stdout
+    assert f"{len(ALERTS) + len(RECORDS)} rules found" in done.stdout
+
+
+def test_a_series_is_recorded_before_its_group_uses_it_and_none_is_unused():
+    for group in RULES["groups"]:
+        recorded, used = set(), set()
+        for rule in group["rules"]:
+            used |= set(re.findall(r"\bbellhop:[\w:]+", rule["expr"]))
+            assert used <= recorded, rule
+            if "record" in rule:
+                recorded.add(rule["record"])
+        assert used == recorded
 
 
 def test_the_unit_tests_pass():
@@ -41,7 +53,7 @@ def test_the_unit_tests_pass():
 
 @pytest.mark.parametrize("instead", ["bellhop_broker_up > 2", "bellhop_build_info > 0"], ids=["never", "always"])
 def test_the_unit_tests_notice_each_alert_that_is_wrong(instead, tmp_path):
-    changed = {"groups": [{**group, "rules": [{**rule, "expr": instead} for rule in group["rules"]]} for group in RULES["groups"]]}
+    changed = {"groups": [{"name": "bellhop", "rules": [{**alert, "expr": instead} for alert in ALERTS]}]}
     (tmp_path / "rules.yaml").write_text(yaml.safe_dump(changed))
     shutil.copy(FOLDER / "rules_test.yaml", tmp_path)
     assert promtool("check", "rules", tmp_path / "rules.yaml").returncode == 0
@@ -88,8 +100,8 @@ def known_series(metrics):
 
 def unknown_words(alert, known):
     """What an alert names and /metrics does not have."""
-    used = set()
-    for name, matchers in re.findall(r"\b((?:bellhop|process)_\w+)(?:\{([^}]*)\})?", alert["expr"]):
+    used, expr = set(), expanded(alert["expr"])
+    for name, matchers in re.findall(r"\b((?:bellhop|process)_\w+)(?:\{([^}]*)\})?", expr):
         if name not in known:
             yield name
             continue
@@ -98,7 +110,7 @@ def unknown_words(alert, known):
             for word in words.split("|") if operator == "=~" else [words]:
                 if word not in known[name].get(label, ()):
                     yield f'{name}{{{label}="{word}"}}'
-    for labels in re.findall(r"\b(?:on|by|without|ignoring)\s*\(([^)]*)\)", alert["expr"]):
+    for labels in re.findall(r"\b(?:on|by|without|ignoring)\s*\(([^)]*)\)", expr):
         yield from {each.strip() for each in labels.split(",")} - used - TARGET_LABELS
     for text in alert["annotations"].values():
         yield from set(re.findall(r"\$labels\.(\w+)", text)) - used - TARGET_LABELS
@@ -115,7 +127,7 @@ def known(rabbit):
 @pytest.mark.parametrize("alert", [each for each in ALERTS if "rabbitmq_" not in each["expr"]],
                          ids=lambda alert: alert["alert"])
 def test_what_an_alert_names_is_in_the_metrics(alert, known):
-    assert re.search(r"bellhop_\w+", alert["expr"])
+    assert re.search(r"bellhop_\w+", expanded(alert["expr"]))
     assert not list(unknown_words(alert, known))
 
 
