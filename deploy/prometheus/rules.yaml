@@ -15,6 +15,9 @@
 #                    lowest value in that time, or 0 if its series is that new.
 #   in_a_row         The failures since then, or 0 if something has succeeded in the last two minutes.
 #
+# The line with ALERTS keeps a page that already fires, until its failures have stayed away for 12 minutes. Otherwise
+# failures that come and go would page again and again. If you rename a page, rename it in that line too.
+#
 # Keep the recording rules in the alerts' group and above them, so that an alert sees the values of the same evaluation.
 # They record 0 rather than nothing, because a series that ends while Prometheus restarts keeps its value for 5 minutes.
 groups:
@@ -107,6 +110,15 @@ groups:
             unless ignoring (outcome) increase(bellhop_hops_total{outcome=~"forwarded|finished"}[2m]) > 0)
           or 0 * bellhop_hops_total{outcome=~"returned|refused"}
 
+      # The range joins failures that are ten minutes apart, even if Prometheus scrapes only once a minute.
+      - record: bellhop:failures:increase12m
+        expr: >-
+          increase(bellhop_offloads_total{result="failed"}[12m])
+          or increase(bellhop_inline_fallbacks_total[12m])
+          or increase(bellhop_restores_total{result="unavailable"}[12m])
+          or increase(bellhop_publishes_total{outcome=~"nacked|refused"}[12m])
+          or increase(bellhop_hops_total{outcome=~"returned|refused"}[12m])
+
       - alert: BellhopUnreachable
         # A target is a sidecar if it has answered as one in the last day. The job's name also finds one that never has:
         # it is `bellhop` in the manual, and `NAMESPACE/bellhop` with deploy/kubernetes/podmonitor.yaml.
@@ -147,8 +159,11 @@ groups:
           description: "The broker has a memory or disk alarm. Free memory or disk there; publishing then continues."
           runbook: docs/failures.md#the-broker-has-an-alarm
       - alert: BellhopStoreFails
+        # A store has one page at a time, for uploads or for fallbacks. The one that already fires takes precedence.
         expr: >-
-          bellhop:upload_failures:rate1m > 0 or bellhop:upload_failures:in_a_row >= 2
+          (bellhop:failures:increase12m > 0 and on (job, instance, store, result)
+            ALERTS{alertname="BellhopStoreFails", alertstate="firing"})
+          or ignoring (result) (bellhop:upload_failures:rate1m > 0 or bellhop:upload_failures:in_a_row >= 2)
           or ignoring (result) (bellhop:inline_fallbacks:rate1m > 0 or bellhop:inline_fallbacks:in_a_row >= 2)
         for: 2m
         labels: { severity: page }
@@ -159,7 +174,9 @@ groups:
           runbook: docs/failures.md#the-store-cannot-be-written
       - alert: BellhopStoreUnavailable
         expr: >-
-          bellhop:fetch_failures:rate1m > 0 or bellhop:fetch_failures:in_a_row >= 2
+          (bellhop:failures:increase12m > 0 and on (job, instance, store, result)
+            ALERTS{alertname="BellhopStoreUnavailable", alertstate="firing"})
+          or bellhop:fetch_failures:rate1m > 0 or bellhop:fetch_failures:in_a_row >= 2
         for: 5m
         labels: { severity: page }
         annotations:
@@ -313,7 +330,9 @@ groups:
           runbook: docs/troubleshooting.md#a-runs-history-has-gaps
       - alert: BellhopPublishesFail
         expr: >-
-          bellhop:publish_failures:rate1m > 0 or bellhop:publish_failures:in_a_row >= 2
+          (bellhop:failures:increase12m > 0 and on (job, instance, route, outcome)
+            ALERTS{alertname="BellhopPublishesFail", alertstate="firing"})
+          or bellhop:publish_failures:rate1m > 0 or bellhop:publish_failures:in_a_row >= 2
         for: 2m
         labels: { severity: page }
         annotations:
@@ -323,7 +342,9 @@ groups:
           runbook: docs/troubleshooting.md#publishes-are-nacked
       - alert: BellhopHopsFail
         expr: >-
-          bellhop:hop_failures:rate1m > 0 or bellhop:hop_failures:in_a_row >= 2
+          (bellhop:failures:increase12m > 0 and on (job, instance, pipeline, step, outcome)
+            ALERTS{alertname="BellhopHopsFail", alertstate="firing"})
+          or bellhop:hop_failures:rate1m > 0 or bellhop:hop_failures:in_a_row >= 2
         for: 2m
         labels: { severity: page }
         annotations:
@@ -331,6 +352,17 @@ groups:
           description: "The input goes back to its worker. Mostly the next step's queue does not exist: `bellhop check --broker`
             says what is missing, the log's line `hop failed` which message it was."
           runbook: docs/troubleshooting.md#a-hop-is-nacked
+      - alert: BellhopFailuresRecur
+        # `for` is 8 minutes longer than the range, so a shorter burst cannot fire it. A sidecar gets one ticket for all
+        # kinds of failures, because a failed upload is also a refused publish or a fallback.
+        expr: sum without (store, result, route, pipeline, step, outcome) (bellhop:failures:increase12m) > 0
+        for: 20m
+        labels: { severity: ticket }
+        annotations:
+          summary: "Uploads, fetches, publishes or hops fail again and again at bellhop at {{ $labels.instance }}"
+          description: "Others may succeed, so `bellhop status` may show no problem. The query
+            `bellhop:failures:increase12m > 0` names the store, route or step, and the log says why."
+          runbook: docs/troubleshooting.md#failures-keep-recurring
       - alert: BellhopSpoolWaits
         expr: bellhop_spool_oldest_seconds > 600
         labels: { severity: page }

@@ -389,26 +389,45 @@ tests:
     promql_expr_test:
       - { expr: 'group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1h]))', eval_time: 25m, exp_samples: [] }
 
-  - name: failures that keep coming page although most attempts succeed, and stop paging within a minute
+  - name: failures that keep coming page although most attempts succeed, until they have stayed away for 12 minutes
     interval: 30s
     input_series:
-      - { series: 'bellhop_offloads_total{instance="a", store="s", result="failed"}', values: "0x10 1+1x20 21x20" }
-      - { series: 'bellhop_offloads_total{instance="a", store="s", result="ok"}', values: "0+50x52" }
-      - { series: 'bellhop_restores_total{instance="a", store="s", result="unavailable"}', values: "0x10 1+1x20 21x20" }
-      - { series: 'bellhop_restores_total{instance="a", store="s", result="ok"}', values: "0+50x52" }
-      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="nacked"}', values: "0x10 1+1x20 21x20" }
-      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="confirmed"}', values: "0+50x52" }
-      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="returned"}', values: "0x10 1+1x20 21x20" }
-      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="forwarded"}', values: "0+50x52" }
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="failed"}', values: "0x10 1+1x20 21x30" }
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="ok"}', values: "0+50x62" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="unavailable"}', values: "0x10 1+1x20 21x30" }
+      - { series: 'bellhop_restores_total{instance="a", store="s", result="ok"}', values: "0+50x62" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="nacked"}', values: "0x10 1+1x20 21x30" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="confirmed"}', values: "0+50x62" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="returned"}', values: "0x10 1+1x20 21x30" }
+      - { series: 'bellhop_hops_total{instance="a", pipeline="p", step="s", outcome="forwarded"}', values: "0+50x62" }
     promql_expr_test:
       - expr: 'group by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 11m
-        exp_samples:
+        exp_samples: &four_pages
           - { labels: '{alertname="BellhopStoreFails"}', value: 1 }
           - { labels: '{alertname="BellhopStoreUnavailable"}', value: 1 }
           - { labels: '{alertname="BellhopPublishesFail"}', value: 1 }
           - { labels: '{alertname="BellhopHopsFail"}', value: 1 }
-      - { expr: 'group by (alertname) (ALERTS{alertstate="firing"})', eval_time: 17m, exp_samples: [] }
+      - { expr: 'group by (alertname) (ALERTS{alertstate="firing", severity="page"})', eval_time: 27m, exp_samples: *four_pages }
+      - { expr: ALERTS, eval_time: 28m, exp_samples: [] }
+
+  - name: BellhopFailuresRecur, once for a sidecar, and without a page
+    interval: 1m
+    input_series:
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="failed"}', values: "0x4 1x9 2x9 3x15" }
+      - { series: 'bellhop_offloads_total{instance="a", store="s", result="ok"}', values: "0+9x40" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="refused"}', values: "0x4 1x9 2x9 3x15" }
+      - { series: 'bellhop_publishes_total{instance="a", route="r", outcome="confirmed"}', values: "0+9x40" }
+      - { series: 'bellhop_hops_total{instance="b", pipeline="p", step="s", outcome="refused"}', values: "0x4 1x9 2x9 3x15" }
+      - { series: 'bellhop_hops_total{instance="b", pipeline="p", step="s", outcome="finished"}', values: "0+9x40" }
+    promql_expr_test:
+      - { expr: 'last_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 24m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 25m
+        exp_samples:
+          - { labels: 'ALERTS{alertname="BellhopFailuresRecur", alertstate="firing", instance="a", severity="ticket"}', value: 1 }
+          - { labels: 'ALERTS{alertname="BellhopFailuresRecur", alertstate="firing", instance="b", severity="ticket"}', value: 1 }
+      - { expr: ALERTS, eval_time: 37m, exp_samples: [] }
 
   - name: two failures an hour apart page until the next success
     interval: 1m

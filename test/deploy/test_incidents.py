@@ -246,7 +246,9 @@ def on_both(*kinds):
 
 
 def also_sparse(incident, **changes):
-    return incident, dataclasses.replace(incident, name=incident.name + "-sparse", is_busy=False, **changes)
+    """The sparse row's messages are more than 12 minutes apart, so their failures do not count as recurring."""
+    return incident, dataclasses.replace(incident, name=incident.name + "-sparse", is_busy=False,
+                                         alerts=incident.alerts - {"FailuresRecur"}, **changes)
 
 
 # These rows shorten the 10 s after which a wait is a problem. A busy machine may then cause one at either sidecar.
@@ -269,14 +271,15 @@ INCIDENTS = [
     *also_sparse(
         Incident("bucket-refuses-writes", bucket_answers("PUT", DENIED), is_nacked, repair_bucket,
                  {"publisher": {"not ready"}}, {"publisher": {"uploads fail"}},
-                 "latest upload of store claims failed .*AccessDenied", {"StoreFails", "PublishesFail"}),
+                 "latest upload of store claims failed .*AccessDenied",
+                 {"StoreFails", "PublishesFail", "FailuresRecur"}),
         problems={"publisher": {"uploads fail"}}, onset={"problems": {}},
         says=r"UPLOADS FAIL +the last 2 uploads to store 'claims' .*\n.*AccessDenied"),
     *also_sparse(
         Incident("bucket-refuses-reads", bucket_answers("GET", DENIED),
                  is_queued_while("bellhop_restores_total", "unavailable"), repair_bucket,
                  {"worker": {"not ready", "held", "waiting"}}, on_both("waiting"), "answered a read with 403",
-                 {"StoreUnavailable", "Holds", "StepStalls"}, ("ocr",), options=SHORT_WAITS),
+                 {"StoreUnavailable", "Holds", "StepStalls", "FailuresRecur"}, ("ocr",), options=SHORT_WAITS),
         onset={"filled": ()}),
     *also_sparse(
         Incident("bucket-is-silent", bucket_answers("PUT", Hang()), is_unconfirmed, repair_bucket,
@@ -321,7 +324,7 @@ INCIDENTS = [
         Incident("permission-is-missing", add_step, is_queued_while("bellhop_hops_total", "returned"), permit_step,
                  {"publisher": {"not declared"}, "worker": {"not declared", "waiting"}},
                  on_both("waiting", "no worker?", "no worker"), r"refuses to declare queue \S+\.redact",
-                 {"HopsFail", "Waits", "StepStalls"}, ("ocr",), options=SHORT_WAITS),
+                 {"HopsFail", "Waits", "StepStalls", "FailuresRecur"}, ("ocr",), options=SHORT_WAITS),
         onset={"filled": ()}),
     *also_sparse(Incident("rolling-deployment", deploy)),
 ]
