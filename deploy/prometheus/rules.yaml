@@ -10,7 +10,8 @@
 # of two conditions must hold for the time of `for`, and one failure meets neither for that long: failures keep coming,
 # or there were two in a row. The recording rules at the top name these parts for each counter of failures:
 #
-#   rate1m           Failures per second in the last minute, or between the last two scrapes.
+#   rate1m           Failures per second in the last minute, or between the last two scrapes. It ends with its counter,
+#                    so that a pod's last failures cannot start a page after the pod has gone.
 #   at_last_success  The counter's value at the latest success. Without a success in two hours, it is the counter's
 #                    lowest value in that time, or 0 if its series is that new.
 #   in_a_row         The failures since then, or 0 if something has succeeded in the last two minutes.
@@ -25,8 +26,9 @@ groups:
     rules:
       - record: bellhop:upload_failures:rate1m
         expr: >-
-          rate(bellhop_offloads_total{result="failed"}[1m]) > 0
-          or irate(bellhop_offloads_total{result="failed"}[2m])
+          (rate(bellhop_offloads_total{result="failed"}[1m]) > 0
+            or irate(bellhop_offloads_total{result="failed"}[2m]))
+          and bellhop_offloads_total{result="failed"}
       - record: bellhop:upload_failures:at_last_success
         expr: >-
           last_over_time((bellhop_offloads_total{result="failed"} and ignoring (result)
@@ -41,8 +43,9 @@ groups:
       # A store that hangs is bypassed, and then only this counter rises.
       - record: bellhop:inline_fallbacks:rate1m
         expr: >-
-          rate(bellhop_inline_fallbacks_total[1m]) > 0
-          or irate(bellhop_inline_fallbacks_total[2m])
+          (rate(bellhop_inline_fallbacks_total[1m]) > 0
+            or irate(bellhop_inline_fallbacks_total[2m]))
+          and bellhop_inline_fallbacks_total
       - record: bellhop:inline_fallbacks:at_last_success
         expr: >-
           last_over_time((bellhop_inline_fallbacks_total and ignoring (result)
@@ -57,8 +60,9 @@ groups:
       # Any answer of the store is a success here, even that a payload is missing or corrupt.
       - record: bellhop:fetch_failures:rate1m
         expr: >-
-          rate(bellhop_restores_total{result="unavailable"}[1m]) > 0
-          or irate(bellhop_restores_total{result="unavailable"}[2m])
+          (rate(bellhop_restores_total{result="unavailable"}[1m]) > 0
+            or irate(bellhop_restores_total{result="unavailable"}[2m]))
+          and bellhop_restores_total{result="unavailable"}
       - record: bellhop:fetch_failures:at_last_success
         expr: >-
           last_over_time((bellhop_restores_total{result="unavailable"} and ignoring (result)
@@ -73,8 +77,9 @@ groups:
 
       - record: bellhop:publish_failures:rate1m
         expr: >-
-          rate(bellhop_publishes_total{outcome=~"nacked|refused"}[1m]) > 0
-          or irate(bellhop_publishes_total{outcome=~"nacked|refused"}[2m])
+          (rate(bellhop_publishes_total{outcome=~"nacked|refused"}[1m]) > 0
+            or irate(bellhop_publishes_total{outcome=~"nacked|refused"}[2m]))
+          and bellhop_publishes_total{outcome=~"nacked|refused"}
       - record: bellhop:publish_failures:at_last_success
         expr: >-
           last_over_time((bellhop_publishes_total{outcome=~"nacked|refused"} and ignoring (outcome)
@@ -93,8 +98,9 @@ groups:
 
       - record: bellhop:hop_failures:rate1m
         expr: >-
-          rate(bellhop_hops_total{outcome=~"returned|refused"}[1m]) > 0
-          or irate(bellhop_hops_total{outcome=~"returned|refused"}[2m])
+          (rate(bellhop_hops_total{outcome=~"returned|refused"}[1m]) > 0
+            or irate(bellhop_hops_total{outcome=~"returned|refused"}[2m]))
+          and bellhop_hops_total{outcome=~"returned|refused"}
       - record: bellhop:hop_failures:at_last_success
         expr: >-
           last_over_time((bellhop_hops_total{outcome=~"returned|refused"} and ignoring (outcome)

@@ -107,6 +107,7 @@ HARMLESS = {
     "a burst of 20 s": outage(20),
     "a restart after a burst": outage(20, lives=((0, 600), (650, END_S))),
     "a new pod whose first attempts fail": outage(20, lives=((ONSET_S - 1, END_S),)),
+    "an old pod whose last minute fails": outage(60, lives=((0, ONSET_S + 60),), scrape_s=15),
 }
 SCENARIOS = {**LASTING, **OUTAGES, **HARMLESS}
 EACH_KIND = pytest.mark.parametrize("kind", KINDS)
