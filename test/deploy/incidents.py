@@ -3,7 +3,8 @@
 A rehearsal takes seconds, and records the real metrics of the broker and of each sidecar at six moments. Its *timeline*
 puts minutes between those recordings. With busy traffic, a counter rises evenly from one recording to the next. With
 sparse traffic, one message comes halfway between two recordings, and changes the counters and gauges in one step. With
-busy traffic, a gauge keeps its value until the next recording.
+busy traffic, a gauge keeps its value until the next recording. A timeline with *scattered* failures is like a busy one,
+but its counters rise in whole steps, so that minutes lie between two failures.
 
     idle ── healthy ─ onset ──────── lasting ─ remedied ──────── healthy again
 """
@@ -279,21 +280,23 @@ class Timeline:
     def moments(self):
         return [0, ONSET_S, ONSET_S + SCRAPE_S, self.recovery_s, self.recovery_s + SCRAPE_S, self.end_s]
 
-    def values(self, name, recorded, is_busy):
+    def values(self, name, recorded, is_busy, is_scattered):
         """A value for each scrape. None in `recorded`: the series was not there."""
         moments, values = self.moments(), []
         for begin, end, first, last in zip(moments, moments[1:], recorded, recorded[1:]):
             rises = name.endswith(("_total", "_count", "_bucket")) and None not in (first, last)
             for at in range(begin, end, SCRAPE_S):
                 share = (at - begin) / (end - begin)
-                if is_busy:
+                if is_scattered:
+                    values.append(first + int((last - first) * share) if rises else first)
+                elif is_busy:
                     values.append(first + (last - first) * share if rises else first)
                 else:
                     values.append(first if share < 0.5 else last)
         words = ["stale" if each is None else repr(float(each)) for each in values + recorded[-1:]]
         return " ".join(words)
 
-    def series(self, service, is_busy):
+    def series(self, service, is_busy, is_scattered):
         keys = {(target, *key) for each in service.recordings for target, found in each.items() for key in found}
         counted = {(target, labels) for each in service.recordings for target, found in each.items()
                    for (_, labels), value in found.items() if value}
@@ -306,14 +309,14 @@ class Timeline:
                 continue
             job = "rabbitmq" if target == "broker" else "bellhop"
             own = f'namespace="{service.name}",job="{job}",instance="{service.name}-{target}"'
-            yield {"series": f"{name}{{{own},{labels}}}", "values": self.values(name, recorded, is_busy)}
+            yield {"series": f"{name}{{{own},{labels}}}", "values": self.values(name, recorded, is_busy, is_scattered)}
 
     def alerts(self, services, folder):
-        """{service's name: [Firing]} for all alerts that fire. `services`: (service, is_busy)."""
+        """{service's name: [Firing]} for all alerts that fire. `services`: (service, is_busy, is_scattered)."""
         # About 30 services reach promtool's limit for a batch.
-        batches = [[each for pair in services[at:at + 16] for each in self.series(*pair)]
+        batches = [[each for row in services[at:at + 16] for each in self.series(*row)]
                    for at in range(0, len(services), 16)]
-        found = {service.name: [] for service, _ in services}
+        found = {service.name: [] for service, *_ in services}
         for each in firings(batches, SCRAPE_S, self.end_s, folder / f"{self.lasting_s}.json"):
             found[each.labels["namespace"]].append(each)
         return found

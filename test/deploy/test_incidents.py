@@ -103,6 +103,33 @@ def fail_one_upload(service):
     repair_bucket(service)
 
 
+def fail_one_fetch(service):
+    bucket_answers("GET", DENIED)(service)
+    is_queued_while("bellhop_restores_total", "unavailable")(service)
+    repair_bucket(service)
+    service.await_archive()
+
+
+def publish_to_a_full_queue(service):
+    """A publish that the broker takes follows on the same route."""
+    full = f"full-{service.name}"
+    with amqp.connect(service.sidecars[service.publisher_side].socket, TIMEOUT_S) as client:
+        channel = client.channel()
+        channel.declare(full, durable=True, arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
+        channel.call("confirm.select")
+        for queue, expected in (full, "basic.nack"), ("nowhere", "basic.ack"):
+            channel.publish("", queue, b"small")
+            assert channel.wait_for(("basic.ack", "basic.nack")).name == expected
+
+
+def among_successes(fail):
+    """Three failures, each followed by two messages that pass."""
+    def send(service):
+        for message in [fail, passes, passes] * (3 // service.burst):
+            message(service)
+    return send
+
+
 def stop_broker(service):
     service.broker.node.shutdown()
 
@@ -231,6 +258,7 @@ class Incident:
     filled: tuple = ()  # the queues with ready messages
     onset: dict = dataclasses.field(default_factory=dict)  # `message`, `problems` and `filled`, if they differ at first
     is_busy: bool = True
+    is_scattered: bool = False
     disturbs_broker: bool = False
     options: dict = dataclasses.field(default_factory=dict)  # of Service
 
@@ -249,6 +277,12 @@ def also_sparse(incident, **changes):
     """The sparse row's messages are more than 12 minutes apart, so their failures do not count as recurring."""
     return incident, dataclasses.replace(incident, name=incident.name + "-sparse", is_busy=False,
                                          alerts=incident.alerts - {"FailuresRecur"}, **changes)
+
+
+def also_scattered(incident):
+    """Failures that are minutes apart, with successes between them, raise only the ticket."""
+    return incident, dataclasses.replace(incident, name=incident.name + "-scattered", is_busy=False, is_scattered=True,
+                                         alerts={"FailuresRecur"})
 
 
 # These rows shorten the 10 s after which a wait is a problem. A busy machine may then cause one at either sidecar.
@@ -287,6 +321,15 @@ INCIDENTS = [
                  options={**SHORT_WAITS, "store": {"timeout": "1h"}})),
     *also_sparse(Incident("bucket-is-slow", bucket_answers("PUT", Delay(0.3)), passes, repair_bucket)),
     *also_sparse(Incident("one-upload-fails", fail_one_upload)),
+    *also_scattered(
+        Incident("some-uploads-fail", message=among_successes(fail_one_upload),
+                 alerts={"StoreFails", "PublishesFail", "FailuresRecur"})),
+    *also_scattered(
+        Incident("some-fetches-fail", message=among_successes(fail_one_fetch),
+                 passing={"worker": {"not ready", "held"}}, alerts={"StoreUnavailable", "FailuresRecur"})),
+    *also_scattered(
+        Incident("some-publishes-are-nacked", message=among_successes(publish_to_a_full_queue),
+                 alerts={"PublishesFail", "FailuresRecur"})),
     *also_sparse(
         Incident("worker-is-absent", stop_worker, is_queued, restart_worker, on_both("no worker"), FIRST_LOOK,
                  r"NO WORKER +\S+\.ocr has", {"StepStalls"}, ("ocr",))),
@@ -377,7 +420,7 @@ def rehearsals(selected, tmp_path_factory):
 def fired(selected, rehearsals, tmp_path_factory):
     """For each timeline's lasting_s, the alerts of each incident that was rehearsed to its end."""
     folder = tmp_path_factory.mktemp("timelines")
-    whole = [(rehearsals[each.name].result(), each.is_busy) for each in selected
+    whole = [(rehearsals[each.name].result(), each.is_busy, each.is_scattered) for each in selected
              if rehearsals[each.name].exception() is None]
     busy = [each for each in whole if each[1]]
     return {each.lasting_s: each.alerts(whole if each is HOUR else busy, folder) for each in [HOUR, *BRIEF]}
@@ -391,9 +434,14 @@ def test_an_incident_causes_exactly_its_problems_and_alerts(incident, rehearsals
     print({lasting_s: each.get(incident.name) for lasting_s, each in fired.items()})
     assert {each.name for each in alerts} == incident.alerts
     assert all(each.last_s < HOUR.end_s for each in alerts), "an alert outlasts its incident"
-    if alerts:
+    if "FailuresRecur" in incident.alerts:
+        assert len(alerts) == len(incident.alerts) and not any(each.has_gaps for each in alerts), "an alert came twice"
+    if incident.is_scattered:
+        assert alerts[0].first_s <= ONSET_S + 21 * 60
+    elif alerts:
         # A sparse incident may show only with its second message, which comes in its middle.
-        counted_from_s = ONSET_S if incident.at_onset().problems else ONSET_S + HOUR.lasting_s / 2
+        shows_at_once = incident.is_busy or incident.at_onset().problems
+        counted_from_s = ONSET_S if shows_at_once else ONSET_S + HOUR.lasting_s / 2
         assert min(each.first_s for each in alerts) <= counted_from_s + 600
     for timeline in [HOUR, *BRIEF] if incident.is_busy else []:
         pages = [each for each in fired[timeline.lasting_s][incident.name] if each.is_page]
