@@ -62,6 +62,7 @@ COLUMNS = {
     "claims": Column("every fifth"),
     "alarm": Column("one", has_alarm=True),
     "read-only": Column(may_write=False),
+    "read-only+claims": Column("every fifth", may_write=False),
 }
 
 
