@@ -1,8 +1,8 @@
 // A model of RabbitMQ for stories: connections with latency, logins and limits, channels with confirms and a
 // prefetch, one step's queue with delivery counts and a limit, and the waits that lead back to it. The
-// queue `mail` has consumers too. A service answers direct requests at once. Every other queue only keeps
-// what it gets. test/broker/test_model_broker.py compares its gets, recovers, transactions, returns and
-// refusals with those of RabbitMQ.
+// *plain* queues, whose names begin with `mail`, have consumers too. A service answers direct requests at
+// once. Every other queue only keeps what it gets. test/broker/test_model_broker.py compares its gets,
+// recovers, transactions, returns and refusals with those of RabbitMQ.
 #pragma once
 
 #include <list>
@@ -31,16 +31,26 @@ class Broker {
     Settled how;
     bool counts;  // towards the delivery limit
   };
+  struct PlainConsumer {
+    std::string tag;
+    bool no_ack;
+  };
+  struct Confirm {
+    uint64_t tag;
+    Message message;
+    bool is_ack;
+  };
   struct Channel {
     std::map<uint64_t, std::pair<uint64_t, Message>> unsettled;  // by tag, with its place in the queue
     uint64_t last_tag = 0, last_publish = 0;
     size_t prefetch = 0;
-    std::string job_tag, starting_tag, news_tag, reply_tag, mail_tag;  // of its consumers
+    std::string job_tag, starting_tag, news_tag, reply_tag;  // of its consumers
+    std::map<std::string, PlainConsumer> plain_consumers;    // by queue
     bool confirms = false, is_transactional = false, is_closing = false, lacks_exchange = false;
     bool has_met_size_limit = false;
     Message arriving;
     std::vector<std::pair<Buffer, Message>> unsent_confirms;  // of late publishes
-    std::vector<std::pair<uint64_t, Message>> unsent_acks;    // of others, by their tags, if it joins acks
+    std::vector<Confirm> unsent_acks;  // of others, if it joins acks, and then perhaps nacks too
     std::vector<Message> uncommitted;
     std::map<uint64_t, Settlement> uncommitted_settlements;  // by tag
   };
@@ -60,6 +70,7 @@ class Broker {
     bool is_blocked = false, was_blocked = false, was_open = false;
     uint64_t ended_ms = UINT64_MAX;
     uint64_t lost_ms = UINT64_MAX;  // when an incident ended it
+    bool are_acks_planned = false;
     bool was_severed = false;       // with all that was on its way
     uint64_t close_arrives_ms = 0;  // the broker's own
   };
@@ -125,13 +136,40 @@ class Broker {
       }
     });
   }
+  // As when a delivery has been unacknowledged for too long. It spares a channel that has none.
+  void time_out(const std::string& connection_name, uint16_t id) {
+    const auto peer = std::ranges::find(peers_, connection_name, &Peer::name);
+    if (peer == peers_.end() || !peer->channels.contains(id) || peer->channels.at(id).unsettled.empty())
+      return;
+    close_channel(
+        *peer, id, 406,
+        "PRECONDITION_FAILED - delivery acknowledgement on channel " + std::to_string(id) + " timed out");
+    deliver();
+  }
+  // As when that plain queue is deleted and declared again, but its messages stay.
+  void cancel_consumers(const std::string& name) {
+    for (Peer& peer : peers_) {
+      for (auto& [id, channel] : peer.channels) {
+        const auto ended = channel.plain_consumers.extract(name);
+        if (!ended) continue;
+        peer.wire->write(method_frame(id, proto::method::basic_cancel, [&ended](Buffer& out) {
+          put_shortstr(out, ended.mapped().tag);
+          out.push_back(1);  // no-wait
+        }));
+      }
+    }
+  }
 
   void enqueue(Message message) {
-    Queue& ready = message.is_mail ? mail_ : ready_;
+    Queue& ready = queue_of(message);
     ready.emplace(++last_place_, std::move(message));
     deliver();
   }
-  bool has_ready(std::string_view name) const { return !(name == mail_queue ? mail_ : ready_).empty(); }
+  bool has_ready(std::string_view name) const {
+    if (!is_plain(name)) return !ready_.empty();
+    const auto found = plain_.find(name);
+    return found != plain_.end() && !found->second.empty();
+  }
   // The connection of the no_ack consumer. Null: there is none.
   const Peer* listener() const {
     for (const Peer& peer : peers_) {
@@ -150,12 +188,12 @@ class Broker {
     }
     return UINT64_MAX;
   }
-  // Null unless that tag is unsettled on channel 1 of the client's connection.
-  const Message* unsettled(const std::string& connection_name, uint64_t tag) const {
+  // Null unless that tag is unsettled on that channel of the client's connection.
+  const Message* unsettled(const std::string& connection_name, uint64_t tag, uint16_t id = 1) const {
     const Peer* const peer = peer_of(connection_name);
-    if (peer == nullptr || !peer->channels.contains(1)) return nullptr;
-    const auto found = peer->channels.at(1).unsettled.find(tag);
-    return found != peer->channels.at(1).unsettled.end() ? &found->second.second : nullptr;
+    if (peer == nullptr || !peer->channels.contains(id)) return nullptr;
+    const auto found = peer->channels.at(id).unsettled.find(tag);
+    return found != peer->channels.at(id).unsettled.end() ? &found->second.second : nullptr;
   }
   void for_each_unsettled(const std::function<void(const Message&)>& visit) const {
     for (const Peer& peer : peers_) {
@@ -185,7 +223,9 @@ class Broker {
   // What has not come to rest, or nothing.
   std::string what_waits() const {
     if (!ready_.empty()) return ready_.begin()->second.name() + " is in its queue";
-    if (!mail_.empty()) return mail_.begin()->second.id() + " is in its queue";
+    for (const auto& [name, ready] : plain_) {
+      if (!ready.empty()) return ready.begin()->second.id() + " is in its queue";
+    }
     for (const Peer& peer : peers_) {
       for (const auto& [id, channel] : peer.channels) {
         if (!channel.unsettled.empty())
@@ -211,6 +251,9 @@ class Broker {
   size_t size_trials_to_cut = 0;
   // The first range of seeds has neither: there a transaction takes effect at once, and each ack goes alone.
   bool defers_transactions = false, joins_acks = false;
+  // These two need joins_acks. Only the third range of seeds has them.
+  bool joins_nacks = false;
+  uint64_t confirm_ms_max = 0;  // how long its queues may take
   // An unsettled message goes back because its channel has ended, or by a recover. `is_forced`: its client
   // has not asked for that.
   std::function<void(const Message&, const Peer&, bool is_forced)> on_taken_back;
@@ -236,6 +279,8 @@ class Broker {
  private:
   using Queue = std::map<uint64_t, Message>;  // by place
 
+  static bool is_plain(std::string_view name) { return name.starts_with(mail_queue); }
+  Queue& queue_of(const Message& message) { return message.is_mail ? plain_[message.routing_key] : ready_; }
   uint64_t latency_ms() { return 1 + clock_.below(latency_ms_max); }
   void stay_away(uint64_t ms) {
     absences_++;
@@ -264,7 +309,9 @@ class Broker {
           peer.confirmed.emplace(peer.wire->write(std::move(confirm)), std::move(message));
       }
       // A queue takes a moment. The other clients' stories would only become slower by that.
-      if (peer.name.starts_with("publisher")) {
+      if (confirm_ms_max != 0) {
+        send_acks_later(peer);
+      } else if (peer.name.starts_with("publisher")) {
         clock_.after(clock_.below(6), [this, &peer] { send_acks(peer); });
       } else {
         send_acks(peer);
@@ -362,6 +409,9 @@ class Broker {
     for (auto& [id, channel] : std::exchange(peer.channels, {})) {
       if (!channel.arriving.header.empty() && !peer.is_bellhops())
         lost_in_transit.insert(channel.arriving.id());
+      for (const Confirm& each : channel.unsent_acks) {
+        if (each.is_ack && peer.is_bellhops()) on_confirm_lost(each.message);
+      }
       take_back(peer, channel, is_forced);
     }
     clock_.after(1, [this] { deliver(); });
@@ -500,14 +550,16 @@ class Broker {
     if (asked.queue == reply_queue)
       return void(peer.wire->write(named(id, proto::method::basic_consume_ok, tag)));
     channel.starting_tag = tag;
-    const auto start = [this, &peer, id, tag, name = asked.queue] {
+    const auto start = [this, &peer, id, tag, name = asked.queue, no_ack = asked.no_ack] {
       const auto found = peer.channels.find(id);
       if (found == peer.channels.end() || found->second.starting_tag != tag) return;
       Channel& started = found->second;
-      std::string& kind = name == queue        ? started.job_tag
-                          : name == mail_queue ? started.mail_tag
-                                               : started.news_tag;
-      kind = std::exchange(started.starting_tag, {});
+      started.starting_tag.clear();
+      if (is_plain(name)) {
+        started.plain_consumers[name] = {tag, no_ack};
+      } else {
+        (name == queue ? started.job_tag : started.news_tag) = tag;
+      }
       peer.wire->write(named(id, proto::method::basic_consume_ok, tag));
       deliver();
     };
@@ -518,17 +570,17 @@ class Broker {
     // RabbitMQ 4.3 would never answer, and 3.10 would close the connection with 541.
     clock_.expect(tag != channel.starting_tag,
                   "a quorum queue's consumer is cancelled before its consume-ok");
-    for (std::string* const each :
-         {&channel.job_tag, &channel.news_tag, &channel.reply_tag, &channel.mail_tag}) {
+    for (std::string* const each : {&channel.job_tag, &channel.news_tag, &channel.reply_tag}) {
       if (*each == tag) each->clear();
     }
+    std::erase_if(channel.plain_consumers, [&tag](const auto& each) { return each.second.tag == tag; });
     peer.wire->write(named(id, proto::method::basic_cancel_ok, tag));
   }
 
   // A prefetch does not limit gets. bellhop's touch of a wait queue finds nothing.
   void on_get(Peer& peer, uint16_t id, const proto::Get& asked) {
-    if ((asked.queue == queue || asked.queue == mail_queue) && has_ready(asked.queue))
-      return deliver_first(peer, id, asked.queue == queue ? ready_ : mail_, &asked);
+    if ((asked.queue == queue || is_plain(asked.queue)) && has_ready(asked.queue))
+      return deliver_first(peer, id, asked.queue == queue ? ready_ : plain_[asked.queue], &asked);
     peer.wire->write(named(id, proto::method::basic_get_empty, ""));
   }
   // A rollback requeues nothing: the deliveries stay unsettled.
@@ -582,8 +634,8 @@ class Broker {
     if (channel.is_transactional) return channel.uncommitted.push_back(message);
     const bool is_taken = is_request || route_or_return(peer, id, message);
     if (!channel.confirms) return;
-    if (is_taken && joins_acks && !peer.is_late())
-      return void(channel.unsent_acks.emplace_back(++channel.last_publish, message));
+    if ((is_taken || joins_nacks) && joins_acks && !peer.is_late())
+      return channel.unsent_acks.push_back({++channel.last_publish, message, is_taken});
     Buffer confirm;
     if (is_taken) proto::put_ack(confirm, id, ++channel.last_publish, false);
     if (!is_taken) proto::put_nack(confirm, id, ++channel.last_publish, false, false);
@@ -593,16 +645,32 @@ class Broker {
     if (is_taken && peer.is_bellhops()) peer.confirmed.emplace(arrives_at_ms, message);
   }
 
-  // One frame with `multiple` for each channel. The nacks have overtaken it.
+  // One frame with `multiple` for each run of acks or of nacks. Nacks that it does not join have overtaken
+  // them.
   void send_acks(Peer& peer) {
     for (auto& [id, channel] : peer.channels) {
-      const auto acks = std::exchange(channel.unsent_acks, {});
-      if (acks.empty()) continue;
-      const uint64_t arrives_at_ms = peer.wire->write(ack(id, acks.back().first, acks.size() > 1));
-      for (const auto& [tag, message] : acks) {
-        if (peer.is_bellhops()) peer.confirmed.emplace(arrives_at_ms, message);
+      const std::vector<Confirm> confirms = std::exchange(channel.unsent_acks, {});
+      for (auto first = confirms.begin(); first != confirms.end();) {
+        const bool is_ack = first->is_ack;
+        const auto end = std::ranges::find(first, confirms.end(), !is_ack, &Confirm::is_ack);
+        Buffer frame;
+        if (is_ack) proto::put_ack(frame, id, std::prev(end)->tag, end - first > 1);
+        if (!is_ack) proto::put_nack(frame, id, std::prev(end)->tag, end - first > 1, false);
+        const uint64_t arrives_at_ms = peer.wire->write(std::move(frame));
+        for (; first != end; ++first) {
+          if (is_ack && peer.is_bellhops()) peer.confirmed.emplace(arrives_at_ms, first->message);
+        }
       }
     }
+  }
+  // The publishes that come meanwhile share those frames.
+  void send_acks_later(Peer& peer) {
+    const auto owes_acks = [](const auto& each) { return !each.second.unsent_acks.empty(); };
+    if (std::ranges::none_of(peer.channels, owes_acks) || std::exchange(peer.are_acks_planned, true)) return;
+    clock_.after(clock_.below(confirm_ms_max), [this, &peer] {
+      peer.are_acks_planned = false;
+      send_acks(peer);
+    });
   }
 
   // --- queues ---
@@ -702,7 +770,7 @@ class Broker {
     clock_.expect(
         !is_quorum || version.first == 3 || message.deliveries <= delivery_limit || may_reach_limit(message),
         message.name() + " has reached the delivery limit");
-    Queue& ready = message.is_mail ? mail_ : ready_;
+    Queue& ready = queue_of(message);
     ready.emplace(place, std::move(message));
   }
   void take_back(const Peer& peer, Channel& channel, bool is_forced, bool counts = true) {
@@ -714,17 +782,23 @@ class Broker {
   }
 
   void deliver() {
-    deliver(ready_, &Channel::job_tag);
-    deliver(mail_, &Channel::mail_tag);
+    deliver(ready_);
+    for (auto& [name, ready] : plain_) deliver(ready);
+  }
+  // The prefetch does not limit a no_ack consumer.
+  static bool has_room_for(const Channel& channel, const Message& message) {
+    const bool has_room = channel.unsettled.size() < channel.prefetch;
+    if (!message.is_mail) return has_room && !channel.job_tag.empty();
+    const auto consumer = channel.plain_consumers.find(message.routing_key);
+    return consumer != channel.plain_consumers.end() && (has_room || consumer->second.no_ack);
   }
   // Each message goes to any consumer that has room.
-  void deliver(Queue& ready, std::string Channel::*consumer_tag) {
+  void deliver(Queue& ready) {
     while (!ready.empty()) {
       std::vector<std::pair<Peer*, uint16_t>> consumers;
       for (Peer& peer : peers_) {
         for (const auto& [id, channel] : peer.channels) {
-          if (!(channel.*consumer_tag).empty() && channel.unsettled.size() < channel.prefetch)
-            consumers.emplace_back(&peer, id);
+          if (has_room_for(channel, ready.begin()->second)) consumers.emplace_back(&peer, id);
         }
       }
       if (consumers.empty()) return;
@@ -739,11 +813,15 @@ class Broker {
     Message& message = first.mapped();
     message.delivered_ms = clock_.now_ms;
     message.tag = ++channel.last_tag;
+    message.channel = id;
     channel.unsettled[message.tag] = {first.key(), message};
-    if (get != nullptr && get->no_ack) settle(peer, channel, message.tag, {Settled::acked, false});
+    const PlainConsumer* const plain =
+        get == nullptr && message.is_mail ? &channel.plain_consumers.at(message.routing_key) : nullptr;
+    if ((get != nullptr && get->no_ack) || (plain != nullptr && plain->no_ack))
+      settle(peer, channel, message.tag, {Settled::acked, false});
     const uint32_t number = get != nullptr ? proto::method::basic_get_ok : proto::method::basic_deliver;
     const Buffer method = method_frame(id, number, [&](Buffer& out) {
-      if (get == nullptr) put_shortstr(out, message.is_mail ? channel.mail_tag : channel.job_tag);
+      if (get == nullptr) put_shortstr(out, plain != nullptr ? plain->tag : channel.job_tag);
       put_u64(out, message.tag);
       out.push_back(message.acquisitions != 0 ? 1 : 0);
       put_shortstr(out, message.exchange);
@@ -760,7 +838,8 @@ class Broker {
 
   Clock& clock_;
   std::list<Peer> peers_;
-  Queue ready_, mail_;  // the step's, and the reader's
+  Queue ready_;  // the step's
+  std::map<std::string, Queue, std::less<>> plain_;
   uint64_t last_place_ = 0, last_consumer_ = 0, alarm_ended_ms_ = 0;
   size_t absences_ = 0, alarms_ = 0;
   std::set<std::string> refused_names_;

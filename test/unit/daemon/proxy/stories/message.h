@@ -17,9 +17,10 @@ struct Message {
   int64_t deliveries = 0, acquisitions = 0;  // that were given back: as the limit counts them, and all
   uint64_t delivered_ms = 0;                 // while it is unsettled
   uint64_t tag = 0;                          // likewise
+  uint16_t channel = 0;                      // likewise
   uint64_t waited_s = 0;                     // in one of bellhop's wait queues
   bool is_mandatory = false;
-  bool is_mail = false;    // it is in the reader's queue, and not in the step's
+  bool is_mail = false;    // it is in the plain queue that its routing key names, and not in the step's
   bool came_late = false;  // over a connection for late publishes
 
   proto::ContentHeader properties() const { return proto::decode_content_header(header).value(); }
