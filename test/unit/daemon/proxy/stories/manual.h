@@ -1,8 +1,6 @@
 // What excuses a story that would otherwise fail: an entry of the manual, or a known fault of bellhop.
 #pragma once
 
-#include <array>
-#include <cstdint>
 #include <string_view>
 
 #include "test/unit/daemon/proxy/model_clock.h"
@@ -82,7 +80,7 @@ inline constexpr std::string_view shared_sidecar = "docs/security.md: Broker per
 
 }  // namespace bellhop::test::model::manual
 
-// Fixing one of these needs a new rule.
+// Fixing one of these needs a new rule. test/stories/failing_seeds has a seed for each.
 namespace bellhop::test::model::known {
 
 // A sidecar has had two deliveries of one run. A later hop of that run names a wrong tag, which is not with
@@ -91,14 +89,5 @@ namespace bellhop::test::model::known {
 // a sibling, which is lost if its worker then fails.
 inline constexpr std::string_view offset_hop =
     "a hop with a tag offset leaves a repeated run's input unsettled";
-
-struct Fault {
-  std::string_view name;
-  uint64_t seed;           // of a story that shows it; a new trait needs new seeds here
-  std::string_view entry;  // that tells users of it
-};
-inline constexpr std::array faults{
-    Fault{offset_hop, 2021427, manual::input_of_hop},
-};
 
 }  // namespace bellhop::test::model::known

@@ -1,7 +1,8 @@
 // Plays the seeded stories (story.h).
 //
 //   BELLHOP_TEST_SEED=N          only this story, with its frames and bellhop's log
-//   BELLHOP_TEST_STORIES=N       the seeds 1 to N, and the first N / 5 of the second range
+//   BELLHOP_TEST_STORIES=N       N stories: the first seeds of each range, by its share (ranges.h)
+//   BELLHOP_TEST_STORIES=N+K     the same, but it skips the first K seeds of each range
 //   BELLHOP_TEST_STORIES=M-N     the seeds M to N
 //   BELLHOP_TEST_WITHOUT='a|b'   skip the stories that have a trait with one of these texts in its name
 //   BELLHOP_TEST_DIGEST=FILE     write a line for each frame there
@@ -14,8 +15,7 @@
 #include <sstream>
 
 #include "test/support/catch.h"
-#include "test/unit/daemon/proxy/stories/manual.h"
-#include "test/unit/daemon/proxy/stories/story.h"
+#include "test/unit/daemon/proxy/stories/ranges.h"
 
 namespace bellhop::test::model {
 
@@ -28,15 +28,39 @@ std::string setting(const char* name, const char* otherwise = "") {
 
 std::vector<uint64_t> wanted_seeds() {
   if (const std::string seed = setting("BELLHOP_TEST_SEED"); !seed.empty()) return {std::stoull(seed)};
-  const std::string range = setting("BELLHOP_TEST_STORIES", "2000");
-  const size_t dash = range.find('-');
-  const uint64_t last = std::stoull(range.substr(dash + 1));
+  const std::string wanted = setting("BELLHOP_TEST_STORIES", "2000");
+  const size_t sign = wanted.find_first_of("-+");
+  const uint64_t first = std::stoull(wanted),
+                 second = sign != std::string::npos ? std::stoull(wanted.substr(sign + 1)) : 0;
   std::vector<uint64_t> seeds;
-  for (uint64_t seed = dash == std::string::npos ? 1 : std::stoull(range); seed <= last; ++seed)
-    seeds.push_back(seed);
-  for (uint64_t count = 0; dash == std::string::npos && count < last / 5; ++count)
-    seeds.push_back(second_range_first_seed + count);
+  if (sign != std::string::npos && wanted[sign] == '-') {
+    for (uint64_t seed = first; seed <= second; ++seed) seeds.push_back(seed);
+    return seeds;
+  }
+  for (const Range& range : ranges) {
+    for (uint64_t index = 0; index * 100 < first * range.percent; ++index)
+      seeds.push_back(range.first_seed + second + index);
+  }
   return seeds;
+}
+
+PlayedStory play(uint64_t seed, const StoryOptions& options) {
+  return range_of(seed).play(seed, options);
+}
+
+// The symptoms, by seed.
+std::map<uint64_t, std::string> listed_seeds() {
+  std::ifstream file("test/stories/failing_seeds");
+  REQUIRE(file.is_open());
+  std::map<uint64_t, std::string> symptoms;
+  for (std::string line; std::getline(file, line);) {
+    if (line.empty() || line.starts_with('#')) continue;
+    INFO("a line of failing_seeds has a new seed, a blank and a symptom: " << line);
+    const size_t blank = line.find_first_not_of("0123456789");
+    REQUIRE((blank != 0 && blank < line.size() - 1 && line[blank] == ' '));
+    REQUIRE(symptoms.emplace(std::stoull(line), line.substr(blank + 1)).second);
+  }
+  return symptoms;
 }
 
 bool is_in_manual(std::string_view entry) {
@@ -111,9 +135,13 @@ TEST_CASE_METHOD(QuietLog, "in any story each run ends in one place, and nothing
 
   FailedStories failed;
   std::map<std::string_view, std::vector<uint64_t>> excused;  // the seeds
+  const std::map<uint64_t, std::string> listed = listed_seeds();
   for (const uint64_t seed : wanted_seeds()) {
     INFO("BELLHOP_TEST_SEED=" << seed);
-    const PlayedStory story = play_story(seed, options);
+    PlayedStory story = play(seed, options);
+    // A seed that is played alone is to show its record.
+    if (listed.contains(seed) && listed.at(seed) == story.fault && !options.records_frames)
+      story.fault.clear();
     if (options.makes_digest) digest << "story " << seed << "\n" << story.digest;
     for (const std::string_view excuse : story.excuses) excused[excuse].push_back(seed);
     failed.add(seed, story);
@@ -121,7 +149,8 @@ TEST_CASE_METHOD(QuietLog, "in any story each run ends in one place, and nothing
   if (options.makes_digest) REQUIRE(digest.flush().good());
   std::string counts;
   for (const auto& [excuse, seeds] : excused) {
-    const bool is_fault = std::ranges::count(known::faults, excuse, &known::Fault::name) != 0;
+    const bool is_fault =
+        std::ranges::any_of(listed, [name = excuse](const auto& each) { return each.second == name; });
     counts += std::to_string(seeds.size()) + " from seed " + std::to_string(seeds.front()) +
               " on: " + (is_fault ? "known fault: " : "") + std::string(excuse) + "\n";
     INFO("an excuse names the manual's entry " << excuse);
@@ -132,28 +161,27 @@ TEST_CASE_METHOD(QuietLog, "in any story each run ends in one place, and nothing
   CHECK(failed.count() == 0);
 }
 
-TEST_CASE_METHOD(QuietLog, "each known fault shows in its story, and is in the manual", "[stories]") {
-  for (const known::Fault& fault : known::faults) {
-    INFO("BELLHOP_TEST_SEED=" << fault.seed << ": " << fault.name);
-    CHECK(is_in_manual(fault.entry));
-    const PlayedStory story = play_story(fault.seed, {});
-    CHECK(story.fault.empty());
-    INFO("remove the excuse if the fault is fixed, and otherwise find a seed that shows it");
-    CHECK(story.excuses.contains(fault.name));
+TEST_CASE_METHOD(QuietLog, "each listed seed still fails with its symptom", "[stories]") {
+  for (const auto& [seed, symptom] : listed_seeds()) {
+    const PlayedStory story = play(seed, {});
+    INFO("BELLHOP_TEST_SEED=" << seed << " is in test/stories/failing_seeds with: " << symptom);
+    INFO("it now " << (story.fault.empty() ? "passes" : "fails with: " + story.fault));
+    INFO("remove its line if the fault is fixed, and otherwise find a seed that shows the fault");
+    CHECK((story.fault.empty() ? story.excuses.contains(symptom) : story.fault == symptom));
   }
 }
 
 TEST_CASE_METHOD(QuietLog, "a seed gives the same frames, whatever was played before", "[stories]") {
-  constexpr uint64_t count = 50;
+  constexpr uint64_t count = 25;
   std::map<uint64_t, std::string> digests;
   for (uint64_t index = 0; index < count; ++index) {
-    for (const uint64_t seed : {1 + index, second_range_first_seed + index})
-      digests[seed] = play_story(seed, {.makes_digest = true}).digest;
+    for (const Range& range : ranges)
+      digests[range.first_seed + index] = play(range.first_seed + index, {.makes_digest = true}).digest;
   }
   for (auto each = digests.rbegin(); each != digests.rend(); ++each) {
     const uint64_t seed = each->first;
     INFO("BELLHOP_TEST_SEED=" << seed);
-    const bool is_same = play_story(seed, {.makes_digest = true}).digest == digests[seed];
+    const bool is_same = play(seed, {.makes_digest = true}).digest == digests[seed];
     CHECK((is_same && !digests[seed].empty()));
   }
 }

@@ -14,8 +14,10 @@
 namespace bellhop::test::model {
 
 // The seeds from here on have further habits and clients (second_range.h). Each range has its own random
-// draws, so a trait that is added to the second one changes no story of the first.
+// draws, so a trait that is added to a later one changes no story of an earlier one.
 inline constexpr uint64_t second_range_first_seed = 10'000'001;
+// These have all that the second range has, and connections that consume on several channels (third_range.h).
+inline constexpr uint64_t third_range_first_seed = 20'000'001;
 
 struct StoryOptions {
   std::vector<std::string> without{};  // a story is skipped if a trait has one of these texts in its name

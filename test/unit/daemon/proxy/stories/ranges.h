@@ -1,0 +1,28 @@
+// The ranges of seeds. Each ends where the next one begins.
+#pragma once
+
+#include <array>
+
+#include "test/unit/daemon/proxy/stories/story.h"
+
+namespace bellhop::test::model {
+
+struct Range {
+  uint64_t first_seed;
+  uint64_t percent;  // of the N in BELLHOP_TEST_STORIES=N
+  PlayedStory (*play)(uint64_t seed, const StoryOptions& options);
+};
+
+inline constexpr std::array ranges{
+    Range{1, 40, play_story},
+    Range{second_range_first_seed, 15, play_story},
+    Range{third_range_first_seed, 20, play_story},
+};
+
+inline const Range& range_of(uint64_t seed) {
+  const Range* found = ranges.data();
+  for (const Range& each : ranges) found = each.first_seed <= seed ? &each : found;
+  return *found;
+}
+
+}  // namespace bellhop::test::model
