@@ -7,6 +7,16 @@
 
 namespace bellhop::test::model {
 
+// The broker answers it by closing the channel with 404.
+inline Buffer missing_queue_declaration(uint16_t channel) {
+  return method_frame(channel, proto::method::queue_declare, [](Buffer& out) {
+    put_u16(out, 0);
+    put_shortstr(out, "missing");
+    out.push_back(1);  // passive
+    put_u32(out, 0);
+  });
+}
+
 class Client {
  public:
   // None is called after leave(). on_end() is for the socket's end, also before on_open().

@@ -22,22 +22,86 @@ bool is_plain_failure(const Habit& habit) {
          habit.act == &Worker::replies_with_error;
 }
 
+// The worker publishes on its delivery's channel, and only then is the delivery settled.
+bool publishes_first(const Habit& habit) {
+  constexpr std::array acts{&Worker::queues_next_page,
+                            &Worker::replies_and_acks,
+                            &Worker::replies_and_acks_in_batches,
+                            &Worker::replies_with_error,
+                            &Worker::hops,
+                            &Worker::hops_and_acks,
+                            &Worker::hops_beside_forged_hop,
+                            &Worker::hops_as_mandatory,
+                            &Worker::resends,
+                            &Worker::resends_with_delay,
+                            &Worker::copies_failure,
+                            &Worker::asks_for_retry,
+                            &Worker::asks_to_fail};
+  return std::ranges::count(acts, habit.act) != 0;
+}
+
+// The worker's channel ends while it works on the delivery.
+bool is_crash(const Habit& habit) {
+  return habit.act == &Worker::dies || habit.act == &Worker::dies_in_its_reply ||
+         habit.act == &Worker::closes_channel;
+}
+
 }  // namespace
 
 // --- what explains a job's fate ---
 
+std::string JobChecks::name_of(const std::string& body) const {
+  return Message{"", "", {}, store_.payload_of(body)}.job();
+}
+
 Job* JobChecks::job_of(const std::string& body) {
-  const auto found = work_.jobs.find(Message{"", "", {}, store_.payload_of(body)}.job());
+  const auto found = work_.jobs.find(name_of(body));
   return found != work_.jobs.end() ? &found->second : nullptr;
 }
 
 // Null if no worker has acted on that delivery.
-const Deed* JobChecks::deed_of(const Job& job, const std::string& connection, uint64_t tag,
-                               uint64_t delivered_ms) {
+const Deed* JobChecks::deed_of(const Job& job, const Returned& delivery) {
   const auto found = std::ranges::find_if(job.deeds, [&](const Deed& each) {
-    return each.connection == connection && each.tag == tag && each.at_ms >= delivered_ms;
+    return each.connection == delivery.connection && each.channel == delivery.channel &&
+           each.tag == delivery.tag && each.at_ms >= delivery.delivered_ms;
   });
   return found != job.deeds.end() ? &*found : nullptr;
+}
+
+JobChecks::Returned JobChecks::delivery_of(const Message& message, const Broker::Peer& peer, bool is_fresh,
+                                           std::string_view entry) {
+  return {peer.name, message.channel, message.tag, message.delivered_ms, is_fresh, entry};
+}
+
+const Sidecar* JobChecks::sidecar_of(const Deed& deed) const {
+  return static_cast<const Sidecar*>(broker_.peer_of(deed.connection)->sidecar);
+}
+
+// Null unless the worker has published on another connection.
+const Broker::Peer* JobChecks::other_peer_of(const Deed& deed) const {
+  return deed.other_connection.empty() ? nullptr : broker_.peer_of(deed.other_connection);
+}
+
+// The broker has the ack or the reject of this deed. A publish that the worker sent before it on its channel
+// must have come already, or never come (docs/internals/decisions.md, "Order survives concurrency").
+void JobChecks::note_order(const std::string& name, const Job& job, const Deed& deed) {
+  if (!publishes_first(deed.habit)) return;
+  if (deed.habit.act == &Worker::queues_next_page) {
+    // A page that is repeated may have reached the broker from another deed.
+    Trace& page = traces_[&work_.jobs.at(name + page_suffix)];
+    page.is_page_overtaken = page.published_ms == 0 && job.successes == 1;
+  } else if (traces_[&job].published_ms < deed.at_ms) {
+    traces_[&job].overtaking_deed = static_cast<size_t>(&deed - job.deeds.data()) + 1;
+  }
+}
+
+void JobChecks::on_published(const Job& job, const std::string& name) {
+  Trace& trace = traces_[&job];
+  trace.published_ms = clock_.now_ms;
+  // After a further deed, the publish may be that one's.
+  clock_.expect(
+      !trace.is_page_overtaken && (trace.overtaking_deed == 0 || trace.overtaking_deed != job.deeds.size()),
+      "an ack has overtaken the publish of " + name);
 }
 
 // Pages with one message id cannot be told apart, so what hits one may hit any that a worker has.
@@ -58,6 +122,10 @@ void JobChecks::on_delivery_over(Job& job, const Message& message, const Broker:
   Trace& trace = traces_[&job];
   trace.peers.insert(&peer);
   trace.was_on_closing_connection |= work_.closed_ms.contains(peer.name);
+  // bellhop suspects the oldest delivery of each consumer, also if the worker had not begun it.
+  if (has(several_channels) && work_.closed_ms.contains(peer.name) &&
+      deed_of(job, delivery_of(message, peer)) == nullptr)
+    job.spare_failures.add(manual::first_loss);
   if (!broker_.is_quorum) return;
   work_.deliveries_max = std::max(work_.deliveries_max, message.deliveries);
   // The other sidecar cannot tell these deliveries from crashes.
@@ -85,7 +153,7 @@ void JobChecks::on_taken_back(const Message& message, const Broker::Peer& peer, 
   const std::string_view entry = reason_to_take_back(peer, is_forced);
   const bool is_fresh = message.acquisitions == 0 && message.exchange == "p" && !has(disagrees);
   // A worker that has not heard of the end yet may still act on the delivery, so judge() decides.
-  traces_[job].returned.push_back({peer.name, message.tag, message.delivered_ms, is_fresh, entry});
+  traces_[job].returned.push_back(delivery_of(message, peer, is_fresh, entry));
   if (!entry.empty()) return;
   if (job->had_two_deliveries && job->had_offset_hop) return job->spare_copies.add(known::offset_hop);
   on_given_back(*job, peer);
@@ -98,14 +166,24 @@ void JobChecks::on_settled(const Message& message, const Broker::Peer& peer, Bro
   const bool is_requeued = how == Broker::Settled::requeued;
   // bellhop gives back a delivery with a high count as a fresh copy.
   if (is_requeued || traces_[job].copied_ms > message.delivered_ms) on_given_back(*job, peer);
+  const auto* const sidecar = static_cast<const Sidecar*>(peer.sidecar);
+  const Deed* const deed = deed_of(*job, delivery_of(message, peer));
+  if (!is_requeued && deed != nullptr) {
+    note_order(name_of(message.body), *job, *deed);
+    // The drain has given up the upload of its reply.
+    if (has(by_reply) && setting_.stores_results && sidecar->is_out_of_time() &&
+        deed->habit.effect == Habit::succeeds && traces_[job].delayed_ms > deed->at_ms) {
+      traces_[job].was_cut_short_by_drain = true;
+      job->allow_repeat(manual::unstored_reply);
+    }
+  }
   if (!is_requeued) return;
-  const bool is_draining = static_cast<const Sidecar*>(peer.sidecar)->is_draining();
+  const bool is_draining = sidecar->is_draining();
   const bool has_outlived_worker = traces_[job].was_copy_refused && work_.closed_ms.contains(peer.name);
-  if (is_draining || has_outlived_worker)
-    traces_[job].returned.push_back({peer.name, message.tag, message.delivered_ms, true, {}});
-  const Deed* const deed = deed_of(*job, peer.name, message.tag, message.delivered_ms);
+  if (is_draining || has_outlived_worker) traces_[job].returned.push_back(delivery_of(message, peer));
   clock_.expect(deed == nullptr || !is_plain_failure(deed->habit) || !has(retried) || has(disagrees) ||
                     clock_.excuses(is_draining, manual::drain_steps) ||
+                    clock_.excuses(deed->follows_cancel, manual::worker_stops) ||
                     clock_.excuses(has_outlived_worker, manual::refused_copy),
                 message.name() + " has failed, and is requeued without its delay");
 }
@@ -114,7 +192,8 @@ void JobChecks::on_settled(const Message& message, const Broker::Peer& peer, Bro
 void JobChecks::on_given_back(Job& job, const Broker::Peer& peer) {
   const auto* const sidecar = static_cast<const Sidecar*>(peer.sidecar);
   // A hop also waits while bellhop backs off for another one, and that one's hold_max counts for both.
-  const bool may_hold_hop = !has(by_hop) && clock_.now_ms <= hop_refused_ms_ + Setting::hold_ms_max;
+  const uint64_t refused_ms = std::max(hop_refused_ms_, sidecar == first_sidecar ? first_hop_refused_ms_ : 0);
+  const bool may_hold_hop = !has(by_hop) && clock_.now_ms <= refused_ms + Setting::hold_ms_max;
   const auto close_due = work_.close_due_ms.find(peer.name);
   const bool is_wait_over = work_.closed_ms.contains(peer.name) || sidecar->is_draining() ||
                             (close_due != work_.close_due_ms.end() && clock_.now_ms >= close_due->second) ||
@@ -130,6 +209,8 @@ void JobChecks::on_given_back(Job& job, const Broker::Peer& peer) {
 void JobChecks::on_routed(const Message& message, const std::string& to) {
   const Job* const job = job_of(message.body);
   if (job == nullptr) return;
+  on_published(*job, name_of(message.body));
+  if (to == "wait") traces_[job].delayed_ms = clock_.now_ms;
   if (to == work_.queue) traces_[job].copied_ms = clock_.now_ms;
   if (to == work_.queue || to == "wait") traces_[job].has_waited = true;
   const Store::Object* const object = store_.object_of(message.body);
@@ -138,7 +219,10 @@ void JobChecks::on_routed(const Message& message, const std::string& to) {
   clock_.expect(to != "p.two" || object->written_at_ms > Store::long_ago_ms,
                 message.name() + " is sent on with a payload that is about to expire");
   const bool is_kept = to.ends_with(".dlq") || to.ends_with(".parked");
+  const bool is_result_of_drain =
+      to == "caller.parked" && !job->deeds.empty() && sidecar_of(job->deeds.back())->is_draining();
   clock_.expect(!is_kept || !setting_.has_failed_store || object->store != store_.name() ||
+                    clock_.excuses(is_result_of_drain, manual::drain_steps) ||
                     clock_.excuses(has_met_bad_store(object->payload), manual::failed_store),
                 message.name() + " has failed, and its payload is not in failed_store");
 }
@@ -146,6 +230,7 @@ void JobChecks::on_routed(const Message& message, const std::string& to) {
 void JobChecks::on_refused(const Message& message) {
   Job* const job = job_of(message.body);
   if (job == nullptr) return;
+  on_published(*job, name_of(message.body));
   if (message.routing_key != "two") traces_[job].was_copy_refused = true;
   if (message.routing_key == work_.queue || message.routing_key == "one")
     traces_[job].was_refused_by_own_queue = true;
@@ -154,7 +239,11 @@ void JobChecks::on_refused(const Message& message) {
   if (job->was_park_refused && store_.history_of(store_.payload_of(message.body)).is_lost)
     hop_refused_ms_ = clock_.now_ms;
   if (message.routing_key == "caller") traces_[job].was_result_refused = true;
-  if (message.routing_key != "two" && message.routing_key != "caller.parked") return;
+  // A worker's hop parks its input if the payload is gone.
+  const bool is_hop_to_park = has(by_hop) && message.routing_key == work_.queue + ".parked" &&
+                              job->successes != 0 &&
+                              store_.history_of(store_.payload_of(message.body)).is_lost;
+  if (message.routing_key != "two" && message.routing_key != "caller.parked" && !is_hop_to_park) return;
   hop_refused_ms_ = clock_.now_ms;
   job->was_hop_refused = true;
   note_put_back();
@@ -171,6 +260,7 @@ void JobChecks::on_failed_attempt(const std::string& payload) {
   job->was_unstored = true;
   note_put_back();
   // bellhop's own hop is held if its payload cannot be renewed.
+  if (setting_.takes_acks_for_replies) first_hop_refused_ms_ = clock_.now_ms;
   if (has(by_ack)) return void(hop_refused_ms_ = clock_.now_ms);
   job->allow_repeat(has(by_hop) ? manual::nacked_hop : manual::unstored_reply);
 }
@@ -231,8 +321,37 @@ bool JobChecks::may_be_lost(const Job& job) {
   const bool is_settled_by_twin =
       !setting_.shared_id.empty() && setting_.has_stale_handlers &&
       (job.was_hop_refused || job.was_unstored || job.was_nacked_when_settled || has_worker_ended);
-  return excuses_loss(clock_, is_settled_by_twin, manual::rare_losses) ||
+  // Its worker has not waited for the confirm of a hop on another connection, which an alarm kept from the
+  // broker.
+  const Broker::Peer* const other = job.deeds.empty() ? nullptr : other_peer_of(job.deeds.back());
+  const bool has_died_blocked =
+      has(by_hop) && other != nullptr && other->was_blocked && other->lost_ms != UINT64_MAX;
+  return excuses_loss(clock_, is_settled_by_twin || has_died_blocked, manual::rare_losses) ||
          excuses_loss(clock_, job.has_lost_its_copy && job.was_hop_refused, manual::early_ack);
+}
+
+// A next page that the broker never had is not lost if it never had its parent's ack either.
+bool JobChecks::was_never_queued(const std::string& name, const Job& job) {
+  if (!name.ends_with(page_suffix) || traces_[&job].published_ms != 0) return false;
+  const Job& parent = work_.jobs.at(name.substr(0, name.rfind(page_suffix)));
+  return parent.successes ==
+         std::ranges::count_if(traces_[&parent].returned, [&parent](const Returned& each) {
+           const Deed* const deed = deed_of(parent, each);
+           return !each.entry.empty() && deed != nullptr && deed->habit.effect == Habit::succeeds;
+         });
+}
+
+// Whether bellhop had a reason to delay the job without counting an attempt.
+bool JobChecks::had_free_retry(const Job& job) {
+  const bool has_lost_write_test = std::ranges::any_of(job.deeds, [this](const Deed& each) {
+    const Broker::Peer* const other = other_peer_of(each);
+    return each.habit.effect == Habit::resends && other != nullptr && other->lost_ms != UINT64_MAX;
+  });
+  return clock_.excuses(job.was_hop_refused || job.was_unstored || job.had_foreign_hop ||
+                            job.was_nacked_when_settled || traces_[&job].was_beside_put_back,
+                        manual::nacked_hop) ||
+         clock_.excuses(traces_[&job].was_cut_short_by_drain, manual::unstored_reply) ||
+         clock_.excuses(has_lost_write_test, manual::another_login);
 }
 
 // --- the checks of a job ---
@@ -265,24 +384,29 @@ int64_t JobChecks::judge_places(const std::string& name, const Job& job) {
   // A worker does not see its run's reply_to, so its next page has no caller.
   const bool is_last = has(ends | slipless) || (file.after.empty() && name.find("page") != std::string::npos);
   const bool has_ended = job.is_ended || (is_last && job.successes != 0);
-  clock_.expect(copies != 0 || has_ended || may_be_lost(job), name + " is lost");
+  clock_.expect(copies != 0 || has_ended || was_never_queued(name, job) || may_be_lost(job),
+                name + " is lost");
   return copies;
 }
 
 // Whether a channel has ended with the attempt before this one.
 bool JobChecks::was_left_before(const Job& job, const Deed& deed) {
-  return std::ranges::any_of(traces_[&job].returned, [&](const Returned& each) {
-    const Deed* const earlier = deed_of(job, each.connection, each.tag, each.delivered_ms);
-    return each.delivered_ms < deed.at_ms && (earlier == nullptr || earlier->attempt == deed.attempt - 1);
-  });
+  // A crash may also end in a copy, so that the broker takes nothing back.
+  const auto is_earlier_crash = [&deed](const Deed& each) {
+    return each.attempt == deed.attempt - 1 && is_crash(each.habit);
+  };
+  return std::ranges::any_of(job.deeds, is_earlier_crash) ||
+         std::ranges::any_of(traces_[&job].returned, [&](const Returned& each) {
+           const Deed* const earlier = deed_of(job, each);
+           return each.delivered_ms < deed.at_ms &&
+                  (earlier == nullptr || earlier->attempt == deed.attempt - 1);
+         });
 }
 
 // Each attempt follows its own delay, and the last delay leads to the last attempt.
 void JobChecks::judge_attempts(const std::string& name, const Job& job) {
   const std::vector<uint64_t> delays_s = delays_s_of(setting_.file.retry),
                               others_s = delays_s_of(setting_.other_retry);
-  const bool had_free_retry = job.was_hop_refused || job.was_unstored || job.had_foreign_hop ||
-                              job.was_nacked_when_settled || traces_[&job].was_beside_put_back;
   for (const Deed& deed : job.deeds) {
     const auto retries = static_cast<size_t>(deed.attempt - 1);
     // A worker's first loss is never the end, since its job may be innocent. The last delay is then repeated.
@@ -295,8 +419,7 @@ void JobChecks::judge_attempts(const std::string& name, const Job& job) {
     const std::string has_attempt = name + " has attempt " + std::to_string(deed.attempt);
     clock_.expect(retries <= std::max(delays_s.size(), others_s.size()),
                   has_attempt + ", which is one too many");
-    clock_.expect(deed.waited_s == 0 || fits(delays_s) || fits(others_s) ||
-                      clock_.excuses(had_free_retry, manual::nacked_hop),
+    clock_.expect(deed.waited_s == 0 || fits(delays_s) || fits(others_s) || had_free_retry(job),
                   has_attempt + " after " + std::to_string(deed.waited_s) + " s");
   }
   clock_.expect(
@@ -316,15 +439,14 @@ int64_t JobChecks::count_final_deeds(const Job& job) {
            (deed->habit.effect == Habit::gives_up || deed->habit.effect == Habit::ends_run);
   };
   return std::ranges::count_if(job.deeds, [&](const Deed& each) { return is_final(&each); }) -
-         std::ranges::count_if(traces_[&job].returned, [&](const Returned& each) {
-           return is_final(deed_of(job, each.connection, each.tag, each.delivered_ms));
-         });
+         std::ranges::count_if(traces_[&job].returned,
+                               [&](const Returned& each) { return is_final(deed_of(job, each)); });
 }
 
 void JobChecks::judge(const std::string& name, Job& job) {
   for (const Returned& each : traces_[&job].returned) {
     if (!each.entry.empty() &&
-        (!each.is_fresh || deed_of(job, each.connection, each.tag, each.delivered_ms) != nullptr))
+        (!each.is_fresh || traces_[&job].had_reason_to_park || deed_of(job, each) != nullptr))
       job.spare_copies.add(each.entry);
   }
   const bool is_resend_refused =

@@ -31,6 +31,7 @@ class JobChecks {
   // A delivery that has ended without an ack or a reject.
   struct Returned {
     std::string connection;
+    uint16_t channel;
     uint64_t tag, delivered_ms;
     bool is_fresh;           // bellhop has no reason of its own to copy it
     std::string_view entry;  // that lets its job be repeated if it was worked on; may be empty
@@ -40,16 +41,29 @@ class JobChecks {
     std::vector<Returned> returned;
     std::set<const Broker::Peer*> peers;  // that had a delivery of it
     uint64_t copied_ms = 0;               // its latest publish straight to the step's queue
+    uint64_t delayed_ms = 0;              // and to a wait queue
     bool was_beside_put_back = false;  // it was with a worker when a job's result was refused or taken back
     bool was_copy_refused = false, had_reason_to_park = false, has_waited = false;
-    bool was_refused_by_own_queue = false;
+    uint64_t published_ms = 0;  // when the broker last had any publish of it, even one that it refused
+    // The number of the deed whose ack the broker has had before its publish. 0: there is none.
+    size_t overtaking_deed = 0;
+    bool is_page_overtaken = false;  // by the ack of its parent
+    bool was_refused_by_own_queue = false, was_cut_short_by_drain = false;
     bool was_on_closing_connection = false, was_result_refused = false;
   };
 
   bool has(unsigned facts) const { return setting_.has(facts); }
+  std::string name_of(const std::string& body) const;
   Job* job_of(const std::string& body);
-  static const Deed* deed_of(const Job& job, const std::string& connection, uint64_t tag,
-                             uint64_t delivered_ms);
+  static const Deed* deed_of(const Job& job, const Returned& delivery);
+  static Returned delivery_of(const Message& message, const Broker::Peer& peer, bool is_fresh = true,
+                              std::string_view entry = {});
+  const Sidecar* sidecar_of(const Deed& deed) const;
+  const Broker::Peer* other_peer_of(const Deed& deed) const;
+  void note_order(const std::string& name, const Job& job, const Deed& deed);
+  void on_published(const Job& job, const std::string& name);
+  bool was_never_queued(const std::string& name, const Job& job);
+  bool had_free_retry(const Job& job);
   void note_put_back();
   void on_delivery_over(Job& job, const Message& message, const Broker::Peer& peer);
   std::string_view reason_to_take_back(const Broker::Peer& peer, bool is_forced) const;
@@ -71,7 +85,8 @@ class JobChecks {
   Work& work_;
   const Setting& setting_;
   std::map<const Job*, Trace> traces_;
-  uint64_t hop_refused_ms_ = 0;  // the latest time
+  // The latest times: for any sidecar, and for the first one if it takes acks for replies.
+  uint64_t hop_refused_ms_ = 0, first_hop_refused_ms_ = 0;
 };
 
 }  // namespace bellhop::test::model

@@ -227,7 +227,7 @@ class NeighbourChecks {
   }
   bool was_behind_reader(const News& news, const Life& life) const {
     return plan_.has_backlog || life.client->wire->is_full() ||
-           (life.client->has_paused && record_.paused_ms <= news.peer->wire->closed_ms() &&
+           (life.client->has_paused && record_.paused_ms <= life.client->wire->closed_ms() &&
             news.sent_ms <= record_.resumed_ms);
   }
   // It was in transit or had a reason to wait when its connection broke, or when its sidecar was killed.

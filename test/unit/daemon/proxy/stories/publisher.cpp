@@ -112,7 +112,7 @@ Buffer Publisher::any_letter(Life& life) {
     return next_letter(life, Address::start_without_queue, "starts", "t");
   if (kind >= 10) return next_letter(life, Address::start, "starts", "s");
   if (kind < 3) return next_letter(life, Address::no_queue, exchange, "nowhere");
-  if (kind == 3 && plan_.mode == Mode::confirms)
+  if ((kind == 3 || (kind < 8 && plan_.floods_full_queue)) && plan_.mode == Mode::confirms)
     return next_letter(life, Address::full_queue, exchange, std::string(Broker::crowded_queue));
   return next_letter(life, Address::queue, exchange, "letters");
 }
@@ -220,6 +220,7 @@ void Publisher::on_tx_end(Life& life, bool is_committed) {
     if (letter.life != &life || letter.outcome != Outcome::committing) continue;
     clock_.expect(is_committed, "a commit is answered by a rollback-ok");
     letter.outcome = Outcome::committed;
+    letter.has_outlasted_drain = sidecar_.is_out_of_time();
   }
   act_later(life);
 }
@@ -348,6 +349,17 @@ bool Publisher::may_be_lost(size_t index) {
                       manual::unconfirmed_losses);
 }
 
+// The payload of its return, or of a return in front of it, had not been fetched when the drain's time was
+// up.
+bool Publisher::has_drain_given_up_return(size_t index) const {
+  const auto first = letters_.begin() + static_cast<ptrdiff_t>(letters_[index].life->first_letter);
+  return letters_[index].has_outlasted_drain &&
+         std::any_of(first, letters_.begin() + static_cast<ptrdiff_t>(index) + 1, [this](const Letter& each) {
+           return each.is_unroutable() && each.message.is_mandatory && each.returns == 0 &&
+                  store_.history_of(each.message.body).stored_ms != UINT64_MAX;
+         });
+}
+
 void Publisher::judge(size_t index) {
   const Letter& letter = letters_[index];
   const Life& life = *letter.life;
@@ -379,7 +391,8 @@ void Publisher::judge(size_t index) {
   } else if (letter.is_unroutable() && letter.message.is_mandatory) {
     clock_.expect(letter.returns != 0 || (!is_sure && (!is_undisturbed || is_unstored(letter))) ||
                       excuses_loss(clock_, has_failed_read && letter.outcome != Outcome::acked,
-                                   manual::unconfirmed_losses),
+                                   manual::unconfirmed_losses) ||
+                      excuses_loss(clock_, has_drain_given_up_return(index), manual::drain_steps),
                   id + " finds no queue, and is not returned");
   } else if (letter.address != Address::no_queue) {
     clock_.expect(!is_sure, id + " is confirmed, but no queue has taken it");

@@ -23,6 +23,7 @@ class Publisher {
     Mode mode = Mode::confirms;
     std::optional<Ending> ending{};  // of all its connections but the last
     bool starts_runs = false, halts = false, loses_returned_payloads = false;
+    bool floods_full_queue = false;
     uint16_t last_idle_channel = 0;  // it publishes on the next one
     bool is_prompt = false;          // nothing gives bellhop a reason to hold a letter
     bool is_tracked = false;         // its runs are, and on_event() is called
@@ -66,6 +67,7 @@ class Publisher {
     Life* life;
     bool has_nacked_body;  // of an earlier letter
     Outcome outcome = Outcome::none;
+    bool has_outlasted_drain = false;  // its commit-ok came when a drain's time was up
     size_t returns = 0, arrivals = 0, reported_starts = 0;
     bool has_queue() const { return address == Address::queue || address == Address::start; }
     bool is_unroutable() const {
@@ -95,6 +97,7 @@ class Publisher {
   bool is_unreadable(const Letter& letter) const;
   bool may_be_nacked(const Letter& letter) const;
   bool may_be_lost(size_t index);
+  bool has_drain_given_up_return(size_t index) const;
   void judge(size_t index);
 
   Clock& clock_;

@@ -13,10 +13,11 @@ struct Range {
   PlayedStory (*play)(uint64_t seed, const StoryOptions& options);
 };
 
+// A story of a later range takes longer, so the percentages need not add up to 100. Choose them by CI's time.
 inline constexpr std::array ranges{
-    Range{1, 40, play_story},
-    Range{second_range_first_seed, 15, play_story},
-    Range{third_range_first_seed, 20, play_story},
+    Range{1, 30, play_story},
+    Range{second_range_first_seed, 12, play_story},
+    Range{third_range_first_seed, 18, play_story},
 };
 
 inline const Range& range_of(uint64_t seed) {

@@ -65,7 +65,9 @@ void SecondRange::choose_clients(Work& work, NeighbourPlan& plan, bool& has_neig
     has_neighbour = plan.has_backlog = true;
     if (has_trait("the no_ack consumer leaves", 2)) plan.leaves_at_ms = clock_.below(2000);
   }
-  if (!clock_.one_in(3)) {
+  // The third range has a service, so it can do with fewer publishers, and needs no reader.
+  const bool has_service = setting_.has(third_range);
+  if (has_service ? clock_.one_in(3) : !clock_.one_in(3)) {
     using enum Publisher::Mode;
     using enum Publisher::Ending;
     Publisher::Plan& chosen = publisher_plan_.emplace();
@@ -86,9 +88,10 @@ void SecondRange::choose_clients(Work& work, NeighbourPlan& plan, bool& has_neig
     chosen.halts = has_trait("publisher: halts within a letter", 4);
     chosen.loses_returned_payloads = has_trait("publisher: returned payloads are lost", 4);
     chosen.is_prompt = work.is_prompt && !has_neighbour;
+    chosen.floods_full_queue = has_service && has_trait("publisher: floods a full queue", 1);
     chosen.is_tracked = !setting_.file.track.empty();
   }
-  if (publisher_plan_ && clock_.one_in(2)) return;
+  if (has_service || (publisher_plan_ && clock_.one_in(2))) return;
   using enum Reader::Way;
   Reader::Plan& chosen = reader_plan_.emplace();
   chosen.way = choose<Reader::Way>({{"reader: consumes", consumes},

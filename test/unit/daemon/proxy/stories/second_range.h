@@ -26,12 +26,14 @@ class SecondRange {
   void start(Sidecar& sidecar);
   std::string what_waits() const;
 
+  // One story in so many has it.
+  bool has_trait(std::string_view name, uint64_t one_in);
+
   const std::shared_ptr<Store> failed_store;
   std::optional<Publisher> publisher;
   std::optional<Reader> reader;
 
  private:
-  bool has_trait(std::string_view name, uint64_t one_in);
   template <typename Value>
   Value choose(std::initializer_list<std::pair<std::string_view, Value>> traits);
   uint16_t choose_idle_channels(std::string_view name, uint16_t otherwise);

@@ -13,7 +13,7 @@ void Worker::recovers() {
 
 void Worker::nacks_multiple() {
   Buffer frame;
-  proto::put_nack(frame, 1, tag_, true, true);
+  proto::put_nack(frame, channel_, tag_, true, true);
   finish(frame);
 }
 
@@ -22,10 +22,11 @@ void Worker::send_halting_notice() {
   constexpr uint64_t pause_ms = 30;
   flush();
   Buffer frames;
-  proto::put_publish(frames, 1, {"", Broker::notice_queue});
-  confirms_[++last_publish_] = nullptr;
-  first_->send_haltingly(joined({frames, header_frame(1, 4), body_frame(1, "not"), body_frame(1, "e")}),
-                         pause_ms);
+  proto::put_publish(frames, channel_, {"", Broker::notice_queue});
+  confirms_[{channel_, ++last_publish_[channel_]}] = nullptr;
+  first_->send_haltingly(
+      joined({frames, header_frame(channel_, 4), body_frame(channel_, "not"), body_frame(channel_, "e")}),
+      pause_ms);
   later(pause_ms, [this] { go_on(); });
 }
 
@@ -36,7 +37,7 @@ void Worker::send_stale_reply(const Habit& next) {
       std::exchange(earlier_ticket_, {std::string(input_.properties().text(proto::reply_to)), channel_life_,
                                       next.effect == Habit::succeeds});
   if (!earlier.address.empty() && (earlier.is_answered || earlier.channel_life != channel_life_))
-    publish_confirmed(publish(1, "", earlier.address, "old"));
+    publish_confirmed(publish(channel_, "", earlier.address, "old"));
 }
 
 void Worker::hops_with_another_login() {
@@ -44,15 +45,15 @@ void Worker::hops_with_another_login() {
 }
 
 void Worker::hops_as_mandatory() {
-  std::vector<Buffer> frames = test::split(hop(1, tag_));
+  std::vector<Buffer> frames = test::split(hop(channel_, tag_));
   Buffer mandatory;
-  proto::put_publish(mandatory, 1, {"bellhop.next", "", true, false});
+  proto::put_publish(mandatory, channel_, {"bellhop.next", "", true, false});
   for (size_t at = 1; at < frames.size(); ++at) put(mandatory, frames[at]);
   hop_or_requeue(mandatory, {});
 }
 
 void Worker::hops_and_rolls_back() {
-  say(joined({ack(1, tag_), method_frame(1, proto::method::tx_rollback)}));
+  say(joined({ack(channel_, tag_), method_frame(channel_, proto::method::tx_rollback)}));
   hops_and_commits();
 }
 
@@ -86,8 +87,7 @@ bool Worker::on_second_range_frame(const proto::Frame& frame) {
   if (number == method::basic_get_ok) {
     const proto::GetOk got = proto::decode_get_ok(frame.payload).value();
     clock_.expect(awaits_get_, name_ + " gets an answer without a get");
-    is_answer_arriving_ = false;
-    arriving_ = {got.delivery_tag, {std::string(got.exchange), std::string(got.routing_key)}};
+    arriving_[frame.channel] = {got.delivery_tag, {std::string(got.exchange), std::string(got.routing_key)}};
   } else if (number == method::basic_get_empty) {
     clock_.expect(std::exchange(awaits_get_, false), name_ + " gets an answer without a get");
   } else if (number == method::basic_recover_ok) {
@@ -95,7 +95,7 @@ bool Worker::on_second_range_frame(const proto::Frame& frame) {
     is_recovering_ = is_working_ = false;
   } else if (number == method::basic_return) {
     returned_.emplace(Message{std::string(proto::decode_return(frame.payload).value().exchange), {}});
-  } else if (number == 0 && returned_) {
+  } else if (number == 0 && returned_ && frame.channel == channel_) {
     if (!returned_->add(frame)) return true;
     clock_.expect(returned_->exchange == "bellhop.next" && !confirms_.empty() &&
                       returned_->body == (work_.changes_payload ? job_ + " done" : ""),

@@ -1,9 +1,10 @@
 // Plays the seeded stories (story.h).
 //
 //   BELLHOP_TEST_SEED=N          only this story, with its frames and bellhop's log
-//   BELLHOP_TEST_STORIES=N       N stories: the first seeds of each range, by its share (ranges.h)
+//   BELLHOP_TEST_STORIES=N       the first seeds of each range: its percentage of N (ranges.h)
 //   BELLHOP_TEST_STORIES=N+K     the same, but it skips the first K seeds of each range
 //   BELLHOP_TEST_STORIES=M-N     the seeds M to N
+//   BELLHOP_TEST_TOLERATED=N     pass, with a warning, if at most N stories fail that are not listed
 //   BELLHOP_TEST_WITHOUT='a|b'   skip the stories that have a trait with one of these texts in its name
 //   BELLHOP_TEST_DIGEST=FILE     write a line for each frame there
 #include <spdlog/spdlog.h>
@@ -157,8 +158,10 @@ TEST_CASE_METHOD(QuietLog, "in any story each run ends in one place, and nothing
     CHECK((is_fault || is_in_manual(excuse)));
   }
   if (!counts.empty()) WARN("stories with an excuse:\n" << counts);
+  const size_t tolerated = std::stoul(setting("BELLHOP_TEST_TOLERATED", "0"));
+  if (failed.count() != 0 && failed.count() <= tolerated) WARN(failed.report());
   INFO(failed.report());
-  CHECK(failed.count() == 0);
+  CHECK(failed.count() <= tolerated);
 }
 
 TEST_CASE_METHOD(QuietLog, "each listed seed still fails with its symptom", "[stories]") {

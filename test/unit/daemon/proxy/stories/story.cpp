@@ -6,7 +6,7 @@
 #include "daemon/base/epoch.h"
 #include "test/unit/daemon/proxy/stories/job_checks.h"
 #include "test/unit/daemon/proxy/stories/neighbour.h"
-#include "test/unit/daemon/proxy/stories/second_range.h"
+#include "test/unit/daemon/proxy/stories/third_range.h"
 
 namespace bellhop::test::model {
 
@@ -46,6 +46,7 @@ class Story {
     other.advance = has(by_ack) ? "reply" : "ack";
     other.payload.clear();
     first_file_ = other.yaml();
+    setting_.takes_acks_for_replies = has(by_reply);
     if (has(by_ack)) work_.awaits_reply_in_vain = Work::AwaitsReplyInVain::with_ticket;
   }
   void has_fitting_pipeline() {
@@ -307,6 +308,8 @@ class Story {
   std::list<Worker> workers_;
   std::optional<Neighbour> neighbour_;
   std::optional<SecondRange> second_;
+  std::optional<Service::Plan> service_plan_;
+  std::optional<Service> service_;
   Setting setting_;
   JobChecks checks_{clock_, broker_, *store_, work_, setting_};
   NeighbourPlan plan_;
@@ -366,13 +369,15 @@ const std::vector<Trait> traits{
   {"rolls back, hops, and acks in a transaction", Habit{Habit::succeeds, &Worker::hops_and_rolls_back}, second_range | by_hop | changes},
   {"acks, and another login forges a resend", Habit{Habit::succeeds, &Worker::acks_beside_forged_resend}, second_range | stranger | by_ack | delays},
   {"hops, and another login forges a hop", Habit{Habit::succeeds, &Worker::hops_beside_forged_hop}, second_range | stranger | by_hop | changes, split},
+  {"acks in batches", Habit{Habit::succeeds, &Worker::acks_in_batches}, second_range | third_range | by_ack, disagrees},
+  {"replies, and acks in batches", Habit{Habit::succeeds, &Worker::replies_and_acks_in_batches}, second_range | third_range | by_reply, disagrees},
 
   {"resends and acks", Habit{Habit::resends, &Worker::resends}, 0, by_hop | disagrees},
   {"resends on another connection", Habit{Habit::resends, &Worker::resends_on_another_connection}, celery, by_hop | disagrees},
   {"resends with a delay and rejects", Habit{Habit::resends, &Worker::resends_with_delay}, delays, by_hop | disagrees},
   {"resends with another login", Habit{Habit::resends, &Worker::resends_with_another_login}, delays, by_hop | disagrees | stranger},
-  {"recovers", Habit{Habit::resends, &Worker::recovers}, second_range, disagrees},
-  {"reopens its channel after an error", Habit{Habit::resends, &Worker::provokes_an_error}},
+  {"recovers", Habit{Habit::resends, &Worker::recovers}, second_range, disagrees | several_channels},
+  {"reopens its channel after an error", Habit{Habit::resends, &Worker::provokes_an_error}, 0, several_channels},
   {"rejects into its delay loop", Habit{Habit::resends, &Worker::rejects}, loops, disagrees},
   {"nacks", Habit{Habit::fails, &Worker::nacks}},
   {"nacks with multiple", Habit{Habit::fails, &Worker::nacks_multiple}, second_range},
@@ -386,15 +391,15 @@ const std::vector<Trait> traits{
   {"acks and never replies", Habit{Habit::fails, &Worker::acks_without_reply}, by_reply, disagrees},
   {"replies with an error", Habit{Habit::fails, &Worker::replies_with_error}, by_reply, disagrees},
   {"dies in its reply", Habit{Habit::fails, &Worker::dies_in_its_reply}, by_reply, disagrees},
-  {"changes a payload that it may not", Habit{Habit::fails, &Worker::hops_with_changed_payload}, by_hop, changes},
-  {"nacks and exits", Habit{Habit::fails, &Worker::nacks_and_exits}},
+  {"changes a payload that it may not", Habit{Habit::fails, &Worker::hops_with_changed_payload}, by_hop, changes | several_channels},
+  {"nacks and exits", Habit{Habit::fails, &Worker::nacks_and_exits}, 0, several_channels},
   {"rejects for good", Habit{Habit::gives_up, &Worker::rejects}, 0, loops},
   {"publishes to bellhop.fail", Habit{Habit::gives_up, &Worker::asks_to_fail}, retried, disagrees},
   {"acks without a hop", Habit{Habit::ends_run, &Worker::acks}, by_hop},
 
-  {"stop: rejects, cancel, close", Stop{&Worker::stops_with_rejects_first}, 0, by_get},
-  {"stop: cancel, nacks, close", Stop{&Worker::stops_with_nacks_last}, 0, by_get},
-  {"stop: cancel, rejects, close", Stop{&Worker::stops_with_rejects_last}, 0, by_get},
+  {"stop: rejects, cancel, close", Stop{&Worker::stops_with_rejects_first}, 0, by_get | several_channels},
+  {"stop: cancel, nacks, close", Stop{&Worker::stops_with_nacks_last}, 0, by_get | several_channels},
+  {"stop: cancel, rejects, close", Stop{&Worker::stops_with_rejects_last}, 0, by_get | several_channels},
 
   {"file lacks the pipeline", Disagreement{&Story::lacks_pipeline}, 0, by_hop},
   {"file lacks it for 25 connections", Disagreement{&Story::lacks_pipeline_for_many_connections}, 0, by_hop | ends},
@@ -448,6 +453,7 @@ Story::Story(uint64_t seed) : clock_(seed) {
   choose_keys();
   if (seed >= second_range_first_seed) {
     setting_.facts |= second_range;
+    if (seed >= third_range_first_seed) setting_.facts |= third_range;
     second_.emplace(clock_, broker_, *store_, setting_, trait_names);
   }
   choose_traits();
@@ -557,6 +563,10 @@ void Story::choose_traits() {
   }
   if (const auto backlog = clock_.one_in(4) ? choose<Backlog>() : std::nullopt) (this->*backlog->act)();
   if (second_) second_->choose_jobs(work_);
+  if (has(third_range)) choose_third_range_traits(clock_, *second_, broker_, setting_, work_);
+  // Only then does the broker nack several of bellhop's own hops at once.
+  if (broker_.joins_nacks && !has(by_hop) && second_->has_trait("the next queue is full", 4))
+    fills_next_queue();
   if (has(by_hop) && clock_.one_in(4)) second_&& clock_.one_in(2) ? unbinds_next_queue() : fills_next_queue();
   const uint64_t incidents = clock_.below(3);
   for (uint64_t count = 0; count < incidents; ++count) {
@@ -594,6 +604,8 @@ void Story::choose_traits() {
   work_.calls_service = has_trait("calls a service");
   setting_.has_stale_handlers = has_trait("a stale handler");
   if (second_) second_->choose_clients(work_, plan_, has_neighbour_);
+  if (has(third_range))
+    service_plan_ = choose_service(clock_, *second_, setting_, work_.is_prompt && !has_neighbour_);
 }
 
 void Story::start() {
@@ -621,6 +633,7 @@ void Story::start() {
              [this, file] { sidecars_.front().reload(file); });
   }
   if (second_) second_->start(sidecars_.front());
+  if (service_plan_) service_.emplace(clock_, *store_, sidecars_.front(), *service_plan_);
   connect_checks();
   for (const auto& each : work_.jobs) {
     clock_.after(clock_.one_in(4) ? some_time_ms() : 0,
@@ -657,6 +670,7 @@ std::string Story::what_waits() {
   for (Sidecar& sidecar : sidecars_) what = what.empty() ? sidecar.what_waits() : what;
   if (what.empty() && neighbour_) what = neighbour_->what_waits();
   if (what.empty() && second_) what = second_->what_waits();
+  if (what.empty() && service_) what = service_->what_waits();
   return what;
 }
 
@@ -672,6 +686,7 @@ std::string Story::play() {
   if (neighbour_) neighbour_->judge();
   if (second_ && second_->publisher) second_->publisher->judge();
   if (second_ && second_->reader) second_->reader->judge();
+  if (service_) service_->judge();
   checks_.judge();
   return clock_.fault;
 }
@@ -681,26 +696,31 @@ void Story::connect_checks() {
   const auto reader = [this] { return second_ && second_->reader ? &*second_->reader : nullptr; };
   checks_.first_sidecar = &sidecars_.front();
   broker_.on_taken_back = [this, reader](const Message& message, const Broker::Peer& peer, bool is_forced) {
+    if (message.is_mail && service_) return service_->on_taken_back(message, peer);
     message.is_mail ? reader()->on_taken_back(message, peer)
                     : checks_.on_taken_back(message, peer, is_forced);
   };
   broker_.on_settled = [this, reader](const Message& message, const Broker::Peer& peer, Broker::Settled how) {
+    if (message.is_mail && service_) return service_->on_settled(message, peer, how);
     message.is_mail ? reader()->on_settled(message, peer, how) : checks_.on_settled(message, peer, how);
   };
   broker_.on_routed = [this, reader](const Message& message, const std::string& to) {
     if (reader() != nullptr) reader()->on_routed(message, to);
+    if (service_) service_->on_routed(message, to);
     checks_.on_routed(message, to);
   };
   broker_.may_reach_limit = [this](const Message& message) { return checks_.may_reach_limit(message); };
   broker_.on_refused = [this](const Message& message) {
     if (second_ && second_->publisher) second_->publisher->on_refused(message);
     if (neighbour_) neighbour_->on_refused(message);
+    if (service_) service_->on_refused(message);
     checks_.on_refused(message);
   };
   broker_.on_confirm_lost = [this, reader](const Message& message) {
     if (neighbour_) neighbour_->on_confirm_lost(message);
     if (second_ && second_->publisher) second_->publisher->on_confirm_lost(message);
     if (reader() != nullptr) reader()->on_confirm_lost(message);
+    if (service_) service_->on_confirm_lost(message);
     checks_.on_confirm_lost(message);
   };
   store_->on_failed_attempt = [this](const std::string& payload) { checks_.on_failed_attempt(payload); };

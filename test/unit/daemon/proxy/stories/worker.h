@@ -1,6 +1,7 @@
 // A worker in a story. It works on one delivery at a time, in the way that the job's script says, and starts
-// again whenever it loses its channel. It consumes on channel 1, which has confirms. Its other channels, some
-// on further connections, have none. It opens all connections that its habits need before it consumes.
+// again whenever it loses its channel. It consumes on channel 1, and in the third range of seeds perhaps on
+// the next ones too. Those have confirms. Its other channels, some on further connections, have none. It
+// opens all connections that its habits need before it consumes.
 #pragma once
 
 #include "daemon/pipeline/header_names.h"
@@ -11,6 +12,8 @@
 namespace bellhop::test::model {
 
 class Worker;
+
+inline constexpr const char* page_suffix = " page 2";  // of the name of a job that another has queued
 
 // One way to treat a delivery.
 struct Habit {
@@ -29,10 +32,13 @@ struct Habit {
 // What a worker has done with one delivery.
 struct Deed {
   std::string connection;
+  uint16_t channel;
   uint64_t tag, at_ms;
   Habit habit;
   int64_t attempt;
-  uint64_t waited_s;  // the delay of the wait queue from which the delivery came; 0: there was none
+  uint64_t waited_s;    // the delay of the wait queue from which the delivery came; 0: there was none
+  bool follows_cancel;  // of the delivery's consumer
+  std::string other_connection{};  // on which it has published
 };
 
 // One run: what its workers are to do, and what they have done.
@@ -68,7 +74,7 @@ struct Work {
   bool has_no_spare_connection = false;
   bool gets_jobs = false, is_second_login_read_only = false, may_limit_second_login = true;
   bool has_halting_notices = false, has_stale_replies = false, times_out_connections = false;
-  uint16_t last_idle_channel = 1;
+  uint16_t last_consumer_channel = 1, last_idle_channel = 1;
   bool has_own_login = false;  // bellhop has, so the broker knows only one user
   uint64_t long_job_ms = 0;    // what the story's first job takes
   bool is_prompt = true;       // nothing gives bellhop a reason to hold a delivery
@@ -90,16 +96,16 @@ class Worker {
   }
 
   // --- steps with advance: ack ---
-  void acks() { finish(ack(1, tag_)); }
-  void acks_multiple() { finish(ack(1, tag_, true)); }
+  void acks() { finish(ack(channel_, tag_)); }
+  void acks_multiple() { finish(ack(channel_, tag_, true)); }
   void queues_next_page() {
-    const std::string page = job_ + " page 2";
+    const std::string page = job_ + page_suffix;
     const auto [found, is_new] =
         work_.jobs.try_emplace(page, Job{{{Habit::succeeds, &Worker::acks, "acks"}}});
     found->second.failures = work_.jobs.at(job_).failures;  // it copies the attempt's number too
     if (!is_new) found->second.spare_copies.add(manual::at_least_once);
     // It does not send a nacked page again.
-    publish_confirmed(copy(1, "", work_.queue, page),
+    publish_confirmed(copy(channel_, "", work_.queue, page),
                       [&job = found->second](bool is_acked) { job.is_ended |= !is_acked; });
     acks();
   }
@@ -107,7 +113,7 @@ class Worker {
 
   // --- steps with advance: reply ---
   void replies_and_acks() {
-    if (has_ticket()) publish_confirmed(reply(1));
+    if (has_ticket()) publish_confirmed(reply(channel_));
     acks();
   }
   void replies_on_another_channel() {
@@ -115,26 +121,26 @@ class Worker {
     acks();
   }
   void acks_and_replies() {
-    say(ack(1, tag_));
+    say(ack(channel_, tag_));
     later(std::array{0U, 5U, 100U}.at(clock_.below(3)), [this] {
-      if (has_ticket()) publish_confirmed(reply(1));
+      if (has_ticket()) publish_confirmed(reply(channel_));
       finish();
     });
   }
-  void acks_without_reply() { finish(ack(1, tag_), false); }
+  void acks_without_reply() { finish(ack(channel_, tag_), false); }
   void replies_with_error() {
     Buffer fields;
     proto::put_field(fields, "acemq-error", "no");
-    publish_confirmed(reply(1, fields));
+    publish_confirmed(reply(channel_, fields));
     acks();
   }
   void dies_in_its_reply() {
-    say(half_of(reply(1)));
+    say(half_of(reply(channel_)));
     dies();
   }
 
   // --- steps with advance: publish ---
-  void hops() { hop_or_requeue(hop(1, tag_), {}); }
+  void hops() { hop_or_requeue(hop(channel_, tag_), {}); }
   void calls_and_hops() { call_service(&Worker::hops); }
   void hops_with_offset() {
     // A small one would name another delivery with the same run and message id, which nobody could notice.
@@ -142,11 +148,11 @@ class Worker {
     const uint64_t offset = std::array{1000U, 1U, 2U}.at(clock_.below(has_twins ? 1 : 3));
     work_.jobs.at(job_).had_offset_hop |= offset < 1000;
     if (offset < 1000) offset_hops_.push_back(&work_.jobs.at(job_));
-    hop_or_requeue(hop(1, tag_ + offset), {});
+    hop_or_requeue(hop(channel_, tag_ + offset), {});
   }
-  void hops_and_acks_when_confirmed() { hop_or_requeue(hop(1, {}), ack(1, tag_)); }
+  void hops_and_acks_when_confirmed() { hop_or_requeue(hop(channel_, {}), ack(channel_, tag_)); }
   void hops_and_acks() {
-    publish_confirmed(hop(1, {}));
+    publish_confirmed(hop(channel_, {}));
     acks();
   }
   void hops_on_another_channel() { hop_elsewhere(*first_, {}); }
@@ -157,10 +163,10 @@ class Worker {
   void acks_ahead_of_another_connection() { ack_before_hop(second()); }
   void hops_and_commits() {
     say(hop(open_channel(*first_), {}));
-    finish(joined({ack(1, tag_), method_frame(1, proto::method::tx_commit)}));
+    finish(joined({ack(channel_, tag_), method_frame(channel_, proto::method::tx_commit)}));
   }
   void hops_and_loses_a_notice() {
-    publish_confirmed(hop(1, {}), [this](bool is_acked) {
+    publish_confirmed(hop(channel_, {}), [this](bool is_acked) {
       if (!is_acked) return later(1000, [this] { requeues(); });
       const uint16_t side = open_channel(*first_);
       say(joined({copy(side, "bellhop.route", "missing", "notice"), copy(side, "audit", "", "notice")}));
@@ -172,16 +178,17 @@ class Worker {
     if (input_.properties().has(proto::message_id))
       proto::put_field(fields, proto::slip_id_header, "new " + job_);
     proto::put_field(fields, ack_header, static_cast<int64_t>(tag_));
-    hop_or_requeue(copy(1, "bellhop.next", "", work_.changes_payload ? job_ + " done" : "", fields), {});
+    hop_or_requeue(copy(channel_, "bellhop.next", "", work_.changes_payload ? job_ + " done" : "", fields),
+                   {});
   }
   // The second hop is that of a handler from before a reconnect.
   void hops_twice() {
-    publish_confirmed(hop(1, tag_), [this](bool is_acked) {
+    publish_confirmed(hop(channel_, tag_), [this](bool is_acked) {
       work_.jobs.at(job_).was_nacked_when_settled |=
-          !is_acked && sidecar.broker.unsettled(first_->name, tag_) == nullptr;
+          !is_acked && sidecar.broker.unsettled(first_->name, tag_, channel_) == nullptr;
       if (!is_acked) return later(1000, [this] { requeues(); });
       work_.jobs.at(job_).spare_copies.add(manual::several_hops);
-      publish_confirmed(hop(1, tag_), [this](bool) { finish(); });
+      publish_confirmed(hop(channel_, tag_), [this](bool) { finish(); });
     });
   }
   // A handler from before a reconnect names a tag that is now another run's.
@@ -192,23 +199,23 @@ class Worker {
     HeaderRewrite edits(input_.properties());
     edits.message_id = "lost";
     const Buffer header = std::exchange(input_.header, edits.payload().value());
-    publish_confirmed(copy(1, "bellhop.next", "", work_.changes_payload ? "job lost done" : "", fields),
-                      [this, header](bool is_acked) {
-                        input_.header = header;
-                        clock_.expect(!is_acked,
-                                      "the hop of another run is confirmed with the tag of " + job_);
-                        hops();
-                      });
+    publish_confirmed(
+        copy(channel_, "bellhop.next", "", work_.changes_payload ? "job lost done" : "", fields),
+        [this, header](bool is_acked) {
+          input_.header = header;
+          clock_.expect(!is_acked, "the hop of another run is confirmed with the tag of " + job_);
+          hops();
+        });
   }
   void hops_with_changed_payload() {
     Buffer fields;
     proto::put_field(fields, ack_header, static_cast<int64_t>(tag_));
-    hop_or_requeue(copy(1, "bellhop.next", "", job_ + " done", fields), {});
+    hop_or_requeue(copy(channel_, "bellhop.next", "", job_ + " done", fields), {});
   }
 
   // --- a framework's own retries ---
   void resends() {
-    publish_confirmed(copy(1, "", work_.queue, input_.body));
+    publish_confirmed(copy(channel_, "", work_.queue, input_.body));
     acks();
   }
   void resends_on_another_connection() {
@@ -216,38 +223,32 @@ class Worker {
     acks();
   }
   void resends_with_delay() {
-    publish_confirmed(copy(1, Broker::delay_exchange, work_.queue, input_.body));
+    publish_confirmed(copy(channel_, Broker::delay_exchange, work_.queue, input_.body));
     rejects();
   }
   void resends_with_another_login() {
+    note_other(*other_login_);
     say(copy(1, Broker::delay_exchange, work_.queue, input_.body), *other_login_);
     rejects();
   }
   // The broker closes the channel, and the library opens it again with the same consumer tag, as aio-pika
   // does.
-  void provokes_an_error() {
-    say(method_frame(1, proto::method::queue_declare, [](Buffer& out) {
-      put_u16(out, 0);
-      put_shortstr(out, "missing");
-      out.push_back(1);  // passive
-      put_u32(out, 0);
-    }));
-  }
+  void provokes_an_error() { say(missing_queue_declaration(1)); }
 
   // --- failures ---
   void nacks() { finish(requeue(tag_, false)); }
   void requeues() { finish(requeue(tag_, true)); }
   void rejects() {
     Buffer frame;
-    proto::put_reject(frame, 1, tag_, false);
+    proto::put_reject(frame, channel_, tag_, false);
     finish(frame, false);  // it may wait for a resend
   }
   void copies_failure() {
-    publish_confirmed(copy(1, "errors", "errors", input_.body));
+    publish_confirmed(copy(channel_, "errors", "errors", input_.body));
     acks();
   }
   void acks_ahead_of_failure_copy() {
-    say(ack(1, tag_));
+    say(ack(channel_, tag_));
     say(copy(open_channel(second()), "errors", "errors", input_.body), second());
     finish();
   }
@@ -265,7 +266,7 @@ class Worker {
   void closes_channel() {
     is_working_ = true;
     work_.closed_ms.emplace(first_->name, clock_.now_ms);
-    say(close(1, 200, "bye"));
+    say(close(channel_, 200, "bye"));
   }
 
   // --- the second range of seeds (second_range_habits.cpp) ---
@@ -276,6 +277,19 @@ class Worker {
   void hops_and_rolls_back();
   void acks_beside_forged_resend();
   void hops_beside_forged_hop();
+
+  // --- the third range of seeds ---
+  // If its next job on this channel succeeds in the same way, that job's ack stands for this one too.
+  void acks_in_batches() {
+    const auto next = inbox_.empty() ? work_.jobs.end() : work_.jobs.find(name_of(inbox_.front().message));
+    const bool may_wait = next != work_.jobs.end() && next->second.script.front().effect == Habit::succeeds &&
+                          inbox_.front().channel == channel_ && work_.stops_left == 0;
+    may_wait ? go_on() : acks_multiple();
+  }
+  void replies_and_acks_in_batches() {
+    if (has_ticket()) publish_confirmed(reply(channel_));
+    acks_in_batches();
+  }
 
   // --- orderly stops, between two jobs ---
   void stops_with_rejects_first() { stop(true, true); }
@@ -301,6 +315,13 @@ class Worker {
   Sidecar& sidecar;
 
  private:
+  struct Delivery {
+    uint64_t tag = 0;
+    Message message{};
+    uint16_t channel = 1;
+    bool is_answer = false, follows_cancel = false;
+  };
+
   // Less than the second after which a session with deliveries looks at them anyway.
   static constexpr uint64_t settled_within_ms = 700;
 
@@ -318,7 +339,7 @@ class Worker {
     offset_hops_.clear();
     inbox_.clear();
     confirms_.clear();
-    last_publish_ = 0;
+    last_publish_.clear();
     is_working_ = is_consuming_ = awaits_get_ = is_recovering_ = false;
     returned_.reset();
     on_answer_ = nullptr;
@@ -348,21 +369,22 @@ class Worker {
       if (each != nullptr && !each->is_open()) return;
     }
     if (other_login_ != nullptr) say(channel_open(1), *other_login_);
-    first_->open_idle_channels(2, work_.last_idle_channel);
-    last_channel_ = work_.last_idle_channel;
-    open_first_channel();
+    first_->open_idle_channels(static_cast<uint16_t>(work_.last_consumer_channel + 1),
+                               work_.last_idle_channel);
+    last_channel_ = std::max(work_.last_consumer_channel, work_.last_idle_channel);
+    for (uint16_t id = 1; id <= work_.last_consumer_channel; ++id) open_consumer_channel(id);
   }
-  void open_first_channel() {
-    Buffer frames = channel_open(1);
+  void open_consumer_channel(uint16_t id) {
+    Buffer frames = channel_open(id);
     if (work_.is_transactional) {
-      put(frames, method_frame(1, proto::method::tx_select));
+      put(frames, method_frame(id, proto::method::tx_select));
     } else {
-      proto::put_empty_method(frames, proto::method::confirm_select, 1, 1);
+      proto::put_empty_method(frames, proto::method::confirm_select, id, 1);
     }
-    proto::put_qos(frames, 1, prefetch_);
+    proto::put_qos(frames, id, prefetch_);
     if (work_.calls_service)
-      put(frames, consume(1, Broker::reply_queue, "r" + std::to_string(channel_life_), true));
-    if (!work_.gets_jobs) put(frames, consume(1, work_.queue, "c"));
+      put(frames, consume(id, Broker::reply_queue, "r" + std::to_string(channel_life_), true));
+    if (!work_.gets_jobs) put(frames, consume(id, work_.queue, "c"));
     say(frames);
     if (work_.gets_jobs) get_later();
   }
@@ -419,14 +441,19 @@ class Worker {
     const uint32_t number = method_of(frame);
     if (on_second_range_frame(frame)) return;
     if (number == 0) {
-      if (arriving_.second.add(frame)) on_delivery();
+      if (Delivery& delivery = arriving_.at(frame.channel); delivery.message.add(frame))
+        on_delivery(delivery);
     } else if (number == method::basic_deliver) {
       const proto::Deliver deliver = proto::decode_deliver(frame.payload).value();
-      is_answer_arriving_ = deliver.consumer_tag != "c";
-      arriving_ = {deliver.delivery_tag, {std::string(deliver.exchange), std::string(deliver.routing_key)}};
+      arriving_[frame.channel] = {deliver.delivery_tag,
+                                  {std::string(deliver.exchange), std::string(deliver.routing_key)},
+                                  frame.channel,
+                                  deliver.consumer_tag != "c",
+                                  polls_ && frame.channel == 1 && !is_consuming_};
     } else if (number == method::basic_ack || number == method::basic_nack) {
-      on_confirm(proto::decode_settle(frame.payload).value(), number == method::basic_ack);
-    } else if (number == method::basic_consume_ok && proto::decode_consume_ok(frame.payload).value() == "c") {
+      on_confirm(frame.channel, proto::decode_settle(frame.payload).value(), number == method::basic_ack);
+    } else if (number == method::basic_consume_ok && frame.channel == 1 &&
+               proto::decode_consume_ok(frame.payload).value() == "c") {
       is_consuming_ = true;
       poll_later();
     } else if (number == method::basic_cancel_ok) {
@@ -434,13 +461,14 @@ class Worker {
     } else if (number == method::channel_close) {
       const std::string text(proto::decode_close(frame.payload).value().reply_text);
       clock_.note(name_ + " loses channel " + std::to_string(frame.channel) + ": " + text);
-      clock_.expect(frame.channel != 1 || may_lose_channel_ || excuse_offset_hop(text),
+      const bool is_consumers = frame.channel <= work_.last_consumer_channel;
+      clock_.expect(!is_consumers || may_lose_channel_ || excuse_offset_hop(text),
                     "a worker that did no wrong loses its channel: " + text);
       say(method_frame(frame.channel, method::channel_close_ok), connection);
-      if (frame.channel != 1) return;
+      if (!is_consumers) return;
       if (!text.starts_with("NOT_FOUND")) return leave(true);
       forget_channel();
-      open_first_channel();
+      open_consumer_channel(1);
     } else if (number == method::channel_close_ok) {
       leave(true);
     } else if (number == method::connection_close) {
@@ -460,29 +488,34 @@ class Worker {
     (*timed_out)->spare_copies.add(known::offset_hop);
     return true;
   }
-  void on_confirm(const proto::Settle& confirm, bool is_acked) {
-    clock_.expect(confirms_.contains(confirm.delivery_tag), "a publish is confirmed twice");
+  void on_confirm(uint16_t channel, const proto::Settle& confirm, bool is_acked) {
+    clock_.expect(confirms_.contains({channel, confirm.delivery_tag}), "a publish is confirmed twice");
     for (uint64_t tag = confirm.multiple ? 1 : confirm.delivery_tag; tag <= confirm.delivery_tag; ++tag) {
-      const auto awaited = confirms_.extract(tag);
+      const auto awaited = confirms_.extract({channel, tag});
       if (awaited && !is_acked) clock_.note(name_ + " gets a nack");
       if (awaited && awaited.mapped()) awaited.mapped()(is_acked);
     }
   }
-  void on_delivery() {
-    if (is_answer_arriving_) return (this->*std::exchange(on_answer_, nullptr))();
+  void on_delivery(const Delivery& delivery) {
+    if (delivery.is_answer) return (this->*std::exchange(on_answer_, nullptr))();
     awaits_get_ = false;
     if (is_recovering_) return;  // the broker takes it back
-    if (stop_rejects_) return say(requeue(arriving_.first, *stop_rejects_));
-    inbox_.push_back(arriving_);
+    if (stop_rejects_) return say(requeue(delivery.tag, *stop_rejects_));
+    inbox_.push_back(delivery);
     take_next();
   }
 
+  static std::string name_of(const Message& input) {
+    return input.body.empty() ? std::string(input.properties().text(proto::correlation_id)) : input.body;
+  }
   void take_next() {
     if (is_working_ || inbox_.empty()) return;
     is_working_ = true;
-    std::tie(tag_, input_) = inbox_.front();
+    const Delivery& next = inbox_.front();
+    std::tie(channel_, tag_, input_, follows_cancel_) =
+        std::tie(next.channel, next.tag, next.message, next.follows_cancel);
     inbox_.pop_front();
-    job_ = input_.body.empty() ? std::string(input_.properties().text(proto::correlation_id)) : input_.body;
+    job_ = name_of(input_);
     clock_.expect(!input_.body.empty() || work_.may_lack_payload, job_ + " comes without its payload");
     if (!work_.jobs.contains(job_)) return clock_.expect(false, "a worker gets '" + job_ + "'");
     later(std::exchange(work_.long_job_ms, 0) + clock_.below(30), [this] { act(work_.jobs.at(job_)); });
@@ -493,17 +526,19 @@ class Worker {
     const auto field = proto::find_field(input_.properties().header_fields(), attempt_header);
     const int64_t attempt = field ? proto::field_integer(*field).value() : 1;
     job.attempt = std::max(job.attempt, attempt);
-    const Message* const at_broker = sidecar.broker.unsettled(first_->name, tag_);
-    job.deeds.push_back(
-        {first_->name, tag_, clock_.now_ms, habit, attempt, at_broker != nullptr ? at_broker->waited_s : 0});
+    const Message* const at_broker = sidecar.broker.unsettled(first_->name, tag_, channel_);
+    job.deeds.push_back({first_->name, channel_, tag_, clock_.now_ms, habit, attempt,
+                         at_broker != nullptr ? at_broker->waited_s : 0, follows_cancel_});
     if (habit.effect == Habit::succeeds) note_success(job);
     if (habit.effect == Habit::fails) job.failures++;
     if (habit.effect == Habit::gives_up) job.is_given_up = true;
     if (habit.effect == Habit::ends_run) job.is_ended = true;
     may_lose_channel_ = habit.act == &Worker::hangs || habit.act == &Worker::hops_with_changed_payload ||
                         habit.act == &Worker::provokes_an_error;
-    clock_.note(name_ + " has " + job_ + " (tag " + std::to_string(tag_) + ", attempt " +
-                std::to_string(attempt) + ") and " + std::string(habit.name));
+    clock_.note(name_ + " has " + job_ + " (" +
+                (work_.last_consumer_channel != 1 ? "channel " + std::to_string(channel_) + ", " : "") +
+                "tag " + std::to_string(tag_) + ", attempt " + std::to_string(attempt) + ") and " +
+                std::string(habit.name));
     if (work_.has_stale_replies) send_stale_reply(habit);
     (this->*habit.act)();
   }
@@ -518,12 +553,12 @@ class Worker {
   void finish(const Buffer& frames = {}, bool is_due_at_once = true) {
     say(frames);
     if (is_due_at_once && work_.is_prompt) {
-      clock_.after(
-          settled_within_ms, [this, life = channel_life_, name = first_->name, tag = tag_, job = job_] {
-            const bool is_reopened = life != channel_life_ && first_ != nullptr && first_->name == name;
-            clock_.expect(is_reopened || sidecar.broker.unsettled(name, tag) == nullptr,
-                          job + " is still unsettled long after its worker's last word");
-          });
+      clock_.after(settled_within_ms, [this, life = channel_life_, name = first_->name, channel = channel_,
+                                       tag = tag_, job = job_] {
+        const bool is_reopened = life != channel_life_ && first_ != nullptr && first_->name == name;
+        clock_.expect(is_reopened || sidecar.broker.unsettled(name, tag, channel) == nullptr,
+                      job + " is still unsettled long after its worker's last word");
+      });
     }
     work_.has_halting_notices ? send_halting_notice() : go_on();
   }
@@ -537,14 +572,14 @@ class Worker {
     clock_.note(name_ + " stops in order, with " + std::to_string(inbox_.size()) + " prefetched");
     stop_rejects_ = by_reject;
     if (!requeues_first) say(cancel(1, "c"));
-    for (const auto& [tag, message] : std::exchange(inbox_, {})) say(requeue(tag, by_reject));
+    for (const Delivery& each : std::exchange(inbox_, {})) say(requeue(each.tag, by_reject));
     if (requeues_first) say(cancel(1, "c"));
   }
 
-  static Buffer requeue(uint64_t tag, bool by_reject) {
+  Buffer requeue(uint64_t tag, bool by_reject) const {
     Buffer frame;
-    if (by_reject) proto::put_reject(frame, 1, tag, true);
-    if (!by_reject) proto::put_nack(frame, 1, tag, false, true);
+    if (by_reject) proto::put_reject(frame, channel_, tag, true);
+    if (!by_reject) proto::put_nack(frame, channel_, tag, false, true);
     return frame;
   }
   // A publish with the input's properties.
@@ -565,19 +600,19 @@ class Worker {
     return publish(channel, "", input_.properties().text(proto::reply_to), job_ + " done", false, {}, fields);
   }
   void publish_confirmed(const Buffer& frames, std::function<void(bool is_acked)> then = {}) {
-    confirms_[++last_publish_] = std::move(then);
+    confirms_[{channel_, ++last_publish_[channel_]}] = std::move(then);
     say(frames);
   }
   // By direct reply-to. It waits for the answer without a limit.
   void call_service(void (Worker::*then)()) {
-    const Buffer frame = header_frame(1, 1);
+    const Buffer frame = header_frame(channel_, 1);
     HeaderRewrite header(proto::decode_content_header(proto::whole_frame(frame).payload).value());
     header.set(proto::reply_to, Broker::reply_queue);
     Buffer frames;
-    proto::put_publish(frames, 1, {"", "service"});
-    proto::put_frame(frames, proto::frame_header, 1, header.payload().value());
+    proto::put_publish(frames, channel_, {"", "service"});
+    proto::put_frame(frames, proto::frame_header, channel_, header.payload().value());
     on_answer_ = then;
-    publish_confirmed(joined({frames, body_frame(1, "?")}));
+    publish_confirmed(joined({frames, body_frame(channel_, "?")}));
   }
   // As the manual says, it pauses before the requeue.
   void hop_or_requeue(const Buffer& frames, const Buffer& when_confirmed) {
@@ -586,14 +621,19 @@ class Worker {
       later(1000, [this] { requeues(); });
     });
   }
+  void note_other(const Client& connection) {
+    if (&connection != first_) work_.jobs.at(job_).deeds.back().other_connection = connection.name;
+  }
   void hop_elsewhere(Client& connection, std::optional<uint64_t> tag) {
+    note_other(connection);
     say(hop(open_channel(connection), tag), connection);
     acks();
   }
   void ack_before_hop(Client& connection) {
     const uint16_t channel = open_channel(connection);
+    note_other(connection);
     early_acks_.emplace_back(&work_.jobs.at(job_), clock_.now_ms);
-    say(ack(1, tag_));
+    say(ack(channel_, tag_));
     later(std::array{0U, 100U, 1000U}.at(clock_.below(3)), [this, &connection, channel] {
       say(hop(channel, {}), connection);
       finish();
@@ -602,7 +642,7 @@ class Worker {
   void send_verdict(std::string_view exchange) {
     Buffer fields;
     proto::put_field(fields, ack_header, static_cast<int64_t>(tag_));
-    publish_confirmed(publish(1, exchange, "", "", false, {}, fields));
+    publish_confirmed(publish(channel_, exchange, "", "", false, {}, fields));
     finish();
   }
 
@@ -620,14 +660,14 @@ class Worker {
   std::vector<std::pair<Job*, uint64_t>> early_acks_;  // with their times
   std::vector<Job*> offset_hops_;                      // on its present channel
   uint16_t last_channel_ = 0;
-  uint64_t last_publish_ = 0;
-  std::map<uint64_t, std::function<void(bool)>> confirms_;
-  std::pair<uint64_t, Message> arriving_;  // with its tag
-  std::deque<std::pair<uint64_t, Message>> inbox_;
+  std::map<uint16_t, uint64_t> last_publish_;                                    // by channel
+  std::map<std::pair<uint16_t, uint64_t>, std::function<void(bool)>> confirms_;  // by channel and tag
+  std::map<uint16_t, Delivery> arriving_;                                        // by channel
+  std::deque<Delivery> inbox_;
   std::optional<bool> stop_rejects_;  // set while it stops: how it requeues
   void (Worker::*on_answer_)() = nullptr;
   std::optional<Message> returned_;  // while it arrives
-  bool is_answer_arriving_ = false, is_consuming_ = false, awaits_get_ = false, is_recovering_ = false;
+  bool is_consuming_ = false, awaits_get_ = false, is_recovering_ = false;
   bool is_working_ = false, may_lose_channel_ = false;
   struct EarlierTicket {
     std::string address;
@@ -635,7 +675,9 @@ class Worker {
     bool is_answered;
   } earlier_ticket_{};  // of the delivery before this one
   // The delivery that it works on.
+  uint16_t channel_ = 1;
   uint64_t tag_ = 0;
+  bool follows_cancel_ = false;
   Message input_;
   std::string job_;
 };
