@@ -90,7 +90,8 @@ void JobChecks::note_order(const std::string& name, const Job& job, const Deed& 
     // A page that is repeated may have reached the broker from another deed.
     Trace& page = traces_[&work_.jobs.at(name + page_suffix)];
     page.is_page_overtaken = page.published_ms == 0 && job.successes == 1;
-  } else if (traces_[&job].published_ms < deed.at_ms) {
+  } else if (traces_[&job].published_ms < deed.at_ms &&
+             !(has(ends) && deed.habit.effect == Habit::succeeds)) {
     traces_[&job].overtaking_deed = static_cast<size_t>(&deed - job.deeds.data()) + 1;
   }
 }
@@ -219,12 +220,14 @@ void JobChecks::on_routed(const Message& message, const std::string& to) {
   clock_.expect(to != "p.two" || object->written_at_ms > Store::long_ago_ms,
                 message.name() + " is sent on with a payload that is about to expire");
   const bool is_kept = to.ends_with(".dlq") || to.ends_with(".parked");
-  const bool is_result_of_drain =
-      to == "caller.parked" && !job->deeds.empty() && sidecar_of(job->deeds.back())->is_draining();
-  clock_.expect(!is_kept || !setting_.has_failed_store || object->store != store_.name() ||
-                    clock_.excuses(is_result_of_drain, manual::drain_steps) ||
-                    clock_.excuses(has_met_bad_store(object->payload), manual::failed_store),
-                message.name() + " has failed, and its payload is not in failed_store");
+  const bool is_result = to == "caller.parked" && !job->deeds.empty();
+  const bool is_orphaned = is_result && work_.closed_ms.contains(job->deeds.back().connection);
+  clock_.expect(
+      !is_kept || !setting_.has_failed_store || object->store != store_.name() ||
+          clock_.excuses(is_result && sidecar_of(job->deeds.back())->is_draining(), manual::drain_steps) ||
+          clock_.excuses(is_orphaned, known::orphaned_result) ||
+          clock_.excuses(has_met_bad_store(object->payload), manual::failed_store),
+      message.name() + " has failed, and its payload is not in failed_store");
 }
 
 void JobChecks::on_refused(const Message& message) {

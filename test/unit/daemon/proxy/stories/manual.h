@@ -67,8 +67,6 @@ inline constexpr std::string_view unknown_last_step =
     "docs/reference/workers.md: What if it is the last step?";
 inline constexpr std::string_view parked_sooner =
     "docs/reference/stores.md: Why was my message parked sooner?";
-inline constexpr std::string_view behind_held =
-    "docs/reference/stores.md: What happens to the deliveries behind it?";
 inline constexpr std::string_view first_loss =
     "docs/reference/workers.md: When does a crash cost an attempt?";
 inline constexpr std::string_view refused_copy =
@@ -90,5 +88,9 @@ namespace bellhop::test::model::known {
 // a sibling, which is lost if its worker then fails.
 inline constexpr std::string_view offset_hop =
     "a hop with a tag offset leaves a repeated run's input unsettled";
+// The caller's queue refuses a result whose worker has left meanwhile. bellhop then parks the result without
+// copying its payload to failed_store, as it does during a drain.
+inline constexpr std::string_view orphaned_result =
+    "the result of a worker that has left is parked without a copy";
 
 }  // namespace bellhop::test::model::known

@@ -111,6 +111,8 @@ class NeighbourChecks {
     const Client& client = *event.life->client;
     const std::string id = NeighbourRecord::id_of(index);
     if (failed_writes.contains(id) || broker_.lost_in_transit.contains(id)) return true;
+    // A slow reader may not have had the event's nack when the sidecar was killed.
+    if (record_.confirms && plan_.has_backlog && is_unstored(event) && client.was_killed()) return true;
     // A session that has lost its broker stays for its late publishes.
     const bool is_killed = client.has_lost_broker()
                                ? sidecar_.killed_ms(event.sent_ms, UINT64_MAX) != UINT64_MAX
@@ -260,6 +262,12 @@ class NeighbourChecks {
     return news.peer->was_blocked && (life.client->was_drained() || life.is_closed_by_client) &&
            (plan_.has_backlog || news.sent_ms + broker_.latency_ms_max >= life.ended_ms);
   }
+  // Whether it waited for a payload when its connection was to close, and an alarm kept bellhop from parking
+  // it.
+  bool has_met_blocked_park(const News& news, const Life& life) const {
+    return news.peer->was_blocked && (life.client->was_drained() || life.is_closed_by_client) &&
+           was_behind_fetch(news, life.ended_ms, false);
+  }
   void judge_news() {
     uint64_t discarded = 0;
     for (const News& news : record_.news) {
@@ -272,7 +280,8 @@ class NeighbourChecks {
       if (loses(was_hit(news, life) || has_crossed_own_close(news, life), manual::no_ack_losses) ||
           loses(record_.unparked.contains(news.name), manual::lost_park))
         continue;
-      clock_.expect(loses(has_followed_blocked_close(news, life), manual::no_ack_losses),
+      clock_.expect(loses(has_followed_blocked_close(news, life) || has_met_blocked_park(news, life),
+                          manual::no_ack_losses),
                     news.name + " is neither handed over nor parked");
       if (!life.is_closed_by_client && news.arrives_ms < news.peer->wire->closed_ms() && !plan_.has_backlog)
         discarded++;

@@ -102,7 +102,8 @@ class Worker {
     const std::string page = job_ + page_suffix;
     const auto [found, is_new] =
         work_.jobs.try_emplace(page, Job{{{Habit::succeeds, &Worker::acks, "acks"}}});
-    found->second.failures = work_.jobs.at(job_).failures;  // it copies the attempt's number too
+    // It copies the attempt's number too, which the checks of its parent explain.
+    found->second.failures = std::max(work_.jobs.at(job_).failures, work_.jobs.at(job_).attempt - 1);
     if (!is_new) found->second.spare_copies.add(manual::at_least_once);
     // It does not send a nacked page again.
     publish_confirmed(copy(channel_, "", work_.queue, page),
