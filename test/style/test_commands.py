@@ -20,6 +20,7 @@ def run(*arguments):
 # It notes its arguments, and how many earlier runs its folder of reports has.
 RUN = """#!/bin/bash
 echo call "$@"
+echo stories "${BELLHOP_TEST_STORIES:-}" "${BELLHOP_TEST_TOLERATED:-0}"
 if [[ $* =~ --reports\\ ([^ ]+) ]]; then
   mkdir -p "${BASH_REMATCH[1]}" && echo earlier "$(ls "${BASH_REMATCH[1]}" | grep -c run)"
   touch "${BASH_REMATCH[1]}/run$$"
@@ -173,6 +174,25 @@ def test_the_weekly_jobs_together_are_the_weekly_run(ci):
     assert [call for job in jobs for call in ci("weekly", job).calls] == ci("weekly").calls
     refused = ci("weekly", "fuzz", "ful")
     assert (refused.returncode, refused.calls) == (2, []) and "unknown job ful" in refused.stderr
+
+
+def test_only_new_stories_may_fail_and_each_week_has_its_own(ci, tmp_path, monkeypatch):
+    def stories(job, day):
+        (tmp_path / "date").write_text(f"#!/bin/sh\necho {day * 24 * 3600}\n")
+        (tmp_path / "date").chmod(0o755)
+        return re.findall(r"^stories (\S+) (\d+)$", ci("weekly", job).stdout, re.M)
+
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    assert stories("old_stories", 0) == [("1-20000", "0"), ("10000001-10004000", "0")]
+    ranges = (ROOT / "test/unit/daemon/proxy/stories/ranges.h").read_text()
+    percent_max = max(map(int, re.findall(r"Range\{\w+, (\d+),", ranges)))
+    end = 20_000
+    for week in (0, 1, 2, 99):
+        [(wanted, tolerated)] = stories("new_stories", 7 * (3000 + week))
+        count, skipped = map(int, wanted.split("+"))
+        assert skipped >= end and 0 < int(tolerated) <= count / 10_000
+        end = skipped + count * percent_max // 100
+    assert end <= 10_000_000
 
 
 def test_only_the_full_set_installs_the_linters_of_debian_12():
