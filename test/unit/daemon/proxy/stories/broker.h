@@ -136,6 +136,14 @@ class Broker {
       }
     });
   }
+  void close_channel(Peer& peer, uint16_t id, uint16_t code, const std::string& text) {
+    Channel& channel = peer.channels.at(id);
+    send_acks(peer);
+    peer.wire->write(close(id, code, text));
+    take_back(peer, channel, true);
+    channel = {};
+    channel.is_closing = true;
+  }
   // As when a delivery has been unacknowledged for too long. It spares a channel that has none.
   void time_out(const std::string& connection_name, uint16_t id) {
     const auto peer = std::ranges::find(peers_, connection_name, &Peer::name);
@@ -218,6 +226,8 @@ class Broker {
       }
     }
   }
+  const std::list<Peer>& peers() const { return peers_; }
+  bool is_away() const { return absences_ != 0; }
   // It may not have read bellhop's latest publishes yet.
   bool has_alarm() const { return alarms_ != 0 || clock_.now_ms <= alarm_ended_ms_ + 2 * latency_ms_max; }
   // What has not come to rest, or nothing.
@@ -265,6 +275,10 @@ class Broker {
   std::function<void(const Message&, const std::string& to)> on_routed;
   // If so, the message goes on as if there were no delivery limit.
   std::function<bool(const Message&)> may_reach_limit;
+  // A story with exchanges and bindings sets these two. The second sees each frame of an open channel first,
+  // and says whether it has handled that frame.
+  std::function<std::string(const Message&)> find_queue;
+  std::function<bool(Peer&, const proto::Frame&)> takes_frame;
 
   std::vector<std::pair<std::string, Message>> kept;  // by the other queues
   // The ids of publishes that a direct connection loses too: they were in a client's socket when its
@@ -448,6 +462,7 @@ class Broker {
       refused_for_size.insert(id_in(frame));
     if (channel.is_closing && number == method::channel_close) return answer_ok(0);
     if (channel.is_closing && number != method::channel_close_ok) return;
+    if (takes_frame && takes_frame(peer, frame)) return;
     switch (number) {
       case 0:
         if (channel.arriving.add(frame)) on_published(peer, id, std::exchange(channel.arriving, {}));
@@ -511,14 +526,6 @@ class Broker {
       default:
         return answer_ok(0);
     }
-  }
-  void close_channel(Peer& peer, uint16_t id, uint16_t code, const std::string& text) {
-    Channel& channel = peer.channels.at(id);
-    send_acks(peer);
-    peer.wire->write(close(id, code, text));
-    take_back(peer, channel, true);
-    channel = {};
-    channel.is_closing = true;
   }
 
   void on_declare(Peer& peer, uint16_t id, Bytes payload) {
@@ -679,6 +686,7 @@ class Broker {
     return std::ranges::any_of(ends, [&name](const auto& end) { return name.ends_with(end); });
   }
   std::string destination_of(const Message& message) const {
+    if (find_queue) return find_queue(message);
     const std::string &exchange = message.exchange, &key = message.routing_key;
     if (exchange.starts_with(config::wait_prefix) || exchange == delay_exchange) return "wait";
     if (config::is_return_exchange_of(exchange, queue) || (exchange == "p" && key == "one")) return queue;

@@ -28,7 +28,7 @@ class Client {
 
   // The client lasts as long as the story. It sends its whole handshake at once.
   Client(Clock& clock, Sidecar& sidecar, std::string connection_name, const std::string& user, Calls calls,
-         uint32_t frame_bytes_max = Message::frame_bytes_max)
+         uint32_t frame_bytes_max = Message::frame_bytes_max, Buffer properties = {})
       : name(std::move(connection_name)),
         wire(std::make_shared<Wire>(clock, name)),
         clock_(clock),
@@ -52,7 +52,6 @@ class Client {
       calls_.on_end();
     };
     sidecar.accept(wire);
-    Buffer properties;
     proto::put_field(properties, "connection_name", name);
     send(joined({greeting_header(), connection_start_ok(user, sidecar.broker.password, properties),
                  connection_tune(proto::method::connection_tune_ok, {199, frame_bytes_max, 0}),
@@ -100,6 +99,7 @@ class Client {
 
   const std::string name;
   const std::shared_ptr<Wire> wire;
+  std::function<void(const proto::Frame&)> on_blocked = [](const proto::Frame&) {};  // or unblocked
   std::string_view channel_limit_excuse;  // not empty: bellhop may have to use a channel that the user lacks
   uint16_t provoked_code = 0;             // of the connection.close that its protocol error deserves
   bool has_paused = false;                // its reading, so it may have missed a channel.close
@@ -129,6 +129,8 @@ class Client {
                     text);
       is_closing_ = true;
       calls_.on_frame(frame);
+    } else if (number == proto::method::connection_blocked || number == proto::method::connection_unblocked) {
+      on_blocked(frame);
     } else if (frame.channel != 0) {
       calls_.on_frame(frame);
     }

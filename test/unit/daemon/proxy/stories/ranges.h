@@ -3,7 +3,7 @@
 
 #include <array>
 
-#include "test/unit/daemon/proxy/stories/story.h"
+#include "test/unit/daemon/proxy/stories/standby/story.h"
 
 namespace bellhop::test::model {
 
@@ -18,6 +18,7 @@ inline constexpr std::array ranges{
     Range{1, 30, play_story},
     Range{second_range_first_seed, 12, play_story},
     Range{third_range_first_seed, 18, play_story},
+    Range{standby_range_first_seed, 25, play_standby_story},
 };
 
 inline const Range& range_of(uint64_t seed) {

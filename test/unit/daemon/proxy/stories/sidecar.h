@@ -13,13 +13,16 @@ namespace bellhop::test::model {
 
 class Sidecar {
  public:
-  // `number` counts the story's sidecars from 0. `listener` may be empty.
+  // `number` counts the story's sidecars from 0. `listener` may be empty. So may `open_spool`, which each new
+  // process calls.
   Sidecar(Clock& clock, Broker& story_broker, std::vector<std::shared_ptr<ClaimStore>> stores,
-          std::shared_ptr<const config::Config> file, uint64_t number, MessageListener listener)
+          std::shared_ptr<const config::Config> file, uint64_t number, MessageListener listener,
+          std::function<std::shared_ptr<Spool>()> open_spool = {})
       : broker(story_broker),
         clock_(clock),
         stores_(std::move(stores)),
         listener_(std::move(listener)),
+        open_spool_(std::move(open_spool)),
         file_(std::move(file)),
         last_id_(number * 10'000) {
     start();
@@ -108,7 +111,7 @@ class Sidecar {
   uint64_t idle_tick_ms = 5000;
 
  private:
-  // The new process remembers nothing.
+  // The new process remembers only what its spool has.
   void restart() {
     if (is_draining()) drains_.back().second = clock_.now_ms;
     dropped_before_ = dropped_publishes();
@@ -125,6 +128,8 @@ class Sidecar {
     shared_->spare_bodies.set_bytes_max(UINT32_MAX);  // a scratch file would need a thread
     forget_broker_size_limit();                       // which a story's sidecars share
     if (listener_) shared_->add_listener(listener_);
+    if (open_spool_) shared_->spool = open_spool_();
+    shared_->spoolable_bodies.set_bytes_max(file_->limits.inflight_bytes);
     reload(file_);
   }
   void remove(uint64_t id) {
@@ -160,6 +165,7 @@ class Sidecar {
   Clock& clock_;
   const std::vector<std::shared_ptr<ClaimStore>> stores_;
   const MessageListener listener_;
+  const std::function<std::shared_ptr<Spool>()> open_spool_;
   std::shared_ptr<const config::Config> file_;
   uint64_t last_id_, processes_ = 0, dropped_before_ = 0, lost_no_ack_before_ = 0;
   std::vector<uint64_t> kills_;                        // their times

@@ -1,0 +1,66 @@
+// A simple forwarder. It repeats the required declarations, and hands the spool's messages to the broker's
+// queues without a connection. It loses no confirm, so any repeat is the standby's.
+#pragma once
+
+#include "test/unit/daemon/proxy/stories/standby/memory_spool.h"
+
+namespace bellhop::test::model::spooling {
+
+class SimpleForwarder {
+ public:
+  SimpleForwarder(Clock& clock, Broker& broker, Topology& topology, MemorySpool& spool, Ledger& ledger)
+      : clock_(clock), broker_(broker), topology_(topology), spool_(spool), ledger_(ledger) {
+    spool.on_waiting = [this] { plan_round(); };
+  }
+
+  uint64_t round_ms = 5;
+  size_t batch_max = SIZE_MAX;
+
+ private:
+  bool has_broker() const { return !broker_.is_away() && !broker_.has_alarm(); }
+  void plan_round() {
+    if (is_planned_) return;
+    const size_t count = has_broker() ? std::min(batch_max, spool_.waiting.size()) : 0;
+    spool_.pacer.turn(count != 0, clock_.now_ms);
+    if (spool_.waiting.empty()) return release_soon();
+    is_planned_ = true;
+    clock_.after(count != 0 ? round_ms : 1 + clock_.below(1000), [this, count] {
+      is_planned_ = false;
+      if (count != 0 && has_broker()) forward(count);
+      plan_round();
+    });
+  }
+  void forward(size_t count) {
+    BrokerMemory& memory = spool_.broker_memory();
+    version_ = memory.required_version("/");
+    const DeclarationList required = memory.required("/");
+    for (const proto::TopologyMethod& each : required.all()) topology_.apply(each);
+    for (size_t at = 0; at < count; ++at) {
+      const Message& message = spool_.waiting[at];
+      const std::string queue = topology_.queue_of(message);
+      const bool is_taken = queue != Topology::no_queue && queue != Broker::crowded_queue;
+      clock_.note("  forwarder: " + message.id() + " for " + queue);
+      is_taken ? ledger_.on_routed(message, queue, nullptr) : ledger_.on_refused(message, nullptr);
+      const bool is_set_aside = !is_taken && (message.is_mandatory || queue == Broker::crowded_queue);
+      ledger_.of(message).in_spool =
+          is_set_aside ? PublishRecord::InSpool::set_aside : PublishRecord::InSpool::forwarded;
+    }
+    spool_.remove(count);
+  }
+  // The product's forwarder does so when its connection ends.
+  void release_soon() {
+    clock_.set_timer(clock_.below(1000), [this] {
+      if (!spool_.is_in_use()) spool_.broker_memory().release("/", version_);
+    });
+  }
+
+  Clock& clock_;
+  Broker& broker_;
+  Topology& topology_;
+  MemorySpool& spool_;
+  Ledger& ledger_;
+  uint64_t version_ = 0;  // of the declarations that it has made
+  bool is_planned_ = false;
+};
+
+}  // namespace bellhop::test::model::spooling

@@ -1,0 +1,287 @@
+// Follows each publish and each ack of a story with a spool, and makes the checks about them.
+#pragma once
+
+#include "test/unit/daemon/proxy/stories/standby/topology.h"
+#include "test/unit/daemon/proxy/stories/store.h"
+
+namespace bellhop::test::model::spooling {
+
+class Ledger {
+ public:
+  using Spools = PublishRecord::Spools;
+  using Outcome = PublishRecord::Outcome;
+  using InSpool = PublishRecord::InSpool;
+  static constexpr const char* no_exchange = "missing";
+  static constexpr const char* own_field = "publish";  // each publish has its id in this header too
+
+  Ledger(Clock& clock, Broker& broker, Store& store) : clock_(clock), broker_(broker), store_(store) {}
+
+  ConnectionRecord& add_connection(std::string name) {
+    return connections_.emplace_back(ConnectionRecord{std::move(name)});
+  }
+  ChannelRecord& add_channel(ConnectionRecord& connection) {
+    return channels_.emplace_back(ChannelRecord{&connection});
+  }
+  PublishRecord& add(PublishRecord made) {
+    const std::string id = made.id;
+    PublishRecord& publish = publishes_.emplace(id, std::move(made)).first->second;
+    publish.channel->publishes.push_back(&publish);
+    publish.number = publish.channel->publishes.size();
+    return publish;
+  }
+  PublishRecord& of(const Message& message) { return publishes_.at(message.id()); }
+  // The session's latest connection to a broker. Null: it has had none.
+  const Broker::Peer* last_link(const ConnectionRecord& connection) const {
+    const Broker::Peer* last = nullptr;
+    for (const Broker::Peer& peer : broker_.peers()) last = peer.name == connection.name ? &peer : last;
+    return last;
+  }
+
+  // --- the spool and the broker ---
+  // `is_lane_busy`: the lane has not been empty for two seconds.
+  void on_append(PublishRecord& publish, bool is_lane_busy) {
+    expect(publish.spools != Spools::no, publish, "enters the spool, which is not for it");
+    expect(!std::exchange(publish.was_appended, true), publish, "enters the spool twice");
+    if (publish.begun_ms < recovered_ms) return;
+    clock_.expect(!(is_lane_busy && has_crowd), symptom::busy_lane);
+    expect(false, publish, "is spooled long after the last incident");
+  }
+  // `link` is null for the forwarder.
+  void on_routed(const Message& message, const std::string& queue, const Broker::Peer* link) {
+    PublishRecord& publish = on_reached(message, link);
+    expect(queue == publish.queue, publish, "arrives at the wrong queue");
+    expect(publish.mode != Mode::transactions || publish.outcome == Outcome::committing, publish,
+           "arrives without a commit");
+    publish.arrivals.push_back({link, clock_.now_ms, message.body != publish.payload ? message.body : ""});
+    if (publish.arrivals.size() == 1) check_order(publish);
+  }
+  void on_refused(const Message& message, const Broker::Peer* link) {
+    PublishRecord& publish = on_reached(message, link);
+    (publish.queue == Broker::crowded_queue ? publish.met_full_queue : publish.met_no_queue) = true;
+    // bellhop repeats no declaration for a late publish, and confirms none whose declaration it has
+    // forgotten.
+    const bool is_unpromised = link == nullptr && publish.channel->connection->has_long_declaration &&
+                               publish.outcome != Outcome::acked;
+    expect(publish.queue == Topology::no_queue || publish.met_full_queue ||
+               excuses_loss(clock_, message.came_late, manual::unconfirmed_losses) ||
+               excuses_loss(clock_, is_unpromised, manual::spool_passed_by),
+           publish, "finds no queue, although its publisher has declared one");
+  }
+  void on_acked(const Message& mail) {
+    const auto found = acks.find(mail.id());
+    if (found == acks.end())
+      return clock_.expect(false, mail.id() + " is acknowledged before its worker says so");
+    const PublishRecord* const result = found->second;
+    if (result == nullptr) return;
+    expect(result->is_safe() || has_reached_broker(*result) ||
+               (result->mode == Mode::confirms && is_refused_by_spool(*result)),
+           *result, "is overtaken by the ack of its input");
+  }
+
+  // --- the clients ---
+  void on_confirm(PublishRecord& publish, bool is_ack) {
+    clock_.note(publish.id + (is_ack ? " is confirmed" : " is nacked"));
+    publish.outcome = is_ack ? Outcome::acked : Outcome::nacked;
+    publish.outcome_ms = clock_.now_ms;
+    if (!is_ack) return expect(may_be_nacked(publish), publish, "is nacked without a reason");
+    expect(publish.is_safe() || (publish.queue == Topology::no_queue && publish.met_no_queue &&
+                                 publish.is_returned == publish.is_mandatory),
+           publish, "is confirmed, but neither the broker nor the spool has it");
+    if (publish.in_spool == InSpool::waiting) confirmed_backlog_.push_back(&publish);
+  }
+  void on_committed(PublishRecord& publish) {
+    publish.outcome = Outcome::committed;
+    expect(
+        has_reached_broker(publish) && publish.is_returned == (publish.met_no_queue && publish.is_mandatory),
+        publish, "is committed, but the broker does not have it");
+  }
+  void on_returned(const Message& message) {
+    PublishRecord& publish = of(message);
+    expect(publish.met_no_queue && publish.is_mandatory && !std::exchange(publish.is_returned, true), publish,
+           "is returned without a reason");
+    expect(message.body == publish.payload, publish, "is returned with another body");
+  }
+
+  void judge() {
+    for (const ChannelRecord& channel : channels_) {
+      std::string_view closed_by;  // the excuse of a publish that has cost the channel
+      for (const PublishRecord* const publish : channel.publishes) {
+        check_copies(*publish);
+        if (publish->mode == Mode::confirms) check_unanswered(*publish);
+        if (publish->mode != Mode::plain) continue;
+        if (closed_by.empty() && channel.ended_ms != never) closed_by = why_it_closes(*publish);
+        if (publish->is_safe() || has_reached_broker(*publish)) continue;
+        expect(excuses_loss(clock_, !closed_by.empty(), closed_by) || is_lost_with_connection(*publish),
+               *publish, "is lost");
+      }
+    }
+  }
+
+  Outages outages;
+  uint64_t recovered_ms = never;  // from then on, confirms must come from the broker
+  bool has_crowd = false;
+  // The mail whose ack may take effect, and the result that its worker has published before. That may be
+  // null.
+  std::map<std::string, const PublishRecord*> acks;
+
+ private:
+  void expect(bool holds, const PublishRecord& publish, const char* otherwise) {
+    if (!holds) clock_.expect(false, publish.id + " " + otherwise);
+  }
+  static bool has_reached_broker(const PublishRecord& publish) {
+    return !publish.arrivals.empty() || publish.met_no_queue || publish.met_full_queue;
+  }
+
+  PublishRecord& on_reached(const Message& message, const Broker::Peer* link) {
+    PublishRecord& publish = of(message);
+    const auto field = proto::find_field(message.properties().header_fields(), own_field);
+    // A return takes the payload out of the store.
+    expect((publish.is_returned || store_.payload_of(message.body) == publish.payload) && field &&
+               proto::field_string(*field) == publish.id &&
+               (message.is_mandatory == publish.is_mandatory || publish.queue == Topology::step_queue ||
+                message.came_late),
+           publish, "has changed on its way");
+    if (link != nullptr && !link->is_late()) publish.channel->passed_count = publish.number;
+    return publish;
+  }
+  // Of a first copy. Publishes on other routes may overtake the spool.
+  void check_order(const PublishRecord& publish) {
+    if (publish.spools == Spools::perhaps || publish.met_full_spool || publish.met_failed_flush) return;
+    size_t& arrived_count = publish.channel->arrived_counts[publish.spools == Spools::yes ? 1 : 0];
+    expect(std::exchange(arrived_count, publish.number) < publish.number, publish,
+           "arrives after a later publish of its channel");
+    if (publish.spools != Spools::yes) return;
+    std::erase_if(confirmed_backlog_, [](const PublishRecord* each) {
+      return each->in_spool != InSpool::waiting || !each->arrivals.empty();
+    });
+    expect(confirmed_backlog_.empty() || confirmed_backlog_.front()->outcome_ms >= publish.begun_ms, publish,
+           "overtakes a message that the spool had confirmed before");
+  }
+  void check_copies(const PublishRecord& publish) {
+    const auto lost_confirms = std::ranges::count_if(
+        publish.arrivals,
+        [&](const PublishRecord::Arrival& each) { return has_lost_confirm(publish, each); });
+    const auto copies = std::ssize(publish.arrivals);
+    expect(copies <= 1 || clock_.excuses(publish.mode != Mode::transactions && copies <= 1 + lost_confirms,
+                                         manual::spool_repeats),
+           publish, "is repeated, although no confirm was lost");
+    expect(publish.outcome != Outcome::nacked || copies == 0 ||
+               clock_.excuses(lost_confirms != 0, manual::spool_in_flight) ||
+               clock_.excuses(publish.met_failed_flush, manual::spool_disk) ||
+               clock_.excuses(publish.channel->connection->has_long_declaration && has_lost_link(publish),
+                              manual::spool_in_flight),
+           publish, "arrives although it was nacked");
+    expect(!publish.is_returned || !publish.was_appended, publish, "is both returned and spooled");
+    for (const PublishRecord::Arrival& each : publish.arrivals)
+      expect(each.claim.empty() || store_.payload_of(each.claim) == publish.payload, publish,
+             "has lost its payload");
+  }
+  // Also without a confirm, what was in flight at a broker's loss has to move to the spool.
+  void check_unanswered(const PublishRecord& publish) {
+    const ChannelRecord& channel = *publish.channel;
+    const ConnectionRecord& connection = *channel.connection;
+    if (publish.outcome != Outcome::none || publish.spools != Spools::yes || publish.was_appended ||
+        has_reached_broker(publish) || publish.may_stay_unread || connection.was_killed ||
+        connection.was_drained || publish.whole_ms >= connection.unread_from_ms || !has_lost_link(publish))
+      return;
+    const auto costs_channel = [](const PublishRecord* each) { return each->queue == no_exchange; };
+    expect(std::ranges::any_of(channel.publishes, costs_channel) ||
+               is_behind_upload(publish, never, connection.unread_from_ms),
+           publish, "is not moved to the spool when its broker is lost");
+  }
+  // The link has ended before the confirm was through. bellhop itself gives a link up only in a drain or in
+  // an alarm.
+  bool has_lost_confirm(const PublishRecord& publish, const PublishRecord::Arrival& arrival) const {
+    if (arrival.link == nullptr) return false;
+    const uint64_t queue_ms = std::max<uint64_t>(6, broker_.confirm_ms_max);
+    const Broker::Peer& link = *arrival.link;
+    const uint64_t due_ms = arrival.at_ms + queue_ms + broker_.latency_ms_max;
+    return (link.was_severed && link.lost_ms <= due_ms) ||
+           ((link.was_blocked || publish.channel->connection->was_drained) &&
+            link.wire->closed_ms() <= due_ms);
+  }
+
+  // bellhop has noticed the loss of a broker after the publish began.
+  bool has_lost_link(const PublishRecord& publish) const {
+    return std::ranges::any_of(broker_.peers(), [&publish](const Broker::Peer& peer) {
+      return peer.name == publish.channel->connection->name && peer.lost_ms != never &&
+             peer.wire->closed_ms() >= publish.begun_ms;
+    });
+  }
+  bool has_waited_for_broker(const PublishRecord& publish, uint64_t until_ms) const {
+    const uint64_t due_ms = publish.begun_ms + connect_timeout_ms;
+    return due_ms <= until_ms && outages.overlap(due_ms, until_ms);
+  }
+  bool is_refused_by_spool(const PublishRecord& publish) {
+    return clock_.excuses(publish.met_full_spool, manual::spool_outage) ||
+           clock_.excuses(publish.met_failed_flush, manual::spool_disk);
+  }
+  bool may_be_nacked(const PublishRecord& publish) {
+    if (publish.met_full_queue || is_refused_by_spool(publish)) return true;
+    if (publish.spools == Spools::yes) return false;
+    const bool has_waited = publish.begun_ms + connect_timeout_ms <= clock_.now_ms;
+    return clock_.excuses(has_lost_link(publish), manual::spool_in_flight) ||
+           clock_.excuses(has_waited_for_broker(publish, clock_.now_ms), manual::spool_outage) ||
+           clock_.excuses(publish.spools == Spools::perhaps && has_waited, manual::spool_passed_by);
+  }
+
+  // A publish without confirms can only be refused with its channel, and with the publishes behind it. Empty:
+  // this one has given no cause for that.
+  std::string_view why_it_closes(const PublishRecord& publish) {
+    const ChannelRecord& channel = *publish.channel;
+    if (publish.met_full_spool) return manual::spool_full;
+    if (publish.met_failed_flush) return manual::spool_disk;
+    if (publish.queue == no_exchange) return manual::unconfirmed_losses;
+    if (publish.spools != Spools::no || has_reached_broker(publish) ||
+        publish.number < channel.passed_count || !has_waited_for_broker(publish, channel.ended_ms))
+      return {};
+    clock_.expect(channel.connection->has_spooling_publish || channel.close_code == 0,
+                  symptom::dropped_publish);
+    return manual::spool_outage;
+  }
+  // It or an earlier publish of its channel has an upload that began by `from_ms`, and lasted until `to_ms`.
+  bool is_behind_upload(const PublishRecord& publish, uint64_t from_ms, uint64_t to_ms) const {
+    return std::ranges::any_of(publish.channel->publishes, [&](const PublishRecord* each) {
+      return each->number <= publish.number && each->payload.size() > claim_threshold_bytes &&
+             store_.history_of(each->payload).stored_ms >= to_ms && each->begun_ms <= from_ms;
+    });
+  }
+  // Its connection has ended, and no later publish of its channel has come through.
+  bool is_lost_with_connection(const PublishRecord& publish) {
+    const ConnectionRecord& connection = *publish.channel->connection;
+    if (connection.ended_ms == never || publish.number < publish.channel->passed_count) return false;
+    if (excuses_loss(clock_, connection.was_killed, manual::unconfirmed_losses) ||
+        excuses_loss(clock_, publish.whole_ms >= connection.unread_from_ms, manual::spool_closes))
+      return true;
+    // The job of a worker whose ack has waited too runs again.
+    if (excuses_loss(clock_,
+                     has_lost_link(publish) && is_behind_upload(publish, publish.channel->last_ack_ms,
+                                                                last_link(connection)->wire->closed_ms()),
+                     manual::unconfirmed_losses))
+      return true;
+    const auto began_in_rest = [&connection](const PublishRecord& each) {
+      return connection.was_drained && each.begun_ms + 2 * Lifecycle::rest_ms >= connection.ended_ms;
+    };
+    clock_.expect(!began_in_rest(publish) || publish.spools != Spools::yes || !has_lost_link(publish),
+                  symptom::unread_at_loss);
+    const PublishRecord& first = *publish.channel->publishes.front();
+    clock_.expect(!began_in_rest(first) || !connection.has_answered_channel || first.was_appended ||
+                      has_reached_broker(first),
+                  symptom::unread_in_drain);
+    return publish.spools != Spools::yes &&
+           (excuses_loss(clock_, has_lost_link(publish), manual::spool_closes) ||
+            excuses_loss(clock_,
+                         connection.was_drained && outages.overlap(publish.begun_ms, connection.ended_ms),
+                         manual::unconfirmed_losses));
+  }
+
+  Clock& clock_;
+  Broker& broker_;
+  Store& store_;
+  std::list<ConnectionRecord> connections_;
+  std::list<ChannelRecord> channels_;
+  std::map<std::string, PublishRecord> publishes_;       // by id
+  std::vector<const PublishRecord*> confirmed_backlog_;  // in the order of their confirms
+};
+
+}  // namespace bellhop::test::model::spooling

@@ -1,0 +1,38 @@
+// The entries of the manual that excuse a story with a spool, and the symptoms of the faults that have none.
+#pragma once
+
+#include "test/unit/daemon/proxy/stories/manual.h"
+
+namespace bellhop::test::model::manual {
+
+inline constexpr std::string_view spool_outage = "docs/spool.md: Clients during an outage";
+inline constexpr std::string_view spool_disk = "docs/spool.md: Disk and host failures";
+inline constexpr std::string_view spool_in_flight =
+    "docs/reference/spool.md: What happens to publishes in flight?";
+inline constexpr std::string_view spool_closes = "docs/reference/spool.md: Why was my connection closed?";
+inline constexpr std::string_view spool_full =
+    "docs/reference/spool.md: What if the spool is full, and my publisher uses no confirms?";
+inline constexpr std::string_view spool_repeats =
+    "docs/reference/spool.md: Why did a message arrive more than once?";
+inline constexpr std::string_view spool_passed_by =
+    "docs/reference/spool.md: Why was a message on a spooling route not spooled?";
+
+}  // namespace bellhop::test::model::manual
+
+// Each is the whole text of a story's fault. Only a rare trait or a rare moment leads to it.
+namespace bellhop::test::model::spooling::symptom {
+
+inline constexpr const char* dropped_publish =
+    "a connection that has never spooled loses a publish without confirms after broker.connect_timeout";
+inline constexpr const char* unmade_declaration =
+    "a declaration that the standby has answered is never made, because its client has left";
+inline constexpr const char* blocked_consumer =
+    "a nearly full spool blocks a consumer although the broker is up";
+inline constexpr const char* revived_queue = "an auto-delete queue comes back after its client has ended it";
+inline constexpr const char* unread_in_drain =
+    "a drain drops the first publishes of a channel without confirms, beside a channel that has them";
+inline constexpr const char* unread_at_loss =
+    "a drain that loses its broker drops unread publishes of a spooling route";
+inline constexpr const char* busy_lane = "many connections keep the spool in use long after the outage";
+
+}  // namespace bellhop::test::model::spooling::symptom

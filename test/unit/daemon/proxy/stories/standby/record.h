@@ -1,0 +1,84 @@
+// What a story with a spool remembers of its outages, and of each connection, channel and publish.
+#pragma once
+
+#include "test/unit/daemon/proxy/stories/broker.h"
+
+namespace bellhop::test::model::spooling {
+
+inline constexpr uint64_t never = UINT64_MAX;
+inline constexpr uint64_t connect_timeout_ms = 1000;
+inline constexpr size_t claim_threshold_bytes = 200;
+
+class Outages {
+ public:
+  void add(uint64_t from_ms, uint64_t to_ms) { times_.emplace_back(from_ms, to_ms); }
+  // Whether a session may have lacked a broker in that time. It needs a while to join the next one.
+  bool overlap(uint64_t from_ms, uint64_t to_ms) const {
+    constexpr uint64_t rejoin_ms = 2500;
+    return std::ranges::any_of(
+        times_, [&](const auto& each) { return each.first <= to_ms && from_ms <= each.second + rejoin_ms; });
+  }
+
+ private:
+  std::vector<std::pair<uint64_t, uint64_t>> times_;
+};
+
+// Times are those at which the client acts or hears.
+struct ConnectionRecord {
+  std::string name;
+  uint64_t ended_ms = never;
+  uint64_t unread_from_ms = never;  // bellhop had decided to close it
+  bool was_killed = false, was_drained = false;
+  bool has_spooling_publish = false;
+  bool has_long_declaration = false;  // which bellhop does not remember
+  bool has_answered_channel = false;  // with confirms or transactions
+};
+
+struct PublishRecord;
+
+// From one channel.open to the channel's end.
+struct ChannelRecord {
+  ConnectionRecord* connection;
+  std::vector<PublishRecord*> publishes{};
+  uint64_t ended_ms = never;
+  uint64_t last_ack_ms = 0;
+  uint16_t close_code = 0;     // not 0: bellhop or the broker has closed it
+  size_t passed_count = 0;     // of its publishes, up to the last that the session itself gave to a broker
+  size_t arrived_counts[2]{};  // likewise up to the last first copy: of other routes, and of spooling ones
+};
+
+enum class Mode : uint8_t { plain, confirms, transactions };
+
+struct PublishRecord {
+  // `perhaps`: bellhop may lack the room for a copy, or give the copy up at another message's return.
+  enum class Spools : uint8_t { no, yes, perhaps };
+  enum class Outcome : uint8_t { none, acked, nacked, committing, committed };
+  enum class InSpool : uint8_t { no, writing, waiting, forwarded, set_aside };
+  struct Arrival {
+    const Broker::Peer* link;  // null: by the forwarder
+    uint64_t at_ms;
+    std::string claim;  // empty: the body is the payload
+  };
+
+  bool is_on_disk() const { return in_spool == InSpool::waiting || in_spool == InSpool::set_aside; }
+  bool is_safe() const { return !arrivals.empty() || is_on_disk(); }
+
+  std::string id, payload;
+  std::string queue;  // where it belongs
+  Mode mode;
+  Spools spools;
+  bool is_mandatory;
+  ChannelRecord* channel;
+  uint64_t begun_ms, whole_ms;  // when its first frame and its last one reach bellhop's socket
+  size_t number = 0;            // on its channel, from 1
+
+  bool may_stay_unread = false;  // by back-pressure, or behind a start whose exchange bellhop asks for
+  Outcome outcome = Outcome::none;
+  uint64_t outcome_ms = never;
+  InSpool in_spool = InSpool::no;
+  std::vector<Arrival> arrivals{};
+  bool was_appended = false, met_full_spool = false, met_failed_flush = false;
+  bool met_no_queue = false, met_full_queue = false, is_returned = false;
+};
+
+}  // namespace bellhop::test::model::spooling

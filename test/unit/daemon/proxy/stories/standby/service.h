@@ -1,0 +1,359 @@
+// A service in a story with a spool. On each connection it declares its own queues, and then it publishes in
+// bursts, or works on the queue `mail`. It connects again whenever it loses its connection.
+#pragma once
+
+#include "proto/questions.h"
+#include "test/unit/daemon/proxy/stories/standby/connection.h"
+
+namespace bellhop::test::model::spooling {
+
+// The exchange `orders` has a spooling route, as have `bulk` and `starts`. The exchange `events` has none. A
+// request is an order with direct reply-to.
+enum class Way : uint8_t { order, event, request, start, bulk, unroutable, nacked, no_exchange };
+
+struct Habits {
+  std::string name;
+  std::vector<Mode> channels{Mode::confirms};
+  std::vector<Way> ways{Way::order};  // each publish takes one of them
+  size_t burst_max = 4;
+  bool consumes = false;      // on channel 1, where it publishes a result for each input if it has `ways`
+  bool selects_late = false;  // it publishes an order before its tx.select
+  bool publishes_at_once = false;  // on each new channel without confirms
+  bool is_brief = false;           // it connects for each burst
+  bool declares_later = false;     // a second queue for its orders, before some burst
+  bool has_chores = false;         // other methods follow its bursts
+  bool halts = false;              // inside some of its publishes
+  bool heeds_blocked = false, declares_without_wait = false, has_inner_exchange = false;
+  bool has_exclusive_queue = false, has_auto_delete_queue = false, has_long_declaration = false;
+};
+
+class Service {
+ public:
+  Service(const Stage& stage, Habits habits)
+      : stage_(stage), clock_(stage.clock), habits_(std::move(habits)) {}
+
+  void connect() {
+    if (connection() != nullptr) return;
+    LibraryConnection& made = connections_.emplace_back(
+        stage_, "publisher " + habits_.name + std::to_string(connections_.size() + 1),
+        habits_.channels.size(), habits_.heeds_blocked,
+        LibraryConnection::Calls{[this](Channel& channel) { set_up(channel); },
+                                 [this](Channel& channel, const Message& mail) { work(channel, mail); },
+                                 [this] { on_idle(); }, [this] { on_end(); }});
+    for (size_t id = 1; id <= made.channels.size(); ++id) made.open(static_cast<uint16_t>(id));
+    for (size_t left = std::exchange(owed_bursts_, 0); left > 0; --left) burst();
+  }
+  // The last one is on every channel, and has only publishes that must arrive.
+  void burst(bool is_last = false) {
+    is_finishing_ = is_finishing_ || is_last;
+    if (connection() == nullptr || !connection()->is_usable()) {
+      owed_bursts_++;
+      if (habits_.is_brief) connect();
+      return;
+    }
+    std::vector<Channel>& channels = connection()->channels;
+    const size_t chosen = clock_.below(channels.size());
+    for (size_t at = 0; at < channels.size(); ++at) {
+      if (at != chosen && !is_finishing_ && !clock_.one_in(3)) continue;
+      Channel& channel = channels[at];
+      if (habits_.declares_later && connection()->order_key.empty() && clock_.one_in(2))
+        declare_second_queue(channel, true);
+      for (size_t left = habits_.ways.empty() ? 0 : 1 + clock_.below(habits_.burst_max); left > 0; --left)
+        channel.steps.emplace_back([this, &channel] { publish(channel, any_way()); });
+      if (habits_.channels[at] == Mode::transactions) end_transaction(channel, !clock_.one_in(4));
+      if (habits_.has_chores && !is_finishing_ && clock_.one_in(2)) do_chore(channel);
+    }
+    connection()->run();
+  }
+  std::string what_waits() const { return connections_.empty() ? "" : connections_.back().what_waits(); }
+  void judge() const {
+    clock_.expect(!habits_.has_exclusive_queue || habits_.is_brief ||
+                      stage_.topology.has_exclusive(connections_.back().record.name),
+                  "a connection has outlived its exclusive queue");
+  }
+
+ private:
+  using Channel = LibraryConnection::Channel;
+  using Spools = PublishRecord::Spools;
+  static constexpr uint8_t passive = 1, durable = 2, exclusive = 4, auto_delete = 8;
+
+  // Null: it has none now.
+  LibraryConnection* connection() {
+    return connections_.empty() || connections_.back().record.ended_ms != never ? nullptr
+                                                                                : &connections_.back();
+  }
+  bool has_way(Way way) const { return std::ranges::count(habits_.ways, way) != 0; }
+  void on_end() {
+    if (habits_.is_brief && owed_bursts_ == 0 && connections_.back().has_declared) return;
+    clock_.after(1 + clock_.below(400), [this] { connect(); });
+  }
+  void on_idle() {
+    if (habits_.is_brief && (connection()->what_waits().empty() || clock_.one_in(3))) connection()->close();
+  }
+
+  // --- requests ---
+
+  // A method of the classes exchange and queue. An unbind has no bits, and a delete or a purge has no table.
+  static Buffer topology_frame(uint16_t id, uint32_t number, std::initializer_list<std::string_view> names,
+                               uint8_t bits = 0, const Buffer& arguments = {}) {
+    namespace method = proto::method;
+    return method_frame(id, number, [&](Buffer& out) {
+      put_u16(out, 0);
+      for (const std::string_view name : names) put_shortstr(out, name);
+      if (number != method::queue_unbind) out.push_back(bits);
+      if (number != method::queue_delete && number != method::exchange_delete &&
+          number != method::queue_purge)
+        put_longstr(out, as_text(arguments));
+    });
+  }
+  static proto::TopologyMethod decoded(const Buffer& frame) {
+    return proto::decode_topology_method(proto::whole_frame(frame).payload).value();
+  }
+  std::vector<Buffer> declarations(uint16_t id) const {
+    namespace method = proto::method;
+    std::vector<Buffer> frames;
+    const std::string& key = habits_.name;
+    if (habits_.consumes)
+      frames.push_back(topology_frame(id, method::queue_declare, {Broker::mail_queue}, durable));
+    for (const std::string exchange : {"orders", "events", "bulk"}) {
+      if (exchange != "orders" && !has_way(exchange == "events" ? Way::event : Way::bulk)) continue;
+      const std::string queue = exchange + " of " + key;
+      const std::string source = habits_.has_inner_exchange ? "inner " + queue : exchange;
+      frames.push_back(topology_frame(id, method::exchange_declare, {exchange, "direct"}, durable));
+      if (habits_.has_inner_exchange) {
+        frames.push_back(topology_frame(id, method::exchange_declare, {source, "direct"}, durable));
+        frames.push_back(topology_frame(id, method::exchange_bind, {source, exchange, key}));
+      }
+      Buffer arguments;
+      if (habits_.has_long_declaration) proto::put_field(arguments, "note", std::string(3000, 'n'));
+      frames.push_back(topology_frame(id, method::queue_declare, {queue}, durable, arguments));
+      frames.push_back(topology_frame(id, method::queue_bind, {queue, source, key}));
+    }
+    return frames;
+  }
+  void declare(Channel& channel) {
+    LibraryConnection& own = *connection();
+    std::vector<Buffer> frames = declarations(channel.id);
+    for (Buffer& frame : frames) {
+      const proto::TopologyMethod method = decoded(frame);
+      if (habits_.declares_without_wait && &frame != &frames.back()) {
+        constexpr size_t bits_from_end = 6;
+        frame[frame.size() - bits_from_end] |= method.source.empty() ? uint8_t{16} : uint8_t{1};
+        channel.steps.emplace_back([&own, frame] { own.send(frame); });
+        continue;
+      }
+      own.ask(channel, frame, [this, &own, method, asked_ms = clock_.now_ms](const proto::Frame&) {
+        stage_.topology.note_answered(method, asked_ms, own.record);
+      });
+    }
+    if (habits_.has_exclusive_queue)
+      own.ask(channel,
+              topology_frame(channel.id, proto::method::queue_declare, {own.record.name}, exclusive));
+    // On its later connections, the standby can then answer from memory.
+    if (habits_.declares_later && connections_.size() == 1 && !clock_.one_in(4))
+      declare_second_queue(channel, false);
+    channel.steps.emplace_back([&own] { own.has_declared = true; });
+  }
+  void declare_second_queue(Channel& channel, bool uses_it) {
+    LibraryConnection& own = *connection();
+    const std::string queue = "later orders of " + habits_.name;
+    own.ask(channel, topology_frame(channel.id, proto::method::queue_declare, {queue}, durable));
+    own.ask(channel, topology_frame(channel.id, proto::method::queue_bind, {queue, "orders", queue}),
+            [&own, queue, uses_it](const proto::Frame&) {
+              if (uses_it) own.order_key = queue;
+            });
+  }
+  void set_up(Channel& channel) {
+    LibraryConnection& own = *connection();
+    const Mode mode = habits_.channels[channel.id - 1U];
+    const bool consumes = habits_.consumes && channel.id == 1;
+    if (consumes || mode == Mode::transactions || habits_.has_exclusive_queue || habits_.has_long_declaration)
+      own.needs_broker = true;
+    own.record.has_long_declaration = habits_.has_long_declaration;
+    const auto enter_mode = [&channel, mode](const proto::Frame&) { channel.mode = mode; };
+    if (mode == Mode::confirms)
+      own.ask(channel, LibraryConnection::bare(channel.id, proto::method::confirm_select, 1), enter_mode);
+    if (channel.id == 1 && (!own.has_declared || clock_.one_in(2))) declare(channel);
+    if (mode != Mode::plain) own.record.has_answered_channel = true;
+    if ((mode == Mode::transactions && habits_.selects_late) ||
+        (mode == Mode::plain && habits_.publishes_at_once && has_way(Way::order)))
+      channel.steps.emplace_back([this, &channel] { publish(channel, Way::order); });
+    if (consumes) {
+      Buffer qos;
+      proto::put_qos(qos, channel.id, static_cast<uint16_t>(1 + clock_.below(3)));
+      own.ask(channel, qos);
+      consume(channel);
+    }
+    if (mode == Mode::transactions)
+      own.ask(channel, LibraryConnection::bare(channel.id, proto::method::tx_select), enter_mode);
+    if (habits_.has_auto_delete_queue && std::exchange(is_first_channel_, false))
+      use_auto_delete_queue(channel);
+  }
+  void consume(Channel& channel) {
+    const std::string tag = clock_.one_in(2) ? "" : "consumer " + std::to_string(++last_name_);
+    connection()->ask(
+        channel, test::consume(channel.id, Broker::mail_queue, tag),
+        [&channel](const auto& ok) { channel.consumer_tag = proto::decode_consume_ok(ok.payload).value(); });
+  }
+  void use_auto_delete_queue(Channel& channel) {
+    LibraryConnection& own = *connection();
+    const std::string queue = "answers of " + habits_.name;
+    own.needs_broker = true;
+    own.ask(channel, topology_frame(channel.id, proto::method::queue_declare, {queue}, auto_delete));
+    own.ask(channel, test::consume(channel.id, queue, queue));
+    own.ask(channel, test::cancel(channel.id, queue), [this, queue](const proto::Frame&) {
+      stage_.topology.note_removed(decoded(topology_frame(1, proto::method::queue_delete, {queue})),
+                                   symptom::revived_queue);
+    });
+    replace(channel);
+  }
+  // The steps behind this one are lost.
+  void replace(Channel& channel) {
+    connection()->ask(channel, test::close(channel.id, 200, "bye"), [this, &channel](const proto::Frame&) {
+      if (connection()->is_usable()) connection()->open(channel.id);
+    });
+  }
+  void do_chore(Channel& channel) {
+    namespace method = proto::method;
+    LibraryConnection& own = *connection();
+    const uint16_t id = channel.id;
+    const std::string queue = "orders of " + habits_.name;
+    const std::string name = "scratch " + habits_.name + std::to_string(++last_name_);
+    const auto make_and_remove = [&](const Buffer& declaration, const Buffer& removal) {
+      own.ask(channel, declaration);
+      own.ask(channel, removal, [this, undone = decoded(removal)](const proto::Frame&) {
+        stage_.topology.note_removed(undone, "a declaration is repeated after its client has undone it");
+      });
+    };
+    Buffer flow;
+    switch (habits_.consumes && id == 1 && clock_.one_in(2) ? 0 : 1 + clock_.below(9)) {
+      case 0:
+        // The tag is known only when the step's turn has come.
+        channel.steps.emplace_back([&own, &channel] {
+          channel.awaited = method::basic_cancel_ok;
+          own.send(test::cancel(channel.id, channel.consumer_tag));
+        });
+        return consume(channel);
+      case 1:
+        return make_and_remove(topology_frame(id, method::queue_declare, {name}, durable),
+                               topology_frame(id, method::queue_delete, {name}));
+      case 2:
+        return make_and_remove(topology_frame(id, method::queue_bind, {queue, "orders", name}),
+                               topology_frame(id, method::queue_unbind, {queue, "orders", name}));
+      case 3:
+        return make_and_remove(topology_frame(id, method::exchange_declare, {name, "direct"}),
+                               topology_frame(id, method::exchange_delete, {name}));
+      case 4:
+        return own.ask(channel, topology_frame(id, method::queue_declare, {queue}, passive));
+      case 5:
+        return own.ask(channel, topology_frame(id, method::queue_purge, {queue}));
+      case 6:
+        proto::put_flow_active(flow, method::channel_flow, id);
+        return own.ask(channel, flow);
+      default:
+        return replace(channel);
+    }
+  }
+
+  // --- messages ---
+
+  Way any_way() {
+    const Way way = habits_.ways[clock_.below(habits_.ways.size())];
+    return is_finishing_ && way >= Way::unroutable ? Way::order : way;
+  }
+  PublishRecord& publish(Channel& channel, Way way) {
+    LibraryConnection& own = *connection();
+    // Otherwise many stories would end in symptom::dropped_publish.
+    if (channel.mode == Mode::plain && !own.record.has_spooling_publish && has_way(Way::order))
+      way = Way::order;
+    const bool is_event = way == Way::event || (way >= Way::unroutable && clock_.one_in(3));
+    const std::string exchange = way == Way::start         ? "starts"
+                                 : way == Way::bulk        ? "bulk"
+                                 : way == Way::no_exchange ? Ledger::no_exchange
+                                 : is_event                ? "events"
+                                                           : "orders";
+    const bool is_moved = way == Way::order && !own.order_key.empty();
+    const std::string queue = is_moved                  ? own.order_key
+                              : way == Way::start       ? Topology::step_queue
+                              : way == Way::unroutable  ? Topology::no_queue
+                              : way == Way::nacked      ? std::string(Broker::crowded_queue)
+                              : way == Way::no_exchange ? Ledger::no_exchange
+                                                        : exchange + " of " + habits_.name;
+    const bool is_mandatory = way == Way::unroutable ? !clock_.one_in(4) : clock_.one_in(3);
+    const Spools spools =
+        is_event || way == Way::request || way == Way::no_exchange || channel.mode == Mode::transactions
+            ? Spools::no
+        : way == Way::bulk || habits_.has_long_declaration || (way == Way::unroutable && is_mandatory)
+            ? Spools::perhaps
+            : Spools::yes;
+    const std::string id = habits_.name + "-" + std::to_string(++last_publish_);
+    const std::string payload = way == Way::bulk     ? padded(id, clock_.one_in(4) ? 2'200'000 : 1'100'000)
+                                : clock_.one_in(5)   ? padded(id, claim_threshold_bytes + 50)
+                                : !clock_.one_in(10) ? id
+                                                     : "";
+    if (spools != Spools::no) own.record.has_spooling_publish = true;
+    if (way == Way::no_exchange) channel.expects_404 = true;
+    if (way == Way::start || way == Way::no_exchange || way == Way::unroutable ||
+        (channel.mode == Mode::plain && spools != Spools::yes))
+      own.needs_broker = true;
+
+    Buffer frames, fields;
+    proto::put_publish(frames, channel.id,
+                       {exchange, is_moved || way >= Way::unroutable ? queue : habits_.name, is_mandatory});
+    proto::put_field(fields, Ledger::own_field, id);
+    const Buffer bare_header = header_frame(channel.id, payload.size(), id, fields);
+    HeaderRewrite header(proto::decode_content_header(proto::whole_frame(bare_header).payload).value());
+    if (way == Way::request) header.set(proto::reply_to, Broker::reply_queue);
+    REQUIRE(header.put_frame(frames, channel.id, Message::frame_bytes_max));
+    const size_t piece_bytes = std::min<size_t>(100'000, payload.size() / (1 + clock_.below(2)));
+    for (size_t at = 0; at < payload.size(); at += piece_bytes)
+      put(frames, body_frame(channel.id, std::string_view(payload).substr(at, piece_bytes)));
+    clock_.note(own.record.name + " publishes " + id + " on channel " + std::to_string(channel.id) + " to " +
+                exchange + ", for " + queue + (payload.size() > claim_threshold_bytes ? ", large" : ""));
+    const uint64_t pause_ms =
+        habits_.halts && way != Way::bulk && clock_.one_in(3) ? 1 + clock_.below(60) : 0;
+    return own.publish(channel,
+                       {id, payload, queue, channel.mode, spools, is_mandatory, channel.record, 0, 0}, frames,
+                       pause_ms);
+  }
+  void end_transaction(Channel& channel, bool commits) {
+    channel.steps.emplace_back([&channel, commits] {
+      for (PublishRecord* const each : channel.uncommitted)
+        each->outcome = commits ? PublishRecord::Outcome::committing : PublishRecord::Outcome::none;
+    });
+    const uint32_t number = commits ? proto::method::tx_commit : proto::method::tx_rollback;
+    connection()->ask(channel, LibraryConnection::bare(channel.id, number),
+                      [this, &channel, commits](const auto&) {
+                        for (PublishRecord* const each : std::exchange(channel.uncommitted, {})) {
+                          if (commits) stage_.ledger.on_committed(*each);
+                        }
+                      });
+  }
+  // In a transaction it may roll its work back, and do it again.
+  void work(Channel& channel, const Message& mail) {
+    clock_.note(connection()->record.name + " gets " + mail.id());
+    clock_.expect(mail.body == mail.id(), mail.id() + " has changed on its way");
+    clock_.expect(!connection()->is_blocked_by_spool, symptom::blocked_consumer);
+    const bool is_transactional = habits_.channels.front() == Mode::transactions;
+    for (bool is_final = false; !is_final;) {
+      is_final = !is_transactional || !clock_.one_in(4);
+      channel.steps.emplace_back([this, &channel, id = mail.id(), tag = mail.tag, is_final] {
+        const bool has_result = !habits_.ways.empty() && !clock_.one_in(5);
+        const PublishRecord* const result = has_result ? &publish(channel, any_way()) : nullptr;
+        if (is_final) stage_.ledger.acks[id] = result;
+        channel.record->last_ack_ms = connection()->written_ms();
+        connection()->send(test::ack(channel.id, tag));
+      });
+      if (is_transactional) end_transaction(channel, is_final);
+    }
+  }
+
+  const Stage& stage_;
+  Clock& clock_;
+  const Habits habits_;
+  std::list<LibraryConnection> connections_;
+  size_t owed_bursts_ = 0, last_publish_ = 0, last_name_ = 0;
+  bool is_finishing_ = false, is_first_channel_ = true;
+};
+
+}  // namespace bellhop::test::model::spooling

@@ -1,0 +1,381 @@
+// Chooses the services and the incidents of a story with a spool, and plays it.
+#include "test/unit/daemon/proxy/stories/standby/story.h"
+
+#include "daemon/base/epoch.h"
+#include "test/unit/daemon/proxy/stories/standby/forwarder.h"
+#include "test/unit/daemon/proxy/stories/standby/service.h"
+
+namespace bellhop::test::model {
+
+namespace spooling {
+
+// Times in this class count from the story's start.
+class StandbyStory {
+ public:
+  explicit StandbyStory(uint64_t seed) : clock(seed) {
+    simulated_epoch_ms = &clock.now_ms;
+    choose_setting();
+    choose_incidents();
+    choose_services();
+    choose_rare_service();
+  }
+  ~StandbyStory() {
+    sidecar_.reset();
+    simulated_epoch_ms = nullptr;
+    forget_broker_size_limit();
+  }
+
+  // Empty: all is well.
+  std::string play() {
+    constexpr uint64_t events_max = 200'000, overtime_ms = 30'000;
+    start();
+    for (uint64_t events = 0; clock.fault.empty() && !(clock.has_only_timers() && what_waits().empty());) {
+      if (++events > events_max || clock.now_ms > ledger_.recovered_ms + overtime_ms || !clock.advance())
+        return "the story does not end: " + what_waits();
+      sidecar_->check_sessions();
+    }
+    ledger_.judge();
+    topology_.judge();
+    for (const Service& service : services_) service.judge();
+    return clock.fault;
+  }
+
+  Clock clock;
+  std::set<std::string_view> trait_names;
+
+ private:
+  static constexpr uint64_t drain_timeout_ms = 8000;
+  static constexpr uint64_t recovery_ms = 4000;  // from the last incident's end until the spool is not used
+  struct Cast {
+    Habits habits;
+    std::vector<uint64_t> bursts_ms{};
+    uint64_t begins_ms = 0;
+    bool has_last_burst = true;
+  };
+  struct Period {
+    uint64_t from_ms, to_ms;
+  };
+
+  // True once in so many stories.
+  bool has(std::string_view trait, uint64_t one_in) {
+    if (!clock.one_in(one_in)) return false;
+    trait_names.insert(trait);
+    return true;
+  }
+  void at(uint64_t time_ms, const std::string& what, Clock::Event event) {
+    clock.after(time_ms, [this, what, event = std::move(event)] {
+      clock.note(what);
+      event();
+    });
+  }
+
+  void choose_setting() {
+    broker_.version = clock.one_in(2) ? std::pair(3, 10) : std::pair(4, 3);
+    broker_.is_quorum = false;
+    broker_.defers_transactions = true;
+    broker_.joins_acks = has("the broker joins its acks", 2);
+    broker_.joins_nacks = broker_.joins_acks && clock.one_in(2);
+    if (broker_.joins_acks && has("queues are slow to confirm", 2)) broker_.confirm_ms_max = 60;
+    if (has("the broker is slow", 3)) broker_.latency_ms_max = 30;
+    if (has("reads end inside frames", 10)) broker_.read_bytes_max = 40 + clock.below(200);
+    if (has("the store is slow", 5)) store_->latency_ms_max = 200;
+    if (has("the spool is small", 6)) spool_->messages_max = 2 + clock.below(8);
+    if (has("the spool's flush is slow", 3)) spool_->flush_ms_max = 300;
+    if (has("some of the spool's flushes fail", 6)) spool_->fails_one_in = 3;
+    if (has("the forwarder is slow", 2)) {
+      forwarder_.round_ms = 20 + clock.below(300);
+      forwarder_.batch_max = 1;
+    }
+  }
+
+  // --- incidents ---
+
+  // Each but the first often hits the recovery from the one before.
+  void choose_incidents() {
+    for (uint64_t left = 1 + clock.below(3); left > 0; --left) {
+      const uint64_t from_ms = incidents_.empty() || clock.one_in(3) ? 100 + clock.below(2500)
+                               : clock.one_in(2)                     ? some_moment_ms()
+                                                 : incidents_.back().to_ms + clock.below(1000);
+      const uint64_t for_ms =
+          clock.one_in(2) ? 20 + clock.below(800) : connect_timeout_ms + clock.below(2500);
+      const bool is_outage = incidents_.empty() ? !clock.one_in(10) : clock.one_in(2);
+      incidents_.push_back(
+          {from_ms, from_ms + (is_outage ? plan_outage(from_ms, for_ms) : plan_other(from_ms, for_ms))});
+      calm_ms_ = std::max(calm_ms_, incidents_.back().to_ms);
+    }
+  }
+  // These two return how long it lasts.
+  uint64_t plan_outage(uint64_t from_ms, uint64_t for_ms) {
+    if (has("the broker's connections are cut", 5)) {
+      for_ms = 0;
+      at(from_ms, "the broker's connections are cut",
+         [this] { broker_.cut([](const auto&) { return true; }); });
+    } else if (has("the broker falls silent", 4)) {
+      heartbeat_s_ = 1;
+      for_ms += clock.below(2000);
+      at(from_ms, "the broker falls silent", [this, for_ms] { broker_.vanish(for_ms); });
+    } else {
+      const bool is_crash = has("the broker crashes", 2);
+      at(from_ms, is_crash ? "the broker crashes" : "the broker restarts", [this, for_ms, is_crash] {
+        if (is_crash) broker_.cut([](const auto&) { return true; });
+        broker_.restart(for_ms);
+      });
+    }
+    if (for_ms != 0 && has("the broker returns without its queues", 2))
+      at(from_ms, "its queues are gone", [this] { topology_.wipe(); });
+    ledger_.outages.add(Clock::start_ms + from_ms, Clock::start_ms + from_ms + for_ms);
+    return for_ms;
+  }
+  uint64_t plan_other(uint64_t from_ms, uint64_t for_ms) {
+    if (has("the sidecar is killed", 4)) {
+      at(from_ms, "the sidecar is killed", [this] {
+        spool_->crash();
+        sidecar_->kill();
+      });
+      return 0;
+    }
+    if (has("the sidecar is drained", 3)) {
+      at(from_ms, "the sidecar gets SIGTERM", [this] { sidecar_->sigterm(); });
+      calm_ms_ = std::max(calm_ms_, from_ms + drain_timeout_ms);
+      return 200;
+    }
+    if (has("the spool's disk stalls", 4)) {
+      at(from_ms, "the spool's disk stalls",
+         [this, for_ms] { spool_->stalls_until_ms = clock.now_ms + for_ms; });
+      return for_ms;
+    }
+    trait_names.insert("the broker has an alarm");
+    at(from_ms, "the broker has an alarm", [this, for_ms] { broker_.raise_alarm(for_ms); });
+    return for_ms;
+  }
+  // Mostly one at which an incident begins or ends.
+  uint64_t some_moment_ms() {
+    const Period& incident = incidents_[clock.below(incidents_.size())];
+    switch (clock.below(6)) {
+      case 0:
+      case 1:
+        return incident.from_ms - std::min(incident.from_ms, clock.below(3 * broker_.latency_ms_max + 6));
+      case 2:
+        return incident.from_ms + clock.below(incident.to_ms - incident.from_ms + 1);
+      case 3:
+        return clock.below(calm_ms_ + 1);
+      default:
+        return incident.to_ms + clock.below(1200);
+    }
+  }
+
+  // --- services ---
+
+  Mode any_mode() {
+    return has("transactions", 6) ? Mode::transactions : has("no confirms", 3) ? Mode::plain : Mode::confirms;
+  }
+  Cast& add(Habits habits, uint64_t bursts) {
+    // Otherwise many stories would end in symptom::unread_in_drain.
+    habits.publishes_at_once = trait_names.contains("the sidecar is drained") && !clock.one_in(10);
+    Cast& cast = casts_.emplace_back(Cast{std::move(habits)});
+    while (cast.bursts_ms.size() < bursts) {
+      cast.bursts_ms.push_back(some_moment_ms());
+      if (clock.one_in(3)) cast.bursts_ms.push_back(cast.bursts_ms.back() + clock.below(20));
+    }
+    return cast;
+  }
+  void choose_services() {
+    const bool has_consumer = has("a consumer", 3);
+    if (has_consumer) add_consumer();
+    if (!has_consumer || clock.one_in(2)) add_publisher("a");
+    // Only heartbeats tell of a silent broker, so one session may spool while another still sends.
+    if (!has_consumer && clock.one_in(heartbeat_s_ == 1 ? 1 : 3)) add_publisher("b");
+  }
+  void add_publisher(const char* name) {
+    Habits habits{name, {any_mode()}, {Way::order, Way::order}};
+    while (habits.channels.size() < 3 && has("several channels", 3)) habits.channels.push_back(any_mode());
+    if (has("publishes on another route", 2)) habits.ways.push_back(Way::event);
+    if (has("publishes with direct reply-to", 12)) habits.ways.push_back(Way::request);
+    if (has("unroutable publishes", 4)) habits.ways.push_back(Way::unroutable);
+    if (has("publishes to a full queue", 6)) habits.ways.push_back(Way::nacked);
+    if (has("publishes to a missing exchange", 10)) habits.ways.push_back(Way::no_exchange);
+    if (has("starts of runs", 10)) habits.ways.push_back(Way::start);
+    habits.selects_late = clock.one_in(2);
+    habits.is_brief = has("a connection for each burst", 5);
+    habits.has_chores = has("other methods between publishes", 3);
+    habits.declares_later = has("a queue is declared between publishes", 3);
+    habits.halts = has("pauses within a publish", 5);
+    habits.heeds_blocked = has("a publisher heeds connection.blocked", 3);
+    habits.declares_without_wait = has("declarations with no-wait", 6);
+    habits.has_inner_exchange = has("a binding between exchanges", 6);
+    habits.has_exclusive_queue = has("an exclusive queue", 15);
+    Cast& cast = add(std::move(habits), 3 + clock.below(4));
+    if (has("a publisher comes late", 8)) cast.begins_ms = some_moment_ms();
+  }
+  void add_consumer() {
+    Habits habits{
+        "w", {has("a consumer with transactions", 3) ? Mode::transactions : any_mode()}, {Way::order}};
+    habits.consumes = true;
+    habits.burst_max = 2;
+    habits.selects_late = !clock.one_in(4);
+    habits.has_chores = clock.one_in(2);
+    habits.halts = clock.one_in(5);
+    if (clock.one_in(2)) habits.ways.push_back(Way::event);
+    if (habits.channels.front() == Mode::transactions && clock.one_in(2))
+      habits.ways.push_back(clock.one_in(2) ? Way::no_exchange : Way::unroutable);
+    if (clock.one_in(4)) habits.channels.push_back(any_mode());
+    if (spool_->messages_max < 10 && has("a consumer heeds connection.blocked", 8)) {
+      habits.ways.clear();
+      habits.channels = {Mode::plain};
+      habits.heeds_blocked = true;
+    }
+    add(std::move(habits), clock.below(4));
+    for (uint64_t left = 2 + clock.below(5); left > 0; --left) mail_ms_.push_back(some_moment_ms());
+  }
+  // These are slow to play, or lead to a known fault (manual.h).
+  void choose_rare_service() {
+    const Period first = incidents_.front();
+    if (has("bodies above 1 MiB that go to no store", 100)) {
+      add({"bulk", {Mode::confirms}, {Way::order, Way::bulk}, 3}, 2);
+      broker_.read_bytes_max = SIZE_MAX;
+    } else if (has("a declaration that is too long to remember", 50)) {
+      add({.name = "long", .has_long_declaration = true}, 4);
+    } else if (has("a burst of more publishes than the standby keeps", 500)) {
+      add({"flood", {Mode::confirms}, {Way::order}, 2000}, 1).has_last_burst = false;
+      broker_.read_bytes_max = SIZE_MAX;
+    } else if (has("a publisher has neither confirms nor a spooling route", 300)) {
+      add({"task", {Mode::plain}, {Way::event}}, 4);
+    } else if (has("a script declares its queue and leaves", 400)) {
+      Cast& cast = add({.name = "script", .ways = {}, .is_brief = true}, 0);
+      cast.bursts_ms = {first.from_ms + 10};
+      cast.has_last_burst = false;
+    } else if (has("an auto-delete queue", 1000)) {
+      add({.name = "caller", .has_auto_delete_queue = true}, 2);
+    } else if (has("many busy connections", 1000)) {
+      add_crowd();
+    }
+  }
+  // Together they always have a message on its way through the spool, but none has many.
+  void add_crowd() {
+    constexpr uint64_t connections = 6, pause_ms = 84;
+    ledger_.has_crowd = true;
+    for (uint64_t index = 0; index < connections; ++index) {
+      Cast& cast = add(
+          {"crowd" + std::string(1, static_cast<char>('a' + index)), {Mode::confirms}, {Way::order}, 1}, 0);
+      for (uint64_t time_ms = calm_ms_ - std::min<uint64_t>(calm_ms_, 500) + index * pause_ms / connections;
+           time_ms < calm_ms_ + recovery_ms + pause_ms; time_ms += pause_ms)
+        cast.bursts_ms.push_back(time_ms);
+    }
+  }
+
+  // --- playing ---
+
+  std::shared_ptr<const config::Config> load() const {
+    const bool has_starts = trait_names.contains("starts of runs");
+    // Nothing opens these directories: the story's store and spool stand in for them.
+    config::Loaded loaded = config::load_text(
+        fmt::format(
+            "broker: {{ url: 'amqp://user:secret@localhost', heartbeat: {}s, connect_timeout: {}ms }}\n"
+            "limits: {{ inflight_bytes: 2MiB, drain_timeout: {}ms }}\n"
+            "spool: {{ path: /spool }}\n"
+            "stores: {{ bucket: {{ type: filesystem, path: /bucket, retention: 30d }} }}\n"
+            "claim_check: {{ store: bucket, threshold: {} }}\n"
+            "routes:\n"
+            "- {{ name: orders, match: {{ exchange: orders }}, durability: spool }}\n"
+            "- {{ name: bulk, match: {{ exchange: bulk }}, durability: spool, claim_check: {{ enabled: false "
+            "}} }}\n",
+            heartbeat_s_, connect_timeout_ms, drain_timeout_ms, claim_threshold_bytes) +
+            (has_starts
+                 ? "- { name: s, match: { exchange: starts }, durability: spool, slip: { pipeline: s } }\n"
+                   "pipelines: { s: { steps: [letters] } }\n"
+                 : ""),
+        "test");
+    CAPTURE(loaded.errors);
+    REQUIRE(loaded.errors.empty());
+    return std::make_shared<const config::Config>(std::move(loaded.config));
+  }
+  void connect_checks() {
+    broker_.on_routed = [this](const Message& message, const std::string& queue) {
+      ledger_.on_routed(message, queue, topology_.link);
+    };
+    broker_.on_refused = [this](const Message& message) { ledger_.on_refused(message, topology_.link); };
+    broker_.on_settled = [this](const Message& mail, const Broker::Peer&, Broker::Settled how) {
+      if (how != Broker::Settled::requeued) ledger_.on_acked(mail);
+    };
+    broker_.on_taken_back = [this](const Message& mail, const Broker::Peer&, bool) {
+      ledger_.acks.erase(mail.id());
+    };
+    broker_.on_confirm_lost = [](const Message&) {};  // the ledger asks the message's link
+  }
+  void start() {
+    std::string traits;
+    for (const std::string_view name : trait_names) traits += std::string(name) + "; ";
+    clock.note(traits);
+    connect_checks();
+    sidecar_.emplace(clock, broker_, std::vector<std::shared_ptr<ClaimStore>>{store_}, load(), 0, nullptr,
+                     [this] {
+                       spool_->open();
+                       return spool_;
+                     });
+    if (clock.one_in(2)) sidecar_->idle_tick_ms = 1'000'000;
+    stage_.emplace(Stage{clock, *sidecar_, topology_, *spool_, ledger_});
+    const uint64_t recovered_ms = calm_ms_ + recovery_ms;
+    ledger_.recovered_ms = Clock::start_ms + recovered_ms;
+    at(calm_ms_ + 1200, "the spool and its forwarder are well", [this] {
+      spool_->flush_ms_max = 5;
+      spool_->fails_one_in = 0;
+      forwarder_.round_ms = 40;
+      forwarder_.batch_max = SIZE_MAX;
+    });
+    for (const Cast& cast : casts_) {
+      Service& service = services_.emplace_back(*stage_, cast.habits);
+      clock.after(cast.begins_ms, [&service] { service.connect(); });
+      for (const uint64_t time_ms : cast.bursts_ms) clock.after(time_ms, [&service] { service.burst(); });
+      if (cast.has_last_burst) clock.after(recovered_ms, [&service] { service.burst(true); });
+    }
+    if (!mail_ms_.empty()) mail_ms_.push_back(recovered_ms);
+    for (size_t index = 0; index < mail_ms_.size(); ++index)
+      clock.after(mail_ms_[index], [this, index] { send_mail("mail " + std::to_string(index + 1)); });
+  }
+  void send_mail(const std::string& id) {
+    const Buffer frame = header_frame(1, id.size(), id);
+    const Bytes header = proto::whole_frame(frame).payload;
+    Message mail{"", std::string(Broker::mail_queue), Buffer(header.begin(), header.end()), id};
+    mail.is_mail = true;
+    broker_.enqueue(std::move(mail));
+  }
+  std::string what_waits() {
+    std::string what = broker_.what_waits();
+    for (const Service& service : services_) what = what.empty() ? service.what_waits() : what;
+    return what.empty() ? sidecar_->what_waits() : what;
+  }
+
+  Broker broker_{clock};
+  const std::shared_ptr<Store> store_ = std::make_shared<Store>(clock);
+  Topology topology_{clock, broker_};
+  Ledger ledger_{clock, broker_, *store_};
+  const std::shared_ptr<MemorySpool> spool_ = std::make_shared<MemorySpool>(clock, ledger_);
+  SimpleForwarder forwarder_{clock, broker_, topology_, *spool_, ledger_};
+  std::optional<Sidecar> sidecar_;
+  std::optional<Stage> stage_;
+  std::list<Service> services_;
+
+  std::vector<Period> incidents_;
+  std::list<Cast> casts_;
+  std::vector<uint64_t> mail_ms_;
+  uint64_t calm_ms_ = 0, heartbeat_s_ = 30;
+};
+
+}  // namespace spooling
+
+PlayedStory play_standby_story(uint64_t seed, const StoryOptions& options) {
+  spooling::StandbyStory story(seed);
+  for (const std::string_view name : story.trait_names) {
+    for (const std::string& text : options.without) {
+      if (name.find(text) != std::string_view::npos) return {};
+    }
+  }
+  Clock& clock = story.clock;
+  clock.wants_frames = options.makes_digest || options.records_frames;
+  clock.records_frames = options.records_frames;
+  if (options.records_frames) clock.lines_max = 5000;
+  std::string fault = story.play();
+  return {std::move(fault), clock.record, clock.digest, story.trait_names, clock.excuses_used};
+}
+
+}  // namespace bellhop::test::model
