@@ -58,7 +58,8 @@ constexpr std::array loss_words{
               "bellhop tap"},
     LossWords{"no_ack delivery", "not delivered", "deliveries", "message", "messages",
               "could be neither delivered to a no_ack consumer nor parked, and got lost",
-              "consume with acknowledgements, and let the consumer's user declare and write <queue>.parked",
+              "consume with acknowledgements, and let the consumer's user declare and write <queue>.parked; "
+              "the log has the cause next to `it is lost`, which may also be an alarm or a lost broker",
               "bellhop doctor"},
     LossWords{
         "skipped delivery", "not delivered", "deliveries", "message", "messages",
