@@ -63,6 +63,11 @@ class Broker:
         self.node.stop()
 
 
+def has_any(recordings, suffix):
+    """Whether a series whose name has that ending is above 0."""
+    return any(value and name.endswith(suffix) for each in recordings for (name, _), value in each.items())
+
+
 class Worker(threading.Thread):
     """An ordinary consumer with a prefetch of 1. It nacks a body that `service.fails` accepts."""
 
@@ -260,6 +265,10 @@ class Service:
                 return None
             targets = {side: {("up", ""): 1, **series_in(Admin(each.admin_socket).get("/metrics").body)}
                        for side, each in self.sidecars.items()}
+            # A loop's gauge outlasts its remedy by a minute. With the broker's count of a job that has just passed,
+            # the timeline would turn that minute into a lasting loop.
+            if not problems and has_any(targets.values(), "_step_looping") and has_any([broker], "_queue_messages"):
+                return None
             return self.problems() == seen[0] and {**targets, "broker": broker}
         try:
             self.recordings.append(wait_until(settled, TIMEOUT_S, pause_s=0.4))
