@@ -119,7 +119,8 @@ prepare_container() {
   # With SELinux's labels on, the container could read the checkout only after relabelling it.
   container=("$engine" run --rm --name "bellhop-$$" --security-opt label=disable --workdir "$inside"
     --volume "$ROOT:$inside:ro" --volume "$volume:$inside/build" --volume bellhop-ccache:/root/.cache/ccache)
-  for variable in JOBS TEST_JOBS CI BELLHOP_WERROR BELLHOP_TEST_SEED BELLHOP_TEST_STORIES BELLHOP_TEST_WITHOUT; do
+  for variable in JOBS TEST_JOBS CI BELLHOP_WERROR BELLHOP_TEST_SEED BELLHOP_TEST_STORIES BELLHOP_TEST_WITHOUT \
+    BELLHOP_TEST_TOLERATED; do
     if [ -n "${!variable:-}" ]; then container+=(--env "$variable=${!variable}"); fi
   done
 }

@@ -4,7 +4,8 @@
 //   BELLHOP_TEST_STORIES=N       the first seeds of each range: its percentage of N (ranges.h)
 //   BELLHOP_TEST_STORIES=N+K     the same, but it skips the first K seeds of each range
 //   BELLHOP_TEST_STORIES=M-N     the seeds M to N
-//   BELLHOP_TEST_TOLERATED=N     pass, with a warning, if at most N stories fail that are not listed
+//   BELLHOP_TEST_TOLERATED=N     pass, with a warning, if at most N stories fail that are not listed; in the
+//                                standby's range, any seed with a listed symptom then counts as listed
 //   BELLHOP_TEST_WITHOUT='a|b'   skip the stories that have a trait with one of these texts in its name
 //   BELLHOP_TEST_DIGEST=FILE     write a line for each frame there
 #include <spdlog/spdlog.h>
@@ -14,6 +15,7 @@
 #include <fstream>
 #include <map>
 #include <sstream>
+#include <utility>
 
 #include "test/support/catch.h"
 #include "test/unit/daemon/proxy/stories/ranges.h"
@@ -64,6 +66,17 @@ std::map<uint64_t, std::string> listed_seeds() {
   return symptoms;
 }
 
+// Only the standby's symptoms each stand for one fault. In another range, "job 1 is lost" has many causes.
+bool has_known_symptom(const std::map<uint64_t, std::string>& listed, uint64_t seed,
+                       const std::string& fault) {
+  const auto is_standbys = [](uint64_t each) {
+    return range_of(each).first_seed == standby_range_first_seed;
+  };
+  return is_standbys(seed) && std::ranges::any_of(listed, [&](const auto& each) {
+           return is_standbys(each.first) && each.second == fault;
+         });
+}
+
 bool is_in_manual(std::string_view entry) {
   const size_t colon = entry.find(": ");
   std::ifstream page{std::string(entry.substr(0, colon))};
@@ -71,6 +84,10 @@ bool is_in_manual(std::string_view entry) {
     if (line.starts_with('#') && line.substr(line.find(' ') + 1) == entry.substr(colon + 2)) return true;
   }
   return false;
+}
+
+std::string count_line(const std::vector<uint64_t>& seeds, const std::string& what) {
+  return std::to_string(seeds.size()) + " from seed " + std::to_string(seeds.front()) + " on: " + what + "\n";
 }
 
 struct QuietLog {
@@ -136,13 +153,17 @@ TEST_CASE_METHOD(QuietLog, "in any story each run ends in one place, and nothing
 
   FailedStories failed;
   std::map<std::string_view, std::vector<uint64_t>> excused;  // the seeds
+  std::map<std::string, std::vector<uint64_t>> recognised;    // likewise, by symptom
   const std::map<uint64_t, std::string> listed = listed_seeds();
+  const std::string tolerated_text = setting("BELLHOP_TEST_TOLERATED");
   for (const uint64_t seed : wanted_seeds()) {
     INFO("BELLHOP_TEST_SEED=" << seed);
     PlayedStory story = play(seed, options);
     // A seed that is played alone is to show its record.
     if (listed.contains(seed) && listed.at(seed) == story.fault && !options.records_frames)
       story.fault.clear();
+    if (!tolerated_text.empty() && !options.records_frames && has_known_symptom(listed, seed, story.fault))
+      recognised[std::exchange(story.fault, {})].push_back(seed);
     if (options.makes_digest) digest << "story " << seed << "\n" << story.digest;
     for (const std::string_view excuse : story.excuses) excused[excuse].push_back(seed);
     failed.add(seed, story);
@@ -152,13 +173,15 @@ TEST_CASE_METHOD(QuietLog, "in any story each run ends in one place, and nothing
   for (const auto& [excuse, seeds] : excused) {
     const bool is_fault =
         std::ranges::any_of(listed, [name = excuse](const auto& each) { return each.second == name; });
-    counts += std::to_string(seeds.size()) + " from seed " + std::to_string(seeds.front()) +
-              " on: " + (is_fault ? "known fault: " : "") + std::string(excuse) + "\n";
+    counts += count_line(seeds, (is_fault ? "known fault: " : "") + std::string(excuse));
     INFO("an excuse names the manual's entry " << excuse);
     CHECK((is_fault || is_in_manual(excuse)));
   }
   if (!counts.empty()) WARN("stories with an excuse:\n" << counts);
-  const size_t tolerated = std::stoul(setting("BELLHOP_TEST_TOLERATED", "0"));
+  std::string known_counts;
+  for (const auto& [symptom, seeds] : recognised) known_counts += count_line(seeds, symptom);
+  if (!known_counts.empty()) WARN("unlisted stories with a listed symptom:\n" << known_counts);
+  const size_t tolerated = tolerated_text.empty() ? 0 : std::stoul(tolerated_text);
   if (failed.count() != 0 && failed.count() <= tolerated) WARN(failed.report());
   INFO(failed.report());
   CHECK(failed.count() <= tolerated);
