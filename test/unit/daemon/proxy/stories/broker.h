@@ -217,14 +217,16 @@ class Broker {
   }
   // At the story's end: adds to `lost_in_transit` what the sockets have taken and the broker has never read.
   void note_unread() {
-    for (const Peer& peer : peers_) {
-      for (Bytes rest = peer.wire->unread();;) {
-        const proto::SplitResult split = proto::split_frame(rest, frame_bytes_max);
-        if (split.status != proto::Split::frame) break;
-        note_lost(peer, split.frame);
-        rest = rest.subspan(split.frame.raw.size());
-      }
-    }
+    for_each_unread([this](const Peer& peer, const proto::Frame& frame) { note_lost(peer, frame); });
+  }
+  // Whether an alarm has kept it from reading the publish with this id on one of bellhop's own connections.
+  bool has_blocked_park(const std::string& id) const {
+    bool is_found = false;
+    for_each_unread([&](const Peer& peer, const proto::Frame& frame) {
+      is_found |=
+          peer.is_bellhops() && peer.was_blocked && frame.type == proto::frame_header && id_in(frame) == id;
+    });
+    return is_found;
   }
   const std::list<Peer>& peers() const { return peers_; }
   bool is_away() const { return absences_ != 0; }
@@ -429,6 +431,16 @@ class Broker {
       take_back(peer, channel, is_forced);
     }
     clock_.after(1, [this] { deliver(); });
+  }
+  void for_each_unread(const std::function<void(const Peer&, const proto::Frame&)>& visit) const {
+    for (const Peer& peer : peers_) {
+      for (Bytes rest = peer.wire->unread();;) {
+        const proto::SplitResult split = proto::split_frame(rest, frame_bytes_max);
+        if (split.status != proto::Split::frame) break;
+        visit(peer, split.frame);
+        rest = rest.subspan(split.frame.raw.size());
+      }
+    }
   }
   void note_lost(const Peer& peer, const proto::Frame& frame) {
     if (frame.type == proto::frame_header && !peer.is_bellhops()) lost_in_transit.insert(id_in(frame));

@@ -327,8 +327,9 @@ bool JobChecks::may_be_lost(const Job& job) {
   // Its worker has not waited for the confirm of a hop on another connection, which an alarm kept from the
   // broker.
   const Broker::Peer* const other = job.deeds.empty() ? nullptr : other_peer_of(job.deeds.back());
-  const bool has_died_blocked =
-      has(by_hop) && other != nullptr && other->was_blocked && other->lost_ms != UINT64_MAX;
+  const bool has_died_blocked = has(by_hop) && other != nullptr && other->was_blocked &&
+                                other->lost_ms != UINT64_MAX &&
+                                traces_[&job].published_ms < job.deeds.back().at_ms;
   return excuses_loss(clock_, is_settled_by_twin || has_died_blocked, manual::rare_losses) ||
          excuses_loss(clock_, job.has_lost_its_copy && job.was_hop_refused, manual::early_ack);
 }
@@ -420,8 +421,9 @@ void JobChecks::judge_attempts(const std::string& name, const Job& job) {
       return retries != 0 && retries <= each.size() && each[retries - 1] == deed.waited_s;
     };
     const std::string has_attempt = name + " has attempt " + std::to_string(deed.attempt);
-    clock_.expect(retries <= std::max(delays_s.size(), others_s.size()),
-                  has_attempt + ", which is one too many");
+    clock_.expect(
+        retries <= std::max(delays_s.size(), others_s.size()) || job.copied_attempts.contains(deed.attempt),
+        has_attempt + ", which is one too many");
     clock_.expect(deed.waited_s == 0 || fits(delays_s) || fits(others_s) || had_free_retry(job),
                   has_attempt + " after " + std::to_string(deed.waited_s) + " s");
   }
@@ -463,10 +465,12 @@ void JobChecks::judge(const std::string& name, Job& job) {
     return clock_.excuses(!setting_.shared_id.empty() && traces_[&job].was_beside_put_back,
                           manual::several_hops);
   };
-  // A commit waits for its hop only for hold_max. The job then runs again, and both hops may be stored.
+  // A commit waits for its hop only for hold_max. The job then runs again, and both hops may be stored. Or
+  // its next delivery is parked, because the store is still away.
   const bool has_outlasted_commit = setting_.stores_results && work_.is_transactional &&
-                                    job.unsettled_ms_max >= Setting::hold_ms_max && job.successes > 1;
-  if (has_outlasted_commit) job.spare_copies.add(manual::early_ack, job.successes - 1);
+                                    job.unsettled_ms_max >= Setting::hold_ms_max && job.successes != 0;
+  if (has_outlasted_commit)
+    job.spare_copies.add(manual::early_ack, job.successes - (traces_[&job].had_reason_to_park ? 0 : 1));
   clock_.expect(job.spare_copies.covers(clock_, copies - 1) || is_for_twin(),
                 name + " has " + std::to_string(copies) + " messages");
   judge_attempts(name, job);

@@ -39,8 +39,6 @@ inline constexpr std::string_view another_login =
     "docs/reference/workers.md: May a resend use another login?";
 inline constexpr std::string_view several_hops =
     "docs/reference/workers.md: Can one input have several hops?";
-inline constexpr std::string_view input_of_hop =
-    "docs/reference/workers.md: Which input does my hop belong to?";
 inline constexpr std::string_view unconfirmed_losses = "docs/losing-messages.md: Publishes without confirms";
 inline constexpr std::string_view ambiguous_copy =
     "docs/reference/workers.md: What if a copy fits several inputs?";

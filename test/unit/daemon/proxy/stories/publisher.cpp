@@ -349,15 +349,21 @@ bool Publisher::may_be_lost(size_t index) {
                       manual::unconfirmed_losses);
 }
 
-// The payload of its return, or of a return in front of it, had not been fetched when the drain's time was
-// up.
-bool Publisher::has_drain_given_up_return(size_t index) const {
+// Its return, or a return in front of it, has a payload in the store, and has never come.
+bool Publisher::is_behind_stored_return(size_t index) const {
   const auto first = letters_.begin() + static_cast<ptrdiff_t>(letters_[index].life->first_letter);
-  return letters_[index].has_outlasted_drain &&
-         std::any_of(first, letters_.begin() + static_cast<ptrdiff_t>(index) + 1, [this](const Letter& each) {
-           return each.is_unroutable() && each.message.is_mandatory && each.returns == 0 &&
-                  store_.history_of(each.message.body).stored_ms != UINT64_MAX;
-         });
+  return std::any_of(first, letters_.begin() + static_cast<ptrdiff_t>(index) + 1, [this](const Letter& each) {
+    return each.is_unroutable() && each.message.is_mandatory && each.returns == 0 &&
+           store_.history_of(each.message.body).stored_ms != UINT64_MAX;
+  });
+}
+
+// A session outlives its broker connection while its close waits for the payload of a return.
+bool Publisher::has_kill_taken_return(size_t index) const {
+  const Letter& letter = letters_[index];
+  const uint64_t closed_ms = letter.life->client->wire->closed_ms();
+  return letter.outcome == Outcome::none && sidecar_.killed_ms(closed_ms, closed_ms) != UINT64_MAX &&
+         is_behind_stored_return(index);
 }
 
 void Publisher::judge(size_t index) {
@@ -392,7 +398,9 @@ void Publisher::judge(size_t index) {
     clock_.expect(letter.returns != 0 || (!is_sure && (!is_undisturbed || is_unstored(letter))) ||
                       excuses_loss(clock_, has_failed_read && letter.outcome != Outcome::acked,
                                    manual::unconfirmed_losses) ||
-                      excuses_loss(clock_, has_drain_given_up_return(index), manual::drain_steps),
+                      excuses_loss(clock_, has_kill_taken_return(index), manual::unconfirmed_losses) ||
+                      excuses_loss(clock_, letter.has_outlasted_drain && is_behind_stored_return(index),
+                                   manual::drain_steps),
                   id + " finds no queue, and is not returned");
   } else if (letter.address != Address::no_queue) {
     clock_.expect(!is_sure, id + " is confirmed, but no queue has taken it");

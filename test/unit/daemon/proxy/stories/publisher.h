@@ -97,7 +97,8 @@ class Publisher {
   bool is_unreadable(const Letter& letter) const;
   bool may_be_nacked(const Letter& letter) const;
   bool may_be_lost(size_t index);
-  bool has_drain_given_up_return(size_t index) const;
+  bool is_behind_stored_return(size_t index) const;
+  bool has_kill_taken_return(size_t index) const;
   void judge(size_t index);
 
   Clock& clock_;

@@ -442,12 +442,15 @@ void Service::judge_result(const std::string& id, const Item& result) {
 
 // The end of its channel alone must not lose it.
 void Service::judge_alert(const std::string& id, const Item& alert) {
+  if (alert.ends != 0) return;
   const Channel& channel = *alert.channel;
   const bool has_met_closed_socket = channel.life->has_dropped_socket && channel.ended_ms == UINT64_MAX;
-  clock_.expect(
-      alert.ends != 0 || excuses_loss(clock_, alert.was_park_refused, manual::lost_park) ||
-          excuses_loss(clock_, has_met_closed_socket || was_cut_off(channel), manual::no_ack_losses),
-      id + " is neither handed over nor parked");
+  // A session whose client has left does not wait out an alarm if that client had consumers with acks.
+  const bool has_blocked_park = channel.life->has_left && sidecar_.broker.has_blocked_park(id);
+  clock_.expect(excuses_loss(clock_, alert.was_park_refused, manual::lost_park) ||
+                    excuses_loss(clock_, has_met_closed_socket || has_blocked_park || was_cut_off(channel),
+                                 manual::no_ack_losses),
+                id + " is neither handed over nor parked");
 }
 
 void Service::judge() {

@@ -51,6 +51,7 @@ struct Job {
   std::deque<Habit> script;  // one for each delivery; the last one is repeated
   int64_t successes = 0, failures = 0, attempt = 1;
   std::vector<Deed> deeds{};
+  std::set<int64_t> copied_attempts{};  // of a next page: those of the deliveries that have queued it
   // Further messages, which may be worked on too; further successes; and failures that no worker caused.
   Allowance spare_copies{}, repeats{}, spare_failures{};
   uint64_t unsettled_ms_max = 0, delivery_over_ms = 0;  // of its deliveries: the longest, and the latest end
@@ -104,6 +105,7 @@ class Worker {
         work_.jobs.try_emplace(page, Job{{{Habit::succeeds, &Worker::acks, "acks"}}});
     // It copies the attempt's number too, which the checks of its parent explain.
     found->second.failures = std::max(work_.jobs.at(job_).failures, work_.jobs.at(job_).attempt - 1);
+    found->second.copied_attempts.insert(work_.jobs.at(job_).deeds.back().attempt);
     if (!is_new) found->second.spare_copies.add(manual::at_least_once);
     // It does not send a nacked page again.
     publish_confirmed(copy(channel_, "", work_.queue, page),
