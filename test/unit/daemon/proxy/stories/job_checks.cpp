@@ -169,6 +169,9 @@ void JobChecks::on_settled(const Message& message, const Broker::Peer& peer, Bro
   if (is_requeued || traces_[job].copied_ms > message.delivered_ms) on_given_back(*job, peer);
   const auto* const sidecar = static_cast<const Sidecar*>(peer.sidecar);
   const Deed* const deed = deed_of(*job, delivery_of(message, peer));
+  if (how == Broker::Settled::rejected && deed == nullptr && setting_.rejects_unreadable &&
+      store_.object_of(message.body) != nullptr)
+    traces_[job].was_rejected_unread |= may_not_wait_for_store(name_of(message.body));
   if (!is_requeued && deed != nullptr) {
     note_order(name_of(message.body), *job, *deed);
     // The drain has given up the upload of its reply.
@@ -331,6 +334,9 @@ bool JobChecks::may_be_lost(const Job& job) {
                                 other->lost_ms != UINT64_MAX &&
                                 traces_[&job].published_ms < job.deeds.back().at_ms;
   return excuses_loss(clock_, is_settled_by_twin || has_died_blocked, manual::rare_losses) ||
+         excuses_loss(clock_,
+                      traces_[&job].was_rejected_unread && broker_.rejects == Broker::Rejects::dropped,
+                      manual::everyday_losses) ||
          excuses_loss(clock_, job.has_lost_its_copy && job.was_hop_refused, manual::early_ack);
 }
 
@@ -376,7 +382,8 @@ int64_t JobChecks::judge_places(const std::string& name, const Job& job) {
                     is_there + ", but no worker did it");
     } else if (queue == work_.queue + ".parked") {
       clock_.expect(may_be_parked(job), is_there + " without a reason");
-    } else {
+    } else if (!clock_.excuses(queue == work_.queue + ".dlq" && traces_[&job].was_rejected_unread,
+                               manual::everyday_losses)) {
       clock_.expect(may_be_dead(job), is_there + ", but had attempts left");
       clock_.expect(queue == (has_undo ? "p.zero.undo" : work_.queue + ".dlq") ||
                         (has(disagrees) && queue == work_.queue + ".dlq"),

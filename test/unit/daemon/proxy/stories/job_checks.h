@@ -50,6 +50,7 @@ class JobChecks {
     bool is_page_overtaken = false;  // by the ack of its parent
     bool was_refused_by_own_queue = false, was_cut_short_by_drain = false;
     bool was_on_closing_connection = false, was_result_refused = false;
+    bool was_rejected_unread = false;  // by bellhop, which has `undeliverable: reject` and lacked its payload
   };
 
   bool has(unsigned facts) const { return setting_.has(facts); }

@@ -42,6 +42,7 @@ inline constexpr std::string_view several_hops =
 inline constexpr std::string_view unconfirmed_losses = "docs/losing-messages.md: Publishes without confirms";
 inline constexpr std::string_view ambiguous_copy =
     "docs/reference/workers.md: What if a copy fits several inputs?";
+inline constexpr std::string_view everyday_losses = "docs/losing-messages.md: In everyday operation";
 inline constexpr std::string_view rare_losses = "docs/losing-messages.md: Rare cases";
 inline constexpr std::string_view resends =
     "docs/reference/workers.md: Which publishes count as my framework's retry?";
