@@ -151,6 +151,14 @@ class NeighbourChecks {
                     store_.history_of(each.name).fetched_ms >= peer.lost_ms;
            });
   }
+  // Its session tries an oversized body on its second connection, and an alarm has blocked that.
+  bool has_blocked_size_trial(const Life& life) const {
+    return plan_.has_oversized_events &&
+           std::ranges::any_of(broker_.peers(), [&life](const Broker::Peer& each) {
+             return each.is_bellhops() && each.was_blocked &&
+                    each.name.ends_with("(" + life.client->name + ")");
+           });
+  }
   // For a publish without confirms. `refused` is the first such event of its connection that had no way out.
   bool may_drop(size_t index, const Event* refused) {
     const Event& event = record_.events[index];
@@ -162,7 +170,7 @@ class NeighbourChecks {
     // meanwhile.
     const bool has_followed_refusal =
         refused != nullptr && event.sent_ms > refused->sent_ms && is_at_tail(index) &&
-        (peer.was_blocked || event.sent_ms >= peer.ended_ms ||
+        (peer.was_blocked || has_blocked_size_trial(life) || event.sent_ms >= peer.ended_ms ||
          event.sent_ms + store_.latency_ms_max + round_trip_ms() >= life.ended_ms);
     return (life.channel_close_code == 404 && index > record_.misdirected) ||
            loses(peer.wire->is_full() && event.sent_ms <= peer.wire->closed_ms(),
