@@ -118,6 +118,7 @@ class Ledger {
   }
 
   Outages outages;
+  std::vector<uint64_t> kills_ms;
   uint64_t recovered_ms = never;  // from then on, confirms must come from the broker
   bool has_crowd = false;
   // The mail whose ack may take effect, and the result that its worker has published before. That may be
@@ -246,11 +247,18 @@ class Ledger {
              store_.history_of(each->payload).stored_ms >= to_ms && each->begun_ms <= from_ms;
     });
   }
+  // A session that has lost its broker closes the client, and keeps its publishes until the spool has them.
+  bool was_killed_while_kept(const PublishRecord& publish) const {
+    return publish.was_killed_unwritten || std::ranges::any_of(kills_ms, [&](uint64_t at_ms) {
+             return has_lost_link(publish) && is_behind_upload(publish, at_ms, at_ms);
+           });
+  }
   // Its connection has ended, and no later publish of its channel has come through.
   bool is_lost_with_connection(const PublishRecord& publish) {
     const ConnectionRecord& connection = *publish.channel->connection;
     if (connection.ended_ms == never || publish.number < publish.channel->passed_count) return false;
-    if (excuses_loss(clock_, connection.was_killed, manual::unconfirmed_losses) ||
+    if (excuses_loss(clock_, connection.was_killed || was_killed_while_kept(publish),
+                     manual::unconfirmed_losses) ||
         excuses_loss(clock_, publish.whole_ms >= connection.unread_from_ms, manual::spool_closes))
       return true;
     // The job of a worker whose ack has waited too runs again.

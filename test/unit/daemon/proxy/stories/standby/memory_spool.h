@@ -16,8 +16,12 @@ class MemorySpool final : public Spool, public SpoolLane {
   void open() { memory_.emplace(*this); }
   // The process is killed, perhaps before the disk has what is being written.
   void crash() {
+    ledger_.kills_ms.push_back(clock_.now_ms);
     if (clock_.one_in(2)) return;
-    for (Write& write : writes_) write.messages.clear();
+    for (Write& write : writes_) {
+      for (const Message& message : std::exchange(write.messages, {}))
+        ledger_.of(message).was_killed_unwritten = true;
+    }
   }
   // The forwarder is done with so many of `waiting`.
   void remove(size_t count) {

@@ -78,6 +78,7 @@ struct PublishRecord {
   InSpool in_spool = InSpool::no;
   std::vector<Arrival> arrivals{};
   bool was_appended = false, met_full_spool = false, met_failed_flush = false;
+  bool was_killed_unwritten = false;  // appended, but a kill came before the disk had it
   bool met_no_queue = false, met_full_queue = false, is_returned = false;
 };
 
