@@ -309,9 +309,7 @@ void Undeliverable::lose_all_unhanded(Channel& channel, bool has_client_left) {
            !each->is(Delivery::State::handed);
   });
   for (const auto& each : lost) {
-    if (has_client_left &&
-        (each->queue == direct_reply_queue || channel.consumers.temporary_queue_of(each->consumer_tag) != 0))
-      continue;
+    if (has_client_left && each->may_be_reply) continue;
     if (each->of_stream() == Delivery::OfStream::surely) continue;  // the stream still has it
     if (each->is(Delivery::State::plain)) unframe(*each);           // for its id
     each->reason = "its connection ended before it could be handed over";
