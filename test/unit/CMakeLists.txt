@@ -13,6 +13,7 @@ foreach(part IN ITEMS proto config daemon)
     target_precompile_headers(unit_${part} PRIVATE [["test/support/catch.h"]]
       <condition_variable> <deque> <fstream> <functional> <map> <mutex> <random> <set> <span> <thread> <variant>)
     # One entry for each folder, such as unit_daemon/proxy/settle.
+    list(FILTER part_tests INCLUDE REGEX "_test\\.cpp$")  # a folder may have only helpers
     list(TRANSFORM part_tests REPLACE "/[^/]*$" "" OUTPUT_VARIABLE folders)
     list(REMOVE_DUPLICATES folders)
     foreach(folder IN LISTS folders)
