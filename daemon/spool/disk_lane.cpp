@@ -85,6 +85,14 @@ Result<std::vector<WaitingPublish>> DiskLane::read_waiting(uint64_t after_id, si
   return out;
 }
 
+Result<std::vector<uint64_t>> DiskLane::find_gone(std::vector<uint64_t> ids) {
+  const auto read = shared_.disk->run(Kind::read, [this, &ids](SpoolFiles& files) {
+    std::erase_if(ids, [this, &files](uint64_t id) { return files.find(vhost, false, id).has_value(); });
+  });
+  if (!read) return Error{read.error()};
+  return ids;
+}
+
 void DiskLane::find_oldest(SpoolFiles& files) {
   for (const LogEntry& oldest : files.read(vhost, false, none_waits_to_id_, 1)) {
     oldest_spooled_ms = oldest.spooled_ms;
@@ -155,6 +163,7 @@ bool DiskLane::set_aside_older(uint64_t age_ms_max) {
           Kind::read, [&](SpoolFiles& files) { oldest = files.read(vhost, false, none_waits_to_id_, 1000); }))
     return false;
   const uint64_t before = set_aside_count;
+  ++revision;
   for (const LogEntry& entry : oldest) {
     if (now_ms() > entry.spooled_ms + age_ms_max) set_aside(entry.id, SetAside::too_old, too_old_reason);
   }

@@ -4,6 +4,7 @@
 // each transaction.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <mutex>
@@ -56,15 +57,28 @@ class DiskLane final : public SpoolLane {
 
   DiskLane(Shared& shared, std::string its_vhost) : vhost(std::move(its_vhost)), shared_(shared) {}
 
-  bool is_in_use() const override { return unsent_ != 0; }
+  bool is_in_use() const override { return ahead() != 0; }
+  // How many messages a new one must not overtake.
+  uint64_t ahead() const {
+    const uint64_t unsent = unsent_;
+    return overtaken_revision_ == revision ? unsent - std::min<uint64_t>(unsent, overtaken_) : unsent;
+  }
+  // From the forwarder: so many of the waiting messages wait for another attempt. That holds only while the
+  // lane has this `revision`, because a message that somebody drops may be one of them.
+  void note_overtaken(uint64_t messages, uint64_t at_revision) {
+    overtaken_ = messages;
+    overtaken_revision_ = at_revision;
+  }
   // Nothing waits, and nothing is set aside. The order of the loads misses no message that changes sides.
-  bool is_empty() const { return !is_in_use() && set_aside_count == 0 && waiting == 0; }
+  bool is_empty() const { return unsent_ == 0 && set_aside_count == 0 && waiting == 0; }
   void append(std::vector<SpooledPublish> publishes, std::shared_ptr<Executor> executor,
               std::function<void(Result<void>)> done) override;
 
   // Waits for the disk. The next messages in order: at most `count`, and at most `bytes_max` unless the
   // first alone has more.
   Result<std::vector<WaitingPublish>> read_waiting(uint64_t after_id, size_t count, uint64_t bytes_max);
+  // Waits for the disk. Those of `ids` that wait no longer.
+  Result<std::vector<uint64_t>> find_gone(std::vector<uint64_t> ids);
   // The broker has confirmed these.
   void remove_forwarded(std::vector<uint64_t> ids);
   void set_aside(uint64_t id, SetAside why, std::string reason);
@@ -96,6 +110,7 @@ class DiskLane final : public SpoolLane {
 
   Shared& shared_;
   std::atomic<uint64_t> unsent_{0};  // on their way to the disk, or waiting there
+  std::atomic<uint64_t> overtaken_{0}, overtaken_revision_{0};
   // The spool's thread.
   Change total_;
   uint64_t none_waits_to_id_ = 0;

@@ -45,6 +45,11 @@ LaneSender::LaneSender(BrokerMemory& memory, DiskLane& lane, PoisonSearch& poiso
       required_(memory, lane, skipped, out),
       revision_(lane.revision) {}
 
+// The next connection sends them first.
+LaneSender::~LaneSender() {
+  lane_.note_overtaken(0, revision_);
+}
+
 void LaneSender::move_to(Stage stage, uint64_t id) {
   const bool was_in_flight = in_flight_.erase(id) != 0;
   BELLHOP_ASSERT(stage == Stage::gone || was_in_flight != (stage == Stage::in_flight),
@@ -57,6 +62,11 @@ void LaneSender::move_to(Stage stage, uint64_t id) {
     held_.erase(id);
   if (stage == Stage::forwarded) confirmed_.push_back(id);
   if (stage == Stage::forwarded || stage == Stage::gone) returned_.erase(id);
+  note_overtaken();
+}
+
+void LaneSender::note_overtaken() {
+  lane_.note_overtaken(held_.size(), revision_);
 }
 
 bool LaneSender::may_send() const {
@@ -64,8 +74,8 @@ bool LaneSender::may_send() const {
 }
 
 bool LaneSender::is_catching_up() const {
-  return now_ms_ < flows_until_ms_ && !stands_ && held_.empty() &&
-         (drain_rate_ == 0 || lane_.waiting <= drain_rate_);
+  return now_ms_ < flows_until_ms_ && !stands_ && lane_.is_in_use() &&
+         (drain_rate_ == 0 || lane_.ahead() <= drain_rate_);
 }
 
 Result<uint64_t> LaneSender::pump(const config::Spool& config, uint64_t now_ms) {
@@ -76,11 +86,11 @@ Result<uint64_t> LaneSender::pump(const config::Spool& config, uint64_t now_ms) 
   if (!is_done()) required_.renew_expiring(lane_.now_ms());
   if (begins_again_ || revision_ != lane_.revision) {
     if (!in_flight_.empty()) return look_again_ms;
-    begin_again();
+    if (auto begun = begin_again(); !begun) return Error{begun.error()};
   }
   if (auto sent = send_held(); !sent) return Error{sent.error()};
   if (auto filled = fill_next(); !filled) return Error{filled.error()};
-  stands_ = held_.size() >= held_max;
+  stands_ = held_.size() >= held_max && stood_ms_ < tried_for_ms;
   if (stands_)
     tell_trouble("spool stands", lane_.vhost, "spool waits for refused messages", {{"vhost", lane_.vhost}});
   for (; !stands_ && !next_.empty() && may_send(); next_.pop_front()) {
@@ -99,13 +109,23 @@ Result<uint64_t> LaneSender::pump(const config::Spool& config, uint64_t now_ms) 
   return next_send_ms > now_ms ? std::min(next_send_ms - now_ms, look_again_ms) : look_again_ms;
 }
 
-void LaneSender::begin_again() {
+Result<void> LaneSender::begin_again() {
   remove_confirmed();
-  revision_ = lane_.revision;
+  if (const uint64_t revision = lane_.revision; revision != revision_) {
+    std::vector<uint64_t> ids;
+    ids.reserve(held_.size());
+    for (const auto& [id, held] : held_) ids.push_back(id);
+    const auto gone = lane_.find_gone(std::move(ids));
+    if (!gone) return Error{gone.error()};
+    for (const uint64_t id : gone.value()) move_to(Stage::gone, id);
+    revision_ = revision;
+    note_overtaken();
+  }
   next_.clear();
   read_to_id_ = 0;
   has_more_ = true;
   begins_again_ = false;
+  return {};
 }
 
 Result<void> LaneSender::fill_next() {
@@ -240,7 +260,9 @@ void LaneSender::settled(const Flying& flying, const PrivateChannel::Outcome& ou
   move_to(Stage::held, flying.id);
   Held& held = held_.at(flying.id);
   const bool is_for_good = outcome.kind == Kind::refused && outcome.code != proto::reply::access_refused;
-  if (is_for_good || has_had_its_time(held.since_ms, flying.age_ms)) {
+  if (held.pause_ms == 0) flows_until_ms_ = now_ms_ + ConfirmPacer::wait_ms_max;
+  const bool lacks_room = held_.size() > held_max && stood_ms_ >= tried_for_ms;
+  if (is_for_good || lacks_room || has_had_its_time(held.since_ms, flying.age_ms)) {
     set_aside(flying.id, reason_of(outcome), text_of(outcome));
     return;
   }

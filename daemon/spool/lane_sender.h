@@ -10,8 +10,11 @@
 // A message whose way a publisher declared goes as mandatory. When it first comes back, the declarations are
 // repeated and the lane begins again at it.
 //
-// The lane also stands while held_ is full. Once it has stood for 5 minutes in all, a message that old gets
-// no further time. So several bad targets hold up the good ones no longer than one does.
+// A held message does not keep the lane in use, so publishers go back to the broker while it waits.
+//
+// The lane also stands while held_ is full. Once it has stood for 5 minutes in all, it no longer stands for
+// that reason, and a refused message that is that old, or finds held_ full, gets no further time. So several
+// bad targets hold up the good ones no longer than one does.
 #pragma once
 
 #include <cstdint>
@@ -41,6 +44,9 @@ class LaneSender {
   // All outlive it. Times are of a steady clock that stands while the broker blocks.
   LaneSender(BrokerMemory& memory, DiskLane& lane, PoisonSearch& poison, SkippedDeclarations& skipped,
              Outbox& out, size_t frame_bytes_max);
+  ~LaneSender();
+  LaneSender(const LaneSender&) = delete;
+  LaneSender& operator=(const LaneSender&) = delete;
 
   // Is shown each message as it is sent. What it returns, unless empty, is called when a queue has the
   // message.
@@ -86,7 +92,8 @@ class LaneSender {
 
   void move_to(Stage stage, uint64_t id);
   bool may_send() const;
-  void begin_again();
+  void note_overtaken();
+  Result<void> begin_again();
   Result<void> send_held();
   Result<void> fill_next();
   Step send(const WaitingPublish& waiting);
@@ -117,7 +124,7 @@ class LaneSender {
   std::set<std::pair<uint64_t, uint64_t>> due_;  // time and id of those that are not under way
   std::vector<uint64_t> confirmed_;              // to be removed from the disk
   uint64_t now_ms_ = 0;                          // of the last call
-  uint64_t flows_until_ms_ = 0;                  // a while after the last ack
+  uint64_t flows_until_ms_ = 0;                  // a while after the last answer that let the lane go on
   uint64_t missed_at_ms_ = 0;  // the latest answer about a missing exchange that led to a repeat
   bool stands_ = false, is_asking_ = false, has_had_return_ = false, has_missed_queue_ = false;
   uint64_t stood_ms_ = 0, pumped_ms_ = 0;

@@ -41,7 +41,8 @@ class SpoolLane {
   virtual ~SpoolLane() = default;
   // Something waits: what is published now has to go behind it. True from
   // append() on until the broker has confirmed the last one, or it was set
-  // aside. One atomic load.
+  // aside. A message that waits for another attempt does not count, because later ones overtake it anyway.
+  // It takes no lock.
   virtual bool is_in_use() const = 0;
   // Takes all of them, in this order, or none. `executor` runs `done` once:
   // when they are on disk, or with the reason why they are not (the disk is

@@ -82,8 +82,8 @@ Result<uint64_t> SpoolAdmin::change_all(Kind kind, const SpoolSelection& which,
       if (!outcome && kind == Kind::write) return;  // what a read removed is gone all the same
       for (const auto& [lane, change] : changes) {
         if (lane->waiting == 0) lane->oldest_spooled_ms = spool_.now_ms();
-        lane->apply(change);
         if (change.waiting < 0) ++lane->revision;
+        lane->apply(change);
         if (change.waiting != 0) lane->notify_watcher();
       }
     });
