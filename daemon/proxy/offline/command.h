@@ -21,6 +21,7 @@ struct Command {
   SpooledPublish message;     // spoolable
   uint64_t body_bytes = 0;    // publish: of the whole body; body: in this frame
   bool is_too_large = false;  // publish: its route spools, but bellhop cannot hold it in memory
+  bool is_patient = false;    // publish: it has waited by the rule of Standby::is_patient()
   StoredClaim stored;         // a command that is dropped unsent takes its payload out of the store
   uint64_t came_ms = 0;
   MemoryLease memory;

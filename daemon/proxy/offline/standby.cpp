@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "daemon/base/fixed_wait.h"
 #include "daemon/proxy/channel/dropped_publishes.h"
 #include "daemon/proxy/channel/unsent_publishes.h"
 #include "proto/method.h"
@@ -18,6 +19,11 @@ namespace {
 constexpr uint64_t held_bytes_max = uint64_t{4} << 20;
 // The room may be that of a client which stopped in the middle of a body.
 constexpr uint64_t room_wait_ms_max = 60'000;
+
+bool is_channel_close(const Command& command) {
+  return command.kind == Command::Kind::method &&
+         method_number(whole_frame(command.frames).payload) == method::channel_close;
+}
 
 // The standby waits for the broker on its own account, and the channel's commands wait with it.
 bool is_busy_at_broker(const StandbyChannel& channel) {
@@ -73,6 +79,7 @@ void Standby::drop(const Command& command) const {
 // --- from the relay ---
 
 void Standby::pump() {
+  if (state_.session.is_close_decided && !closes_since_ms_) closes_since_ms_ = state_.host.now_ms();
   for (auto at = queues_.begin(); at != queues_.end();) {
     std::list<Command>& queue = at->second;
     while (!queue.empty() && run(queue.front())) queue.pop_front();
@@ -84,7 +91,11 @@ void Standby::pump() {
     command.memory = MemoryLease(
         memory_, MemoryUse::standby,
         sizeof command + command.frames.size() + command.message.header.size() + command.message.body.size());
-    if (queues_.contains(id) || !run(command)) queues_[id].push_back(std::move(command));
+    if (!uses_spool_since_ms_ && (command.kind == Command::Kind::spoolable || command.is_too_large))
+      uses_spool_since_ms_ = command.came_ms;
+    const auto queue = queues_.find(id);
+    if ((queue != queues_.end() && !may_pass(command, queue->second)) || !run(command))
+      queues_[id].push_back(std::move(command));
   }
   spool_.flush();
 }
@@ -139,11 +150,52 @@ bool Standby::run(Command& command) {
     if (command.kind == Kind::method) return run_method(channel, command);
     has_published_ = has_published_ || !state_.is_private(channel);
     return command.kind == Kind::spoolable ? publishes_.run_spoolable(channel, command)
-                                           : publishes_.run_publish(channel, command);
+                                           : run_publish(channel, command);
   } else {
     drop(command);
   }
   return true;
+}
+
+bool Standby::run_publish(StandbyChannel& channel, Command& command) {
+  if (!is_patient(channel, command)) return publishes_.run_publish(channel, command);
+  command.is_patient = true;
+  if (state_.host.now_ms() < patience_end_ms(command)) {
+    state_.host.wait_for(WaitReason::no_broker);
+    return false;
+  }
+  if (!closes_since_ms_) return publishes_.run_publish(channel, command);
+  reason_to_leave_ = "CONNECTION_FORCED - " +
+                     state_.away_text("only routes with 'durability: spool' take messages meanwhile");
+  return false;
+}
+
+bool Standby::is_patient(const StandbyChannel& channel, const Command& command) const {
+  return state_.to_broker == nullptr && !channel.confirm && (command.is_patient || !uses_spool_since_ms_);
+}
+
+uint64_t Standby::patience_end_ms(const Command& command) const {
+  static const uint64_t patience_ms = fixed_wait_ms("broker_outage", 300'000);
+  const uint64_t since_ms = std::max(command.came_ms, state_.lost_ms);
+  uint64_t end_ms = since_ms + patience_ms;
+  const auto end_after = [this, since_ms, &end_ms](uint64_t at_ms) {
+    end_ms = std::min(end_ms, std::max(since_ms, at_ms) + state_.session.config().broker.connect_timeout_ms);
+  };
+  if (uses_spool_since_ms_) end_after(*uses_spool_since_ms_);
+  if (closes_since_ms_) end_after(*closes_since_ms_);
+  const auto queue = queues_.find(command.channel);
+  if (queue != queues_.end() && is_channel_close(queue->second.back()))
+    end_after(queue->second.back().came_ms);
+  return end_ms;
+}
+
+// It must not pass a declaration that it may need, or a close.
+bool Standby::may_pass(const Command& command, const std::list<Command>& queue) const {
+  const auto is_other_publish = [](const Command& each) {
+    return (each.kind == Command::Kind::publish && !each.is_too_large) || each.kind == Command::Kind::body;
+  };
+  return command.kind == Command::Kind::spoolable && state_.to_broker == nullptr &&
+         queue.front().is_patient && std::ranges::all_of(queue, is_other_publish);
 }
 
 // If a side channel has the number, the client waits for that one's end.

@@ -8,6 +8,15 @@
 // This class has the queues, the plain methods, and the broker's loss and return. Its parts are its last
 // members; each knows only those before it.
 //
+// A publish that the spool does not take waits broker.connect_timeout for a broker, and is then refused. But
+// a client without confirms takes its publishes for sent, and without a spool it could not have connected,
+// and would have kept them. So on a connection that has never used the spool, such a publish is *patient*:
+//
+// 1. It waits as long as a late publish does (publish/late_publishes.h).
+// 2. Once the client closes the channel or the connection, or uses the spool, it waits broker.connect_timeout
+//    more. If it is then refused, the connection's close gets no close-ok, which would hide the loss.
+// 3. A publish of a spooling route passes it, because the refusal closes the channel.
+//
 // It does no I/O. One thread (the session's).
 #pragma once
 
@@ -69,6 +78,10 @@ class Standby {
   // Those that run a command return false when it has to wait.
   bool run(Command& command);
   bool run_open(const Command& command);
+  bool run_publish(StandbyChannel& channel, Command& command);
+  bool is_patient(const StandbyChannel& channel, const Command& command) const;
+  uint64_t patience_end_ms(const Command& command) const;
+  bool may_pass(const Command& command, const std::list<Command>& queue) const;
   bool run_method(StandbyChannel& channel, const Command& command);
   bool run_without_broker(StandbyChannel& channel, const Command& command);
   void ask(StandbyChannel& channel, Bytes frame, uint32_t reply);
@@ -88,6 +101,8 @@ class Standby {
   std::map<uint16_t, std::list<Command>> queues_;  // of the channels on which something waits
   std::vector<Buffer> taken_answers_;
   std::string reason_to_leave_;
+  // Since when the client has published on a spooling route, and since when its connection is closing.
+  std::optional<uint64_t> uses_spool_since_ms_, closes_since_ms_;
   bool has_published_ = false;
   bool is_in_content_ = false;  // of the broker
   uint64_t content_bytes_left_ = 0;

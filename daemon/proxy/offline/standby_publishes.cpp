@@ -83,6 +83,10 @@ bool StandbyPublishes::run_publish(StandbyChannel& channel, Command& command) {
     channel.body_refusal = "a body of " + std::to_string(command.body_bytes) +
                            " bytes is too large for the spool (16 MiB at most, and within "
                            "limits.inflight_bytes): give its route a claim_check.store";
+  } else if (command.is_patient) {
+    channel.body_refusal = "no broker came within " +
+                           std::to_string((state_.host.now_ms() - command.came_ms) / 1000) +
+                           " s, and only routes with 'durability: spool' take messages meanwhile";
   } else {
     channel.body_refusal = state_.away_text("only routes with 'durability: spool' take messages meanwhile");
   }
