@@ -332,6 +332,7 @@ void add_spool(Families& out, const SpoolState& spool) {
   out.counter("bellhop_spool_appended_total", "Messages written to the spool.", spool.appended);
   out.counter("bellhop_spool_forwarded_total", "Spooled messages that the broker confirmed.",
               spool.forwarded);
+  out.counter("bellhop_spool_discarded_total", "Forwarded messages that reached no queue.", spool.discarded);
   out.counter("bellhop_spool_set_aside_total", "Spooled messages that were set aside, by why.");
   out.add_each(spool.set_aside_for, set_aside_names, "reason");
 }

@@ -298,6 +298,7 @@ Json spool(const SpoolState& state) {
           {"oldest_seconds", state.oldest_age_ms / 1000},
           {"appended", state.appended},
           {"forwarded", state.forwarded},
+          {"discarded", state.discarded},
           {"damaged_files", state.damaged_files},
           {"vhosts", vhosts}};
 }

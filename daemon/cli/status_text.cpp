@@ -128,10 +128,12 @@ std::string http(const Json& http) {
 std::string spool(const Json& status) {
   if (!status.contains("spool")) return "";
   const Json& spool = status.at("spool");
-  return fmt::format("spool         {} of {}; {} appended, {} forwarded\n",
-                     size_text(spool.at("bytes").get<uint64_t>()),
-                     size_text(spool.at("max_bytes").get<uint64_t>()), count(spool.at("appended")),
-                     count(spool.at("forwarded")));
+  const uint64_t discarded = spool.value("discarded", uint64_t{0});
+  return fmt::format(
+      "spool         {} of {}; {} appended, {} forwarded{}\n", size_text(spool.at("bytes").get<uint64_t>()),
+      size_text(spool.at("max_bytes").get<uint64_t>()), count(spool.at("appended")),
+      count(spool.at("forwarded")),
+      discarded == 0 ? "" : fmt::format(", of which {} reached no queue", count(spool.at("discarded"))));
 }
 
 std::string routes(const Json& status) {

@@ -28,6 +28,7 @@ struct SpoolState {
   uint64_t damaged_files = 0;
   // Since bellhop's start.
   uint64_t appended = 0, forwarded = 0;
+  uint64_t discarded = 0;  // of the forwarded ones: they reached no queue
   std::array<uint64_t, set_aside_names.size()> set_aside_for{};
 
   bool is_nearly_full = false;

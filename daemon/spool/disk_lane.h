@@ -90,6 +90,8 @@ class DiskLane final : public SpoolLane {
 
   const std::string vhost;
   std::atomic<uint64_t> waiting{0}, set_aside_count{0}, forwarded{0};
+  std::atomic<uint64_t> discarded{0};          // of the forwarded ones: they reached no queue
+  std::atomic<uint64_t> without_queue{0};      // of the waiting ones: Strays::count_without_queue()
   std::atomic<uint64_t> oldest_spooled_ms{0};  // of those that wait; the spool's time
   // Grows when what the forwarder has read ahead is no longer true.
   std::atomic<uint64_t> revision{0};

@@ -132,6 +132,7 @@ SpoolState DiskSpool::state() const {
     out.waiting += counts.waiting;
     out.set_aside += counts.set_aside;
     out.forwarded += counts.forwarded;
+    out.discarded += lane->discarded;
     if (counts.waiting != 0)
       out.oldest_age_ms = std::max(out.oldest_age_ms, now - std::min<uint64_t>(now, lane->oldest_spooled_ms));
     if (counts.waiting + counts.set_aside + counts.forwarded != 0) out.vhosts.push_back(std::move(counts));

@@ -47,7 +47,7 @@ class Forwarder {
   // Any thread. Forgets the last failure and tries the broker at once.
   void hurry();
   // Any thread. Something waits, and nothing is known yet that keeps it from being sent.
-  bool is_getting_on() const { return lane_.waiting != 0 && !is_failing_; }
+  bool is_getting_on() const { return lane_.waiting > lane_.without_queue && !is_failing_; }
 
  private:
   void run();

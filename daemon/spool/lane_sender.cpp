@@ -48,6 +48,7 @@ LaneSender::LaneSender(BrokerMemory& memory, DiskLane& lane, PoisonSearch& poiso
 // The next connection sends them first.
 LaneSender::~LaneSender() {
   lane_.note_overtaken(0, revision_);
+  lane_.without_queue = 0;
 }
 
 void LaneSender::move_to(Stage stage, uint64_t id) {
@@ -60,13 +61,15 @@ void LaneSender::move_to(Stage stage, uint64_t id) {
     held_.try_emplace(id, Held{now_ms_});
   else
     held_.erase(id);
+  if (stage != Stage::in_flight && stage != Stage::stray) strays_.remove(id, now_ms_);
   if (stage == Stage::forwarded) confirmed_.push_back(id);
   if (stage == Stage::forwarded || stage == Stage::gone) returned_.erase(id);
   note_overtaken();
 }
 
 void LaneSender::note_overtaken() {
-  lane_.note_overtaken(held_.size(), revision_);
+  lane_.note_overtaken(held_.size() + strays_.ids().size(), revision_);
+  lane_.without_queue = strays_.count_without_queue();
 }
 
 bool LaneSender::may_send() const {
@@ -84,15 +87,16 @@ Result<uint64_t> LaneSender::pump(const config::Spool& config, uint64_t now_ms) 
   if (std::exchange(stands_, false)) stood_ms_ += now_ms - pumped_ms_;
   now_ms_ = pumped_ms_ = now_ms;
   if (!is_done()) required_.renew_expiring(lane_.now_ms());
-  if (begins_again_ || revision_ != lane_.revision) {
+  if (begins_again_at_id_ || revision_ != lane_.revision) {
     if (!in_flight_.empty()) return look_again_ms;
     if (auto begun = begin_again(); !begun) return Error{begun.error()};
   }
-  if (auto sent = send_held(); !sent) return Error{sent.error()};
+  if (auto sent = send_due(); !sent) return Error{sent.error()};
   if (auto filled = fill_next(); !filled) return Error{filled.error()};
   stands_ = held_.size() >= held_max && stood_ms_ < tried_for_ms;
   if (stands_)
     tell_trouble("spool stands", lane_.vhost, "spool waits for refused messages", {{"vhost", lane_.vhost}});
+  stands_ = stands_ || strays_.is_full();
   for (; !stands_ && !next_.empty() && may_send(); next_.pop_front()) {
     WaitingPublish& first = next_.front();
     const uint64_t age_when_read_ms = first.age_ms;
@@ -112,19 +116,19 @@ Result<uint64_t> LaneSender::pump(const config::Spool& config, uint64_t now_ms) 
 Result<void> LaneSender::begin_again() {
   remove_confirmed();
   if (const uint64_t revision = lane_.revision; revision != revision_) {
-    std::vector<uint64_t> ids;
-    ids.reserve(held_.size());
+    std::vector<uint64_t> ids(strays_.ids().begin(), strays_.ids().end());
     for (const auto& [id, held] : held_) ids.push_back(id);
     const auto gone = lane_.find_gone(std::move(ids));
     if (!gone) return Error{gone.error()};
     for (const uint64_t id : gone.value()) move_to(Stage::gone, id);
     revision_ = revision;
     note_overtaken();
+    read_to_id_ = 0;
   }
+  if (!next_.empty()) read_to_id_ = std::min(read_to_id_, next_.front().id - 1);
+  if (const auto id = std::exchange(begins_again_at_id_, {})) read_to_id_ = std::min(read_to_id_, *id - 1);
   next_.clear();
-  read_to_id_ = 0;
   has_more_ = true;
-  begins_again_ = false;
   return {};
 }
 
@@ -136,15 +140,16 @@ Result<void> LaneSender::fill_next() {
   has_more_ = !read.value().empty();
   for (WaitingPublish& each : read.value()) {
     read_to_id_ = each.id;
-    if (!held_.contains(each.id)) next_.push_back(std::move(each));
+    if (!held_.contains(each.id) && !strays_.ids().contains(each.id)) next_.push_back(std::move(each));
   }
   return {};
 }
 
 // They came before all that is in next_, so they go first when they go.
-Result<void> LaneSender::send_held() {
+Result<void> LaneSender::send_due() {
   while (!due_.empty() && due_.begin()->first <= now_ms_ && may_send()) {
-    const uint64_t id = due_.begin()->second;
+    const auto first = due_.begin();
+    const uint64_t id = first->second;
     auto read = lane_.read_waiting(id - 1, 1, 1);
     if (!read) return Error{read.error()};
     if (read.value().empty() || read.value()[0].id != id) {
@@ -154,7 +159,7 @@ Result<void> LaneSender::send_held() {
       if (step == Step::waits) break;
       if (step == Step::lacks_exchange) due_.emplace(now_ms_ + pause_ms_max, id);
     }
-    due_.erase(due_.begin());
+    due_.erase(first);
   }
   return {};
 }
@@ -192,25 +197,21 @@ LaneSender::Step LaneSender::send(const WaitingPublish& waiting) {
   }
 
   // A return has no tag, so it counts for all messages under way that look alike, and each is sent again.
-  // Where returns are likely they go one at a time, so that none is sent twice for another's sake.
+  // Where returns are likely they go one at a time, so that none is sent twice for another's sake. A message
+  // that may be discarded is not worth that wait, so its return counts only for the earliest.
   PrivateChannel::Item item;
-  item.shares_returns = true;
-  Flying flying{waiting.id,
-                waiting.bytes,
-                waiting.age_ms,
-                publish.exchange,
-                {},
-                needs_queue(publish),
-                required_.has_way_for(publish)};
-  const bool is_mandatory = flying.needs_queue || flying.has_way;
-  if (is_mandatory) {
-    flying.looks = publish.exchange + '/' + publish.routing_key + '/' + message_id_of(publish);
-    if ((flying.needs_queue || has_had_return_) && returnable_.contains(flying.looks)) return Step::waits;
-  }
-  if (!put_forwarded(item.frames, publishes_.id(), waiting, frame_bytes_max_, is_mandatory))
+  Flying flying{
+      waiting.id,           waiting.bytes,
+      waiting.age_ms,       publish.exchange,
+      publish.routing_key,  publish.exchange + '/' + publish.routing_key + '/' + message_id_of(publish),
+      needs_queue(publish), required_.has_way_for(publish)};
+  item.shares_returns = flying.needs_queue || flying.has_way;
+  if ((flying.needs_queue || (flying.has_way && has_had_return_)) && returnable_.contains(flying.looks))
+    return Step::waits;
+  if (!put_forwarded(item.frames, publishes_.id(), waiting, frame_bytes_max_, true))
     return set_aside(waiting.id, SetAside::refused,
                      "its content header is malformed, or too large for the broker's frames");
-  if (is_mandatory) returnable_.insert(flying.looks);
+  returnable_.insert(flying.looks);
   if (watcher_) flying.on_taken = watcher_(waiting);
   item.done = [this, flying = std::move(flying)](const PrivateChannel::Outcome& outcome) {
     if (outcome.kind != PrivateChannel::Outcome::Kind::returned) return settled(flying, outcome);
@@ -232,19 +233,20 @@ void LaneSender::settled(const Flying& flying, const PrivateChannel::Outcome& ou
   in_flight_bytes_ -= flying.bytes;
   returnable_.extract(flying.looks);
   if (outcome.kind == Kind::returned) {
-    has_had_return_ = true;
+    if (flying.needs_queue || flying.has_way) has_had_return_ = true;
     if (flying.needs_queue) has_missed_queue_ = true;
   }
   const bool is_off_its_way = outcome.kind == Kind::returned && flying.has_way;
-  if (is_off_its_way && returned_.insert(flying.id).second) {
+  const bool strays = outcome.kind == Kind::returned && is_stray(flying);
+  if (is_off_its_way && !(strays && strays_.has_scout(flying.address())) &&
+      returned_.insert(flying.id).second) {
     // Its queue may have expired, or gone with its last consumer.
     required_.repeat();
-    move_to(Stage::waiting, flying.id);
-    begins_again_ = true;
-    return;
+    return send_again_in_order(flying.id);
   }
-  if (outcome.kind == Kind::acked || (is_off_its_way && is_discarded(flying))) {
-    if (outcome.kind == Kind::acked && flying.on_taken) flying.on_taken();
+  if (strays) return on_stray(flying);
+  if (outcome.kind == Kind::acked) {
+    if (flying.on_taken) flying.on_taken();
     move_to(Stage::forwarded, flying.id);
     flows_until_ms_ = now_ms_ + ConfirmPacer::wait_ms_max;
     return;
@@ -252,9 +254,7 @@ void LaneSender::settled(const Flying& flying, const PrivateChannel::Outcome& ou
   if (outcome.kind == Kind::refused && outcome.code == proto::reply::not_found && !flying.exchange.empty()) {
     // Somebody deleted the exchange meanwhile. Its messages wait again, in their order.
     checks_.note_missing(flying.exchange, outcome, now_ms_);
-    move_to(Stage::waiting, flying.id);
-    begins_again_ = true;
-    return;
+    return send_again_in_order(flying.id);
   }
   if (is_off_its_way) required_.repeat();
   move_to(Stage::held, flying.id);
@@ -273,6 +273,29 @@ void LaneSender::settled(const Flying& flying, const PrivateChannel::Outcome& ou
   due_.emplace(std::min(now_ms_ + held.pause_ms, held.since_ms + tried_for_ms), flying.id);
 }
 
+void LaneSender::send_again_in_order(uint64_t id) {
+  move_to(Stage::waiting, id);
+  begins_again_at_id_ = std::min(id, begins_again_at_id_.value_or(id));
+}
+
+void LaneSender::on_stray(const Flying& flying) {
+  flows_until_ms_ = now_ms_ + ConfirmPacer::wait_ms_max;
+  if (Strays::is_in_grace(now_ms_)) {
+    strays_.keep(flying.id, flying.address(), now_ms_);
+    return move_to(Stage::stray, flying.id);
+  }
+  std::vector<uint64_t> ids = strays_.take_followers(flying.id);
+  ids.insert(ids.begin(), flying.id);
+  for (const uint64_t id : ids) move_to(Stage::gone, id);
+  confirmed_.insert(confirmed_.end(), ids.begin(), ids.end());
+  lane_.discarded += ids.size();
+  tell_trouble("spool discards", lane_.vhost, "spooled messages reach no queue, and are discarded",
+               {{"vhost", lane_.vhost},
+                {"exchange", flying.exchange},
+                {"routing_key", flying.routing_key},
+                {"messages", ids.size()}});
+}
+
 // It came back from an exchange of this type, which has it all the same. Those that keep only the latest
 // messages cannot stand in for a declared queue, so that is declared again first.
 bool LaneSender::is_kept(const Flying& flying, const std::string& type) const {
@@ -280,10 +303,10 @@ bool LaneSender::is_kept(const Flying& flying, const std::string& type) const {
          (is_keeping_type(type) && (!flying.has_way || returned_.contains(flying.id)));
 }
 
-// It came back although all that was declared is there: nobody wants it, and its publisher did not ask to
-// know. The broker discards such a message for any publisher.
-bool LaneSender::is_discarded(const Flying& flying) const {
-  return !flying.needs_queue && !flying.exchange.empty() && !required_.lacks_binding(flying.exchange);
+// It came back although all that was declared is there, and its publisher did not ask to know.
+bool LaneSender::is_stray(const Flying& flying) const {
+  return !flying.needs_queue &&
+         (!flying.has_way || (!flying.exchange.empty() && !required_.lacks_binding(flying.exchange)));
 }
 
 bool LaneSender::on_frame(const proto::Frame& frame, uint64_t now_ms) {

@@ -7,10 +7,10 @@
 //                      the lane stands             held_ (the lane goes on)
 //                        └──── after 5 minutes ──────┴──► set aside
 //
-// A message whose way a publisher declared goes as mandatory. When it first comes back, the declarations are
-// repeated and the lane begins again at it.
+// Every message goes as mandatory. When one whose way a publisher declared first comes back, the declarations
+// are repeated and the lane begins again at it. A returned message that needs no queue is a stray (strays.h).
 //
-// A held message does not keep the lane in use, so publishers go back to the broker while it waits.
+// Held messages and strays do not keep the lane in use, so publishers go back to the broker while those wait.
 //
 // The lane also stands while held_ is full. Once it has stood for 5 minutes in all, it no longer stands for
 // that reason, and a refused message that is that old, or finds held_ full, gets no further time. So several
@@ -21,6 +21,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -31,6 +32,7 @@
 #include "daemon/spool/exchange_checks.h"
 #include "daemon/spool/poison_search.h"
 #include "daemon/spool/required_declarations.h"
+#include "daemon/spool/strays.h"
 #include "daemon/wire/outbox.h"
 #include "proto/frame.h"
 #include "proto/result.h"
@@ -69,7 +71,9 @@ class LaneSender {
   // The broker has answered every message that was sent.
   bool is_settled() const { return in_flight_.empty(); }
   // Nothing is under way, and nothing waits.
-  bool is_done() const { return !has_more_ && next_.empty() && held_.empty() && in_flight_.empty(); }
+  bool is_done() const {
+    return !has_more_ && next_.empty() && held_.empty() && strays_.ids().empty() && in_flight_.empty();
+  }
   // The broker takes messages, and only new publishes can keep the lane from becoming empty.
   bool is_catching_up() const;
 
@@ -80,26 +84,30 @@ class LaneSender {
   // What is known of a message on its way.
   struct Flying {
     uint64_t id, bytes, age_ms;
-    std::string exchange, looks;
+    std::string exchange, routing_key, looks;
     bool needs_queue;  // it must not be discarded as unroutable
     bool has_way;      // RequiredDeclarations::has_way_for
     std::function<void()> on_taken = {};
+
+    std::string address() const { return exchange + '\0' + routing_key; }
   };
-  //   waiting ◄──► in_flight ◄──► held        any ──► gone (set aside, or dropped by an operator)
+  //   waiting ◄──► in_flight ◄──► held or stray        any ──► gone (set aside, discarded or dropped)
   //                    └──► forwarded
-  enum class Stage { waiting, in_flight, held, forwarded, gone };
+  enum class Stage { waiting, in_flight, held, stray, forwarded, gone };
   enum class Step { done, waits, lacks_exchange };
 
   void move_to(Stage stage, uint64_t id);
   bool may_send() const;
   void note_overtaken();
   Result<void> begin_again();
-  Result<void> send_held();
+  Result<void> send_due();
   Result<void> fill_next();
   Step send(const WaitingPublish& waiting);
   void settled(const Flying& flying, const PrivateChannel::Outcome& outcome);
+  void on_stray(const Flying& flying);
+  void send_again_in_order(uint64_t id);
   bool is_kept(const Flying& flying, const std::string& type) const;
-  bool is_discarded(const Flying& flying) const;
+  bool is_stray(const Flying& flying) const;
   Step set_aside(uint64_t id, SetAside why, std::string reason);
   bool has_had_its_time(uint64_t since_ms, uint64_t age_ms) const;
 
@@ -115,17 +123,18 @@ class LaneSender {
   uint64_t read_at_ms_ = 0;          // the spool's time, of which their ages are
   uint64_t read_to_id_ = 0, revision_;
   bool has_more_ = true;
-  bool begins_again_ = false;     // from the oldest, once nothing is under way
-  std::set<uint64_t> in_flight_;  // ids
+  std::optional<uint64_t> begins_again_at_id_;  // once nothing is under way
+  std::set<uint64_t> in_flight_;                // ids
   uint64_t in_flight_bytes_ = 0;
-  std::multiset<std::string> returnable_;        // the looks of the mandatory ones under way
-  std::set<uint64_t> returned_;                  // ids: they came back, and the declarations were repeated
-  std::map<uint64_t, Held> held_;                // by id: what the broker refused
-  std::set<std::pair<uint64_t, uint64_t>> due_;  // time and id of those that are not under way
-  std::vector<uint64_t> confirmed_;              // to be removed from the disk
-  uint64_t now_ms_ = 0;                          // of the last call
-  uint64_t flows_until_ms_ = 0;                  // a while after the last answer that let the lane go on
-  uint64_t missed_at_ms_ = 0;  // the latest answer about a missing exchange that led to a repeat
+  std::multiset<std::string> returnable_;  // the looks of those under way
+  std::set<uint64_t> returned_;            // ids: they came back, and the declarations were repeated
+  std::map<uint64_t, Held> held_;          // by id: what the broker refused
+  DueMessages due_;                        // held ones and strays that are not under way
+  Strays strays_{due_};
+  std::vector<uint64_t> confirmed_;  // to be removed from the disk
+  uint64_t now_ms_ = 0;              // of the last call
+  uint64_t flows_until_ms_ = 0;      // a while after the last answer that let the lane go on
+  uint64_t missed_at_ms_ = 0;        // the latest answer about a missing exchange that led to a repeat
   bool stands_ = false, is_asking_ = false, has_had_return_ = false, has_missed_queue_ = false;
   uint64_t stood_ms_ = 0, pumped_ms_ = 0;
   uint64_t next_send_us_ = 0;  // for drain_rate
