@@ -65,11 +65,23 @@ BrokerMemory::Vhost& BrokerMemory::load(const std::string& vhost) {
     known.accepted.resize(index);
     known.accepted.push_back({std::move(*declaration), ++uses_});
   }
-  const Buffer required = spool_.fact(fact_name("required", vhost)).value_or(Buffer{});
-  Reader in(required);
-  while (const auto declaration = proto::decode_topology_method(in.longstr()))
-    known.required.add(*declaration);
+  known.required = load_list(fact_name("required", vhost));
+  known.owed = load_list(fact_name("owed", vhost));
   return known;
+}
+
+DeclarationList BrokerMemory::load_list(const std::string& fact) const {
+  const Buffer value = spool_.fact(fact).value_or(Buffer{});
+  Reader in(value);
+  DeclarationList list;
+  while (const auto declaration = proto::decode_topology_method(in.longstr())) list.add(*declaration);
+  return list;
+}
+
+void BrokerMemory::save_list(const std::string& fact, const DeclarationList& list) {
+  Buffer value;
+  for (const auto& each : list.all()) put_longstr(value, as_text(each.payload));
+  spool_.note_fact(fact, std::move(value));
 }
 
 void BrokerMemory::save_slot(const std::string& vhost, Vhost& known, size_t index, Slot slot) {
@@ -78,10 +90,13 @@ void BrokerMemory::save_slot(const std::string& vhost, Vhost& known, size_t inde
 }
 
 void BrokerMemory::save_required(const std::string& vhost, Vhost& known) {
-  Buffer fact;
-  for (const auto& each : known.required.all()) put_longstr(fact, as_text(each.payload));
-  spool_.note_fact(fact_name("required", vhost), std::move(fact));
+  save_list(fact_name("required", vhost), known.required);
   ++known.required_version;
+}
+
+void BrokerMemory::undo_lists(const std::string& vhost, Vhost& known, const proto::TopologyMethod& removal) {
+  if (known.required.undo(removal)) save_required(vhost, known);
+  if (known.owed.undo(removal)) save_list(fact_name("owed", vhost), known.owed);
 }
 
 void BrokerMemory::note_accepted(const std::string& vhost, const proto::TopologyMethod& method) {
@@ -92,10 +107,7 @@ void BrokerMemory::note_accepted(const std::string& vhost, const proto::Topology
     for (size_t index = 0; index < slots.size(); ++index) {
       if (method.undoes(slots[index].declaration)) save_slot(vhost, known, index, {});
     }
-    const size_t before = known.required.all().size();
-    known.required.undo(method);
-    if (known.required.all().size() != before) save_required(vhost, known);
-    return;
+    return undo_lists(vhost, known, method);
   }
   if (method.payload.size() > DeclarationList::declaration_bytes_max) return;
   size_t oldest = 0;
@@ -152,6 +164,52 @@ void BrokerMemory::release(const std::string& vhost, uint64_t version) {
   if (version != known.required_version || known.required.all().empty()) return;
   known.required = {};
   save_required(vhost, known);
+}
+
+void BrokerMemory::owe(const std::string& vhost, std::span<const proto::TopologyMethod> declarations) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  Vhost& known = load(vhost);
+  const size_t before = known.owed.all().size();
+  for (const auto& each : declarations) known.owed.add(each);
+  if (known.owed.all().size() == before) return;
+  known.holds_until_ms.reset();
+  save_list(fact_name("owed", vhost), known.owed);
+}
+
+bool BrokerMemory::owes(const std::string& vhost) const {
+  return spool_.fact(fact_name("owed", vhost)).has_value();
+}
+
+DeclarationList BrokerMemory::owed(const std::string& vhost) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return load(vhost).owed;
+}
+
+void BrokerMemory::note_made(const std::string& vhost, const DeclarationList& declarations) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  Vhost& known = load(vhost);
+  DeclarationList left;
+  for (const auto& each : known.owed.all()) {
+    if (!declarations.has(each)) left.add(each);
+  }
+  known.owed = std::move(left);
+  save_list(fact_name("owed", vhost), known.owed);
+}
+
+bool BrokerMemory::holds_clients(const std::string& vhost, uint64_t now_ms) {
+  constexpr uint64_t hold_ms = 2000;  // the forwarder tries the broker once a second
+  if (!owes(vhost)) return false;
+  const std::lock_guard<std::mutex> lock(mutex_);
+  std::optional<uint64_t>& until_ms = load(vhost).holds_until_ms;
+  if (!until_ms) until_ms = now_ms + hold_ms;
+  return now_ms < *until_ms;
+}
+
+std::optional<std::string> BrokerMemory::vhost_of_owed(const std::string& fact) {
+  constexpr std::string_view kind = "owed ";
+  const size_t begin = fact.starts_with(kind) ? fact.find(' ', kind.size()) : std::string::npos;
+  if (begin == std::string::npos || begin + 1 == fact.size()) return std::nullopt;
+  return fact.substr(begin + 1, fact.size() - begin - 2);
 }
 
 }  // namespace bellhop

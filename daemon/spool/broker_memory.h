@@ -7,6 +7,7 @@
 #include <map>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -50,6 +51,19 @@ class BrokerMemory {
   // The lane is empty. Does nothing if more was required since `version`.
   void release(const std::string& vhost, uint64_t version);
 
+  // A session has answered these declarations without a broker, and may be gone when the broker is back. So
+  // the forwarder makes them. Beyond DeclarationList::count_max, only their session does.
+  void owe(const std::string& vhost, std::span<const proto::TopologyMethod> declarations);
+  bool owes(const std::string& vhost) const;
+  DeclarationList owed(const std::string& vhost);
+  // A broker has answered these, so they are not owed any more.
+  void note_made(const std::string& vhost, const DeclarationList& declarations);
+  // Whether a session that joins a broker should wait for the owed declarations, which its publishes or
+  // consumers may need. That ends 2 s after the first such call, because the forwarder may get no connection.
+  bool holds_clients(const std::string& vhost, uint64_t now_ms);
+  // If the fact of this name lists owed declarations: their virtual host.
+  static std::optional<std::string> vhost_of_owed(const std::string& fact);
+
  private:
   // Each is a fact of its own, so that a new declaration costs one small write.
   struct Slot {
@@ -58,13 +72,17 @@ class BrokerMemory {
   };
   struct Vhost {
     std::vector<Slot> accepted;
-    DeclarationList required;
+    DeclarationList required, owed;
     uint64_t required_version = 1;
+    std::optional<uint64_t> holds_until_ms;
   };
 
   // Under the lock.
   Vhost& load(const std::string& vhost);
   void save_slot(const std::string& vhost, Vhost& known, size_t index, Slot slot);
+  DeclarationList load_list(const std::string& fact) const;
+  void save_list(const std::string& fact, const DeclarationList& list);
+  void undo_lists(const std::string& vhost, Vhost& known, const proto::TopologyMethod& removal);
   void save_required(const std::string& vhost, Vhost& known);
 
   Spool& spool_;

@@ -24,9 +24,9 @@ class DeclarationList {
     all_.push_back(declaration);
     return true;
   }
-  // Takes out what a delete or an unbind has undone.
-  void undo(const proto::TopologyMethod& removal) {
-    std::erase_if(all_, [&removal](const auto& each) { return removal.undoes(each); });
+  // Takes out what a delete or an unbind has undone. True: there was something.
+  bool undo(const proto::TopologyMethod& removal) {
+    return std::erase_if(all_, [&removal](const auto& each) { return removal.undoes(each); }) != 0;
   }
   const std::vector<proto::TopologyMethod>& all() const { return all_; }
 

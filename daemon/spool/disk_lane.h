@@ -69,6 +69,7 @@ class DiskLane final : public SpoolLane {
     overtaken_ = messages;
     overtaken_revision_ = at_revision;
   }
+  void declare_soon() override { notify_watcher(); }
   // Nothing waits, and nothing is set aside. The order of the loads misses no message that changes sides.
   bool is_empty() const { return unsent_ == 0 && set_aside_count == 0 && waiting == 0; }
   void append(std::vector<SpooledPublish> publishes, std::shared_ptr<Executor> executor,

@@ -45,6 +45,9 @@ Result<void> DiskSpool::load(std::unique_ptr<SpoolFiles> files) {
     if (SpoolFile::State its = file->state(); its.next_id >= state.next_id) state = std::move(its);
     for (auto& [name, value] : file->facts()) facts_[name] = std::move(value);
   }
+  for (const auto& [name, value] : facts_) {
+    if (const auto vhost = BrokerMemory::vhost_of_owed(name)) lane(*vhost);
+  }
   shared_.clock.emplace(state.clock, SpoolClock::look_at_host());
   shared_.next_id = state.next_id;
   files->tell([this](SpoolFile& file, bool is_first) { note_state(file, is_first); },
@@ -115,7 +118,7 @@ void DiskSpool::watch(std::function<void(DiskLane&)> watcher) {
     shared_.watcher = std::move(watcher);
   }
   for (DiskLane* lane : lanes()) {
-    if (lane->waiting != 0) lane->notify_watcher();
+    if (lane->waiting != 0 || broker_memory_.owes(lane->vhost)) lane->notify_watcher();
   }
 }
 

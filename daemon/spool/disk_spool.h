@@ -29,8 +29,8 @@ class DiskSpool final : public Spool {
   void settle();
   // Of another configuration. What is there stays.
   void set_bytes_max(uint64_t bytes_max);
-  // Calls `watcher` for each lane in which something waits: now, and whenever more comes. It must not wait
-  // for the disk. After watch({}) returns, no call is under way.
+  // Calls `watcher` for each lane that has work for a forwarder: now, and whenever more comes. It must not
+  // wait for the disk. After watch({}) returns, no call is under way.
   void watch(std::function<void(DiskLane&)> watcher);
   // The spool's time (spool_clock.h).
   uint64_t now_ms() const { return shared_.clock->now_ms(); }

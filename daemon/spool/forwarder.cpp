@@ -50,7 +50,7 @@ void Forwarder::hurry() {
 // --- the thread ---
 
 void Forwarder::run() {
-  while (thread_.wait_until([this] { return lane_.waiting != 0; })) {
+  while (thread_.wait_until([this] { return lane_.waiting != 0 || memory_.owes(lane_.vhost); })) {
     const bool was_hurried = is_hurried_;
     const Result<void> done = forward();
     if (done || thread_.is_stopped()) continue;
@@ -58,7 +58,7 @@ void Forwarder::run() {
       const std::lock_guard<std::mutex> lock(mutex_);
       is_failing_ = was_hurried == is_hurried_;  // an attempt from before hurry() does not count
     }
-    tell_waiting(lane_, done.error());
+    if (lane_.waiting != 0) tell_waiting(lane_, done.error());
     set_aside_old_ones();
     thread_.wait_until([this] { return !is_failing_; }, thread_.back_off());
   }

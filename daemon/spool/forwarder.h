@@ -1,5 +1,5 @@
-// Forwarder: the thread that sends one virtual host's lane on. It has a connection to the broker only while
-// something waits.
+// Forwarder: the thread that sends one virtual host's lane on, and makes the declarations that BrokerMemory
+// owes. It has a connection to the broker only while something waits.
 //
 //     something waits ─► connect, log in ─► declare the pipelines ─► LaneSender ─► nothing waits ─► close
 //            ▲                  │ failed                                 │ lost
@@ -47,7 +47,9 @@ class Forwarder {
   // Any thread. Forgets the last failure and tries the broker at once.
   void hurry();
   // Any thread. Something waits, and nothing is known yet that keeps it from being sent.
-  bool is_getting_on() const { return lane_.waiting > lane_.without_queue && !is_failing_; }
+  bool is_getting_on() const {
+    return (lane_.waiting > lane_.without_queue || memory_.owes(lane_.vhost)) && !is_failing_;
+  }
 
  private:
   void run();

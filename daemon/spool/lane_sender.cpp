@@ -86,6 +86,7 @@ Result<uint64_t> LaneSender::pump(const config::Spool& config, uint64_t now_ms) 
   drain_rate_ = config.drain_rate;
   if (std::exchange(stands_, false)) stood_ms_ += now_ms - pumped_ms_;
   now_ms_ = pumped_ms_ = now_ms;
+  required_.make_owed();
   if (!is_done()) required_.renew_expiring(lane_.now_ms());
   if (begins_again_at_id_ || revision_ != lane_.revision) {
     if (!in_flight_.empty()) return look_again_ms;

@@ -72,7 +72,8 @@ class LaneSender {
   bool is_settled() const { return in_flight_.empty(); }
   // Nothing is under way, and nothing waits.
   bool is_done() const {
-    return !has_more_ && next_.empty() && held_.empty() && strays_.ids().empty() && in_flight_.empty();
+    return !has_more_ && next_.empty() && held_.empty() && strays_.ids().empty() && in_flight_.empty() &&
+           !required_.is_making_owed();
   }
   // The broker takes messages, and only new publishes can keep the lane from becoming empty.
   bool is_catching_up() const;

@@ -40,6 +40,17 @@ bool RequiredDeclarations::are_declared() {
   return channel_.is_idle();
 }
 
+// The required ones go first, because an owed binding may need their exchange. The opposite case heals
+// itself, because the message then comes back.
+void RequiredDeclarations::make_owed() {
+  if (!channel_.is_idle()) return;
+  if (const auto made = std::exchange(making_, {})) memory_.note_made(lane_.vhost, *made);
+  if (!memory_.owes(lane_.vhost)) return;
+  if (lane_.waiting != 0) are_declared();
+  making_ = memory_.owed(lane_.vhost);
+  for (const proto::TopologyMethod& each : making_->all()) redeclarer_.post(each);
+}
+
 void RequiredDeclarations::load() {
   all_ = memory_.required(lane_.vhost);
   for (auto* names : {&queues_, &exchanges_, &bound_exchanges_, &expiring_queues_}) names->clear();

@@ -3,9 +3,11 @@
 // 1. It repeats all of them before the first message, when more are required, and when the sender finds a
 //    queue or an exchange gone.
 // 2. It repeats a queue with `x-expires` three times within that time: publishes do not keep it alive.
+// 3. It makes the declarations that BrokerMemory owes, once, and before the next message.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -32,6 +34,9 @@ class RequiredDeclarations {
   void repeat() { is_due_ = true; }
   // Call it several times a second while messages wait.
   void renew_expiring(uint64_t now_ms);
+  // Call it in each turn, before any message is sent.
+  void make_owed();
+  bool is_making_owed() const { return making_.has_value(); }
 
   // They have the queue that `publish` names, or its exchange has a binding and some binding may match it.
   // If it comes back, repeating them may help.
@@ -54,6 +59,7 @@ class RequiredDeclarations {
   Redeclarer redeclarer_;
   uint64_t version_ = 0;
   bool is_due_ = false;
+  std::optional<DeclarationList> making_;  // owed ones that the broker has yet to answer
 
   // As of version_.
   DeclarationList all_;

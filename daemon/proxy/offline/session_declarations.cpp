@@ -1,6 +1,9 @@
 #include "daemon/proxy/offline/session_declarations.h"
 
+#include <algorithm>
 #include <utility>
+
+#include "proto/method.h"
 
 namespace bellhop {
 
@@ -23,7 +26,34 @@ void SessionDeclarations::note_accepted(const proto::TopologyMethod& method) {
 
 bool SessionDeclarations::accept_from_memory(const proto::TopologyMethod& declaration) {
   if (!list_.has(declaration) && !remembered_.was_accepted(vhost_, declaration)) return false;
-  return declaration.passive || add(declaration);
+  if (declaration.passive) return true;
+  if (!add(declaration)) return false;
+  owe(declaration);
+  return true;
+}
+
+bool SessionDeclarations::is_auto_delete(std::string_view queue) const {
+  return std::ranges::any_of(list_.all(), [queue](const proto::TopologyMethod& each) {
+    if (each.number != proto::method::queue_declare || each.name != queue) return false;
+    const auto declared = proto::decode_queue_declare(each.payload);
+    return declared && declared.value().auto_delete;
+  });
+}
+
+// The first one takes the session's earlier declarations along, because a binding needs them. An auto-delete
+// queue is left out: without its session's consumer, it would stay for ever.
+void SessionDeclarations::owe(const proto::TopologyMethod& declaration) {
+  std::vector<proto::TopologyMethod> lasting =
+      std::exchange(has_owed_, true) ? std::vector{declaration} : list_.all();
+  std::erase_if(lasting,
+                [this](const auto& each) { return each.is_about_queue() && is_auto_delete(each.name); });
+  if (lasting.empty()) return;
+  remembered_.owe(vhost_, lasting);
+  state_.shared.spool->lane(vhost_).declare_soon();
+}
+
+void SessionDeclarations::note_repeated() {
+  if (std::exchange(has_owed_, false)) remembered_.note_made(vhost_, list_);
 }
 
 bool SessionDeclarations::require() {

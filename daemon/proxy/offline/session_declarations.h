@@ -1,5 +1,6 @@
 // SessionDeclarations: what a session has declared. It is repeated at the next broker, and the forwarder
-// repeats it before it sends the session's spooled messages. One thread (the session's).
+// repeats it before it sends the session's spooled messages. The forwarder also makes what the session has
+// answered from memory. One thread (the session's).
 #pragma once
 
 #include <string>
@@ -19,6 +20,8 @@ class SessionDeclarations {
   void note_accepted(const proto::TopologyMethod& method);
   // Without a broker. False: only the broker knows the answer, or there is no room.
   bool accept_from_memory(const proto::TopologyMethod& declaration);
+  // The session has repeated list() at a new broker.
+  void note_repeated();
   // Hands them to the forwarder. False: it would not repeat all of them.
   bool require();
 
@@ -28,6 +31,8 @@ class SessionDeclarations {
 
  private:
   bool add(const proto::TopologyMethod& declaration);
+  bool is_auto_delete(std::string_view queue) const;
+  void owe(const proto::TopologyMethod& declaration);
 
   const SessionState& state_;
   const std::string& vhost_;
@@ -35,6 +40,7 @@ class SessionDeclarations {
   DeclarationList list_;
   uint64_t required_version_ = 0;  // BrokerMemory's, when it got list_; 0: the list changed since
   bool are_required_ = false;      // its answer
+  bool has_owed_ = false;          // since the session last had a broker
   bool has_unrepeatable_ = false;
   bool has_forgotten_ = false;  // one that outlives the connection found no room
 };

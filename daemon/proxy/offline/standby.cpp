@@ -424,6 +424,7 @@ bool Standby::on_reply(StandbyChannel& channel) {
 void Standby::gain_broker(Outbox& to_broker) {
   BELLHOP_ASSERT(state_.to_broker == nullptr, "a standby has one broker at a time");
   state_.to_broker = &to_broker;
+  declarations_.note_repeated();
   if (state_.is_ending) return;
   for (auto& [id, channel] : channels_.all()) {
     if (!channel.is_closed()) channels_.reopen(channel);

@@ -113,6 +113,12 @@ void SpoolingUpstream::on_joined(const BrokerGreeting& greeting) {
   io_.wake_within(0);  // for the heartbeats
 }
 
+bool SpoolingUpstream::awaits_declarations() {
+  const bool are_owed =
+      session_.shared.spool->broker_memory().holds_clients(handshake().vhost(), io_.now_ms());
+  return Upstream::awaits_declarations() || are_owed;
+}
+
 // --- a turn ---
 
 void SpoolingUpstream::begin_turn() {

@@ -55,6 +55,7 @@ class SpoolingUpstream final : public Upstream {
  private:
   void on_opening_frame(const proto::Frame& frame) override;
   void on_joined(const BrokerGreeting& greeting) override;
+  bool awaits_declarations() override;
   Outbox& relay_outbox() override { return standby_->from_relay(); }
   void on_blocked(Bytes frame) override;
   bool survive_loss(const std::string& text) override;

@@ -91,9 +91,8 @@ bool Upstream::awaits_late_publishes(LateSenders::Target target) {
 }
 
 bool Upstream::must_hold_open_ok() {
-  const bool awaits_pipelines =
-      !deadlines().is_due(Deadline::pipelines) && session_.shared.control.holds_clients(session_.vhost);
-  return awaits_late_publishes(LateSenders::Target::broker) || awaits_pipelines;
+  const bool awaits_topology = !deadlines().is_due(Deadline::pipelines) && awaits_declarations();
+  return awaits_late_publishes(LateSenders::Target::broker) || awaits_topology;
 }
 
 // True: `frame` is an open-ok that waits.

@@ -43,7 +43,7 @@ class Upstream : public BrokerLeg {
   State state() const { return state_; }
   // From Lifecycle::State::handshake on.
   Handshake& handshake() { return *handshake_; }
-  // The broker's open-ok waits for the pipelines' declarations or for late publishes, and its later frames
+  // The broker's open-ok waits for bellhop's own declarations or for late publishes, and its later frames
   // wait behind it.
   bool holds_open_ok() const { return !held_open_ok_.empty(); }
 
@@ -93,6 +93,8 @@ class Upstream : public BrokerLeg {
   virtual void on_opening_frame(const proto::Frame& frame);
   // A broker has opened the session's virtual host.
   virtual void on_joined(const BrokerGreeting& greeting);
+  // bellhop has yet to make declarations that the session may need.
+  virtual bool awaits_declarations() { return session_.shared.control.holds_clients(session_.vhost); }
   virtual Outbox& relay_outbox() { return io_.outbox(Side::broker); }
   virtual void on_blocked(Bytes frame) { pass_down(frame); }
   // True: the session goes on without the broker, or ends by itself with 320 and `text`.
