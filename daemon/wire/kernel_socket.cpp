@@ -135,6 +135,10 @@ bool KernelSocket::is_tcp_peer_visible() const {
   return bellhop::is_tcp_peer_visible(fd_.get());
 }
 
+bool KernelSocket::retransmits_in_vain() const {
+  return bellhop::retransmits_in_vain(fd_.get());
+}
+
 bool KernelSocket::has_peer_ended() const {
   return bellhop::has_peer_ended(fd_.get());
 }

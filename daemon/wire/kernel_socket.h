@@ -43,6 +43,7 @@ class KernelSocket final : public Socket {
   bool has_peer_read_all() const override;
   bool is_tcp_peer_visible() const override;
   bool has_peer_ended() const override;
+  bool retransmits_in_vain() const override;
 
  private:
   // Lasts until libuv's close callback, so that a callback under way can learn of the socket's end.

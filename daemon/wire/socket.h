@@ -74,6 +74,7 @@ class Socket {
   virtual bool has_peer_read_all() const = 0;
   virtual bool is_tcp_peer_visible() const = 0;
   virtual bool has_peer_ended() const = 0;
+  virtual bool retransmits_in_vain() const { return false; }
 };
 
 }  // namespace bellhop

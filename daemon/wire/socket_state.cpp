@@ -10,6 +10,8 @@
 #include <linux/netlink.h>
 #include <linux/sock_diag.h>
 
+#include <algorithm>
+#include <array>
 #include <cstring>
 
 #include "daemon/os/file_descriptor.h"
@@ -83,6 +85,20 @@ bool has_peer_read_all(int fd) {
 
 bool is_tcp_peer_visible(int fd) {
   return peer_socket_of(fd).idiag_state == TCP_ESTABLISHED;
+}
+
+bool retransmits_in_vain(int fd) {
+  // The C library's tcp_info ends before tcpi_snd_wnd, which Linux fills in since 5.4. Older kernels leave
+  // the 1.
+  constexpr size_t send_window_at = 228;
+  std::array<uint32_t, send_window_at / sizeof(uint32_t) + 1> words{};
+  words.back() = 1;
+  socklen_t size = sizeof words;
+  if (::getsockopt(fd, IPPROTO_TCP, TCP_INFO, words.data(), &size) != 0) return false;
+  tcp_info info{};
+  std::memcpy(&info, words.data(), std::min(sizeof info, sizeof words));
+  // Only an acknowledgement of new data resets this count, so it also shows a loss in one direction.
+  return info.tcpi_retransmits >= 3 && words.back() != 0;
 }
 
 bool has_peer_ended(int fd) {

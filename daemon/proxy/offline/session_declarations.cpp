@@ -24,8 +24,12 @@ void SessionDeclarations::note_accepted(const proto::TopologyMethod& method) {
   }
 }
 
+bool SessionDeclarations::is_remembered(const proto::TopologyMethod& declaration) const {
+  return list_.has(declaration) || remembered_.was_accepted(vhost_, declaration);
+}
+
 bool SessionDeclarations::accept_from_memory(const proto::TopologyMethod& declaration) {
-  if (!list_.has(declaration) && !remembered_.was_accepted(vhost_, declaration)) return false;
+  if (!is_remembered(declaration)) return false;
   if (declaration.passive) return true;
   if (!add(declaration)) return false;
   owe(declaration);

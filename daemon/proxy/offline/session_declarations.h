@@ -18,6 +18,7 @@ class SessionDeclarations {
 
   // The broker has accepted `method`.
   void note_accepted(const proto::TopologyMethod& method);
+  bool is_remembered(const proto::TopologyMethod& declaration) const;
   // Without a broker. False: only the broker knows the answer, or there is no room.
   bool accept_from_memory(const proto::TopologyMethod& declaration);
   // The session has repeated list() at a new broker.

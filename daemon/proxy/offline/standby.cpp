@@ -435,23 +435,66 @@ bool Standby::can_stay() const {
   if (!declarations_.are_repeatable() || is_in_content_) return false;
   return std::none_of(channels_.all().begin(), channels_.all().end(), [this](const auto& each) {
     const StandbyChannel::AtBroker& broker = each.second.broker;
-    const bool owes_reply = !broker.requests.empty() && !broker.requests.back().is_reopening;
+    const bool owes_reply = !std::ranges::all_of(
+        broker.requests, [this, &each](const auto& request) { return can_answer(each.second, request); });
+    const bool is_ending =
+        each.second.awaits_broker_close_ok() && each.second.phase != StandbyChannel::Phase::relay_closing;
     const bool may_lose =
         broker.has_unwatched ||
         std::any_of(broker.unconfirmed.begin(), broker.unconfirmed.end(), [](const auto& publish) {
           return publish.second.tag == 0 && publish.second.kept == nullptr;
         });
-    return broker.is_pinned || may_lose || owes_reply || each.second.awaits_broker_close_ok() ||
+    return broker.is_pinned || may_lose || owes_reply || is_ending ||
            (state_.is_private(each.second) && !broker.unconfirmed.empty());
   });
 }
 
+// As if the request had come just after the broker's loss.
+bool Standby::can_answer(const StandbyChannel& channel, const StandbyChannel::Request& request) const {
+  if (request.in_turn != 0) return false;
+  if (!request.topology) return request.reply != method::channel_flow_ok;
+  if (!state_.is_private(channel)) return declarations_.is_remembered(*request.topology);
+  return request.topology->passive && !remembered().was_missing(vhost_, request.topology->name);
+}
+
+void Standby::take_over_requests(StandbyChannel& channel) {
+  for (const StandbyChannel::Request& request : std::exchange(channel.broker.requests, {})) {
+    if (!request.topology) {
+      if (!request.is_reopening) ask(channel, {}, request.reply);
+    } else if (!answer_declaration(channel, *request.topology) && !request.topology->nowait) {
+      // Another session has made the memory forget it since can_stay(), or the session's list is full.
+      put_declaration_ok(state_.to_relay, channel.id, *request.topology);
+    }
+  }
+  if (channel.phase != StandbyChannel::Phase::relay_closing) return;
+  // The close is answered once the spool has the channel's publishes.
+  Command& close = queues_[channel.id].emplace_front();
+  close.channel = channel.id;
+  close.frames = channels_.take_back_close(channel);
+}
+
+bool Standby::holds_up_spooling_client() const {
+  const auto awaits_reply = [](const auto& each) {
+    return !each.second.broker.requests.empty() || each.second.phase == StandbyChannel::Phase::relay_closing;
+  };
+  return state_.kept != 0 || (uses_spool_since_ms_ && std::ranges::any_of(channels_.all(), awaits_reply));
+}
+
+bool Standby::has_kept_all() const {
+  return std::ranges::all_of(channels_.all(), [](const auto& each) {
+    return each.second.broker.unconfirmed.size() == each.second.broker.kept;
+  });
+}
+
 void Standby::lose_broker(bool stays) {
-  BELLHOP_ASSERT(!stays || can_stay(), "a session stays only if another broker can take over");
   state_.to_broker = nullptr;
   state_.lost_ms = state_.host.now_ms();
   state_.is_ending = !stays;
   channels_.forget_sides();
+  // All declarations come first, because each spooled publish hands them to the forwarder.
+  for (auto& [id, channel] : channels_.all()) {
+    if (stays) take_over_requests(channel);
+  }
   for (auto& [id, channel] : channels_.all()) {
     channel.broker.split = StandbyChannel::Split::none;
     publishes_.on_broker_lost(channel);

@@ -52,8 +52,14 @@ class Standby {
   // The session holds nothing at the broker that another connection could not take over, and the client
   // can be told of each publish that may be lost.
   bool can_stay() const;
-  // Kept publishes go to the spool. If the session `stays`, other unconfirmed ones are refused. If not, the
+  // A client that uses the spool awaits a confirm or a reply from the broker.
+  bool holds_up_spooling_client() const;
+  // Each publish that the broker has yet to confirm could go to the spool.
+  bool has_kept_all() const;
+  // Kept publishes go to the spool. If the session `stays`, other unconfirmed ones are refused, and the
+  // requests that the broker has not answered are answered from memory. If not, the
   // standby only tells what the spool still confirms.
+  // Precondition for `stays`: can_stay() has just said so.
   void lose_broker(bool stays);
   // lose_broker(false), which also counts the publishes that go neither to the broker nor to the spool. The
   // arguments are those of UnsentPublishes::report().
@@ -89,6 +95,8 @@ class Standby {
   std::optional<proto::Frame> on_side_frame(const proto::Frame& frame, uint32_t number);
   bool on_broker_method(StandbyChannel& channel, const proto::Frame& frame, uint32_t number);
   bool on_reply(StandbyChannel& channel);
+  bool can_answer(const StandbyChannel& channel, const StandbyChannel::Request& request) const;
+  void take_over_requests(StandbyChannel& channel);
   bool may_precede_consumer(const StandbyChannel& channel, const proto::TopologyMethod& declaration,
                             Bytes payload) const;
   BrokerMemory& remembered() const { return state_.session.shared.spool->broker_memory(); }

@@ -22,6 +22,8 @@ bool may_follow(ChannelPhase from, ChannelPhase to) {
       return to == open || to == closing;
     case closing:
       return to == told;
+    case relay_closing:
+      return to == crossed || to == open;
     case crossed:
       return to == told || to == crossed_answered;
     default:
@@ -94,6 +96,13 @@ void StandbyChannels::close(StandbyChannel& channel, uint16_t code, const std::s
   enter(channel, ChannelPhase::closing);
   channel.broker.own_close = std::move(frame);
   close_at_broker(channel.id);
+}
+
+Buffer StandbyChannels::take_back_close(StandbyChannel& channel) {
+  enter(channel, ChannelPhase::open);
+  Buffer frame;
+  put_close(frame, method::channel_close, channel.id, {reply::success, "closed", 0, 0});
+  return frame;
 }
 
 void StandbyChannels::on_relay_close(StandbyChannel& channel, Bytes frame) {

@@ -10,6 +10,9 @@
 //    └─ the relay's close ─► relay_closing ─ the broker's close ─► crossed ─ the relay's close-ok ─┐
 //                                 └─ the broker's close-ok ─► gone ◄─ the same ─ crossed_answered ◄┘
 //
+// If the broker is lost in relay_closing, the channel is open again until the standby has run that close
+// itself.
+//
 // One thread (the session's).
 #pragma once
 
@@ -38,6 +41,9 @@ class StandbyChannels {
   void renew(StandbyChannel& channel);
   // By the standby's own decision. Does nothing if it is closing already.
   void close(StandbyChannel& channel, uint16_t code, const std::string& text, uint32_t method);
+
+  // The broker is lost before it has answered the relay's close. Returns a close to be run again.
+  Buffer take_back_close(StandbyChannel& channel);
 
   // These may destroy the channel. True: the broker's frame goes on to the relay.
   void on_relay_close(StandbyChannel& channel, Bytes frame);

@@ -107,6 +107,7 @@ void Session::beat() {
     lifecycle_.on_client_silent(client_heartbeat_.missed());
   if (upstream_->is_open() && !broker_heartbeat_.beat(*broker_, broker_->outbox().empty(), now_ms()))
     upstream_->on_lost(broker_heartbeat_.missed());
+  if (spooling_ != nullptr && upstream_->is_open()) spooling_->watch_link(broker_->socket());
 }
 
 // --- a turn ---

@@ -18,6 +18,9 @@ constexpr Backoff reconnect_backoff{100, 1000};
 constexpr uint64_t recent_broker_wait_ms = 2000, down_broker_wait_ms = 250;
 constexpr uint64_t disk_wait_ms = 5000;
 constexpr uint64_t room_poll_ms = 250;
+constexpr uint64_t link_poll_ms = 1000;
+// From the third retransmission, which takes 1.4 s at least.
+constexpr uint64_t dead_link_ms = 3000;
 constexpr Tune default_tune{2047, 131072, 0};  // RabbitMQ's limits
 constexpr const char* trouble_away = "broker away";
 
@@ -157,6 +160,7 @@ void SpoolingUpstream::pump(bool is_broker_read) {
   // Confirms may stand behind deliveries that the client takes only once its own write is through.
   if (!is_broker_read && (standby_->is_full() || memory_.over_budget())) standby_->stop_keeping();
   standby_->pump();
+  if (standby_->holds_up_spooling_client()) io_.wake_within(link_poll_ms);
   if (const std::string reason = standby_->take_reason_to_leave(); !reason.empty() && is_offline()) {
     go_away();
     leave(reason);
@@ -189,6 +193,22 @@ void SpoolingUpstream::on_blocked(Bytes frame) {
 
 // --- losing the broker ---
 
+// A missing confirm alone proves nothing, because the broker may be slow or blocked.
+void SpoolingUpstream::watch_link(Socket& broker) {
+  if (!standby_->holds_up_spooling_client() || !broker.retransmits_in_vain())
+    return retransmits_since_ms_.reset();
+  if (!retransmits_since_ms_) retransmits_since_ms_ = io_.now_ms();
+  if (io_.now_ms() < *retransmits_since_ms_ + dead_link_ms || !can_stay() || !standby_->has_kept_all())
+    return;
+  broker.reset_at_close();  // or the kernel would deliver later what now goes to the spool
+  on_lost("the network has dropped its packets for 5 s");
+}
+
+bool SpoolingUpstream::can_stay() {
+  return standby_->can_stay() && !lifecycle_.relay()->is_parking() &&
+         !LatePublishes::needs_broker(lifecycle_.relay()->channels());
+}
+
 void SpoolingUpstream::on_lost(const std::string& reason) {
   is_offline() ? fail_attempt(reason) : Upstream::on_lost(reason);
 }
@@ -206,8 +226,7 @@ bool SpoolingUpstream::survive_loss(const std::string& text) {
   if (!lifecycle_.is_open() || !is_open()) return false;
   go_away();
   session_.shared.meter->saw_broker(false);
-  if (!standby_->can_stay() || lifecycle_.relay()->is_parking() ||
-      LatePublishes::needs_broker(lifecycle_.relay()->channels())) {
+  if (!can_stay()) {
     leave(text);
     return true;
   }
@@ -222,6 +241,7 @@ bool SpoolingUpstream::survive_loss(const std::string& text) {
 void SpoolingUpstream::go_away() {
   if (state() != State::away) move_to(State::away);
   rejoin_.reset();
+  retransmits_since_ms_.reset();
   detach();
 }
 

@@ -10,6 +10,7 @@
 #include "daemon/proxy/offline/rejoin.h"
 #include "daemon/proxy/offline/standby.h"
 #include "daemon/proxy/session/upstream.h"
+#include "daemon/wire/socket.h"
 
 namespace bellhop {
 
@@ -26,6 +27,10 @@ class SpoolingUpstream final : public Upstream {
     return standby_wait() != WaitReason::none ? standby_wait() : WaitReason::no_broker;
   }
   bool is_writing() const { return standby_->is_writing(); }
+
+  // At each tick while is_open(). Gives the broker up if the network drops its packets, and the spool would
+  // serve the client better than a wait for the heartbeats.
+  void watch_link(Socket& broker);
 
   // The steps of a turn, in their order. First: acts on deadlines.
   void begin_turn();
@@ -67,6 +72,7 @@ class SpoolingUpstream final : public Upstream {
   void refuse_vhost();
   void make_standby();
   void open_offline();
+  bool can_stay();
   void go_away();
   void leave(const std::string& text);
   void reconnect();
@@ -80,6 +86,7 @@ class SpoolingUpstream final : public Upstream {
   std::shared_ptr<const Snapshot> snapshot_;  // the connector points into it
   SkippedDeclarations skipped_;               // until the session has joined
   std::optional<Rejoin> rejoin_;              // of State::rejoining
+  std::optional<uint64_t> retransmits_since_ms_;
   uint32_t failures_ = 0;
   bool is_refused_ = false;    // no broker has ever been seen: the handshake only leads to the reason
   bool told_blocked_ = false;  // the client's latest news is connection.blocked
