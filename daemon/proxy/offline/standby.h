@@ -70,6 +70,8 @@ class Standby {
   void stop_keeping();
 
   const DeclarationList& declarations() const { return declarations_.list(); }
+  // The client has published on a spooling route.
+  bool uses_spool() const { return uses_spool_since_ms_.has_value(); }
   // The client is not to be read.
   bool is_full() const;
   // What its publishes wait for, as far as the relay cannot see that.

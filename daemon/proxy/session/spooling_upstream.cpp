@@ -178,10 +178,12 @@ bool SpoolingUpstream::hand_over_answers() {
   return true;
 }
 
-// The client is blocked while the broker or the spool says so. `frame` is empty if the broker has no news.
+// The client is blocked while the broker or the spool says so. Some libraries then send no acks either, so
+// with a broker the spool blocks only those who use it. `frame` is empty if the broker has no news.
 void SpoolingUpstream::on_blocked(Bytes frame) {
   if (!lifecycle_.is_open() || !lifecycle_.is_client_open() || !handshake().client_takes_blocked()) return;
-  const bool is_nearly_full = session_.shared.spool->is_nearly_full();
+  const bool is_nearly_full =
+      session_.shared.spool->is_nearly_full() && (!is_open() || standby_->uses_spool());
   if (is_nearly_full) io_.wake_within(room_poll_ms);
   const bool is_blocked = is_nearly_full || session_.meter.blocked;
   if (std::exchange(told_blocked_, is_blocked) == is_blocked) return;
