@@ -158,6 +158,11 @@ DeclarationList BrokerMemory::required(const std::string& vhost) {
   return load(vhost).required;
 }
 
+void BrokerMemory::stop_repeating(const std::string& vhost, const proto::TopologyMethod& removal) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  undo_lists(vhost, load(vhost), removal);
+}
+
 void BrokerMemory::release(const std::string& vhost, uint64_t version) {
   const std::lock_guard<std::mutex> lock(mutex_);
   Vhost& known = load(vhost);

@@ -48,6 +48,9 @@ class BrokerMemory {
   // Grows with each change of what is required. Never 0.
   uint64_t required_version(const std::string& vhost);
   DeclarationList required(const std::string& vhost);
+  // What `removal` undoes is neither required nor owed any more, but still counts as accepted. A session that
+  // has it too requires it again with its next spooled message.
+  void stop_repeating(const std::string& vhost, const proto::TopologyMethod& removal);
   // The lane is empty. Does nothing if more was required since `version`.
   void release(const std::string& vhost, uint64_t version);
 

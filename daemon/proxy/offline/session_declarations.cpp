@@ -56,6 +56,16 @@ void SessionDeclarations::owe(const proto::TopologyMethod& declaration) {
   state_.shared.spool->lane(vhost_).declare_soon();
 }
 
+void SessionDeclarations::forget_if_auto_delete(const std::string& queue) {
+  if (!is_auto_delete(queue)) return;
+  proto::TopologyMethod deletion;
+  deletion.number = proto::method::queue_delete;
+  deletion.name = queue;
+  list_.undo(deletion);
+  required_version_ = 0;
+  remembered_.stop_repeating(vhost_, deletion);
+}
+
 void SessionDeclarations::note_repeated() {
   if (std::exchange(has_owed_, false)) remembered_.note_made(vhost_, list_);
 }

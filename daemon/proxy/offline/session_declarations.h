@@ -21,6 +21,8 @@ class SessionDeclarations {
   bool is_remembered(const proto::TopologyMethod& declaration) const;
   // Without a broker. False: only the broker knows the answer, or there is no room.
   bool accept_from_memory(const proto::TopologyMethod& declaration);
+  // The queue has lost its last consumer on this connection. Its bindings go with it.
+  void forget_if_auto_delete(const std::string& queue);
   // The session has repeated list() at a new broker.
   void note_repeated();
   // Hands them to the forwarder. False: it would not repeat all of them.

@@ -60,6 +60,7 @@ Standby::Standby(SessionState& state, SessionHost& host, SessionMemory& memory,
              }),
       declarations_(state, vhost_),
       channels_(state_),
+      auto_delete_(state_, channels_, declarations_),
       transactions_(state_, channels_, [this](uint16_t id) { return queues_.contains(id); }),
       publishes_(state_, channels_, transactions_, declarations_, spool_) {}
 
@@ -143,6 +144,7 @@ bool Standby::run(Command& command) {
   // An ack or a close must not overtake the publishes before it.
   if (command.kind == Kind::method && channel.at_disk != 0) return false;
   if (number == method::channel_close) {
+    auto_delete_.on_relay_method(channel, whole_frame(command.frames).payload);
     channels_.on_relay_close(channel, command.frames);
   } else if (number == method::channel_close_ok) {
     channels_.on_relay_close_ok(channel, command.frames);
@@ -257,6 +259,7 @@ bool Standby::run_method(StandbyChannel& channel, const Command& command) {
     state_.to_broker->append(command.frames);
     channel.broker.is_pinned = true;
     if (number == method::tx_select) channel.tx = true;
+    auto_delete_.on_relay_method(channel, payload);
   }
   return true;
 }
@@ -266,11 +269,17 @@ bool Standby::run_without_broker(StandbyChannel& channel, const Command& command
   const uint32_t number = method_number(frame.payload);
   const std::optional<TopologyMethod> topology = decode_topology_method(frame.payload);
   if (topology && answer_declaration(channel, *topology)) return true;
-  if (number == method::basic_cancel && channel.promised.cancel(frame, state_.to_relay)) return true;
+  if (number == method::basic_cancel && channel.promised.cancel(frame, state_.to_relay)) {
+    auto_delete_.on_relay_method(channel, frame.payload);
+    return true;
+  }
   if (!state_.has_waited_enough(command)) return false;
   if (number == method::basic_consume) {
     const Buffer consume = with_consumer_tag(frame, state_.session.uuids);
-    if (channel.promised.promise(whole_frame(consume), channel.qos, memory_, state_.to_relay)) return true;
+    if (channel.promised.promise(whole_frame(consume), channel.qos, memory_, state_.to_relay)) {
+      auto_delete_.on_relay_method(channel, whole_frame(consume).payload);
+      return true;
+    }
   }
   // Client libraries bring their consumers back after a lost connection, but not after a closed channel.
   const bool is_of_consumer = number == method::basic_consume ||
@@ -386,6 +395,10 @@ bool Standby::on_broker_method(StandbyChannel& channel, const Frame& frame, uint
   switch (number) {
     case method::basic_return:
       publishes_.on_return(channel, frame.payload);
+      return true;
+    case method::basic_consume_ok:
+    case method::basic_cancel:
+      AutoDeleteQueues::on_broker_method(channel, frame.payload);
       return true;
     case method::basic_ack:
     case method::basic_nack:

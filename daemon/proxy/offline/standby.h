@@ -23,6 +23,7 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/proxy/offline/auto_delete_queues.h"
 #include "daemon/proxy/offline/standby_publishes.h"
 
 namespace bellhop {
@@ -121,6 +122,7 @@ class Standby {
   SpoolWriter spool_;
   SessionDeclarations declarations_;
   StandbyChannels channels_;
+  AutoDeleteQueues auto_delete_;
   SplitTransactions transactions_;
   StandbyPublishes publishes_;
 };

@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "daemon/proxy/context/session_host.h"
 #include "daemon/proxy/offline/command_reader.h"
@@ -39,6 +40,11 @@ struct StandbyChannel {
   Buffer body_head;              // the method frame and the content header in front of that body
   size_t at_disk = 0;            // publishes that wait for the spool's flush
   PromisedConsumers promised;
+  struct Consumer {
+    std::string tag;  // empty until the broker has chosen it
+    std::string queue;
+  };
+  std::vector<Consumer> consumers;  // see auto_delete_queues.h
 
   // --- at the broker; all of it ends with the connection ---
   struct Request {
