@@ -6,6 +6,7 @@
 
 #include "daemon/base/backoff.h"
 #include "daemon/base/fixed_wait.h"
+#include "daemon/broker/publish_kind.h"
 #include "daemon/broker/size_limit.h"
 #include "daemon/log/trouble.h"
 #include "daemon/pipeline/header_edits.h"
@@ -86,13 +87,10 @@ std::string kind_of(const QueuedEntry& entry) {
   Bytes frames = entry.frames;
   const Publish publish = decode_publish(take_frame(frames).payload).value();
   const ContentHeader header = decode_content_header(take_frame(frames).payload).value();
-  if (header.body_bytes > late_windowed_bytes_max || header.text(reply_to) == direct_reply_queue ||
-      (header.has(expiration) && !whole_number<uint64_t>(header.text(expiration))))
-    return {};
-  Buffer kind{static_cast<uint8_t>(publish.immediate)};
-  put_shortstr(kind, publish.exchange);
-  put_shortstr(kind, header.text(user_id));
-  return std::string(as_text(kind));
+  if (header.body_bytes > late_windowed_bytes_max || header.text(reply_to) == direct_reply_queue) return {};
+  std::string kind = publish_kind(publish.exchange, header);
+  if (!kind.empty() && publish.immediate) kind += '!';
+  return kind;
 }
 
 std::string credentials_in(const config::Broker& broker) {
