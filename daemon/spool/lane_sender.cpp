@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "daemon/broker/exchange_type.h"
+#include "daemon/broker/publish_kind.h"
 #include "daemon/log/assert.h"
 #include "daemon/log/trouble.h"
 #include "daemon/spool/forwarded_message.h"
@@ -175,10 +176,28 @@ LaneSender::Step LaneSender::set_aside(uint64_t id, SetAside why, std::string re
   return Step::done;
 }
 
+LaneSender::Flying LaneSender::flying_of(const WaitingPublish& waiting) const {
+  const SpooledPublish& publish = waiting.publish;
+  const auto header = proto::decode_content_header(publish.header);
+  std::string address = publish.exchange + '\0' + publish.routing_key;
+  std::string looks = address + '\0';
+  if (header) looks += header.value().text(proto::message_id);
+  return {waiting.id,
+          waiting.bytes,
+          waiting.age_ms,
+          publish.exchange,
+          publish.routing_key,
+          std::move(looks),
+          needs_queue(publish),
+          required_.has_way_for(publish),
+          {header ? publish_kind(publish.exchange, header.value()) : "", std::move(address),
+           publish.body.size()}};
+}
+
 LaneSender::Step LaneSender::send(const WaitingPublish& waiting) {
   const SpooledPublish& publish = waiting.publish;
   if (waiting.age_ms > age_ms_max_) return set_aside(waiting.id, SetAside::too_old, too_old_reason);
-  if (!in_flight_.empty() && poison_.must_wait(waiting.id)) return Step::waits;
+  if (!in_flight_.empty() && (is_last_alone_ || poison_.must_wait(waiting.id))) return Step::waits;
   if (!required_.are_declared()) return Step::waits;
   const ExchangeChecks::Answer& exchange = checks_.look(publish.exchange, now_ms_);
   poison_.note_sent(waiting.id);  // the exchange's name alone can close the connection
@@ -201,17 +220,16 @@ LaneSender::Step LaneSender::send(const WaitingPublish& waiting) {
   // Where returns are likely they go one at a time, so that none is sent twice for another's sake. A message
   // that may be discarded is not worth that wait, so its return counts only for the earliest.
   PrivateChannel::Item item;
-  Flying flying{
-      waiting.id,           waiting.bytes,
-      waiting.age_ms,       publish.exchange,
-      publish.routing_key,  publish.exchange + '/' + publish.routing_key + '/' + message_id_of(publish),
-      needs_queue(publish), required_.has_way_for(publish)};
+  Flying flying = flying_of(waiting);
   item.shares_returns = flying.needs_queue || flying.has_way;
   if ((flying.needs_queue || (flying.has_way && has_had_return_)) && returnable_.contains(flying.looks))
     return Step::waits;
+  const bool goes_alone = lone_sends_.must_go_alone(flying.traits);
+  if (goes_alone && !in_flight_.empty()) return Step::waits;
   if (!put_forwarded(item.frames, publishes_.id(), waiting, frame_bytes_max_, true))
     return set_aside(waiting.id, SetAside::refused,
                      "its content header is malformed, or too large for the broker's frames");
+  is_last_alone_ = goes_alone;
   returnable_.insert(flying.looks);
   if (watcher_) flying.on_taken = watcher_(waiting);
   item.done = [this, flying = std::move(flying)](const PrivateChannel::Outcome& outcome) {
@@ -233,13 +251,14 @@ void LaneSender::settled(const Flying& flying, const PrivateChannel::Outcome& ou
   using Kind = PrivateChannel::Outcome::Kind;
   in_flight_bytes_ -= flying.bytes;
   returnable_.extract(flying.looks);
+  lone_sends_.note_outcome(flying.traits, outcome);
   if (outcome.kind == Kind::returned) {
     if (flying.needs_queue || flying.has_way) has_had_return_ = true;
     if (flying.needs_queue) has_missed_queue_ = true;
   }
   const bool is_off_its_way = outcome.kind == Kind::returned && flying.has_way;
   const bool strays = outcome.kind == Kind::returned && is_stray(flying);
-  if (is_off_its_way && !(strays && strays_.has_scout(flying.address())) &&
+  if (is_off_its_way && !(strays && strays_.has_scout(flying.traits.address)) &&
       returned_.insert(flying.id).second) {
     // Its queue may have expired, or gone with its last consumer.
     required_.repeat();
@@ -282,7 +301,7 @@ void LaneSender::send_again_in_order(uint64_t id) {
 void LaneSender::on_stray(const Flying& flying) {
   flows_until_ms_ = now_ms_ + ConfirmPacer::wait_ms_max;
   if (Strays::is_in_grace(now_ms_)) {
-    strays_.keep(flying.id, flying.address(), now_ms_);
+    strays_.keep(flying.id, flying.traits.address, now_ms_);
     return move_to(Stage::stray, flying.id);
   }
   std::vector<uint64_t> ids = strays_.take_followers(flying.id);

@@ -30,6 +30,7 @@
 #include "config/config.h"
 #include "daemon/broker/private_channel.h"
 #include "daemon/spool/exchange_checks.h"
+#include "daemon/spool/lone_sends.h"
 #include "daemon/spool/poison_search.h"
 #include "daemon/spool/required_declarations.h"
 #include "daemon/spool/strays.h"
@@ -88,9 +89,8 @@ class LaneSender {
     std::string exchange, routing_key, looks;
     bool needs_queue;  // it must not be discarded as unroutable
     bool has_way;      // RequiredDeclarations::has_way_for
+    LoneSends::Message traits;
     std::function<void()> on_taken = {};
-
-    std::string address() const { return exchange + '\0' + routing_key; }
   };
   //   waiting ◄──► in_flight ◄──► held or stray        any ──► gone (set aside, discarded or dropped)
   //                    └──► forwarded
@@ -103,6 +103,7 @@ class LaneSender {
   Result<void> begin_again();
   Result<void> send_due();
   Result<void> fill_next();
+  Flying flying_of(const WaitingPublish& waiting) const;
   Step send(const WaitingPublish& waiting);
   void settled(const Flying& flying, const PrivateChannel::Outcome& outcome);
   void on_stray(const Flying& flying);
@@ -127,6 +128,8 @@ class LaneSender {
   std::optional<uint64_t> begins_again_at_id_;  // once nothing is under way
   std::set<uint64_t> in_flight_;                // ids
   uint64_t in_flight_bytes_ = 0;
+  LoneSends lone_sends_;
+  bool is_last_alone_ = false;             // the message that was sent last
   std::multiset<std::string> returnable_;  // the looks of those under way
   std::set<uint64_t> returned_;            // ids: they came back, and the declarations were repeated
   std::map<uint64_t, Held> held_;          // by id: what the broker refused
