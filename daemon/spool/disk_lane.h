@@ -58,6 +58,16 @@ class DiskLane final : public SpoolLane {
   DiskLane(Shared& shared, std::string its_vhost) : vhost(std::move(its_vhost)), shared_(shared) {}
 
   bool is_in_use() const override { return ahead() != 0; }
+  bool is_nearly_through() const override {
+    constexpr uint64_t last_messages = 512;
+    const uint64_t left = ahead();
+    return left == 0 || (left <= last_messages && is_catching_up_);
+  }
+  // From the forwarder, several times a second while it is true: only new publishes keep the lane in use.
+  void note_catching_up(bool is_catching_up) {
+    is_catching_up_ = is_catching_up;
+    pacer.turn(is_catching_up, now_ms());
+  }
   // How many messages a new one must not overtake.
   uint64_t ahead() const {
     const uint64_t unsent = unsent_;
@@ -114,6 +124,7 @@ class DiskLane final : public SpoolLane {
   Shared& shared_;
   std::atomic<uint64_t> unsent_{0};  // on their way to the disk, or waiting there
   std::atomic<uint64_t> overtaken_{0}, overtaken_revision_{0};
+  std::atomic<bool> is_catching_up_{false};
   // The spool's thread.
   Change total_;
   uint64_t none_waits_to_id_ = 0;

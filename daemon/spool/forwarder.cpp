@@ -90,7 +90,7 @@ Result<void> Forwarder::forward() {
   Result<void> served = serve(*connection.value(), access.config->broker);
   if (lane_.forwarded != forwarded_before || skipped_.size() != skipped_before) thread_.forget_failures();
   if (!connection.value()->has_hard_error()) skipped_.clear();
-  lane_.pacer.turn(false, lane_.now_ms());
+  lane_.note_catching_up(false);
   return served;
 }
 
@@ -138,7 +138,7 @@ Result<void> Forwarder::serve(BrokerClient& connection, const config::Broker& at
     else if (!leaves_at_ms)
       wait_ms = sender.pump(*config->spool, answered_ms);
     if (!wait_ms) return Error{wait_ms.error()};
-    lane_.pacer.turn(!is_blocked && sender.is_catching_up(), lane_.now_ms());
+    lane_.note_catching_up(!is_blocked && sender.is_catching_up());
     if (!sender.is_done()) busy_ms = began_ms;
     const bool leaves = leaves_at_ms && (sender.is_settled() || began_ms >= *leaves_at_ms);
     if (leaves || began_ms >= busy_ms + idle_ms_max) {

@@ -44,6 +44,8 @@ class SpoolLane {
   // aside. A message that waits for another attempt does not count, because later ones overtake it anyway.
   // It takes no lock.
   virtual bool is_in_use() const = 0;
+  // The lane would be out of use in a moment if all publishers paused. It takes no lock.
+  virtual bool is_nearly_through() const { return false; }
   // BrokerMemory owes declarations, which the forwarder is to make even if no message waits.
   virtual void declare_soon() {}
   // Takes all of them, in this order, or none. `executor` runs `done` once:

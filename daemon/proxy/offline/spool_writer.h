@@ -37,6 +37,7 @@ class SpoolWriter {
   size_t unanswered_batches() const { return appended_.size(); }
   // A publish that went straight to the broker now would overtake a spooled one.
   bool has_backlog() { return !is_idle() || lane().is_in_use(); }
+  bool is_nearly_through() { return lane().is_nearly_through(); }
 
  private:
   struct Batch {

@@ -343,7 +343,9 @@ WaitReason Standby::wait() const {
   if (reader_.waits_for_room()) return WaitReason::spool_room;
   if (is_writing()) return WaitReason::spool_flush;
   if (!queues_.empty() && state_.to_broker == nullptr) return WaitReason::no_broker;
-  return state_.kept != 0 ? WaitReason::confirm : WaitReason::none;
+  if (state_.kept != 0) return WaitReason::confirm;
+  const auto pauses = [](const auto& each) { return each.second.front().kind == Command::Kind::spoolable; };
+  return std::ranges::any_of(queues_, pauses) ? WaitReason::spool_flush : WaitReason::none;
 }
 
 bool Standby::is_idle() const {

@@ -37,6 +37,7 @@ bool StandbyPublishes::run_spoolable(StandbyChannel& channel, Command& command) 
   if (state_.to_broker == nullptr || spool_.has_backlog()) {
     // Kept publishes may yet have to enter the spool, and they came first.
     if (channel.broker.kept != 0) return false;
+    if (lets_lane_empty(command)) return false;
     if (declarations_.require()) {
       to_spool(channel, std::move(command), take_tag(channel));
     } else if (!state_.has_waited_enough(command)) {
@@ -58,6 +59,16 @@ bool StandbyPublishes::run_spoolable(StandbyChannel& channel, Command& command) 
                                                            std::make_unique<Command>(std::move(command))};
   ++channel.broker.kept;
   ++state_.kept;
+  return true;
+}
+
+// Many publishers together would keep the lane in use for ever, so all of them pause near its end.
+bool StandbyPublishes::lets_lane_empty(const Command& command) {
+  constexpr uint64_t pause_ms_max = 500, poll_ms = 10;
+  if (state_.to_broker == nullptr || state_.host.now_ms() >= command.came_ms + pause_ms_max ||
+      !spool_.is_nearly_through())
+    return false;
+  state_.host.wake_within(poll_ms);
   return true;
 }
 
