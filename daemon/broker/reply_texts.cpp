@@ -49,7 +49,7 @@ bool says_shutdown(std::string_view text) {
   return text.ends_with("with reason 'shutdown'") || text.ends_with("put into maintenance mode");
 }
 bool says_channel_limit(std::string_view text) {
-  return text.starts_with("NOT_ALLOWED - number of channels opened ");
+  return has_words(text, "NOT_ALLOWED - number of channels opened ");
 }
 bool says_full_or_down(std::string_view text) {
   return has_words(text, "connection limit (") || text.ends_with("' is down");

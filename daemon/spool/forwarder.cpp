@@ -6,6 +6,7 @@
 
 #include "daemon/broker/declarations.h"
 #include "daemon/broker/own_login.h"
+#include "daemon/broker/reply_texts.h"
 #include "daemon/log/trouble.h"
 #include "daemon/spool/lane_sender.h"
 
@@ -104,7 +105,8 @@ Result<void> Forwarder::log_in(BrokerClient& connection, const config::Config& c
     if (skipped_.contains(item.text())) continue;
     const auto answer = connection.declare(item);
     if (answer.kind != BrokerClient::Answer::Kind::lost) continue;
-    if (proto::reply::is_hard_error(answer.code)) skipped_.insert(item.text());
+    if (proto::reply::is_hard_error(answer.code) && !says_channel_limit(answer.text))
+      skipped_.insert(item.text());
     return Error{item.text() + ": " + answer.text};
   }
   return {};

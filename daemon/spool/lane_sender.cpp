@@ -5,6 +5,7 @@
 
 #include "daemon/broker/exchange_type.h"
 #include "daemon/broker/publish_kind.h"
+#include "daemon/broker/reply_texts.h"
 #include "daemon/log/assert.h"
 #include "daemon/log/trouble.h"
 #include "daemon/spool/forwarded_message.h"
@@ -337,6 +338,7 @@ bool LaneSender::on_frame(const proto::Frame& frame, uint64_t now_ms) {
 }
 
 void LaneSender::on_hard_error(const std::string& reason) {
+  if (says_channel_limit(reason)) return;  // no message and no declaration is at fault
   // With messages under way a declaration may not be the reason. The next connection sends it first, alone.
   if (in_flight_.empty() && !is_asking_) return required_.on_hard_error(reason);
   if (const uint64_t id = poison_.note_close(); id != 0) set_aside(id, SetAside::refused, reason);
