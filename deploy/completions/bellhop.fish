@@ -278,6 +278,7 @@ complete -c bellhop -n '__fish_seen_subcommand_from work' -l lease -x -d 'If thi
 complete -c bellhop -n '__fish_seen_subcommand_from work' -l concurrency -x -d '64] How many commands to run at once (default: 1)'
 complete -c bellhop -n '__fish_seen_subcommand_from work' -l timeout -x -d 'Kill a command after this time, and count that as a crash (default: 0, which means never)'
 complete -c bellhop -n '__fish_seen_subcommand_from work' -l retry-on -x -d 'The exit codes that cause a retry: a list such as 1,75, or `any` (default: 75)'
+complete -c bellhop -n '__fish_seen_subcommand_from work' -l max-failures -x -d 'Exit with 1 after N different messages have failed in a row (default: never)'
 complete -c bellhop -n '__fish_seen_subcommand_from work' -s n -l limit -x -d 'Stop after N messages'
 complete -c bellhop -n '__fish_seen_subcommand_from work' -l json -d 'Print each outcome as JSON, and send the command'\''s own output to standard error'
 complete -c bellhop -n '__fish_seen_subcommand_from version' -s h -l help -d 'Print this help message and exit'

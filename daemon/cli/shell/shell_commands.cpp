@@ -24,6 +24,8 @@ namespace {
 
 // Each command takes about ten descriptors here, and a process usually may have 1024.
 constexpr int concurrency_max = 64;
+// work remembers each message of a streak of failures.
+constexpr int max_failures_max = 10'000;
 
 constexpr const char* publish_footer =
     "The running bellhop must have http.enabled, and the exchange must be in http.publish. The payload\n"
@@ -51,13 +53,19 @@ constexpr const char* work_footer =
     "command's standard output becomes the payload for the next step.\n"
     "\n"
     "If the command exits with a code in --retry-on, the message is retried. On a queue with `retry`,\n"
-    "the message first waits for the next delay. Any other exit code is a permanent failure. If earlier\n"
-    "steps of the pipeline have undo steps, a failure starts the undo. Otherwise it moves the message\n"
-    "to QUEUE.parked. The command's standard error, shortened, is recorded as the reason.\n"
+    "the message first waits for the next delay. Any other exit code, except 126 and 127, is a permanent\n"
+    "failure. If earlier steps of the pipeline have undo steps, a failure starts the undo. Otherwise it\n"
+    "moves the message to QUEUE.parked. The command's standard error, shortened, is recorded as the\n"
+    "reason.\n"
     "\n"
-    "If the command is killed by a signal or by --timeout, that counts as a crash. After a crash, the\n"
-    "message is retried if the queue has `retry`, and otherwise fails permanently. If the command runs\n"
-    "for as long as http.lease_max, work kills it, and the message fails permanently.\n"
+    "If the command is killed by a signal or by --timeout, that counts as a crash. So do the exit codes\n"
+    "126 and 127, with which a shell says that it could not run a program. After a crash, the message\n"
+    "is retried if the queue has `retry`, and otherwise fails permanently. If the command runs for as\n"
+    "long as http.lease_max, work kills it, and the message fails permanently.\n"
+    "\n"
+    "A broken command fails every message of its queue. With --max-failures N, work exits with 1 once N\n"
+    "different messages have failed in a row, and the other messages stay in the queue. A success\n"
+    "resets the count, and so does a restart of work.\n"
     "\n"
     "To set headers for later steps and undos, the command writes lines such as 'payment-id: 42' to the\n"
     "file that BELLHOP_HEADERS_FILE names. That file may hold up to 4 KiB. The line 'bellhop-end: true'\n"
@@ -70,7 +78,8 @@ constexpr const char* work_footer =
     "SIGTERM or Ctrl-C lets running commands finish. A second signal kills them, and requeues their\n"
     "messages.\n"
     "\n"
-    "Exit codes: 0 stopped by a signal or by --limit, 1 an error stopped the worker, 2 wrong usage.";
+    "Exit codes: 0 stopped by a signal or by --limit, 1 an error or --max-failures stopped the worker,\n"
+    "2 wrong usage.";
 
 int wrong(const std::string& problem) {
   return fail_with(2, std::cerr, problem);
@@ -111,7 +120,7 @@ struct ShellArguments {
   std::vector<std::string> headers, command, before_dashes;
   bool allows_unroutable = false, keeps_headers = false, declares = false, json = false;
   uint64_t limit = 0;
-  int concurrency = 1;
+  int concurrency = 1, max_failures = 0;
 
   std::string receive_target(const std::string& time) const {
     return "/v1/queues/" + percent_encoded(queue) + "/receive?vhost=" + percent_encoded(vhost) +
@@ -163,9 +172,10 @@ int run_work(const std::string& socket, const ShellArguments& given) {
   const auto retry_codes = parse_exit_codes(given.retry_on);
   if (!retry_codes) return wrong("--retry-on: " + retry_codes.error());
   if (!has_queue(socket, given)) return 1;
-  return work(socket, {given.queue, given.receive_target("10m"), given.command, given.headers,
-                       given.keeps_headers, lease_ms.value(), static_cast<size_t>(given.concurrency),
-                       timeout_ms.value(), retry_codes.value(), given.limit, given.json});
+  return work(socket,
+              {given.queue, given.receive_target("10m"), given.command, given.headers, given.keeps_headers,
+               lease_ms.value(), static_cast<size_t>(given.concurrency), timeout_ms.value(),
+               retry_codes.value(), given.limit, given.json, static_cast<size_t>(given.max_failures)});
 }
 
 void add_header(CLI::App& command, ShellArguments& to, const char* what) {
@@ -241,6 +251,11 @@ void add_shell_commands(Commands& commands) {
       .add_option("--retry-on", to->retry_on,
                   "The exit codes that cause a retry: a list such as 1,75, or `any` (default: 75)")
       ->type_name("CODES");
+  worker
+      .add_option("--max-failures", to->max_failures,
+                  "Exit with 1 after N different messages have failed in a row (default: never)")
+      ->type_name("N")
+      ->check(CLI::Range(1, max_failures_max));
   add_limit(worker, to->limit, "Stop after N messages");
   add_json(worker, to->json,
            "Print each outcome as JSON, and send the command's own output to standard error");

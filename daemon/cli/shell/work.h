@@ -6,6 +6,9 @@
 //                                       ├─ crash ───► retry (if the queue has retries), else as below
 //                                       └─ else ────► fail (if that starts an undo), else park
 //
+// A crash is a signal, --timeout, or the exit code 126 or 127, with which a shell says that it could not run
+// a program.
+//
 // The command starts when the payload is whole, so it never takes half of one for all of it.
 #pragma once
 
@@ -28,9 +31,11 @@ struct WorkOptions {
   std::bitset<256> retry_codes;  // exit codes
   uint64_t limit = 0;            // of messages taken; 0: none
   bool prints_json = false;      // a line for each message; the command prints to standard error instead
+  size_t failures_max = 0;       // of different messages in a row; 0: none
 };
 
-// Blocks signals for good. Returns the exit code: 0 after a signal or the limit, 1 when it cannot work.
+// Blocks signals for good. Returns the exit code: 0 after a signal or the limit, 1 when it cannot work, or
+// after too many failures.
 int work(const std::string& socket, const WorkOptions& options);
 
 }  // namespace bellhop

@@ -37,6 +37,8 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr Backoff backoff{500, 30'000};
+// What a shell and `env` exit with if a program is not executable, or is not found.
+constexpr int exit_not_executable = 126, exit_not_found = 127;
 
 // What is to become of a message.
 struct WorkVerdict {
@@ -155,6 +157,14 @@ void warn_if_emptied(const DoorAnswer& message, int payload_fd, int result_fd) {
                     " bytes. If this step only reads its input, give it `payload: read`");
 }
 
+std::string streak_problem(const WorkOptions& options) {
+  const std::string failed = options.failures_max == 1 ? "a message has failed"
+                                                       : std::to_string(options.failures_max) +
+                                                             " different messages have failed in a row";
+  return failed + " (--max-failures), so work ends, and the other messages stay in " + options.queue +
+         ". Check the command before you start work again";
+}
+
 class Worker {
  public:
   Worker(WorkShared& shared, size_t index)
@@ -171,6 +181,12 @@ class Worker {
   WorkVerdict run_command(std::vector<std::string> environment, KeptLease& lease, int payload_fd,
                           Output output);
   WorkVerdict judge(ChildProcess::Exit exit, const ChildProcess& child);
+  void count_outcome(VerdictKind judged, const WorkVerdict& settled, const DoorAnswer& message,
+                     int payload_fd);
+  bool comes_again_at_once(const WorkVerdict& settled) const {
+    return settled.kind == VerdictKind::put_back ||
+           (settled.kind == VerdictKind::park && is_parked_queue(options_.queue));
+  }
   void announce_stop();
   unsigned stops() { return shared_.signals.stops(index_); }
   // Ends a request after so many signals.
@@ -188,6 +204,7 @@ class Worker {
   const WorkOptions& options_;
   const size_t index_;
   bool has_turn_ = false;
+  bool has_failed_too_often_ = false;
   Clock::time_point received_at_;
   uint64_t step_timeout_ms_ = 0;  // from then on; 0: none
   std::string advice_;            // what to add to the configuration, if that is why it gives up
@@ -199,10 +216,9 @@ void Worker::run() {
     const WorkVerdict verdict = take_one();
     if (verdict.kind == VerdictKind::give_up) return shared_.give_up(verdict.why, advice_);
     if (!verdict.why.empty()) print_problem(std::cerr, verdict.why);
+    if (has_failed_too_often_) return shared_.give_up(streak_problem(options_));
     // Without a pause the same message would use up its queue's delivery limit at once.
-    const bool comes_again = verdict.kind == VerdictKind::put_back ||
-                             (verdict.kind == VerdictKind::park && is_parked_queue(options_.queue));
-    failures = comes_again ? failures + 1 : 0;
+    failures = comes_again_at_once(verdict) ? failures + 1 : 0;
     if (failures != 0 && goes_on()) shared_.signals.pause(index_, backoff.wait_ms(failures, jitter));
   }
 }
@@ -229,10 +245,24 @@ WorkVerdict Worker::take_one() {
   received_at_ = Clock::now();
   step_timeout_ms_ = step_timeout_ms_of(message);
   KeptLease lease(socket_, id, options_.lease_ms);
-  WorkVerdict verdict = settle(handle(message, lease, payload_fd), message, lease, payload_fd);
+  const WorkVerdict judged = handle(message, lease, payload_fd);
+  WorkVerdict verdict = settle(judged, message, lease, payload_fd);
+  if (options_.failures_max != 0) count_outcome(judged.kind, verdict, message, payload_fd);
   if (options_.prints_json)
     std::cout << worked_json(message, outcome_word(verdict), verdict.why) << std::flush;
   return verdict;
+}
+
+void Worker::count_outcome(VerdictKind judged, const WorkVerdict& settled, const DoorAnswer& message,
+                           int payload_fd) {
+  if (judged == VerdictKind::done) return shared_.failures.end();
+  // Trouble with bellhop or the broker says nothing about the command.
+  if (judged == VerdictKind::put_back || judged == VerdictKind::not_sent || judged == VerdictKind::give_up)
+    return;
+  const Comeback comeback = settled.outcome == "retried"   ? Comeback::as_next_attempt
+                            : comes_again_at_once(settled) ? Comeback::as_same_attempt
+                                                           : Comeback::never;
+  has_failed_too_often_ = shared_.failures.add(message, payload_fd, comeback) >= options_.failures_max;
 }
 
 // Carries a verdict out. Returns what it did; `put_back` if the message may come again at once.
@@ -380,8 +410,10 @@ WorkVerdict Worker::judge(ChildProcess::Exit exit, const ChildProcess& child) {
   // A service manager sends its signal to the command too. That is not the message's fault.
   if (exit.number != EX_TEMPFAIL && stops() != 0) return {VerdictKind::put_back, what};
   if (exit.is_signal) return {VerdictKind::crash, with_errors(what, child)};
-  const bool may_pass = options_.retry_codes[static_cast<size_t>(exit.number)];
-  return {may_pass ? VerdictKind::retry : VerdictKind::fail, with_errors(what, child)};
+  if (options_.retry_codes[static_cast<size_t>(exit.number)])
+    return {VerdictKind::retry, with_errors(what, child)};
+  const bool could_not_run = exit.number == exit_not_executable || exit.number == exit_not_found;
+  return {could_not_run ? VerdictKind::crash : VerdictKind::fail, with_errors(what, child)};
 }
 
 void Worker::announce_stop() {

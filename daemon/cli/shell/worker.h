@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string>
 
+#include "daemon/cli/shell/failure_streak.h"
 #include "daemon/cli/shell/work.h"
 #include "daemon/cli/shell/work_signals.h"
 
@@ -18,6 +19,7 @@ struct WorkShared {
   WorkSignals signals;
   std::atomic<uint64_t> turns = 0;  // begun so far; each ends with one message, so --limit bounds them
   std::atomic<bool> has_given_up = false, has_announced_stop = false;
+  FailureStreak failures{};
 
   // Stops all workers after their messages, and prints the first such problem. `advice`: whole lines.
   void give_up(const std::string& problem, const std::string& advice = "");
