@@ -26,13 +26,25 @@ bool is_user(const config::TcpListen& listen, std::string_view login) {
 std::optional<Answer> refusal_of(const Call& call) {
   const config::TcpListen* const tcp = call.peer->tcp;
   if (tcp == nullptr) return std::nullopt;
-  if (!call.header("Origin").empty())
+  if (const std::string_view origin = call.header("Origin"); !origin.empty()) {
+    tell_trouble("request refused", "origin",
+                 "HTTP request refused: it has an Origin header, as a web page's has",
+                 {{"peer", call.peer->name}, {"origin", origin}});
     return problem(403, "requests of web pages are refused: this one has an Origin header");
-  if (!is_own_host(call.header("Host"), tcp->host))
-    return problem(
-        403, "Host '" + std::string(call.header("Host")) +
-                 "' is refused: use an IP address, localhost, a name without a dot, or the listener's host");
-  if (tcp->anonymous || is_user(*tcp, basic_login(call.header("Authorization")))) return std::nullopt;
+  }
+  const std::string login = basic_login(call.header("Authorization"));
+  if (is_user(*tcp, login)) return std::nullopt;
+  if (const std::string_view host = call.header("Host"); !is_own_host(host, tcp->host)) {
+    const std::string advice =
+        std::string(tcp->users.empty() ? "give the listener `users` and send a password"
+                    : login.empty()    ? "send user and password (Basic) without waiting for a challenge"
+                                       : "correct user and password, which are not among listen[].users") +
+        ", or use an IP address, localhost, a name without a dot, or the listener's host";
+    tell_trouble("request refused", "host", "HTTP request refused: its Host needs a valid password",
+                 {{"peer", call.peer->name}, {"host", host}, {"advice", advice}});
+    return problem(403, "Host '" + std::string(host) + "' is refused without a valid password: " + advice);
+  }
+  if (tcp->anonymous) return std::nullopt;
   tell_trouble("login refused", "http", "HTTP login refused", {{"peer", call.peer->name}});
   Answer answer =
       problem(401, "user and password (Basic) are not among this listener's own (listen[].users)");

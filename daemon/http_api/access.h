@@ -7,9 +7,11 @@
 
 namespace bellhop {
 
-// The refusal, or nothing. A Unix socket's peer was checked when it connected. On TCP:
+// The refusal, which is logged, or nothing. A Unix socket's peer was checked when it connected.
+// On TCP:
 //   403  the request has an Origin: a web page sent it by somebody's browser
-//   403  Host is another site's name, which that site may have pointed at this address
+//   403  Host is another site's name, which that site may have pointed at this address, and the request has
+//        no valid password. A challenge would make the browser ask its user for one, on that site's behalf
 //   401  user and password (Basic) are not among the listener's `users`
 std::optional<Answer> refusal_of(const Call& call);
 

@@ -412,7 +412,7 @@ def _(it):
 @row("Always", "403")
 def _(it):
     address = on_tcp(it)
-    assert http.Door(address, user="app:s3cret").post("/v1/queues/q", headers={"Host": "evil.example"}).status == 403
+    assert http.Door(address).post("/v1/queues/q", headers={"Host": "evil.example"}).status == 403
     return http.Door(address, user="app:s3cret").post("/v1/queues/q", headers={"Origin": "http://evil.example"})
 
 
