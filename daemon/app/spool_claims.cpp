@@ -1,10 +1,10 @@
 #include "daemon/app/spool_claims.h"
 
-#include <spdlog/spdlog.h>
 #include <unistd.h>
 
 #include <cerrno>
 
+#include "daemon/app/spool_at_rest.h"
 #include "daemon/claims/drivers/driver_table.h"
 #include "daemon/log/trouble.h"
 #include "proto/claim_frame.h"
@@ -54,8 +54,7 @@ Result<void> renew_payloads_at_rest(const config::Config& config, const std::str
     log_warn("the spool cannot be read, so its messages' payloads are swept like any other",
              {{"reason", is_in_use.error()}});
   if (!is_in_use || is_in_use.value()) return {};
-  spdlog::set_level(spdlog::level::off);  // a command answers; it has no log
-  const auto spool = DiskSpool::open(*config.spool);
+  const auto spool = open_spool_at_rest(*config.spool);
   if (!spool) return Error{spool.error()};
   const std::atomic<bool> stop = false;
   return renew_payloads(*spool.value(), name, touch, stop);

@@ -11,6 +11,7 @@
 #include "daemon/cli/greeting.h"
 #include "daemon/cli/settings.h"
 #include "daemon/log/log.h"
+#include "daemon/os/file_owner.h"
 #include "daemon/os/process_limits.h"
 
 namespace bellhop {
@@ -20,6 +21,7 @@ constexpr int exit_wrong_usage = 2;
 }
 
 int run(const config::Source& source) {
+  keep_own_user();
   const Result<ServiceEnvironment> environment = take_service_environment();
   config::Loaded loaded = config::load(source);
   if (!environment) loaded.errors.push_back("bellhop: " + environment.error());

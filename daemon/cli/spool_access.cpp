@@ -1,8 +1,7 @@
 #include "daemon/cli/spool_access.h"
 
-#include <spdlog/spdlog.h>
-
 #include "config/sockets.h"
+#include "daemon/app/spool_at_rest.h"
 #include "daemon/cli/admin_client.h"
 
 namespace bellhop {
@@ -37,8 +36,7 @@ Result<SpoolAccess> reach_spool(const config::Config& config) {
     return SpoolAccess(
         [socket = config.admin.socket](const SpoolRequest& request) { return ask(socket, request); });
   }
-  spdlog::set_level(spdlog::level::off);  // a command answers; it has no log
-  auto opened = DiskSpool::open(*config.spool);
+  auto opened = open_spool_at_rest(*config.spool);
   if (!opened) return Error{opened.error()};
   const std::shared_ptr<DiskSpool> spool = std::move(opened.value());
   return SpoolAccess([spool](const SpoolRequest& request) { return answer(*spool, request); });

@@ -11,7 +11,7 @@ namespace bellhop {
 
 class SpoolFolder {
  public:
-  // Errors: another process has it, it cannot be made, or it may not be written.
+  // Errors: another process has it, it cannot be made or written, or its files are another user's.
   static Result<SpoolFolder> open(const std::string& path);
   // Whether another process has it. Error: there is no spool, or this user may not open it.
   static Result<bool> is_in_use(const std::string& path);

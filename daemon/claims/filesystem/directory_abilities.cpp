@@ -41,6 +41,7 @@ std::string try_unnamed(const StoreDirectory& directory, const std::string& name
 // One try. Empty: nothing could be tried, since no file can be made at all; whoever uploads is told why.
 std::optional<Abilities> try_abilities(const StorePlace& place, const StoreDirectory& directory,
                                        const std::string& name) {
+  const AsOwner as_owner(directory.owner_of_new_files(place));
   Abilities found;
   found.flush_at_once = is_local(directory.fd());
   found.is_network = is_network_mount(directory.fd());

@@ -98,6 +98,12 @@ void prepare_directory(FilesystemCore& core, bool is_new) {
     if (!marker_before) core.wait.begin();
     return;
   }
+  if (const auto user = keeps_own_user() ? other_user_of(directory.value().fd(), marker_name) : std::nullopt)
+    log_warn("bellhop runs as root in another user's store, so that user may be unable to read its payloads",
+             {{"store", place.name},
+              {"owner", shown_user(user->uid)},
+              {"advice", "if bellhop is meant to run as that user, stop it and run " +
+                             chown_command("-R --from=0", user->uid, place.path)}});
   const bool sync_directory =
       core.abilities.of(place, directory.value(), plain_uuid()).sync_directory && place.fsync;
   if (place.marker_required && place.makes_marker && is_new) {

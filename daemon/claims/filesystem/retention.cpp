@@ -47,9 +47,9 @@ bool has_no_locks(int error) {
 }
 
 // Other sidecars write to it too, whoever they run as. A mount that sets no modes gives it its own.
-void open_to_others(const StorePlace& place, int fd, const struct stat& status) {
+void open_to_others(const StorePlace& place, int fd, const struct stat& status, uid_t own) {
   const mode_t mode = 0600 | ((place.mode & 0060) != 0 ? 0060 : 0) | ((place.mode & 0006) != 0 ? 0006 : 0);
-  if (status.st_uid != geteuid() || (status.st_mode & 07777) == mode) return;
+  if (status.st_uid != own || (status.st_mode & 07777) == mode) return;
   if (place.group && fchown(fd, static_cast<uid_t>(-1), *place.group) != 0) return;
   (void)fchmod(fd, mode);
 }
@@ -64,12 +64,18 @@ int mark_swept(int fd) {
 
 Result<std::optional<SweepTurn>> take_turn(const StorePlace& place, const StoreDirectory& directory,
                                            seconds pause) {
+  struct stat existing {};
+  const bool exists = fstatat(directory.fd(), sweep_lock_name, &existing, AT_SYMLINK_NOFOLLOW) == 0;
+  const auto owner = exists ? std::nullopt : directory.owner_of_new_files(place);
+  const AsOwner as_owner(owner);
   FileDescriptor file(
       openat(directory.fd(), sweep_lock_name, O_RDWR | O_CREAT | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC, 0600));
   if (!file.is_open()) {
     // Not even an empty file can be made. Two that sweep at once do no harm.
     if (is_full_disk(errno)) return std::optional(SweepTurn());
-    return no_lock(place, "cannot be opened: " + errno_text(errno));
+    const int error = errno;
+    const std::string whose = exists && error == EACCES ? ": it belongs to " + owner_and_mode(existing) : "";
+    return no_lock(place, "cannot be opened: " + errno_text(error) + whose);
   }
   struct stat before {
   }, after{};
@@ -81,7 +87,7 @@ Result<std::optional<SweepTurn>> take_turn(const StorePlace& place, const StoreD
     if (errno == EWOULDBLOCK) return std::optional<SweepTurn>{};
     if (!has_no_locks(errno)) return no_lock(place, "cannot be locked: " + errno_text(errno));
   }
-  open_to_others(place, file.get(), before);
+  open_to_others(place, file.get(), before, owner ? owner->uid : geteuid());
   // A date that has not come yet says nothing about the last sweep: else one wrong clock would stop all of
   // them.
   const bool swept_before = before.st_size > 0;

@@ -46,6 +46,7 @@ Result<void> write_record(const StorePlace& place, const StoreDirectory& directo
                            (place.retention_s ? std::to_string(*place.retention_s) : std::string(endless));
   const std::string text = place.recorded_service.substr(0, record_bytes_max - 1) + "\n";
   if (renew_in_place(place, directory, name, text)) return {};
+  const AsOwner as_owner(directory.owner_of_new_files(place));
   const std::string draft = unfinished_name(plain_uuid());
   const FileDescriptor file(
       openat(directory.fd(), draft.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));

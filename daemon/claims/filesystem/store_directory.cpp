@@ -10,7 +10,6 @@
 
 #include "daemon/base/mount_watch.h"
 #include "daemon/claims/filesystem/file_names.h"
-#include "daemon/os/accounts.h"
 #include "daemon/os/errno_text.h"
 
 namespace bellhop {
@@ -24,11 +23,6 @@ Error unavailable(const StorePlace& place, const std::string& why) {
 }
 
 }  // namespace
-
-std::string owner_and_mode(const struct stat& status) {
-  return fmt::format("uid {} ({}), gid {} ({}), mode {:04o}", status.st_uid, user_name(status.st_uid),
-                     status.st_gid, group_name(status.st_gid), status.st_mode & 07777);
-}
 
 Result<StoreDirectory> StoreDirectory::open(const StorePlace& place, int access) {
   FileDescriptor fd(::open(place.path.c_str(), access | O_DIRECTORY | O_CLOEXEC));
@@ -81,6 +75,7 @@ Result<void> StoreDirectory::check_marker(const StorePlace& place) const {
 
 Result<void> StoreDirectory::write_marker(const StorePlace& place, bool sync_directory) const {
   if (has_marker()) return {};
+  const AsOwner as_owner(owner_of_new_files(place));
   FileDescriptor marker(
       openat(fd(), marker_name, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0644));
   const auto failed = [&place] {
@@ -94,6 +89,12 @@ Result<void> StoreDirectory::write_marker(const StorePlace& place, bool sync_dir
   if (place.fsync && fsync(marker.get()) != 0) return failed();
   if (!sync_directory || fsync(fd()) == 0) return {};
   return Error{fmt::format("fsync of the directory: {}", errno_text(errno))};
+}
+
+std::optional<FileOwner> StoreDirectory::owner_of_new_files(const StorePlace& place) const {
+  auto owner = owner_to_act_as(fd(), marker_name);
+  if (owner && place.group) owner->gid = *place.group;
+  return owner;
 }
 
 std::unique_ptr<DIR, int (*)(DIR*)> StoreDirectory::list() const {

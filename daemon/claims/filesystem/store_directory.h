@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "daemon/os/file_descriptor.h"
+#include "daemon/os/file_owner.h"
 #include "proto/result.h"
 
 namespace bellhop {
@@ -51,6 +52,8 @@ class StoreDirectory {
   // Only at bellhop's start. Writes the marker if it is not there yet, and syncs the directory if
   // `sync_directory`.
   Result<void> write_marker(const StorePlace& place, bool sync_directory) const;
+  // For AsOwner, around the calls that create a file here. Nothing: the process keeps its user.
+  std::optional<FileOwner> owner_of_new_files(const StorePlace& place) const;
   // The directory's entries, for readdir. Null with errno: it cannot be listed.
   std::unique_ptr<DIR, int (*)(DIR*)> list() const;
 
@@ -70,8 +73,5 @@ int link_unnamed(int fd, int directory_fd, const std::string& name);
 // Removes unfinished objects older than 24 h, of whichever bellhop. Younger ones may be another sidecar's
 // live uploads. Returns how many it removed.
 size_t sweep_unfinished(const StoreDirectory& directory);
-
-// "uid 1000 (app), gid 1000 (app), mode 0600"
-std::string owner_and_mode(const struct stat& status);
 
 }  // namespace bellhop

@@ -40,13 +40,18 @@ Result<UnfinishedObject> UnfinishedObject::create(const StorePlace& place, Uploa
   UploadDirectory& directory = *opened.value();
   const Abilities& can = directory.can;
   std::string name = can.unnamed_files ? std::string() : can.is_network ? key : unfinished_name(key);
+  const AsOwner as_owner(directory.owner);
   FileDescriptor file(create_in(place, directory, name));
   if (file.is_open())
     return UnfinishedObject(place, key, std::move(opened.value()), std::move(file), std::move(name));
   const int error = errno;
   directory.has_failed = true;
-  return Error{
-      fmt::format("store '{}': cannot create a file in {}: {}", place.name, place.path, errno_text(error))};
+  struct stat status {};
+  const std::string whose = error == EACCES && fstat(directory.fd(), &status) == 0
+                                ? ": it belongs to " + owner_and_mode(status)
+                                : "";
+  return Error{fmt::format("store '{}': cannot create a file in {}: {}{}", place.name, place.path,
+                           errno_text(error), whose)};
 }
 
 UnfinishedObject::UnfinishedObject(const StorePlace& place, std::string key,
@@ -69,7 +74,9 @@ UnfinishedObject::UnfinishedObject(UnfinishedObject&& other) noexcept
 
 UnfinishedObject::~UnfinishedObject() {
   file_ = FileDescriptor();  // NFS would only rename an open file
-  if (!name_.empty()) unlinkat(directory_->fd(), name_.c_str(), 0);
+  if (name_.empty()) return;
+  const AsOwner as_owner(directory_->owner);
+  unlinkat(directory_->fd(), name_.c_str(), 0);
 }
 
 Error UnfinishedObject::failed(const char* what, int error) const {
@@ -119,6 +126,7 @@ Result<void> UnfinishedObject::start_writeback() {
 }
 
 Result<void> UnfinishedObject::seal() {
+  const AsOwner as_owner(directory_->owner);
   // Before its key is known, so that no reader ever meets a file that it may not read.
   if (place_->group && fchown(file_.get(), static_cast<uid_t>(-1), *place_->group) != 0) {
     return failed("set the group of", errno);
@@ -146,6 +154,7 @@ Result<void> UnfinishedObject::set_mode() {
 
 // The key is fresh, so there is nothing that a rename could replace.
 Result<void> UnfinishedObject::put_in_place() {
+  const AsOwner as_owner(directory_->owner);
   const int directory = directory_->fd();
   if (name_.empty()) {
     if (const int error = link_unnamed(file_.get(), directory, key_); error != 0)

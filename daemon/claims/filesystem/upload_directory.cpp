@@ -18,7 +18,7 @@ Result<std::shared_ptr<UploadDirectory>> UploadDirectories::open(const std::stri
   auto opened = StoreDirectory::open_marked(place_);
   if (!opened) return Error{opened.error()};
   const Abilities can = abilities_.of(place_, opened.value(), fresh_key);
-  auto directory = std::make_shared<UploadDirectory>(std::move(opened.value()), can);
+  auto directory = std::make_shared<UploadDirectory>(std::move(opened.value()), can, place_);
   lock.lock();
   last_ = directory;
   return directory;

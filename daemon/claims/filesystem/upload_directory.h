@@ -17,10 +17,11 @@
 namespace bellhop {
 
 struct UploadDirectory : StoreDirectory {
-  UploadDirectory(StoreDirectory opened, Abilities abilities)
-      : StoreDirectory(std::move(opened)), can(abilities) {}
+  UploadDirectory(StoreDirectory opened, Abilities abilities, const StorePlace& place)
+      : StoreDirectory(std::move(opened)), can(abilities), owner(owner_of_new_files(place)) {}
 
   const Abilities can;
+  const std::optional<FileOwner> owner;  // for AsOwner
   const std::chrono::steady_clock::time_point opened_at = std::chrono::steady_clock::now();
   // What the first file showed: whether the umask or a default ACL takes from the configured mode.
   std::atomic<bool> keeps_mode{false}, changes_mode{false};

@@ -22,6 +22,7 @@
 #include "daemon/os/scratch_file.h"
 #include "daemon/os/socket_address.h"
 #include "daemon/spool/spool_folder.h"
+#include "daemon/spool/spool_owner.h"
 #include "daemon/spool/sqlite_library.h"
 
 namespace bellhop {
@@ -67,6 +68,15 @@ void try_scratch_disk(const config::Config& config, Findings& findings) {
     findings.fail("scratch", text + ", so no payload above 1 MiB reaches a bucket", fix);
   else if (is_full || (has_bucket && space.available < upload_bytes))
     findings.warn("scratch", text + ", so large bodies may be refused", fix);
+}
+
+// Root can open any spool, so under sudo the trial says nothing about the service.
+void warn_of_roots_spool(const std::string& path, Findings& findings) {
+  const auto user = intended_spool_user(path);
+  if (!user) return;
+  const AsOwner as_user(user);
+  if (const auto problem = find_owner_problem(path, user->uid))
+    findings.warn("spool", problem->text, problem->remedy);
 }
 
 class HostTrial {
@@ -120,6 +130,9 @@ class HostTrial {
   void try_spool(const config::Spool& spool) {
     if (const auto library = SqliteLibrary::load(); !library)
       return findings_.fail("spool", library.error(), "install libsqlite3");
+    if (const auto problem = find_owner_problem(spool.path, ::geteuid()))
+      return findings_.fail("spool", problem->text, problem->remedy);
+    warn_of_roots_spool(spool.path, findings_);
     const bool exists = ::access(spool.path.c_str(), F_OK) == 0;
     const std::string folder = exists ? spool.path : parent_of(spool.path);  // bellhop makes the last part
     if (const auto written = try_to_write_in(folder); !written)

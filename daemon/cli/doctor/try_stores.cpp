@@ -1,5 +1,6 @@
 #include "daemon/cli/doctor/try_stores.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -15,8 +16,10 @@
 #include "daemon/claims/transforms.h"
 #include "daemon/cli/admin_client.h"
 #include "daemon/cli/doctor/examination_report.h"
+#include "daemon/cli/doctor/roots_files.h"
 #include "daemon/cli/inspect/waiting_executor.h"
 #include "daemon/os/errno_text.h"
+#include "daemon/os/file_owner.h"
 
 namespace bellhop {
 
@@ -30,6 +33,8 @@ constexpr const char* absent_key = "00000000-0000-4000-8000-000000000000";
 struct StoreFaults {
   std::string open, write, read, remove, sharing;
   std::string look;  // it takes objects, but cannot say that one is missing
+  RootsFiles roots_files;
+  std::string chown;  // the command that gives this user the folder, if the write was denied
   ProbeFinding probed;
   std::optional<StoreExamination> examined;
   bool is_empty_directory = false;
@@ -97,8 +102,13 @@ StoreFaults trial_of(const config::Store& configured, bool is_written) {
   const Result<Claim> claim = timed(faults.write_ms, write);
   if (claim || !is_written)
     faults.sharing = driver->sharing_problem(claim ? claim.value().key : "", is_written);
+  const std::string& folder = driver->traits.directory;
+  if (!folder.empty() && (claim || !is_written)) faults.roots_files = find_roots_files(folder);
   if (!claim) {
     faults.write = claim.error();
+    if (is_written && !folder.empty() && is_denied(AT_FDCWD, folder.c_str(), W_OK | X_OK) &&
+        ::access(folder.c_str(), F_OK) == 0)
+      faults.chown = chown_command("", ::geteuid(), folder);
     store.close();
     return faults;
   }
@@ -224,16 +234,28 @@ void report_store(const config::Store& store, const StoreFaults& faults, bool is
           "check the address in stores.{}, that its bucket or container exists, and that its credentials may "
           "{} objects",
           store.name, action);
+    if (!faults.chown.empty())
+      return fmt::format(
+          "run this as bellhop's user, or let uid {} {} there. If no other user needs the folder, {} does "
+          "that",
+          ::geteuid(), action, faults.chown);
     return fmt::format("mount or create {}, and let uid {} {} there", shell_word(directory), ::geteuid(),
                        action);
   };
   if (!faults.open.empty())
     return findings.fail("store", name + "cannot be opened: " + faults.open, "correct stores." + store.name);
   if (!faults.sharing.empty())
-    findings.warn("store", name + "is shared with another user: " + faults.sharing,
-                  fmt::format("put the users of all sidecars into one group, set stores.{}.group to it in "
-                              "each, and run `chgrp -R GROUP {}`",
-                              store.name, shell_word(directory)));
+    findings.warn(
+        "store", name + "is shared with another user: " + faults.sharing,
+        (!faults.roots_files.remedy.empty()
+             ? faults.roots_files.remedy + ". If sidecars of several users share the store, "
+             : "") +
+            fmt::format("put the users of all sidecars into one group, set stores.{}.group to it in "
+                        "each, and run `chgrp -R GROUP {}`",
+                        store.name, shell_word(directory)));
+  else if (!faults.roots_files.unreadable.empty())
+    findings.warn("store", name + "has files of root's: " + faults.roots_files.unreadable,
+                  faults.roots_files.remedy);
   if (report_room(store, faults, is_written, findings)) return;
   if (!faults.write.empty() && is_written)
     return findings.fail("store", name + "cannot be written: " + faults.write,
