@@ -159,7 +159,7 @@ std::optional<uint64_t> Value::integer(uint64_t least, uint64_t most) const {
   if (!text) return {};
   const Result<uint64_t> number = parse_count(*text);
   if (number && number.value() >= least && number.value() <= most) return number.value();
-  error_with_value(std::string(number ? "is out of range" : "is not a whole number") +
+  error_with_value((number ? "is out of range" : number.error()) +
                    ", allowed: " + range(least, most, std::numeric_limits<uint64_t>::max(), show_integer));
   return {};
 }

@@ -67,10 +67,34 @@ std::string take_digits(std::string_view& text) {
 struct Amount {
   std::string whole, fraction;
   std::string_view unit;
+  bool has_exponent = false;  // it is already applied to `whole` and `fraction`
 
   std::string number() const { return fraction.empty() ? whole : whole + "." + fraction; }
   bool is_zero() const { return (whole + fraction).find_first_not_of('0') == std::string::npos; }
+  bool is_whole() const { return fraction.find_first_not_of('0') == std::string::npos; }
+  // 64.000 is sixty-four thousand in much of the world.
+  bool may_be_thousands() const {
+    return !has_exponent && fraction == "000" && whole.size() <= 3 && !whole.starts_with('0');
+  }
 };
+
+// Helm and other templates write a large number as 1.048576e+06. This moves the point of `amount`.
+void take_exponent(std::string_view& text, Amount& amount) {
+  std::string_view rest = text;
+  if (!take_prefix(rest, "e") && !take_prefix(rest, "E")) return;
+  const bool is_negative = !take_prefix(rest, "+") && take_prefix(rest, "-");
+  const auto places = whole_number<uint8_t>(take_digits(rest));
+  if (!places) return;
+  const std::string zeros(*places, '0');
+  const std::string digits =
+      is_negative ? zeros + amount.whole + amount.fraction : amount.whole + amount.fraction + zeros;
+  const size_t point = amount.whole.size() + (is_negative ? 0 : zeros.size());
+  amount.whole = digits.substr(0, point);
+  amount.fraction = digits.substr(point);
+  amount.fraction.erase(amount.fraction.find_last_not_of('0') + 1);
+  amount.has_exponent = true;
+  text = rest;
+}
 
 std::optional<Amount> take_amount(std::string_view& text) {
   Amount amount;
@@ -81,6 +105,7 @@ std::optional<Amount> take_amount(std::string_view& text) {
     if (amount.whole.empty()) amount.whole = "0";
   }
   if (amount.whole.empty()) return {};
+  take_exponent(text, amount);
   text = trimmed(text);
   const std::string lower = lower_case(text);
   amount.unit = text.substr(0, lower.find_first_not_of("abcdefghijklmnopqrstuvwxyz"));
@@ -137,6 +162,10 @@ std::string why_ambiguous_size(const Amount& amount) {
   return {};
 }
 
+std::string why_ambiguous_point(const Amount& amount) {
+  return "is ambiguous: write " + amount.whole + " or " + amount.whole + amount.fraction;
+}
+
 std::string why_ambiguous_time(const Amount& amount, TimeScale scale) {
   const std::string begin = "is ambiguous: write ";
   if (amount.unit == "M") return begin + example(amount, "m") + " for minutes, or months in days, as in 30d";
@@ -165,8 +194,8 @@ Result<uint64_t> parse_bytes(std::string_view text) {
     const std::string ambiguous = why_ambiguous_size(*amount);
     return Error{ambiguous.empty() ? std::string("has no valid size unit") + size_form : ambiguous};
   }
-  // 64.000 is sixty-four thousand in much of the world.
-  if (unit->factor == 1 && !amount->fraction.empty())
+  if (unit->factor == 1 && amount->may_be_thousands()) return Error{why_ambiguous_point(*amount)};
+  if (unit->factor == 1 && !amount->is_whole())
     return Error{std::string("is not a whole number of bytes") + size_form};
   const auto product = multiply(*amount, unit->factor);
   if (!product) return Error{std::string("is too large") + size_form};
@@ -225,8 +254,12 @@ Result<uint64_t> parse_integer(std::string_view text) {
 
 Result<uint64_t> parse_count(std::string_view text) {
   text = trimmed(text);
-  const std::string digits = take_digits(text);
-  return parse_integer(text.empty() ? digits : "");
+  const auto amount = take_amount(text);
+  if (!amount || !text.empty() || !amount->unit.empty() || !amount->is_whole())
+    return Error{"is not a whole number"};
+  if (amount->may_be_thousands()) return Error{why_ambiguous_point(*amount)};
+  if (const auto value = whole_number<uint64_t>(amount->whole)) return *value;
+  return Error{"is out of range"};
 }
 
 std::string show_bytes(uint64_t bytes) {

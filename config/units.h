@@ -21,7 +21,7 @@ Result<uint64_t> parse_time_ms(std::string_view text, TimeScale scale = TimeScal
 // A file mode in octal, at most 0777: 660, 0660 or 0o660.
 Result<uint32_t> parse_mode(std::string_view text);
 Result<uint64_t> parse_integer(std::string_view text);  // decimal digits only
-Result<uint64_t> parse_count(std::string_view text);    // also 10_000
+Result<uint64_t> parse_count(std::string_view text);    // also 10_000, 500.0 and 1e+06, but not 64.000
 
 // The shortest exact form: 65536 -> 64KiB, 90000 -> 90s.
 std::string show_bytes(uint64_t bytes);

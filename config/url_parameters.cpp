@@ -15,10 +15,10 @@ Result<std::string> as_written(const std::string& text) {
   return text;
 }
 Result<std::string> as_seconds(const std::string& text) {
-  return parse_integer(text) ? text + "s" : text;
+  return parse_count(text) ? text + "s" : text;
 }
 Result<std::string> as_milliseconds(const std::string& text) {
-  return parse_integer(text) ? text + "ms" : text;
+  return parse_count(text) ? text + "ms" : text;
 }
 // 0 is AMQP's "no limit". bellhop keeps one channel for itself.
 Result<std::string> as_channels(const std::string& text) {

@@ -28,8 +28,8 @@ TEST_CASE("a time is a whole number and a unit, in milliseconds", "[config]") {
 }
 
 TEST_CASE("what is no size or time is refused", "[config]") {
-  for (const char* text :
-       {"", "KiB", "64k", "+64KiB", "0x40B", "64KiBs", "6.KiB", "1.5", "6 4", "1_", "1e6", "1MiB1B"}) {
+  for (const char* text : {"", "KiB", "64k", "+64KiB", "0x40B", "64KiBs", "6.KiB", "1.5", "6 4", "1_", "1e",
+                           "1e+", "1e+-1", "1e-1", "1e999", "1MiB1B"}) {
     INFO(text);
     CHECK_FALSE(parse_bytes(text).ok());
   }
