@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <set>
 #include <utility>
 
 #include "config/problems.h"
@@ -51,6 +52,15 @@ Result<std::string> value_of(std::string_view inner) {
   return value == nullptr || *value == '\0' ? std::string(fallback) : std::string(value);
 }
 
+// For a Service named rabbitmq, Kubernetes gives each pod RABBITMQ_PORT=tcp://10.0.0.1:5672. Empty: the
+// variable is no such link.
+std::string service_link_advice(const std::string& name, std::string_view value) {
+  constexpr std::string_view suffix = "_PORT";
+  if (!name.ends_with(suffix) || !value.starts_with("tcp://")) return {};
+  return "; " + name + " is a tcp:// address, as Kubernetes sets it for a Service of that name, so use ${" +
+         name.substr(0, name.size() - suffix.size()) + "_SERVICE_PORT} or another variable";
+}
+
 }  // namespace
 
 Result<Expansion> expand(std::string_view text, bool* lacks_file, std::vector<std::string>* missing) {
@@ -97,6 +107,28 @@ std::vector<std::string> files_in(std::string_view text) {
     paths.emplace_back(text.substr(path, end - path));
   }
   return paths;
+}
+
+std::string sources_for_error(std::string_view text, std::string_view error) {
+  std::vector<std::string> sources;
+  std::string advice;
+  std::set<std::string_view> seen;
+  for (size_t at = text.find("${"); at != std::string_view::npos; at = text.find("${")) {
+    text.remove_prefix(at + 2);
+    const std::string_view inner = take_part(text, '}');
+    if (!seen.insert(inner).second) continue;
+    const bool is_shown = error.find("${" + std::string(inner) + "}") != std::string_view::npos;
+    if (inner.starts_with("file:")) {
+      if (!is_shown) sources.push_back("file " + quoted(inner.substr(5)));
+      continue;
+    }
+    const std::string name(inner.substr(0, inner.find(":-")));
+    const char* const value = is_variable_name(name) ? std::getenv(name.c_str()) : nullptr;
+    if (value == nullptr || (*value == '\0' && name != inner)) continue;  // the default stands in the file
+    if (!is_shown) sources.push_back("${" + name + "}");
+    if (advice.empty()) advice = service_link_advice(name, value);
+  }
+  return (sources.empty() ? "" : "; the value comes from " + listed(sources)) + advice;
 }
 
 std::string written_in_file(std::string_view text) {

@@ -35,6 +35,10 @@ std::optional<BareVariable> find_bare_variable(std::string_view text);
 // The paths of its ${file:...}.
 std::vector<std::string> files_in(std::string_view text);
 
+// The ending of `error`, which is about `text` once expanded. It names the variables and files that went into
+// the value, unless `error` shows them already. It shows nothing of their content.
+std::string sources_for_error(std::string_view text, std::string_view error);
+
 // The part of a value that stands in the file itself: the text around each ${...}, and the default inside.
 // Empty when all of it comes from elsewhere.
 std::string written_in_file(std::string_view text);

@@ -64,12 +64,23 @@ bool report_indentation(const Value& mapping, const YamlEntry& entry, const Yaml
 
 }  // namespace
 
+Value Value::part(const YamlNode& node, const std::string& path_suffix) const {
+  Value out(node, place_, path_ + path_suffix, *problems_);
+  out.written_ = written_;
+  return out;
+}
+
+std::string Value::with_sources(std::string error) const {
+  if (!written_->is_literal) error += sources_for_error(written_->text, error);
+  return error;
+}
+
 void Value::error(std::string text) const {
-  problems_->add(place_, path_.empty() ? "file" : path_, std::move(text));
+  problems_->add(place_, path_.empty() ? "file" : path_, with_sources(std::move(text)));
 }
 
 void Value::error_outside(std::string text) const {
-  problems_->add_outside(place_, path_.empty() ? "file" : path_, std::move(text));
+  problems_->add_outside(place_, path_.empty() ? "file" : path_, with_sources(std::move(text)));
 }
 
 void Value::error_with_value(const std::string& text) const {
@@ -132,7 +143,9 @@ std::optional<Expansion> Value::expanded() const {
   Result<Expansion> expanded =
       expand(node_->text, &lacks_file, problems_->leniency().no_secrets ? &missing : nullptr);
   if (!expanded) {
-    lacks_file ? error_outside(expanded.error()) : error(expanded.error());
+    // This error names the one variable or file that is at fault.
+    lacks_file ? problems_->add_outside(place_, path_, expanded.error())
+               : problems_->add(place_, path_, expanded.error());
     return {};
   }
   if (!missing.empty()) problems_->leave_unchecked(place_, path_, "lacks " + listed(missing));

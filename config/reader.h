@@ -23,14 +23,18 @@ namespace bellhop::config {
 class Value {
  public:
   Value(const YamlNode& node, Place place, std::string path, Problems& problems)
-      : node_(&node), place_(place), path_(std::move(path)), problems_(&problems) {}
+      : node_(&node), written_(&node), place_(place), path_(std::move(path)), problems_(&problems) {}
+
+  // A value that the loader has taken out of this one, such as a URL's parameter.
+  Value part(const YamlNode& node, const std::string& path_suffix) const;
 
   const std::string& path() const { return path_; }
   bool is_mapping() const { return node_->kind == YamlNode::Kind::mapping; }
   bool is_sequence() const { return node_->kind == YamlNode::Kind::sequence; }
   bool is_scalar() const { return node_->kind == YamlNode::Kind::scalar; }
 
-  // Reports `text` at this value, or at its key when the value is empty.
+  // Reports `text` at this value, or at its key when the value is empty. It adds the variables and files that
+  // the value comes from.
   void error(std::string text) const;
   // Likewise, of a file that the value names and that is not there.
   void error_outside(std::string text) const;
@@ -67,8 +71,11 @@ class Value {
   std::optional<Expansion> expanded() const;
 
  private:
+  std::string with_sources(std::string error) const;
+
   const YamlNode* node_;
-  Place place_;  // the value's; its key's when it has none
+  const YamlNode* written_;  // node_, or the file's node of which it is a part
+  Place place_;              // the value's; its key's when it has none
   std::string path_;
   Problems* problems_;
 };

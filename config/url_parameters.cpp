@@ -112,8 +112,7 @@ void UrlParameters::supply(Section& section, std::string_view path) const {
   for (const auto& [key_path, given] : given_) {
     const size_t dot = key_path.rfind('.');
     if (key_path.substr(0, dot) != path) continue;
-    section.supply(key_path.substr(dot + 1),
-                   Value(given.node, given.url.place(), given.url.path() + given.name, given.url.problems()));
+    section.supply(key_path.substr(dot + 1), given.url.part(given.node, given.name));
   }
 }
 

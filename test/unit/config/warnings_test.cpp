@@ -88,8 +88,10 @@ TEST_CASE("a secret in a file that everybody may read", "[config]") {
 
 TEST_CASE("text that is no UTF-8 once expanded", "[config]") {
   setenv("BELLHOP_TEST_BYTES", "a\xff", 1);
-  CHECK(load_text("service: ${BELLHOP_TEST_BYTES}\nbroker: { url: amqp://x }\n", "f").errors ==
-        Lines{"f:1:10: service: is not valid UTF-8 once expanded, allowed: text in UTF-8"});
+  CHECK(
+      load_text("service: ${BELLHOP_TEST_BYTES}\nbroker: { url: amqp://x }\n", "f").errors ==
+      Lines{"f:1:10: service: is not valid UTF-8 once expanded, allowed: text in UTF-8; the value comes from "
+            "${BELLHOP_TEST_BYTES}"});
   // A password is bytes to a broker.
   CHECK(load_text("broker: { url: amqp://x, username: a, password: \"${BELLHOP_TEST_BYTES}\" }\n", "f")
             .errors.empty());
