@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "config/login_flaws.h"
 #include "daemon/broker/client_login.h"
 #include "daemon/broker/lockout.h"
 #include "daemon/broker/sidecar_info.h"
@@ -280,7 +281,8 @@ void Opening::on_outcome(const Composite& outcome, Bytes frame) {
   std::string reason = "ACCESS_REFUSED - the broker has refused the login";
   if (parts_.state.has_own_login)
     reason += " (bellhop logged in as user '" + parts_.state.broker_user +
-              "': check the credentials under broker in its configuration)";
+              "': check the credentials under broker in its configuration)" +
+              config::refused_login_hint(parts_.state.config().broker, *url_);
   if (terms_.has_own_login) lockout().note_refused(reason);
   has_sasl_ ? fail(std::move(reason)) : play_broker(condition::unauthorized_access, std::move(reason));
 }

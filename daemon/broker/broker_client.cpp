@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "config/login_flaws.h"
 #include "daemon/broker/blocking_connect.h"
 #include "daemon/broker/lockout.h"
 #include "daemon/broker/own_login.h"
@@ -77,7 +78,10 @@ Result<void> BrokerClient::log_in(std::string vhost, uint16_t heartbeat_s, uint3
   }
   refusal_code_ = loss().code;
   const std::string whom = broker_.has_credentials() ? "as user '" + user() + "'" : "by the certificate";
-  const std::string problem = "cannot log in " + whom + " to vhost '" + vhost_ + "': " + shaken.error();
+  const std::string hint =
+      refusal_code_ == proto::reply::access_refused ? config::refused_login_hint(broker_, url_) : "";
+  const std::string problem =
+      "cannot log in " + whom + " to vhost '" + vhost_ + "': " + shaken.error() + hint;
   // Clients may ask for other virtual hosts, and bring their own logins where a certificate is none.
   const bool spares_clients = (refuses_vhost() && !url_.vhost && !was_refused_for_now()) ||
                               (lacks_mechanism_ && !broker_.has_credentials());

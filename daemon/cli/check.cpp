@@ -484,8 +484,9 @@ void print_all(const config::Config& config, DriverTable drivers, Report& report
 void print_notes(const config::Config& config, DriverTable drivers, Report& report) {
   report.section("notes");
   for (const std::string& note : config::listeners_on_brokers_address(config)) report.line(note);
-  for (const auto& notes : {default_advance_notes(config), unused_fallback_notes(config),
-                            bucket_in_endpoint_notes(config, drivers), readable_result_notes(config)}) {
+  for (const auto& notes :
+       {login_flaw_notes(config.broker), default_advance_notes(config), unused_fallback_notes(config),
+        bucket_in_endpoint_notes(config, drivers), readable_result_notes(config)}) {
     for (const ConfigNote& note : notes) {
       report.line(note.text);
       report.line("  " + note.fix);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "config/inline_fallback.h"
+#include "config/login_flaws.h"
 #include "config/warnings.h"
 #include "config/written_advance.h"
 #include "daemon/cli/explain/way.h"
@@ -49,6 +50,21 @@ std::string where_results_are_readable(const config::Config& config, const confi
 }
 
 }  // namespace
+
+std::vector<ConfigNote> login_flaw_notes(const config::Broker& broker) {
+  std::vector<ConfigNote> notes;
+  std::set<std::string> noted;
+  for (const config::BrokerUrl& url : broker.urls) {
+    const std::string flaws = config::login_flaws(broker.username_for(url), broker.password_for(url));
+    if (!flaws.empty() && noted.insert(flaws).second)
+      notes.push_back(
+          {fmt::format("in the login for {}, {}. bellhop sends the login unchanged, so the broker "
+                       "will probably refuse it",
+                       url.shown, flaws),
+           login_flaw_fix});
+  }
+  return notes;
+}
 
 std::vector<ConfigNote> default_advance_notes(const config::Config& config) {
   std::vector<ConfigNote> notes;

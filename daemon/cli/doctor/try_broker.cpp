@@ -4,8 +4,10 @@
 
 #include <set>
 
+#include "config/login_flaws.h"
 #include "daemon/base/shell_word.h"
 #include "daemon/broker/broker_client.h"
+#include "daemon/cli/check_notes.h"
 #include "daemon/cli/doctor/leftovers.h"
 #include "daemon/cli/doctor/try_fallback.h"
 #include "daemon/cli/doctor/try_permissions.h"
@@ -29,6 +31,8 @@ std::string login_fix(const BrokerClient& connection, const config::BrokerUrl& u
         "name a virtual host that exists, or `rabbitmqctl add_vhost {0}`; give the user access with "
         "`rabbitmqctl set_permissions -p {0} {1} '.*' '.*' '.*'`",
         shell_word(connection.vhost()), user);
+  if (connection.was_refused() && !config::refused_login_hint(connection.broker(), url).empty())
+    return login_flaw_fix;
   if (connection.was_refused())
     return "correct the user and password, or `rabbitmqctl add_user " + user + "`" +
            (user == "guest" ? "; RabbitMQ accepts the user guest only from localhost" : "");

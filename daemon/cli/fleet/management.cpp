@@ -6,6 +6,7 @@
 #include <future>
 #include <nlohmann/json.hpp>
 
+#include "config/login_flaws.h"
 #include "daemon/base/printable.h"
 #include "daemon/claims/remote/environment.h"
 #include "daemon/claims/remote/plain_request.h"
@@ -238,6 +239,9 @@ class VhostReader {
       text += "; user '" + access_.user +
               "' needs its password, the tag `monitoring`, and permissions in the virtual host, which may be "
               "empty";
+    if (const std::string flaws = config::login_flaws(access_.user, access_.password);
+        answer.status == 401 && !flaws.empty())
+      text += "; " + flaws;
     if (answer.status == 404) text += "; check the URL, --vhost, and that the user has permissions there";
     if (answer.status == 400 && path.starts_with("consumers/"))
       text += "; RabbitMQ lists consumers only while its management statistics and metrics collector are on";

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "config/login_flaws.h"
 #include "daemon/broker/lockout.h"
 #include "daemon/broker/own_login.h"
 #include "daemon/broker/reply_texts.h"
@@ -242,6 +243,9 @@ void Upstream::on_close(const Frame& frame) {
   if (close.reply_code == reply::access_refused && lifecycle_.is_opening() && session_.has_own_login) {
     reason += " (bellhop logged in as user '" + session_.broker_user +
               "': check the credentials under broker in its configuration)";
+    const config::Broker& broker = session_.config().broker;
+    if (const config::BrokerUrl* const url = find_login(broker, broker_name_, session_.broker_user))
+      reason += config::refused_login_hint(broker, *url);
     lockout().note_refused(reason);
   } else if (lifecycle_.is_opening() && session_.config().broker.can_log_in()) {
     lockout().suspect();
