@@ -481,12 +481,13 @@ void print_all(const config::Config& config, DriverTable drivers, Report& report
   report.line(std::string(log_level_name(config.log_level)) + ", " + (config.log_json ? "json" : "text"));
 }
 
-void print_notes(const config::Config& config, DriverTable drivers, Report& report) {
+void print_notes(const config::Loaded& loaded, DriverTable drivers, Report& report) {
+  const config::Config& config = loaded.config;
   report.section("notes");
   for (const std::string& note : config::listeners_on_brokers_address(config)) report.line(note);
-  for (const auto& notes :
-       {login_flaw_notes(config.broker), default_advance_notes(config), unused_fallback_notes(config),
-        bucket_in_endpoint_notes(config, drivers), readable_result_notes(config)}) {
+  for (const auto& notes : {login_flaw_notes(config.broker), default_advance_notes(config),
+                            unused_fallback_notes(config), bucket_in_endpoint_notes(config, drivers),
+                            default_threshold_notes(config, loaded.origins), readable_result_notes(config)}) {
     for (const ConfigNote& note : notes) {
       report.line(note.text);
       report.line("  " + note.fix);
@@ -552,7 +553,7 @@ int check(const config::Source& source, const CheckOptions& options, std::ostrea
   } else if (describes) {
     print_all(config, drivers, report);
   }
-  if (describes) print_notes(config, drivers, report);
+  if (describes) print_notes(loaded, drivers, report);
   bool has_doubts = print_warnings(loaded, source.leniency, report);
   if (options.against && print_changes(old, loaded, report)) has_doubts = true;
   int exit_code = options.is_strict && has_doubts ? 1 : 0;

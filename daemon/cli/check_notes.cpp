@@ -8,6 +8,7 @@
 
 #include "config/inline_fallback.h"
 #include "config/login_flaws.h"
+#include "config/units.h"
 #include "config/warnings.h"
 #include "config/written_advance.h"
 #include "daemon/cli/explain/way.h"
@@ -47,6 +48,23 @@ std::string where_results_are_readable(const config::Config& config, const confi
   if (!results.offloads()) return "through the broker";
   if (rule_encrypts(config, results)) return "through the broker if it is below claim_check.threshold";
   return "to store '" + results.store + "' or through the broker";
+}
+
+// The stores of the rules that have the default threshold only because the file writes none.
+std::set<std::string> stores_at_default_threshold(const config::Config& config,
+                                                  const config::Origins& origins) {
+  std::set<std::string> stores;
+  if (!origins.of({"claim_check", "threshold"}).empty()) return stores;
+  bool are_all_matched = false;
+  for (size_t at = 0; at < config.routes.size(); ++at) {
+    const config::Route& route = config.routes[at];
+    if (route.claim_check.offloads() && origins.of({"routes", at, "claim_check", "threshold"}).empty())
+      stores.insert(route.claim_check.store);
+    if (!route.match_exchange && !route.match_routing_key && route.match_headers.empty())
+      are_all_matched = true;
+  }
+  if (config.claim_check.offloads() && !are_all_matched) stores.insert(config.claim_check.store);
+  return stores;
 }
 
 }  // namespace
@@ -120,6 +138,27 @@ std::vector<ConfigNote> bucket_in_endpoint_notes(const config::Config& config, D
          fmt::format("if so, write the endpoint as {}. If payloads have landed there and messages still "
                      "need them, also set the prefix to '{}'",
                      endpoint, store.bucket_path())});
+  }
+  return notes;
+}
+
+std::vector<ConfigNote> default_threshold_notes(const config::Config& config,
+                                                const config::Origins& origins) {
+  const std::set<std::string> stores = stores_at_default_threshold(config, origins);
+  const std::string threshold = config::show_bytes(config.claim_check.threshold_bytes);
+  std::vector<ConfigNote> notes;
+  for (const config::Store& store : config.stores) {
+    if (store.bucket_path().empty() || !stores.contains(store.name)) continue;
+    notes.push_back(
+        {fmt::format(
+             "store '{}' is a bucket, and gets every body from the default threshold of {}. Each upload "
+             "takes tens of milliseconds, so a publisher that awaits each confirm can be a hundred times "
+             "slower",
+             store.name, threshold),
+         fmt::format(
+             "set claim_check.threshold in the file: 1MiB suits most buckets, and {} keeps the default{}",
+             threshold,
+             store.encrypt.recipients.empty() ? "" : ". Bodies below the threshold are not encrypted")});
   }
   return notes;
 }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "config/config.h"
+#include "config/origins.h"
 #include "daemon/claims/store_driver.h"
 
 namespace bellhop {
@@ -27,6 +28,8 @@ std::vector<ConfigNote> default_advance_notes(const config::Config& config);
 std::vector<ConfigNote> unused_fallback_notes(const config::Config& config);
 // One note for each store whose endpoint seems to name its bucket.
 std::vector<ConfigNote> bucket_in_endpoint_notes(const config::Config& config, DriverTable drivers);
+// One note for each bucket that gets bodies by a rule for which the file writes no threshold.
+std::vector<ConfigNote> default_threshold_notes(const config::Config& config, const config::Origins& origins);
 // One note for each pipeline that may start with an encrypted payload, and whose workers' results are
 // readable.
 std::vector<ConfigNote> readable_result_notes(const config::Config& config);

@@ -25,7 +25,8 @@ int doctor(const config::Source& source, bool as_json, std::ostream& out) {
     for (const std::string& warning : warnings) findings.warn("config", warning, "");
   }
   warn_of_unused_fallback(config, findings);
-  for (const auto& notes : {bucket_in_endpoint_notes(config, driver_of), readable_result_notes(config)}) {
+  for (const auto& notes : {bucket_in_endpoint_notes(config, driver_of),
+                            default_threshold_notes(config, loaded.origins), readable_result_notes(config)}) {
     for (const ConfigNote& note : notes) findings.warn("config", note.text, note.fix);
   }
   ignore_other_signals();
