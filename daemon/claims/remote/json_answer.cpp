@@ -7,6 +7,18 @@
 
 namespace bellhop {
 
+namespace {
+
+// The agent of EKS Pod Identity begins its text with "[request id]". A JSON array, even one that was cut, has
+// a string, an object or an array before its first ], or nothing after it.
+bool begins_with_tag(std::string_view text) {
+  if (!take_prefix(text, "[")) return false;
+  const size_t end = text.find_first_of("]\"{[");
+  return end != std::string_view::npos && text[end] == ']' && end + 1 < text.size();
+}
+
+}  // namespace
+
 JsonTexts json_texts(std::string_view json) {
   constexpr int depth_max = 8;
   JsonTexts out;
@@ -31,7 +43,7 @@ std::string json_error(const JsonTexts& texts) {
 
 std::string plain_reason(const RemoteAnswer& answer) {
   const std::string_view text = trimmed(answer.body);
-  if (answer.status < 400 || text.find_first_of("<{[") == 0) return {};
+  if (answer.status < 400 || (text.find_first_of("<{[") == 0 && !begins_with_tag(text))) return {};
   return shown(std::string(text));
 }
 
