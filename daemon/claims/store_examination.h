@@ -18,7 +18,8 @@ struct StoreExamination {
   enum class LargeWrite { untried, versioned, slow, taken, refused };
   // untried: no payload needs parts, or the large write was not taken.
   // unranged: the object was written in parts, but could only be read in one piece.
-  enum class Parts { untried, slow, taken, unranged, refused };
+  // disturbed: a request failed in a way that may pass, such as silence or a 503.
+  enum class Parts { untried, slow, taken, unranged, disturbed, refused };
 
   std::string hidden_missing;      // the service's 403 for an object that does not exist; empty: none
   std::string missing_permission;  // that makes it answer 404 instead
@@ -27,7 +28,8 @@ struct StoreExamination {
   uint64_t large_bytes = 0;   // of the largest single request
   std::string large_refusal;  // in the service's words
   Parts parts = Parts::untried;
-  std::string parts_refusal, listing_refusal;  // in the service's words; empty: none
+  std::string parts_problem, listing_problem;  // in the service's words; empty: none
+  bool is_listing_denied = false;              // else the listing's problem may pass
   std::string left_behind;  // the address of an object or an upload that could not be removed, and why
 };
 

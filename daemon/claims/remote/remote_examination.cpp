@@ -27,6 +27,11 @@ uint64_t largest_request_bytes(uint64_t object_bytes_max, const Dialect& dialect
   return std::max(single_request_bytes_max, parts.part_bytes);
 }
 
+// A gateway without multipart uploads answers 501, or with a page of its own, however often it is asked.
+bool may_pass(const RemoteAnswer& answer) {
+  return outcome_of(answer) == RemoteOutcome::transient && answer.status != 501 && answer.doubt.empty();
+}
+
 class BucketExaminer {
  public:
   BucketExaminer(RemoteCore& core, uint32_t timeout_ms, const RunCall& run)
@@ -58,7 +63,9 @@ class BucketExaminer {
 
   void list_one_page() {
     const RemoteAnswer answer = run_(core_.call(core_.dialect->list(""), Operation::list));
-    if (!answer.ok()) found_.listing_refusal = core_.problem(answer, "GET (list objects)");
+    if (answer.ok()) return;
+    found_.listing_problem = core_.problem(answer, "GET (list objects)");
+    found_.is_listing_denied = outcome_of(answer) != RemoteOutcome::transient;
   }
 
   // True: the large write may follow.
@@ -101,8 +108,8 @@ class BucketExaminer {
     start_time_limit();
     std::string upload_id;
     if (auto begin = core_.dialect->begin_parts(key)) {
-      const RemoteAnswer begun = run_step(*begin, Operation::begin_parts, "begin");
-      if (!begun.ok()) return;
+      const RemoteAnswer begun = run_step(*begin, Operation::begin_parts);
+      if (!begun.ok()) return fail_parts(begun, begin->method + " (begin a multipart upload)");
       upload_id = core_.dialect->upload_id_of(begun);
     }
     const RemoteAnswer written = write_parts(key, upload_id, parts);
@@ -113,30 +120,47 @@ class BucketExaminer {
     remove(key, written);
   }
 
-  // Returns the first answer that is no success, or else the completion's.
+  // Returns the first answer that is no success, or else the one that shows that the object is stored.
   RemoteAnswer write_parts(const std::string& key, const std::string& upload_id,
                            const std::vector<std::string>& parts) {
     std::vector<std::string> etags;
+    uint64_t size_bytes = 0;
     for (const std::string& part : parts) {
       const RemoteRequest put = core_.dialect->put_part(key, upload_id, etags.size(), md5_of(as_bytes(part)));
       RemoteAnswer answer = run_in_time([&] { return call_with_body(put, part); });
       if (!passes(answer, "PUT (a part)")) return answer;
       etags.push_back(answer.etag);
+      size_bytes += part.size();
     }
-    return run_step(core_.dialect->complete_parts(key, upload_id, etags), Operation::complete_parts,
-                    "complete");
+    return complete(key, core_.dialect->complete_parts(key, upload_id, etags), size_bytes);
+  }
+
+  // If only the answer is lost, the object is there, and the service refuses a repeat. So a failure is
+  // believed only after a look at the object, as in RemoteUpload::completed().
+  RemoteAnswer complete(const std::string& key, const RemoteRequest& request, uint64_t size_bytes) {
+    RemoteAnswer answer = run_step(request, Operation::complete_parts);
+    if (answer.ok()) return answer;
+    RemoteAnswer looked = run_attempts([&] { return core_.call("HEAD", key, Operation::head); });
+    if (looked.ok() && looked.content_bytes == size_bytes) {
+      start_time_limit();  // the wait for the lost answer says nothing about the link
+      return looked;
+    }
+    fail_parts(answer, request.method + " (complete a multipart upload)");
+    if (answer.error.kind == ServiceError::Kind::no_upload && may_pass(looked))
+      found_.parts = Parts::disturbed;
+    return answer;
   }
 
   // Begins or completes the upload. Such a request may take the store's whole timeout: only the first's
   // answer has the id that an abort needs, and the second could still make the object after its removal. Both
   // are small, so silence is no sign of a slow link.
-  RemoteAnswer run_step(const RemoteRequest& request, Operation operation, const char* verb) {
-    RemoteAnswer answer = run_attempts([&] { return core_.call(request, operation); });
-    if (answer.ok()) return answer;
-    found_.parts = Parts::refused;
-    found_.parts_refusal =
-        core_.problem(answer, fmt::format("{} ({} a multipart upload)", request.method, verb));
-    return answer;
+  RemoteAnswer run_step(const RemoteRequest& request, Operation operation) const {
+    return run_attempts([&] { return core_.call(request, operation); });
+  }
+
+  void fail_parts(const RemoteAnswer& answer, const std::string& method) {
+    found_.parts = may_pass(answer) ? Parts::disturbed : Parts::refused;
+    found_.parts_problem = core_.problem(answer, method);
   }
 
   // Like a delivery, it reads the object in one piece if its ranges do not come.
@@ -156,7 +180,7 @@ class BucketExaminer {
     const RemoteAnswer answer = get(key, {}, whole.size());
     if (!passes(answer, "GET") || answer.body == whole) return;
     found_.parts = Parts::refused;
-    found_.parts_refusal = core_.problem("another object than was written", "GET");
+    found_.parts_problem = core_.problem("another object than was written", "GET");
   }
 
   RemoteAnswer get(const std::string& key, const std::vector<std::string>& headers, size_t expected_bytes) {
@@ -181,8 +205,10 @@ class BucketExaminer {
   // For a step of the test of parts. False: the answer is no success, and is now that test's result.
   bool passes(const RemoteAnswer& answer, const std::string& method) {
     if (answer.ok()) return true;
-    found_.parts = answer.code == CURLE_OPERATION_TIMEDOUT ? Parts::slow : Parts::refused;
-    if (found_.parts == Parts::refused) found_.parts_refusal = core_.problem(answer, method);
+    if (answer.code == CURLE_OPERATION_TIMEDOUT)
+      found_.parts = Parts::slow;
+    else
+      fail_parts(answer, method);
     return false;
   }
 

@@ -20,6 +20,7 @@ const char* parts_text(StoreExamination::Parts parts) {
     case slow:
       return "; an object in parts was not tested, because the link is slow";
     case untried:
+    case disturbed:
     case refused:
       break;
   }
@@ -67,14 +68,32 @@ void report_examination(const std::string& store, const StoreExamination& found,
         fmt::format(
             "'{}' takes single requests, but not an object in parts: {}. bellhop sends every body above "
             "8 MiB in parts, so it nacks or drops those publishes",
-            store, found.parts_refusal),
+            store, found.parts_problem),
         "allow multipart uploads in the bucket's policy and in any gateway. With a KMS key, they also need "
         "kms:Decrypt. Or lower limits.message_bytes to 7MiB");
-  if (!found.listing_refusal.empty())
+  const std::string disturbance_fix = fmt::format(
+      "run doctor again. If this repeats, check the service and any gateway in front of it, or raise "
+      "stores.{}.timeout if the service is slow",
+      store);
+  if (found.parts == StoreExamination::Parts::disturbed)
+    findings.warn(
+        "store",
+        fmt::format("'{}' has not finished the test of an object in parts, although it did not refuse "
+                    "it: {}. bellhop sends every body above 8 MiB in parts",
+                    store, found.parts_problem),
+        disturbance_fix);
+  if (!found.listing_problem.empty() && !found.is_listing_denied)
+    findings.warn(
+        "store",
+        fmt::format("'{}' has not finished a listing, although it did not refuse it: {}. Messages pass, "
+                    "but `bellhop stores` and `bellhop sweep` need listings",
+                    store, found.listing_problem),
+        disturbance_fix);
+  if (found.is_listing_denied)
     findings.warn("store",
                   fmt::format("'{}' cannot be listed: {}. Messages pass, but `bellhop stores` and `bellhop "
                               "sweep` fail with these credentials",
-                              store, found.listing_refusal),
+                              store, found.listing_problem),
                   fmt::format("let the credentials of stores.{} list the objects under its prefix", store));
   if (!found.hidden_missing.empty())
     findings.warn(
