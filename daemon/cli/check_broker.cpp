@@ -12,6 +12,7 @@
 #include "daemon/broker/broker_login.h"
 #include "daemon/broker/existing.h"
 #include "daemon/topology/at_broker.h"
+#include "daemon/topology/permissions.h"
 #include "proto/reply_codes.h"
 
 namespace bellhop {
@@ -24,7 +25,7 @@ using Kind = BrokerClient::Answer::Kind;
 class Comparison {
  public:
   Comparison(const config::Config& config, BrokerClient& connection, Report& report)
-      : config_(config), connection_(connection), report_(report) {}
+      : config_(config), needs_(permissions_of(config)), connection_(connection), report_(report) {}
 
   // False: the connection was lost, and `problem` says why.
   bool run() {
@@ -56,6 +57,7 @@ class Comparison {
   const std::string& problem() const { return problem_; }
   size_t same() const { return same_; }
   size_t absent() const { return absent_; }
+  size_t outside_role() const { return outside_role_; }
   const std::vector<std::string>& faults() const { return faults_; }
   const std::vector<std::string>& warnings() const { return warnings_; }
   const std::vector<std::string>& unseen_bindings() const { return unseen_bindings_; }
@@ -63,6 +65,21 @@ class Comparison {
 
  private:
   bool is_external() const { return config_.broker.is_topology_external; }
+
+  // A user needs no permission for what only the file's other services use. `is_needed`: the role needs the
+  // permission that the question took. True: the refusal is no fault.
+  bool excuse_refusal(const Declaration& item, const BrokerClient::Answer& answer, bool is_needed) {
+    if (!config_.role || is_needed || answer.kind != Kind::refused ||
+        answer.code != proto::reply::access_refused)
+      return false;
+    if (item.kind != Declaration::Kind::binding) ++outside_role_;
+    return true;
+  }
+
+  bool role_declares(const Declaration& item) const {
+    if (item.kind != Declaration::Kind::binding) return needs_.configure.contains(item.name);
+    return needs_.write.contains(item.name) && needs_.read.contains(item.exchange);
+  }
 
   bool list_missing() {
     const auto survey = survey_topology(connection_, config_);
@@ -104,6 +121,7 @@ class Comparison {
       faults_.push_back(item.text() + ": " + answer.text);
       return lost(item, answer.text);
     }
+    if (excuse_refusal(item, answer, role_declares(item))) return true;
     Existing existing;
     if (answer.code == proto::reply::precondition_failed)
       existing = differences_of(connection_, item, answer.text);
@@ -235,6 +253,7 @@ class Comparison {
       return true;
     }
     if (answer.kind == Kind::lost) return lost(item, answer.text);
+    if (excuse_refusal(item, answer, needs_.has_any_on(item.name))) return true;
     const std::string line =
         item.text() + ": " + (answer.code == proto::reply::not_found ? when_absent : answer.text);
     if (is_needed || answer.code != proto::reply::not_found)
@@ -255,12 +274,13 @@ class Comparison {
   }
 
   const config::Config& config_;
+  const Permissions needs_;
   BrokerClient& connection_;
   Report& report_;
   std::set<std::string> compared_, other_queues_;
   std::string problem_;
   std::vector<std::string> faults_, warnings_, unseen_bindings_;
-  size_t same_ = 0, absent_ = 0;
+  size_t same_ = 0, absent_ = 0, outside_role_ = 0;
 };
 
 // What cannot be seen over AMQP.
@@ -299,6 +319,11 @@ bool check_broker(const config::Config& config, Report& report) {
               std::to_string(comparison.absent()) + " that bellhop will declare, " +
               std::to_string(comparison.faults().size()) + " different or missing" +
               (is_whole ? "" : "; the rest was not checked"));
+  if (comparison.outside_role() != 0)
+    report.line(
+        std::to_string(comparison.outside_role()) +
+        " exchanges and queues were not compared, because they are outside the file's role and the user "
+        "has no permission for them");
   if (config.broker.is_topology_external) {
     report.line(std::string("bindings cannot be seen over AMQP; ") + import_advice);
   } else if (config.pipelines.empty() && config.queues.empty()) {
