@@ -27,18 +27,39 @@ struct NamedResources {
   std::set<std::string> exchanges, queues;
 };
 
+std::string permission_name(const std::string& exchange) {
+  return exchange.empty() ? default_exchange_permission : exchange;
+}
+
+bool is_literal_name(const std::string& name) {
+  return !config::has_wildcard(config::topic_words(name));
+}
+
+// Where the routes and http.publish send a client's publish, apart from the exchanges of pipelines.
+std::set<std::string> exchanges_of_publishers(const config::Config& config) {
+  std::set<std::string> names;
+  for (const config::Route& route : config.routes) {
+    const auto& exchange = route.to_exchange ? route.to_exchange : route.match_exchange;
+    if (!route.slip_itinerary.empty())
+      names.insert(permission_name(route.slip_itinerary.front().exchange));
+    else if (exchange && route.slip_pipeline.empty())
+      names.insert(permission_name(*exchange));
+  }
+  if (!config.http.enabled) return names;
+  // An exchange that a route leads away from need not even exist.
+  for (const std::string& name : config.http.publish) {
+    const auto is_routed = [&name](const config::Route& route) { return route.match_exchange == name; };
+    if (is_literal_name(name) && std::ranges::none_of(config.routes, is_routed))
+      names.insert(permission_name(name));
+  }
+  return names;
+}
+
 NamedResources resources_of(const config::Config& config) {
-  NamedResources out;
-  const auto add_exchange = [&out](const std::string& name) {
-    out.exchanges.insert(name.empty() ? default_exchange_permission : name);
-  };
-  const auto is_literal = [](const std::string& name) {
-    return !config::has_wildcard(config::topic_words(name));
-  };
+  NamedResources out{exchanges_of_publishers(config), {}};
+  const auto add_exchange = [&out](const std::string& name) { out.exchanges.insert(permission_name(name)); };
   for (const config::Route& route : config.routes) {
     for (const config::ItineraryStop& stop : route.slip_itinerary) add_exchange(stop.exchange);
-    const auto& exchange = route.to_exchange ? route.to_exchange : route.match_exchange;
-    if (exchange && route.slip_pipeline.empty() && route.slip_itinerary.empty()) add_exchange(*exchange);
   }
   for (const config::Pipeline& pipeline : config.pipelines) {
     add_exchange(pipeline.name);
@@ -48,19 +69,20 @@ NamedResources resources_of(const config::Config& config) {
       out.exchanges.insert(step.habits.retry_exchanges.begin(), step.habits.retry_exchanges.end());
   }
   for (const config::QueueRule& rule : config.queues) {
-    if (is_literal(rule.match)) out.queues.insert(rule.match);
+    if (is_literal_name(rule.match)) out.queues.insert(rule.match);
   }
   if (config.tracks_runs()) add_exchange("");
   if (!config.http.enabled) return out;
-  // An exchange that a route leads away from need not even exist.
-  for (const std::string& name : config.http.publish) {
-    const auto is_routed = [&name](const config::Route& route) { return route.match_exchange == name; };
-    if (is_literal(name) && std::ranges::none_of(config.routes, is_routed)) add_exchange(name);
-  }
   for (const std::string& name : config.http.consume) {
-    if (is_literal(name) && !name.empty()) out.queues.insert(name);
+    if (is_literal_name(name) && !name.empty()) out.queues.insert(name);
   }
   return out;
+}
+
+std::string widening_advice(const BrokerClient& connection, const char* patterns) {
+  return fmt::format("widen {} in `rabbitmqctl set_permissions -p {} {} CONFIGURE WRITE READ`", patterns,
+                     shell_word(connection.vhost()),
+                     connection.user().empty() ? "USER" : shell_word(connection.user()));
 }
 
 // Permissions are patterns of names, whatever a name stands for. Removing a binding that nobody has needs
@@ -171,11 +193,7 @@ bool try_role(const config::Config& config, BrokerClient& connection, const std:
 bool try_named(const config::Config& config, BrokerClient& connection, const std::string& place,
                const std::vector<std::string>& refused, Findings& findings) {
   constexpr const char* check = "permissions";
-  const auto widen = [&connection](const char* patterns) {
-    return fmt::format("widen {} in `rabbitmqctl set_permissions -p {} {} CONFIGURE WRITE READ`", patterns,
-                       shell_word(connection.vhost()),
-                       connection.user().empty() ? "USER" : shell_word(connection.user()));
-  };
+  const auto widen = [&connection](const char* patterns) { return widening_advice(connection, patterns); };
   const NamedResources named = resources_of(config);
   PermissionTrial trial(connection);
   const bool may_park = trial.may_write(default_exchange_permission);
