@@ -158,7 +158,9 @@ bool is_no_stream(BrokerClient& connection, const std::string& queue) {
   return kind.value().type == QueueType::classic || kind.value().type == QueueType::quorum;
 }
 
-// Tries exactly what `bellhop topology --permissions` prints. Here and below, false: the connection is lost.
+// Tries what `bellhop topology --permissions` prints, and the exchanges of the service's own publishes. A
+// role does not say which routes of a shared file the service uses, so a refusal of those is only a warning.
+// Here and below, false: the connection is lost.
 bool try_role(const config::Config& config, BrokerClient& connection, const std::string& place,
               Findings& findings) {
   constexpr const char* check = "permissions";
@@ -175,6 +177,10 @@ bool try_role(const config::Config& config, BrokerClient& connection, const std:
       if (!may) lacks[{purpose, kind}].push_back(name);
     }
   }
+  std::vector<std::string> unwritable;
+  for (const std::string& name : exchanges_of_publishers(config)) {
+    if (!needs.write.contains(name) && !trial.may_write(name, readable)) unwritable.push_back(name);
+  }
   if (!trial.loss().empty()) {
     findings.fail(check, place + trial.loss(), "see the broker's log");
     return false;
@@ -186,6 +192,12 @@ bool try_role(const config::Config& config, BrokerClient& connection, const std:
                   std::string("grant what `bellhop topology --permissions` prints") +
                       (config.role ? "" : ", or say in `role` what this service does"));
   if (lacks.empty()) findings.ok(check, place + "the user has what `bellhop topology --permissions` prints");
+  if (!unwritable.empty())
+    findings.warn(check,
+                  place + "the user may not publish to " + config::listed(unwritable) +
+                      ", so the broker refuses with 403 what routes or http.publish send there",
+                  "if this service publishes there, " + widening_advice(connection, "WRITE") +
+                      "; `bellhop topology --permissions` leaves those exchanges out");
   return true;
 }
 
