@@ -235,6 +235,7 @@ consume:
 # Default: none.
 spool:
   path: /var/lib/bellhop/spool      # default; each sidecar needs its own, on a disk that survives a restart of the host
+  when: outage                      # default; always: confirm from this disk even while the broker is up
   max_bytes: 1GiB                   # default; the total size of the messages that wait or are set aside
   max_age: 7d                       # default; older messages are set aside instead of sent
   drain_rate: unlimited             # default; or messages a second, as in 500

@@ -376,6 +376,7 @@ struct Spool {
   uint64_t max_bytes = uint64_t{1} << 30;            // of messages that wait or are set aside
   uint64_t max_age_ms = uint64_t{7} * 24 * 3600000;  // older ones are set aside
   uint32_t drain_rate = 0;                           // messages a second; 0: unlimited
+  bool is_always = false;  // `when: always`: it takes its routes' publishes also while the broker is up
   bool operator==(const Spool&) const = default;
 };
 
@@ -461,6 +462,7 @@ struct Config {
   LogLevel log_level = LogLevel::info;
   bool log_json = false;
   std::optional<Role> role;
+  bool always_spools() const { return spool && spool->is_always; }
   bool has_spooling_route() const {
     return std::ranges::find(routes, Durability::spool, &Route::durability) != routes.end();
   }

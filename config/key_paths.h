@@ -181,6 +181,7 @@ inline constexpr std::string_view key_paths[] = {
   "consume.hold_max",
   "spool",
   "spool.path",
+  "spool.when",
   "spool.max_bytes",
   "spool.max_age",
   "spool.drain_rate",

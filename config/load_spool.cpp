@@ -1,4 +1,4 @@
-// spool: publishes wait on this host's disk while there is no broker. What a route needs for that is here
+// spool: publishes wait on this host's disk until the broker has them. What a route needs for that is here
 // too.
 #include "config/load_sections.h"
 #include "config/problems.h"
@@ -49,6 +49,7 @@ void load_spool(Section& root, Config& config) {
   spool.path = "/var/lib/bellhop/spool";
   section.read("path", spool.path);
   if (spool.path.empty()) section.find("path")->error("is empty, allowed: a directory's path");
+  section.read_choice<bool>("when", spool.is_always, {{"outage", false}, {"always", true}});
   section.read_bytes("max_bytes", spool.max_bytes, uint64_t{1} << 20);
   if (const auto max_age = section.find("max_age"))
     if (const auto time = max_age->time_ms(1000, max_age_ms_most)) spool.max_age_ms = *time;

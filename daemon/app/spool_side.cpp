@@ -42,6 +42,7 @@ Result<void> SpoolSide::open(const config::Config& config) {
   auto opened = DiskSpool::open(*config.spool);
   if (!opened) return Error{opened.error()};
   spool_ = std::move(opened.value());
+  use(config);
   return {};
 }
 
@@ -64,7 +65,9 @@ void SpoolSide::begin_forwarding(CurrentSnapshot& current, const CurrentControl&
 }
 
 void SpoolSide::use(const config::Config& config) {
-  if (spool_ != nullptr && config.spool) spool_->set_bytes_max(config.spool->max_bytes);
+  if (spool_ == nullptr || !config.spool) return;
+  spool_->set_bytes_max(config.spool->max_bytes);
+  spool_->set_always(config.spool->is_always);
 }
 
 void SpoolSide::housekeeping(std::shared_ptr<const config::Config> config) {

@@ -31,6 +31,7 @@ struct SpoolState {
   uint64_t discarded = 0;  // of the forwarded ones: they reached no queue
   std::array<uint64_t, set_aside_names.size()> set_aside_for{};
 
+  bool is_always = false;  // `spool.when: always`
   bool is_nearly_full = false;
   bool knows_broker = false;  // well enough to serve a client without it
   std::string trouble;        // why the disk takes nothing now; or empty

@@ -82,6 +82,7 @@ class DiskLane final : public SpoolLane {
   void declare_soon() override { notify_watcher(); }
   // Nothing waits, and nothing is set aside. The order of the loads misses no message that changes sides.
   bool is_empty() const { return unsent_ == 0 && set_aside_count == 0 && waiting == 0; }
+  bool has_only_set_aside() const { return unsent_ == 0; }
   void append(std::vector<SpooledPublish> publishes, std::shared_ptr<Executor> executor,
               std::function<void(Result<void>)> done) override;
 

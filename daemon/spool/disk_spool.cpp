@@ -32,7 +32,10 @@ DiskSpool::~DiskSpool() {
 
 void DiskSpool::settle() {
   bool has_removed = false;
-  const auto look = [&has_removed](SpoolFiles& files) { has_removed = files.has_removed(); };
+  const auto look = [&has_removed](SpoolFiles& files) {
+    has_removed = files.has_removed() || files.erasing_due_at();
+    files.set_erasing_pause({});
+  };
   for (int step = 0; step < last_cleans_max && shared_.disk->run(Kind::read, look) && has_removed; ++step) {
     if (!shared_.disk->run(Kind::write, &SpoolFiles::clean)) return;
   }
@@ -112,6 +115,14 @@ void DiskSpool::set_bytes_max(uint64_t bytes_max) {
   shared_.update_fullness();
 }
 
+void DiskSpool::set_always(bool is_always) {
+  if (is_always_.exchange(is_always) == is_always) return;
+  const std::chrono::seconds pause{is_always ? 60 : 0};
+  shared_.disk->post(
+      Kind::write, [pause](SpoolFiles& files) { files.set_erasing_pause(pause); },
+      [](const Result<void>&) {});
+}
+
 void DiskSpool::watch(std::function<void(DiskLane&)> watcher) {
   {
     const std::lock_guard<std::mutex> lock(shared_.watcher_mutex);
@@ -129,6 +140,7 @@ SpoolState DiskSpool::state() const {
   out.trouble = shared_.disk->trouble();
   out.damaged_files = shared_.disk->damaged_files();
   out.is_nearly_full = is_nearly_full();
+  out.is_always = is_always_;
   const uint64_t now = now_ms();
   for (const DiskLane* lane : lanes()) {
     SpoolCounts counts{lane->vhost, lane->waiting, lane->set_aside_count, lane->forwarded};

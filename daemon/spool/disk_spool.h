@@ -29,6 +29,9 @@ class DiskSpool final : public Spool {
   void settle();
   // Of another configuration. What is there stays.
   void set_bytes_max(uint64_t bytes_max);
+  // For `spool.when: always`, where the spool becomes empty after nearly every message. Erasing writes the
+  // whole file anew, so it then happens at most once a minute.
+  void set_always(bool is_always);
   // Calls `watcher` for each lane that has work for a forwarder: now, and whenever more comes. It must not
   // wait for the disk. After watch({}) returns, no call is under way.
   void watch(std::function<void(DiskLane&)> watcher);
@@ -49,6 +52,7 @@ class DiskSpool final : public Spool {
   const SpoolFolder folder_;
   const std::string host_;
   BrokerMemory broker_memory_{*this};
+  std::atomic<bool> is_always_{false};
   mutable std::mutex mutex_;
   std::map<std::string, std::unique_ptr<DiskLane>> lanes_;  // under the lock; none ever goes
   std::map<std::string, Buffer> facts_;                     // under the lock

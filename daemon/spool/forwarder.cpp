@@ -140,8 +140,9 @@ Result<void> Forwarder::serve(BrokerClient& connection, const config::Broker& at
     else if (!leaves_at_ms)
       wait_ms = sender.pump(*config->spool, answered_ms);
     if (!wait_ms) return Error{wait_ms.error()};
-    lane_.note_catching_up(!is_blocked && sender.is_catching_up());
-    if (!sender.is_done()) busy_ms = began_ms;
+    const bool is_always = config->spool->is_always;
+    lane_.note_catching_up(!is_always && !is_blocked && sender.is_catching_up());
+    if (is_always || !sender.is_done()) busy_ms = began_ms;
     const bool leaves = leaves_at_ms && (sender.is_settled() || began_ms >= *leaves_at_ms);
     if (leaves || began_ms >= busy_ms + idle_ms_max) {
       connection.close(close_wait);

@@ -5,6 +5,8 @@
 //            ▲                  │ failed                                 │ lost
 //            └─── up to 1 s ◄───┴────────────────────────────────────────┘
 //
+// With `spool.when: always` the next message is never far, so it keeps that connection while nothing waits.
+//
 // After a reload the connection gets a renewed token. If its URL or its user is no longer configured, it
 // sends nothing more, waits for its confirms and closes.
 #pragma once

@@ -101,12 +101,15 @@ void GroupCommit::keep_up() {
   if (is_damaged || (upkeep_at_ && Clock::now() >= *upkeep_at_)) {
     upkeep_at_.reset();
     if (is_damaged || damaged_files_ != 0) damaged_files_ = files_->count_damaged();
-    const bool has_work = is_damaged || files_->has_removed() || files_->can_shrink() || !trouble().empty();
+    const bool erases = Clock::now() >= files_->erasing_due_at().value_or(Clock::time_point::max());
+    const bool has_work =
+        is_damaged || erases || files_->has_removed() || files_->can_shrink() || !trouble().empty();
     if (has_work && clean() && (files_->has_removed() || files_->can_shrink())) due_in(delete_after / 10);
   }
   const bool is_well = trouble().empty();
   if (!is_well || damaged_files_ != 0) due_in(try_again_after);
   if (is_well && files_->has_removed()) due_in(delete_after);
+  if (is_well && files_->erasing_due_at()) due_in(try_again_after);
 }
 
 void GroupCommit::note(const Result<void>& outcome) {

@@ -88,6 +88,7 @@ Result<uint64_t> LaneSender::pump(const config::Spool& config, uint64_t now_ms) 
   drain_rate_ = config.drain_rate;
   if (std::exchange(stands_, false)) stood_ms_ += now_ms - pumped_ms_;
   now_ms_ = pumped_ms_ = now_ms;
+  required_.trust_sessions(config.is_always);
   required_.make_owed();
   if (!is_done()) required_.renew_expiring(lane_.now_ms());
   if (begins_again_at_id_ || revision_ != lane_.revision) {
@@ -110,10 +111,22 @@ Result<uint64_t> LaneSender::pump(const config::Spool& config, uint64_t now_ms) 
     stands_ = step == Step::lacks_exchange;
     break;
   }
+  if (config.is_always && is_done()) rest();
   // One page a call: the connection needs its turn too.
   if (next_.empty() && has_more_) return uint64_t{0};
   const uint64_t next_send_ms = (next_send_us_ + 999) / 1000;
   return next_send_ms > now_ms ? std::min(next_send_ms - now_ms, look_again_ms) : look_again_ms;
+}
+
+// On a connection that stays, this forgets what the end of a connection would. Each release costs two writes,
+// so a trickle must not cause one after every message.
+void LaneSender::rest() {
+  constexpr uint64_t rest_every_ms = 5000;
+  if (now_ms_ < rested_ms_ + rest_every_ms && !required_.is_crowded()) return;
+  rested_ms_ = now_ms_;
+  stood_ms_ = 0;
+  has_had_return_ = false;
+  required_.release();
 }
 
 Result<void> LaneSender::begin_again() {

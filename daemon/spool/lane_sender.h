@@ -100,6 +100,7 @@ class LaneSender {
   void move_to(Stage stage, uint64_t id);
   bool may_send() const;
   void note_overtaken();
+  void rest();
   Result<void> begin_again();
   Result<void> send_due();
   Result<void> fill_next();
@@ -140,7 +141,7 @@ class LaneSender {
   uint64_t flows_until_ms_ = 0;      // a while after the last answer that let the lane go on
   uint64_t missed_at_ms_ = 0;        // the latest answer about a missing exchange that led to a repeat
   bool stands_ = false, is_asking_ = false, has_had_return_ = false, has_missed_queue_ = false;
-  uint64_t stood_ms_ = 0, pumped_ms_ = 0;
+  uint64_t stood_ms_ = 0, pumped_ms_ = 0, rested_ms_ = 0;
   uint64_t next_send_us_ = 0;  // for drain_rate
 };
 

@@ -28,12 +28,17 @@ RequiredDeclarations::~RequiredDeclarations() {
   if (lane_.is_empty()) memory_.release(lane_.vhost, version_);
 }
 
+// Set-aside messages may stay for weeks, so they must not take the room of new ones.
+void RequiredDeclarations::release() {
+  const uint64_t version = memory_.required_version(lane_.vhost);
+  if (lane_.is_empty() || (is_crowded() && lane_.has_only_set_aside())) memory_.release(lane_.vhost, version);
+}
+
 bool RequiredDeclarations::are_declared() {
   if (!channel_.is_idle()) return false;
   if (const uint64_t version = memory_.required_version(lane_.vhost); version != version_) {
-    version_ = version;
+    if (std::exchange(version_, version) == 0 || !trusts_sessions_) is_due_ = true;
     load();
-    is_due_ = true;
   }
   if (!std::exchange(is_due_, false)) return true;
   for (const proto::TopologyMethod& each : all_.all()) redeclarer_.post(each);

@@ -34,6 +34,13 @@ class RequiredDeclarations {
   void repeat() { is_due_ = true; }
   // Call it several times a second while messages wait.
   void renew_expiring(uint64_t now_ms);
+  // For `spool.when: always`. A broker that has stayed since this connection began has what the sessions have
+  // declared since, so those are repeated only when something is found gone.
+  void trust_sessions(bool trusts) { trusts_sessions_ = trusts; }
+  // They take more than half of their room.
+  bool is_crowded() const { return all_.all().size() > DeclarationList::count_max / 2; }
+  // Lets them go, unless a message may need them.
+  void release();
   // Call it in each turn, before any message is sent.
   void make_owed();
   bool is_making_owed() const { return making_.has_value(); }
@@ -58,7 +65,7 @@ class RequiredDeclarations {
   PrivateChannel channel_;
   Redeclarer redeclarer_;
   uint64_t version_ = 0;
-  bool is_due_ = false;
+  bool is_due_ = false, trusts_sessions_ = false;
   std::optional<DeclarationList> making_;  // owed ones that the broker has yet to answer
 
   // As of version_.

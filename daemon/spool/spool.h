@@ -1,5 +1,6 @@
 // Spool: publishes that wait on this host's disk until their broker has them. A session appends them while
-// there is no broker, and as long as others of the virtual host wait. The forwarder sends them on.
+// there is no broker, and as long as others of the virtual host wait; with `spool.when: always`, at any time.
+// The forwarder sends them on.
 //
 //   session ── append ──► one transaction, one flush for all that came ──► forwarder ──► broker
 //      ▲                              │                                        │ its confirm
@@ -33,6 +34,7 @@ struct SpooledPublish {
   bool mandatory = false;
   Buffer header;  // the content header's payload
   Buffer body;
+  std::string route = {};  // set only with `spool.when: always`, and only on the way into the spool
 };
 
 // The publishes of one virtual host, in one order.

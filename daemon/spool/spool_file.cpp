@@ -140,9 +140,9 @@ bool SpoolFile::is_used_up() {
   return left_ == 0;
 }
 
-Result<void> SpoolFile::tidy_up() {
+Result<void> SpoolFile::tidy_up(bool may_erase) {
   Result<void> outcome = is_writable_ ? database_->tidy_up() : Result<void>();
-  if (outcome && is_worth_erasing()) {
+  if (outcome && may_erase && is_worth_erasing()) {
     outcome = database_->erase_deleted();
     has_remains_ = !outcome;
   }

@@ -63,7 +63,10 @@ class SpoolFile {
   Result<void> commit();
   // Between transactions: moves what was committed to its place, when it has become much. Once no message
   // waits, it erases what is left of the deleted ones.
-  Result<void> tidy_up();
+  Result<void> tidy_up(bool may_erase = true);
+  bool has_remains() const { return has_remains_; }
+  // The next tidy_up() may find something to erase.
+  bool may_need_erasing() const { return has_remains_ && may_be_empty_ && takes_more(); }
   // What went wrong with reads outside of a transaction.
   Result<void> end_reading();
 

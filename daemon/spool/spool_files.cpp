@@ -139,9 +139,21 @@ Result<void> SpoolFiles::end_reading() {
 
 Result<void> SpoolFiles::tidy_up() {
   remove_used_up();
-  Result<void> outcome = for_each_file(&SpoolFile::tidy_up);
+  const auto now = std::chrono::steady_clock::now();
+  Result<void> outcome = for_each_file([this, now](SpoolFile& file) {
+    const bool had_remains = file.has_remains();
+    Result<void> tidied = file.tidy_up(now >= erased_at_ + erasing_pause_);
+    if (had_remains && !file.has_remains()) erased_at_ = now;
+    return tidied;
+  });
   if (std::exchange(is_count_due_, false) && count_) count_();
   return outcome;
+}
+
+std::optional<std::chrono::steady_clock::time_point> SpoolFiles::erasing_due_at() const {
+  if (erasing_pause_.count() == 0 || files_.empty() || !files_.back()->may_need_erasing())
+    return std::nullopt;
+  return erased_at_ + erasing_pause_;
 }
 
 void SpoolFiles::clean() {

@@ -41,6 +41,10 @@ class SpoolFiles {
 
   // --- between transactions; see SpoolFile ---
   Result<void> tidy_up();
+  // From now on tidy_up() erases at most once in this time.
+  void set_erasing_pause(std::chrono::seconds pause) { erasing_pause_ = pause; }
+  // When tidy_up() can do the erasing that it has put off, if it has.
+  std::optional<std::chrono::steady_clock::time_point> erasing_due_at() const;
   Result<void> end_reading();
   // The entry was read here.
   void remove(const LogEntry& entry);
@@ -91,7 +95,8 @@ class SpoolFiles {
   std::function<void()> count_;
   bool is_count_due_ = false, is_first_ = true, has_news_of_damage_ = false;
   uint64_t room_bytes_ = 0, reserve_bytes_ = 0;  // of the disk, for this transaction
-  std::chrono::steady_clock::time_point note_at_;
+  std::chrono::steady_clock::time_point note_at_, erased_at_;
+  std::chrono::seconds erasing_pause_{0};
   uint64_t next_number_ = 1;
   Result<void> no_file_;  // why there is none to write
 };

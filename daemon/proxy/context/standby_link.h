@@ -18,6 +18,7 @@ struct PublishTerms {
   // The payload that bellhop stored for it, which is removed if the publish is never sent. Null: none.
   std::shared_ptr<ClaimStore> store{};
   std::string key{};
+  std::string route{};  // as SpooledPublish::route
 };
 
 struct StandbyLink {

@@ -70,6 +70,7 @@ void CommandReader::on_publish(const Frame& frame) {
   auto terms = state_.standby.terms.take(frame.channel, ++channels_[frame.channel].published);
   if (!terms) return;
   if (terms->spools) begun_.command.kind = Command::Kind::spoolable;
+  begun_.command.message.route = std::move(terms->route);
   if (terms->store == nullptr) return;
   Claim claim;
   claim.key = std::move(terms->key);
@@ -95,11 +96,10 @@ bool CommandReader::find_room(const Frame& header, bool may_wait) {
     begun_.own_room = QuotaShare(own_room_, bytes);
     if (!begun_.own_room) command.room = QuotaShare(all, bytes);
     if (begun_.own_room || command.room) {
-      command.message = {std::string(publish.value().exchange),
-                         std::string(publish.value().routing_key),
-                         publish.value().mandatory,
-                         Buffer(header.payload.begin(), header.payload.end()),
-                         {}};
+      command.message.exchange = publish.value().exchange;
+      command.message.routing_key = publish.value().routing_key;
+      command.message.mandatory = publish.value().mandatory;
+      command.message.header.assign(header.payload.begin(), header.payload.end());
       return true;
     }
     // Only reading on completes a body of another channel, and that may be what frees the room.

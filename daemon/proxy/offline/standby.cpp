@@ -124,6 +124,7 @@ bool Standby::run(Command& command) {
   using Kind = Command::Kind;
   const uint32_t number =
       command.kind == Kind::method ? method_number(whole_frame(command.frames).payload) : 0;
+  if (number != 0) may_await_reply_ = true;
   StandbyChannel* const found = channels_.find(command.channel);
   if (found == nullptr) return number != method::channel_open || state_.is_ending || run_open(command);
   StandbyChannel& channel = *found;
@@ -218,7 +219,7 @@ bool Standby::run_open(const Command& command) {
 void Standby::ask(StandbyChannel& channel, Bytes frame, uint32_t reply) {
   if (state_.to_broker != nullptr) {
     state_.to_broker->append(frame);
-    if (reply != 0) channel.broker.requests.push_back({reply});
+    if (reply != 0) channel.broker.requests.push_back({.reply = reply, .asked_ms = state_.host.now_ms()});
   } else if (reply != 0) {
     put_empty_method(state_.to_relay, reply, channel.id, reply == method::channel_open_ok ? 4 : 0);
   }
@@ -254,7 +255,7 @@ bool Standby::run_method(StandbyChannel& channel, const Command& command) {
     put_frame(state_.to_broker->tail(), frame_method, channel.id,
               topology->nowait ? topology->payload : payload);
     const uint32_t reply = topology->reply();
-    channel.broker.requests.push_back({reply, false, std::move(topology)});
+    channel.broker.requests.push_back({reply, false, std::move(topology), 0, state_.host.now_ms()});
   } else {
     state_.to_broker->append(command.frames);
     channel.broker.is_pinned = true;
@@ -334,7 +335,9 @@ bool Standby::answer_declaration(StandbyChannel& channel, const TopologyMethod& 
 bool Standby::is_full() const {
   // A client that waits for no confirm must pause too, or its lane never empties (spool/confirm_pacer.h).
   constexpr size_t batches_max = 16;
-  if (state_.to_broker != nullptr && spool_.unanswered_batches() >= batches_max) return true;
+  if (state_.to_broker != nullptr && spool_.unanswered_batches() >= batches_max &&
+      !state_.session.config().always_spools())
+    return true;
   return reader_.waits_for_room() || state_.kept >= StandbyPublishes::kept_max ||
          memory_.standby_bytes() + state_.to_relay.size() >= held_bytes_max;
 }
@@ -439,6 +442,7 @@ bool Standby::on_reply(StandbyChannel& channel) {
 void Standby::gain_broker(Outbox& to_broker) {
   BELLHOP_ASSERT(state_.to_broker == nullptr, "a standby has one broker at a time");
   state_.to_broker = &to_broker;
+  state_.lost_ms = std::min(state_.lost_ms, state_.host.now_ms());
   declarations_.note_repeated();
   if (state_.is_ending) return;
   for (auto& [id, channel] : channels_.all()) {
@@ -488,11 +492,23 @@ void Standby::take_over_requests(StandbyChannel& channel) {
   close.frames = channels_.take_back_close(channel);
 }
 
-bool Standby::holds_up_spooling_client() const {
-  const auto awaits_reply = [](const auto& each) {
-    return !each.second.broker.requests.empty() || each.second.phase == StandbyChannel::Phase::relay_closing;
-  };
-  return state_.kept != 0 || (uses_spool_since_ms_ && std::ranges::any_of(channels_.all(), awaits_reply));
+bool Standby::holds_up_spooling_client() {
+  return has_kept() || (uses_spool() && oldest_request_ms());
+}
+
+std::optional<uint64_t> Standby::oldest_request_ms() {
+  std::optional<uint64_t> oldest_ms;
+  if (!may_await_reply_) return oldest_ms;
+  const auto note = [&oldest_ms](uint64_t at_ms) { oldest_ms = std::min(at_ms, oldest_ms.value_or(at_ms)); };
+  for (const auto& [id, channel] : channels_.all()) {
+    const auto& requests = channel.broker.requests;
+    const auto first = std::ranges::find_if(
+        requests, [](const auto& each) { return !each.is_reopening && each.in_turn == 0; });
+    if (first != requests.end()) note(first->asked_ms);
+    if (channel.phase == StandbyChannel::Phase::relay_closing) note(channel.broker.close_asked_ms);
+  }
+  may_await_reply_ = oldest_ms.has_value();
+  return oldest_ms;
 }
 
 bool Standby::has_kept_all() const {

@@ -54,7 +54,11 @@ class Standby {
   // can be told of each publish that may be lost.
   bool can_stay() const;
   // A client that uses the spool awaits a confirm or a reply from the broker.
-  bool holds_up_spooling_client() const;
+  bool holds_up_spooling_client();
+  // When the relay made the oldest request that the broker has yet to answer, if there is one.
+  std::optional<uint64_t> oldest_request_ms();
+  // The broker has yet to confirm publishes that could go to the spool.
+  bool has_kept() const { return state_.kept != 0; }
   // Each publish that the broker has yet to confirm could go to the spool.
   bool has_kept_all() const;
   // Kept publishes go to the spool. If the session `stays`, other unconfirmed ones are refused, and the
@@ -62,6 +66,9 @@ class Standby {
   // standby only tells what the spool still confirms.
   // Precondition for `stays`: can_stay() has just said so.
   void lose_broker(bool stays);
+  // After lose_broker(true), if the broker may only be slow: what needs a broker waits so much longer for
+  // one.
+  void prolong_waits(uint64_t ms) { state_.lost_ms += ms; }
   // lose_broker(false), which also counts the publishes that go neither to the broker nor to the spool. The
   // arguments are those of UnsentPublishes::report().
   void end(const std::vector<Buffer>& starts, bool has_input_ended);
@@ -115,7 +122,8 @@ class Standby {
   // Since when the client has published on a spooling route, and since when its connection is closing.
   std::optional<uint64_t> uses_spool_since_ms_, closes_since_ms_;
   bool has_published_ = false;
-  bool is_in_content_ = false;  // of the broker
+  bool may_await_reply_ = false;  // false saves a look at every channel
+  bool is_in_content_ = false;    // of the broker
   uint64_t content_bytes_left_ = 0;
 
   CommandReader reader_;

@@ -113,6 +113,7 @@ void StandbyChannels::on_relay_close(StandbyChannel& channel, Bytes frame) {
     return;
   }
   state_.to_broker->append(frame);
+  channel.broker.close_asked_ms = state_.host.now_ms();
   if (!channel.awaits_broker_close_ok())
     enter(channel, channel.is_closed() ? ChannelPhase::crossed : ChannelPhase::relay_closing);
 }

@@ -33,7 +33,18 @@ MessageFacts facts_of(const Command& command) {
                           command.message.header);
 }
 
+// `spool.when: always`. The message is taken even if the spool has no room for its session's declarations,
+// because a lasting connection would otherwise be refused for ever, beside a healthy broker.
+bool StandbyPublishes::run_always_spooled(StandbyChannel& channel, Command& command) {
+  // Some libraries publish without awaiting their declaration, which the forwarder would then overtake.
+  const auto is_topology = [](const StandbyChannel::Request& each) { return each.topology.has_value(); };
+  if (channel.broker.kept != 0 || std::ranges::any_of(channel.broker.requests, is_topology)) return false;
+  to_spool(channel, std::move(command), take_tag(channel));
+  return true;
+}
+
 bool StandbyPublishes::run_spoolable(StandbyChannel& channel, Command& command) {
+  if (!command.message.route.empty()) return run_always_spooled(channel, command);
   if (state_.to_broker == nullptr || spool_.has_backlog()) {
     // Kept publishes may yet have to enter the spool, and they came first.
     if (channel.broker.kept != 0) return false;
@@ -231,8 +242,8 @@ void StandbyPublishes::to_spool(StandbyChannel& channel, Command command, uint64
 
 void StandbyPublishes::on_spooled(const std::vector<SpoolWriter::Receipt>& receipts,
                                   const Result<void>& outcome) {
-  if (spool_.has_backlog())
-    declarations_.require();  // the forwarder may have let them go just before the append
+  // The forwarder may have let them go just before the append.
+  if (spool_.has_backlog() || state_.session.config().always_spools()) declarations_.require();
   bool covers_earlier = false;
   for (auto at = receipts.begin(); at != receipts.end(); ++at) {
     StandbyChannel* const found = channels_.find(at->channel);

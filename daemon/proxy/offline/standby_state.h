@@ -51,7 +51,8 @@ struct StandbyChannel {
     uint32_t reply = 0;
     bool is_reopening = false;  // the standby's own
     std::optional<proto::TopologyMethod> topology{};
-    uint32_t in_turn = 0;  // not 0: the standby's own, and this method is said at its reply
+    uint32_t in_turn = 0;   // not 0: the standby's own, and this method is said at its reply
+    uint64_t asked_ms = 0;  // of the relay's
   };
   struct Unconfirmed {
     uint64_t tag = 0;               // the relay's; 0: it wants no confirm
@@ -68,7 +69,8 @@ struct StandbyChannel {
     uint64_t last_tag = 0;
     std::map<uint64_t, Unconfirmed> unconfirmed;  // by the broker's tag; each has or had a tag or a copy
     size_t kept = 0;
-    Buffer own_close;  // Phase::closing: the relay gets this frame after the broker's close-ok
+    uint64_t close_asked_ms = 0;  // Phase::relay_closing
+    Buffer own_close;             // Phase::closing: the relay gets this frame after the broker's close-ok
     Split split = Split::none;
     uint16_t side_id = 0;  // 0: the split transaction has no publish
     Buffer settles;        // its acks, nacks and rejects
@@ -81,9 +83,9 @@ struct StandbyState {
   SessionHost& host;
   Buffer to_relay{};            // method frames
   Outbox* to_broker = nullptr;  // null: the broker is away
-  uint64_t lost_ms = 0;
-  bool is_ending = false;  // the session does not stay
-  size_t kept = 0;         // copies of unconfirmed publishes, of all channels
+  uint64_t lost_ms = 0;         // may lie ahead: see Standby::prolong_waits()
+  bool is_ending = false;       // the session does not stay
+  size_t kept = 0;              // copies of unconfirmed publishes, of all channels
 
   bool is_private(const StandbyChannel& channel) const { return channel.id == session.private_channel_id; }
   // A command waits broker.connect_timeout for a broker. Until then this asks for another turn.

@@ -46,6 +46,7 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
   } else if (spools) {
     record.terms = PublishTerms{true};
   }
+  if (spools && message.snapshot.config->always_spools()) record.terms->route = message.plan.name;
   const auto own_header = [&] { return proto::whole_frame(message.header_frame).payload; };
   const auto sent_header = [&] {
     return stamped.as_it_is ? own_header() : Bytes(out).first(out.size() - 1).subspan(stamped.header_at);

@@ -21,6 +21,7 @@ constexpr uint64_t room_poll_ms = 250;
 constexpr uint64_t link_poll_ms = 1000;
 // From the third retransmission, which takes 1.4 s at least.
 constexpr uint64_t dead_link_ms = 3000;
+constexpr uint64_t request_wait_ms = 2000, slow_broker_wait_ms_min = 60'000;
 constexpr Tune default_tune{2047, 131072, 0};  // RabbitMQ's limits
 constexpr const char* trouble_away = "broker away";
 
@@ -35,7 +36,9 @@ void SpoolingUpstream::connect() {
   if (!greeting_) return;
   const bool is_down = session_.shared.meter->seen() == Meter::BrokerState::down;
   // A slow broker's own greeting is worth the wait once: a rebuilt one lacks some of what it offers.
-  if (!is_down && session_.shared.spool->broker_memory().is_greeting_rebuilt()) return;
+  if (!is_down && session_.shared.spool->broker_memory().is_greeting_rebuilt() &&
+      !session_.config().always_spools())
+    return;
   deadlines().set(Deadline::offline, is_down ? down_broker_wait_ms : recent_broker_wait_ms);
 }
 
@@ -161,6 +164,11 @@ void SpoolingUpstream::pump(bool is_broker_read) {
   if (!is_broker_read && (standby_->is_full() || memory_.over_budget())) standby_->stop_keeping();
   standby_->pump();
   if (standby_->holds_up_spooling_client()) io_.wake_within(link_poll_ms);
+  if (const auto asked_ms =
+          session_.config().always_spools() ? standby_->oldest_request_ms() : std::nullopt) {
+    const uint64_t due_ms = *asked_ms + request_wait_ms;
+    io_.wake_within(due_ms > io_.now_ms() ? due_ms - io_.now_ms() : link_poll_ms);
+  }
   if (const std::string reason = standby_->take_reason_to_leave(); !reason.empty() && is_offline()) {
     go_away();
     leave(reason);
@@ -195,8 +203,13 @@ void SpoolingUpstream::on_blocked(Bytes frame) {
 
 // --- losing the broker ---
 
-// A missing confirm alone proves nothing, because the broker may be slow or blocked.
 void SpoolingUpstream::watch_link(Socket& broker) {
+  watch_retransmissions(broker);
+  if (is_open() && session_.config().always_spools()) watch_requests();
+}
+
+// A missing confirm alone proves nothing, because the broker may be slow or blocked.
+void SpoolingUpstream::watch_retransmissions(Socket& broker) {
   if (!standby_->holds_up_spooling_client() || !broker.retransmits_in_vain())
     return retransmits_since_ms_.reset();
   if (!retransmits_since_ms_) retransmits_since_ms_ = io_.now_ms();
@@ -204,6 +217,22 @@ void SpoolingUpstream::watch_link(Socket& broker) {
     return;
   broker.reset_at_close();  // or the kernel would deliver later what now goes to the spool
   on_lost("the network has dropped its packets for 5 s");
+}
+
+// With `spool.when: always`, a request that memory can answer does not wait long for the broker. The link may
+// only be full, so what does need the broker then waits at least as long as the heartbeats would have let it.
+void SpoolingUpstream::watch_requests() {
+  const std::optional<uint64_t> asked_ms = standby_->oldest_request_ms();
+  if (!asked_ms || io_.now_ms() < *asked_ms + request_wait_ms || !io_.reads_broker() ||
+      !loses_nothing_without_broker())
+    return;
+  on_lost("it has not answered a request within 2 s");
+  standby_->prolong_waits(
+      std::max<uint64_t>(2000 * uint64_t{handshake().broker_heartbeat_s()}, slow_broker_wait_ms_min));
+}
+
+bool SpoolingUpstream::loses_nothing_without_broker() {
+  return !standby_->has_kept() && standby_->has_kept_all() && can_stay();
 }
 
 bool SpoolingUpstream::can_stay() {
@@ -257,7 +286,11 @@ void SpoolingUpstream::leave(const std::string& text) {
 }
 
 void SpoolingUpstream::close(uint64_t wait_ms) {
-  if (is_open() && standby_) standby_->pump();
+  if (is_open() && standby_) {
+    standby_->pump();
+    if (session_.config().always_spools() && lifecycle_.relay() != nullptr && loses_nothing_without_broker())
+      wait_ms = std::min(wait_ms, request_wait_ms);
+  }
   Upstream::close(wait_ms);
 }
 

@@ -28,8 +28,8 @@ class SpoolingUpstream final : public Upstream {
   }
   bool is_writing() const { return standby_->is_writing(); }
 
-  // At each tick while is_open(). Gives the broker up if the network drops its packets, and the spool would
-  // serve the client better than a wait for the heartbeats.
+  // At each tick while is_open(). Gives the broker up if it seems out of reach, and the spool would serve the
+  // client better than a wait for the heartbeats.
   void watch_link(Socket& broker);
 
   // The steps of a turn, in their order. First: acts on deadlines.
@@ -72,6 +72,9 @@ class SpoolingUpstream final : public Upstream {
   void refuse_vhost();
   void make_standby();
   void open_offline();
+  void watch_retransmissions(Socket& broker);
+  void watch_requests();
+  bool loses_nothing_without_broker();
   bool can_stay();
   void go_away();
   void leave(const std::string& text);
