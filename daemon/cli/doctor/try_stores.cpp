@@ -12,12 +12,12 @@
 #include "config/warnings.h"
 #include "daemon/base/mount_watch.h"
 #include "daemon/base/shell_word.h"
+#include "daemon/base/waiting_executor.h"
 #include "daemon/claims/drivers/driver_table.h"
 #include "daemon/claims/transforms.h"
 #include "daemon/cli/admin_client.h"
 #include "daemon/cli/doctor/examination_report.h"
 #include "daemon/cli/doctor/roots_files.h"
-#include "daemon/cli/inspect/waiting_executor.h"
 #include "daemon/os/errno_text.h"
 #include "daemon/os/file_owner.h"
 

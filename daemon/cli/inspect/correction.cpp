@@ -10,9 +10,9 @@
 #include <cerrno>
 
 #include "daemon/base/epoch.h"
+#include "daemon/base/waiting_executor.h"
 #include "daemon/base/write_fully.h"
 #include "daemon/cli/inspect/replay_words.h"
-#include "daemon/cli/inspect/waiting_executor.h"
 #include "daemon/os/errno_text.h"
 #include "daemon/os/read_fully.h"
 #include "daemon/os/scratch_file.h"

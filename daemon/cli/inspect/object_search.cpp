@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <array>
 
+#include "daemon/base/waiting_executor.h"
 #include "daemon/claims/store_keeper.h"
 #include "daemon/claims/transforms.h"
-#include "daemon/cli/inspect/waiting_executor.h"
 #include "daemon/log/log_line.h"
 #include "proto/claim_frame.h"
 #include "proto/text.h"

@@ -54,6 +54,12 @@ inline bool is_direct_reply(const proto::Publish& publish) {
   return publish.exchange.empty() && publish.routing_key.starts_with("amq.rabbitmq.reply-to.");
 }
 
+// Direct reply-to works only on the client's own connection, and `immediate` asks for a consumer now.
+inline bool can_be_spooled(const proto::Publish& publish, const proto::ContentHeader& header) {
+  return !publish.immediate && !is_direct_reply(publish) &&
+         header.text(proto::reply_to) != direct_reply_queue;
+}
+
 class BodyFacts;
 class Digest;
 class PayloadHash;

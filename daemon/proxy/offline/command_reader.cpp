@@ -9,15 +9,6 @@ namespace bellhop {
 
 using namespace proto;
 
-namespace {
-
-// Direct reply-to works only on the client's own connection, and `immediate` asks for a consumer now.
-bool can_wait(const Publish& publish, const ContentHeader& header) {
-  return !publish.immediate && !is_direct_reply(publish) && header.text(reply_to) != "amq.rabbitmq.reply-to";
-}
-
-}  // namespace
-
 std::vector<Command> CommandReader::read(Outbox& outbox, bool may_wait) {
   Buffer frames = std::exchange(unread_, {});
   frames.reserve(frames.size() + outbox.pending());
@@ -83,7 +74,7 @@ bool CommandReader::find_room(const Frame& header, bool may_wait) {
   if (command.kind != Command::Kind::spoolable) return true;
   const auto publish = decode_publish(whole_frame(command.frames).payload);
   const auto content = decode_content_header(header.payload);
-  if (!publish || !content || !can_wait(publish.value(), content.value()) ||
+  if (!publish || !content || !can_be_spooled(publish.value(), content.value()) ||
       channels_[header.channel].is_transactional) {
     command.kind = Command::Kind::publish;
     return true;
