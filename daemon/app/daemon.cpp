@@ -122,6 +122,7 @@ Result<void> Daemon::open_stores_and_spool() {
   if (auto opened = spool_.open(config); !opened) return Error{opened.error()};
   for (const auto& store : made.value()->stores->all()) store->begin_upkeep(spool_.renewer());
   shared_.spool = spool_.spool();
+  shared_.local_payloads = spool_.local_payloads();
   announce_sidecar(*made.value());
   shared_.control.exchange(make_control(*made.value()));
   shared_.run_events = std::make_shared<EventSender>(event_outlet_of(shared_));

@@ -9,6 +9,8 @@
 #include "daemon/pipeline/run_events.h"
 #include "daemon/runs/event_sender.h"
 #include "daemon/traces/span_sender.h"
+#include "daemon/uploads/local_store.h"
+#include "daemon/uploads/uploader.h"
 
 namespace bellhop {
 
@@ -37,11 +39,23 @@ std::function<void()> start_recorder(const CurrentSnapshot& current, EventSender
 
 }  // namespace
 
+SpoolSide::SpoolSide() = default;
+
+SpoolSide::~SpoolSide() {
+  is_ending_ = true;
+}
+
+std::shared_ptr<ClaimStore> SpoolSide::local_payloads() const {
+  return local_payloads_;
+}
+
 Result<void> SpoolSide::open(const config::Config& config) {
   if (!config.spool) return {};
   auto opened = DiskSpool::open(*config.spool);
   if (!opened) return Error{opened.error()};
   spool_ = std::move(opened.value());
+  spool_->remove_orphans();
+  local_payloads_ = make_local_store(config.spool->path);
   use(config);
   return {};
 }
@@ -62,12 +76,16 @@ void SpoolSide::begin_forwarding(CurrentSnapshot& current, const CurrentControl&
               std::bind_front(start_recorder, std::cref(current), std::ref(events), std::ref(spans));
         return access;
       });
+  uploader_ = std::make_unique<Uploader>(*spool_, *local_payloads_, current);
 }
 
 void SpoolSide::use(const config::Config& config) {
   if (spool_ == nullptr || !config.spool) return;
   spool_->set_bytes_max(config.spool->max_bytes);
   spool_->set_always(config.spool->is_always);
+  if (!config.spool->is_always) return;
+  if (const auto made = spool_->payloads().make(); !made)
+    log_error("large publishes of spooling routes are refused until a reload", {{"reason", made.error()}});
 }
 
 void SpoolSide::housekeeping(std::shared_ptr<const config::Config> config) {
@@ -113,11 +131,18 @@ std::future<std::string> SpoolSide::ask(std::string request) {
 
 void SpoolSide::finish(uint64_t ms_max) {
   if (forwarders_ == nullptr) return;
-  forwarders_->finish(std::chrono::milliseconds(ms_max));
+  // The last uploads leave their messages a moment to be forwarded.
+  constexpr uint64_t last_forwarding_ms = 1000;
+  const auto give_up = std::chrono::steady_clock::now() + std::chrono::milliseconds(ms_max);
+  uploader_->finish(std::chrono::milliseconds(ms_max - std::min(ms_max / 2, last_forwarding_ms)));
+  uploader_.reset();
+  forwarders_->finish(
+      std::chrono::ceil<std::chrono::milliseconds>(give_up - std::chrono::steady_clock::now()));
   // Here, where drain_timeout still ends the process if a disk or a name lookup stands still.
   is_ending_ = true;
   forwarders_.reset();
   threads_.stop();
+  local_payloads_->close();
   spool_->settle();
   if (const SpoolState state = spool_->state(); state.waiting != 0)
     log_warn("messages stay in the spool until the next start", {{"waiting", state.waiting}});

@@ -19,10 +19,13 @@ namespace bellhop {
 
 class EventSender;
 class SpanSender;
+class StoreBackend;
+class Uploader;
 
 class SpoolSide {
  public:
-  ~SpoolSide() { is_ending_ = true; }
+  SpoolSide();
+  ~SpoolSide();
   // Does nothing when none is configured.
   Result<void> open(const config::Config& config);
   // All outlive this.
@@ -35,11 +38,13 @@ class SpoolSide {
   RenewPayloads renewer() const;
   // Lets the admin side see and ask the spool, if there is one. This outlives the admin side.
   void show_in(AdminSources& sources);
-  // Forwards what waits as long as the broker takes it, but no longer than `ms_max`. Blocks.
+  // Uploads and forwards what waits as long as stores and broker take it, but no longer than `ms_max`.
+  // Blocks.
   void finish(uint64_t ms_max);
 
   // Null: there is none.
   const std::shared_ptr<DiskSpool>& spool() const { return spool_; }
+  std::shared_ptr<ClaimStore> local_payloads() const;
 
  private:
   std::future<std::string> ask(std::string request);
@@ -47,7 +52,9 @@ class SpoolSide {
   std::future<void> renew_claims(std::shared_ptr<const config::Config> config);
 
   std::shared_ptr<DiskSpool> spool_;
+  std::shared_ptr<StoreBackend> local_payloads_;
   std::unique_ptr<Forwarders> forwarders_;
+  std::unique_ptr<Uploader> uploader_;
   std::atomic<size_t> requests_{0};
   std::atomic<bool> is_ending_{false};
   std::atomic<uint64_t> keep_claims_at_ms_{0};  // the spool's time

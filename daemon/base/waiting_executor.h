@@ -1,6 +1,7 @@
 // An Executor for a thread that may wait: what stores answer is run where it is waited for.
 #pragma once
 
+#include <chrono>
 #include <condition_variable>
 #include <deque>
 #include <memory>
@@ -16,8 +17,26 @@ class WaitingExecutor : public Executor {
  public:
   void post(std::function<void()> task) override {
     const std::lock_guard lock(mutex_);
+    if (is_closed_) return;
     tasks_.push_back(std::move(task));
     wake_.notify_one();
+  }
+  // Waits at most so long for a task, and runs all that are there then.
+  void run_within(std::chrono::milliseconds time) {
+    std::deque<std::function<void()>> tasks;
+    {
+      std::unique_lock lock(mutex_);
+      wake_.wait_for(lock, time, [this] { return !tasks_.empty(); });
+      tasks.swap(tasks_);
+    }
+    for (const auto& task : tasks) task();
+  }
+  // As Executor says. A task may own the executor, so without this both could stay for ever.
+  void close() {
+    std::deque<std::function<void()>> tasks;  // they end outside of the lock
+    const std::lock_guard lock(mutex_);
+    is_closed_ = true;
+    tasks.swap(tasks_);
   }
   // Runs what is posted until `is_done`, which only tasks change. False: the directory of `watch` hangs.
   bool run_until(const bool& is_done, const MountWatch* watch) {
@@ -39,6 +58,7 @@ class WaitingExecutor : public Executor {
   std::mutex mutex_;
   std::condition_variable wake_;
   std::deque<std::function<void()>> tasks_;
+  bool is_closed_ = false;
 };
 
 // Calls `ask` with an executor and a callback, and waits for what the callback gets. If the directory of

@@ -184,6 +184,11 @@ class ClaimStore {
   virtual const MountWatch* watch() const { return nullptr; }
   // Any thread. Begins an upload of a payload of `size_bytes`.
   virtual std::unique_ptr<Upload> begin(uint64_t size_bytes, std::shared_ptr<Executor> executor) = 0;
+  // Likewise, but the payload is compressed and encrypted as `model` would do it now.
+  virtual std::unique_ptr<Upload> begin_like(const ClaimStore& /*model*/, uint64_t size_bytes,
+                                             std::shared_ptr<Executor> executor) {
+    return begin(size_bytes, std::move(executor));
+  }
   // Any thread. Refuses a key that this store does not redeem before it builds any path or URL. When `wanted`
   // has expired nobody waits any more, and the work may end early with any failure. The store outlives
   // `wanted`. A store that stands still may never answer at all.

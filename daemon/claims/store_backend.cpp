@@ -110,7 +110,17 @@ std::shared_ptr<const Transforms> StoreBackend::transforms() const {
 }
 
 std::unique_ptr<Upload> StoreBackend::begin(uint64_t size_bytes, std::shared_ptr<Executor> executor) {
-  const auto packs = packs_uploads_ ? transforms() : nullptr;
+  return begin_with(packs_uploads_ ? transforms().get() : nullptr, size_bytes, std::move(executor));
+}
+
+std::unique_ptr<Upload> StoreBackend::begin_like(const ClaimStore& model, uint64_t size_bytes,
+                                                 std::shared_ptr<Executor> executor) {
+  return begin_with(dynamic_cast<const StoreBackend&>(model).transforms().get(), size_bytes,
+                    std::move(executor));
+}
+
+std::unique_ptr<Upload> StoreBackend::begin_with(const Transforms* packs, uint64_t size_bytes,
+                                                 std::shared_ptr<Executor> executor) {
   auto recipients = packs != nullptr ? packs->recipients : std::vector<proto::AgeKey>();
   if (packs != nullptr && packs->compress)
     return std::make_unique<CompressingUpload>(*this, packing_pool_, std::move(recipients), size_bytes,

@@ -70,6 +70,8 @@ class StoreBackend : public ClaimStore {
 
   void use_transforms(std::shared_ptr<const Transforms> transforms) final;
   std::unique_ptr<Upload> begin(uint64_t size_bytes, std::shared_ptr<Executor> executor) final;
+  std::unique_ptr<Upload> begin_like(const ClaimStore& model, uint64_t size_bytes,
+                                     std::shared_ptr<Executor> executor) final;
   // These two move an object's bytes as they are stored, by its name, which must be a redeemable key's.
   void fetch_stored(FetchRequest request) { fetch_verified(std::move(request)); }
   std::unique_ptr<Upload> begin(std::unique_ptr<PayloadEncoder> encoder, std::shared_ptr<Executor> executor);
@@ -108,6 +110,9 @@ class StoreBackend : public ClaimStore {
   void fetch_redeemable(FetchRequest request) final;
 
   std::shared_ptr<const Transforms> transforms() const;
+  // `packs` may be null.
+  std::unique_ptr<Upload> begin_with(const Transforms* packs, uint64_t size_bytes,
+                                     std::shared_ptr<Executor> executor);
 
   StoreMeter* meter_ = nullptr;
   const std::shared_ptr<ThreadPool> packing_pool_, decrypting_pool_;  // no thread until a payload needs one

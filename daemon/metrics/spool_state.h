@@ -9,22 +9,33 @@
 namespace bellhop {
 
 // Why bellhop set a message aside. refused: the broker closed the channel, or cannot take the header.
-enum class SetAside : uint8_t { too_old, no_exchange, unroutable, nacked, refused };
-inline constexpr std::array<const char*, 5> set_aside_names{"too_old", "no_exchange", "unroutable", "nacked",
-                                                            "refused"};
+// no_upload: its local payload is missing or corrupt, or its store is no longer configured.
+enum class SetAside : uint8_t { too_old, no_exchange, unroutable, nacked, refused, no_upload };
+inline constexpr std::array<const char*, 6> set_aside_names{"too_old", "no_exchange", "unroutable",
+                                                            "nacked",  "refused",     "no_upload"};
 
 // One virtual host's messages.
 struct SpoolCounts {
   std::string vhost;
   uint64_t waiting = 0, set_aside = 0;
-  uint64_t forwarded = 0;  // since bellhop's start
+  uint64_t forwarded = 0;           // since bellhop's start
+  uint64_t waiting_for_upload = 0;  // of `waiting`; the others wait for the broker
+  uint64_t stalled_ms = 0;          // for so long none of those others has gone on
+};
+
+// One route's upload queue: messages with a local payload, and the route's later ones.
+struct SpoolUploads {
+  std::string vhost, route;
+  uint64_t waiting = 0, bytes = 0;
+  uint64_t stalled_ms = 0;  // since an upload of it, or one that it waits for, last made progress
 };
 
 struct SpoolState {
-  std::vector<SpoolCounts> vhosts;  // those that hold something, or did since bellhop's start
-  uint64_t waiting = 0, set_aside = 0;
-  uint64_t bytes = 0, bytes_max = 0;  // as spool.max_bytes counts them
-  uint64_t oldest_age_ms = 0;         // of the messages that wait; 0 when none does
+  std::vector<SpoolCounts> vhosts;      // those that hold something, or did since bellhop's start
+  std::vector<SpoolUploads> uploads;    // those in which something waits
+  uint64_t waiting = 0, set_aside = 0;  // those of the upload queues too
+  uint64_t bytes = 0, bytes_max = 0;    // as spool.max_bytes counts them
+  uint64_t oldest_age_ms = 0;           // of the messages that wait; 0 when none does
   uint64_t damaged_files = 0;
   // Since bellhop's start.
   uint64_t appended = 0, forwarded = 0;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "daemon/log/trouble.h"
+#include "daemon/spool/upload_queue_name.h"
 
 namespace bellhop {
 
@@ -14,6 +15,16 @@ void DiskLane::Shared::update_fullness() {
     is_nearly_full.store(true, std::memory_order_relaxed);
   else if (used < most / 100 * roomy_percent)
     is_nearly_full.store(false, std::memory_order_relaxed);
+}
+
+// An upload queue is made on the spool's thread, or before that is there.
+DiskLane::DiskLane(Shared& shared, std::string its_name, DiskLane* its_parent)
+    : name(std::move(its_name)),
+      parent(its_parent),
+      vhost(parent != nullptr ? parent->vhost : name),
+      route(UploadQueueName::of(name).value_or(UploadQueueName{}).route),
+      shared_(shared) {
+  if (parent != nullptr) parent->has_upload_queues_ = true;
 }
 
 void DiskLane::append(std::vector<SpooledPublish> publishes, std::shared_ptr<Executor> executor,
@@ -30,32 +41,33 @@ void DiskLane::append(std::vector<SpooledPublish> publishes, std::shared_ptr<Exe
   }
   shared_.update_fullness();
   unsent_ += publishes.size();
-  const auto room = std::make_shared<Result<void>>();
+  struct Written {
+    Result<void> room;
+    Placed placed;
+  };
+  const auto written = std::make_shared<Written>();
   shared_.disk->post(
       Kind::write,
-      [this, room, bytes, publishes = std::move(publishes)](SpoolFiles& files) {
-        *room = files.take_room(bytes);
-        if (!*room) return;
-        LogEntry entry;
-        entry.vhost = vhost;
-        entry.accepted_ms = SpoolClock::unix_ms();
-        entry.spooled_ms = now_ms();
-        for (const SpooledPublish& each : publishes) {
-          entry.id = shared_.next_id++;
-          entry.bytes = spooled_bytes(each);
-          files.put(entry, each);
-        }
+      [this, written, publishes = std::move(publishes)](SpoolFiles& files) {
+        uint64_t rows_bytes = 0;
+        for (const SpooledPublish& each : publishes) rows_bytes += row_bytes(each);
+        written->room = files.take_room(rows_bytes);
+        if (written->room) put(files, publishes, written->placed);
       },
-      [this, change, room, executor = std::move(executor),
+      [this, change, written, executor = std::move(executor),
        done = std::move(done)](const Result<void>& committed) {
-        const Result<void>& outcome = *room ? committed : *room;
+        const Result<void>& outcome = written->room ? committed : written->room;
         const auto messages = static_cast<uint64_t>(change.waiting);
         if (outcome) {
-          if (waiting == 0) oldest_spooled_ms = now_ms();
-          if (std::exchange(has_skipped_, false)) ++revision;
-          count(change);
+          Change own = change;
+          for (const auto& [queue, its] : written->placed) {
+            queue->unsent_ += static_cast<uint64_t>(its.waiting);
+            queue->count_appended(its);
+            unsent_ -= static_cast<uint64_t>(its.waiting);
+            own.add(false, -its.waiting, -its.waiting_bytes);
+          }
+          if (own.waiting != 0) count_appended(own);
           shared_.appended += messages;
-          notify_watcher();
         } else {
           unsent_ -= messages;
           shared_.bytes.give_back(static_cast<uint64_t>(change.waiting_bytes));
@@ -66,13 +78,44 @@ void DiskLane::append(std::vector<SpooledPublish> publishes, std::shared_ptr<Exe
       });
 }
 
+// The files know what this transaction has put into an upload queue or taken out of it, which the counts do
+// not.
+void DiskLane::put(SpoolFiles& files, const std::vector<SpooledPublish>& publishes, Placed& placed) {
+  LogEntry entry;
+  entry.accepted_ms = SpoolClock::unix_ms();
+  entry.spooled_ms = now_ms();
+  std::string_view free_route;  // its upload queue was just found empty
+  for (const SpooledPublish& each : publishes) {
+    entry.vhost = name;
+    entry.id = shared_.next_id++;
+    entry.bytes = spooled_bytes(each);
+    if (each.local || (has_upload_queues_ && !each.route.empty() && each.route != free_route)) {
+      std::string queue = UploadQueueName{vhost, each.route}.text();
+      const bool is_queued = each.local || !files.read(queue, false, 0, 1).empty();
+      free_route = is_queued ? std::string_view() : each.route;
+      if (is_queued) {
+        placed[&shared_.find_lane(queue)].add(false, 1, static_cast<int64_t>(entry.bytes));
+        entry.vhost = std::move(queue);
+      }
+    }
+    files.put(entry, each);
+  }
+}
+
+void DiskLane::count_appended(const Change& change) {
+  if (waiting == 0) oldest_spooled_ms = now_ms();
+  if (std::exchange(has_skipped_, false)) ++revision;
+  count(change);
+  notify_watcher();
+}
+
 Result<std::vector<WaitingPublish>> DiskLane::read_waiting(uint64_t after_id, size_t count,
                                                            uint64_t bytes_max) {
   std::vector<WaitingPublish> out;
   const auto read = shared_.disk->run(Kind::read, [&](SpoolFiles& files) {
     uint64_t bytes = 0;
     const uint64_t now = now_ms();
-    for (const LogEntry& entry : files.read(vhost, false, after_id, count)) {
+    for (const LogEntry& entry : files.read(name, false, after_id, count)) {
       if (!out.empty() && bytes + entry.bytes > bytes_max) break;
       auto publish = files.message(entry.id);
       if (!publish) continue;
@@ -87,14 +130,14 @@ Result<std::vector<WaitingPublish>> DiskLane::read_waiting(uint64_t after_id, si
 
 Result<std::vector<uint64_t>> DiskLane::find_gone(std::vector<uint64_t> ids) {
   const auto read = shared_.disk->run(Kind::read, [this, &ids](SpoolFiles& files) {
-    std::erase_if(ids, [this, &files](uint64_t id) { return files.find(vhost, false, id).has_value(); });
+    std::erase_if(ids, [this, &files](uint64_t id) { return files.find(name, false, id).has_value(); });
   });
   if (!read) return Error{read.error()};
   return ids;
 }
 
 void DiskLane::find_oldest(SpoolFiles& files) {
-  for (const LogEntry& oldest : files.read(vhost, false, none_waits_to_id_, 1)) {
+  for (const LogEntry& oldest : files.read(name, false, none_waits_to_id_, 1)) {
     oldest_spooled_ms = oldest.spooled_ms;
     none_waits_to_id_ = oldest.id - 1;
   }
@@ -112,14 +155,14 @@ void DiskLane::remove_forwarded(std::vector<uint64_t> ids) {
       [this, ids = std::move(ids)](SpoolFiles& files) {
         Change change;
         // They mostly follow each other, and then one query finds them all.
-        const std::vector<LogEntry> page = files.read(vhost, false, ids.front() - 1, ids.size());
+        const std::vector<LogEntry> page = files.read(name, false, ids.front() - 1, ids.size());
         bool follows = page.size() == ids.size();
         for (size_t i = 0; i < ids.size(); ++i) {
           const uint64_t id = ids[i];
           follows = follows && page[i].id == id;
-          auto entry = follows ? page[i] : files.find(vhost, false, id);
-          if (!entry) entry = files.find(vhost, true, id);  // it grew too old on its way
-          if (!entry) continue;                             // somebody dropped it
+          auto entry = follows ? page[i] : files.find(name, false, id);
+          if (!entry) entry = files.find(name, true, id);  // it grew too old on its way
+          if (!entry) continue;                            // somebody dropped it
           files.remove(*entry);
           change.add(entry->is_set_aside, -1, -static_cast<int64_t>(entry->bytes));
           ++forwarded;
@@ -136,7 +179,7 @@ void DiskLane::set_aside(uint64_t id, SetAside why, std::string reason) {
   shared_.disk->post(
       Kind::write,
       [this, id, reason = std::move(reason), changed](SpoolFiles& files) {
-        const auto entry = files.find(vhost, false, id);
+        const auto entry = files.find(name, false, id);
         if (!entry) return;
         *changed = *entry;
         changed->is_set_aside = true;
@@ -160,7 +203,7 @@ bool DiskLane::set_aside_older(uint64_t age_ms_max) {
   if (waiting == 0 || now_ms() <= oldest_spooled_ms + age_ms_max) return false;
   std::vector<LogEntry> oldest;
   if (!shared_.disk->run(
-          Kind::read, [&](SpoolFiles& files) { oldest = files.read(vhost, false, none_waits_to_id_, 1000); }))
+          Kind::read, [&](SpoolFiles& files) { oldest = files.read(name, false, none_waits_to_id_, 1000); }))
     return false;
   const uint64_t before = set_aside_count;
   ++revision;
@@ -173,12 +216,19 @@ bool DiskLane::set_aside_older(uint64_t age_ms_max) {
 
 void DiskLane::notify_watcher() {
   const std::lock_guard<std::mutex> lock(shared_.watcher_mutex);
-  if (shared_.watcher) shared_.watcher(*this);
+  if (const auto& watcher = parent != nullptr ? shared_.upload_watcher : shared_.watcher) watcher(*this);
 }
 
 void DiskLane::count(const Change& change) {
+  if (total_.waiting == 0 || (change.waiting < 0 && change.set_aside == 0)) progress_ms = now_ms();
+  if (parent != nullptr) {
+    parent->set_aside_uploads_ += static_cast<uint64_t>(std::max<int64_t>(change.set_aside, 0));
+    parent->waiting_uploads_ += static_cast<uint64_t>(change.waiting);
+    parent->set_aside_uploads_ += static_cast<uint64_t>(std::min<int64_t>(change.set_aside, 0));
+  }
   total_.add(false, change.waiting, change.waiting_bytes);
   total_.add(true, change.set_aside, change.set_aside_bytes);
+  waiting_bytes = static_cast<uint64_t>(total_.waiting_bytes);
   waiting = static_cast<uint64_t>(total_.waiting);
   set_aside_count = static_cast<uint64_t>(total_.set_aside);
 }

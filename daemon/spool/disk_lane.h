@@ -1,5 +1,8 @@
 // DiskLane: one virtual host's queue on disk. Sessions append to it, and its forwarder takes from it.
 //
+// A route's upload queue is a DiskLane too, whose `parent` is its virtual host's. Only the parent appends to
+// it, and the uploader takes from it (upload_queue.h).
+//
 // Any thread may call the public methods and read the counts. The spool's thread updates the counts after
 // each transaction.
 #pragma once
@@ -7,6 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <map>
 #include <mutex>
 #include <utility>
 
@@ -43,8 +47,9 @@ class DiskLane final : public SpoolLane {
     std::optional<SpoolClock> clock;
     uint64_t next_id = 1;  // the spool's thread
     std::mutex watcher_mutex;
-    std::function<void(DiskLane&)> watcher;  // under its lock
-    std::unique_ptr<GroupCommit> disk;       // last: its thread uses the others
+    std::function<void(DiskLane&)> watcher, upload_watcher;  // under its lock
+    std::function<DiskLane&(const std::string& name)> find_lane;
+    std::unique_ptr<GroupCommit> disk;  // last: its thread uses the others
   };
   // What a transaction adds to the counts.
   struct Change {
@@ -55,7 +60,8 @@ class DiskLane final : public SpoolLane {
     }
   };
 
-  DiskLane(Shared& shared, std::string its_vhost) : vhost(std::move(its_vhost)), shared_(shared) {}
+  // `its_name` is a virtual host, or an UploadQueueName with a parent.
+  DiskLane(Shared& shared, std::string its_name, DiskLane* its_parent);
 
   bool is_in_use() const override { return ahead() != 0; }
   bool is_nearly_through() const override {
@@ -80,9 +86,12 @@ class DiskLane final : public SpoolLane {
     overtaken_revision_ = at_revision;
   }
   void declare_soon() override { notify_watcher(); }
-  // Nothing waits, and nothing is set aside. The order of the loads misses no message that changes sides.
-  bool is_empty() const { return unsent_ == 0 && set_aside_count == 0 && waiting == 0; }
-  bool has_only_set_aside() const { return unsent_ == 0; }
+  // Nothing waits, and nothing is set aside, here or in an upload queue. The order of the loads misses no
+  // message that changes sides.
+  bool is_empty() const {
+    return has_only_set_aside() && set_aside_count == 0 && set_aside_uploads_ == 0 && has_only_set_aside();
+  }
+  bool has_only_set_aside() const { return unsent_ == 0 && waiting_uploads_ == 0 && waiting == 0; }
   void append(std::vector<SpooledPublish> publishes, std::shared_ptr<Executor> executor,
               std::function<void(Result<void>)> done) override;
 
@@ -100,7 +109,12 @@ class DiskLane final : public SpoolLane {
   // The spool's time (spool_clock.h).
   uint64_t now_ms() const { return shared_.clock->now_ms(); }
 
-  const std::string vhost;
+  const std::string name;          // in the spool's files
+  DiskLane* const parent;          // null: it is no upload queue
+  const std::string vhost, route;  // `route` only of an upload queue
+  std::atomic<uint64_t> waiting_bytes{0};
+  // When a message last went on, or the first began to wait; the spool's time.
+  std::atomic<uint64_t> progress_ms{0};
   std::atomic<uint64_t> waiting{0}, set_aside_count{0}, forwarded{0};
   std::atomic<uint64_t> discarded{0};          // of the forwarded ones: they reached no queue
   std::atomic<uint64_t> without_queue{0};      // of the waiting ones: Strays::count_without_queue()
@@ -112,11 +126,15 @@ class DiskLane final : public SpoolLane {
  private:
   friend class DiskSpool;
   friend class SpoolAdmin;
+  friend class UploadQueue;
   using Kind = GroupCommit::Kind;
 
   void notify_watcher();
   void find_oldest_soon();
   // The spool's thread.
+  using Placed = std::map<DiskLane*, Change>;  // what an append has put into upload queues
+  void put(SpoolFiles& files, const std::vector<SpooledPublish>& publishes, Placed& placed);
+  void count_appended(const Change& change);
   void find_oldest(SpoolFiles& files);
   void count(const Change& change);
   // Also updates what publishers see: is_in_use() and the room that is left.
@@ -126,9 +144,11 @@ class DiskLane final : public SpoolLane {
   std::atomic<uint64_t> unsent_{0};  // on their way to the disk, or waiting there
   std::atomic<uint64_t> overtaken_{0}, overtaken_revision_{0};
   std::atomic<bool> is_catching_up_{false};
+  std::atomic<uint64_t> waiting_uploads_{0}, set_aside_uploads_{0};  // the messages of its upload queues
   // The spool's thread.
   Change total_;
   uint64_t none_waits_to_id_ = 0;
+  bool has_upload_queues_ = false;
   bool has_skipped_ = false;  // a message still waits because the disk could not set it aside
 };
 

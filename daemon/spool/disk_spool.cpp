@@ -3,7 +3,10 @@
 #include <algorithm>
 
 #include "config/host_port.h"
+#include "daemon/base/size_text.h"
 #include "daemon/log/log_line.h"
+#include "daemon/spool/spool_disk.h"
+#include "daemon/spool/upload_queue_name.h"
 
 namespace bellhop {
 
@@ -24,7 +27,9 @@ Result<std::unique_ptr<DiskSpool>> DiskSpool::open(const config::Spool& config) 
   return out;
 }
 
-DiskSpool::DiskSpool(SpoolFolder folder) : folder_(std::move(folder)), host_(config::host_name()) {}
+DiskSpool::DiskSpool(SpoolFolder folder) : folder_(std::move(folder)), host_(config::host_name()) {
+  shared_.find_lane = [this](const std::string& name) -> DiskLane& { return lane(name); };
+}
 
 DiskSpool::~DiskSpool() {
   if (shared_.disk != nullptr) settle();
@@ -97,10 +102,44 @@ void DiskSpool::note_state(SpoolFile& file, bool with_facts) {
 }
 
 DiskLane& DiskSpool::lane(const std::string& vhost) {
+  const auto find_or_make = [this](const std::string& name, DiskLane* parent) {
+    std::unique_ptr<DiskLane>& found = lanes_[name];
+    if (found == nullptr) found = std::make_unique<DiskLane>(shared_, name, parent);
+    return found.get();
+  };
+  const auto queue = UploadQueueName::of(vhost);
   const std::lock_guard<std::mutex> lock(mutex_);
-  std::unique_ptr<DiskLane>& lane = lanes_[vhost];
-  if (lane == nullptr) lane = std::make_unique<DiskLane>(shared_, vhost);
-  return *lane;
+  return *find_or_make(vhost, queue ? find_or_make(queue->vhost, nullptr) : nullptr);
+}
+
+Result<QuotaShare> DiskSpool::reserve_payload(uint64_t bytes) {
+  constexpr uint64_t payloads_percent = 80, free_bytes_min = uint64_t{64} << 20;
+  const auto refusal = [bytes](const std::string& why) {
+    return Error{std::string(spool_is_full) + ": a payload of " + size_text(bytes) + " would " + why};
+  };
+  const uint64_t bytes_max = shared_.bytes.bytes_max(),
+                 payloads_bytes_max = bytes_max / 100 * payloads_percent;
+  QuotaShare share(reserved_, std::min(bytes, bytes_max));
+  const uint64_t reserved_bytes = reserved_.used_bytes();
+  if (shared_.bytes.used_bytes() + reserved_bytes > payloads_bytes_max)
+    return refusal("take it above 80 % of spool.max_bytes (" + size_text(bytes_max) + ")");
+  if (const auto disk = read_spool_disk(folder_.path());
+      disk && disk->free_bytes < reserved_bytes + free_bytes_min)
+    return refusal("leave less than 64 MiB free on the disk of " + folder_.path());
+  return share;
+}
+
+// A damaged file may name any of them.
+void DiskSpool::remove_orphans() {
+  std::set<std::string> keys;
+  const auto read = shared_.disk->run(Kind::read, [&keys](SpoolFiles& files) {
+    for (const auto& file : files.all()) {
+      for (std::string& key : file->local_keys()) keys.insert(std::move(key));
+    }
+  });
+  if (!read || shared_.disk->damaged_files() != 0) return;
+  if (const size_t removed = payloads_.remove_all_but(keys); removed != 0)
+    log_info("local payloads without a message removed", {{"path", payloads_.path()}, {"removed", removed}});
 }
 
 std::vector<DiskLane*> DiskSpool::lanes() const {
@@ -124,12 +163,21 @@ void DiskSpool::set_always(bool is_always) {
 }
 
 void DiskSpool::watch(std::function<void(DiskLane&)> watcher) {
+  set_watcher(false, std::move(watcher));
+}
+
+void DiskSpool::watch_uploads(std::function<void(DiskLane&)> watcher) {
+  set_watcher(true, std::move(watcher));
+}
+
+void DiskSpool::set_watcher(bool is_of_uploads, std::function<void(DiskLane&)> watcher) {
   {
     const std::lock_guard<std::mutex> lock(shared_.watcher_mutex);
-    shared_.watcher = std::move(watcher);
+    (is_of_uploads ? shared_.upload_watcher : shared_.watcher) = std::move(watcher);
   }
   for (DiskLane* lane : lanes()) {
-    if (lane->waiting != 0 || broker_memory_.owes(lane->vhost)) lane->notify_watcher();
+    if ((lane->parent != nullptr) == is_of_uploads && (lane->waiting != 0 || broker_memory_.owes(lane->name)))
+      lane->notify_watcher();
   }
 }
 
@@ -142,16 +190,29 @@ SpoolState DiskSpool::state() const {
   out.is_nearly_full = is_nearly_full();
   out.is_always = is_always_;
   const uint64_t now = now_ms();
+  std::map<std::string, SpoolCounts> by_vhost;
   for (const DiskLane* lane : lanes()) {
-    SpoolCounts counts{lane->vhost, lane->waiting, lane->set_aside_count, lane->forwarded};
-    out.waiting += counts.waiting;
-    out.set_aside += counts.set_aside;
-    out.forwarded += counts.forwarded;
+    const uint64_t waiting = lane->waiting, set_aside = lane->set_aside_count, forwarded = lane->forwarded;
+    if (waiting + set_aside + forwarded == 0) continue;
+    SpoolCounts& counts = by_vhost.try_emplace(lane->vhost, SpoolCounts{lane->vhost}).first->second;
+    counts.waiting += waiting;
+    counts.set_aside += set_aside;
+    counts.forwarded += forwarded;
+    out.waiting += waiting;
+    out.set_aside += set_aside;
+    out.forwarded += forwarded;
     out.discarded += lane->discarded;
-    if (counts.waiting != 0)
-      out.oldest_age_ms = std::max(out.oldest_age_ms, now - std::min<uint64_t>(now, lane->oldest_spooled_ms));
-    if (counts.waiting + counts.set_aside + counts.forwarded != 0) out.vhosts.push_back(std::move(counts));
+    if (waiting == 0) continue;
+    out.oldest_age_ms = std::max(out.oldest_age_ms, now - std::min<uint64_t>(now, lane->oldest_spooled_ms));
+    const uint64_t stalled_ms = now - std::min<uint64_t>(now, lane->progress_ms);
+    if (lane->parent == nullptr) {
+      counts.stalled_ms = stalled_ms;
+      continue;
+    }
+    counts.waiting_for_upload += waiting;
+    out.uploads.push_back({lane->vhost, lane->route, waiting, lane->waiting_bytes, stalled_ms});
   }
+  for (auto& [vhost, counts] : by_vhost) out.vhosts.push_back(std::move(counts));
   out.appended = shared_.appended;
   std::copy(shared_.set_aside_for.begin(), shared_.set_aside_for.end(), out.set_aside_for.begin());
   out.knows_broker = broker_memory_.greeting().has_value();

@@ -6,6 +6,7 @@
 
 #include "daemon/spool/broker_memory.h"
 #include "daemon/spool/disk_lane.h"
+#include "daemon/spool/payload_folder.h"
 #include "daemon/spool/spool_folder.h"
 
 namespace bellhop {
@@ -17,7 +18,10 @@ class DiskSpool final : public Spool {
   static Result<std::unique_ptr<DiskSpool>> open(const config::Spool& config);
   ~DiskSpool() override;
 
+  // Inside the spool, the name may also be an upload queue's.
   DiskLane& lane(const std::string& vhost) override;
+  // Asks the disk for its free room. The payloads leave a fifth of spool.max_bytes to the small messages.
+  Result<QuotaShare> reserve_payload(uint64_t bytes) override;
   bool is_nearly_full() const override { return shared_.is_nearly_full.load(std::memory_order_relaxed); }
   BrokerMemory& broker_memory() override { return broker_memory_; }
   std::optional<Buffer> fact(const std::string& name) const override;
@@ -32,6 +36,12 @@ class DiskSpool final : public Spool {
   // For `spool.when: always`, where the spool becomes empty after nearly every message. Erasing writes the
   // whole file anew, so it then happens at most once a minute.
   void set_always(bool is_always);
+  const PayloadFolder& payloads() const { return payloads_; }
+  // Removes the local payloads that no message names, which a crash may leave. Precondition: no payload is
+  // being written.
+  void remove_orphans();
+  // As watch(), for the upload queues.
+  void watch_uploads(std::function<void(DiskLane&)> watcher);
   // Calls `watcher` for each lane that has work for a forwarder: now, and whenever more comes. It must not
   // wait for the disk. After watch({}) returns, no call is under way.
   void watch(std::function<void(DiskLane&)> watcher);
@@ -48,8 +58,11 @@ class DiskSpool final : public Spool {
   Result<void> load(std::unique_ptr<SpoolFiles> files);
   void note_state(SpoolFile& file, bool with_facts);
   void recount(SpoolFiles& files);
+  void set_watcher(bool is_of_uploads, std::function<void(DiskLane&)> watcher);
 
   const SpoolFolder folder_;
+  const PayloadFolder payloads_{folder_.path()};
+  Quota reserved_{UINT64_MAX};  // by the payloads that are being written
   const std::string host_;
   BrokerMemory broker_memory_{*this};
   std::atomic<bool> is_always_{false};

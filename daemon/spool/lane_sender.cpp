@@ -210,6 +210,7 @@ LaneSender::Flying LaneSender::flying_of(const WaitingPublish& waiting) const {
 
 LaneSender::Step LaneSender::send(const WaitingPublish& waiting) {
   const SpooledPublish& publish = waiting.publish;
+  BELLHOP_ASSERT(!publish.local, "no claim reaches the broker before its payload is in the real store");
   if (waiting.age_ms > age_ms_max_) return set_aside(waiting.id, SetAside::too_old, too_old_reason);
   if (!in_flight_.empty() && (is_last_alone_ || poison_.must_wait(waiting.id))) return Step::waits;
   if (!required_.are_declared()) return Step::waits;

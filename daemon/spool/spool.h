@@ -17,6 +17,7 @@
 
 #include "config/config.h"
 #include "daemon/base/executor.h"
+#include "daemon/base/quota.h"
 #include "proto/bytes.h"
 #include "proto/result.h"
 
@@ -27,6 +28,15 @@ class BrokerMemory;
 // The error of an append begins so when nothing of it was written.
 inline constexpr const char* spool_is_full = "the spool is full";
 
+// A payload that waits in the spool's folder for its upload (docs/wire-format.md, "Spool"). The file is
+// compressed and encrypted as its real store would have it.
+struct LocalPayload {
+  std::string store;   // the real one's name
+  std::string key;     // of the file; the real store chooses another
+  uint64_t bytes = 0;  // as the client sent them
+  std::string xxh128;  // of the file
+};
+
 // A publish as bellhop would have sent it to the broker: stamped, with its
 // claim in place of a large payload.
 struct SpooledPublish {
@@ -35,6 +45,8 @@ struct SpooledPublish {
   Buffer header;  // the content header's payload
   Buffer body;
   std::string route = {};  // set only with `spool.when: always`, and only on the way into the spool
+  // If set, the body is a claim of that file, which must never reach a broker.
+  std::optional<LocalPayload> local = {};
 };
 
 // The publishes of one virtual host, in one order.
@@ -52,7 +64,8 @@ class SpoolLane {
   virtual void declare_soon() {}
   // Takes all of them, in this order, or none. `executor` runs `done` once:
   // when they are on disk, or with the reason why they are not (the disk is
-  // full, the flush failed).
+  // full, the flush failed). One with a local payload, and those of its route behind it, first pass through
+  // that route's upload queue (upload_queue.h).
   virtual void append(std::vector<SpooledPublish> publishes, std::shared_ptr<Executor> executor,
                       std::function<void(Result<void>)> done) = 0;
 };
@@ -65,6 +78,9 @@ class Spool {
   // So much of max_bytes is taken that publishers are to be told
   // connection.blocked. One atomic load.
   virtual bool is_nearly_full() const = 0;
+  // Room for a local payload of this size, to be kept until its message is appended. The error begins with
+  // `spool_is_full`.
+  virtual Result<QuotaShare> reserve_payload(uint64_t /*bytes*/) { return Error{spool_is_full}; }
 
   // What a session has to know of a broker that is away. It lives as long as the spool.
   virtual BrokerMemory& broker_memory() = 0;

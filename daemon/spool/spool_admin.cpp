@@ -20,7 +20,7 @@ std::vector<LogEntry> SpoolAdmin::entries(SpoolFiles& files, const SpoolSelectio
     if (which.vhost && *which.vhost != lane->vhost) continue;
     for (const bool is_set_aside : {false, true}) {
       if (which.is_set_aside && *which.is_set_aside != is_set_aside) continue;
-      for (LogEntry& entry : files.read(lane->vhost, is_set_aside, after_id, count)) {
+      for (LogEntry& entry : files.read(lane->name, is_set_aside, after_id, count)) {
         if (!which.id || entry.id == *which.id) out.push_back(std::move(entry));
       }
     }
@@ -42,7 +42,13 @@ Result<std::vector<SpoolEntry>> SpoolAdmin::list(const SpoolSelection& which, ui
       shown.payload_bytes =
           payload_size != nullptr ? payload_size(publish->header, shown.body_bytes) : shown.body_bytes;
       shown.id = entry.id;
-      shown.vhost = std::move(entry.vhost);
+      const DiskLane& lane = spool_.lane(entry.vhost);
+      shown.vhost = lane.vhost;
+      shown.upload_route = lane.route;
+      if (publish->local) {
+        shown.local_store = publish->local->store;
+        shown.payload_bytes = publish->local->bytes;
+      }
       shown.exchange = publish->exchange;
       shown.routing_key = publish->routing_key;
       shown.message_id = message_id_of(*publish);
@@ -115,12 +121,18 @@ Result<uint64_t> SpoolAdmin::retry(const SpoolSelection& which) {
 }
 
 Result<uint64_t> SpoolAdmin::drop(const SpoolSelection& which) {
-  auto dropped = change_all(Kind::read, which, [](SpoolFiles& files, const LogEntry& entry) {
+  std::vector<std::string> local_keys;
+  auto dropped = change_all(Kind::read, which, [&local_keys](SpoolFiles& files, const LogEntry& entry) {
+    if (auto local = files.local_payload(entry.id)) local_keys.push_back(std::move(local->key));
     files.remove(entry);
     const auto bytes = static_cast<int64_t>(entry.bytes);
     return entry.is_set_aside ? Change{0, 0, -1, -bytes} : Change{-1, -bytes};
   });
+  // After an error the messages may be back at the next start, which removes the files of the others.
+  if (!dropped) local_keys.clear();
+  for (const std::string& key : local_keys) spool_.payloads().remove(key);
   for (const DiskLane* lane : spool_.lanes()) {
+    if (lane->parent != nullptr) continue;
     const uint64_t version = spool_.broker_memory_.required_version(lane->vhost);
     if (lane->is_empty()) spool_.broker_memory_.release(lane->vhost, version);
   }

@@ -15,7 +15,9 @@ struct SpoolEntry {
   uint64_t accepted_ms = 0;    // when it was taken, in Unix time
   uint64_t age_ms = 0;         // what it has waited, whatever the clock has done since
   bool is_set_aside = false;
-  std::string reason;  // why it was set aside
+  std::string reason;             // why it was set aside
+  std::string upload_route = {};  // not empty: it is in this route's upload queue
+  std::string local_store = {};   // not empty: its payload is local, and is due for this store
 };
 
 // Which messages. What is left out does not matter.
@@ -38,7 +40,7 @@ class SpoolAdmin {
   Result<std::optional<SpooledPublish>> message(uint64_t id);
   // Set-aside messages wait again, behind all others and with new ids. Gives how many.
   Result<uint64_t> retry(const SpoolSelection& which);
-  // Removes them for good. Gives how many.
+  // Removes them for good, with their local payloads. Gives how many.
   Result<uint64_t> drop(const SpoolSelection& which);
 
  private:

@@ -2,13 +2,15 @@
 
 #include <algorithm>
 
+#include "daemon/spool/upload_queue_name.h"
+
 namespace bellhop {
 
 namespace {
 
 constexpr size_t deletes_max = 4096;  // of one transaction
 constexpr int64_t free_pages_kept = 256, moved_pages_max = 1024;
-constexpr int64_t version = 1;                  // of the schema
+constexpr int64_t version_with_uploads = 2;     // of the schema, which otherwise has version 1
 constexpr int64_t application_id = 0x62656c6c;  // "bell"
 constexpr const char* schema =
     "CREATE TABLE message (id INTEGER PRIMARY KEY, exchange TEXT NOT NULL, routing_key TEXT NOT NULL,"
@@ -21,7 +23,15 @@ constexpr const char* schema =
     "INSERT INTO state VALUES (1, 0, 0, 0, '', '');"
     "CREATE TABLE fact (name TEXT PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID;"
     "PRAGMA application_id = 1650814060; PRAGMA user_version = 1";
-static_assert(version == 1 && application_id == 1650814060);
+constexpr const char* schema_of_uploads =
+    "CREATE TABLE IF NOT EXISTS payload (id INTEGER PRIMARY KEY, store TEXT NOT NULL, key TEXT NOT NULL,"
+    " bytes INTEGER NOT NULL, xxh128 TEXT NOT NULL); PRAGMA user_version = 2";
+constexpr const char* any_upload = "SELECT 1 FROM log WHERE vhost >= char(1) AND vhost < char(2) LIMIT 1";
+static_assert(version_with_uploads == 2 && application_id == 1650814060 && UploadQueueName::mark == 1);
+
+bool is_in_upload_queue(const LogEntry& entry) {
+  return entry.vhost.starts_with(UploadQueueName::mark);
+}
 
 SpooledPublish publish_of(const Query& row) {
   SpooledPublish out{row.text(0), row.text(1), row.number(2) != 0, {}, {}};
@@ -33,8 +43,12 @@ SpooledPublish publish_of(const Query& row) {
 }  // namespace
 
 uint64_t spooled_bytes(const SpooledPublish& publish) {
-  constexpr uint64_t row_bytes = 64;  // numbers, lengths and the log's entry, about
-  return row_bytes + publish.exchange.size() + publish.routing_key.size() + publish.header.size() +
+  return row_bytes(publish) + (publish.local ? publish.local->bytes : 0);
+}
+
+uint64_t row_bytes(const SpooledPublish& publish) {
+  constexpr uint64_t fixed_bytes = 64;  // numbers, lengths and the log's entry, about
+  return fixed_bytes + publish.exchange.size() + publish.routing_key.size() + publish.header.size() +
          publish.body.size();
 }
 
@@ -51,15 +65,16 @@ Result<std::unique_ptr<SpoolFile>> SpoolFile::open(const std::string& path, Data
   trouble = done ? Database::Trouble::other : database.trouble();
   if (!done) return Error{done.error()};
   if (tables != 0 && whose != application_id) return Error{path + ": is a database of another program"};
-  if (found > version)
+  if (found > version_with_uploads)
     return Error{path + ": is of a newer version of bellhop (its version " + std::to_string(found) +
-                 ", this bellhop knows " + std::to_string(version) +
+                 ", this bellhop knows " + std::to_string(version_with_uploads) +
                  "); let that one empty it, or set another spool.path"};
   std::unique_ptr<SpoolFile> out(new SpoolFile(path, std::move(opened.value())));
   if (auto prepared = out->database_->outcome(); !prepared) {
     trouble = out->database_->trouble();
     return Error{prepared.error()};
   }
+  out->has_uploads_ = found == version_with_uploads;
   // The last process may have ended before it erased.
   out->has_remains_ = tables != 0;
   out->may_be_empty_ = out->has_remains_ && (out->is_log_empty() || out->free_bytes() != 0);
@@ -95,7 +110,14 @@ void SpoolFile::begin() {
 Result<void> SpoolFile::commit() {
   if (!is_writable_) return end_reading();
   const size_t deleted = std::exchange(deleting_, 0);
-  if (auto outcome = note_trouble(database_->commit()); !outcome) return outcome;
+  const bool ends_uploads = std::exchange(has_lost_upload_, false) && database_->ask(any_upload) == 0;
+  if (ends_uploads) database_->run("PRAGMA user_version = 1");
+  if (auto outcome = note_trouble(database_->commit()); !outcome) {
+    // The transaction may have begun version 2. If that cannot be read, the next read fails too.
+    if (has_uploads_ && database_->ask("PRAGMA user_version") == 1) has_uploads_ = false;
+    return outcome;
+  }
+  if (ends_uploads) has_uploads_ = false;
   to_delete_.erase(to_delete_.begin(), to_delete_.begin() + static_cast<std::ptrdiff_t>(deleted));
   undeleted_ -= deleted;
   if (deleted != 0) has_remains_ = may_be_empty_ = true;
@@ -109,14 +131,24 @@ Result<void> SpoolFile::end_reading() {
 
 void SpoolFile::clean() {
   if (!is_writable_) return;
-  for (; deleting_ < std::min(to_delete_.size(), deletes_max); ++deleting_) {
-    const LogEntry& entry = to_delete_[deleting_];
-    dequeue_.with(entry.vhost, entry.is_set_aside, entry.id).run();
-    delete_.with(entry.id).run();
-  }
+  for (; deleting_ < std::min(to_delete_.size(), deletes_max); ++deleting_)
+    delete_rows(to_delete_[deleting_]);
   if (!can_shrink()) return;
   database_->run("PRAGMA incremental_vacuum(512)");
   database_->ask_to_tidy_up();  // which cuts the file
+}
+
+void SpoolFile::delete_rows(const LogEntry& entry) {
+  dequeue_.with(entry.vhost, entry.is_set_aside, entry.id).run();
+  delete_.with(entry.id).run();
+  if (!is_in_upload_queue(entry)) return;
+  Query(*database_, "DELETE FROM payload WHERE id = ?").with(entry.id).run();
+  has_lost_upload_ = true;
+}
+
+void SpoolFile::erase(const LogEntry& entry) {
+  delete_rows(entry);
+  has_remains_ = true;
 }
 
 // Shrinking moves the messages at the file's end, so it waits until few are left.
@@ -172,6 +204,12 @@ void SpoolFile::put(const LogEntry& entry, const SpooledPublish& publish) {
   put_.with(entry.id, publish.exchange, publish.routing_key, publish.mandatory, publish.header, publish.body)
       .run();
   enqueue(entry);
+  if (!is_in_upload_queue(entry)) return;
+  if (!std::exchange(has_uploads_, true)) database_->run(schema_of_uploads);
+  if (const auto& local = publish.local)
+    Query(*database_, "INSERT INTO payload VALUES (?, ?, ?, ?, ?)")
+        .with(entry.id, local->store, local->key, local->bytes, local->xxh128)
+        .run();
 }
 
 void SpoolFile::enqueue(const LogEntry& entry) {
@@ -191,6 +229,8 @@ void SpoolFile::remove(const LogEntry& entry) {
 void SpoolFile::change(const LogEntry& entry, const LogEntry& changed) {
   dequeue_.with(entry.vhost, entry.is_set_aside, entry.id).run();
   if (changed.id != entry.id) renumber_.with(changed.id, entry.id).run();
+  if (is_in_upload_queue(entry))
+    Query(*database_, "UPDATE payload SET id = ? WHERE id = ?").with(changed.id, entry.id).run();
   enqueue(changed);
   may_be_empty_ = true;
 }
@@ -247,6 +287,7 @@ std::optional<SpooledPublish> SpoolFile::message(uint64_t id) {
   const Bytes body = get_.bytes(4);
   out.body.assign(body.begin(), body.end());
   get_.end();
+  out.local = local_payload(id);
   return out;
 }
 
@@ -255,6 +296,22 @@ std::optional<SpooledPublish> SpoolFile::message_without_body(uint64_t id, uint6
   body_bytes = static_cast<uint64_t>(get_without_body_.number(4));
   SpooledPublish out = publish_of(get_without_body_);
   get_without_body_.end();
+  out.local = local_payload(id);
+  return out;
+}
+
+std::optional<LocalPayload> SpoolFile::local_payload(uint64_t id) {
+  if (!has_uploads_ || gone_.contains(id)) return std::nullopt;
+  Query query(*database_, "SELECT store, key, bytes, xxh128 FROM payload WHERE id = ?");
+  if (!query.with(id).next()) return std::nullopt;
+  return LocalPayload{query.text(0), query.text(1), static_cast<uint64_t>(query.number(2)), query.text(3)};
+}
+
+std::vector<std::string> SpoolFile::local_keys() {
+  std::vector<std::string> out;
+  if (!has_uploads_) return out;
+  Query query(*database_, "SELECT key FROM payload");
+  while (query.next()) out.push_back(query.text(0));
   return out;
 }
 

@@ -4,6 +4,10 @@
 // The table `message` has the messages. The table `log` says which of them wait, in which order, and which
 // are set aside. Its rows are small, so a million of them are counted in a moment.
 //
+// While an upload queue has a message, the file has version 2, and the table `payload` names the local
+// payloads. An older bellhop then refuses the file, and does not forward claims of files that only this host
+// has.
+//
 // A removed message is gone at once, whatever the disk does; a later transaction deletes it. After a failed
 // flush bellhop writes no more to the file, because nobody knows what the disk has of it. It still reads and
 // forwards what is in it.
@@ -24,8 +28,8 @@
 namespace bellhop {
 
 struct LogEntry {
-  uint64_t id = 0;  // grows in the order of acceptance
-  std::string vhost;
+  uint64_t id = 0;    // grows in the order of acceptance
+  std::string vhost;  // or an UploadQueueName, here and wherever the files take a virtual host
   uint64_t bytes = 0;
   uint64_t accepted_ms = 0;  // Unix time
   uint64_t spooled_ms = 0;   // the spool's own time (spool_clock.h)
@@ -42,6 +46,8 @@ struct LogCount {
 
 // What a message counts as, of spool.max_bytes.
 uint64_t spooled_bytes(const SpooledPublish& publish);
+// The part of that which is in the database.
+uint64_t row_bytes(const SpooledPublish& publish);
 
 class SpoolFile {
  public:
@@ -85,6 +91,8 @@ class SpoolFile {
   void put(const LogEntry& entry, const SpooledPublish& publish);
   // The same message with another entry. Precondition: takes_more().
   void change(const LogEntry& entry, const LogEntry& changed);
+  // Deletes it at once. Precondition: takes_more().
+  void erase(const LogEntry& entry);
   // One bounded step: deletes removed messages, and gives free room back to the file system.
   void clean();
   void note_state(const State& state);
@@ -92,11 +100,15 @@ class SpoolFile {
   void note_fact(const std::string& name, const Buffer& value);
 
   // --- at any time ---
+  bool has_error() const { return database_->has_error(); }
   bool has(const LogEntry& entry);
   // At most `count` of one virtual host's and kind, by id, from the first one above `after_id`.
   std::vector<LogEntry> read(const std::string& vhost, bool is_set_aside, uint64_t after_id, size_t count);
   std::optional<SpooledPublish> message(uint64_t id);
   std::optional<SpooledPublish> message_without_body(uint64_t id, uint64_t& body_bytes);
+  std::optional<LocalPayload> local_payload(uint64_t id);
+  // Also of the messages that are removed, but not yet deleted.
+  std::vector<std::string> local_keys();
   std::vector<LogCount> count();
   State state();
   std::vector<std::pair<std::string, Buffer>> facts();
@@ -104,6 +116,7 @@ class SpoolFile {
  private:
   Result<void> note_trouble(Result<void> outcome);
   bool is_worth_erasing();
+  void delete_rows(const LogEntry& entry);
   void enqueue(const LogEntry& entry);
   bool is_log_empty() { return database_->ask("SELECT 1 FROM log LIMIT 1") == 0; }
   SpoolFile(std::string path, std::unique_ptr<Database> database);
@@ -113,6 +126,8 @@ class SpoolFile {
   Query put_, get_, get_without_body_, renumber_, delete_, enqueue_, dequeue_, read_;
   Query note_state_, note_fact_, forget_fact_;
   bool is_writable_ = true, is_newest_ = true, is_damaged_ = false;
+  bool has_uploads_ = false;        // it has version 2
+  bool has_lost_upload_ = false;    // an upload queue has, in this transaction
   bool has_remains_ = false;        // bytes of deleted messages may be in the files
   bool may_be_empty_ = false;       // a message has stopped waiting since is_worth_erasing()
   std::optional<uint64_t> left_;    // messages, once it takes no more

@@ -230,10 +230,22 @@ void SpoolFiles::change(const LogEntry& entry, const LogEntry& changed) {
   SpoolFile& file = file_of(entry);
   if (file.takes_more()) {
     file.change(entry, changed);
-  } else if (const auto publish = file.message(entry.id)) {
+  } else if (const auto publish = file.message(entry.id); publish && !file.has_error()) {
     put(changed, *publish);
     copied_.emplace(entry.id, entry);
   }
+}
+
+void SpoolFiles::replace(const LogEntry& entry, const LogEntry& changed, const SpooledPublish& publish) {
+  if (SpoolFile& file = file_of(entry); file.takes_more())
+    file.erase(entry);
+  else
+    copied_.emplace(entry.id, entry);
+  put(changed, publish);
+}
+
+bool SpoolFiles::has_failed_read() const {
+  return std::any_of(files_.begin(), files_.end(), [](const auto& file) { return file->has_error(); });
 }
 
 std::optional<LogEntry> SpoolFiles::find(const std::string& vhost, bool is_set_aside, uint64_t id) {
@@ -265,6 +277,13 @@ std::optional<SpooledPublish> SpoolFiles::message(uint64_t id) {
 std::optional<SpooledPublish> SpoolFiles::message_without_body(uint64_t id, uint64_t& body_bytes) {
   for (const auto& file : files_) {
     if (auto found = file->message_without_body(id, body_bytes)) return found;
+  }
+  return std::nullopt;
+}
+
+std::optional<LocalPayload> SpoolFiles::local_payload(uint64_t id) {
+  for (const auto& file : files_) {
+    if (auto found = file->local_payload(id)) return found;
   }
   return std::nullopt;
 }

@@ -61,6 +61,8 @@ class SpoolFiles {
   void put(const LogEntry& entry, const SpooledPublish& publish);
   // A message of an older file moves to the newest, and `changed` must then have a new id.
   void change(const LogEntry& entry, const LogEntry& changed);
+  // Puts `publish` with `changed`, which has a new id, in place of the entry's message.
+  void replace(const LogEntry& entry, const LogEntry& changed, const SpooledPublish& publish);
   void clean();
 
   // --- at any time ---
@@ -71,8 +73,11 @@ class SpoolFiles {
   std::vector<LogEntry> read(const std::string& vhost, bool is_set_aside, uint64_t after_id, size_t count);
   std::optional<SpooledPublish> message(uint64_t id);
   std::optional<SpooledPublish> message_without_body(uint64_t id, uint64_t& body_bytes);
+  std::optional<LocalPayload> local_payload(uint64_t id);
   std::vector<LogCount> count();
 
+  // A read of an older file has failed since begin(), which commit() does not tell.
+  bool has_failed_read() const;
   // Null: no file can be written now, which commit() tells.
   SpoolFile* newest() { return has_writable() ? files_.back().get() : nullptr; }
 

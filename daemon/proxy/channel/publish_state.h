@@ -123,6 +123,10 @@ struct PublishJob {
 
   std::unique_ptr<ScratchRoom> scratch;  // may be null
 
+  // Not empty: `store` is Shared::local_payloads, in place of the plan's. It outlasts the transfer.
+  QuotaShare spool_room;
+  bool is_local() const { return static_cast<bool>(spool_room); }
+
   TransferSlot slot;    // of its upload
   QuotaShare reserved;  // of what hops may collect, until `body` is whole
   MemoryLease memory;   // pieces that the store has not taken yet, or `body`

@@ -41,8 +41,9 @@ struct Shared : MessageOutlets {
   StorePlaces store_places;
   BrokerNodes nodes;
   LateSenders late_senders;
-  std::shared_ptr<Spool> spool;               // null: none is configured
-  std::atomic<uint64_t> held_for_clients{0};  // bytes in all sessions' delivery queues
+  std::shared_ptr<Spool> spool;                // null: none is configured
+  std::shared_ptr<ClaimStore> local_payloads;  // in the spool's folder (uploads/local_store.h); may be null
+  std::atomic<uint64_t> held_for_clients{0};   // bytes in all sessions' delivery queues
   Quota parks{uint64_t{64} << 20};       // what all sessions keep in memory of messages that are being parked
   Quota remembered{uint64_t{32} << 20};  // what all sessions remember of publishes that may come back
   Quota wide_reads{uint64_t{2} << 20};   // the read buffers of clients that send large batches

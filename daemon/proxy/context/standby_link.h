@@ -10,6 +10,7 @@
 
 #include "daemon/claims/claim_store.h"
 #include "daemon/proxy/context/by_tag.h"
+#include "daemon/spool/spool.h"
 
 namespace bellhop {
 
@@ -18,7 +19,9 @@ struct PublishTerms {
   // The payload that bellhop stored for it, which is removed if the publish is never sent. Null: none.
   std::shared_ptr<ClaimStore> store{};
   std::string key{};
-  std::string route{};  // as SpooledPublish::route
+  std::string route{};                    // as SpooledPublish::route
+  std::unique_ptr<LocalPayload> local{};  // not null: `store` is Shared::local_payloads
+  QuotaShare room{};                      // which the spool has reserved for that
 };
 
 struct StandbyLink {

@@ -25,7 +25,7 @@ struct Command {
   StoredClaim stored;         // a command that is dropped unsent takes its payload out of the store
   uint64_t came_ms = 0;
   MemoryLease memory;
-  QuotaShare room;  // spoolable, of a large one: its share of Shared::spoolable_bodies
+  QuotaShare room;  // spoolable, of a large one: its share of Shared::spoolable_bodies, or PublishTerms::room
 };
 
 }  // namespace bellhop

@@ -58,6 +58,8 @@ bool StandbyPublishes::run_spoolable(StandbyChannel& channel, Command& command) 
     }
     return true;
   }
+  BELLHOP_ASSERT(!command.message.local,
+                 "no claim reaches the broker before its payload is in the real store");
   if (state_.kept >= kept_max) return false;
   // Also for a client that wants no confirms: only a confirm says that the copy may go.
   channels_.select_confirms(channel);
@@ -91,8 +93,11 @@ bool StandbyPublishes::run_publish(StandbyChannel& channel, Command& command) {
     if (!channel.broker.requests.empty()) return false;
     if (!transactions_.begin_publish(channel)) return true;
   }
-  const bool goes = state_.to_broker != nullptr && !(command.is_too_large && spool_.has_backlog());
-  if (!goes && !state_.has_waited_enough(command)) return false;
+  // The relay has judged by the client's address, which the route may have changed.
+  const bool is_local = command.message.local.has_value();
+  const bool goes =
+      !is_local && state_.to_broker != nullptr && !(command.is_too_large && spool_.has_backlog());
+  if (!goes && !is_local && !state_.has_waited_enough(command)) return false;
   const uint64_t tag = take_tag(channel);
   channel.body_bytes_left = command.body_bytes;
   if (goes) {
@@ -101,6 +106,10 @@ bool StandbyPublishes::run_publish(StandbyChannel& channel, Command& command) {
     if (channel.broker.confirm) ++channel.broker.last_tag;
     if (tag != 0) channel.broker.unconfirmed[channel.broker.last_tag].tag = tag;
     if (tag == 0) channel.broker.has_unwatched = true;
+  } else if (is_local) {
+    channel.body_refusal =
+        "its route sends it as a direct reply, which the spool cannot take: give the route 'durability: "
+        "confirm'";
   } else if (command.is_too_large) {
     channel.body_refusal = "a body of " + std::to_string(command.body_bytes) +
                            " bytes is too large for the spool (16 MiB at most, and within "

@@ -22,7 +22,7 @@ void PublishRefusals::refuse(Channel& channel, const PublishJob& job, uint16_t c
     if (!input->plan->step.empty() && !is_park)
       state_.events.report(event::HopRefused{input->plan->pipeline, input->plan->step}, facts);
   }
-  const bool is_by_store = job.store != nullptr && job.refusal;
+  const bool is_by_store = job.store != nullptr && job.refusal && !job.is_local();
   state_.events.report(event::PublishRefused{job.mark, code, text, is_by_store}, facts);
   const bool flushes = job.is_unconfirmed && code == proto::reply::internal_error && !closes;
   if (flushes) closing_.close_after_flush(channel, text, job.met_outage ? job.store->name() : "");

@@ -213,6 +213,7 @@ WaitReason PublishFrames::begin(Channel& channel, proto::Framing framing) {
   if (!writer_.knows_destination(*plan, in.content) && !state_.outlives_broker)
     return WaitReason::destination;
   bool offloaded = is_offloaded(plan->claim_check, in, framing);
+  if (offloaded && stores_locally(channel, *plan)) return begin_local(channel, *plan);
   const Fallback fallback =
       offloaded ? fallbacks_.kind_for(plan->claim_check, channel, framing) : Fallback::none;
   // What can be relayed needs no spare copy.
@@ -235,6 +236,31 @@ WaitReason PublishFrames::begin(Channel& channel, proto::Framing framing) {
     const bool must_stay_raw = is_direct_reply(in.publish) || has_amqp10_body(in.content);
     begin_relay(channel, *plan, needs_inline_prefix(plan->claim_check, framing, must_stay_raw));
   }
+  return WaitReason::none;
+}
+
+// `spool.when: always`: the payload waits in the spool's folder, if the standby will spool its message. A
+// worker's result settles its input, so it needs the broker.
+bool PublishFrames::stores_locally(const Channel& channel, const config::Plan& plan) const {
+  const PublishAssembly& in = channel.in;
+  const auto begins_transaction = [](const PublishQueue::Entry& each) {
+    return each.kind == PublishQueue::Entry::Kind::method && each.method_number() == proto::method::tx_select;
+  };
+  return plan.durability == config::Durability::spool && state_.config().always_spools() &&
+         state_.shared.local_payloads != nullptr && state_.client.uses_spool && !in.hop &&
+         in.failure_copy == nullptr && can_be_spooled(in.publish, in.content) && !channel.tx.is_selected() &&
+         std::ranges::none_of(channel.publishes.entries(), begins_transaction);
+}
+
+WaitReason PublishFrames::begin_local(Channel& channel, const config::Plan& plan) {
+  if (!jobs_.has_place()) return WaitReason::upload_place;
+  auto room = state_.shared.spool->reserve_payload(channel.in.body_bytes);
+  if (!room) {
+    refuse(channel, &plan, proto::reply::internal_error, "INTERNAL_ERROR - " + room.error());
+    return WaitReason::none;
+  }
+  std::erase(borrowing_, channel.id);
+  jobs_.begin(channel, plan, state_.shared.local_payloads, Fallback::none, std::move(room.value()));
   return WaitReason::none;
 }
 

@@ -50,6 +50,8 @@ class PublishFrames : SessionPart {
  private:
   WaitReason begin(Channel& channel, proto::Framing framing);
   bool waits_for_alarm(const config::Plan& plan) const;
+  bool stores_locally(const Channel& channel, const config::Plan& plan) const;
+  WaitReason begin_local(Channel& channel, const config::Plan& plan);
   void begin_relay(Channel& channel, const config::Plan& plan, bool needs_prefix);
   void begin_job(Channel& channel, const config::Plan& plan, bool offloaded, Fallback fallback);
   void refuse(Channel& channel, const config::Plan* plan, uint16_t code, std::string text,

@@ -1,7 +1,5 @@
 #include "daemon/proxy/publish/publish_writer.h"
 
-#include <tuple>
-
 #include "daemon/pipeline/fill_in.h"
 #include "daemon/pipeline/header_edits.h"
 #include "daemon/proxy/channel/pending_starts.h"
@@ -47,6 +45,11 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
     record.terms = PublishTerms{true};
   }
   if (spools && message.snapshot.config->always_spools()) record.terms->route = message.plan.name;
+  const bool is_local = claim != nullptr && record.terms && record.terms->store != nullptr &&
+                        record.terms->store == state_.shared.local_payloads;
+  if (is_local)
+    record.terms->local = std::make_unique<LocalPayload>(
+        LocalPayload{claim->store, claim->key, claim->size_bytes, claim->xxh128});
   const auto own_header = [&] { return proto::whole_frame(message.header_frame).payload; };
   const auto sent_header = [&] {
     return stamped.as_it_is ? own_header() : Bytes(out).first(out.size() - 1).subspan(stamped.header_at);
@@ -69,8 +72,8 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
   if (state_.events.wants_publish(claim != nullptr)) {
     record.facts = facts_of_sent(channel.id, publish, message.plan, {stamped.exchange, stamped.routing_key},
                                  sent_header(), message.header.body_bytes);
-    if (claim != nullptr)
-      std::tie(record.facts->store, record.facts->key) = std::tie(claim->store, claim->key);
+    if (claim != nullptr) record.facts->store = claim->store;
+    if (claim != nullptr && !is_local) record.facts->key = claim->key;
   }
   if (stamped.as_it_is && queued != nullptr) {
     put(out, message.method_frame);
@@ -83,7 +86,7 @@ Stamped PublishWriter::write(const Channel& channel, const Message& message, Buf
     put(out, proto::claim_check_prefix);
     put(out, as_bytes(claim->key));
     proto::end_frame(out, body);
-    if (channel.confirm) tracker_.nacked().sending(channel, *claim);
+    if (channel.confirm && !is_local) tracker_.nacked().sending(channel, *claim);
   } else if (message.needs_prefix) {
     proto::put_frame(out, proto::frame_body, channel.id, proto::claim_inline_prefix);
   }
@@ -109,6 +112,7 @@ bool PublishWriter::write_job(const Channel& channel, PublishJob& job, Buffer& o
     return false;
   }
   if (stored == nullptr) proto::put_body_frames(out, channel.id, job.body, state_.frame_bytes_max);
+  if (job.is_local()) record.terms->room = std::move(job.spool_room);
   record.mark = job.mark;
   return true;
 }

@@ -34,6 +34,23 @@ bool is_young(const Claim& claim, const config::Config& config) {
          how_to_send_on(known, store->retention_ms(), epoch_ms()) == SendOn::as_it_is;
 }
 
+// The claim names the real store already, so that the headers keep their size when they are rewritten.
+void note_local_outcome(PublishJob& job, Result<Claim> result) {
+  if (result) {
+    const auto real = job.snapshot->stores->find(job.plan->claim_check.store);
+    result.value().store = real->name();
+    result.value().place = real->place_id();
+    result.value().written_at_ms = epoch_ms();
+    job.stored.stored(job.store, std::move(result.value()));
+  } else {
+    job.refusal =
+        PublishJob::Refusal{proto::reply::internal_error,
+                            "INTERNAL_ERROR - the spool cannot keep the payload: " + result.error()};
+  }
+  job.is_done = true;
+  job.end_transfer();
+}
+
 bool has_met_outage(const PublishJob& job, uint32_t attempts_min) {
   return job.upload->failed_attempts() >= attempts_min || !job.store->silence().empty();
 }
@@ -81,7 +98,7 @@ WaitReason UploadJobs::find_room(const config::Plan& plan, uint64_t body_bytes, 
 }
 
 bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_ptr<ClaimStore> store,
-                       Fallback fallback) {
+                       Fallback fallback, QuotaShare spool_room) {
   auto room = std::move(found_room_);
   PublishAssembly& in = channel.in;
   auto input = in.hop ? hop_inputs_.begin(channel, store != nullptr) : nullptr;
@@ -115,6 +132,7 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
     job->reserved = std::move(reserved);
   } else {
     job->store = std::move(store);
+    job->spool_room = std::move(spool_room);
     job->slot = slots_.take(in.body_bytes);
     const bool skips_store =
         fallback != Fallback::none && fallbacks_.skips_store(plan, fallback, in.body_bytes);
@@ -134,6 +152,11 @@ bool UploadJobs::begin(Channel& channel, const config::Plan& plan, std::shared_p
 void UploadJobs::begin_upload(const Channel& channel, PublishJob& job) {
   const PublishAssembly& in = channel.in;
   job.upload_began_ms = epoch_ms();
+  if (job.is_local()) {
+    job.upload = job.store->begin_like(*job.snapshot->stores->find(job.plan->claim_check.store),
+                                       in.body_bytes, executor_);
+    return;
+  }
   job.upload = job.store->begin(in.body_bytes, executor_);
   if (job.spare != nullptr && job.spare->borrows) job.upload->keep_for_lending();
   // A spare in a scratch file may yet be lost.
@@ -274,6 +297,7 @@ void UploadJobs::commit(const std::shared_ptr<PublishJob>& job, Buffer fingerpri
 }
 
 void UploadJobs::uploaded(PublishJob& job, Result<Claim> result) {
+  if (job.is_local()) return note_local_outcome(job, std::move(result));
   if (!result) job.met_outage = has_met_outage(job, 1);
   if (!result && fallbacks_.take_over(job, result.error())) return;
   if (result) {

@@ -32,9 +32,10 @@ class UploadJobs : SessionPart {
            state_.outlives_broker;
   }
   // The publish that is arriving becomes a job at the end of its channel's queue; without a store it is
-  // collected in memory. False: there is no memory for it, and nothing was done.
+  // collected in memory. False: there is no memory for it, and nothing was done. `spool_room`: see
+  // PublishJob.
   bool begin(Channel& channel, const config::Plan& plan, std::shared_ptr<ClaimStore> store,
-             Fallback fallback = Fallback::none);
+             Fallback fallback = Fallback::none, QuotaShare spool_room = {});
   // Right before begin() with a store. Returns which room other uploads have to free first.
   WaitReason find_room(const config::Plan& plan, uint64_t body_bytes, Fallback fallback);
   // The publish that is arriving is refused. A job of the channel's queue, since the refusal comes in its

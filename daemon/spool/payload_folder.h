@@ -1,0 +1,28 @@
+// PayloadFolder: the folder of the local payloads, inside the spool's. A filesystem store writes and reads
+// its files (uploads/local_store.h), and the spool removes them. Any thread; the calls wait for the disk.
+#pragma once
+
+#include <set>
+#include <string>
+
+#include "proto/result.h"
+
+namespace bellhop {
+
+class PayloadFolder {
+ public:
+  explicit PayloadFolder(const std::string& spool_path) : path_(spool_path + "/payloads") {}
+
+  const std::string& path() const { return path_; }
+  // Makes it if it is missing, so that it survives a power cut.
+  Result<void> make() const;
+  // A failure is logged, and the next start removes the file.
+  void remove(const std::string& key) const;
+  // Removes all files but those of these keys. Gives how many.
+  size_t remove_all_but(const std::set<std::string>& keys) const;
+
+ private:
+  std::string path_;
+};
+
+}  // namespace bellhop
