@@ -7,6 +7,7 @@ import pytest
 
 from support import amqp
 from support.backlog import bodies, command, listed, numbered, state, wait_for
+from support.bellhop import short_waits
 from support.publishing import count
 from support.rabbitmq import wait_until
 from support.spool_host import Host
@@ -128,7 +129,7 @@ def test_a_queue_that_expires_is_declared_again_and_again_while_messages_wait(sp
 
 
 def test_what_no_declared_binding_matches_is_discarded_as_for_any_publisher(spooling, name):
-    it = spooling(ALL)
+    it = spooling(ALL, env=short_waits(stray=200))
     up = it.publisher()
     bind(up.channel, name("e"), name(), "wanted")
     it.broker_leaves()

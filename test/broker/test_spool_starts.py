@@ -5,6 +5,7 @@ import json
 import pytest
 
 from support.backlog import config_for, listed, message, wait_for, write_spool
+from support.bellhop import short_waits
 from support.spool_host import Host
 
 REFUSED = "broker does not take a spooled message.*NO_ROUTE"
@@ -42,7 +43,7 @@ def test_starts_that_an_older_version_spooled_without_mandatory(bellhop, broker,
         message(queue, b"by queue", headers=slip("a,b")),
         message(queue, b"by itinerary", headers=itinerary(queue)),
         message(name("event"), b"only carries a slip", exchange="amq.direct", headers=slip("a,b"))])
-    daemon = bellhop(config_for(tmp_path / "spool"), env=host.env)
+    daemon = bellhop(config_for(tmp_path / "spool"), env={**host.env, **short_waits(stray=200)})
     daemon.wait_log(REFUSED)
     wait_for(daemon, waiting=3, forwarded=1)
     if comes:

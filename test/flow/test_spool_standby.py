@@ -3,6 +3,7 @@
 import pytest
 
 from support import amqp
+from support.backlog import wait_for
 from support.scripted_broker import ScriptedBroker
 
 SHUTDOWN = "CONNECTION_FORCED - broker forced connection closure with reason 'shutdown'"
@@ -194,5 +195,13 @@ def test_the_log_has_the_id_of_each_publish_that_is_dropped_without_a_broker(her
         here.client.publish(2, exchange, "", b"body", message_id=message_id)
     with here.daemon.impatient():
         here.client.expect_channel_close(2, 541)
+        wait_for(here.daemon, waiting=1)  # the spoolable one has passed the others
+        # The connection has used the spool now, so the next spoolable publish stays behind the refused one.
+        here.client.channel(3)
+        for message_id, exchange in ids.items():
+            here.client.publish(3, exchange, "", b"body", message_id=message_id + "-too")
+        here.client.expect_channel_close(3, 541)
+    for message_id in ("refused", "behind-it"):
+        here.daemon.wait_log(f"publish dropped .* exchange=plain .* message_id={message_id} ")
     for message_id, exchange in ids.items():
-        here.daemon.wait_log(f"publish dropped .* exchange={exchange} .* message_id={message_id} ")
+        here.daemon.wait_log(f"publish dropped .* exchange={exchange} .* message_id={message_id}-too ")

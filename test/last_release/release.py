@@ -13,6 +13,9 @@ from typing import NamedTuple
 from verdict import Result, results_in
 
 CLIENT_TARGETS = {"clients": "client_programs", "amqp10": "amqp10_programs", "fault": "c_librabbitmq_large_body"}
+# Fixed waits that the release lacked, and that last as long as a deadline in these files. Without a shorter wait their
+# tests would pass or fail by chance, which test/releases/corrected cannot express.
+NEWER_WAITS = {"broker/test_spool_declarations.py": "stray=200", "broker/test_spool_starts.py": "stray=200"}
 INSTALLED = ("node", "s3rver", "azurite", "kubernetes", "rabbitmq-4.3")  # by test/run, in build/
 
 
@@ -92,6 +95,8 @@ class Release:
         with open(folder / "CTestTestfile.cmake", "w") as file:
             for entry, own in work:
                 environment = [*entry.properties["ENVIRONMENT"], f"BELLHOP_BIN={program}"]
+                if waits := NEWER_WAITS.get(str(entry.path)):
+                    environment.append(f"BELLHOP_TEST_WAITS={waits}")
                 name = f"{self.commit}/{entry.name}"  # so that no log takes it for today's entry
                 file.write(cmake_call("add_test", name, *entry.command, f"--junitxml={folder / entry.name}.xml",
                                       "-o", "junit_logging=system-out", *own))
