@@ -1,0 +1,65 @@
+"""Soon after the backlog has gone, publishers get their confirms, returns and nacks from the broker again."""
+
+import time
+
+import pytest
+
+from support.backlog import state, wait_for
+from support.rabbitmq import wait_until
+from support.spool import MARK
+
+ALL = {"routes": [{"name": "all", "durability": "spool"}]}
+
+
+@pytest.mark.parametrize("refusal", ["returned", "nacked", "stray"])
+def test_a_message_that_waits_for_another_attempt_keeps_nobody_behind_the_spool(spooling, name, refusal):
+    it = spooling(ALL)
+    full = it.direct.declare(name("full"), durable=True, arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
+    up = it.publisher()
+    it.broker_leaves()
+    up.channel.publish("", full if refusal == "nacked" else name("none"), b"bad", mandatory=refusal == "returned")
+    up.channel.publish("", it.queue, b"good")
+    up.channel.confirms(2)
+    it.broker_returns()
+    wait_for(it.daemon, waiting=1, forwarded=1)
+
+    up.channel.publish("", name("none"), b"new", mandatory=True)
+    assert up.channel.expect("basic.return").body == b"new"
+    up.channel.expect("basic.ack")
+    up.channel.publish("", full, b"new")
+    up.channel.expect("basic.nack")
+    up.channel.publish("", it.queue, b"new")
+    up.channel.expect("basic.ack")
+    assert [MARK in (each.properties.get("headers") or {}) for each in it.take(2)] == [True, False]
+    assert (state(it.daemon)["waiting"], state(it.daemon)["appended"]) == (1, 2)
+    it.broker_leaves()  # or the stop would wait for the refused message
+
+
+def test_many_busy_connections_leave_the_spool(spooling):
+    it = spooling()
+    ups = [it.publisher() for _ in range(64)]
+    it.broker_leaves()
+    it.proxy.delay(0.05)  # so the forwarder always has something unconfirmed
+    rounds = 0
+
+    def are_all_sent_to_the_broker():
+        """Each publishes four times, without waiting for its confirms."""
+        nonlocal rounds
+        appended = state(it.daemon)["appended"]
+        for rounds in range(rounds + 1, rounds + 5):
+            for who, up in enumerate(ups):
+                up.channel.publish("", it.queue, b"%d %d" % (who, rounds))
+                time.sleep(0.002)
+        return (state(it.daemon)["appended"], state(it.daemon)["waiting"]) == (appended, 0)
+
+    assert not are_all_sent_to_the_broker()
+    it.broker_returns(wait=False)
+    wait_until(are_all_sent_to_the_broker, what="publishes that pass the spool by", pause_s=0)
+    for up in ups:
+        assert set(up.channel.confirms(rounds).values()) == {"ack"}
+    wait_for(it.daemon, waiting=0)
+    assert it.direct.count(it.queue) == rounds * len(ups)
+    it.direct.call("basic.consume", queue=it.queue, no_ack=True)
+    came = [tuple(map(int, it.direct.deliver().body.split())) for _ in range(rounds * len(ups))]
+    for who in range(len(ups)):
+        assert [number for sender, number in came if sender == who] == list(range(1, rounds + 1))

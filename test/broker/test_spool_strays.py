@@ -1,0 +1,56 @@
+"""Spooled messages that reach no queue, although their publisher did not ask for returns."""
+
+import pytest
+
+from support.admin import Admin
+from support.backlog import bodies, config_for, listed, message, numbered, wait_for, write_spool
+from support.bellhop import run_cli
+from support.spool_host import Host
+
+
+@pytest.fixture
+def host(tmp_path):
+    return Host(tmp_path)
+
+
+@pytest.fixture
+def direct(broker):
+    return broker.channel()
+
+
+@pytest.fixture
+def daemon(bellhop, tmp_path, host, direct, name):
+    """Three messages for the queue name("late") have come back, and a later one has overtaken them."""
+    queue = direct.declare(name(), durable=True)
+    write_spool(tmp_path / "spool", [*(message(name("late"), body) for body in numbered(3)), message(queue, b"good")])
+    made = bellhop(config_for(tmp_path / "spool", limits={"drain_timeout": "10m"}), env=host.env)
+    assert direct.get_wait(queue).body == b"good"
+    return made
+
+
+def test_they_reach_a_queue_that_comes_late(daemon, host, direct, name):
+    host.pass_time(5)
+    direct.declare(name("late"), durable=True)
+    host.pass_time(26)
+    wait_for(daemon, waiting=0)
+    assert bodies(direct, name("late")) == numbered(3)
+    wait_for(daemon, forwarded=4, discarded=0)
+
+
+def test_they_are_counted_and_logged_if_no_queue_comes(daemon, host, name):
+    wait_for(daemon, waiting=3, forwarded=1)
+    host.pass_time(31)
+    wait_for(daemon, waiting=0, set_aside=0, forwarded=4, discarded=3)
+    daemon.wait_log(f"spooled messages reach no queue.* routing_key={name('late')} messages=3")
+    assert Admin(daemon.admin_socket).metrics()["bellhop_spool_discarded_total", ""] == 3
+    assert "4 forwarded, of which 3 reached no queue" in run_cli("status", "--config", daemon.config_path).stdout
+
+
+def test_a_stop_leaves_them_on_the_disk_instead_of_waiting(daemon, direct, name):
+    daemon.sigterm()
+    assert daemon.wait(60) == 0
+    assert [each["id"] for each in listed(daemon)] == [1, 2, 3]  # after a wait they would have been discarded
+    direct.declare(name("late"), durable=True)
+    daemon.start()
+    wait_for(daemon, waiting=0)
+    assert bodies(direct, name("late")) == numbered(3)
