@@ -3,6 +3,7 @@
 import itertools
 from typing import NamedTuple
 
+OWN_SPOOL, OTHER_SPOOL = "with a spool", "with a spool for another route"
 CHOICES = {
     "queue": ("durable", "exclusive", "auto-delete", "x-expires", "direct reply-to"),
     "acks": ("acks early", "acks late", "no_ack"),
@@ -12,7 +13,7 @@ CHOICES = {
     "over": ("", "same channel", "other connection"),
     "confirms": ("", "confirms", "no confirms"),
     "beside": ("", "beside no_ack", "beside a long job", "beside a publisher"),
-    "spool": ("", "with a spool"),
+    "spool": ("", OWN_SPOOL),
     "renews": ("", "reopens its channel", "consumes again"),
 }
 
@@ -28,6 +29,7 @@ class Habits(NamedTuple):
     beside: str = ""
     spool: str = ""
     renews: str = ""
+    library: str = ""  # a real one, in place of the imitation
 
     def __str__(self):
         return ", ".join(filter(None, self))
@@ -38,7 +40,7 @@ class Habits(NamedTuple):
                 and (not self.renews or self.load != "idle" or self.publishes == "calls"))  # it takes deliveries
 
     def pairs(self):
-        return set(itertools.combinations(enumerate(self), 2))
+        return set(itertools.combinations(enumerate(self[:len(CHOICES)]), 2))
 
 
 NEIGHBOURS = {

@@ -36,6 +36,7 @@ class Service:
         self.is_connected = self.has_traffic = self.is_working = self.is_greeted = False
         self.error = None  # the latest
         self.owed, self.done = set(), collections.Counter()  # of (type, id)
+        self.published_at = {}  # by (type, id): when its latest publish ended without an error
         self.pause_s, self.active_at = 0, 0
         self._last_at, self._numbers = {}, collections.defaultdict(itertools.count)
         self._unsent, self._publishing, self._deliveries = None, asyncio.Lock(), itertools.count(1)
@@ -53,6 +54,9 @@ class Service:
         self.active_at = time.monotonic()
         self.pause_s = max(self.pause_s, self.active_at - self._last_at.get(kind, self.active_at))
         self._last_at[kind] = self.active_at
+
+    def note_published(self, kind, number):
+        self.published_at[kind, number] = time.monotonic()
 
     def missing(self, *kinds):
         return sum(kind in kinds for kind, _ in self.owed - self.done.keys())
@@ -140,6 +144,7 @@ class Service:
         while not await out.publish(self.outlet, size, app_id=self.name, type=kind, message_id=number,
                                     reply_to=self.inlet if kind == "call" else ""):
             await tick()
+        self.note_published(kind, number)
 
     async def _publish_steadily(self, out, kind):
         while True:

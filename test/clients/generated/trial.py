@@ -15,7 +15,7 @@ from support.disks import Mount
 from support.rabbitmq import TIME_FACTOR, free_port
 from support.s3_proxy import S3Proxy
 
-from .habits import NEIGHBOURS
+from .habits import NEIGHBOURS, OWN_SPOOL
 from .link import Link
 from .service import BACKLOG, RECONNECT_S, Service, tick
 
@@ -73,6 +73,7 @@ class Trial:
 
     def __init__(self, rabbit, s3, pods, quiet_s=3):
         self.rabbit, self.s3, self.pods, self.quiet_s = rabbit, s3, pods, quiet_s
+        self.network = rabbit  # its address and url are the broker's, for the services and sidecars
         self.name = f"generated{uuid.uuid4().hex}"
         self.direct_user, self.sidecar_user = self.name + "direct", self.name + "sidecar"
         self.services, self.store, self._link = {}, None, None
@@ -95,11 +96,11 @@ class Trial:
         await asyncio.to_thread(self.rabbit.eval, CLOSE_CONNECTIONS.replace("USER", user))
 
     def _set_up(self, pod, event, stack):
-        address, user = self.rabbit.address, self.direct_user
+        address, user = self.network.address, self.direct_user
         if pod.program:
             pod.delay_s = event.stagger_s * sum(each.sidecar is not None for each in self.pods)
             address, user = f"127.0.0.1:{free_port()}", self.sidecar_user
-            config = {"listen": [{"unix": "{socket}"}, {"tcp": address}], "broker": {"url": self.rabbit.url},
+            config = {"listen": [{"unix": "{socket}"}, {"tcp": address}], "broker": {"url": self.network.url},
                       "stores": {"claims": self.s3.store(endpoint=self.store.endpoint, probe=False)},
                       "claim_check": {"threshold": "1KiB"}, "log": {"level": "error"}}
             folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="bellhop-"))
@@ -107,8 +108,9 @@ class Trial:
             if pod.habits.spool:
                 config["broker"].update(username=user, password="guest")
                 config["listen"][1]["anonymous"] = True
+                key = "#" if pod.habits.spool == OWN_SPOOL else "another"
                 config.update(spool={"path": f"{folder}/spool"},
-                              routes=[{"name": "all", "match": {"routing_key": "#"}, "durability": "spool"}])
+                              routes=[{"name": "kept", "match": {"routing_key": key}, "durability": "spool"}])
             if event.scratch_size:
                 env["TMPDIR"] = str(stack.enter_context(Mount.tmpfs(f"{folder}/scratch", event.scratch_size)).folder)
             pod.sidecar = Bellhop(config, folder=folder, program=pod.program, start=False, wrapper=DIE_WITH_PARENT,
@@ -117,8 +119,11 @@ class Trial:
             stack.callback(pod.sidecar.kill)
         for habits in filter(None, (pod.habits, NEIGHBOURS.get(pod.habits.beside))):
             name = f"{self.name}-{len(self.services)}"
-            self.services[name] = Service(habits, name, address, user, self.name, event.large_bytes)
+            self.services[name] = self._make_service(habits, name, address, user, self.name, event.large_bytes)
             pod.services.append(self.services[name])
+
+    def _make_service(self, *arguments):
+        return Service(*arguments)
 
     def _delete_queues(self):
         with contextlib.closing(amqp.connect(self.rabbit.address, timeout=60)) as client:
@@ -185,8 +190,7 @@ class Trial:
             with contextlib.suppress(OSError):
                 async with Link() as link:
                     await link.open(self.rabbit.address, "guest")
-                    await link.call("queue.declare", queue=self.name, durable=True)
-                    await link.call("basic.consume", queue=self.name)
+                    await self._subscribe(link)
                     self._link = link
                     while True:
                         delivery = await link.receive("basic.deliver")
@@ -195,6 +199,10 @@ class Trial:
                             await link.send("basic.ack", delivery_tag=delivery.delivery_tag, multiple=True)
             self._link = None
             await asyncio.sleep(RECONNECT_S)
+
+    async def _subscribe(self, link):
+        await link.call("queue.declare", queue=self.name, durable=True)
+        await link.call("basic.consume", queue=self.name)
 
     async def _take(self, delivery):
         properties = delivery.properties

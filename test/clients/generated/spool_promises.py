@@ -1,0 +1,72 @@
+"""Holds a service's losses in an outage against the spool's two promises:
+
+1. With a spool, the service loses no more messages without being told than it does without a spool.
+2. On a spooling route, it loses no message whose queue is there within 20 s of the broker.
+
+bellhop does not keep them in the cases of LIMITS. ../README.md has the causes.
+"""
+
+from typing import Callable, NamedTuple
+
+from .habits import NEIGHBOURS
+from .outages import NO_SPOOL, OTHER_ROUTE, OWN_ROUTE
+from .service import BACKLOG, TICK_S
+
+TOLERANCE = 3  # messages that cross the end of a connection
+RATE_MAX = 1.1 / TICK_S  # of a steady publisher, in messages a second
+CLOSE_WAIT_S = 5  # bellhop's, for a close-ok
+
+
+class Limit(NamedTuple):
+    name: str
+    columns: tuple
+    lost_max: Callable  # of an Outage and the Habits of a service or its neighbour
+
+
+def is_closed_without_confirms(outage, habits):
+    """Whether the outage closes a connection on which the service publishes without confirms."""
+    return bool(not outage.drops_packets and habits.queue and habits.publishes
+                and habits.over != "other connection" and habits.confirms != "confirms")
+
+
+def is_steady(habits):
+    return habits.publishes in ("calls", "events")
+
+
+def under_way_max(outage, habits):
+    return TOLERANCE * is_closed_without_confirms(outage, habits)
+
+
+def unread_close_max(outage, habits):
+    if not is_closed_without_confirms(outage, habits) or habits.reads == "reads ahead":
+        return 0
+    return CLOSE_WAIT_S * RATE_MAX + TOLERANCE if is_steady(habits) else BACKLOG.get(habits.load, 0)
+
+
+def waited_max(outage, habits):
+    is_hit = outage.queues_late_s and is_steady(habits) and habits.confirms != "confirms" and not habits.library
+    return outage.seconds * RATE_MAX if is_hit else 0
+
+
+LIMITS = [Limit("were under way at the close", (OWN_ROUTE,), under_way_max),
+          Limit("did not read the close", (OWN_ROUTE, OTHER_ROUTE), unread_close_max),
+          Limit("waited for the broker, but not for the queue", (OTHER_ROUTE,), waited_max)]
+
+
+def judge(outage, habits, row):
+    """Returns the texts of the row's misses: those that LIMITS or the gap explain, and the others."""
+    known, unexplained = [], []
+    if row[OWN_ROUTE].in_gap:
+        known.append(f"{OWN_ROUTE}: {row[OWN_ROUTE].in_gap} published in the gap")
+    for column in OWN_ROUTE, OTHER_ROUTE:
+        own, plain = row[column], row[NO_SPOOL]
+        more = (own.lost - own.in_gap) - (plain.lost - plain.in_gap)
+        lost = max(more if more > TOLERANCE else 0, own.unarrived - own.in_gap if column == OWN_ROUTE else 0)
+        pod = list(filter(None, (habits, NEIGHBOURS.get(habits.beside))))
+        bounds = {limit.name: sum(limit.lost_max(outage, each) for each in pod)
+                  for limit in LIMITS if column in limit.columns}
+        if lost > sum(bounds.values()):
+            unexplained.append(f"{column}: {lost} too many are lost")
+        elif lost:
+            known.append(f"{column}: {lost} {max(bounds, key=bounds.get)}")
+    return known, unexplained
