@@ -11,7 +11,7 @@ from pausing_relay import PausingRelay
 from responder import Responder
 from support import amqp
 from support.admin import Admin
-from support.bellhop import Bellhop, short_waits
+from support.bellhop import Bellhop, run_cli, short_waits
 from support.gate import Gate
 
 STEPS = {"ack": {"advance": "ack", "undo": True}, "reply": {"advance": "reply"},
@@ -25,6 +25,7 @@ class Arena:
     def __init__(self, address, folder, quorum, spool):
         self.name, self.quorum, self.spool, self.folder = f"race{uuid.uuid4().hex[:8]}", quorum, spool, folder
         self.plays = self.reloads = 0
+        self.has_unroutable = False  # the spool may still try an outage's unroutable messages
         self.known_faults = collections.Counter()  # by name; README.md lists them
         self.reached = collections.defaultdict(set)  # by the name of a rare event: the plays that have had it
         self.direct = amqp.connect(address, timeout=60).channel()
@@ -40,6 +41,7 @@ class Arena:
     def close(self):
         self.direct.client.abort()
         self.responder.close()
+        self._drop_unroutable()
         self.daemon.stop()
         self.relay.close()
 
@@ -88,6 +90,7 @@ class Arena:
     def begin(self, program):
         """Returns the prefix of this play's message ids, since an earlier play's duplicates may still come."""
         self.plays += 1
+        self._drop_unroutable()
         self.relay.dice.seed(program["seed"])
         self.gate.open()
         self.daemon.check_log()
@@ -95,6 +98,12 @@ class Arena:
         if self.reloads % 2:
             self.reload()
         return f"{self.plays}-"
+
+    def _drop_unroutable(self):
+        if self.has_unroutable:
+            done = run_cli("spool", "drop", "--waiting", "--socket", self.daemon.admin_socket)
+            assert done.returncode == 0, done
+            self.has_unroutable = False
 
     def reach(self, event):
         self.reached[event].add(self.plays)

@@ -5,6 +5,7 @@ import contextlib
 import select
 
 from generator import CHANNELS, FRAME_MAX, JOB_QUEUES
+from outage import Outage
 from player import Player, require
 from support import amqp, rabbitmq
 
@@ -292,6 +293,15 @@ class ChannelPlayer(Player):
         if how == "crossing":
             life.send("channel.close", reply_code=200)
         self.wait(lambda: life.close, f"the error in slot {slot}")
+
+    def do_outage(self, _, before, during, unroutable):
+        """A direct run takes the same steps while the broker is up."""
+        self.take_steps(before)
+        is_direct = self.address == self.arena.relay.address
+        with contextlib.nullcontext() if is_direct else Outage(self, unroutable).lasting():
+            self.take_steps(during)
+            self.wait(lambda: all(len(each.confirmed) == len(each.published) for each in self.lives.values()),
+                      "the confirms during the outage")
 
     def do_close(self, slot):
         life = self.life(slot)

@@ -26,6 +26,8 @@ def generate(kind, seed):
         writer.write_some()
     if kind != "worker10" and seed % 5 in (0, 3):
         writer.add_calls()
+    if setup["spool"] and seed % 7 > 1:
+        writer.begin_with_outage()
     return {"kind": kind, "seed": seed, **setup, "steps": writer.steps}
 
 
@@ -86,6 +88,20 @@ class Writer:
                 self.add("call", self.chance(0.7))
                 if self.chance(0.7):
                     self.add("job")
+
+    def begin_with_outage(self):
+        """The step has the steps before and during the outage, and the `mandatory` flags of a neighbour's unroutable
+        messages. No publish is under way when the outage begins, because the spool may repeat such a publish."""
+        steps, dice = self.steps, self.dice
+        before = [[verb, slot, argument] for slot in self.slots
+                  for verb, argument in (("qos", 20), ("select", "confirm")) if self.chance(0.5)]
+        self.steps = during = []
+        for _ in range(dice.randint(3, 10)):
+            self.slot = dice.choice(self.slots)
+            sizes = [dice.choice(SIZES) for _ in range(dice.randint(1, 4))]
+            self.add(*dice.choice([("publish", dice.choice(self.queues), sizes, self.chance(0.5))] * 8 + [
+                ("select", "confirm"), ("qos", 3), ("close",), ("leave", self.chance(0.5))]))
+        self.steps = [["outage", None, before, during, [self.chance(0.6) for _ in range(dice.randint(0, 3))]], *steps]
 
     # Random steps seldom cross a delivery, so these three aim at one.
 

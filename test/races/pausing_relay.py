@@ -25,6 +25,7 @@ class PausingRelay:
         self.is_inside_delivery = False  # that pause has begun
         self.stopped, self.is_waiting = threading.Lock(), False  # the broker's frames wait while a test holds this
         self.behind_close = collections.Counter()  # the methods between the broker's close and its next open-ok
+        self._clients, self._is_away, self._clients_lock = set(), False, threading.Lock()
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.address = f"127.0.0.1:{self.listener.getsockname()[1]}"
         threading.Thread(target=self._accept, daemon=True).start()
@@ -33,13 +34,38 @@ class PausingRelay:
         self.listener.shutdown(socket.SHUT_RDWR)
         self.listener.close()
 
+    @contextlib.contextmanager
+    def away(self):
+        """Cuts every connection, and closes new ones at once."""
+        with self._clients_lock:
+            self._is_away = True
+            for client in self._clients:
+                with contextlib.suppress(OSError):
+                    client.shutdown(socket.SHUT_RDWR)
+        try:
+            yield
+        finally:
+            self._is_away = False
+
     def _accept(self):
         with contextlib.suppress(OSError):
             while True:
                 threading.Thread(target=self._serve, args=self.listener.accept()[:1], daemon=True).start()
 
     def _serve(self, client):
-        with client, amqp.open_socket(self.upstream) as broker:
+        with client:
+            with self._clients_lock:
+                if self._is_away:
+                    return
+                self._clients.add(client)
+            try:
+                self._carry(client)
+            finally:
+                with self._clients_lock:
+                    self._clients.remove(client)
+
+    def _carry(self, client):
+        with amqp.open_socket(self.upstream) as broker:
             broker.settimeout(None)
             client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             up = threading.Thread(target=self._up, args=(client, broker), daemon=True)

@@ -37,12 +37,15 @@ class Player:
 
     def play(self):
         try:
-            for verb, slot, *arguments in self.program["steps"]:
-                self.trace.append((verb, slot, *arguments))
-                getattr(self, f"do_{verb}")(slot, *arguments)
+            self.take_steps(self.program["steps"])
             return self.finish()
         finally:
             self.abort()
+
+    def take_steps(self, steps):
+        for verb, slot, *arguments in steps:
+            self.trace.append((verb, slot, *arguments))
+            getattr(self, f"do_{verb}")(slot, *arguments)
 
     def new_id(self, size):
         return f"{self.prefix}{next(self.numbers)}-{size}"

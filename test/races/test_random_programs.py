@@ -19,6 +19,7 @@ def test_random_programs_lose_nothing_and_fare_as_directly(rabbit):
             pytest.fail(report(trials.shrink(failure, 240)), pytrace=False)
         # bellhop relies on this: no confirm, return or reply comes behind the broker's close.
         assert set(trials.behind_close()) - {"channel.close-ok"} == {"basic.deliver"}
+        assert trials.reached()["a drained spool"]
 
 
 def test_shrinking_keeps_only_the_steps_of_the_same_fault():
