@@ -3,19 +3,18 @@
 #pragma once
 
 #include <array>
-#include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <list>
 #include <map>
 #include <mutex>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <utility>
 #include <vector>
+
+#include "daemon/metrics/open_runs.h"
 
 namespace bellhop {
 
@@ -47,10 +46,6 @@ class RecentLosses {
   // Where a hop has followed its ack before, an ended run is not shown until it is this old.
   static constexpr std::chrono::seconds late_hop_wait{10};
 
-  struct RunAtStep {
-    std::string_view pipeline, step, run;
-  };
-
   struct Loss {
     LossKind kind = LossKind::publish;
     std::string queue;   // empty: none, or not known
@@ -70,8 +65,7 @@ class RecentLosses {
   void add_ended_run(const RunAtStep& place, const std::string& queue, Clock::time_point now = Clock::now());
   // Takes no lock. While it is false, went_on() has nothing to do for that step.
   bool may_have_open_runs(std::string_view pipeline, std::string_view step) const {
-    return has_open_runs_.load(std::memory_order_relaxed) &&
-           open_counts_[slot_of(pipeline, step)].load(std::memory_order_relaxed) != 0;
+    return open_runs_.may_have_any(pipeline, step);
   }
   // The broker has confirmed a hop from there.
   void went_on(const RunAtStep& place, Clock::time_point now = Clock::now());
@@ -81,27 +75,14 @@ class RecentLosses {
  private:
   using Losses = std::map<std::pair<LossKind, std::string>, Loss>;
 
-  static constexpr size_t step_slots = 1024;
-
-  struct OpenRun {
-    size_t hash = 0;  // of its RunAtStep
-    size_t slot = 0;  // in open_counts_
-    std::string queue;
-    Clock::time_point ended_at;
-  };
-
-  static size_t slot_of(std::string_view pipeline, std::string_view step);
   void close_old_runs(Clock::time_point now);
   static Loss& add_to(Losses& losses, LossKind kind, std::string queue, std::string_view reason,
                       Clock::time_point now);
 
   mutable std::mutex mutex_;
   Losses losses_;
-  std::list<OpenRun> open_runs_;  // the oldest first; `losses_` does not have them yet
-  std::unordered_multimap<size_t, std::list<OpenRun>::iterator> open_run_at_;
+  OpenRuns open_runs_;                           // `losses_` does not have them yet
   std::set<std::string> queues_with_late_hops_;  // at most queues_max
-  std::atomic<bool> has_open_runs_{false};
-  std::array<std::atomic<uint16_t>, step_slots> open_counts_{};  // of open_runs_, by a hash of their step
 };
 
 }  // namespace bellhop
