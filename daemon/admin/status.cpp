@@ -74,8 +74,7 @@ void add_store_silence(Json& entry, const std::string& name, const StoreHealth& 
                        const LongWaits& waits) {
   uint64_t waited_ms = 0;
   for (const auto& [subject, wait] : waits) {
-    if (wait.store == name || subject.awaited == "store '" + name + "'")
-      waited_ms = std::max(waited_ms, wait.age_ms);
+    if (wait.store == name || subject.awaited.store == name) waited_ms = std::max(waited_ms, wait.age_ms);
   }
   const auto now = std::chrono::steady_clock::now();
   const auto since = std::max(now - std::chrono::milliseconds(waited_ms), health.succeeded_at);
@@ -212,7 +211,8 @@ Json long_waits(const LongWaits& waits, bool with_texts) {
          {"count", wait.count},
          {"behind", wait.behind},
          {"queue", subject.queue},
-         {"for", subject.awaited},
+         {"for", subject.awaited.text()},
+         {"store", subject.awaited.store},
          {"since", status_time(std::chrono::system_clock::now() - std::chrono::milliseconds(wait.age_ms))},
          {"seconds", wait.age_ms / 1000},
          {"reason", text_or_hint(wait.reason, with_texts)}});

@@ -18,12 +18,28 @@ namespace bellhop {
 enum class WaitKind : uint8_t { publish, delivery, hop, retry, park, request };
 inline constexpr std::array wait_kind_names{"publish", "delivery", "hop", "retry", "park", "request"};
 
+// What a wait is for. step and identity: the configuration lacks it.
+struct Awaited {
+  enum class Kind : uint8_t { step, store, identity, broker };
+
+  Kind kind = Kind::broker;
+  std::string store = {};  // its name; empty: it is no store, or it is not known which
+
+  // For people: the log, and `for` in /status.
+  std::string text() const {
+    constexpr std::array texts{"a step", "a store", "an identity", "the broker"};
+    return store.empty() ? texts.at(static_cast<size_t>(kind)) : "store '" + store + "'";
+  }
+  // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the 0 that this compares with
+  auto operator<=>(const Awaited&) const = default;
+};
+
 struct WaitSubject {
   WaitKind kind = WaitKind::publish;
-  std::string queue = {};              // that the messages came from; empty: none
-  std::string awaited = "the broker";  // or `store 'claims'`, or `a store`
+  std::string queue = {};  // that the messages came from; empty: none
+  Awaited awaited = {};
 
-  bool awaits_broker() const { return awaited == "the broker"; }
+  bool awaits_broker() const { return awaited.kind == Awaited::Kind::broker; }
   const char* kind_name() const { return wait_kind_names.at(static_cast<size_t>(kind)); }
   // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the 0 that this compares with
   auto operator<=>(const WaitSubject&) const = default;

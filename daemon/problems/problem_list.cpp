@@ -485,8 +485,8 @@ class ProblemList {
                                      (queue.empty() ? "" : " from " + queue),
                                  number_of(wait, "count") - behind == 1 ? " waits" : " wait", awaited,
                                  behind_text(behind), number_of(wait, "seconds"), text_of(wait, "since"));
-    const auto can_fall_back = [&awaited](const Json& store) {
-      return awaited == "store '" + text_of(store, "name") + "'" && store.value("can_fall_back", true);
+    const auto can_fall_back = [&wait](const Json& store) {
+      return text_of(wait, "store") == text_of(store, "name") && store.value("can_fall_back", true);
     };
     if (kind == "publish" && std::any_of(stores.begin(), stores.end(), can_fall_back))
       problem.text += "; see claim_check.inline_fallback";

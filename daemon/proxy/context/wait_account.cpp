@@ -14,12 +14,12 @@ constexpr uint64_t wait_refresh_ms = 500, wait_reminder_ms = 30000;
 constexpr const char* trouble_long_wait = "long wait";
 
 std::string trouble_subject(const WaitSubject& subject) {
-  return subject.kind_name() + ("/" + subject.awaited) + "/" + subject.queue;
+  return subject.kind_name() + ("/" + subject.awaited.text()) + "/" + subject.queue;
 }
 
 LogFields about_wait(const SessionState& state, const WaitSubject& subject) {
   return state.who(
-      {{"kind", subject.kind_name()}, if_known("queue", subject.queue), {"for", subject.awaited}});
+      {{"kind", subject.kind_name()}, if_known("queue", subject.queue), {"for", subject.awaited.text()}});
 }
 
 }  // namespace

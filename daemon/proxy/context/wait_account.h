@@ -17,9 +17,9 @@
 
 namespace bellhop {
 
-// WaitSubject::awaited for a store. Null: it is not known which.
-inline std::string awaited_store(const ClaimStore* store) {
-  return store != nullptr ? "store '" + store->name() + "'" : "a store";
+// Null: it is not known which store.
+inline Awaited awaited_store(const ClaimStore* store) {
+  return {Awaited::Kind::store, store != nullptr ? store->name() : ""};
 }
 
 class WaitAccount {

@@ -27,18 +27,18 @@ void add_delivery_wait(WaitAccount& account, const DeliveryQueue& queue) {
   if (queue.empty() || !queue.front()->held.is_active()) return;
   const Delivery& held = *queue.front();
   // Several stores may have been asked. The reason names the one that failed.
-  const char* const awaited = !held.unknown_step.empty() ? "a step"
-                              : held.lacks_identity      ? "an identity"
-                                                         : "a store";
+  const Awaited::Kind awaited = !held.unknown_step.empty() ? Awaited::Kind::step
+                                : held.lacks_identity      ? Awaited::Kind::identity
+                                                           : Awaited::Kind::store;
   const uint64_t count = queue.size() - queue.notices();
   const auto is_held = [](const DeliveryQueue::Entry& each) { return each->held.is_active(); };
   const uint64_t behind = account.is_long(held.waits_since_ms)
                               ? count - static_cast<uint64_t>(std::ranges::count_if(queue, is_held))
                               : 0;
-  const WaitSubject subject{WaitKind::delivery, held.queue, awaited};
+  const WaitSubject subject{WaitKind::delivery, held.queue, {awaited}};
   account.add(subject, held.waits_since_ms, count, held.unavailable, behind);
   account.note_channel(subject, held.channel);
-  if (held.unknown_step.empty() && !held.lacks_identity)
+  if (awaited == Awaited::Kind::store)
     account.note_store(subject, held.store != nullptr ? held.store->name() : held.named_store);
 }
 

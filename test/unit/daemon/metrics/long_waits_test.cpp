@@ -9,8 +9,8 @@ TEST_CASE("a wait is given up only by a message of its own queue and channel", "
   GivenUpWaits given_up;
   given_up.add({WaitKind::delivery, 1, "scans"});
   given_up.add({WaitKind::publish, 2});
-  CHECK(given_up.includes({WaitKind::delivery, "scans", "a store"}, {1}));
-  CHECK_FALSE(given_up.includes({WaitKind::delivery, "orders", "a store"}, {1}));
+  CHECK(given_up.includes({WaitKind::delivery, "scans", {Awaited::Kind::store}}, {1}));
+  CHECK_FALSE(given_up.includes({WaitKind::delivery, "orders", {Awaited::Kind::store}}, {1}));
   CHECK_FALSE(given_up.includes({WaitKind::park, "scans"}, {}));
   CHECK(given_up.includes({WaitKind::publish}, {2, 3}));
   CHECK(given_up.includes({WaitKind::publish}, {}));
@@ -22,6 +22,6 @@ TEST_CASE("a wait is given up only by a message of its own queue and channel", "
 TEST_CASE("a message that a store has failed ends no wait for the broker", "[waits]") {
   GivenUpWaits given_up;
   given_up.add({.kind = WaitKind::publish, .awaited_store = true});
-  CHECK(given_up.includes({WaitKind::publish, {}, "store 'claims'"}, {1}));
+  CHECK(given_up.includes({WaitKind::publish, {}, {Awaited::Kind::store, "claims"}}, {1}));
   CHECK_FALSE(given_up.includes({WaitKind::publish}, {1}));
 }
