@@ -134,6 +134,9 @@ void add_sessions(Families& out, const AdminSources& sources, const Totals& tota
               "Messages that no queue took and that got neither a nack nor a return.", meter.unroutable());
   out.counter("bellhop_publishes_dropped_total", "Publishes that bellhop neither passed on nor nacked.",
               meter.dropped_publishes());
+  out.counter("bellhop_forbidden_publishes_total",
+              "Channels and links that the broker closed because it refused a publish with 403.",
+              meter.forbidden_publishes().total());
   out.gauge("bellhop_broker_blocked", "Sessions that the broker blocks now (connection.blocked).",
             totals.blocked_sessions);
 }

@@ -226,6 +226,19 @@ Json refused_declarations(const AdminSources& sources, bool with_texts) {
   return out;
 }
 
+Json forbidden_publishes(const Meter& meter, bool with_texts) {
+  constexpr std::array cause_names{"write", "topic", "internal"};
+  Json out = Json::array();
+  for (const ForbiddenPublishes::Entry& each : meter.forbidden_publishes().current())
+    out.push_back({{"vhost", each.vhost},
+                   {"exchange", each.exchange.name},
+                   {"cause", cause_names.at(static_cast<size_t>(each.exchange.cause))},
+                   {"count", each.count},
+                   {"latest", status_time(each.latest)},
+                   {"reason", text_or_hint(each.reason, with_texts)}});
+  return out;
+}
+
 Json wait_times(const History::RecentWaits& recent) {
   Json out{{"window_ms", recent.window_ms}};
   for (size_t i = 0; i < wait_direction_names.size(); ++i)
@@ -360,6 +373,7 @@ std::string status_json(const AdminSources& sources, const History& history, boo
   out["losses"] = losses_json(meter, *config, with_texts);
   out["dropping_queues"] = dropping_queues_json(sources.dropping_queues());
   out["refused_declarations"] = refused_declarations(sources, with_texts);
+  out["forbidden_publishes"] = forbidden_publishes(meter, with_texts);
   out["rules"] = Json::object();
   for (const config::Pipeline& each : config->pipelines)
     out["rules"][each.name] = config::rules_hash(each, *config);

@@ -15,6 +15,14 @@ bool has_words(std::string_view text, std::string_view words) {
   return text.find(words) != std::string_view::npos;
 }
 
+// The name between `before` and the virtual host. The broker cuts a text at 255 bytes, and then adds "...".
+std::string exchange_after(std::string_view text, std::string_view before) {
+  const size_t begin = text.find(before);
+  if (begin == std::string_view::npos) return {};
+  text.remove_prefix(begin + before.size());
+  return std::string(text.substr(0, text.rfind("' in vhost '")));
+}
+
 }  // namespace
 
 bool says_no_queue(std::string_view text) {
@@ -28,6 +36,20 @@ bool says_access_refused(std::string_view text) {
 }
 bool says_no_access_to(std::string_view text, const std::string& kind) {
   return has_words(text, "access to " + kind + " '");
+}
+std::optional<ForbiddenExchange> parse_forbidden_exchange(std::string_view text) {
+  using Cause = ForbiddenExchange::Cause;
+  // Names and routing keys may hold any words, so only the text before the first quote decides.
+  const std::string_view start = text.substr(0, text.find('\''));
+  if (start.ends_with("access to exchange "))
+    return ForbiddenExchange{exchange_after(text, "'"), Cause::write};
+  if (start.ends_with("internal exchange "))
+    return ForbiddenExchange{exchange_after(text, "'"), Cause::internal};
+  if (!start.ends_with("access to topic ")) return {};
+  return ForbiddenExchange{exchange_after(text, "' in exchange '"), Cause::topic};
+}
+bool says_no_write_access(std::string_view text) {
+  return has_words(text.substr(0, text.find('\'')), "write access to ");
 }
 bool says_too_large(std::string_view text) {
   return has_words(text, "larger than");

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "daemon/metrics/forbidden_publishes.h"
+
 namespace bellhop {
 
 // A queue whose node is down gives 404 too, in other words.
@@ -15,6 +17,10 @@ bool says_no_exchange(std::string_view text, const std::string& exchange);
 bool says_access_refused(std::string_view text);
 // `kind` is "queue", "exchange" or "topic": what a 403 is about.
 bool says_no_access_to(std::string_view text, const std::string& kind);
+// The exchange in a 403 for a publish. Nothing: the text is about something else.
+std::optional<ForbiddenExchange> parse_forbidden_exchange(std::string_view text);
+// A 403 is about the write permission. RabbitMQ 4 says so, and older versions may not.
+bool says_no_write_access(std::string_view text);
 // A message is larger than the broker's limit, or bellhop's.
 bool says_too_large(std::string_view text);
 // The limit in "PRECONDITION_FAILED - message size 9 is larger than configured max size 8". Nothing may stand

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "config/queue_plan.h"
+#include "daemon/metrics/forbidden_publishes.h"
 #include "daemon/metrics/http_meter.h"
 #include "daemon/metrics/metric_names.h"
 #include "daemon/metrics/queue_loops.h"
@@ -62,6 +63,8 @@ class Meter {
 
   RecentLosses& losses() { return losses_; }
   const RecentLosses& losses() const { return losses_; }
+  ForbiddenPublishes& forbidden_publishes() { return forbidden_publishes_; }
+  const ForbiddenPublishes& forbidden_publishes() const { return forbidden_publishes_; }
 
   // The events of tracked runs: those that the broker took, and those that bellhop gave up.
   void events_written(uint64_t count) { written_events_.fetch_add(count); }
@@ -139,6 +142,7 @@ class Meter {
   RequeueLoops requeue_loops_;
   QueueLoops queue_loops_;
   RecentLosses losses_;
+  ForbiddenPublishes forbidden_publishes_;
   std::array<Refusals, 2> refusals_{Refusals("sessions"), Refusals("tcp_sessions")};
   std::atomic<uint64_t> connects_{0}, failed_connects_{0}, unroutable_{0}, dropped_replies_{0};
   std::atomic<uint64_t> written_events_{0}, dropped_events_{0}, dropped_publishes_{0};

@@ -70,6 +70,22 @@ constexpr std::array loss_words{
               "ended with no_ack deliveries under way, which may be lost", "consume with acknowledgements",
               "bellhop tap"}};
 
+// The words for an entry of `forbidden_publishes`.
+struct ForbiddenWords {
+  std::string_view cause;
+  const char *why, *remedy, *listing;  // the last is a command of rabbitmqctl
+};
+constexpr std::array forbidden_words{
+    ForbiddenWords{"write", "the user lacks the write permission for it",
+                   "add the exchange to the user's write pattern, with `rabbitmqctl set_permissions`",
+                   "list_permissions"},
+    ForbiddenWords{
+        "topic", "the user's topic permission does not allow the routing key",
+        "add the routing key to the user's write pattern, with `rabbitmqctl set_topic_permissions`",
+        "list_topic_permissions"},
+    ForbiddenWords{"internal", "the exchange is internal", "publish to an exchange that is bound to this one",
+                   "list_bindings"}};
+
 constexpr const char* confirms_remedy =
     "publish with confirms, so that the publisher knows what to send again; the log has the cause next to "
     "`publish dropped`";
@@ -201,6 +217,26 @@ class ProblemList {
         problem.details.emplace_back(
             "if somebody else declares them, set `declare: false` or `broker.topology: external`");
       add(problem);
+    }
+  }
+
+  // bellhop does not see that a permission was granted, so this is a warning about the recent past.
+  void add_forbidden_publishes(const Json& status) {
+    for (const Json& each : list_of(status, "forbidden_publishes")) {
+      const auto* const words =
+          std::ranges::find(forbidden_words, text_of(each, "cause"), &ForbiddenWords::cause);
+      if (words == forbidden_words.end()) continue;
+      const std::string name = text_of(each, "exchange"), vhost = text_of(each, "vhost");
+      const std::string exchange = name.empty() ? "an exchange" : "exchange '" + name + "'";
+      add_loss(each,
+               {"forbidden",
+                warning,
+                exchange,
+                fmt::format("the broker has refused {} to {}{} with 403, because {}",
+                            amount(number_of(each, "count"), "attempt to publish", "attempts to publish"),
+                            exchange, vhost == "/" ? "" : " in vhost " + vhost, words->why),
+                fmt::format("rabbitmqctl {} --vhost {}", words->listing, shell_word(vhost)),
+                {std::string(words->remedy) + "; this entry ends 10 min after the latest refusal"}});
     }
   }
 
@@ -545,6 +581,7 @@ nlohmann::ordered_json problems_of_status(const nlohmann::ordered_json& status) 
   if (status.contains("spool")) list.add_spool(status.at("spool"));
   if (status.contains("depths")) list.add_depths(status.at("depths"));
   list.add_refused_declarations(status);
+  list.add_forbidden_publishes(status);
   list.add_losses(status);
   list.add_dropping_queues(status);
   list.add_size_limits(status);

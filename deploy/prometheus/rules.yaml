@@ -217,6 +217,14 @@ groups:
           description: "Their channel or connection ended first. They are lost unless their publisher uses confirms. The log's
             lines `publish dropped` have their ids, and the line before them has the cause."
           runbook: docs/troubleshooting.md#publishes-are-dropped
+      - alert: BellhopPublishesForbidden
+        expr: increase(bellhop_forbidden_publishes_total[10m]) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "The broker refuses publishes from bellhop at {{ $labels.instance }} with 403"
+          description: "Their user lacks a permission. `bellhop status` names the exchange and the permission while this
+            alert fires, and the log's line `channel closed by the broker` has them afterwards."
+          runbook: docs/troubleshooting.md#publishes-are-forbidden
       - alert: BellhopRefusesConnections
         expr: increase(bellhop_sessions_refused_total[10m]) > 0
         labels: { severity: page }

@@ -32,6 +32,7 @@ tests:
       - { series: 'bellhop_run_events_total{instance="a", job="bellhop", result="dropped"}', values: "6x80" }
       - { series: 'bellhop_held_messages{instance="a", job="bellhop", kind="publish"}', values: "0x80" }
       - { series: 'bellhop_publishes_dropped_total{instance="a", job="bellhop"}', values: "7x80" }
+      - { series: 'bellhop_forbidden_publishes_total{instance="a", job="bellhop"}', values: "2x80" }
       - { series: 'bellhop_runs_ended_early_total{instance="a", job="bellhop", reason="kept"}', values: "3x80" }
       - { series: 'bellhop_runs_ended_early_total{instance="a", job="bellhop", reason="undone"}', values: "0+1x80" }
       # Another program's numbers are none of ours.
@@ -609,6 +610,17 @@ tests:
             value: 1
           - labels: 'ALERTS{alertname="BellhopWorkersFail", alertstate="firing", instance="a", pipeline="p", step="s", reason="timeout", severity="ticket"}'
             value: 1
+
+  - name: BellhopPublishesForbidden, at once, and for ten minutes after the last refusal
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_forbidden_publishes_total{instance="a"}', values: "0x4 1x40" }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 2m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 3m
+        exp_samples: [{ labels: 'ALERTS{alertname="BellhopPublishesForbidden", alertstate="firing", instance="a", severity="ticket"}', value: 1 }]
+      - { expr: ALERTS, eval_time: 13m, exp_samples: [] }
 
   - name: BellhopEventsDropped, at once
     interval: 30s

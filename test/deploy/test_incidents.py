@@ -208,6 +208,19 @@ def is_refused_beside_old_connections(service):
             amqp.connect(sidecar.socket, TIMEOUT_S)
 
 
+def forbid_exchange(service):
+    service.broker.node.set_permissions(service.name, write="^(?!amq[.]direct$)")
+
+
+def is_forbidden(service):
+    with amqp.connect(service.sidecars[service.publisher_side].socket, TIMEOUT_S) as client:
+        channel = client.channel()
+        channel.call("confirm.select")
+        channel.publish("amq.direct", "", b"small")
+        with pytest.raises(amqp.ChannelClosed, match="ACCESS_REFUSED"):
+            channel.wait_for("basic.ack")
+
+
 def grant_printed_permissions(service):
     patterns = [line.split("\t")[1] for line in service.run("topology", "--permissions").splitlines()]
     service.broker.node.set_permissions(service.name, *patterns)
@@ -362,6 +375,10 @@ INCIDENTS = [
         Incident("password-changes", change_password, is_refused_beside_old_connections,
                  lambda service: service.reconfigure(broker={"password": "changed"}), on_both("locked out"),
                  says="new connections fail", alerts={"LockedOut"})),
+    Incident("publishes-are-forbidden", forbid_exchange, is_forbidden,
+             lambda service: service.broker.node.set_permissions(service.name), {"publisher": {"forbidden"}},
+             says=r"FORBIDDEN .* exchange 'amq.direct' .* write permission", alerts={"PublishesForbidden"},
+             options={"waits": {"forbidden": 15_000}}),
     # The new step's worker can start only when its queue is there.
     *also_sparse(
         Incident("permission-is-missing", add_step, is_queued_while("bellhop_hops_total", "returned"), permit_step,

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "daemon/base/fixed_wait.h"
+#include "daemon/broker/reply_texts.h"
 #include "daemon/log/log_line.h"
 #include "daemon/log/trouble.h"
 #include "daemon/proxy/channel/pending_starts.h"
@@ -13,6 +14,22 @@ namespace bellhop {
 
 using namespace proto;
 using State = ChannelClose::State;
+
+namespace {
+
+// AMQP 1.0 refuses a sender's link instead of its publish, and that close names no method.
+void count_forbidden_publish(const SessionState& state, const Close& close) {
+  if (close.reply_code != reply::access_refused) return;
+  const auto exchange = parse_forbidden_exchange(close.reply_text);
+  if (!exchange) return;
+  const uint32_t cause = uint32_t{close.class_id} << 16 | close.method_id;
+  const bool is_of_sender = cause == 0 && (says_no_write_access(close.reply_text) ||
+                                           exchange->cause == ForbiddenExchange::Cause::internal);
+  if (cause == method::basic_publish || is_of_sender)
+    state.shared.meter->forbidden_publishes().add(state.vhost, *exchange, std::string(close.reply_text));
+}
+
+}  // namespace
 
 void Closing::close(Channel& channel, uint16_t code, const std::string& text, uint32_t method) {
   if (!channel.end.is_open()) return;
@@ -196,6 +213,7 @@ void Closing::on_broker_close(Channel& channel, const Frame& frame) {
     log_debug("queue probe answered",
               state_.who({{"channel", channel.id}, {"reason", close.value().reply_text}}));
   } else if (close) {
+    count_forbidden_publish(state_, close.value());
     tell_trouble("channel closed by the broker", subject_of_reason(std::string(close.value().reply_text)),
                  "channel closed by the broker",
                  state_.who({{"channel", channel.id},
