@@ -147,7 +147,7 @@ WorkerWatch::Answers DepthWatch::answers() const {
   const Totals totals = sources_.meter->totals();
   WorkerWatch::Answers answers;
   for (size_t i = 1; i < names->steps.size(); ++i)
-    answers[names->steps[i].pipeline + "." + names->steps[i].step] = totals.times[i].work.count();
+    answers[names->steps[i].pipeline + "." + names->steps[i].step] = totals.answers[i];
   return answers;
 }
 

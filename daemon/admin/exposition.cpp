@@ -211,6 +211,9 @@ void add_runs(Families& out, const Meter& meter, const MetricNames& names, const
   for (const size_t i : timed) out.add(totals.times[i].wait, labels_of(names.steps[i]));
   out.histogram("bellhop_step_work_seconds", "From a step's delivery until its worker answers.");
   for (const size_t i : timed) out.add(totals.times[i].work, labels_of(names.steps[i]));
+  out.counter("bellhop_step_answers_total",
+              "Deliveries that a step's worker answered itself: without timeouts and lost workers.");
+  for (const size_t i : timed) out.add(totals.answers[i], labels_of(names.steps[i]));
   out.counter("bellhop_replies_dropped_total", "Results and failures that did not reach a pipeline's caller.",
               meter.dropped_replies());
   out.counter("bellhop_runs_ended_early_total", "Runs that left their route before its end, by why.");

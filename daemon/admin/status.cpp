@@ -140,9 +140,10 @@ Json steps(const MetricNames& names, const Totals& totals) {
   return out;
 }
 
-// The steps with a backlog whose workers at this sidecar hold deliveries, and have long answered none. While
+// The steps with a backlog whose workers at this sidecar get deliveries, and have long answered none. While
 // bellhop itself waits for a store or the broker, that wait is the likelier cause.
-Json stalled_steps(const Json& depths, const MetricNames& names, const Totals& totals) {
+Json stalled_steps(const Json& depths, const MetricNames& names, const Totals& totals,
+                   const UnansweredStreaks& streaks) {
   const uint64_t stalled_ms = fixed_wait_ms("stalled_step", 300'000), now_ms = monotonic_ms();
   Json out = Json::array();
   if (totals.held != 0 || !totals.long_waits.empty()) return out;
@@ -151,12 +152,16 @@ Json stalled_steps(const Json& depths, const MetricNames& names, const Totals& t
       for (const Json& step : pipeline.at(list)) {
         const size_t i =
             names.step(pipeline.at("name").get<std::string>(), step.at("step").get<std::string>());
-        const uint64_t silent_ms = std::min(totals.oldest_unsettled_ms[i], now_ms - totals.answered_at_ms[i]);
+        const uint64_t unsettled_ms = totals.oldest_unsettled_ms[i];
+        const uint64_t streak_ms = streaks.length_ms(i, unsettled_ms, now_ms);
+        const uint64_t silent_ms =
+            std::min(std::max(unsettled_ms, streak_ms), now_ms - totals.answered_at_ms[i]);
         if (silent_ms < stalled_ms || step.at("waiting").is_null() || step.at("waiting") == 0) continue;
         out.push_back({{"pipeline", pipeline.at("name")},
                        {"step", step.at("step")},
                        {"waiting", step.at("waiting")},
-                       {"seconds", silent_ms / 1000}});
+                       {"seconds", silent_ms / 1000},
+                       {"attempts_end_unanswered", unsettled_ms < stalled_ms}});
       }
     }
   }
@@ -382,7 +387,7 @@ std::string status_json(const AdminSources& sources, const History& history, boo
   out["slips_finished"] = by_name(totals.slips_finished, names.pipelines);
   if (depths != nullptr) {
     out["depths"] = *depths;
-    out["stalled_steps"] = stalled_steps(*depths, names, totals);
+    out["stalled_steps"] = stalled_steps(*depths, names, totals, meter.unanswered_streaks());
   }
   out["run_events"] = {{"tracked", sources.config()->tracks_runs()},
                        {"written", meter.written_events()},

@@ -24,6 +24,7 @@
 #include "daemon/metrics/run_location.h"
 #include "daemon/metrics/session_meter.h"
 #include "daemon/metrics/store_meter.h"
+#include "daemon/metrics/unanswered_streaks.h"
 
 namespace bellhop {
 
@@ -96,6 +97,7 @@ class Meter {
   const RequeueLoops& requeue_loops() const { return requeue_loops_; }
   QueueLoops& queue_loops() { return queue_loops_; }
   const QueueLoops& queue_loops() const { return queue_loops_; }
+  const UnansweredStreaks& unanswered_streaks() const { return unanswered_streaks_; }
 
   void refused_session() { refusals_.front().add(); }
   void refused_tcp_session() { refusals_.back().add(); }
@@ -141,6 +143,7 @@ class Meter {
   SpanCounts spans_;
   RequeueLoops requeue_loops_;
   QueueLoops queue_loops_;
+  UnansweredStreaks unanswered_streaks_;
   RecentLosses losses_;
   ForbiddenPublishes forbidden_publishes_;
   std::array<Refusals, 2> refusals_{Refusals("sessions"), Refusals("tcp_sessions")};

@@ -83,9 +83,12 @@ StepTimeCounters& SessionMeter::times(const std::string& pipeline, const std::st
   return *counters;
 }
 
-void SessionMeter::answered(const config::QueuePlan& plan, uint64_t work_ms) {
+void SessionMeter::work_ended(const config::QueuePlan& plan, uint64_t work_ms, WorkEnd how) {
   StepTimeCounters& counters = times(plan.pipeline, plan.step);
   counters.work.add(work_ms);
+  if (how == WorkEnd::unanswered)
+    return meter_.unanswered_streaks_.add(step_number(plan.pipeline, plan.step), work_ms, monotonic_ms());
+  counters.answers.add();
   counters.answered_at_ms.set(now_ms);
 }
 
@@ -150,6 +153,7 @@ void SessionMeter::add_to(Totals& sum) const {
     sum.had_worker[i] = true;
     times_[i]->wait.add_to(sum.times[i].wait);
     times_[i]->work.add_to(sum.times[i].work);
+    sum.answers[i] += times_[i]->answers.value();
     if (const uint64_t low_bits = times_[i]->answered_at_ms.value(); low_bits != 0)
       sum.answered_at_ms[i] = std::max(sum.answered_at_ms[i], past_time_ms(low_bits));
   }

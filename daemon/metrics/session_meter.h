@@ -56,14 +56,18 @@ struct StepFailures {
   bool operator==(const StepFailures&) const = default;
 };
 
+// unanswered: bellhop has ended the attempt, because its worker timed out or was lost.
+enum class WorkEnd : uint8_t { answered, unanswered };
+
 // wait: from being sent to a step, or from the end of a retry's delay, until the delivery. work: from there
-// until the worker answers.
+// until its WorkEnd.
 template <typename Histogram>
 struct StepTimes {
   Histogram wait, work;
 };
 using StepDurations = DurationsOf<step_bounds_ms>;
 struct StepTimeCounters : StepTimes<DurationCountersOf<step_bounds_ms>> {
+  Counter answers;         // the part of `work` that ended as WorkEnd::answered
   Counter answered_at_ms;  // SessionMeter::now_ms at the latest answer; 0: there was none
 };
 
@@ -77,6 +81,7 @@ struct Totals {
     times.resize(names.steps.size());
     had_worker.resize(names.steps.size());
     oldest_unsettled_ms.resize(names.steps.size());
+    answers.resize(names.steps.size());
     answered_at_ms.resize(names.steps.size());
     slips_finished.resize(names.pipelines.size());
   }
@@ -87,6 +92,7 @@ struct Totals {
   std::vector<StepTimes<StepDurations>> times;
   std::vector<bool> had_worker;  // a client has waited for the step's messages, or was timed at one
   std::vector<uint64_t> oldest_unsettled_ms;  // now: the age of a step's oldest delivery; 0: it has none
+  std::vector<uint64_t> answers;              // deliveries that its workers have answered themselves
   std::vector<uint64_t> answered_at_ms;  // monotonic_ms() at its workers' latest answer; 0: there was none
   std::vector<uint64_t> slips_finished;
   std::array<uint64_t, delivery_path_names.size()> deliveries{};
@@ -182,8 +188,8 @@ class SessionMeter {
     return failures_[step_number(pipeline, step)];
   }
   StepTimeCounters& times(const std::string& pipeline, const std::string& step);
-  // The first answer to a delivery of this plan's step.
-  void answered(const config::QueuePlan& plan, uint64_t work_ms);
+  // Once for each delivery of this plan's step.
+  void work_ended(const config::QueuePlan& plan, uint64_t work_ms, WorkEnd how);
   // The client waits for messages of a queue with this plan, which may be null. A step's series then begin at
   // 0: Prometheus' increase() misses the count that a series is born with.
   void awaits(const config::QueuePlan* plan);

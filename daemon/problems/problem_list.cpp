@@ -331,12 +331,16 @@ class ProblemList {
       add({kind, warning, step, step + " " + deed, "bellhop tap", {std::move(advice)}});
     };
     for (const Json& stalled : list_of(status, "stalled_steps")) {
-      add_step("stalled", stalled,
-               fmt::format(
-                   "has a backlog of {}, and its workers at this sidecar have answered no delivery for {} s",
-                   amount(number_of(stalled, "waiting"), "message"), number_of(stalled, "seconds")),
-               "unless a job takes that long, the worker hangs: restart it, and give the step `retry` and "
-               "`timeout`");
+      add_step(
+          "stalled", stalled,
+          fmt::format(
+              "has a backlog of {}, and its workers at this sidecar have answered no delivery for {} s",
+              amount(number_of(stalled, "waiting"), "message"), number_of(stalled, "seconds")),
+          stalled.value("attempts_end_unanswered", false)
+              ? "each attempt times out, or loses its worker: look in the worker's log for what it waits "
+                "for, and raise `timeout` if the jobs need longer"
+              : "unless a job takes that long, the worker hangs: restart it, and give the step `retry` and "
+                "`timeout`");
     }
     for (const Json& loop : list_of(status, "requeue_loops")) {
       const std::string run = text_of(loop, "run");

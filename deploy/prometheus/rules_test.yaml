@@ -125,6 +125,24 @@ tests:
           - { labels: 'ALERTS{alertname="BellhopStepStalls", alertstate="firing", queue="p.hung", severity="ticket"}', value: 1 }
           - { labels: 'ALERTS{alertname="BellhopStepStalls", alertstate="firing", queue="p.loops", severity="ticket"}', value: 1 }
 
+  - name: BellhopStepStalls, if every attempt times out, and not for one such message among healthy jobs
+    interval: 30s
+    input_series:
+      - { series: 'rabbitmq_detailed_queue_messages_ready{queue="p.all"}', values: "170x45" }
+      - { series: 'bellhop_step_info{instance="a", pipeline="p", step="all", queue="p.all"}', values: "1x45" }
+      - { series: 'bellhop_step_work_seconds_count{instance="a", pipeline="p", step="all"}', values: "0+1x45" }
+      - { series: 'bellhop_step_answers_total{instance="a", pipeline="p", step="all"}', values: "0+1x4 4x40" }
+      - { series: 'rabbitmq_detailed_queue_messages_ready{queue="p.one"}', values: "170x45" }
+      - { series: 'bellhop_step_info{instance="a", pipeline="p", step="one", queue="p.one"}', values: "1x45" }
+      - { series: 'bellhop_step_work_seconds_count{instance="a", pipeline="p", step="one"}', values: "0+2x45" }
+      - { series: 'bellhop_step_answers_total{instance="a", pipeline="p", step="one"}', values: "0+1x45" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 9m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 11m
+        exp_samples:
+          - { labels: 'ALERTS{alertname="BellhopStepStalls", alertstate="firing", queue="p.all", severity="ticket"}', value: 1 }
+
   - name: BellhopStepStalls, although the same step works in another virtual host, and for a loop with nothing ready
     interval: 30s
     input_series:

@@ -8,6 +8,8 @@ import contextlib
 import dataclasses
 import itertools
 import re
+import socket
+import threading
 from collections.abc import Callable
 
 import pytest
@@ -174,6 +176,44 @@ def hang_worker_with_timeout(service):
     hang_worker(service)
     wait_until(lambda: service.count("worker", "bellhop_retries_total", "timeout"), TIMEOUT_S, "the timeout", 0.2)
     service.change_steps(steps)
+
+
+class HungWorker(threading.Thread):
+    """Answers no job, and consumes again whenever a timeout has closed its channel."""
+
+    def __init__(self, service):
+        super().__init__(daemon=True)
+        self.queue = service.queue("ocr")
+        self.client = amqp.connect(service.sidecars[service.worker_side].socket, TIMEOUT_S)
+        self.start()
+
+    def run(self):
+        with contextlib.suppress(AmqpError, OSError):  # it is stopped
+            while True:
+                channel = self.client.channel()
+                channel.call("basic.qos", prefetch_count=1)
+                channel.call("basic.consume", queue=self.queue)
+                with contextlib.suppress(amqp.ChannelClosed):
+                    while True:
+                        channel.deliver(timeout=3600)
+
+    def stop(self):
+        with contextlib.suppress(OSError):
+            self.client.sock.shutdown(socket.SHUT_RDWR)
+        self.join()
+        self.client.abort()
+
+
+def time_out_every_attempt(service):
+    stop_worker(service)
+    service.change_steps([{"name": "ocr", "timeout": "1s", "retry": ["100ms"] * 100}, "archive"])
+    service.workers["ocr"] = HungWorker(service)
+
+
+def replace_hung_worker(service):
+    stop_worker(service)
+    service.change_steps([{"name": "ocr", "retry": ["100ms"] * 100}, "archive"])
+    service.start_worker("ocr")
 
 
 def send_poison(service):
@@ -355,6 +395,10 @@ INCIDENTS = [
     Incident("worker-hangs-with-its-only-job", hang_worker_with_timeout, nothing, restart_worker,
              {"publisher": {"no worker"}, "worker": {"no worker", "timed out"}}, FIRST_LOOK,
              r"TIMED OUT +a consumer of \S+\.ocr", {"WorkersFail", "StepStalls"}, ("ocr",), is_busy=False),
+    Incident("every-attempt-times-out", time_out_every_attempt, is_queued_while("bellhop_retries_total", "timeout"),
+             replace_hung_worker, {"worker": {"stalled"}}, on_both("no worker?", "no worker", "timed out"),
+             r"STALLED +\S+\.ocr has a backlog.*\n.*times out", {"WorkersFail", "StepStalls"}, ("ocr",),
+             options={"waits": {"stalled_step": 4000}}),
     *also_sparse(
         Incident("worker-is-slow", lambda service: service.workers["ocr"].pause(), arrives_faster_than_work,
                  lambda service: service.workers["ocr"].resume(), says=r"backlog +\S+\.ocr: \d+ waiting; consumers: 1",

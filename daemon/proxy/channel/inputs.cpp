@@ -119,12 +119,12 @@ std::string Inputs::refusal_of(uint64_t tag) const {
   return found == refusals_.end() ? "hop refused" : "hop refused: " + found->second;
 }
 
-void Inputs::end_work(uint64_t tag, const MessageEvents& events) {
+void Inputs::end_work(uint64_t tag, const MessageEvents& events, WorkEnd how) {
   Input* const input = find(tag);
   if (input == nullptr || input->is_answered) return;
   input->is_answered = true;
   if (!input->plan->step.empty())
-    events.report(event::Answered{*input->plan, events.meter.now_ms - input->arrived_ms}, *input);
+    events.report(event::Answered{*input->plan, events.meter.now_ms - input->arrived_ms, how}, *input);
 }
 
 void Inputs::remove(uint64_t tag) {

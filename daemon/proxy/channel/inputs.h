@@ -14,6 +14,7 @@
 
 #include "config/queue_plan.h"
 #include "daemon/broker/tag_window.h"
+#include "daemon/metrics/session_meter.h"
 #include "daemon/proxy/channel/input_state.h"
 #include "daemon/proxy/match/ack_wait.h"
 #include "proto/bytes.h"
@@ -121,7 +122,7 @@ class Inputs {
   // The reason of its failure. Precondition: its hop was refused for good.
   std::string refusal_of(uint64_t tag) const;
   // The worker has answered. Its first answer ends the time that counts as the step's work.
-  void end_work(uint64_t tag, const MessageEvents& events);
+  void end_work(uint64_t tag, const MessageEvents& events, WorkEnd how = WorkEnd::answered);
 
   void mark_acked_early(Input& input) {
     input.is_acked_early = true;

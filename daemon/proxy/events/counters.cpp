@@ -47,7 +47,7 @@ void count_event(const MessageEvent& event) {
         event.session.outlets.meter->store(e.store_number).claim_arrived(e.age_thousandths);
       },
       [&](const event::Waited& e) { meter.times(e.plan.pipeline, e.plan.step).wait.add(e.wait_ms); },
-      [&](const event::Answered& e) { meter.answered(e.plan, e.work_ms); },
+      [&](const event::Answered& e) { meter.work_ended(e.plan, e.work_ms, e.how); },
       [&](const event::Settled& e) { count_requeue(event, e); },
       [&](const event::RequeuedAgain& e) {
         event.session.outlets.meter->queue_loops().count(event.session.vhost, event.message().queue,

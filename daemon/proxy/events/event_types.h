@@ -134,10 +134,11 @@ struct NotParked {
 };
 
 // --- a worker's answer ---
-// Its first answer, of any kind, to a delivery of a step.
+// Its first answer, of any kind, to a delivery of a step; or bellhop has ended the attempt in its place.
 struct Answered {
   const config::QueuePlan& plan;
   uint64_t work_ms;
+  WorkEnd how = WorkEnd::answered;
 };
 // Its ack, nack or reject on a step, before any rule applies. Only a requeue is reported while nobody
 // watches.

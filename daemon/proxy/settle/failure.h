@@ -38,6 +38,13 @@ inline Failure fresh_copy() {
   return {.cause = RetryReason::redelivered};
 }
 
+inline WorkEnd work_end_of(const Failure& failure) {
+  const bool is_found_by_bellhop = failure.cause == RetryReason::timeout ||
+                                   failure.cause == RetryReason::worker_lost ||
+                                   failure.cause == RetryReason::redelivered;
+  return is_found_by_bellhop ? WorkEnd::unanswered : WorkEnd::answered;
+}
+
 inline bool is_rejection(Verdict verdict) {
   return verdict == Verdict::reject || verdict == Verdict::dead_letter;
 }

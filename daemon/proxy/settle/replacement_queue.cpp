@@ -92,7 +92,7 @@ void ReplacementQueue::add(Channel& channel, const Input& input, Lane& lane, std
                            std::shared_ptr<Reply> reply) {
   BELLHOP_ASSERT(input.copy, "a delivery that is republished has a copy");
   channel.move(input, InputState::in_lane);
-  channel.inputs.end_work(input.tag, state_.events);
+  channel.inputs.end_work(input.tag, state_.events, failure ? work_end_of(*failure) : WorkEnd::answered);
   clear_suspicion(state_.shared, input);
   std::shared_ptr<Batch> batch = lane.entries.empty() ? nullptr : lane.entries.back().batch;
   if (batch == nullptr || batch->generation != channel.generation || reply != nullptr ||
