@@ -323,12 +323,15 @@ void add_stores(Families& out, const Meter& meter) {
   }
 }
 
-void add_spool(Families& out, const SpoolState& spool) {
+void add_spool(Families& out, const AdminSources& sources) {
+  const SpoolState spool = sources.spool ? sources.spool() : SpoolState{};
   out.gauge("bellhop_spool_messages", "Messages that wait in the spool for the broker.", spool.waiting);
   out.gauge("bellhop_spool_set_aside_messages", "Messages that are set aside and wait for a person.",
             spool.set_aside);
   out.gauge("bellhop_spool_bytes", "Bytes of the messages that wait or are set aside.", spool.bytes);
   out.gauge("bellhop_spool_max_bytes", "spool.max_bytes; 0 without a spool.", spool.bytes_max);
+  out.gauge("bellhop_spool_room_bytes", "What the spool can still take, by spool.max_bytes and by its disk.",
+            sources.spool_room_bytes(spool));
   out.gauge("bellhop_spool_oldest_seconds", "The age of the oldest message that waits.",
             seconds_of(spool.oldest_age_ms));
   out.gauge("bellhop_spool_failing", "1: the spool's disk is full or cannot be written.",
@@ -390,7 +393,7 @@ std::string exposition(const AdminSources& sources) {
   add_stores(out, *sources.meter);
   add_store_states(out, sources);
   add_http(out, sources.meter->http());
-  add_spool(out, sources.spool ? sources.spool() : SpoolState{});
+  add_spool(out, sources);
   add_process(out, sources);
   return out.text();
 }

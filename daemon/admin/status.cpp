@@ -302,7 +302,8 @@ Json http(const config::Http& config, const HttpMeter& meter, const HttpWorkers:
           {"requests", requests}};
 }
 
-Json spool(const SpoolState& state) {
+Json spool(const AdminSources& sources) {
+  const SpoolState state = sources.spool();
   Json vhosts = Json::array();
   for (const SpoolCounts& each : state.vhosts)
     vhosts.push_back({{"name", each.vhost},
@@ -313,6 +314,7 @@ Json spool(const SpoolState& state) {
           {"set_aside", state.set_aside},
           {"bytes", state.bytes},
           {"max_bytes", state.bytes_max},
+          {"room_bytes", sources.spool_room_bytes(state)},
           {"oldest_seconds", state.oldest_age_ms / 1000},
           {"appended", state.appended},
           {"forwarded", state.forwarded},
@@ -402,7 +404,7 @@ std::string status_json(const AdminSources& sources, const History& history, boo
   out["timed_out_consumers"] = what_is_waited_for(Wait::For::consumer);
   out["parked"] = by_name(totals.parked, park_reason_names);
   out["http"] = http(sources.config()->http, meter.http(), sources.http_workers());
-  if (sources.spool) out["spool"] = spool(sources.spool());
+  if (sources.spool) out["spool"] = spool(sources);
   out["sessions"] = sessions(meter);
   Json ended = Json::object();
   for (size_t i = 0; i < session_end_names.size(); ++i) {

@@ -1,5 +1,6 @@
 #include "daemon/app/spool_side.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -8,6 +9,7 @@
 #include "daemon/log/log_line.h"
 #include "daemon/pipeline/run_events.h"
 #include "daemon/runs/event_sender.h"
+#include "daemon/spool/spool_disk.h"
 #include "daemon/traces/span_sender.h"
 #include "daemon/uploads/local_store.h"
 #include "daemon/uploads/uploader.h"
@@ -114,6 +116,12 @@ RenewPayloads SpoolSide::renewer() const {
 void SpoolSide::show_in(AdminSources& sources) {
   if (spool_ == nullptr) return;
   sources.spool = [this] { return spool_->state(); };
+  sources.spool_room_bytes = [this, watch = std::make_shared<DiskWatch>()](const SpoolState& state) {
+    const uint64_t allowed_bytes = state.bytes_max - std::min(state.bytes, state.bytes_max);
+    const auto disk = watch->space_of("spool", [path = spool_->path()] { return read_spool_disk(path); });
+    return disk ? std::min(allowed_bytes, spool_disk_room_bytes(*disk, spool_->reusable_bytes()))
+                : allowed_bytes;
+  };
   sources.ask_spool = [this](std::string request) { return ask(std::move(request)); };
 }
 

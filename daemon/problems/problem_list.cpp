@@ -174,6 +174,7 @@ class ProblemList {
       add({"damaged", error, "spool",
            "the spool has " + amount(files, "damaged file") + ", whose messages are not sent",
            "bellhop doctor"});
+    add_spool_room(spool);
   }
 
   void add_depths(const Json& depths) {
@@ -495,6 +496,25 @@ class ProblemList {
                                 amount(number_of(loss, "count"), "run was", "runs were"), step),
                     loss.value("tracked", false) ? runs_command(loss, "--failed") : "bellhop check --broker",
                     {rejected_runs_remedy(loss)}});
+  }
+
+  // A spool that nears max_bytes fails its readiness check, and blocks its publishers. One that nears the end
+  // of its disk does neither. BellhopSpoolFills has the same limits.
+  void add_spool_room(const Json& spool) {
+    constexpr uint64_t room_bytes_min = uint64_t{16} << 20;
+    const uint64_t bytes = number_of(spool, "bytes"), room_bytes = number_of(spool, "room_bytes"),
+                   bytes_max = number_of(spool, "max_bytes");
+    const bool is_limited_by_disk = spool.contains("room_bytes") && bytes + room_bytes < bytes_max;
+    if (!is_limited_by_disk || (bytes <= 3 * room_bytes && room_bytes >= room_bytes_min)) return;
+    add({"low on space",
+         warning,
+         "spool",
+         fmt::format(
+             "the spool holds {}, and its disk has room for only {} more, although spool.max_bytes is {}",
+             size_text(bytes), size_text(room_bytes), size_text(bytes_max)),
+         "bellhop doctor",
+         {"make room on the spool's disk, or enlarge it; a full disk nacks the publishes that need the "
+          "spool"}});
   }
 
   void add_looping_queue(const Json& loop) {

@@ -29,6 +29,9 @@ class DiskSpool final : public Spool {
 
   // Never waits for the disk.
   SpoolState state() const;
+  // Likewise. The free room inside its file, which the disk counts as used (spool_disk.h).
+  uint64_t reusable_bytes() const { return shared_.disk->reusable_bytes(); }
+  const std::string& path() const { return folder_.path(); }
   // Waits until forwarded messages are deleted, or the disk fails. The next start would send them again.
   void settle();
   // Of another configuration. What is there stays.

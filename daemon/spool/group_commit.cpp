@@ -17,7 +17,8 @@ constexpr std::chrono::milliseconds delete_after{50}, try_again_after{1000};
 GroupCommit::GroupCommit(std::unique_ptr<SpoolFiles> files)
     : files_(std::move(files)),
       upkeep_at_(Clock::now() + try_again_after),
-      damaged_files_(files_->count_damaged()) {
+      damaged_files_(files_->count_damaged()),
+      reusable_bytes_(files_->reusable_bytes()) {
   thread_ = std::thread(&GroupCommit::serve, this);
 }
 
@@ -85,6 +86,7 @@ bool GroupCommit::commit(const std::vector<Job>& jobs) {
   for (const Job& job : jobs) {
     if (job.kind == Kind::write) job.done(outcome);
   }
+  if (outcome) reusable_bytes_ = files_->reusable_bytes();
   if (const auto tidied = files_->tidy_up(); !tidied) note(tidied);
   return outcome.ok();
 }

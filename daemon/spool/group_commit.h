@@ -45,6 +45,8 @@ class GroupCommit {
   // Any thread. Why the disk takes nothing now; or empty.
   std::string trouble() const;
   uint64_t damaged_files() const { return damaged_files_; }
+  // SpoolFiles::reusable_bytes(), as of the latest transaction.
+  uint64_t reusable_bytes() const { return reusable_bytes_; }
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -61,7 +63,7 @@ class GroupCommit {
 
   const std::unique_ptr<SpoolFiles> files_;     // the thread's
   std::optional<Clock::time_point> upkeep_at_;  // the thread's
-  std::atomic<uint64_t> damaged_files_;
+  std::atomic<uint64_t> damaged_files_, reusable_bytes_;
   mutable std::mutex mutex_;
   std::condition_variable posted_;
   std::vector<Job> waiting_;  // under the lock

@@ -1,13 +1,12 @@
 #include "daemon/spool/spool_files.h"
 
-#include <sys/statvfs.h>
-
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
 #include <string_view>
 
 #include "daemon/log/log_line.h"
+#include "daemon/spool/spool_disk.h"
 #include "proto/text.h"
 
 namespace bellhop {
@@ -17,7 +16,6 @@ namespace {
 constexpr std::string_view prefix = "messages-", suffix = ".db", log_suffix = "-wal",
                            damaged_suffix = ".damaged";
 constexpr size_t files_max = 16;
-constexpr uint64_t reserve_bytes_max = uint64_t{16} << 20;
 
 // 0: it is none of ours.
 uint64_t file_number_of(std::string_view name) {
@@ -95,11 +93,10 @@ void SpoolFiles::begin() {
 }
 
 void SpoolFiles::measure_room() {
-  struct statvfs disk {};
-  const bool is_known = ::statvfs(folder_.c_str(), &disk) == 0 && disk.f_blocks != 0;
-  room_bytes_ = is_known ? uint64_t{disk.f_bavail} * disk.f_frsize : UINT64_MAX;
-  reserve_bytes_ = std::min(reserve_bytes_max, uint64_t{disk.f_blocks} * disk.f_frsize / 2);
-  if (room_bytes_ < 2 * reserve_bytes_ && has_writable()) room_bytes_ += files_.back()->free_bytes();
+  const auto disk = read_spool_disk(folder_);
+  room_bytes_ = disk ? disk->free_bytes : UINT64_MAX;
+  reserve_bytes_ = disk ? spool_reserve_bytes(*disk) : 0;
+  if (room_bytes_ < 2 * reserve_bytes_) room_bytes_ += reusable_bytes();
 }
 
 // A message is on disk twice for a while: in SQLite's log, and in its place.

@@ -50,6 +50,8 @@ class SpoolFiles {
   void remove(const LogEntry& entry);
   bool has_removed() const;
   bool can_shrink() { return has_writable() && files_.back()->can_shrink(); }
+  // The free pages of the file that takes what comes.
+  uint64_t reusable_bytes() { return has_writable() ? files_.back()->free_bytes() : 0; }
   // Looks into the folder.
   uint64_t count_damaged() const;
   bool take_news_of_damage() { return std::exchange(has_news_of_damage_, false); }

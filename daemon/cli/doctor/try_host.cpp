@@ -17,10 +17,12 @@
 #include "daemon/base/write_fully.h"
 #include "daemon/claims/drivers/driver_table.h"
 #include "daemon/cli/admin_client.h"
+#include "daemon/cli/doctor/try_spool_room.h"
 #include "daemon/os/accounts.h"
 #include "daemon/os/errno_text.h"
 #include "daemon/os/scratch_file.h"
 #include "daemon/os/socket_address.h"
+#include "daemon/spool/spool_disk.h"
 #include "daemon/spool/spool_folder.h"
 #include "daemon/spool/spool_owner.h"
 #include "daemon/spool/sqlite_library.h"
@@ -127,7 +129,8 @@ class HostTrial {
                    error == EACCES ? "choose a port from 1024 on" : "name an address of this host");
   }
 
-  void try_spool(const config::Spool& spool) {
+  void try_spool(const config::Config& config) {
+    const config::Spool& spool = *config.spool;
     if (const auto library = SqliteLibrary::load(); !library)
       return findings_.fail("spool", library.error(), "install libsqlite3");
     if (const auto problem = find_owner_problem(spool.path, ::geteuid()))
@@ -135,18 +138,17 @@ class HostTrial {
     warn_of_roots_spool(spool.path, findings_);
     const bool exists = ::access(spool.path.c_str(), F_OK) == 0;
     const std::string folder = exists ? spool.path : parent_of(spool.path);  // bellhop makes the last part
-    if (const auto written = try_to_write_in(folder); !written)
-      return findings_.fail("spool", written.error(), folder_fix(spool.path));
+    const bool has_warned = warn_of_spool_room(config, folder, findings_);
+    if (const auto written = try_to_write_in(folder); !written) {
+      const auto disk = read_spool_disk(folder);
+      return findings_.fail(
+          "spool", written.error(),
+          disk && disk->free_bytes == 0 ? "make room on that disk" : folder_fix(spool.path));
+    }
+    if (has_warned && is_running_) return;
     if (const auto is_in_use = SpoolFolder::is_in_use(spool.path); is_in_use && is_in_use.value())
       return report_in_use("spool", spool.path, "give each bellhop a spool.path of its own");
-    std::error_code error;
-    const uint64_t free_bytes = std::filesystem::space(folder, error).available;
-    if (!error && free_bytes < spool.max_bytes)
-      return findings_.warn("spool",
-                            fmt::format("{} has {} free, and the spool may grow to {}", spool.path,
-                                        size_text(free_bytes), size_text(spool.max_bytes)),
-                            "make room, or lower spool.max_bytes");
-    findings_.ok("spool", spool.path + " can be written");
+    if (!has_warned) findings_.ok("spool", spool.path + " can be written");
   }
 
  private:
@@ -178,7 +180,7 @@ void try_host(const config::Config& config, bool run_makes_folders, Findings& fi
   }
   if (!config.admin.socket.empty()) trial.try_socket(config.admin.socket, "");
   if (config.admin.tcp) trial.try_port(config.admin.tcp->host, config.admin.tcp->port);
-  if (config.spool) trial.try_spool(*config.spool);
+  if (config.spool) trial.try_spool(config);
   try_scratch_disk(config, findings);
 }
 
