@@ -328,6 +328,9 @@ void add_spool(Families& out, const AdminSources& sources) {
   out.gauge("bellhop_spool_messages", "Messages that wait in the spool for the broker.", spool.waiting);
   out.gauge("bellhop_spool_set_aside_messages", "Messages that are set aside and wait for a person.",
             spool.set_aside);
+  out.gauge("bellhop_spool_stored_messages",
+            "Messages that wait or are set aside, by the spool's lasting id.");
+  out.add(spool.waiting + spool.set_aside, {{"id", sources.spool_id}});
   out.gauge("bellhop_spool_bytes", "Bytes of the messages that wait or are set aside.", spool.bytes);
   out.gauge("bellhop_spool_max_bytes", "spool.max_bytes; 0 without a spool.", spool.bytes_max);
   out.gauge("bellhop_spool_room_bytes", "What the spool can still take, by spool.max_bytes and by its disk.",

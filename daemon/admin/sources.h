@@ -49,6 +49,7 @@ struct AdminSources {
   // now.
   std::function<SpoolState()> spool;
   std::function<std::future<std::string>(std::string request)> ask_spool;
+  std::string spool_id;  // empty without a spool
   // What the spool can still take, by spool.max_bytes and by its disk as it is now. Only the admin server's
   // thread may ask, which then waits a moment for the disk.
   std::function<uint64_t(const SpoolState&)> spool_room_bytes = [](const SpoolState&) { return uint64_t{0}; };

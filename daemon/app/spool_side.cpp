@@ -7,12 +7,14 @@
 #include "daemon/app/spool_claims.h"
 #include "daemon/app/spool_requests.h"
 #include "daemon/log/log_line.h"
+#include "daemon/os/random_bytes.h"
 #include "daemon/pipeline/run_events.h"
 #include "daemon/runs/event_sender.h"
 #include "daemon/spool/spool_disk.h"
 #include "daemon/traces/span_sender.h"
 #include "daemon/uploads/local_store.h"
 #include "daemon/uploads/uploader.h"
+#include "proto/uuid.h"
 
 namespace bellhop {
 
@@ -37,6 +39,14 @@ std::function<void()> start_recorder(const CurrentSnapshot& current, EventSender
     events.send(vhost, event);
     spans.add(event);
   };
+}
+
+// The id is kept in the spool, so it stays the same when the pod's name or address changes.
+std::string id_of_spool(Spool& spool) {
+  if (const auto known = spool.fact("id")) return {known->begin(), known->end()};
+  std::string id(proto::view(proto::UuidGenerator(random_bytes).next()));
+  spool.note_fact("id", Buffer(id.begin(), id.end()));
+  return id;
 }
 
 }  // namespace
@@ -122,6 +132,7 @@ void SpoolSide::show_in(AdminSources& sources) {
     return disk ? std::min(allowed_bytes, spool_disk_room_bytes(*disk, spool_->reusable_bytes()))
                 : allowed_bytes;
   };
+  sources.spool_id = id_of_spool(*spool_);
   sources.ask_spool = [this](std::string request) { return ask(std::move(request)); };
 }
 

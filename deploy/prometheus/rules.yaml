@@ -125,6 +125,10 @@ groups:
           or increase(bellhop_publishes_total{outcome=~"nacked|refused"}[12m])
           or increase(bellhop_hops_total{outcome=~"returned|refused"}[12m])
 
+      # A spool keeps its id when its pod gets another name or address. This tells which pod had it last.
+      - record: bellhop:spool:scraped_at
+        expr: timestamp(bellhop_spool_stored_messages{id!=""})
+
       - alert: BellhopUnreachable
         # A target is a sidecar if it has answered as one in the last day. The job's name also finds one that never has:
         # it is `bellhop` in the manual, and `NAMESPACE/bellhop` with deploy/kubernetes/podmonitor.yaml.
@@ -408,6 +412,18 @@ groups:
           summary: "The disk under the spool of bellhop at {{ $labels.instance }} fails"
           description: "It is full or cannot be written, or a file is damaged. `bellhop status` says which."
           runbook: docs/spool.md#disk-and-host-failures
+      - alert: BellhopSpoolGone
+        expr: >-
+          last_over_time(bellhop_spool_stored_messages{id!=""}[1d]) > 0
+          and topk by (id) (1, last_over_time(bellhop:spool:scraped_at[1d]))
+          unless on (id) bellhop_spool_stored_messages
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "bellhop at {{ $labels.instance }} has gone, and its spool still held {{ $value }} messages"
+          description: "Their publishers got confirms, but the messages are only on that sidecar's volume. Keep the volume,
+            and scale up again until the spool is empty. This ticket ends by itself after a day."
+          runbook: docs/troubleshooting.md#a-spool-has-gone
       - alert: BellhopSpoolSetsAside
         expr: bellhop_spool_set_aside_messages > 0
         labels: { severity: ticket }

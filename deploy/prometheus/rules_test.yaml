@@ -524,6 +524,19 @@ tests:
         eval_time: 4m
         exp_samples: [{ labels: 'ALERTS{alertname="BellhopSpoolFills", alertstate="firing", instance="a", severity="page"}', value: 1 }]
 
+  - name: BellhopSpoolGone, in ten minutes, and not for a spool that was empty or has come back at another address
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_spool_stored_messages{instance="a", id="gone"}', values: "1000x4 stale" }
+      - { series: 'bellhop_spool_stored_messages{instance="b", id="emptied"}', values: "1000x2 0 0 stale" }
+      - { series: 'bellhop_spool_stored_messages{instance="c", id="moved"}', values: "1000x4 stale" }
+      - { series: 'bellhop_spool_stored_messages{instance="d", id="moved"}', values: "_x8 1000x40" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 12m, exp_samples: [] }
+      - expr: 'ALERTS{alertstate="firing"}'
+        eval_time: 13m
+        exp_samples: [{ labels: 'ALERTS{alertname="BellhopSpoolGone", alertstate="firing", id="gone", instance="a", severity="ticket"}', value: 1 }]
+
   - name: BellhopSpoolFails
     interval: 30s
     input_series:

@@ -112,3 +112,29 @@ def test_doctor_repeats_why_status_sent_you_there(start, tmp_path):
     assert spool_problems(daemon) == {"not ready", "spooled", "damaged"}
     [(first, full), (second, damaged)] = doctor(daemon)
     assert first == second == "warn" and "nearly full" in full and "damaged file" in damaged
+
+
+def test_a_spool_that_goes_with_its_messages_raises_a_ticket_and_a_restart_does_not(start, tmp_path):
+    write_spool(tmp_path / "spool", [message("key", b"body")] * 1000)
+    daemon = start(tmp_path / "spool")
+    full = scrape(daemon)
+    daemon.restart()
+    restarted = scrape(daemon)
+    command(daemon, "drop", "--waiting")
+    emptied, neighbour = scrape(daemon), scrape(start(tmp_path / "neighbour"))
+
+    def fired(*lives):
+        batch = [each for metrics, pod, address, first_s, last_s in [(neighbour, "shop-0", "0", 0, END_S), *lives]
+                 for each in series(metrics, {"pod": pod, "instance": address}, first_s, last_s)]
+        return firings([batch], SCRAPE_S, END_S, tmp_path / "test.json")
+
+    old_life = full, "shop-1", "1", 0, 300
+    [ticket] = fired(old_life)
+    assert (ticket.name, ticket.is_page, ticket.labels["pod"], ticket.last_s) == ("SpoolGone", False, "shop-1", END_S)
+    assert ticket.first_s <= 300 + 11 * 60
+    [ticket] = fired(old_life, (restarted, "shop-1", "2", 1800, END_S))
+    assert ticket.last_s < 1800, "scaling up again ends the ticket"
+    [ticket] = fired(old_life, (restarted, "shop-1", "2", 420, 900))
+    assert ticket.labels["instance"] == "2"
+    assert fired(old_life, (restarted, "another-name", "2", 600, END_S)) == []
+    assert fired(old_life, (emptied, "shop-1", "2", 420, 900)) == []
