@@ -8,6 +8,7 @@
 #include "daemon/broker/reply_texts.h"
 #include "daemon/pipeline/park.h"
 #include "daemon/topology/at_broker.h"
+#include "daemon/topology/permissions.h"
 
 namespace bellhop {
 
@@ -16,7 +17,9 @@ namespace {
 class DepthSurvey {
  public:
   DepthSurvey(BrokerClient& connection, const config::Config& config)
-      : connection_(connection), is_askable_(askable_names(connection, config)) {}
+      : connection_(connection),
+        is_askable_(askable_names(connection, config)),
+        role_(config.role ? std::optional(permissions_of(config)) : std::nullopt) {}
 
   QueueDepth ask(const std::string& queue) {
     const auto [found, is_new] = answers_.try_emplace(queue, QueueDepth{queue});
@@ -28,7 +31,8 @@ class DepthSurvey {
     if (answer.kind == Kind::lost) {
       loss_ = answer.text;
     } else if (answer.kind == Kind::done) {
-      depth = {queue, QueueDepth::State::counted, answer.messages, answer.consumers};
+      depth = {queue, QueueDepth::State::counted, answer.messages, answer.consumers,
+               role_ && !role_->read.contains(queue)};
     } else if (!says_no_queue(answer.text)) {
       depth.state = QueueDepth::State::refused;
     }
@@ -53,6 +57,7 @@ class DepthSurvey {
  private:
   BrokerClient& connection_;
   const std::function<bool(const std::string&)> is_askable_;
+  const std::optional<Permissions> role_;
   std::map<std::string, QueueDepth> answers_;
   std::optional<std::string> loss_;
 };

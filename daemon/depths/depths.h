@@ -19,6 +19,7 @@ struct QueueDepth {
   std::string name;
   State state = State::missing;
   uint32_t messages = 0, consumers = 0;
+  bool is_outside_role = false;  // the permissions of the file's `role` do not let its user read it
 };
 
 // Whether anybody takes a step's messages (worker_watch.h).

@@ -92,6 +92,7 @@ class DepthsWriter {
     if (queue.messages == 0 || !found_.insert(queue.name).second) return false;
     findings_.push_back(
         {{"kind", kind}, {"vhost", vhost_}, {"queue", queue.name}, {"messages", queue.messages}});
+    if (queue.is_outside_role) findings_.back()["outside_role"] = true;
     return true;
   }
 

@@ -567,8 +567,18 @@ class ProblemList {
     if (const uint64_t lost = number_of(finding, "lost_workers"); lost != 0)
       losses.push_back("its worker may be crashing: this sidecar has retried " +
                        amount(lost, "delivery", "deliveries") + " with the reason \"worker lost\"");
+    const auto add_with_peek = [&](const char* listed_kind, const std::string& text) {
+      if (!finding.value("outside_role", false)) return add({listed_kind, error, queue, text, peek});
+      add({listed_kind,
+           error,
+           queue,
+           text,
+           "",
+           {"this sidecar's `role` does not include reading that queue; run `" + peek +
+            "` at a service that serves the queue, or with a file whose user may read it"}});
+    };
     const auto add_kept = [&](const char* listed_kind, const char* noun) {
-      add({listed_kind, error, queue, queue + in_its_vhost + " holds " + amount(messages, noun), peek});
+      add_with_peek(listed_kind, queue + in_its_vhost + " holds " + amount(messages, noun));
     };
     if (kind == "no worker") {
       add({"no worker", critical, queue, has + " and no worker, and its depth does not fall", watch, losses});
@@ -580,8 +590,8 @@ class ProblemList {
       add({"removed", error, queue,
            has + " waiting for a retry; a reload has removed that delay, but the retries still happen", ""});
     } else if (kind == "removed") {
-      add({"removed", error, queue,
-           has + ", but a reload has removed it from its pipeline; the log says what to do", peek});
+      add_with_peek("removed",
+                    has + ", but a reload has removed it from its pipeline; the log says what to do");
     } else if (kind == "dead") {
       add_kept("dead letters", "dead letter");
     } else if (kind == "failed") {
