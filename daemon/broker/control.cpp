@@ -230,6 +230,10 @@ bool Control::declare_in(const std::string& vhost, std::optional<uint64_t> reque
     state.declared = request.value_or(state.declared);
     state.is_repeat_due = false;
     if (!state.is_due()) state.holds_until.reset();
+    // Also the failures at another URL, and those of the Control before a reload.
+    if (!has_due())
+      troubles().all_over(trouble_not_declared, "the broker answers the pipelines' declarations again",
+                          {{"broker", url.shown}}, Clock::now());
     return true;
   }
   // A virtual host that was deleted is in use no more, until a session opens it again.

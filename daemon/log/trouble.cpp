@@ -56,6 +56,9 @@ void TroubleBook::tell_untold(Entry& entry, Clock::time_point now) {
   if (entry.untold == 0) return;
   if (entry.untold > 1)
     entry.fields.add({{"times", entry.untold}, {"seconds", std::max<int64_t>(seconds(now - entry.told), 1)}});
+  // A summary may come after the recovery, and must not be taken for the present.
+  if (now - entry.last >= std::chrono::seconds(5))
+    entry.fields.add({"ago_seconds", seconds(now - entry.last)});
   write_(entry.level, entry.message, entry.fields);
   entry.untold = 0;
   entry.told = now;
@@ -66,8 +69,20 @@ void TroubleBook::over(const std::string& kind, const std::string& subject, cons
   if (is_empty()) return;
   const std::lock_guard<std::mutex> lock(mutex_);
   const auto found = entries_.find(key_of(kind, subject));
-  if (found == entries_.end()) return;
-  Entry& entry = found->second;
+  if (found != entries_.end()) end(found->second, message, fields, now);
+}
+
+void TroubleBook::all_over(const std::string& kind, const std::string& message, const LogFields& fields,
+                           Clock::time_point now) {
+  if (is_empty()) return;
+  const std::lock_guard<std::mutex> lock(mutex_);
+  for (auto& [key, entry] : entries_) {
+    if (key.first == kind) end(entry, message, fields, now);
+  }
+}
+
+void TroubleBook::end(Entry& entry, const std::string& message, const LogFields& fields,
+                      Clock::time_point now) {
   if (entry.is_over) return;
   entry.is_over = true;
   entry.over_message = message;
@@ -84,24 +99,26 @@ void TroubleBook::tell_over(Entry& entry, Clock::time_point now) {
   entry.told = now;
 }
 
+void TroubleBook::tell_latest(Entry& entry, Clock::time_point now) {
+  if (entry.is_over && !entry.over_message.empty())
+    tell_over(entry, now);
+  else
+    tell_untold(entry, now);
+}
+
 void TroubleBook::sum_up(Clock::time_point now) {
   if (is_empty()) return;
   const std::lock_guard<std::mutex> lock(mutex_);
   for (auto each = entries_.begin(); each != entries_.end();) {
     const auto entry = each++;
-    if (now - entry->second.told >= summary_pause) {
-      if (entry->second.is_over && !entry->second.over_message.empty())
-        tell_over(entry->second, now);
-      else
-        tell_untold(entry->second, now);
-    }
+    if (now - entry->second.told >= summary_pause) tell_latest(entry->second, now);
     if (entry->second.untold == 0 && now - entry->second.last >= forgotten_after) erase(entry);
   }
 }
 
 void TroubleBook::sum_up_all(Clock::time_point now) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  for (auto& [key, entry] : entries_) tell_untold(entry, now);
+  for (auto& [key, entry] : entries_) tell_latest(entry, now);
 }
 
 void TroubleBook::erase(Entries::iterator entry) {
@@ -115,7 +132,7 @@ void TroubleBook::make_room(Clock::time_point now) {
   const auto quietest = std::min_element(entries_.begin(), entries_.end(), [](const auto& a, const auto& b) {
     return a.second.last < b.second.last;
   });
-  tell_untold(quietest->second, now);
+  tell_latest(quietest->second, now);
   erase(quietest);
 }
 

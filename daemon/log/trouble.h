@@ -10,8 +10,8 @@
 //
 // A trouble is known by its kind and its subject: a store, a queue, a user, a limit, or what
 // subject_of_reason() gives. Its line may name what differs each time: a summary has the newest one's fields,
-// and how often it happened (times, seconds). Single events (one session opened, one message lost) are logged
-// directly.
+// how often it happened (times, seconds), and how long ago that ended (ago_seconds). Single events (one
+// session opened, one message lost) are logged directly.
 #pragma once
 
 #include <spdlog/common.h>
@@ -49,6 +49,9 @@ class TroubleBook {
   // a caller may ask after each success.
   void over(const std::string& kind, const std::string& subject, const std::string& message,
             const LogFields& fields, Clock::time_point now);
+  // Like over(), for all subjects of that kind, as when each names a reason.
+  void all_over(const std::string& kind, const std::string& message, const LogFields& fields,
+                Clock::time_point now);
   // Logs what was counted since, and forgets what has been quiet. Call it every few seconds.
   void sum_up(Clock::time_point now);
   // Logs everything counted and not logged yet. For the end of the process.
@@ -70,6 +73,8 @@ class TroubleBook {
   };
   using Entries = std::map<std::pair<std::string, std::string>, Entry>;
 
+  void end(Entry& entry, const std::string& message, const LogFields& fields, Clock::time_point now);
+  void tell_latest(Entry& entry, Clock::time_point now);
   void tell_untold(Entry& entry, Clock::time_point now);
   void tell_over(Entry& entry, Clock::time_point now);
   void erase(Entries::iterator entry);

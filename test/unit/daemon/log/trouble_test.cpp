@@ -102,7 +102,7 @@ TEST_CASE("what was counted is summed up also when it does not come again", "[tr
   REQUIRE(rig.lines.size() == 1);
   rig.now += 1s;
   rig.book.sum_up(rig.now);
-  REQUIRE(rig.lines.back() == "warn refused times=2 seconds=30");
+  REQUIRE(rig.lines.back() == "warn refused times=2 seconds=30 ago_seconds=30");
   rig.now += 30s;
   rig.book.sum_up(rig.now);
   REQUIRE(rig.lines.size() == 2);
@@ -115,6 +115,26 @@ TEST_CASE("at the end all that was counted is told", "[trouble]") {
   rig.happen("claims", "refused once more");
   rig.book.sum_up_all(rig.now);
   REQUIRE(rig.lines == Lines{"warn refused", "warn refused once more"});
+}
+
+TEST_CASE("no warning follows the end of all subjects of a kind", "[trouble]") {
+  Rig rig;
+  for (const char* subject : {"one", "one", "two", "two"}) rig.happen(subject, subject);
+  rig.book.happened("another kind", "", spdlog::level::warn, "other", {}, rig.now);
+  rig.book.all_over("publish refused", "fine", {}, rig.now);
+  rig.book.sum_up(rig.now + 30s);
+  CHECK(rig.lines == Lines{"warn one", "warn two", "warn other", "info fine times=2 seconds=0",
+                           "info fine times=2 seconds=0"});
+}
+
+TEST_CASE("at the end a trouble that came back and went again is told to be over", "[trouble]") {
+  Rig rig;
+  for (int i = 0; i < 2; ++i) {
+    rig.happen("claims", "refused");
+    rig.book.over("publish refused", "claims", "fine", {}, rig.now);
+  }
+  rig.book.sum_up_all(rig.now);
+  CHECK(rig.lines == Lines{"warn refused", "info fine times=1 seconds=0", "info fine times=2 seconds=0"});
 }
 
 TEST_CASE("the book is bounded: the trouble that has been quiet longest is summed up and leaves",
