@@ -325,9 +325,14 @@ groups:
           < ignoring (pipeline, step, reason) group_left () count_over_time(bellhop_broker_up[10m]))
         labels: { severity: ticket }
         annotations:
-          summary: "Messages used up their retries at step {{ $labels.step }} of {{ $labels.pipeline }}"
-          description: "They are in <queue>.dlq, or their runs are undone and end in <pipeline>.failed. `bellhop status`
-            names the queue and `bellhop peek` the last reason; fix the cause, then run `bellhop replay`."
+          summary: >-
+            Messages used up their retries {{ if eq $labels.step "(other)" }}in a queue of bellhop at
+            {{ $labels.instance }}{{ else }}at step {{ $labels.step }} of {{ $labels.pipeline }}{{ end }}
+          description: >-
+            {{ if eq $labels.step "(other)" }}They are in <queue>.dlq. `bellhop status` at that sidecar names the queue
+            under DEAD LETTERS, as does its log's line `message dead-lettered`.{{ else }}They are in <queue>.dlq, or their
+            runs are undone and end in <pipeline>.failed. `bellhop status` names the queue.{{ end }} `bellhop peek` shows
+            the last reason; fix the cause, then run `bellhop replay`.
           runbook: docs/on-call.md#replay-a-group
       - alert: BellhopWorkersFail
         expr: >-
@@ -337,9 +342,12 @@ groups:
           < ignoring (pipeline, step, reason) group_left () count_over_time(bellhop_broker_up[10m]))
         labels: { severity: ticket }
         annotations:
-          summary: "Workers of step {{ $labels.step }} of {{ $labels.pipeline }} crash or hang: {{ $labels.reason }}"
-          description: "A message ended its worker twice, or was not settled within its `timeout`, and is retried. bellhop's
-            log names the queue, and the worker's log should have the cause."
+          summary: >-
+            {{ if eq $labels.step "(other)" }}Consumers of a queue of bellhop at {{ $labels.instance }}{{ else }}Workers of
+            step {{ $labels.step }} of {{ $labels.pipeline }}{{ end }} crash or hang: {{ $labels.reason }}
+          description: "A message ended its worker twice, or was not settled within its `timeout`, and is retried. In the log
+            of bellhop at {{ $labels.instance }}, the line `message retried` names the queue. The worker's log should have
+            the cause."
           runbook: docs/failures.md#a-worker-fails-crashes-or-hangs
       - alert: BellhopEventsDropped
         expr: increase(bellhop_run_events_total{result="dropped"}[10m]) > 0
@@ -369,7 +377,9 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "Results of step {{ $labels.step }} of {{ $labels.pipeline }} do not reach the next step"
+          summary: >-
+            Results {{ if eq $labels.step "(other)" }}at bellhop at {{ $labels.instance }}{{ else }}of step
+            {{ $labels.step }} of {{ $labels.pipeline }}{{ end }} do not reach the next step
           description: "The input goes back to its worker. Mostly the next step's queue does not exist: `bellhop check --broker`
             says what is missing, the log's line `hop failed` which message it was."
           runbook: docs/troubleshooting.md#a-hop-is-nacked

@@ -626,6 +626,40 @@ tests:
           - labels: 'ALERTS{alertname="BellhopRetriesExhausted", alertstate="firing", instance="a", pipeline="p", step="s", reason="expired", severity="ticket"}'
             value: 1
 
+  - name: a ticket names its step, or leads to a queue that is no step
+    interval: 30s
+    input_series:
+      - { series: 'bellhop_dead_letters_total{instance="a", pipeline="(no pipeline)", step="(other)", reason="exhausted"}', values: "0x4 1x10" }
+      - { series: 'bellhop_undos_total{instance="a", pipeline="(no pipeline)", step="(other)", reason="exhausted"}', values: "0x15" }
+      - { series: 'bellhop_retries_total{instance="a", pipeline="(no pipeline)", step="(other)", reason="timeout"}', values: "0x4 1x10" }
+      - { series: 'bellhop_retries_total{instance="a", pipeline="p", step="s", reason="timeout"}', values: "0x4 1x10" }
+    alert_rule_test:
+      - alertname: BellhopRetriesExhausted
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { instance: a, pipeline: (no pipeline), step: (other), reason: exhausted, severity: ticket }
+            exp_annotations:
+              summary: Messages used up their retries in a queue of bellhop at a
+              description: "They are in <queue>.dlq. `bellhop status` at that sidecar names the queue under DEAD LETTERS, as
+                does its log's line `message dead-lettered`. `bellhop peek` shows the last reason; fix the cause, then run
+                `bellhop replay`."
+              runbook: docs/on-call.md#replay-a-group
+      - alertname: BellhopWorkersFail
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { instance: a, pipeline: (no pipeline), step: (other), reason: timeout, severity: ticket }
+            exp_annotations:
+              summary: "Consumers of a queue of bellhop at a crash or hang: timeout"
+              description: &workers_fail "A message ended its worker twice, or was not settled within its `timeout`, and is
+                retried. In the log of bellhop at a, the line `message retried` names the queue. The worker's log should
+                have the cause."
+              runbook: docs/failures.md#a-worker-fails-crashes-or-hangs
+          - exp_labels: { instance: a, pipeline: p, step: s, reason: timeout, severity: ticket }
+            exp_annotations:
+              summary: "Workers of step s of p crash or hang: timeout"
+              description: *workers_fail
+              runbook: docs/failures.md#a-worker-fails-crashes-or-hangs
+
   - name: BellhopWorkersFail, at once, and not for ordinary retries
     interval: 30s
     input_series:
