@@ -107,17 +107,31 @@ class Program:
                    "fetch": lambda: self.check(self.channel.basic_get(self.queue, auto_ack=True)[2])}
         return {name: [after_pause(action) for _ in range(self.count)] for name, action in actions.items()}
 
-    def burst(self):
-        """A message's share of publishing all without confirms, and then of consuming all."""
+    def await_queued(self):
+        while self.channel.queue_declare(self.queue, passive=True).method.message_count < self.count:
+            time.sleep(0.001)
+
+    def confirmed(self):
+        """Of each confirmed publish."""
+        self.channel.confirm_delivery()
+        seconds = [seconds_of(lambda: self.publish(BODY)) for _ in range(self.count)]
+        self.await_queued()
+        return seconds
+
+    def upload(self, each=map):
+        """A message's share of publishing all without confirms."""
         def publish():
             for message in each(self.claims.pack, [BODY] * self.count):
                 self.publish(message)
-            while self.channel.queue_declare(self.queue, passive=True).method.message_count < self.count:
-                time.sleep(0.001)
+            self.await_queued()
 
+        return seconds_of(publish) / self.count
+
+    def burst(self):
+        """A message's share of publishing all without confirms, and then of consuming all."""
         with ThreadPoolExecutor(THREADS) as pool:
             each = pool.map if isinstance(self.claims, Boto3) else map
-            return {"publish": [seconds_of(publish) / self.count],
+            return {"publish": [self.upload(each)],
                     "fetch": [seconds_of(lambda: list(each(self.check, self.deliveries(self.channel)))) / self.count]}
 
     def paced(self):

@@ -18,7 +18,8 @@ class Broker:
     """A RabbitMQ node of its own name, data folder and port mapper. Its schedulers do not spin, or they would take the CPU that is
     being measured."""
 
-    def __init__(self, folder, management=False):
+    def __init__(self, folder, management=False, settings=""):
+        """`settings`: more lines of rabbitmq.conf."""
         self.folder = os.path.join(folder, "rabbitmq")
         self.port, epmd_port, distribution_port, management_port = processes.free_ports(4)
         self.management = f"tcp:127.0.0.1:{management_port}" if management else None
@@ -26,7 +27,7 @@ class Broker:
         self.log_path = os.path.join(self.folder, "console.log")
         for name in ("home", "mnesia", "log"):
             os.makedirs(os.path.join(self.folder, name))
-        environment = self._environment(epmd_port, distribution_port)
+        environment = self._environment(epmd_port, distribution_port, settings)
         # Started here rather than by the node, which would leave it behind.
         processes.start(["epmd", "-address", "127.0.0.1", "-port", str(epmd_port)],
                         os.path.join(self.folder, "epmd.log"), env=environment)
@@ -38,7 +39,7 @@ class Broker:
         with open(self.log_path, errors="replace") as log:
             return "Server startup complete" in log.read()
 
-    def _environment(self, epmd_port, distribution_port):
+    def _environment(self, epmd_port, distribution_port, settings):
         def write(name, text):
             path = os.path.join(self.folder, name)
             with open(path, "w") as file:
@@ -46,10 +47,10 @@ class Broker:
             return path
 
         os.chmod(write("home/.erlang.cookie", "bellhopbench"), 0o400)
-        plugins = settings = ""
+        plugins = ""
         if self.management:
             plugins = "rabbitmq_management"
-            settings = f"management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = {self.management.rpartition(':')[2]}\n"
+            settings += f"management.tcp.ip = 127.0.0.1\nmanagement.tcp.port = {self.management.rpartition(':')[2]}\n"
         quiet = "+sbwt none +sbwtdcpu none +sbwtdio none"
         return {
             "PATH": os.environ["PATH"],

@@ -14,6 +14,15 @@ SETTING = "unix, batching, classic"
 COUNT = 30_000
 
 
+def spool_state(bellhop):
+    path = os.path.join(bellhop.folder, "admin.sock")
+    processes.wait_until(lambda: processes.accepts("unix:" + path), "the admin socket")
+    with socket.socket(socket.AF_UNIX) as admin:
+        admin.connect(path)
+        admin.sendall(b"GET /status HTTP/1.0\r\n\r\n")
+        return json.loads(admin.makefile("rb").read().partition(b"\r\n\r\n")[2])["spool"]
+
+
 class Spooling(Proxy):
     """A bellhop that has seen the broker, and spools everything."""
 
@@ -35,14 +44,6 @@ class Spooling(Proxy):
                        "routes": [{"name": "all", "match": {"exchange": ""}, "durability": "spool"}]}, file)
         self.launch([self.bench.bellhop_binary, "run", "--config", path])
 
-    def state(self):
-        path = os.path.join(self.folder, "admin.sock")
-        processes.wait_until(lambda: processes.accepts("unix:" + path), "the admin socket")
-        with socket.socket(socket.AF_UNIX) as admin:
-            admin.connect(path)
-            admin.sendall(b"GET /status HTTP/1.0\r\n\r\n")
-            return json.loads(admin.makefile("rb").read().partition(b"\r\n\r\n")[2])["spool"]
-
     def fill(self, count, window):
         """For a new queue; gives confirms a second."""
         self.queue, self.count = fresh_queue(), count
@@ -55,9 +56,9 @@ class Spooling(Proxy):
         self.restart(has_broker=True)
         rates, began, done = [], time.monotonic(), 0
         for part in range(1, parts + 1):
-            while (forwarded := self.state()["forwarded"]) < self.count * part // parts:
+            while (forwarded := spool_state(self)["forwarded"]) < self.count * part // parts:
                 if time.monotonic() > began + 300:
-                    raise RuntimeError(f"the spool is not forwarded: {self.state()}")
+                    raise RuntimeError(f"the spool is not forwarded: {spool_state(self)}")
                 time.sleep(0.02)
             now = time.monotonic()
             rates.append((forwarded - done) / (now - began))
