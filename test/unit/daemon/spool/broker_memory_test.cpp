@@ -91,3 +91,43 @@ TEST_CASE_METHOD(Facts, "a release spares declarations that were required since"
   memory.release("/", memory.required_version("/"));
   CHECK(all.empty());
 }
+
+TEST_CASE_METHOD(Facts, "a declaration is owed until it is made or undone, also after a restart",
+                 "[broker_memory]") {
+  const auto binding = topology(queue_bind, {"1", "e", "k"});
+  memory.owe("/", std::vector{queue(1), binding, queue(2), queue(1)});
+  BrokerMemory later(*this);
+  CHECK(later.owed("/").all().size() == 3);
+  CHECK_FALSE(later.owes("other"));
+
+  DeclarationList made;
+  made.add(queue(2));
+  later.note_made("/", made);
+  CHECK(later.owes("/"));
+  CHECK(BrokerMemory(*this).owed("/").has(binding));
+  CHECK_FALSE(BrokerMemory(*this).owed("/").has(queue(2)));
+
+  const auto deletion = topology(queue_delete, {"1"}, 0, nullptr);
+  GENERATE(false, true) ? later.note_accepted("/", deletion) : later.stop_repeating("/", deletion);
+  CHECK_FALSE(later.owes("/"));
+  CHECK(all.empty());
+}
+
+TEST_CASE_METHOD(Facts, "owed declarations hold clients for two seconds at most", "[broker_memory]") {
+  CHECK_FALSE(memory.holds_clients("/", 0));
+  memory.owe("/", std::vector{queue(1)});
+  CHECK_FALSE(memory.holds_clients("other", 5000));
+  CHECK(memory.holds_clients("/", 5000));
+  CHECK(memory.holds_clients("/", 6999));
+  SECTION("less if they are made") {
+    memory.note_made("/", memory.owed("/"));
+    CHECK_FALSE(memory.holds_clients("/", 6999));
+  }
+  SECTION("only a new one or a restart begins that time again") {
+    memory.owe("/", std::vector{queue(1)});
+    CHECK_FALSE(memory.holds_clients("/", 7000));
+    CHECK(BrokerMemory(*this).holds_clients("/", 7000));
+    memory.owe("/", std::vector{queue(2)});
+    CHECK(memory.holds_clients("/", 7000));
+  }
+}

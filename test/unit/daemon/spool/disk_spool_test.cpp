@@ -2,6 +2,7 @@
 
 #include <thread>
 
+#include "test/support/topology.h"
 #include "test/unit/daemon/spool/spool_folder_fixture.h"
 
 using namespace bellhop;
@@ -153,4 +154,37 @@ TEST_CASE("a person sees messages, tries them again and drops them", "[spool]") 
   CHECK(SpoolAdmin(*spool).drop({}).value() == 3);
   CHECK(spool->state().bytes == 0);
   CHECK_FALSE(lane.is_in_use());
+}
+
+TEST_CASE("an owed declaration calls for a forwarder, also after a restart", "[spool]") {
+  const TestFolder folder;
+  const std::string vhost = GENERATE("/", " with 2 blanks ");
+  Texts called;
+  const auto watcher = [&called](const DiskLane& lane) { called.push_back(lane.vhost); };
+  auto spool = folder.open();
+  spool->watch(watcher);
+  spool->broker_memory().note_opened("idle", {{1}, {2}});
+  spool->broker_memory().owe(vhost, std::vector{topology(proto::method::queue_declare, {"q"})});
+  spool->lane(vhost).declare_soon();
+  CHECK(std::exchange(called, {}) == Texts{vhost});
+
+  spool.reset();
+  spool = folder.open();
+  spool->watch(watcher);
+  CHECK(called == Texts{vhost});
+  CHECK(spool->broker_memory().owed(vhost).all().size() == 1);
+  CHECK_FALSE(spool->lane(vhost).is_in_use());
+}
+
+TEST_CASE("a lane is nearly through with at most 512 messages that the broker is taking", "[spool]") {
+  const TestFolder folder;
+  const auto spool = folder.open();
+  DiskLane& lane = spool->lane("/");
+  REQUIRE(append(lane, std::vector(513, publish("a"))));
+  lane.note_catching_up(true);
+  CHECK_FALSE(lane.is_nearly_through());
+  lane.note_overtaken(1, lane.revision);
+  CHECK(lane.is_nearly_through());
+  lane.note_catching_up(false);
+  CHECK_FALSE(lane.is_nearly_through());
 }

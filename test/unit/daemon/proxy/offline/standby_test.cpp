@@ -2,6 +2,7 @@
 #include "daemon/proxy/offline/standby.h"
 
 #include "proto/questions.h"
+#include "test/support/topology.h"
 #include "test/unit/daemon/proxy/rig.h"
 
 namespace bellhop::test {
@@ -14,7 +15,8 @@ namespace method = proto::method;
 class ScriptedSpool final : public Spool, public SpoolLane {
  public:
   std::string bodies;  // of all appends, in their order
-  bool has_backlog = false;
+  bool has_backlog = false, has_short_backlog = false;
+  size_t forwarder_calls = 0;
 
   void flush(const Result<void>& outcome = {}) {
     for (const auto& done : std::exchange(waiting_, {})) done(outcome);
@@ -26,6 +28,8 @@ class ScriptedSpool final : public Spool, public SpoolLane {
   std::optional<Buffer> fact(const std::string&) const override { return {}; }
   void note_fact(const std::string&, Buffer) override {}
   bool is_in_use() const override { return has_backlog; }
+  bool is_nearly_through() const override { return has_short_backlog; }
+  void declare_soon() override { ++forwarder_calls; }
   void append(std::vector<SpooledPublish> publishes, std::shared_ptr<Executor>,
               std::function<void(Result<void>)> done) override {
     for (const SpooledPublish& each : publishes) bodies += as_text(each.body);
@@ -58,6 +62,19 @@ Buffer declare_queue(uint16_t channel, std::string_view queue) {
   Buffer out;
   put_declaration(out, channel, kept_queue_declaration(std::string(queue), {}));
   return out;
+}
+
+Buffer topology_on_channel_1(uint32_t number, std::initializer_list<std::string_view> names,
+                             uint8_t bits = 0) {
+  Buffer out;
+  proto::put_frame(out, proto::frame_method, 1, topology_payload(number, names, bits, ""));
+  return out;
+}
+std::string names_in(const DeclarationList& list) {
+  std::string names;
+  for (const proto::TopologyMethod& each : list.all())
+    names += (names.empty() ? "" : ", ") + (each.source.empty() ? "" : each.source + ">") + each.name;
+  return names;
 }
 
 // Channel 1 is open. Side channels count down from 100.
@@ -96,9 +113,21 @@ class StandbyRig : private SessionHost {
     standby->gain_broker(broker_outbox_);
     standby->pump();
   }
-  void wait_out_connect_timeout() {
-    session.now += session.config->broker.connect_timeout_ms;
+  void wait_ms(uint64_t ms) {
+    session.now += ms;
     standby->pump();
+  }
+  uint64_t connect_timeout_ms() const { return session.config->broker.connect_timeout_ms; }
+  void wait_out_connect_timeout() { wait_ms(connect_timeout_ms()); }
+  // The broker accepts a declaration of channel 1.
+  void declare(const Buffer& frame) {
+    relay(frame);
+    Buffer reply;
+    proto::put_declaration_ok(reply, 1,
+                              proto::decode_topology_method(proto::whole_frame(frame).payload).value());
+    broker(reply);
+    to_relay();
+    to_broker();
   }
   std::string to_relay() {
     take_answers();
@@ -138,6 +167,8 @@ class StandbyRig : private SessionHost {
 };
 
 constexpr bool with_broker = true, without_broker = false, without_confirms = false;
+constexpr uint8_t auto_delete_bit = 8;
+constexpr uint64_t patience_ms = 300'000;
 
 }  // namespace
 
@@ -233,11 +264,15 @@ TEST_CASE("standby: a session cannot stay with what only its broker knows") {
   SECTION("a consumer") {
     rig.relay(consume(1, "q", "c"));
   }
-  SECTION("an unanswered declaration") {
+  SECTION("an unanswered declaration that is new") {
     rig.relay(declare_queue(1, "q"));
   }
-  SECTION("an unanswered close") {
+  SECTION("a new declaration before a request that memory could answer") {
+    rig.relay(joined({declare_queue(1, "q"), prefetch(1, 1)}));
+  }
+  SECTION("a close that crosses the broker's") {
     rig.relay(close(1, 200, "bye"));
+    rig.broker(close(1, 404, "no exchange"));
   }
   CHECK(!rig.standby->can_stay());
 }
@@ -433,6 +468,226 @@ TEST_CASE("standby: a close does not overtake a publish that waits for the disk"
   rig.spool->flush();
   rig.standby->pump();
   CHECK(rig.to_relay() == "1 ack 1, 1 close-ok");
+}
+
+TEST_CASE("standby: a publish without confirms waits five minutes on a connection that has never spooled") {
+  StandbyRig rig(without_broker, without_confirms);
+  rig.send("a");
+  rig.send("b");
+  rig.wait_ms(patience_ms - 1);
+  CHECK(rig.to_relay().empty());
+  CHECK(rig.standby->wait() == WaitReason::no_broker);
+  SECTION("a broker comes") {
+    rig.gain_broker();
+    CHECK(rig.to_broker() ==
+          "1 open, 1 publish x/k, 1 header 1, 1 body a, 1 publish x/k, 1 header 1, 1 body b");
+  }
+  SECTION("none comes") {
+    rig.wait_ms(1);
+    CHECK(rig.to_relay() == "1 close 541");
+  }
+}
+
+TEST_CASE("standby: a connection that has spooled has no patient publish") {
+  StandbyRig rig(without_broker, without_confirms);
+  rig.send_spoolable("a");
+  rig.spool->flush();
+  rig.send("b");
+  rig.send_spoolable("c");
+  CHECK(rig.spool->bodies == "a");
+  rig.wait_out_connect_timeout();
+  CHECK(rig.to_relay() == "1 close 541");
+}
+
+TEST_CASE("standby: a close or a spooling publish leaves a patient publish broker.connect_timeout more") {
+  StandbyRig rig(without_broker, without_confirms);
+  rig.send("a");
+  rig.wait_ms(patience_ms / 2);
+  std::string refusal;
+  SECTION("the channel's close") {
+    rig.relay(close(1, 200, "bye"));
+    refusal = "1 close 541, 1 close-ok";
+  }
+  SECTION("the connection's close, which must not succeed") {
+    rig.session.state->is_close_decided = true;
+    rig.standby->pump();
+  }
+  SECTION("a spooling publish, which passes it") {
+    rig.send("b");
+    rig.send_spoolable("c");
+    CHECK(rig.spool->bodies == "c");
+    rig.spool->flush();
+    refusal = "1 close 541";
+  }
+  rig.wait_ms(rig.connect_timeout_ms() - 1);
+  CHECK((rig.to_relay().empty() && rig.standby->take_reason_to_leave().empty()));
+  rig.wait_ms(1);
+  CHECK(rig.to_relay() == refusal);
+  CHECK(rig.standby->take_reason_to_leave().starts_with("CONNECTION_FORCED") == refusal.empty());
+  CHECK(rig.standby->is_idle() == !refusal.empty());
+}
+
+TEST_CASE("standby: a spooling publish passes no declaration behind a patient publish") {
+  StandbyRig rig(without_broker, without_confirms);
+  rig.send("a");
+  rig.relay(declare_queue(1, "q"));
+  rig.send_spoolable("b");
+  CHECK(rig.spool->bodies.empty());
+  rig.gain_broker();
+  CHECK(rig.to_broker() ==
+        "1 open, 1 publish x/k, 1 header 1, 1 body a, 1 declare, 1 select, 1 publish x/k, 1 header 1, 1 body "
+        "b");
+}
+
+TEST_CASE("standby: what a lost broker has not answered is answered from memory, once") {
+  StandbyRig rig(with_broker);
+  rig.declare(declare_queue(1, "known"));
+  std::string answers, reopened = "1 open, 1 select";
+  SECTION("a channel's settings") {
+    rig.relay(joined({bare(2, method::channel_open, 1), bare(2, method::confirm_select, 1), prefetch(2, 5)}));
+    answers = "2 method 20.11, 2 select-ok, 2 qos-ok";
+    reopened += ", 2 open, 2 select, 2 qos 5";
+  }
+  SECTION("a known declaration") {
+    rig.relay(declare_queue(1, "known"));
+    answers = "1 declare-ok";
+  }
+  SECTION("a close") {
+    rig.relay(close(1, 200, "bye"));
+    answers = "1 close-ok";
+    reopened.clear();
+  }
+  rig.to_broker();
+  // The second broker is lost before it has answered the standby's own requests.
+  for (int loss = 0; loss < 2; ++loss) {
+    REQUIRE(rig.standby->can_stay());
+    rig.standby->lose_broker(true);
+    CHECK(rig.to_relay() == std::exchange(answers, {}));
+    rig.gain_broker();
+    CHECK(rig.to_broker() == reopened);
+  }
+}
+
+TEST_CASE("standby: a close that a lost broker has not answered waits for the spool") {
+  StandbyRig rig(with_broker);
+  rig.send_spoolable("a");
+  rig.relay(close(1, 200, "bye"));
+  REQUIRE(rig.standby->can_stay());
+  rig.standby->lose_broker(true);
+  CHECK(rig.spool->bodies == "a");
+  CHECK(rig.to_relay().empty());
+  rig.spool->flush();
+  rig.standby->pump();
+  CHECK(rig.to_relay() == "1 ack 1, 1 close-ok");
+}
+
+TEST_CASE("standby: a link is worth giving up only for a spooling client that would lose nothing") {
+  StandbyRig rig(with_broker);
+  rig.relay(prefetch(1, 1));
+  CHECK(!rig.standby->holds_up_spooling_client());
+  rig.broker(bare(1, method::basic_qos_ok));
+  rig.send_spoolable("a");
+  CHECK((rig.standby->holds_up_spooling_client() && rig.standby->has_kept_all()));
+  rig.send("b");
+  CHECK(!rig.standby->has_kept_all());
+  rig.broker(ack(1, 2, true));
+  CHECK(!rig.standby->holds_up_spooling_client());
+  rig.relay(GENERATE(prefetch(1, 1), close(1, 200, "bye")));
+  CHECK(rig.standby->holds_up_spooling_client());
+}
+
+TEST_CASE("standby: a declaration from memory is owed with the earlier ones, but no auto-delete queue") {
+  StandbyRig rig(with_broker);
+  const Buffer binding = topology_on_channel_1(method::queue_bind, {"q", "x", "k"});
+  const Buffer brief_binding = topology_on_channel_1(method::queue_bind, {"brief", "x", "k"});
+  for (const Buffer& each :
+       {topology_on_channel_1(method::exchange_declare, {"x", "direct"}), declare_queue(1, "q"), binding,
+        topology_on_channel_1(method::queue_declare, {"brief"}, auto_delete_bit), brief_binding})
+    rig.declare(each);
+  BrokerMemory& memory = rig.spool->broker_memory();
+  rig.standby->lose_broker(true);
+  CHECK(names_in(memory.owed("/")).empty());
+  rig.relay(joined({binding, brief_binding}));
+  CHECK(names_in(memory.owed("/")) == "x, q, x>q");
+  CHECK(rig.spool->forwarder_calls == 1);
+  rig.gain_broker();
+  CHECK(names_in(memory.owed("/")).empty());
+}
+
+TEST_CASE("standby: an auto-delete queue is forgotten only when its client ends its last consumer") {
+  StandbyRig rig(with_broker);
+  rig.declare(topology_on_channel_1(method::queue_declare, {"brief"}, auto_delete_bit));
+  rig.declare(topology_on_channel_1(method::queue_bind, {"brief", "x", "k"}));
+  rig.declare(declare_queue(1, "q"));
+  rig.relay(joined({consume(1, "q", ""), consume(1, "brief", GENERATE("c", ""))}));
+  rig.broker(joined({named(1, method::basic_consume_ok, "of q"), named(1, method::basic_consume_ok, "c")}));
+  BrokerMemory& memory = rig.spool->broker_memory();
+  REQUIRE(memory.require("/", rig.standby->declarations()));
+  const std::string all = "brief, x>brief, q";
+  std::string left = "q";
+  SECTION("by a cancel") {
+    rig.relay(cancel(1, "of q"));
+    CHECK(names_in(rig.standby->declarations()) == all);
+    rig.relay(cancel(1, "c"));
+  }
+  SECTION("by closing the channel") {
+    rig.relay(close(1, 200, "bye"));
+  }
+  SECTION("on another channel") {
+    rig.relay(joined({bare(2, method::channel_open, 1), consume(2, "brief", "c"), close(1, 200, "bye")}));
+    CHECK(names_in(rig.standby->declarations()) == all);
+    rig.relay(cancel(2, "c"));
+  }
+  SECTION("not by the broker's cancel or close") {
+    rig.broker(GENERATE(cancel(1, "c"), close(1, 406, "timeout")));
+    rig.relay(close(1, 200, "bye"));
+    left = all;
+  }
+  SECTION("not by a drain") {
+    rig.session.state->phase = rig.session.shared.drain.phase = EndPhase::settling;
+    rig.relay(cancel(1, "c"));
+    left = all;
+  }
+  SECTION("not by the client's end") {
+    rig.session.state->client_gone = true;
+    rig.relay(cancel(1, "c"));
+    left = all;
+  }
+  CHECK(names_in(rig.standby->declarations()) == left);
+  CHECK(names_in(memory.required("/")) == left);
+}
+
+TEST_CASE("standby: a cancel without a broker forgets no auto-delete queue") {
+  StandbyRig rig(with_broker);
+  rig.declare(topology_on_channel_1(method::queue_declare, {"brief"}, auto_delete_bit));
+  rig.standby->lose_broker(true);
+  rig.relay(joined({consume(1, "brief", "c"), cancel(1, "c")}));
+  rig.wait_out_connect_timeout();
+  CHECK(rig.to_relay() == "1 consume-ok, 1 cancel-ok");
+  CHECK(names_in(rig.standby->declarations()) == "brief");
+}
+
+TEST_CASE("standby: a publish pauses for up to 500 ms while the backlog is nearly through") {
+  StandbyRig rig(with_broker);
+  rig.spool->has_backlog = rig.spool->has_short_backlog = true;
+  rig.wait_ms(500 - rig.session.now % 500);
+  rig.send_spoolable("a");
+  rig.wait_ms(499);
+  CHECK((rig.spool->bodies.empty() && rig.to_broker().empty()));
+  CHECK(rig.standby->wait() == WaitReason::spool_flush);
+  SECTION("the lane becomes empty") {
+    rig.spool->has_backlog = false;
+    rig.standby->pump();
+    CHECK(rig.to_broker() == "1 publish x/k, 1 header 1, 1 body a");
+  }
+  SECTION("it does not") {
+    rig.wait_ms(1);
+    CHECK(rig.spool->bodies == "a");
+  }
+  SECTION("the broker goes") {
+    rig.standby->lose_broker(true);
+    CHECK(rig.spool->bodies == "a");
+  }
 }
 
 TEST_CASE("standby: no order of closes from its peers breaks an assertion") {
