@@ -75,12 +75,13 @@ bool StandbyPublishes::run_spoolable(StandbyChannel& channel, Command& command) 
   return true;
 }
 
-// Many publishers together would keep the lane in use for ever, so all of them pause near its end.
+// Many publishers together would keep the lane in use for ever, so all of them pause near its end. All pauses
+// end at the same moments of the clock. If each had its own end, a steady stream would only be shifted, and
+// would leave the lane no gap.
 bool StandbyPublishes::lets_lane_empty(const Command& command) {
   constexpr uint64_t pause_ms_max = 500, poll_ms = 10;
-  if (state_.to_broker == nullptr || state_.host.now_ms() >= command.came_ms + pause_ms_max ||
-      !spool_.is_nearly_through())
-    return false;
+  const bool is_over = state_.host.now_ms() / pause_ms_max != command.came_ms / pause_ms_max;
+  if (state_.to_broker == nullptr || is_over || !spool_.is_nearly_through()) return false;
   state_.host.wake_within(poll_ms);
   return true;
 }

@@ -680,9 +680,11 @@ TEST_CASE("standby: a publish pauses for up to 500 ms while the backlog is nearl
     rig.standby->pump();
     CHECK(rig.to_broker() == "1 publish x/k, 1 header 1, 1 body a");
   }
-  SECTION("it does not") {
+  SECTION("it does not: all pauses end together, so that the next one leaves the lane a gap") {
+    rig.send_spoolable("b");
     rig.wait_ms(1);
-    CHECK(rig.spool->bodies == "a");
+    rig.send_spoolable("c");
+    CHECK(rig.spool->bodies == "ab");
   }
   SECTION("the broker goes") {
     rig.standby->lose_broker(true);
