@@ -14,6 +14,7 @@ struct Command {
     spoolable,  // a whole publish that may go to the spool
     publish,    // method and content header of any other publish
     body,       // one of that publish's body frames
+    passed,     // the place of spooling publishes that have passed a patient one (standby.h)
   };
   Kind kind = Kind::method;
   uint16_t channel = 0;

@@ -97,6 +97,8 @@ void Standby::pump() {
     const auto queue = queues_.find(id);
     if ((queue != queues_.end() && !may_pass(command, queue->second)) || !run(command))
       queues_[id].push_back(std::move(command));
+    else if (queue != queues_.end())
+      keep_place(queue->second);
   }
   spool_.flush();
 }
@@ -141,6 +143,7 @@ bool Standby::run(Command& command) {
     publishes_.run_body(channel, command);
     return true;
   }
+  if (command.kind == Kind::passed) return run_passed(channel);
   if (is_busy_at_broker(channel)) return false;
   // An ack or a close must not overtake the publishes before it.
   if (command.kind == Kind::method && channel.at_disk != 0) return false;
@@ -195,10 +198,29 @@ uint64_t Standby::patience_end_ms(const Command& command) const {
 // It must not pass a declaration that it may need, or a close.
 bool Standby::may_pass(const Command& command, const std::list<Command>& queue) const {
   const auto is_other_publish = [](const Command& each) {
-    return (each.kind == Command::Kind::publish && !each.is_too_large) || each.kind == Command::Kind::body;
+    return (each.kind == Command::Kind::publish && !each.is_too_large) || each.kind == Command::Kind::body ||
+           each.kind == Command::Kind::passed;
   };
   return command.kind == Command::Kind::spoolable && state_.to_broker == nullptr &&
          queue.front().is_patient && std::ranges::all_of(queue, is_other_publish);
+}
+
+// A publish has passed this queue.
+void Standby::keep_place(std::list<Command>& queue) {
+  StandbyChannel* const channel = channels_.find(queue.front().channel);
+  if (channel == nullptr || queue.back().kind == Command::Kind::passed) return;
+  ++channel->passed_places;
+  Command& place = queue.emplace_back();
+  place.kind = Command::Kind::passed;
+  place.channel = channel->id;
+}
+
+bool Standby::run_passed(StandbyChannel& channel) {
+  if (channel.at_disk != 0) return false;
+  if (--channel.passed_places == 0 && !channel.passed_refusal.empty())
+    channels_.close(channel, reply::internal_error, std::exchange(channel.passed_refusal, {}),
+                    method::basic_publish);
+  return true;
 }
 
 // If a side channel has the number, the client waits for that one's end.

@@ -15,7 +15,9 @@
 // 1. It waits as long as a late publish does (publish/late_publishes.h).
 // 2. Once the client closes the channel or the connection, or uses the spool, it waits broker.connect_timeout
 //    more. If it is then refused, the connection's close gets no close-ok, which would hide the loss.
-// 3. A publish of a spooling route passes it, because the refusal closes the channel.
+// 3. A publish of a spooling route passes it, because the refusal closes the channel. If the spool refuses
+// that
+//    publish, the channel is closed only behind the patient one.
 //
 // It does no I/O. One thread (the session's).
 #pragma once
@@ -98,6 +100,8 @@ class Standby {
   bool is_patient(const StandbyChannel& channel, const Command& command) const;
   uint64_t patience_end_ms(const Command& command) const;
   bool may_pass(const Command& command, const std::list<Command>& queue) const;
+  void keep_place(std::list<Command>& queue);
+  bool run_passed(StandbyChannel& channel);
   bool run_method(StandbyChannel& channel, const Command& command);
   bool run_without_broker(StandbyChannel& channel, const Command& command);
   void ask(StandbyChannel& channel, Bytes frame, uint32_t reply);

@@ -291,6 +291,8 @@ void StandbyPublishes::refuse(StandbyChannel& channel, uint64_t tag, Published w
   } else if (tag != 0) {
     put_nack(state_.to_relay, channel.id, tag, false, false);
     if (!state_.is_private(channel)) state_.session.standby.own_nacks.put(channel.id, tag, {});
+  } else if (why == Published::refused && channel.passed_places != 0) {
+    channel.passed_refusal = "INTERNAL_ERROR - " + text;
   } else {
     channels_.close(channel, reply::internal_error, "INTERNAL_ERROR - " + text, method::basic_publish);
   }

@@ -39,6 +39,8 @@ struct StandbyChannel {
   std::string body_refusal;      // not empty: that body is dropped, and the publish refused at its end
   Buffer body_head;              // the method frame and the content header in front of that body
   size_t at_disk = 0;            // publishes that wait for the spool's flush
+  size_t passed_places = 0;      // in its queue: Command::Kind::passed
+  std::string passed_refusal;    // not empty: the channel closes with this text at the last of those places
   PromisedConsumers promised;
   struct Consumer {
     std::string tag;  // empty until the broker has chosen it

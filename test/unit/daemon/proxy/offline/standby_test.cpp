@@ -527,6 +527,24 @@ TEST_CASE("standby: a close or a spooling publish leaves a patient publish broke
   CHECK(rig.standby->is_idle() == !refusal.empty());
 }
 
+TEST_CASE("standby: the spool's refusal of a publish costs none that it has passed") {
+  StandbyRig rig(without_broker, without_confirms);
+  rig.send("a");
+  rig.send_spoolable("b");
+  rig.send("c");
+  rig.send_spoolable("d");
+  rig.send("e");
+  CHECK(rig.spool->bodies == "bd");
+  const bool is_broker_first = GENERATE(false, true);
+  if (is_broker_first) rig.gain_broker();
+  rig.spool->flush(Error{"disk error"});
+  is_broker_first ? rig.standby->pump() : rig.gain_broker();
+  CHECK(rig.to_broker() ==
+        "1 open, 1 publish x/k, 1 header 1, 1 body a, 1 publish x/k, 1 header 1, 1 body c, 1 close 200");
+  rig.broker(joined({bare(1, method::channel_open_ok, 4), bare(1, method::channel_close_ok)}));
+  CHECK(rig.to_relay() == "1 close 541");
+}
+
 TEST_CASE("standby: a spooling publish passes no declaration behind a patient publish") {
   StandbyRig rig(without_broker, without_confirms);
   rig.send("a");
